@@ -3,20 +3,23 @@
 use std::{env, process::Command};
 
 /// The first glibc version that supports `DT_RELR`.
-const FIRST_GLIBC: (u32, u32) = (2, 36);
+const MIN_GLIBC_VERSION: (u32, u32) = (2, 36);
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
     let target = env::var("TARGET").unwrap_or_default();
-    let is_for_this_machine = env::var("HOST").is_ok_and(|host| host == target);
-    if is_for_this_machine && target.ends_with("-linux-gnu") && glibc() >= Some(FIRST_GLIBC) {
+    let is_native_build = env::var("HOST").is_ok_and(|host| host == target);
+    if is_native_build
+        && target.ends_with("-linux-gnu")
+        && glibc_version() >= Some(MIN_GLIBC_VERSION)
+    {
         println!("cargo::rustc-link-arg-bins=-Wl,-z,pack-relative-relocs");
     }
 }
 
-fn glibc() -> Option<(u32, u32)> {
-    let said = Command::new("getconf").arg("GNU_LIBC_VERSION").output();
-    let said = String::from_utf8(said.ok()?.stdout).ok()?;
-    let mut numbers = said.trim().strip_prefix("glibc ")?.split('.');
+fn glibc_version() -> Option<(u32, u32)> {
+    let output = Command::new("getconf").arg("GNU_LIBC_VERSION").output();
+    let stdout = String::from_utf8(output.ok()?.stdout).ok()?;
+    let mut numbers = stdout.trim().strip_prefix("glibc ")?.split('.');
     Some((numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?))
 }

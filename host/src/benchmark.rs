@@ -6,23 +6,23 @@
 //! Each interface that a benchmark imports is implemented by the submodule of the same name; `background_load`
 //! implements `load`.
 
-mod board;
-mod clean_up;
+mod background_load;
+mod cleanup;
 mod cluster;
-mod end;
+mod execution;
 mod host;
-mod kperf;
-mod load;
+mod kperf_result;
 mod nodes;
+pub mod plugin_test;
 mod preview;
+mod progress;
 mod prometheus;
-mod reported;
+mod recorder;
 mod retries;
 mod run;
 mod server_version;
 mod servers;
 mod tracking;
-pub mod trial;
 
 use std::{
     sync::Arc,
@@ -30,36 +30,36 @@ use std::{
 };
 
 use kperf_cluster::server_metrics::Scraper;
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 use kperf_results::{
-    answer::Circumstances,
-    measured::{self, MeasuredPhase, Results, RunFacts},
+    conclusion::ConclusionInputs,
+    report_builder::{self, ExtraResults, MeasuredPhase, RunMetadata},
 };
 use kperf_runtime::Plugin;
 use serde_json::Value;
 
 pub use self::{
-    clean_up::say_clean,
-    kperf::KperfResult,
+    cleanup::print_cleanup_report,
+    kperf_result::KperfResult,
     nodes::{PoolPlacement, eks},
 };
-use self::{host::Host, kperf::Cores, reported::RunInfo};
+use self::{host::Host, kperf_result::Cores, recorder::RunInfo};
 use crate::{
-    load::access,
-    output::{export, live::Live},
-    plugins::{Plugins, files::Files},
+    driver::access,
+    output::{export, live::LiveView},
+    plugins::{Plugins, files::FileAccess},
     process::{
-        exit::{Exit, Failed, OrExit as _},
+        blocking_runtime::BlockingRuntime,
+        exit::{Exit, ExitError, OrExit as _},
         shutdown,
-        waiter::Waiter,
     },
     run::{
-        Finished, Run,
+        FinishedRun, Run,
         job::Job,
-        signals::{self, CleanUp},
+        signals::{self, CleanupGuard},
     },
     runner_group::Placement,
-    servers::{Observer, Sent},
+    servers::{ClientRequests, Observer},
 };
 
 /// The settings of a benchmark run, in addition to those of its [`Job`].
@@ -68,14 +68,14 @@ pub struct Benchmark {
     /// Already validated by [`Plugin::resolve_config`].
     pub config: Value,
     /// Files that the plugin may read.
-    pub files: Files,
+    pub files: FileAccess,
     /// Whether the plugin is built in. A built-in plugin creates only the pods that the user's configuration describes,
     /// so the host enforces no Pod Security level of its own.
-    pub is_bundled: bool,
+    pub is_builtin: bool,
     /// Whether to skip the cleanup and keep the objects that the run created.
     pub keep: bool,
     /// Names of local programs that the plugin may run.
-    pub programs: Vec<String>,
+    pub allowed_programs: Vec<String>,
     pub dry_run: bool,
     /// Whether the dry run only validates, without printing a preview.
     pub validate_only: bool,
@@ -90,14 +90,14 @@ pub struct Benchmark {
 impl Benchmark {
     /// Creates a benchmark that sends loads from this process and deletes every object that it creates.
     #[must_use]
-    pub fn new(plugin: Arc<Plugin>, config: Value, files: Files, is_bundled: bool) -> Self {
+    pub fn new(plugin: Arc<Plugin>, config: Value, files: FileAccess, is_builtin: bool) -> Self {
         Self {
             plugin,
             config,
             files,
-            is_bundled,
+            is_builtin,
             keep: false,
-            programs: Vec::new(),
+            allowed_programs: Vec::new(),
             dry_run: false,
             validate_only: false,
             cleanup_timeout: Duration::from_secs(300),
@@ -113,82 +113,86 @@ pub fn run(
     mut job: Job,
     benchmark: Benchmark,
     plugins: Plugins,
-    live: &Live,
-) -> Result<Finished, Failed> {
-    let stop = Stop::new();
+    live: &LiveView,
+) -> Result<FinishedRun, ExitError> {
+    let stop = StopSignal::new();
     signals::install(&stop);
-    let setup = signals::Setup::start();
+    let setup = signals::SetupGuard::start();
     let (target, dry_run) = preview::prepare(&mut job, &benchmark, &stop, live)?;
     let epoch = Instant::now();
-    let mut run = Run::begin(job, target, None, live)?;
-    let waiter = Waiter::with_threads(2).or_exit(Exit::Failure)?;
-    let _within = waiter.enter();
-    let host = Host::begin(&run, benchmark, plugins, &waiter, (epoch, &stop), live)?;
+    let mut run = Run::start(job, target, None, live)?;
+    let waiter = BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?;
+    let _runtime_guard = waiter.enter();
+    let host = Host::new(&run, benchmark, plugins, &waiter, (epoch, &stop), live)?;
     let host = Arc::new(host);
     let benchmark = &host.benchmark;
-    say_begin(&run, benchmark, live);
-    let observer = observe(&run, benchmark);
-    let cores = CoresOfServers::find(&run, benchmark, &waiter);
-    let cores_before = cores.now(&waiter);
+    print_start(&run, benchmark, live);
+    let observer = start_observer(&run, benchmark);
+    let cores = CoreCountScraper::discover(&run, benchmark, &waiter);
+    let cores_before = cores.scrape(&waiter);
     drop(setup);
 
-    let end = waiter.wait(end::play(&host, &run, &stop));
+    let outcome = waiter.block_on(execution::run_plugin(&host, &run, &stop));
     // An in-process simulator loses its objects when the process exits.
-    let cleaning = (!run.target.in_process_server()).then(|| CleanUp::of(&run.id));
-    let groups_left = host.finish_loads(&waiter, live);
-    let measured = epoch.elapsed();
+    let cleanup_guard = (!run.target.in_process_server()).then(|| CleanupGuard::for_run(&run.id));
+    let has_leftover_groups = host.finish_loads(&waiter, live);
+    let elapsed = epoch.elapsed();
     // Scrape before the cleanup, whose requests are not part of the benchmark.
     let server = observer.map_or_else(Default::default, |observer| {
-        crate::servers::results(&observer.finish(&stop), &Sent::default())
+        crate::servers::results(&observer.finish(&stop), &ClientRequests::default())
     });
     let window = (run.start, SystemTime::now());
 
-    let ended = end.report(&host);
-    let (phases, mut results, told) = host.reported.take(measured, ended);
+    let ended = outcome.report(&host);
+    let (phases, mut results, run_info) = host.recorder.take(elapsed, ended);
     retries::report(&host.session.retries().by_class(), &mut results);
     results.metrics.extend(server.metrics);
     results.findings.extend(server.findings);
-    let needed = access::needed_elsewhere(&host.session.gate().noted());
-    results.findings.extend(needed);
-    let mut facts = facts(&run, benchmark, &told);
+    let access_findings = access::simulator_access_finding(&host.session.gate().missing_grants());
+    results.findings.extend(access_findings);
+    let mut facts = run_facts(&run, benchmark, &run_info);
     facts.environment.extend(host.server_version.clone());
-    let mut whole = measured::report(&facts, &phases, results);
-    if benchmark.kperf.as_ref().is_some_and(|it| !it.raw_data) {
+    let mut report = report_builder::build(&facts, &phases, results);
+    if benchmark
+        .kperf
+        .as_ref()
+        .is_some_and(|kperf| !kperf.raw_data)
+    {
         // Only the kperf result needs the raw exchanges, because it lists every error.
-        whole.phases.iter_mut().for_each(|phase| phase.raw = None);
+        report.phases.iter_mut().for_each(|phase| phase.raw = None);
     }
 
     // The cleanup may take minutes, so save the results first.
     let mut is_kperf_written = true;
     if let Some(kperf) = &benchmark.kperf {
-        let cores = (&cores_before, &cores.now(&waiter));
-        if let Err(error) = write_kperf(&waiter, kperf, &facts, phases, &told, cores) {
-            live.say(&format!("cannot write the kperf result: {error:#}"));
-            live.say(&export::keep(&whole));
+        let cores = (&cores_before, &cores.scrape(&waiter));
+        if let Err(error) = write_kperf_result(&waiter, kperf, &facts, phases, &run_info, cores) {
+            live.print_message(&format!("cannot write the kperf result: {error:#}"));
+            live.print_message(&export::save_fallback_report(&report));
             is_kperf_written = false;
         }
     }
-    if cleaning.is_some() && !benchmark.dry_run {
-        run.checkpoint(&whole, "the cleanup");
+    if cleanup_guard.is_some() && !benchmark.dry_run {
+        run.checkpoint(&report, "the cleanup");
     }
-    let circumstances = Circumstances {
-        is_left_behind: host.clean_up(&waiter, live) || groups_left,
-        ..Circumstances::default()
+    let conclusion_inputs = ConclusionInputs {
+        has_leftovers: host.clean_up(&waiter, live) || has_leftover_groups,
+        ..ConclusionInputs::default()
     };
-    drop(cleaning);
-    whole.findings.splice(..0, host.reported.take_findings());
+    drop(cleanup_guard);
+    report.findings.splice(..0, host.recorder.take_findings());
 
     // A failed dry run prints only the reason for the failure.
-    run.job.summary_on_stderr |= benchmark.dry_run && !end.is_pass();
+    run.job.summary_on_stderr |= benchmark.dry_run && !outcome.is_pass();
     // Finish after the cleanup, which gives Prometheus time to scrape the end of the run.
-    let mut finished = run.finish(whole, window, &circumstances, &stop, live);
+    let mut finished = run.finish(report, window, &conclusion_inputs, &stop, live);
     if !is_kperf_written && finished.exit == Exit::Success {
         finished.exit = Exit::Output;
     }
-    if end.is_bad_config() {
+    if outcome.is_invalid_config() {
         finished.exit = Exit::Usage;
     }
-    if let Some(dry_run) = dry_run.filter(|_| end.is_pass()) {
+    if let Some(dry_run) = dry_run.filter(|_| outcome.is_pass()) {
         dry_run.report(&host, &stop)?;
     }
     Ok(finished)
@@ -200,61 +204,62 @@ fn is_own_simulator(run: &Run, benchmark: &Benchmark) -> bool {
     run.target.in_process_server() || placement.is_some_and(Placement::is_simulator)
 }
 
-fn say_begin(run: &Run, benchmark: &Benchmark, live: &Live) {
-    live.say(&format!("run {}: {}", run.id, benchmark.plugin.info().name));
+fn print_start(run: &Run, benchmark: &Benchmark, live: &LiveView) {
+    live.print_message(&format!("run {}: {}", run.id, benchmark.plugin.info().name));
     if let Some(granted) = &run.granted {
-        live.say(&format!(
+        live.print_message(&format!(
             "run {}: grants outside the run's namespaces: {granted}",
             run.id
         ));
     }
 }
 
-fn observe(run: &Run, benchmark: &Benchmark) -> Option<Observer> {
+fn start_observer(run: &Run, benchmark: &Benchmark) -> Option<Observer> {
     if benchmark.dry_run {
         return None;
     }
     let is_simulator = is_own_simulator(run, benchmark);
-    let mut observer = Observer::begin(&run.target.server, is_simulator, run.job.server)?;
-    observer.ready();
+    let mut observer = Observer::start(&run.target.server, is_simulator, run.job.server)?;
+    observer.wait_until_ready();
     Some(observer)
 }
 
 /// Scrapes the number of CPU cores of the API servers, which only the kperf result reports.
-struct CoresOfServers(Option<Scraper>);
+struct CoreCountScraper(Option<Scraper>);
 
-impl CoresOfServers {
-    fn find(run: &Run, benchmark: &Benchmark, waiter: &Waiter) -> Self {
-        let wanted = benchmark.kperf.as_ref();
-        Self(wanted.map(|_| waiter.wait(Scraper::find(&run.target.server))))
+impl CoreCountScraper {
+    fn discover(run: &Run, benchmark: &Benchmark, waiter: &BlockingRuntime) -> Self {
+        let kperf_result = benchmark.kperf.as_ref();
+        Self(kperf_result.map(|_| waiter.block_on(Scraper::discover(&run.target.server))))
     }
 
-    fn now(&self, waiter: &Waiter) -> Cores {
+    fn scrape(&self, waiter: &BlockingRuntime) -> Cores {
         let scraper = self.0.as_ref()?;
-        let cores = shutdown::with_grace(Duration::from_secs(2), kperf::cores(scraper));
-        waiter.wait(cores).flatten()
+        let cores =
+            shutdown::with_grace(Duration::from_secs(2), kperf_result::scrape_cores(scraper));
+        waiter.block_on(cores).flatten()
     }
 }
 
-fn facts(run: &Run, benchmark: &Benchmark, told: &RunInfo) -> RunFacts {
-    let mut told_facts = Vec::new();
-    told.add_to(&mut told_facts);
-    let mut facts = run.facts([&*benchmark.plugin].into_iter(), told_facts);
-    if !told.description.is_empty() {
-        facts.description.clone_from(&told.description);
+fn run_facts(run: &Run, benchmark: &Benchmark, run_info: &RunInfo) -> RunMetadata {
+    let mut plugin_facts = Vec::new();
+    run_info.add_to(&mut plugin_facts);
+    let mut facts = run.facts([&*benchmark.plugin].into_iter(), plugin_facts);
+    if !run_info.description.is_empty() {
+        facts.description.clone_from(&run_info.description);
     }
     facts
 }
 
-fn write_kperf(
-    waiter: &Waiter,
+fn write_kperf_result(
+    waiter: &BlockingRuntime,
     kperf: &KperfResult,
-    facts: &RunFacts,
+    facts: &RunMetadata,
     mut phases: Vec<MeasuredPhase>,
-    told: &RunInfo,
+    run_info: &RunInfo,
     cores: (&Cores, &Cores),
 ) -> anyhow::Result<()> {
     phases.retain(MeasuredPhase::is_load);
-    let loads = measured::report(facts, &phases, Results::default());
-    waiter.wait(kperf.write(loads, told, cores))
+    let load_report = report_builder::build(facts, &phases, ExtraResults::default());
+    waiter.block_on(kperf.write(load_report, run_info, cores))
 }

@@ -9,49 +9,49 @@
 use clap::{Parser, Subcommand};
 
 pub use self::{
-    load::{EngineArgs, LoadArgs},
+    load_flags::{EngineArgs, LoadArgs},
     target::TargetArgs,
 };
 use crate::{
-    input::duration::seconds_or_duration,
-    output::live::Live,
-    process::exit::{Exit, Failed},
+    input::duration::parse_seconds_or_duration,
+    output::live::LiveView,
+    process::exit::{Exit, ExitError},
 };
 
 pub mod affinity;
 pub mod audit;
 pub mod bench;
-pub mod benchmark;
+pub mod benchmark_flags;
 pub mod cleanup;
 pub mod cluster;
 pub mod compare;
+pub mod completions_and_man;
 pub mod config;
 pub mod data;
 pub mod grants;
-pub mod load;
+pub mod load_flags;
 mod log;
 pub mod merge;
 pub mod net;
 pub mod node_pool;
 pub mod output;
 pub mod plugin;
+pub mod preprocess;
 pub mod prometheus;
-pub mod reports;
+pub mod report_files;
 pub mod run;
 pub mod runner;
 pub mod runner_group;
-pub mod runners;
+pub mod runner_placement;
 pub mod search;
-pub mod server;
-pub mod shell;
+pub mod server_flags;
 pub mod sim;
 pub mod table;
 pub mod target;
 pub mod usage;
 pub mod validate;
-pub mod vc;
+pub mod virtual_cluster;
 pub mod warmup;
-pub mod words;
 
 /// Benchmarks for Kubernetes API servers and clusters, extensible with WebAssembly plugins.
 #[derive(Debug, Parser)]
@@ -101,7 +101,7 @@ pub enum Command {
     #[command(name = "virtualcluster", visible_alias = "vc")]
     Vc {
         #[command(subcommand)]
-        command: vc::VcCommand,
+        command: virtual_cluster::VirtualClusterCommand,
     },
     /// Populate a cluster with test objects, with kperf-compatible flags.
     Data {
@@ -120,15 +120,15 @@ pub enum Command {
     /// Run the simulator, an in-memory API server, until Ctrl-C.
     Sim(sim::SimArgs),
     /// Print a shell completion script.
-    Completions(shell::CompletionsArgs),
+    Completions(completions_and_man::CompletionsArgs),
     /// Print the man page, or write the man pages of all commands.
-    Man(shell::ManArgs),
+    Man(completions_and_man::ManArgs),
 }
 
 /// Initialises logging and runs the command.
-pub fn dispatch(cli: Cli) -> Result<Exit, Failed> {
-    log::start(cli.verbose, cli.plain);
-    let live = Live::new(cli.plain);
+pub fn dispatch(cli: Cli) -> Result<Exit, ExitError> {
+    log::init(cli.verbose, cli.plain);
+    let live = LiveView::new(cli.plain);
     match cli.command {
         Command::Run(args) => run::run(*args, live),
         Command::Search(args) => search::run(&args, &live),
@@ -141,18 +141,18 @@ pub fn dispatch(cli: Cli) -> Result<Exit, Failed> {
         Command::Compare(args) => compare::run(&args, &live),
         Command::Net { command } => net::run(command, &live),
         Command::Data { command } => data::run(command, &live),
-        Command::Vc { command } => vc::run(command, &live),
+        Command::Vc { command } => virtual_cluster::run(command, &live),
         Command::Warmup(args) => warmup::run(&args, &live),
         Command::Validate(args) => validate::run(&args, &live),
         Command::Plugin { command } => plugin::run(&command),
         Command::Sim(args) => sim::run(&args),
-        Command::Completions(args) => shell::completions(&args),
-        Command::Man(args) => shell::man(&args),
+        Command::Completions(args) => completions_and_man::completions(&args),
+        Command::Man(args) => completions_and_man::man(&args),
     }
 }
 
 /// Parses a non-negative rate per second.
-fn rate(text: &str) -> Result<f64, String> {
+fn parse_rate(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(rate) if rate.is_finite() && rate >= 0.0 => Ok(rate),
         _ => Err("expected a non-negative number".to_owned()),
@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn arguments_are_consistent() {
+    fn clap_definitions_are_consistent() {
         Cli::command().debug_assert();
     }
 }

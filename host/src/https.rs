@@ -7,7 +7,7 @@ use http::Uri;
 use http_body_util::Full;
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::{client::legacy::Client, rt::TokioExecutor};
-use kperf_cluster::target::dial::Dial;
+use kperf_cluster::target::dial::Dialer;
 use kperf_text::with_causes;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use rustls::{
@@ -18,15 +18,15 @@ use rustls::{
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use tower::ServiceExt as _;
 
-const CONNECT_WITHIN: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-pub(crate) type Https = Client<HttpsConnector<Dial>, Full<Bytes>>;
+pub(crate) type HttpsClient = Client<HttpsConnector<Dialer>, Full<Bytes>>;
 
 /// The CAs that a client trusts.
 pub(crate) enum Trust {
     /// The system's CAs, plus the given certificates. Respects `SSL_CERT_FILE`. Loading the system's CAs is slow.
-    Machine(Vec<CertificateDer<'static>>),
-    Authorities(RootCertStore),
+    System(Vec<CertificateDer<'static>>),
+    Custom(RootCertStore),
     /// Accepts any certificate.
     Unverified,
     /// Accepts no certificate, so the system's CAs are not loaded.
@@ -34,66 +34,68 @@ pub(crate) enum Trust {
 }
 
 /// Creates a client with a connection pool. No connection is opened before the first request.
-pub(crate) fn connections(trust: Trust) -> Result<Https, String> {
+pub(crate) fn build_client(trust: Trust) -> Result<HttpsClient, String> {
     Ok(Client::builder(TokioExecutor::new()).build(connector(trust)?))
 }
 
 /// Checks that a server can be reached, with TLS if the URL is https.
-pub(crate) async fn connect(to: Uri, trust: Trust) -> Result<(), String> {
-    let connected = connector(trust)?.oneshot(to).await;
+pub(crate) async fn connect(uri: Uri, trust: Trust) -> Result<(), String> {
+    let connected = connector(trust)?.oneshot(uri).await;
     connected.map(drop).map_err(|error| with_causes(&*error))
 }
 
-fn connector(trust: Trust) -> Result<HttpsConnector<Dial>, String> {
+fn connector(trust: Trust) -> Result<HttpsConnector<Dialer>, String> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()
         .map_err(|error| format!("cannot set up TLS: {error}"))?;
     let config = match trust {
-        Trust::Machine(more) => builder.with_root_certificates(machine_roots(more)?),
-        Trust::Authorities(roots) => builder.with_root_certificates(roots),
+        Trust::System(extra) => builder.with_root_certificates(system_roots(extra)?),
+        Trust::Custom(roots) => builder.with_root_certificates(roots),
         Trust::Unverified => builder
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(AnyCertificate(provider))),
+            .with_custom_certificate_verifier(Arc::new(InsecureVerifier(provider))),
         Trust::PlainHttp => builder.with_root_certificates(RootCertStore::empty()),
     };
     Ok(HttpsConnectorBuilder::new()
         .with_tls_config(config.with_no_client_auth())
         .https_or_http()
         .enable_http1()
-        .wrap_connector(Dial::by_environment(CONNECT_WITHIN)))
+        .wrap_connector(Dialer::from_env(CONNECT_TIMEOUT)))
 }
 
-fn machine_roots(more: Vec<CertificateDer<'static>>) -> Result<RootCertStore, String> {
-    let found = rustls_native_certs::load_native_certs();
+fn system_roots(extra: Vec<CertificateDer<'static>>) -> Result<RootCertStore, String> {
+    let native = rustls_native_certs::load_native_certs();
     let mut roots = RootCertStore::empty();
     // Some systems have certificates that cannot be parsed; ignore them.
-    roots.add_parsable_certificates(found.certs.into_iter().chain(more));
+    roots.add_parsable_certificates(native.certs.into_iter().chain(extra));
     if roots.is_empty() {
-        let why = found.errors.first().map(ToString::to_string);
-        let why = why.unwrap_or_else(|| "no certificates found".to_owned());
-        return Err(format!("cannot load the system's CA certificates: {why}"));
+        let reason = native.errors.first().map(ToString::to_string);
+        let reason = reason.unwrap_or_else(|| "no certificates found".to_owned());
+        return Err(format!(
+            "cannot load the system's CA certificates: {reason}"
+        ));
     }
     Ok(roots)
 }
 
 /// Returns whether the server responded to a TLS handshake with data that is not TLS.
-pub(crate) fn speaks_no_tls(error: &(dyn Error + 'static)) -> bool {
+pub(crate) fn is_non_tls_response(error: &(dyn Error + 'static)) -> bool {
     if let Some(rustls::Error::InvalidMessage(_)) = error.downcast_ref() {
         return true;
     }
     // An io::Error hides the error that it wraps, so unwrap it here.
-    let held = error
+    let inner = error
         .downcast_ref::<io::Error>()
         .and_then(io::Error::get_ref);
-    match held {
-        Some(held) => speaks_no_tls(held),
-        None => error.source().is_some_and(speaks_no_tls),
+    match inner {
+        Some(inner) => is_non_tls_response(inner),
+        None => error.source().is_some_and(is_non_tls_response),
     }
 }
 
 /// Encodes pairs for an `application/x-www-form-urlencoded` body or a URL query.
-pub(crate) fn form_encoded(form: &[(&str, String)]) -> String {
+pub(crate) fn form_encode(form: &[(&str, String)]) -> String {
     let pairs = form
         .iter()
         .map(|(key, value)| format!("{key}={}", utf8_percent_encode(value, NON_ALPHANUMERIC)));
@@ -102,9 +104,9 @@ pub(crate) fn form_encoded(form: &[(&str, String)]) -> String {
 
 /// Accepts any certificate, for flags such as `--prometheus-insecure-skip-tls-verify`.
 #[derive(Debug)]
-struct AnyCertificate(Arc<CryptoProvider>);
+struct InsecureVerifier(Arc<CryptoProvider>);
 
-impl ServerCertVerifier for AnyCertificate {
+impl ServerCertVerifier for InsecureVerifier {
     fn verify_server_cert(
         &self,
         _: &CertificateDer<'_>,

@@ -24,9 +24,9 @@
 
 pub mod benchmark;
 pub mod cli;
+pub mod driver;
 mod https;
 pub mod input;
-pub mod load;
 pub mod network;
 pub mod output;
 pub mod plugins;

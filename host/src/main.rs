@@ -17,12 +17,12 @@ fn main() -> ExitCode {
     if let Some(exit) = plugins::run_as_child() {
         return exit;
     }
-    open_files::allow_most();
+    open_files::raise_limit();
     match usage::parse(std::env::args_os()).map_or_else(Ok, dispatch) {
         Ok(exit) => exit.into(),
-        Err(failed) => {
-            terminal::say(format_args!("error: {failed}"));
-            failed.exit.into()
+        Err(error) => {
+            terminal::print_message(format_args!("error: {error}"));
+            error.exit.into()
         }
     }
 }

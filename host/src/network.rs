@@ -6,22 +6,22 @@
 use std::time::SystemTime;
 
 use kperf_network as net;
-use kperf_results::measured::RunFacts;
+use kperf_results::report_builder::RunMetadata;
 use kperf_runtime as runtime;
 
 mod conclusion;
-mod handover;
 mod measurement;
 mod progress;
+mod publisher;
 mod table;
 
 pub use conclusion::{Conclusion, conclude};
-pub use handover::{ProgressPublisher, ProgressSender, ProgressStore};
 pub use measurement::{
-    Axis, Limits, Measurement, MeasurementError, Prepared, load_tool, result_name,
+    Axis, Measurement, MeasurementError, PassCriteria, PreparedMeasurement, load_tool, result_name,
 };
 pub use progress::progress_line;
-pub use table::table;
+pub use publisher::{ProgressPublisher, ProgressSender, ProgressStore};
+pub use table::render_tables;
 
 /// Adapts a tool plugin to the orchestrator's `Tool` trait.
 pub struct PluginTool(pub runtime::Tool);
@@ -33,8 +33,8 @@ impl net::Tool for PluginTool {
             .plan(server_host)
             .map_err(|error| net::ToolError::new("plan", error.to_string()))?;
         Ok(net::Plan {
-            server: command(plan.server),
-            client: command(plan.client),
+            server: to_net_command(plan.server),
+            client: to_net_command(plan.client),
             ready: plan.ready,
             min_time_limit_ms: plan.min_time_limit_ms,
             main_metric: plan.main_metric,
@@ -82,11 +82,11 @@ impl net::Tool for PluginTool {
     }
 }
 
-fn command(command: runtime::ToolCommand) -> net::Command {
+fn to_net_command(to_net_command: runtime::ToolCommand) -> net::Command {
     net::Command {
-        program: command.program,
-        arguments: command.arguments,
-        environment: command
+        program: to_net_command.program,
+        arguments: to_net_command.arguments,
+        environment: to_net_command
             .environment
             .into_iter()
             .map(|label| (label.key, label.value))
@@ -96,19 +96,19 @@ fn command(command: runtime::ToolCommand) -> net::Command {
 
 /// Builds the facts of a network run. `server` describes where it ran. `plugin` is `None` for results that are read
 /// from a file.
-pub fn facts(
+pub fn run_facts(
     run_id: String,
     start: SystemTime,
     plugin: Option<&runtime::Plugin>,
     server: &str,
-) -> RunFacts {
-    RunFacts {
+) -> RunMetadata {
+    RunMetadata {
         run_id,
         description: String::new(),
         labels: Vec::new(),
         server: server.to_owned(),
         environment: crate::run::environment(server),
-        plugins: crate::run::plugin_uses(plugin.into_iter()),
+        plugins: crate::run::describe_plugins(plugin.into_iter()),
         start,
     }
 }

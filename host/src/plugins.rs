@@ -7,7 +7,7 @@ use std::{
 };
 
 use anyhow::{Context as _, bail};
-use kperf_cluster::api::parcel::sha256;
+use kperf_cluster::api::chunked_payload::sha256;
 use kperf_runtime::{Limits, Plugin, Runtime, RuntimeConfig};
 
 /// Third-party plugins are compiled and validated in child processes of this program, so `main` calls this first.
@@ -16,14 +16,14 @@ pub use kperf_runtime::run_as_child;
 pub mod component;
 pub mod files;
 pub mod lock;
-mod nearby;
 pub mod published;
 pub(crate) mod registry;
+mod suggest;
 
 use self::registry::Reference;
 use crate::{
     process::regular_file,
-    terminal::{self, closest::closest},
+    terminal::{self, suggest::closest_match},
 };
 
 /// Resolves and loads plugins. Each component is loaded once.
@@ -31,16 +31,16 @@ pub struct Plugins {
     runtime: Runtime,
     loaded: HashMap<String, Arc<Plugin>>,
     /// Digests of the loaded built-in plugins.
-    bundled: HashSet<String>,
+    builtin_digests: HashSet<String>,
 }
 
 /// A component that has been resolved but not loaded.
 #[derive(Debug)]
-pub struct Found {
+pub struct ResolvedComponent {
     /// The path, built-in name or reference, for messages.
     pub label: String,
     pub bytes: Vec<u8>,
-    pub bundled: bool,
+    pub is_builtin: bool,
     /// For a component from a registry: the reference by digest, which always resolves to the same bytes.
     pub reference: Option<String>,
 }
@@ -62,10 +62,10 @@ impl Plugins {
     fn with_limits(limits: Limits) -> anyhow::Result<Self> {
         let runtime = Runtime::new(RuntimeConfig {
             cache_dir: cache_dir(),
-            child_program: Some(this_program()),
+            child_program: Some(current_executable()),
             before_long_compilation: Some(|label, bytes| {
                 let size = kperf_text::bytes(bytes as u64);
-                terminal::say(format_args!(
+                terminal::print_message(format_args!(
                     "compiling plugin {label} ({size}); this takes a while on first use"
                 ));
             }),
@@ -74,7 +74,7 @@ impl Plugins {
         Ok(Self {
             runtime,
             loaded: HashMap::new(),
-            bundled: HashSet::new(),
+            builtin_digests: HashSet::new(),
         })
     }
 
@@ -83,20 +83,21 @@ impl Plugins {
         if let Some(plugin) = self.loaded.get(name) {
             return Ok(Arc::clone(plugin));
         }
-        let found = find(name)?;
-        if !found.bundled && kperf_plugins::find(&found.label).is_some() {
-            terminal::say(format_args!(
+        let component = resolve(name)?;
+        if !component.is_builtin && kperf_plugins::find(&component.label).is_some() {
+            terminal::print_message(format_args!(
                 "plugin {}: using the file with this name instead of the built-in plugin",
-                found.label
+                component.label
             ));
         }
-        let plugin = if found.bundled {
-            self.runtime.load_bundled(&found.label, &found.bytes)
+        let plugin = if component.is_builtin {
+            self.runtime
+                .load_builtin(&component.label, &component.bytes)
         } else {
-            self.runtime.load(&found.label, &found.bytes)
+            self.runtime.load(&component.label, &component.bytes)
         }?;
-        if found.bundled {
-            self.bundled.insert(plugin.sha256().to_owned());
+        if component.is_builtin {
+            self.builtin_digests.insert(plugin.sha256().to_owned());
         }
         self.loaded.insert(name.to_owned(), Arc::clone(&plugin));
         Ok(plugin)
@@ -105,9 +106,9 @@ impl Plugins {
     /// Loads a plugin that is named on the command line, unless a lock file pins it to other content.
     pub fn load_argument(&mut self, name: &str) -> anyhow::Result<Arc<Plugin>> {
         let plugin = self.load(name)?;
-        let place = unpinned(name);
+        let unpinned_name = strip_digest(name);
         // Any other name selects a built-in plugin, regardless of the files that exist.
-        if place.contains('/') || place.ends_with(".wasm") {
+        if unpinned_name.contains('/') || unpinned_name.ends_with(".wasm") {
             lock::check_argument(name, plugin.sha256())?;
         }
         Ok(plugin)
@@ -115,13 +116,13 @@ impl Plugins {
 
     /// Plugins that are not built in need grants for their API requests.
     #[must_use]
-    pub fn is_bundled(&self, plugin: &Plugin) -> bool {
-        self.bundled.contains(plugin.sha256())
+    pub fn is_builtin(&self, plugin: &Plugin) -> bool {
+        self.builtin_digests.contains(plugin.sha256())
     }
 }
 
 /// Separates the name of a plugin from its expected digest.
-const PIN: &str = "@sha256:";
+const DIGEST_SEPARATOR: &str = "@sha256:";
 
 /// Resolves a plugin name from the user to a component.
 ///
@@ -134,29 +135,29 @@ const PIN: &str = "@sha256:";
 ///
 /// Any name can be followed by `@sha256:` and a digest; a component with different content is then rejected. For a
 /// registry, this is the digest of the manifest, as in other OCI tools.
-pub fn find(name: &str) -> anyhow::Result<Found> {
+pub fn resolve(name: &str) -> anyhow::Result<ResolvedComponent> {
     if is_reference(name) {
         let reference: Reference = name.parse()?;
-        let kept = cache_dir().map(|folder| folder.join("registry"));
-        let fetched = registry::fetch(&reference, kept)?;
-        return Ok(Found {
+        let registry_cache = cache_dir().map(|directory| directory.join("registry"));
+        let fetched = registry::fetch(&reference, registry_cache)?;
+        return Ok(ResolvedComponent {
             label: reference.to_string(),
             bytes: fetched.component.clone(),
-            bundled: false,
-            reference: Some(reference.at(&fetched.digest).to_string()),
+            is_builtin: false,
+            reference: Some(reference.with_digest(&fetched.digest).to_string()),
         });
     }
-    let place = unpinned(name);
-    let found = find_unpinned(place)?;
-    if let Some((_, pinned)) = name.split_once(PIN) {
-        let digest = sha256(&found.bytes);
-        if !digest.eq_ignore_ascii_case(pinned) {
+    let unpinned_name = strip_digest(name);
+    let component = resolve_local(unpinned_name)?;
+    if let Some((_, expected)) = name.split_once(DIGEST_SEPARATOR) {
+        let digest = sha256(&component.bytes);
+        if !digest.eq_ignore_ascii_case(expected) {
             bail!(
-                "plugin {place} does not match its pinned digest: expected sha256:{pinned}, found sha256:{digest}"
+                "plugin {unpinned_name} does not match its pinned digest: expected sha256:{expected}, found sha256:{digest}"
             );
         }
     }
-    Ok(found)
+    Ok(component)
 }
 
 /// Returns whether `name` refers to a plugin in a registry.
@@ -166,81 +167,86 @@ pub fn is_reference(name: &str) -> bool {
 }
 
 /// Appends the expected SHA-256 digest to a plugin name.
-pub fn pinned(name: &str, digest: &str) -> String {
+pub fn with_digest(name: &str, digest: &str) -> String {
     let digest = digest.strip_prefix("sha256:").unwrap_or(digest);
-    format!("{name}{PIN}{digest}")
+    format!("{name}{DIGEST_SEPARATOR}{digest}")
 }
 
 /// Removes the digest from a plugin name.
-pub fn unpinned(name: &str) -> &str {
-    name.split_once(PIN).map_or(name, |(place, _)| place)
+pub fn strip_digest(name: &str) -> &str {
+    name.split_once(DIGEST_SEPARATOR)
+        .map_or(name, |(base, _)| base)
 }
 
 /// The interfaces that a plugin exports or imports, such as `kperf:workload/generator@0.1.0`.
 pub fn interfaces(plugin: &Plugin, exported: bool) -> Vec<String> {
-    let all = plugin.inspection().interfaces.iter();
-    all.filter(|interface| interface.exported == exported)
+    let interfaces = plugin.inspection().interfaces.iter();
+    interfaces
+        .filter(|interface| interface.exported == exported)
         .map(|interface| format!("{}@{}", interface.name, interface.version))
         .collect()
 }
 
-fn find_unpinned(place: &str) -> anyhow::Result<Found> {
-    let path = Path::new(place);
-    let is_path = place.contains('/');
-    if (is_path || place.ends_with(".wasm")) && path.is_file() {
-        let most_bytes = Limits::default().component_bytes;
+fn resolve_local(name: &str) -> anyhow::Result<ResolvedComponent> {
+    let path = Path::new(name);
+    let is_path = name.contains('/');
+    if (is_path || name.ends_with(".wasm")) && path.is_file() {
+        let max_bytes = Limits::default().component_bytes;
         let bytes = path
             .canonicalize()
-            .and_then(|path| regular_file::read(&path, most_bytes))
-            .with_context(|| format!("cannot read plugin file {place}"))?;
-        return Ok(Found {
-            label: place.to_owned(),
+            .and_then(|path| regular_file::read(&path, max_bytes))
+            .with_context(|| format!("cannot read plugin file {name}"))?;
+        return Ok(ResolvedComponent {
+            label: name.to_owned(),
             bytes,
-            bundled: false,
+            is_builtin: false,
             reference: None,
         });
     }
     if is_path {
-        let first = place.split('/').next().unwrap_or_default();
+        let first = name.split('/').next().unwrap_or_default();
         if first.trim_matches('.').contains(['.', ':']) {
-            bail!("plugin file {place} not found; for a plugin in a registry, use oci://{place}");
+            bail!("plugin file {name} not found; for a plugin in a registry, use oci://{name}");
         }
-    } else if let Some(bundled) = kperf_plugins::find(place) {
-        return Ok(Found {
-            label: bundled.name.to_owned(),
-            bytes: bundled.wasm(),
-            bundled: true,
+    } else if let Some(builtin) = kperf_plugins::find(name) {
+        return Ok(ResolvedComponent {
+            label: builtin.name.to_owned(),
+            bytes: builtin.wasm(),
+            is_builtin: true,
             reference: None,
         });
     }
     if path.is_file() {
-        bail!("unknown built-in plugin `{place}`; to use the file, write ./{place}");
+        bail!("unknown built-in plugin `{name}`; to use the file, write ./{name}");
     }
-    if let Some(built) = nearby::built(path) {
-        let built = Path::new(".").join(built).components().collect::<PathBuf>();
+    if let Some(suggestion) = suggest::similar_component(path) {
+        let suggestion = Path::new(".")
+            .join(suggestion)
+            .components()
+            .collect::<PathBuf>();
         bail!(
-            "plugin file {place} not found; did you mean {}?",
-            built.display()
+            "plugin file {name} not found; did you mean {}?",
+            suggestion.display()
         );
     }
     if is_path {
-        bail!("plugin file {place} not found");
+        bail!("plugin file {name} not found");
     }
     let names: Vec<_> = kperf_plugins::all()
         .iter()
-        .map(|bundled| bundled.name)
+        .map(|builtin| builtin.name)
         .collect();
-    if let Some(meant) = closest(place, names.iter().copied()) {
-        bail!("unknown plugin `{place}`: did you mean `{meant}`?");
+    if let Some(suggestion) = closest_match(name, names.iter().copied()) {
+        bail!("unknown plugin `{name}`: did you mean `{suggestion}`?");
     }
     bail!(
-        "unknown plugin `{place}`: no such file or built-in plugin; the built-in plugins are {}",
+        "unknown plugin `{name}`: no such file or built-in plugin; the built-in plugins are {}",
         names.join(", ")
     )
 }
 
 /// The path of this program. Prefers `/proc/self/exe`, which works even if the file was replaced or removed.
-fn this_program() -> PathBuf {
+fn current_executable() -> PathBuf {
     let link = PathBuf::from("/proc/self/exe");
     if link.exists() {
         link

@@ -6,18 +6,18 @@
 //!
 //! Once the first request is sent, no measurement is lost: the report is built and exported even if a later step fails.
 
-mod begin;
 mod dry_run;
 mod finish;
 pub mod job;
-mod load;
+mod load_test;
 pub mod signals;
+mod start;
 mod thresholds;
 
 pub use self::{
-    begin::{Run, environment, plugin_uses},
     dry_run::{preview_load, validate_load},
-    finish::{Finished, deliver},
-    load::{GroupMember, run_load, run_load_with},
+    finish::{FinishedRun, conclude_and_export},
+    load_test::{GroupMember, run_load, run_load_with},
+    start::{Run, describe_plugins, environment},
     thresholds::evaluate_thresholds,
 };

@@ -11,23 +11,23 @@
 //! from async code, except [`prepare`], which compiles plugins, and [`pod`], which is a separate process.
 
 mod local;
-mod needs;
-mod outcome;
+mod permissions;
 mod placement;
 pub mod pod;
 mod prepare;
+mod result;
 mod running;
 mod uri;
 
 pub use local::{LocalTarget, start_locally};
-pub use outcome::{Line, Outcome};
 pub use placement::Placement;
 pub use prepare::{Group, GroupOptions, prepare};
-pub use running::{Running, start_in_cluster};
+pub use result::{GroupResult, RunnerStatus};
+pub use running::{RunningGroup, start_in_cluster};
 pub use uri::{SpecUri, SpecUriError};
 
 /// Converts text to a valid prefix of a Kubernetes name. Returns `fallback` if the text has no letter.
-pub(crate) fn as_name(text: &str, max_bytes: usize, by_default: &str) -> String {
+pub(crate) fn to_name_prefix(text: &str, max_bytes: usize, fallback: &str) -> String {
     let text = text.to_lowercase();
     let name: String = text
         .chars()
@@ -36,7 +36,7 @@ pub(crate) fn as_name(text: &str, max_bytes: usize, by_default: &str) -> String 
         .take(max_bytes)
         .collect();
     match name.as_str() {
-        "" => by_default.to_owned(),
+        "" => fallback.to_owned(),
         _ => name,
     }
 }

@@ -14,19 +14,19 @@
 //! of a run.
 
 pub mod classify;
-mod disagree;
-mod measures;
-mod observe;
+mod client_requests;
+mod discrepancies;
+mod observer;
 pub mod prometheus;
-mod sent;
+mod report_metrics;
 
 use std::time::Duration;
 
-use kperf_cluster::server_metrics::Changes;
+use kperf_cluster::server_metrics::ScrapeDelta;
 use kperf_report::{self as report, Severity};
 
-pub use observe::{Observed, Observer, Point};
-pub use sent::Sent;
+pub use client_requests::ClientRequests;
+pub use observer::{Observations, Observer, Point};
 
 /// When to scrape the metrics of the API servers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -34,17 +34,17 @@ pub enum ServerMetrics {
     #[default]
     Off,
     /// Before and after the run, if the server allows it.
-    Ends {
+    BeforeAndAfter {
         /// Whether the user requested the metrics. If so, missing metrics cause a warning.
-        asked: bool,
+        explicit: bool,
     },
     /// Before, after, and at intervals in between.
-    Every(Duration),
+    Periodic(Duration),
 }
 
 impl ServerMetrics {
-    pub(crate) fn asked(self) -> bool {
-        !matches!(self, Self::Off | Self::Ends { asked: false })
+    pub(crate) fn is_explicit(self) -> bool {
+        !matches!(self, Self::Off | Self::BeforeAndAfter { explicit: false })
     }
 }
 
@@ -57,22 +57,25 @@ pub struct ServerResults {
 }
 
 /// Converts the scrapes to report metrics, and compares them with the client's measurements where those are available.
-pub fn results(observed: &Observed, sent: &Sent) -> ServerResults {
-    let mut findings = disagree::of_looks(observed);
-    findings.extend(disagree::of_loads(observed, sent));
+pub fn results(observations: &Observations, client_requests: &ClientRequests) -> ServerResults {
+    let mut findings = discrepancies::scrape_findings(observations);
+    findings.extend(discrepancies::compare_with_client(
+        observations,
+        client_requests,
+    ));
     ServerResults {
-        metrics: measures::metrics(observed),
+        metrics: report_metrics::build(observations),
         findings,
     }
 }
 
 /// Converts the changes between two scrapes to report metrics.
-pub(crate) fn metrics(changes: Changes) -> Vec<report::Metric> {
-    measures::metrics(&Observed {
+pub(crate) fn metrics_from_changes(changes: ScrapeDelta) -> Vec<report::Metric> {
+    report_metrics::build(&Observations {
         changes,
         // Omits memory metrics, which may describe this process.
         in_process: true,
-        ..Observed::default()
+        ..Observations::default()
     })
 }
 

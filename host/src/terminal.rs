@@ -24,14 +24,14 @@ use std::{
 
 use anyhow::Context as _;
 use kperf_report::Severity;
-use kperf_results::terminal::SIMULATED;
+use kperf_results::terminal::SIMULATOR_NOTICE;
 use kperf_text as text;
 use nix::libc;
 
-use crate::process::exit::{Exit, Failed, OrExit as _};
+use crate::process::exit::{Exit, ExitError, OrExit as _};
 
-pub(crate) mod closest;
 pub mod full_screen;
+pub(crate) mod suggest;
 
 /// Returns whether standard error may show progress bars and colours. `plain` and `NO_COLOR` disable them.
 pub fn has_colours(plain: bool) -> bool {
@@ -45,14 +45,14 @@ pub fn is_stderr_terminal() -> bool {
 
 /// Prints a message on standard error. `eprintln!` would panic once the reader is gone, as in `2>&1 | head -1`, and the
 /// panic would leave objects in the cluster.
-pub fn say(text: impl fmt::Display) {
-    let text = message(&text.to_string()) + "\n";
+pub fn print_message(text: impl fmt::Display) {
+    let text = format_message(&text.to_string()) + "\n";
     write(text.as_bytes()).ok();
 }
 
 /// Prints a warning on standard error.
 pub fn warn(text: impl fmt::Display) {
-    say(format_warning(text));
+    print_message(format_warning(text));
 }
 
 /// Adds the prefix that all warnings share.
@@ -62,7 +62,7 @@ pub(crate) fn format_warning(text: impl fmt::Display) -> String {
 
 /// Writes to standard error. In full-screen mode, the text is buffered until that mode ends.
 fn write(text: &[u8]) -> io::Result<()> {
-    if full_screen::keep(&String::from_utf8_lossy(text)) {
+    if full_screen::try_buffer(&String::from_utf8_lossy(text)) {
         return Ok(());
     }
     io::stderr().write_all(text)
@@ -70,11 +70,11 @@ fn write(text: &[u8]) -> io::Result<()> {
 
 /// The writer for log lines.
 #[derive(Debug)]
-pub struct Log;
+pub struct LogWriter;
 
-impl io::Write for Log {
+impl io::Write for LogWriter {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        let text = without_commands(&String::from_utf8_lossy(line));
+        let text = neutralise_ci_commands(&String::from_utf8_lossy(line));
         write(text.as_bytes()).map(|()| line.len())
     }
 
@@ -85,38 +85,38 @@ impl io::Write for Log {
 
 /// Prints human-readable text on standard output, or on standard error if standard output carries data. A closed pipe
 /// or terminal is not an error; a full disk is.
-pub fn print(text: &str, on_stderr: bool) -> Result<(), Failed> {
-    let text = without_commands(&text::printable(text));
+pub fn print(text: &str, on_stderr: bool) -> Result<(), ExitError> {
+    let text = neutralise_ci_commands(&text::printable(text));
     if on_stderr {
         io::stderr().write_all(text.as_bytes()).ok();
         return Ok(());
     }
-    unless_closed(io::stdout().write_all(text.as_bytes()))
+    ignore_closed_stdout(io::stdout().write_all(text.as_bytes()))
 }
 
 /// Prints the summary of a measurement like [`print_report`]. The first paragraph is the result. On a terminal, the
 /// result is moved to the end, next to the prompt.
-pub fn summary(text: &str, on_stderr: bool) -> bool {
+pub fn print_summary(text: &str, on_stderr: bool) -> bool {
     let is_terminal = if on_stderr {
         io::stderr().is_terminal()
     } else {
         io::stdout().is_terminal()
     };
     if is_terminal {
-        report(&answer_last(text), on_stderr)
+        print_report(&move_result_last(text), on_stderr)
     } else {
-        report(text, on_stderr)
+        print_report(text, on_stderr)
     }
 }
 
-fn answer_last(text: &str) -> String {
-    let (target, all) = match text.strip_prefix(SIMULATED) {
-        Some(all) => (format!("{SIMULATED}\n\n"), all.trim_start()),
+fn move_result_last(text: &str) -> String {
+    let (target, body) = match text.strip_prefix(SIMULATOR_NOTICE) {
+        Some(body) => (format!("{SIMULATOR_NOTICE}\n\n"), body.trim_start()),
         None => (String::new(), text),
     };
-    match all.split_once("\n\n") {
-        Some((answer, rest)) if !rest.is_empty() => {
-            format!("{target}{}\n\n{answer}\n", rest.trim_end())
+    match body.split_once("\n\n") {
+        Some((result, rest)) if !rest.is_empty() => {
+            format!("{target}{}\n\n{result}\n", rest.trim_end())
         }
         _ => text.to_owned(),
     }
@@ -124,15 +124,15 @@ fn answer_last(text: &str) -> String {
 
 /// Prints a result, and reports a write error on standard error. Returns false on failure instead of an error, because
 /// the result's own exit code may take precedence.
-pub fn report(text: &str, on_stderr: bool) -> bool {
+pub fn print_report(text: &str, on_stderr: bool) -> bool {
     let printed = print(text, on_stderr);
-    if let Err(failed) = &printed {
-        say(format_args!("output: {failed}"));
+    if let Err(error) = &printed {
+        print_message(format_args!("output: {error}"));
     }
     printed.is_ok()
 }
 
-fn unless_closed(written: io::Result<()>) -> Result<(), Failed> {
+fn ignore_closed_stdout(written: io::Result<()>) -> Result<(), ExitError> {
     match written {
         Err(error) if !is_closed(&error) => Err(error)
             .context("cannot write to standard output")
@@ -146,15 +146,15 @@ fn unless_closed(written: io::Result<()>) -> Result<(), Failed> {
 fn is_closed(error: &io::Error) -> bool {
     let is_device = || {
         let stdout = io::stdout().as_fd().try_clone_to_owned()?;
-        let found = File::from(stdout).metadata()?;
-        io::Result::Ok(found.file_type().is_char_device())
+        let metadata = File::from(stdout).metadata()?;
+        io::Result::Ok(metadata.file_type().is_char_device())
     };
     error.kind() == io::ErrorKind::BrokenPipe
         || error.raw_os_error() == Some(libc::EIO) && is_device().unwrap_or(false)
 }
 
 /// Writes machine-readable data to standard output, sanitised if that is a terminal. A closed pipe is not an error.
-pub fn write_data(data: impl AsRef<[u8]>) -> Result<(), Failed> {
+pub fn write_data(data: impl AsRef<[u8]>) -> Result<(), ExitError> {
     let data = data.as_ref();
     let mut stdout = io::stdout().lock();
     let written = if stdout.is_terminal() {
@@ -162,12 +162,12 @@ pub fn write_data(data: impl AsRef<[u8]>) -> Result<(), Failed> {
     } else {
         stdout.write_all(data)
     };
-    unless_closed(written)
+    ignore_closed_stdout(written)
 }
 
 /// CI runners execute commands that appear in logs, whoever printed them: GitHub's `##[set-output name=x]y` anywhere in
 /// a line and `::set-output name=x::y` at its start, and Azure's `##vso[…]`.
-fn without_commands(text: &str) -> String {
+fn neutralise_ci_commands(text: &str) -> String {
     let text = text
         .replace("##[", "#\u{fffd}[")
         .replace("##vso[", "#\u{fffd}vso[");
@@ -182,8 +182,8 @@ fn without_commands(text: &str) -> String {
 }
 
 /// Sanitises a message, and indents all lines after the first so that they cannot be mistaken for separate messages.
-pub(crate) fn message(text: &str) -> String {
-    let text = without_commands(&text::printable(text));
+pub(crate) fn format_message(text: &str) -> String {
+    let text = neutralise_ci_commands(&text::printable(text));
     let mut lines = text.trim_end().split('\n');
     let mut message = lines.next().unwrap_or_default().to_owned();
     for line in lines {

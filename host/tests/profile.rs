@@ -16,9 +16,9 @@ use std::{
 
 use jiff::SignedDuration;
 use kperf_host::input::profile::{
-    self, ContentType, KeyError, PluginRef, Profile, ProfileError, Resolved, Spec,
+    self, ContentType, KeyError, LoadSpec, PluginRef, Profile, ProfileError, ResolvedProfile,
 };
-use kperf_load::plan::Pace;
+use kperf_load::config::Pacing;
 use serde_json::json;
 
 fn directory() -> PathBuf {
@@ -26,39 +26,43 @@ fn directory() -> PathBuf {
 }
 
 /// Runs a case. Returns the extension and the content of its golden file.
-fn outcome(path: &Path) -> (&'static str, String) {
+fn render_case(path: &Path) -> (&'static str, String) {
     let name = path.file_name().unwrap().to_str().unwrap();
     let lenient = name.ends_with(".lenient.yaml");
-    let result = profile::read(path, lenient).and_then(|read| {
-        let resolved = read.profile.resolve()?;
-        let warnings = read.warnings.iter().chain(&resolved.warnings);
+    let result = profile::read(path, lenient).and_then(|parsed| {
+        let resolved = parsed.profile.resolve()?;
+        let warnings = parsed.warnings.iter().chain(&resolved.warnings);
         let warnings: String = warnings
             .map(|warning| format!("# warning: {warning}\n"))
             .collect();
-        let yaml = read.profile.to_yaml(&resolved).unwrap();
+        let yaml = parsed.profile.to_yaml(&resolved).unwrap();
 
         // The normal form must round-trip unchanged.
-        let again = profile::parse(&yaml, path, false)?.profile;
-        let again_resolved = again.resolve()?;
+        let reparsed = profile::parse(&yaml, path, false)?.profile;
+        let reparsed_resolved = reparsed.resolve()?;
         let configs = |profile: &Profile| -> Vec<_> {
             let entries = profile.specs.iter().flat_map(|spec| &spec.entries);
             entries
                 .map(|entry| (entry.shares, entry.plugin.clone(), entry.config.clone()))
                 .collect()
         };
-        assert_eq!(configs(&read.profile), configs(&again), "{name}");
-        assert_eq!(again.to_yaml(&again_resolved).unwrap(), yaml, "{name}");
+        assert_eq!(configs(&parsed.profile), configs(&reparsed), "{name}");
+        assert_eq!(
+            reparsed.to_yaml(&reparsed_resolved).unwrap(),
+            yaml,
+            "{name}"
+        );
         Ok(warnings + &yaml)
     });
-    let folder = format!("{}/", directory().display());
+    let prefix = format!("{}/", directory().display());
     match result {
-        Ok(text) => ("norm", text.replace(&folder, "")),
-        Err(error) => ("err", format!("{error}\n").replace(&folder, "")),
+        Ok(text) => ("norm", text.replace(&prefix, "")),
+        Err(error) => ("err", format!("{error}\n").replace(&prefix, "")),
     }
 }
 
 #[test]
-fn every_case_comes_to_what_stands_beside_it() {
+fn profiles_match_golden_files() {
     let mut cases: Vec<_> = fs::read_dir(directory())
         .unwrap()
         .map(|entry| entry.unwrap().path())
@@ -69,36 +73,36 @@ fn every_case_comes_to_what_stands_beside_it() {
         .collect();
     cases.sort();
     assert!(cases.len() > 30);
-    let mut wrong = Vec::new();
+    let mut mismatches = Vec::new();
     for path in cases {
-        let (extension, text) = outcome(&path);
-        let beside = path.with_extension(extension);
+        let (extension, text) = render_case(&path);
+        let golden = path.with_extension(extension);
         let other = path.with_extension(if extension == "err" { "norm" } else { "err" });
         if std::env::var_os("UPDATE_PROFILES").is_some() {
-            fs::write(&beside, &text).unwrap();
+            fs::write(&golden, &text).unwrap();
             let _ = fs::remove_file(&other);
         }
-        if other.exists() || fs::read_to_string(&beside).ok().as_deref() != Some(&text) {
-            wrong.push(format!("{}\n{text}", beside.display()));
+        if other.exists() || fs::read_to_string(&golden).ok().as_deref() != Some(&text) {
+            mismatches.push(format!("{}\n{text}", golden.display()));
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
 }
 
 #[test]
-fn the_examples_are_valid() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/profiles");
-    let mut read = 0;
-    for entry in fs::read_dir(folder).unwrap() {
+fn example_profiles_are_valid() {
+    let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/profiles");
+    let mut count = 0;
+    for entry in fs::read_dir(examples).unwrap() {
         let path = entry.unwrap().path();
         let profile = profile::read(&path, false)
             .unwrap_or_else(|error| panic!("{error}"))
             .profile;
         let resolved = profile.resolve().unwrap();
         assert!(resolved.warnings.is_empty(), "{}", path.display());
-        read += 1;
+        count += 1;
     }
-    assert_eq!(read, 4);
+    assert_eq!(count, 4);
 }
 
 fn one_spec(fields: &str) -> Profile {
@@ -108,7 +112,7 @@ fn one_spec(fields: &str) -> Profile {
         .profile
 }
 
-fn with_flags(mut profile: Profile, flags: Spec) -> Result<Resolved, ProfileError> {
+fn with_flags(mut profile: Profile, flags: LoadSpec) -> Result<ResolvedProfile, ProfileError> {
     profile.flags = flags;
     profile.resolve()
 }
@@ -118,7 +122,7 @@ fn flags_override_the_only_spec() {
     let profile = one_spec(
         "rate: 5, duration: 60, conns: 2, client: 3, contentType: protobuf, maxRetries: 1,",
     );
-    let flags = Spec {
+    let flags = LoadSpec {
         rate: Some(7.5),
         duration: Some(SignedDuration::from_millis(1500)),
         conns: Some(4),
@@ -126,13 +130,13 @@ fn flags_override_the_only_spec() {
         content_type: Some(ContentType::Json),
         disable_http2: Some(true),
         max_retries: Some(9),
-        ..Spec::default()
+        ..LoadSpec::default()
     };
     let resolved = with_flags(profile, flags).unwrap();
     let phase = &resolved.phases[0];
     assert_eq!(
-        (phase.pace, phase.total, phase.clients, phase.max_retries),
-        (Pace::new(7.5), None, 8, 9)
+        (phase.pacing, phase.total, phase.clients, phase.max_retries),
+        (Pacing::new(7.5), None, 8, 9)
     );
     assert_eq!(phase.duration, Some(Duration::from_millis(1500)));
     assert_eq!(
@@ -147,21 +151,21 @@ fn flags_override_the_only_spec() {
 }
 
 #[test]
-fn a_total_wins_over_a_duration_wherever_they_come_from() {
+fn total_overrides_duration_from_file_or_flag() {
     for (fields, flags, total) in [
         (
             "total: 7,",
-            Spec {
+            LoadSpec {
                 duration: Some(SignedDuration::from_secs(60)),
-                ..Spec::default()
+                ..LoadSpec::default()
             },
             7,
         ),
         (
             "duration: 60,",
-            Spec {
+            LoadSpec {
                 total: Some(9),
-                ..Spec::default()
+                ..LoadSpec::default()
             },
             9,
         ),
@@ -183,43 +187,43 @@ fn a_total_wins_over_a_duration_wherever_they_come_from() {
 
 /// Values that would exhaust memory or ports are rejected before the run.
 #[test]
-fn too_many_connections_and_clients_are_refused() {
+fn rejects_too_many_connections_and_clients() {
     let message = one_spec("conns: 4000000000, client: 4000000000,")
         .resolve()
         .unwrap_err()
         .to_string();
-    for says in [
+    for expected in [
         "conns must be at most 100000: 4000000000",
         "client must be at most 1000000: 4000000000",
     ] {
-        assert!(message.contains(says), "{message}");
+        assert!(message.contains(expected), "{message}");
     }
-    let most = one_spec("conns: 100000, client: 1000000,").resolve();
-    assert_eq!(most.unwrap().conns, 100_000);
+    let at_limit = one_spec("conns: 100000, client: 1000000,").resolve();
+    assert_eq!(at_limit.unwrap().conns, 100_000);
 }
 
 #[test]
-fn zeros_and_bad_rates_of_flags_are_refused() {
-    let zeros = Spec {
+fn rejects_zero_counts_and_invalid_rates_in_flags() {
+    let zeros = LoadSpec {
         conns: Some(0),
         client: Some(0),
         total: Some(0),
-        ..Spec::default()
+        ..LoadSpec::default()
     };
     let message = with_flags(one_spec("conns: 5,"), zeros)
         .unwrap_err()
         .to_string();
-    for says in [
+    for expected in [
         "--conns: conns requires > 0: 0",
         "--client: client requires > 0: 0",
         "--total: total requires > 0: 0 or duration > 0s: 0",
     ] {
-        assert!(message.contains(says), "{message}");
+        assert!(message.contains(expected), "{message}");
     }
     // Without a total, the duration from the file applies.
-    let no_total = Spec {
+    let no_total = LoadSpec {
         total: Some(0),
-        ..Spec::default()
+        ..LoadSpec::default()
     };
     let resolved = with_flags(one_spec("total: 5, duration: 60,"), no_total).unwrap();
     assert_eq!(
@@ -227,9 +231,9 @@ fn zeros_and_bad_rates_of_flags_are_refused() {
         (None, Some(Duration::from_secs(60)))
     );
     for rate in [-1.0, f64::NAN, f64::INFINITY] {
-        let flags = Spec {
+        let flags = LoadSpec {
             rate: Some(rate),
-            ..Spec::default()
+            ..LoadSpec::default()
         };
         let message = with_flags(one_spec(""), flags).unwrap_err().to_string();
         assert!(message.contains("--rate: rate requires >= 0"), "{message}");
@@ -237,12 +241,12 @@ fn zeros_and_bad_rates_of_flags_are_refused() {
 }
 
 #[test]
-fn flags_do_not_go_with_several_specs() {
+fn rejects_flag_overrides_with_multiple_specs() {
     let path = directory().join("later-spec-total-and-duration.yaml");
     let profile = profile::read(&path, false).unwrap().profile;
-    let flags = Spec {
+    let flags = LoadSpec {
         client: Some(1),
-        ..Spec::default()
+        ..LoadSpec::default()
     };
     let message = with_flags(profile, flags).unwrap_err().to_string();
     assert!(
@@ -263,7 +267,7 @@ fn key_error(profile: &Profile, entry: usize, pointer: &str) -> String {
 }
 
 #[test]
-fn what_plugins_say_gets_a_line() {
+fn maps_plugin_config_errors_to_lines() {
     let text = "\
 version: 1
 spec:
@@ -323,14 +327,14 @@ spec:
         assert_eq!(key_error(&profile, entry, pointer), expected);
     }
     assert_eq!(
-        profile.place("spec.requests[1]"),
+        profile.location("spec.requests[1]"),
         "p.yaml:8:7: spec.requests[1]"
     );
 }
 
 #[test]
-fn a_profile_from_flags_has_no_lines() {
-    let profile = Profile::of_plugin("quorum_list", Some(json!({"limit": 1})));
+fn errors_for_flag_profile_have_no_line_numbers() {
+    let profile = Profile::for_plugin("quorum_list", Some(json!({"limit": 1})));
     assert!(!profile.is_from_file());
     assert_eq!(key_error(&profile, 0, "/limit"), "limit: is wrong");
     assert_eq!(key_error(&profile, 0, ""), "configuration: is wrong");
@@ -359,15 +363,15 @@ fn plugin_paths_are_relative_to_the_profile() {
         plugins,
         [
             PluginRef::Path(directory.path().join("./a.wasm")),
-            PluginRef::Bundled("local".into()),
+            PluginRef::Builtin("local".into()),
             PluginRef::Path("/b.wasm".into()),
-            PluginRef::Bundled("patch".into()),
+            PluginRef::Builtin("patch".into()),
         ]
     );
 }
 
 #[test]
-fn files_that_cannot_be_read_are_named() {
+fn reports_unreadable_files_and_accepts_bom() {
     let message = profile::read(Path::new("nowhere.yaml"), false)
         .unwrap_err()
         .to_string();
@@ -399,16 +403,16 @@ fn files_that_cannot_be_read_are_named() {
 }
 
 #[test]
-fn configurations_are_yaml_or_json() {
+fn parses_configuration_as_yaml_or_json() {
     assert_eq!(
-        profile::yaml_value("a: [1, {b: x}]").unwrap(),
+        profile::yaml_to_json("a: [1, {b: x}]").unwrap(),
         json!({"a": [1, {"b": "x"}]})
     );
     assert_eq!(
-        profile::yaml_value("{\"a\": 1.5}").unwrap(),
+        profile::yaml_to_json("{\"a\": 1.5}").unwrap(),
         json!({"a": 1.5})
     );
     for text in ["a: [", "a: .nan", "1: 2", "a: !x y"] {
-        assert!(profile::yaml_value(text).is_err(), "{text}");
+        assert!(profile::yaml_to_json(text).is_err(), "{text}");
     }
 }

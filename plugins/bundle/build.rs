@@ -30,7 +30,7 @@ use serde_json::Value;
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
 /// File contents by file name.
-type Compiled = BTreeMap<String, Vec<u8>>;
+type Artifacts = BTreeMap<String, Vec<u8>>;
 
 const PROFILE: &str = "plugin";
 
@@ -56,25 +56,25 @@ fn main() -> ExitCode {
 }
 
 fn bundle() -> Result<()> {
-    let here = PathBuf::from(env::var("CARGO_MANIFEST_DIR")?);
-    let out = PathBuf::from(env::var("OUT_DIR")?);
-    if !kperf_toolchain::is_in_repository(&here) {
+    let manifest_dir = PathBuf::from(env::var("CARGO_MANIFEST_DIR")?);
+    let out_dir = PathBuf::from(env::var("OUT_DIR")?);
+    if !kperf_toolchain::is_in_repository(&manifest_dir) {
         println!("cargo::rerun-if-changed=compiled");
-        return write_folder(&out, &read_folder(&here.join("compiled"))?);
+        return write_artifacts(&out_dir, &read_artifacts(&manifest_dir.join("compiled"))?);
     }
-    let root = here.join("../..").canonicalize()?;
+    let root = manifest_dir.join("../..").canonicalize()?;
     watch_sources(&root)?;
-    let target_dir = target_root(&out).join("plugins");
+    let target_dir = target_root(&out_dir).join("plugins");
     let compiled = compile(&root, &target_dir)?;
-    write_folder(&out, &compiled)?;
-    write_folder(&target_dir.join("compiled"), &compiled)
+    write_artifacts(&out_dir, &compiled)?;
+    write_artifacts(&target_dir.join("compiled"), &compiled)
 }
 
 fn watch_sources(root: &Path) -> Result<()> {
     let mut paths = [
         "sdk",
         "wit",
-        projects::LANGUAGES,
+        projects::LANGUAGES_DIR,
         "Cargo.toml",
         "Cargo.lock",
     ]
@@ -90,34 +90,38 @@ fn watch_sources(root: &Path) -> Result<()> {
     Ok(())
 }
 
-fn compile(root: &Path, target_dir: &Path) -> Result<Compiled> {
+fn compile(root: &Path, target_dir: &Path) -> Result<Artifacts> {
     // Check again, as the target may have been removed since the last build.
     kperf_toolchain::ensure()?;
     let components = discover(root)?;
     build(root, target_dir, &components)?;
 
-    let mut compiled = Compiled::new();
-    let mut files = String::new();
+    let mut compiled = Artifacts::new();
+    let mut statics = String::new();
     let mut bundled = Vec::new();
     for component in &components {
-        let built = target_dir
+        let wasm_path = target_dir
             .join(TARGET)
             .join(PROFILE)
             .join(format!("{}.wasm", component.library));
-        let kept = format!("{}.wasm.z", component.library);
-        let file = component.library.to_uppercase();
-        let wasm = read(&built)?;
-        writeln!(files, "static {file}: &[u8] = include_bytes!({kept:?});")?;
-        compiled.insert(kept, compressed(&wasm)?);
-        let text_at = match component.plugins.as_slice() {
+        let file_name = format!("{}.wasm.z", component.library);
+        let static_name = component.library.to_uppercase();
+        let wasm = read(&wasm_path)?;
+        writeln!(
+            statics,
+            "static {static_name}: &[u8] = include_bytes!({file_name:?});"
+        )?;
+        compiled.insert(file_name, compress(&wasm)?);
+        let name_offset = match component.plugins.as_slice() {
             [_] => None,
-            several => Some(
-                text_at(&wasm, several).map_err(|why| format!("{}: {why}", component.package))?,
+            plugins => Some(
+                find_name_offset(&wasm, plugins)
+                    .map_err(|error| format!("{}: {error}", component.package))?,
             ),
         };
         bundled.extend(component.plugins.iter().map(|(name, summary)| {
             format!(
-                "Bundled {{ name: {name:?}, summary: {summary:?}, aliases: &{:?}, size_bytes: {}, text_at: {text_at:?}, deflated: {file} }},\n",
+                "BuiltinPlugin {{ name: {name:?}, summary: {summary:?}, aliases: &{:?}, size_bytes: {}, name_offset: {name_offset:?}, deflated: {static_name} }},\n",
                 component.aliases,
                 wasm.len(),
             )
@@ -125,11 +129,11 @@ fn compile(root: &Path, target_dir: &Path) -> Result<Compiled> {
     }
     bundled.sort();
     let bundled = bundled.concat();
-    let bundled = format!("{{\n{files}&[\n{bundled}]\n}}");
+    let bundled = format!("{{\n{statics}&[\n{bundled}]\n}}");
     compiled.insert("bundled.rs".to_owned(), bundled.into_bytes());
 
-    let projects = serde_json::to_vec(&projects::all(root)?)?;
-    compiled.insert("projects.json.z".to_owned(), compressed(&projects)?);
+    let projects = serde_json::to_vec(&projects::file_sets(root)?)?;
+    compiled.insert("projects.json.z".to_owned(), compress(&projects)?);
     Ok(compiled)
 }
 
@@ -139,7 +143,7 @@ fn cargo(root: &Path) -> Result<Command> {
     command.current_dir(root);
     for (name, _) in env::vars_os() {
         let Some(name) = name.to_str() else { continue };
-        let of_outer_build = [
+        let outer_build_prefixes = [
             "CARGO_FEATURE_",
             "CARGO_CFG_",
             "CARGO_PKG_",
@@ -150,7 +154,10 @@ fn cargo(root: &Path) -> Result<Command> {
             "CLIPPY_",
             "DEP_",
         ];
-        if of_outer_build.iter().any(|prefix| name.starts_with(prefix)) {
+        if outer_build_prefixes
+            .iter()
+            .any(|prefix| name.starts_with(prefix))
+        {
             command.env_remove(name);
         }
     }
@@ -176,15 +183,15 @@ fn cargo(root: &Path) -> Result<Command> {
     Ok(command)
 }
 
-fn run(mut command: Command, what: &str) -> Result<Output> {
+fn run(mut command: Command, action: &str) -> Result<Output> {
     let output = command
         .output()
-        .map_err(|error| format!("cannot start cargo to {what}: {error}"))?;
+        .map_err(|error| format!("cannot start cargo to {action}: {error}"))?;
     if output.status.success() {
         return Ok(output);
     }
     let stderr = String::from_utf8_lossy(&output.stderr);
-    Err(format!("cargo failed to {what} ({}):\n{stderr}", output.status).into())
+    Err(format!("cargo failed to {action} ({}):\n{stderr}", output.status).into())
 }
 
 fn discover(root: &Path) -> Result<Vec<Component>> {
@@ -192,14 +199,14 @@ fn discover(root: &Path) -> Result<Vec<Component>> {
     command.args(["metadata", "--no-deps", "--format-version=1"]);
     let output = run(command, "list the workspace's packages")?;
     let metadata: Value = serde_json::from_slice(&output.stdout)?;
-    let folder = root.join("plugins");
+    let plugins_dir = root.join("plugins");
     let mut components = Vec::new();
     for package in metadata["packages"].as_array().into_iter().flatten() {
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let texts = |value: &Value| -> Vec<String> {
             value.as_array().into_iter().flatten().map(text).collect()
         };
-        if !Path::new(&text(&package["manifest_path"])).starts_with(&folder) {
+        if !Path::new(&text(&package["manifest_path"])).starts_with(&plugins_dir) {
             continue;
         }
         let targets = package["targets"].as_array();
@@ -211,7 +218,7 @@ fn discover(root: &Path) -> Result<Vec<Component>> {
         let package_name = text(&package["name"]);
         let kperf = &package["metadata"]["kperf"];
         let plugins = match (&kperf["plugins"], &kperf["name"]) {
-            (Value::Object(several), _) => several
+            (Value::Object(plugins), _) => plugins
                 .iter()
                 .map(|(name, summary)| (name.clone(), text(summary)))
                 .collect(),
@@ -231,12 +238,12 @@ fn discover(root: &Path) -> Result<Vec<Component>> {
 }
 
 /// Returns the offset at which a multi-plugin component stores the name and summary of the selected plugin.
-fn text_at(wasm: &[u8], several: &[(String, String)]) -> Result<usize> {
-    let is_long =
+fn find_name_offset(wasm: &[u8], plugins: &[(String, String)]) -> Result<usize> {
+    let is_too_long =
         |(name, summary): &&(String, String)| name.len() + summary.len() >= name::TEXT_BYTES;
-    if let Some((name, _)) = several.iter().find(is_long) {
+    if let Some((name, _)) = plugins.iter().find(is_too_long) {
         return Err(format!(
-            "{name} and its summary are longer than {} bytes",
+            "the name and summary of {name} exceed the limit of {} bytes",
             name::TEXT_BYTES
         )
         .into());
@@ -245,7 +252,11 @@ fn text_at(wasm: &[u8], several: &[(String, String)]) -> Result<usize> {
     let marks = wasm.windows(name::MARK.len()).enumerate().filter(is_mark);
     match marks.collect::<Vec<_>>().as_slice() {
         [(mark, _)] => Ok(mark + name::MARK.len()),
-        marks => Err(format!("it has {} places for its name instead of one", marks.len()).into()),
+        marks => Err(format!(
+            "expected exactly one plugin name marker in the component, found {}",
+            marks.len()
+        )
+        .into()),
     }
 }
 
@@ -258,20 +269,20 @@ fn build(root: &Path, target_dir: &Path, components: &[Component]) -> Result<()>
     for component in components {
         command.args(["--package", &component.package]);
     }
-    run(command, "build the first-party plugins")?;
+    run(command, "build the built-in plugins")?;
     Ok(())
 }
 
 /// Returns the target directory, so that all profiles share the plugins. `out_dir` is below `TARGET/PROFILE/build`.
 /// `CACHEDIR.TAG` cannot identify the directory, because cargo does not write it into one that already exists.
-fn target_root(out: &Path) -> &Path {
-    let build = out.ancestors().find(|folder| folder.ends_with("build"));
+fn target_root(out_dir: &Path) -> &Path {
+    let build = out_dir.ancestors().find(|dir| dir.ends_with("build"));
     let target = build.and_then(|build| build.ancestors().nth(2));
-    target.unwrap_or(out)
+    target.unwrap_or(out_dir)
 }
 
 /// Uncompressed, the components would make up a quarter of the binary.
-fn compressed(wasm: &[u8]) -> Result<Vec<u8>> {
+fn compress(wasm: &[u8]) -> Result<Vec<u8>> {
     let mut encoder = DeflateEncoder::new(Vec::new(), Compression::best());
     encoder.write_all(wasm)?;
     Ok(encoder.finish()?)
@@ -281,10 +292,10 @@ fn read(path: &Path) -> Result<Vec<u8>> {
     fs::read(path).map_err(|error| format!("cannot read {}: {error}", path.display()).into())
 }
 
-fn read_folder(folder: &Path) -> Result<Compiled> {
-    let entries = fs::read_dir(folder)
-        .map_err(|error| format!("cannot read {}: {error}", folder.display()))?;
-    let mut files = Compiled::new();
+fn read_artifacts(dir: &Path) -> Result<Artifacts> {
+    let entries =
+        fs::read_dir(dir).map_err(|error| format!("cannot read {}: {error}", dir.display()))?;
+    let mut files = Artifacts::new();
     for entry in entries {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
@@ -294,16 +305,16 @@ fn read_folder(folder: &Path) -> Result<Compiled> {
 }
 
 /// Makes `dir` contain exactly `files`. Leaves up-to-date files untouched, because cargo compares timestamps.
-fn write_folder(folder: &Path, files: &Compiled) -> Result<()> {
-    fs::create_dir_all(folder)?;
-    for entry in fs::read_dir(folder)? {
+fn write_artifacts(dir: &Path, files: &Artifacts) -> Result<()> {
+    fs::create_dir_all(dir)?;
+    for entry in fs::read_dir(dir)? {
         let entry = entry?;
         if entry.path().is_file() && !files.contains_key(&*entry.file_name().to_string_lossy()) {
             fs::remove_file(entry.path())?;
         }
     }
     for (name, bytes) in files {
-        let path = folder.join(name);
+        let path = dir.join(name);
         if !fs::read(&path).is_ok_and(|old| old == *bytes) {
             fs::write(&path, bytes)
                 .map_err(|error| format!("cannot write {}: {error}", path.display()))?;

@@ -16,8 +16,8 @@ fn main() -> ExitCode {
     }
     match toolchain::ensure() {
         Ok(()) => ExitCode::SUCCESS,
-        Err(why) => {
-            eprintln!("{why}");
+        Err(error) => {
+            eprintln!("{error}");
             ExitCode::FAILURE
         }
     }

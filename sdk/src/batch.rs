@@ -32,12 +32,12 @@ impl<T: Copy + Default + PartialEq> Column<T> {
 
     /// Sets the value at `index`, which must be the most recently added request.
     #[inline]
-    fn set(&mut self, index: usize, room: usize, value: T) {
+    fn set(&mut self, index: usize, capacity: usize, value: T) {
         if value == T::default() && self.0.len() <= index {
             return;
         }
         if self.0.is_empty() {
-            self.0.reserve_exact(room);
+            self.0.reserve_exact(capacity);
         }
         self.0.resize(index + 1, T::default());
         if let Some(last) = self.0.last_mut() {
@@ -55,7 +55,7 @@ impl<T: Copy + Default + PartialEq> Column<T> {
 
 /// A per-request header: its concatenated values, and the length of each.
 #[derive(Debug)]
-struct OwnHeader {
+struct HeaderColumn {
     name: String,
     lengths: Column<u64>,
     text: Vec<u8>,
@@ -73,12 +73,12 @@ pub struct Batch {
     arena: Vec<u8>,
     deadline_ms: Column<u64>,
     hold_ms: Column<u64>,
-    headers: Vec<OwnHeader>,
+    headers: Vec<HeaderColumn>,
     done: bool,
 }
 
 /// A batch is full once its paths and bodies reach this size.
-const ENOUGH_BYTES: usize = 1 << 20;
+const ARENA_SOFT_LIMIT_BYTES: usize = 1 << 20;
 
 impl Batch {
     /// Creates a batch for up to `limit` requests, and preallocates `arena_bytes` for paths and bodies.
@@ -104,7 +104,7 @@ impl Batch {
     /// paths and bodies reach 1 MiB. The size limit keeps generators with large bodies within the time limit of a call.
     #[inline]
     pub fn has_room(&self) -> bool {
-        self.count < self.limit && !self.done && self.arena.len() < ENOUGH_BYTES
+        self.count < self.limit && !self.done && self.arena.len() < ARENA_SOFT_LIMIT_BYTES
     }
 
     /// Returns how many more requests the host accepts in this batch.
@@ -160,7 +160,13 @@ impl Batch {
         let deadlines = (String::from("deadline-ms"), self.deadline_ms, Vec::new());
         let holds = (String::from("hold-ms"), self.hold_ms, Vec::new());
         let headers = self.headers.into_iter();
-        let headers = headers.map(|own| (format!("header:{}", own.name), own.lengths, own.text));
+        let headers = headers.map(|header| {
+            (
+                format!("header:{}", header.name),
+                header.lengths,
+                header.text,
+            )
+        });
         let extra = headers
             .chain([deadlines, holds])
             .filter(|column| !column.1.0.is_empty());
@@ -237,7 +243,7 @@ impl Request<'_> {
     pub fn header(self, name: &str, value: impl Part) -> Self {
         let headers = &mut self.batch.headers;
         if !headers.iter().any(|header| header.name == name) {
-            headers.push(OwnHeader {
+            headers.push(HeaderColumn {
                 name: name.to_owned(),
                 lengths: Column::new(),
                 text: Vec::new(),
@@ -256,16 +262,20 @@ impl Request<'_> {
     /// Sets the timeout of this request, in whole milliseconds. It applies only if it is shorter than the profile's
     /// deadline.
     #[inline]
-    pub fn deadline(self, after: Duration) -> Self {
-        let ms = u64::try_from(after.as_millis()).unwrap_or(u64::MAX).max(1);
+    pub fn deadline(self, timeout: Duration) -> Self {
+        let ms = u64::try_from(timeout.as_millis())
+            .unwrap_or(u64::MAX)
+            .max(1);
         self.batch.deadline_ms.set(self.index, self.batch.limit, ms);
         self
     }
 
     /// Sets how long a watch stays open, in whole milliseconds, overriding the duration in its template.
     #[inline]
-    pub fn hold(self, time: Duration) -> Self {
-        let ms = u64::try_from(time.as_millis()).unwrap_or(u64::MAX).max(1);
+    pub fn hold(self, duration: Duration) -> Self {
+        let ms = u64::try_from(duration.as_millis())
+            .unwrap_or(u64::MAX)
+            .max(1);
         self.batch.hold_ms.set(self.index, self.batch.limit, ms);
         self
     }
@@ -282,41 +292,41 @@ impl Request<'_> {
 /// letters, or a tuple of these.
 pub trait Part {
     /// Appends this value to `buffer`.
-    fn write(self, into: &mut Vec<u8>);
+    fn write(self, buffer: &mut Vec<u8>);
 }
 
 impl Part for &str {
     #[inline]
-    fn write(self, into: &mut Vec<u8>) {
-        into.extend_from_slice(self.as_bytes());
+    fn write(self, buffer: &mut Vec<u8>) {
+        buffer.extend_from_slice(self.as_bytes());
     }
 }
 
 impl Part for &String {
     #[inline]
-    fn write(self, into: &mut Vec<u8>) {
-        into.extend_from_slice(self.as_bytes());
+    fn write(self, buffer: &mut Vec<u8>) {
+        buffer.extend_from_slice(self.as_bytes());
     }
 }
 
 impl Part for &[u8] {
     #[inline]
-    fn write(self, into: &mut Vec<u8>) {
-        into.extend_from_slice(self);
+    fn write(self, buffer: &mut Vec<u8>) {
+        buffer.extend_from_slice(self);
     }
 }
 
 impl Part for &Vec<u8> {
     #[inline]
-    fn write(self, into: &mut Vec<u8>) {
-        into.extend_from_slice(self);
+    fn write(self, buffer: &mut Vec<u8>) {
+        buffer.extend_from_slice(self);
     }
 }
 
 impl Part for u64 {
     /// Writes the number in decimal. `std::fmt` would take several times as long in a component.
     #[inline]
-    fn write(self, into: &mut Vec<u8>) {
+    fn write(self, buffer: &mut Vec<u8>) {
         let mut digits = [b'0'; 20];
         let mut rest = self;
         let mut used = 0;
@@ -328,26 +338,26 @@ impl Part for u64 {
                 break;
             }
         }
-        into.extend_from_slice(digits.get(20 - used..).unwrap_or_default());
+        buffer.extend_from_slice(digits.get(20 - used..).unwrap_or_default());
     }
 }
 
 impl Part for u32 {
     #[inline]
-    fn write(self, into: &mut Vec<u8>) {
-        u64::from(self).write(into);
+    fn write(self, buffer: &mut Vec<u8>) {
+        u64::from(self).write(buffer);
     }
 }
 
 impl Part for usize {
     #[inline]
-    fn write(self, into: &mut Vec<u8>) {
-        (self as u64).write(into);
+    fn write(self, buffer: &mut Vec<u8>) {
+        (self as u64).write(buffer);
     }
 }
 
 impl Part for fmt::Arguments<'_> {
-    fn write(self, into: &mut Vec<u8>) {
+    fn write(self, buffer: &mut Vec<u8>) {
         struct Bytes<'a>(&'a mut Vec<u8>);
         impl fmt::Write for Bytes<'_> {
             fn write_str(&mut self, text: &str) -> fmt::Result {
@@ -357,7 +367,7 @@ impl Part for fmt::Arguments<'_> {
         }
         // Fails only if one of the plugin's `Display` implementations fails. The output is then truncated at that
         // point.
-        let _ = Bytes(into).write_fmt(self);
+        let _ = Bytes(buffer).write_fmt(self);
     }
 }
 

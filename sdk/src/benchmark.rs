@@ -229,42 +229,42 @@ impl Scope {
 impl Operation {
     /// Creates the object that the manifest describes.
     pub fn create(manifest: &Value) -> Self {
-        Self::manifest("create", manifest)
+        Self::for_manifest("create", manifest)
     }
 
     /// Applies the manifest with server-side apply.
     pub fn apply(manifest: &Value) -> Self {
-        Self::manifest("apply", manifest)
+        Self::for_manifest("apply", manifest)
     }
 
     /// Replaces an existing object with the manifest.
     pub fn update(manifest: &Value) -> Self {
-        Self::manifest("update", manifest)
+        Self::for_manifest("update", manifest)
     }
 
     /// Deletes an object. Succeeds if the object does not exist.
-    pub fn delete(of: Kind, namespace: impl Into<String>, name: impl Into<String>) -> Self {
-        Self::about("delete", of, namespace, name)
+    pub fn delete(kind: Kind, namespace: impl Into<String>, name: impl Into<String>) -> Self {
+        Self::for_object("delete", kind, namespace, name)
     }
 
     /// Reads an object.
-    pub fn get(of: Kind, namespace: impl Into<String>, name: impl Into<String>) -> Self {
-        Self::about("get", of, namespace, name)
+    pub fn get(kind: Kind, namespace: impl Into<String>, name: impl Into<String>) -> Self {
+        Self::for_object("get", kind, namespace, name)
     }
 
     /// Patches an object with a JSON merge patch (RFC 7386).
     pub fn merge_patch(
-        of: Kind,
+        kind: Kind,
         namespace: impl Into<String>,
         name: impl Into<String>,
         patch: &Value,
     ) -> Self {
-        Self::patch(of, namespace, name, "merge", patch)
+        Self::patch(kind, namespace, name, "merge", patch)
     }
 
     /// Patches an object. `patch_type` is `merge`, `json` or `strategic`.
     pub fn patch(
-        of: Kind,
+        kind: Kind,
         namespace: impl Into<String>,
         name: impl Into<String>,
         patch_type: impl Into<String>,
@@ -273,7 +273,7 @@ impl Operation {
         Self {
             patch_type: patch_type.into(),
             body: patch.to_string(),
-            ..Self::about("patch", of, namespace, name)
+            ..Self::for_object("patch", kind, namespace, name)
         }
     }
 
@@ -282,12 +282,12 @@ impl Operation {
     pub fn subresource(
         mut self,
         subresource: impl Into<String>,
-        of: Kind,
+        kind: Kind,
         namespace: impl Into<String>,
         name: impl Into<String>,
     ) -> Self {
         self.subresource = subresource.into();
-        self.of = of;
+        self.of = kind;
         self.namespace = namespace.into();
         self.name = name.into();
         self
@@ -311,10 +311,15 @@ impl Operation {
         self
     }
 
-    fn about(verb: &str, of: Kind, namespace: impl Into<String>, name: impl Into<String>) -> Self {
+    fn for_object(
+        verb: &str,
+        kind: Kind,
+        namespace: impl Into<String>,
+        name: impl Into<String>,
+    ) -> Self {
         Self {
             verb: verb.to_owned(),
-            of,
+            of: kind,
             namespace: namespace.into(),
             name: name.into(),
             subresource: String::new(),
@@ -323,10 +328,10 @@ impl Operation {
         }
     }
 
-    fn manifest(verb: &str, manifest: &Value) -> Self {
+    fn for_manifest(verb: &str, for_manifest: &Value) -> Self {
         Self {
-            body: manifest.to_string(),
-            ..Self::about(verb, Kind::new("", ""), "", "")
+            body: for_manifest.to_string(),
+            ..Self::for_object(verb, Kind::new("", ""), "", "")
         }
     }
 }
@@ -522,11 +527,11 @@ impl Milestone {
 
 impl TrackerOptions {
     /// Creates options for tracking objects of `kind` in `scope`, without any milestones.
-    pub fn new(name: impl Into<String>, of: Kind, within: Scope) -> Self {
+    pub fn new(name: impl Into<String>, kind: Kind, scope: Scope) -> Self {
         Self {
             name: name.into(),
-            of,
-            within,
+            of: kind,
+            within: scope,
             milestones: Vec::new(),
             capture: Vec::new(),
         }
@@ -574,7 +579,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_failed_is_no_rate() {
+    fn succeeded_per_sec_excludes_failed_operations() {
         let outcome = |succeeded, failed, length_ns| BulkOutcome {
             actions: succeeded + failed,
             succeeded,

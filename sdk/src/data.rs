@@ -27,7 +27,7 @@ pub struct File {
     offset: u64,
     page: Vec<u8>,
     /// The number of bytes of the current page that have been consumed.
-    used: usize,
+    consumed: usize,
 }
 
 impl File {
@@ -42,31 +42,31 @@ impl File {
             name: name.to_owned(),
             offset: page.len() as u64,
             page,
-            used: 0,
+            consumed: 0,
         })
     }
 }
 
 impl BufRead for File {
     fn fill_buf(&mut self) -> Result<&[u8]> {
-        if self.used >= self.page.len() {
+        if self.consumed >= self.page.len() {
             let page = host::read(&self.name, self.offset);
             self.page = page.map_err(|failure| Error::other(failure.message))?;
             self.offset += self.page.len() as u64;
-            self.used = 0;
+            self.consumed = 0;
         }
-        Ok(self.page.get(self.used..).unwrap_or_default())
+        Ok(self.page.get(self.consumed..).unwrap_or_default())
     }
 
     fn consume(&mut self, bytes: usize) {
-        self.used += bytes;
+        self.consumed += bytes;
     }
 }
 
 impl Read for File {
-    fn read(&mut self, into: &mut [u8]) -> Result<usize> {
+    fn read(&mut self, buffer: &mut [u8]) -> Result<usize> {
         let mut page = self.fill_buf()?;
-        let read = page.read(into)?;
+        let read = page.read(buffer)?;
         self.consume(read);
         Ok(read)
     }

@@ -118,12 +118,12 @@ impl BeginContext {
 }
 
 /// A type-erased [`Exporter`]. A component stores its single instance in a static, and statics cannot be generic.
-trait Running {
+trait DynExporter {
     fn intervals(&mut self, batch: Vec<Interval>) -> Result<(), Failure>;
     fn finish(self: Box<Self>, reports: Vec<Report>) -> Result<(), Failure>;
 }
 
-impl<E: Exporter> Running for E {
+impl<E: Exporter> DynExporter for E {
     fn intervals(&mut self, batch: Vec<Interval>) -> Result<(), Failure> {
         Exporter::intervals(self, batch)
     }
@@ -132,7 +132,7 @@ impl<E: Exporter> Running for E {
         let runs = reports.split_off(reports.len().min(1));
         match reports.pop() {
             Some(comparison) if !runs.is_empty() => Exporter::compare(*self, comparison, runs),
-            Some(only) => Exporter::finish(*self, only),
+            Some(report) => Exporter::finish(*self, report),
             None => Err(Failure::new(
                 "invalid-report",
                 "the exporter received no report",
@@ -142,10 +142,10 @@ impl<E: Exporter> Running for E {
 }
 
 thread_local! {
-    static RUNNING: RefCell<Option<Box<dyn Running>>> = const { RefCell::new(None) };
+    static RUNNING: RefCell<Option<Box<dyn DynExporter>>> = const { RefCell::new(None) };
 }
 
-fn not_begun() -> Failure {
+fn out_of_order_error() -> Failure {
     Failure::new(
         "out-of-order",
         "the exporter was called before `begin`, or after `finish`",
@@ -154,11 +154,11 @@ fn not_begun() -> Failure {
 
 // These two functions are not generic, so the report parser is compiled once here rather than for every exporter.
 
-fn read_intervals(batch: &str) -> Result<Vec<Interval>, Failure> {
+fn parse_intervals(batch: &str) -> Result<Vec<Interval>, Failure> {
     Ok(serde_json::from_str(batch)?)
 }
 
-fn read_reports(reports: &[String]) -> Result<Vec<Report>, Failure> {
+fn parse_reports(reports: &[String]) -> Result<Vec<Report>, Failure> {
     let reports = reports.iter().map(|report| serde_json::from_str(report));
     Ok(reports.collect::<Result<_, _>>()?)
 }
@@ -183,15 +183,15 @@ impl<E: Exporter, I: Identity> world::Guest for Component<E, I> {
     }
 
     fn intervals(batch: String) -> Result<(), Failure> {
-        let batch = read_intervals(&batch)?;
-        RUNNING.with_borrow_mut(|running| match running {
-            Some(running) => running.intervals(batch),
-            None => Err(not_begun()),
+        let batch = parse_intervals(&batch)?;
+        RUNNING.with_borrow_mut(|exporter| match exporter {
+            Some(exporter) => exporter.intervals(batch),
+            None => Err(out_of_order_error()),
         })
     }
 
     fn finish(reports: Vec<String>) -> Result<(), Failure> {
-        let running = RUNNING.take().ok_or_else(not_begun)?;
-        running.finish(read_reports(&reports)?)
+        let exporter = RUNNING.take().ok_or_else(out_of_order_error)?;
+        exporter.finish(parse_reports(&reports)?)
     }
 }

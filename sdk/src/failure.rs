@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_failure_survives_the_way_through_io() {
+    fn failure_round_trips_through_io_error() {
         let failure = Failure::new("no-such-sink", "there is no sink `a`").hint("key", "a");
         let error = std::io::Error::other(failure.clone());
         assert_eq!(Failure::from(error), failure);
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_config_names_its_key() {
+    fn invalid_config_sets_key_hint() {
         let failure = Failure::invalid_config("limit", "limit must >= 0");
         assert_eq!(failure.code, "invalid-config");
         assert_eq!(failure.find_hint("key"), Some("limit"));

@@ -255,7 +255,7 @@ impl OpenContext {
 }
 
 /// An opened generator, and the SDK's state for it.
-struct Open<G> {
+struct SourceState<G> {
     generator: G,
     /// The size of the largest arena so far, which is preallocated for the next batch.
     arena_bytes: usize,
@@ -263,7 +263,7 @@ struct Open<G> {
 
 /// The WIT resource `source`, which the bindings of each world refer to.
 #[doc(hidden)]
-pub struct Source<G>(RefCell<Open<G>>);
+pub struct Source<G>(RefCell<SourceState<G>>);
 
 impl<G: Generator> Source<G> {
     pub(crate) fn open(
@@ -272,7 +272,7 @@ impl<G: Generator> Source<G> {
     ) -> Result<(Self, Vec<Template>), Failure> {
         let mut templates = Templates::default();
         let generator = G::open(context, crate::config::parse(config)?, &mut templates)?;
-        let source = Self(RefCell::new(Open {
+        let source = Self(RefCell::new(SourceState {
             generator,
             arena_bytes: 0,
         }));
@@ -280,19 +280,22 @@ impl<G: Generator> Source<G> {
     }
 
     /// Runs `call` on the generator. Fails if it is called re-entrantly, which no host does.
-    fn with<T>(&self, call: impl FnOnce(&mut Open<G>) -> Result<T, Failure>) -> Result<T, Failure> {
+    fn with<T>(
+        &self,
+        call: impl FnOnce(&mut SourceState<G>) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
         match self.0.try_borrow_mut() {
-            Ok(mut open) => call(&mut open),
+            Ok(mut state) => call(&mut state),
             Err(_) => Err(Failure::new("re-entered", "the source is already in use")),
         }
     }
 
     pub(crate) fn next_batch(&self, limit: u32) -> Result<wit::Batch, Failure> {
-        self.with(|open| {
-            let mut batch = Batch::new(limit, open.arena_bytes);
-            open.generator.next(&mut batch)?;
+        self.with(|state| {
+            let mut batch = Batch::new(limit, state.arena_bytes);
+            state.generator.next(&mut batch)?;
             let batch = batch.into_wit()?;
-            open.arena_bytes = open.arena_bytes.max(batch.arena.len());
+            state.arena_bytes = state.arena_bytes.max(batch.arena.len());
             Ok(batch)
         })
     }
@@ -300,13 +303,13 @@ impl<G: Generator> Source<G> {
 
 impl<G: ReactiveGenerator> Source<G> {
     pub(crate) fn observe_outcomes(&self, results: wit::Outcomes) -> Result<(), Failure> {
-        self.with(|open| open.generator.observe(&Outcomes::new(results)))
+        self.with(|state| state.generator.observe(&Outcomes::new(results)))
     }
 }
 
 impl<G: ReplayGenerator> Source<G> {
     pub(crate) fn next_arrivals(&self, limit: u32) -> Result<Vec<u64>, Failure> {
-        self.with(|open| open.generator.schedule(limit))
+        self.with(|state| state.generator.schedule(limit))
     }
 }
 

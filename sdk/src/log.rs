@@ -26,7 +26,7 @@ pub fn enabled(_level: Level) -> bool {
 /// Logs a message. In native tests, [`testing::logs`](crate::testing::logs) returns the logged messages.
 #[cfg(not(target_arch = "wasm32"))]
 pub fn emit(level: Level, message: &str) {
-    crate::testing::keep_log(level, message);
+    crate::testing::record_log(level, message);
 }
 
 /// Logs a message at the given level: `log!(Level::Info, "…")`. The message is formatted only if the level is enabled.

@@ -89,10 +89,10 @@ impl Random {
     ///
     /// Some of the 62 characters are up to 0.4% more likely than others, because speed matters more than uniformity for
     /// payloads.
-    pub fn fill_alphanumeric(&mut self, length: usize, into: &mut Vec<u8>) {
-        into.reserve(length);
-        let mut missing = length;
-        while missing > 0 {
+    pub fn fill_alphanumeric(&mut self, length: usize, buffer: &mut Vec<u8>) {
+        buffer.reserve(length);
+        let mut remaining = length;
+        while remaining > 0 {
             let word = self.next_u64();
             let mut letters = [0; 8];
             let (low, high) = letters.split_at_mut(4);
@@ -108,9 +108,9 @@ impl Random {
                     fraction = product as u32;
                 }
             }
-            let wanted = letters.get(..missing).unwrap_or(&letters);
-            into.extend_from_slice(wanted);
-            missing -= wanted.len();
+            let chunk = letters.get(..remaining).unwrap_or(&letters);
+            buffer.extend_from_slice(chunk);
+            remaining -= chunk.len();
         }
     }
 
@@ -131,8 +131,8 @@ pub struct Alphanumeric<'a> {
 }
 
 impl Part for Alphanumeric<'_> {
-    fn write(self, into: &mut Vec<u8>) {
-        self.random.fill_alphanumeric(self.length, into);
+    fn write(self, buffer: &mut Vec<u8>) {
+        self.random.fill_alphanumeric(self.length, buffer);
     }
 }
 

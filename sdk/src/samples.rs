@@ -11,50 +11,50 @@ use crate::testing::host_samples as host;
 /// raw data.
 ///
 /// `report_index` is the index of the report among those that the exporter received, or 0 if there is only one.
-pub fn load(number: u32, report: &mut Report) {
-    for (phase, into) in (0..).zip(&mut report.phases) {
-        let mut all: Option<Exchanges> = None;
-        while let Some(page) = host::read(number, phase, count(all.as_ref())) {
-            let all = all.get_or_insert_with(|| room_for(into.overall.sent));
+pub fn load(report_index: u32, report: &mut Report) {
+    for (phase_index, phase) in (0..).zip(&mut report.phases) {
+        let mut exchanges: Option<Exchanges> = None;
+        while let Some(page) = host::read(report_index, phase_index, count(exchanges.as_ref())) {
+            let exchanges = exchanges.get_or_insert_with(|| with_capacity(phase.overall.sent));
             if page.series.is_empty() {
-                all.failures = failures(number, phase);
+                exchanges.failures = failures(report_index, phase_index);
                 break;
             }
-            all.series.extend(page.series);
-            all.intended_unix_us.extend(page.intended_unix_us);
-            all.response_ns.extend(page.response_ns);
-            all.service_ns.extend(page.service_ns);
-            all.failure.extend(page.failure);
+            exchanges.series.extend(page.series);
+            exchanges.intended_unix_us.extend(page.intended_unix_us);
+            exchanges.response_ns.extend(page.response_ns);
+            exchanges.service_ns.extend(page.service_ns);
+            exchanges.failure.extend(page.failure);
         }
-        if all.is_some() {
-            into.raw = all;
+        if exchanges.is_some() {
+            phase.raw = exchanges;
         }
     }
 }
 
 /// Preallocates the columns, because growing them by doubling could take twice the memory.
-fn room_for(exchanges: u64) -> Exchanges {
-    let room = usize::try_from(exchanges).unwrap_or_default();
+fn with_capacity(exchanges: u64) -> Exchanges {
+    let capacity = usize::try_from(exchanges).unwrap_or_default();
     Exchanges {
-        series: Vec::with_capacity(room),
-        intended_unix_us: Vec::with_capacity(room),
-        response_ns: Vec::with_capacity(room),
-        service_ns: Vec::with_capacity(room),
-        failure: Vec::with_capacity(room),
+        series: Vec::with_capacity(capacity),
+        intended_unix_us: Vec::with_capacity(capacity),
+        response_ns: Vec::with_capacity(capacity),
+        service_ns: Vec::with_capacity(capacity),
+        failure: Vec::with_capacity(capacity),
         failures: Vec::new(),
     }
 }
 
-fn count(all: Option<&Exchanges>) -> u64 {
-    all.map_or(0, |all| all.series.len() as u64)
+fn count(exchanges: Option<&Exchanges>) -> u64 {
+    exchanges.map_or(0, |exchanges| exchanges.series.len() as u64)
 }
 
 fn failures(report: u32, phase: u32) -> Vec<FailedExchange> {
     let failures = host::failures(report, phase).into_iter();
-    let failures = failures.map(|one| FailedExchange {
-        class: one.class,
-        status: one.status,
-        message: one.message,
+    let failures = failures.map(|failure| FailedExchange {
+        class: failure.class,
+        status: failure.status,
+        message: failure.message,
     });
     failures.collect()
 }

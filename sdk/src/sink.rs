@@ -150,14 +150,14 @@ impl Receipt {
         if (200..300).contains(&self.status) {
             return Ok(self);
         }
-        let start: String = String::from_utf8_lossy(&self.body)
+        let excerpt: String = String::from_utf8_lossy(&self.body)
             .chars()
             .take(300)
             .collect();
         let message = format!(
             "the destination returned HTTP {}: {}",
             self.status,
-            start.trim()
+            excerpt.trim()
         );
         Err(Failure::new("refused", message).hint("status", self.status.to_string()))
     }

@@ -9,7 +9,7 @@ mod memory;
 #[cfg(not(target_arch = "wasm32"))]
 pub use memory::{answer, deliveries, file, logs, reset, sink};
 #[cfg(not(target_arch = "wasm32"))]
-pub(crate) use memory::{host_data, host_samples, host_sink, keep_log};
+pub(crate) use memory::{host_data, host_samples, host_sink, record_log};
 
 mod requests;
 pub use requests::{Answer, Opened, Request, context, open, open_with};

@@ -3,23 +3,23 @@
 use kperf_tests::{kperf, plugin::scripted};
 use serde_json::{Value, json};
 
-use crate::{admin, processes::with_others};
+use crate::{admin_kubeconfig, process_cluster::lock_shared};
 
 fn config_with(requests: Value, hide: bool) -> Value {
     json!({"hide": hide, "requests": requests})
 }
 
 #[test]
-fn a_generator_deletes_nothing_of_a_real_cluster() {
-    let Some(world) = with_others() else { return };
+fn generator_cannot_delete_namespace_without_grant() {
+    let Some(world) = lock_shared() else { return };
     let kperf = kperf!();
     let path = "/api/v1/namespaces/ns-0";
     let component = scripted("generator");
-    let kubeconfig = admin(&world.plane);
+    let kubeconfig = admin_kubeconfig(&world.plane);
     for (hide, code) in [(false, 2), (true, 5)] {
         let config = config_with(json!([{"method": "DELETE", "path": path}]), hide);
         kperf.write("config.json", &config.to_string());
-        let ran = kperf
+        let output = kperf
             .run(&[
                 "run",
                 "--plugin",
@@ -30,9 +30,12 @@ fn a_generator_deletes_nothing_of_a_real_cluster() {
                 "--kubeconfig",
                 &kubeconfig,
             ])
-            .expect(code);
-        let all = format!("{}{}", ran.stdout, ran.stderr);
-        assert!(all.contains("--grant 'delete:namespaces@ns-0'"), "{all}");
+            .assert_exit_code(code);
+        let combined = format!("{}{}", output.stdout, output.stderr);
+        assert!(
+            combined.contains("--grant 'delete:namespaces@ns-0'"),
+            "{combined}"
+        );
     }
     let namespace = world.get(path);
     assert_eq!(namespace["status"]["phase"], "Active", "{namespace}");
@@ -41,8 +44,8 @@ fn a_generator_deletes_nothing_of_a_real_cluster() {
 /// A runner group's service account may write the objects that coordinate its runners. A plugin may not, regardless of
 /// its grants.
 #[test]
-fn a_runner_does_not_start_or_report_for_others() {
-    let Some(world) = with_others() else { return };
+fn plugin_cannot_forge_runner_group_start_signal() {
+    let Some(world) = lock_shared() else { return };
     let kperf = kperf!();
     let namespace = "hostile-runners";
     let start = format!("/api/v1/namespaces/{namespace}/configmaps/forged.start");
@@ -63,21 +66,21 @@ fn a_runner_does_not_start_or_report_for_others() {
         "loadProfile": {"version": 1, "specs": [{"total": 1, "requests": [entry]}]},
     });
     kperf.write("forged.yaml", &group.to_string());
-    let kubeconfig = admin(&world.plane);
-    let rg = |words: &[&str]| {
-        let place = ["--namespace", namespace, "--kubeconfig", &kubeconfig];
-        kperf.run(&[&["rg"], words, &place].concat())
+    let kubeconfig = admin_kubeconfig(&world.plane);
+    let rg = |args: &[&str]| {
+        let target = ["--namespace", namespace, "--kubeconfig", &kubeconfig];
+        kperf.run(&[&["rg"], args, &target].concat())
     };
-    let ran = rg(&[
+    let output = rg(&[
         "run",
         "--wait",
         "--runner-image=kperf-host:test",
         "--runnergroup=forged.yaml",
     ]);
-    let all = format!("{}{}", ran.stdout, ran.stderr);
-    let refused = "the namespace is reserved for the runner group, so no grant can allow it";
-    assert!(all.contains(refused), "{all}");
+    let combined = format!("{}{}", output.stdout, output.stderr);
+    let denial = "the namespace is reserved for the runner group, so no grant can allow it";
+    assert!(combined.contains(denial), "{combined}");
     let signal = world.get(&start);
     assert_eq!(signal["data"]["forged"], Value::Null, "{signal}");
-    rg(&["delete"]).expect(0);
+    rg(&["delete"]).assert_exit_code(0);
 }

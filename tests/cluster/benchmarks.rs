@@ -1,19 +1,19 @@
 //! Benchmarks on a real control plane. Their measurements must agree with independent observations, and they must leave
 //! no objects behind, however they end.
 
-mod claims;
 mod density;
-mod ends;
-mod harm;
 mod in_cluster;
+mod interruptions;
+mod isolation;
 mod pod_startup;
-mod recorded;
+mod recording;
+mod resource_claims;
 
 use kperf_control_plane::ControlPlane;
 
 /// Asserts that the API server lists no objects with a run label.
 #[track_caller]
-fn assert_nothing_labelled(plane: &ControlPlane) {
+fn assert_no_leftovers(plane: &ControlPlane) {
     let client = plane.client().unwrap();
     for resource in [
         "/api/v1/namespaces",
@@ -23,7 +23,16 @@ fn assert_nothing_labelled(plane: &ControlPlane) {
         "/apis/kubevirt.io/v1/virtualmachineinstances",
     ] {
         let path = format!("{resource}?labelSelector=kperf-host.io%2Frun");
-        let left = client.get(&path).unwrap().success().unwrap().json();
-        assert_eq!(left["items"].as_array().unwrap().len(), 0, "{left:#}");
+        let leftovers = client
+            .get(&path)
+            .unwrap()
+            .error_for_status()
+            .unwrap()
+            .json();
+        assert_eq!(
+            leftovers["items"].as_array().unwrap().len(),
+            0,
+            "{leftovers:#}"
+        );
     }
 }

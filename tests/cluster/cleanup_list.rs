@@ -4,15 +4,22 @@ use kperf_control_plane::{ControlPlane, Options};
 use kperf_tests::{eventually, kperf};
 use serde_json::json;
 
-use crate::admin;
+use crate::admin_kubeconfig;
 
 #[test]
-fn names_the_resources_that_it_may_not_list() {
-    let Some(plane) = ControlPlane::start_or_skip(Options::api_server().own()).unwrap() else {
+fn cleanup_list_names_forbidden_resources() {
+    let Some(plane) = ControlPlane::start_or_skip(Options::api_server().dedicated()).unwrap()
+    else {
         return;
     };
     let client = plane.client().unwrap();
-    let create = |path: &str, object| client.post(path, &object).unwrap().success().unwrap();
+    let create = |path: &str, object| {
+        client
+            .post(path, &object)
+            .unwrap()
+            .error_for_status()
+            .unwrap()
+    };
     let rbac = "/apis/rbac.authorization.k8s.io/v1";
     let metadata = |run: &str| json!({"name": run, "labels": {"kperf-host.io/run": run}});
     create("/api/v1/nodes", json!({"metadata": metadata("visible")}));
@@ -40,7 +47,7 @@ fn names_the_resources_that_it_may_not_list() {
     );
 
     let kperf = kperf!();
-    let text = std::fs::read_to_string(admin(&plane)).unwrap();
+    let text = std::fs::read_to_string(admin_kubeconfig(&plane)).unwrap();
     let mut config: serde_json::Value = serde_json::from_str(&text).unwrap();
     config["users"][0]["user"]["as"] = json!("viewer");
     kperf.write("viewer.kubeconfig", &config.to_string());
@@ -53,13 +60,13 @@ fn names_the_resources_that_it_may_not_list() {
         is_complete.then_some(listed).ok_or(stderr)
     });
     assert_eq!(listed.stdout.lines().count(), 1, "{}", listed.stdout);
-    listed.expect(0).says(&[
+    listed.assert_exit_code(0).assert_stderr_contains(&[
         "not permitted",
         "clusterroles.rbac.authorization.k8s.io",
         "leases.coordination.k8s.io",
     ]);
 
-    let listed = list(&admin(&plane)).expect(0);
+    let listed = list(&admin_kubeconfig(&plane)).assert_exit_code(0);
     assert_eq!(listed.stdout.lines().count(), 2, "{}", listed.stdout);
     let hidden = "\tobjects/clusterroles.rbac.authorization.k8s.io=1,objects/flowschemas.flowcontrol.apiserver.k8s.io=1,\
                   objects/validatingwebhookconfigurations.admissionregistration.k8s.io=1\n";

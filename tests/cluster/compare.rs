@@ -3,31 +3,33 @@
 use kperf_control_plane::{ControlPlane, Options};
 use kperf_tests::kperf;
 
-use crate::admin;
+use crate::admin_kubeconfig;
 
 #[test]
-fn a_longer_list_is_found() {
+fn detects_latency_regression_from_larger_list() {
     let Some(plane) = ControlPlane::start_or_skip(Options::api_server()).unwrap() else {
         return;
     };
     let kperf = kperf!();
-    let kubeconfig = admin(&plane);
-    let on_server = |words: &str| {
-        let words = words
+    let kubeconfig = admin_kubeconfig(&plane);
+    let run_on_server = |command: &str| {
+        let args = command
             .split_whitespace()
             .chain(["--kubeconfig", &kubeconfig]);
-        let _ = kperf.run(&words.collect::<Vec<_>>()).expect(0);
+        let _ = kperf.run(&args.collect::<Vec<_>>()).assert_exit_code(0);
     };
     let list = "run --plugin quorum_list --set version=v1 --set resource=configmaps --total 30";
     for side in ["before", "after"] {
         if side == "after" {
-            on_server("data cm add long --total 300 --size 4096");
+            run_on_server("data cm add long --total 300 --size 4096");
         }
         for run in 0..3 {
-            on_server(&format!("{list} --output json={side}/{run}.json"));
+            run_on_server(&format!("{list} --output json={side}/{run}.json"));
         }
     }
-    let compared = kperf.run(&["compare", "before", "--", "after"]).expect(3);
-    let says = compared.stdout.contains("regression: all times together +");
-    assert!(says, "{}", compared.stdout);
+    let output = kperf
+        .run(&["compare", "before", "--", "after"])
+        .assert_exit_code(3);
+    let reports_regression = output.stdout.contains("regression: all times together +");
+    assert!(reports_regression, "{}", output.stdout);
 }

@@ -3,15 +3,15 @@
 
 use std::{env, fs, process::Command};
 
-use kperf_tests::{Kperf, Port, Program, Pushgateway, kperf, plugin, repository, skip_without};
+use kperf_tests::{ChildProcess, Kperf, Port, Pushgateway, kperf, plugin, repo_root, skip_without};
 use serde_json::Value;
 
 /// The environment variable with the path of a Prometheus 3 binary. Debian builds its Prometheus without the OTLP
 /// receiver.
-const WITH_OTLP: &str = "KPERF_TEST_PROMETHEUS";
+const OTLP_PROMETHEUS_ENV: &str = "KPERF_TEST_PROMETHEUS";
 
 struct Prometheus {
-    program: Program,
+    program: ChildProcess,
     url: String,
     _port: Port,
 }
@@ -23,15 +23,16 @@ impl Prometheus {
             gateway.address()
         );
         kperf.write("prometheus.yml", &config);
-        let port = Port::take().unwrap();
-        let mut command = Command::new(env::var(WITH_OTLP).unwrap_or("prometheus".to_owned()));
+        let port = Port::reserve().unwrap();
+        let mut command =
+            Command::new(env::var(OTLP_PROMETHEUS_ENV).unwrap_or("prometheus".to_owned()));
         command
             .current_dir(kperf.dir())
             .args(["--config.file=prometheus.yml", "--storage.tsdb.path=tsdb"])
-            .args(env::var(WITH_OTLP).map(|_| "--web.enable-otlp-receiver"))
+            .args(env::var(OTLP_PROMETHEUS_ENV).map(|_| "--web.enable-otlp-receiver"))
             .arg(format!("--web.listen-address=127.0.0.1:{}", port.number()));
-        let mut program = Program::start(command);
-        program.until_says("Server is ready");
+        let mut program = ChildProcess::start(command);
+        program.wait_for_stderr("Server is ready");
         Self {
             program,
             url: format!("http://127.0.0.1:{}", port.number()),
@@ -41,12 +42,12 @@ impl Prometheus {
 
     /// Waits until a query returns a value that satisfies `predicate`. Variables are substituted as Grafana does for
     /// all runs of the job.
-    fn until(&mut self, job: &str, query: &str, fits: impl Fn(f64) -> bool) {
+    fn wait_for_value(&mut self, job: &str, query: &str, predicate: impl Fn(f64) -> bool) {
         let query = query.replace("$job", job).replace("$run", ".*");
         let query = query
             .replace("$__range", "30m")
             .replace("$__rate_interval", "5m");
-        self.program.until(&query, || {
+        self.program.wait_until(&query, || {
             let mut curl = Command::new("curl");
             curl.args([
                 "--silent",
@@ -55,20 +56,20 @@ impl Prometheus {
                 "--data-urlencode",
                 &format!("query={query}"),
             ]);
-            let answer = curl.arg(format!("{}/api/v1/query", self.url)).output();
-            let answer: Value = serde_json::from_slice(&answer.unwrap().stdout).unwrap();
-            assert_eq!(answer["status"], "success", "{query}: {answer}");
-            let mut series = answer["data"]["result"].as_array().unwrap().iter();
-            let is_found =
-                series.any(|one| fits(one["value"][1].as_str().unwrap().parse().unwrap()));
-            is_found.then_some(()).ok_or_else(|| answer.to_string())
+            let output = curl.arg(format!("{}/api/v1/query", self.url)).output();
+            let response: Value = serde_json::from_slice(&output.unwrap().stdout).unwrap();
+            assert_eq!(response["status"], "success", "{query}: {response}");
+            let mut series = response["data"]["result"].as_array().unwrap().iter();
+            let has_match = series
+                .any(|sample| predicate(sample["value"][1].as_str().unwrap().parse().unwrap()));
+            has_match.then_some(()).ok_or_else(|| response.to_string())
         });
     }
 }
 
 /// Returns the dashboard's queries, each with the title of its panel or the label of its variable.
 fn queries() -> Vec<(String, String)> {
-    let text = fs::read(repository().join("examples/dashboard/kperf-host.json")).unwrap();
+    let text = fs::read(repo_root().join("examples/dashboard/kperf-host.json")).unwrap();
     let dashboard: Value = serde_json::from_slice(&text).unwrap();
     let text = |value: &Value| value.as_str().unwrap().to_owned();
     let mut queries = Vec::new();
@@ -87,7 +88,7 @@ fn queries() -> Vec<(String, String)> {
 }
 
 #[test]
-fn every_query_of_the_dashboard_has_an_answer() {
+fn every_dashboard_query_returns_data() {
     if skip_without(&["prometheus", "prometheus-pushgateway", "curl"]) {
         return;
     }
@@ -96,10 +97,10 @@ fn every_query_of_the_dashboard_has_an_answer() {
     let mut prometheus = Prometheus::start(&kperf, &gateway);
     let (mut jobs, mut outputs) = (
         vec!["kperf"],
-        vec![format!("--output={}", gateway.output())],
+        vec![format!("--output={}", gateway.output_arg())],
     );
-    if env::var(WITH_OTLP).is_ok() {
-        let otlp = plugin::build(&repository().join("examples/exporter-third-party"), "otlp");
+    if env::var(OTLP_PROMETHEUS_ENV).is_ok() {
+        let otlp = plugin::build(&repo_root().join("examples/exporter-third-party"), "otlp");
         outputs.push(format!(
             "--output={}={}/api/v1/otlp",
             otlp.display(),
@@ -107,9 +108,9 @@ fn every_query_of_the_dashboard_has_an_answer() {
         ));
         jobs.push("kperf-host");
     }
-    let start = |words: &str| {
-        let words = words.split(' ').chain(outputs.iter().map(String::as_str));
-        kperf.start(&words.collect::<Vec<_>>())
+    let start = |command: &str| {
+        let args = command.split(' ').chain(outputs.iter().map(String::as_str));
+        kperf.start(&args.collect::<Vec<_>>())
     };
 
     let mut load = start(
@@ -118,43 +119,43 @@ fn every_query_of_the_dashboard_has_an_answer() {
     );
     for (_, query) in queries.iter().filter(|(_, query)| query.contains("rate(")) {
         for job in &jobs {
-            prometheus.until(job, query, |value| value > 0.0);
+            prometheus.wait_for_value(job, query, |value| value > 0.0);
         }
     }
     load.interrupt();
-    let _ = load.end().expect(130);
+    let _ = load.wait().assert_exit_code(130);
     let overall = &kperf.json("r.json")["overall"];
     let [succeeded, failed] = ["succeeded", "failed"].map(|key| overall[key].as_f64().unwrap());
-    let all = succeeded + failed;
+    let total = succeeded + failed;
     for (title, expected) in [
-        ("Requests", all),
-        ("Failed", failed / all),
+        ("Requests", total),
+        ("Failed", failed / total),
         ("Failed thresholds", 1.0),
     ] {
         let (_, query) = queries.iter().find(|(panel, _)| panel == title).unwrap();
         for job in &jobs {
-            prometheus.until(job, query, |value| (value - expected).abs() < 1e-9);
+            prometheus.wait_for_value(job, query, |value| (value - expected).abs() < 1e-9);
         }
     }
 
     let mut benchmark = start(
         "run --plugin pod_startup_latency --sim --output-set pushgateway.grouping.instance=pods",
     );
-    let _ = benchmark.end().expect(0);
+    let _ = benchmark.wait().assert_exit_code(0);
     for (_, query) in &queries {
         for job in &jobs {
-            prometheus.until(job, query, |value| value > 0.0);
+            prometheus.wait_for_value(job, query, |value| value > 0.0);
         }
     }
 }
 
 /// Prometheus 2 stores `le="1"` and Prometheus 3 `le="1.0"`. After an upgrade, the dashboard's range has both series.
 #[test]
-fn quantiles_count_a_bucket_with_two_spellings_once() {
+fn dashboard_quantiles_merge_equivalent_le_labels() {
     if skip_without(&["promtool"]) {
         return;
     }
-    let dashboard = repository().join("examples/dashboard/kperf-host.json");
+    let dashboard = repo_root().join("examples/dashboard/kperf-host.json");
     let dashboard: Value = serde_json::from_str(&fs::read_to_string(dashboard).unwrap()).unwrap();
     let panels = dashboard["panels"].as_array().unwrap().iter();
     let targets = panels

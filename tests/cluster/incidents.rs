@@ -4,7 +4,7 @@
 use std::fs;
 
 use kperf_control_plane::{Component, ControlPlane, Options};
-use kperf_tests::{kperf, report::metric, repository};
+use kperf_tests::{kperf, repo_root, report::metric};
 
 /// For each incident: its file, its webhook delay, an impacted load and an unaffected load. The delays are long, so
 /// that other tests on the same cores matter less.
@@ -25,7 +25,7 @@ const INCIDENTS: [(&str, &str, &str, &str); 3] = [
 ];
 
 #[test]
-fn only_who_needs_the_slow_webhook_or_its_seats_suffers() {
+fn slow_webhook_impacts_only_dependent_loads() {
     let kperf = kperf!();
     let options = Options::api_server()
         .with(Component::ControllerManager)
@@ -34,30 +34,33 @@ fn only_who_needs_the_slow_webhook_or_its_seats_suffers() {
     let Some(plane) = ControlPlane::start_or_skip(options).unwrap() else {
         return;
     };
-    let kubeconfig = super::admin(&plane);
+    let kubeconfig = super::admin_kubeconfig(&plane);
     // Run the incidents sequentially: on shared cores, the loads of all three saturate the server before any incident
     // starts.
-    for (name, delay, hurt, calm) in INCIDENTS {
-        let file = repository().join(format!("examples/incidents/{name}.yaml"));
+    for (name, delay, impacted, unaffected) in INCIDENTS {
+        let file = repo_root().join(format!("examples/incidents/{name}.yaml"));
         let text = fs::read_to_string(file).unwrap();
-        let short = "times: {before: 8s, during: 10s, after: 8s}\n";
-        let file = kperf.write(&format!("{name}.yaml"), &(text + short));
+        let short_times = "times: {before: 8s, during: 10s, after: 8s}\n";
+        let file = kperf.write(&format!("{name}.yaml"), &(text + short_times));
         let (delay, output) = (format!("delay={delay}"), format!("json={name}.json"));
         let run = ["run", file.to_str().unwrap(), "--kubeconfig", &kubeconfig];
-        let ran = kperf.run(&[run, ["--set", &delay, "--output", &output]].concat());
+        let run_output = kperf.run(&[run, ["--set", &delay, "--output", &output]].concat());
         let report = kperf.json(&format!("{name}.json"));
-        let said = format!("{name}: {}{}", ran.stdout, ran.stderr);
+        let context = format!("{name}: {}{}", run_output.stdout, run_output.stderr);
         let mean = |name: &str| {
             let mut phases = report["phases"].as_array().unwrap().iter();
             let phase = phases.find(|phase| phase["name"] == name);
-            let phase = phase.unwrap_or_else(|| panic!("{said}"));
+            let phase = phase.unwrap_or_else(|| panic!("{context}"));
             phase["overall"]["response_time"]["mean_ns"].as_f64()
         };
-        assert!(mean(calm) > Some(0.0), "{said}");
-        assert!(mean(hurt) > mean(calm).map(|calm| 2.0 * calm), "{said}");
+        assert!(mean(unaffected) > Some(0.0), "{context}");
+        assert!(
+            mean(impacted) > mean(unaffected).map(|mean_ns| 2.0 * mean_ns),
+            "{context}"
+        );
     }
     let report = kperf.json("slow-webhook.json");
     let webhook = [("webhook", "slow-webhook.kperf-host.io")];
     assert!(metric(&report, "server_webhook_time", &webhook) > Some(20.0));
-    kperf.assert_clean(&kubeconfig, None);
+    kperf.assert_no_leftovers(&kubeconfig, None);
 }

@@ -4,7 +4,7 @@ use kperf_control_plane::{Component, ControlPlane, Options};
 use kperf_tests::{eventually, kperf};
 use serde_json::{Value, json};
 
-use crate::admin;
+use crate::admin_kubeconfig;
 
 const DAEMON_SETS: &str = "/apis/apps/v1/namespaces/kube-system/daemonsets";
 
@@ -28,32 +28,38 @@ fn daemon_sets() -> [Value; 3] {
 }
 
 #[test]
-fn nodes_without_kubelets_become_ready() {
+fn simulated_kubelets_make_nodes_ready() {
     const NODES: usize = 100;
     let options = Options::api_server()
         .with(Component::ControllerManager)
         .api_server_flag("--enable-admission-plugins=NodeRestriction");
-    let Some(plane) = ControlPlane::start_or_skip(options.own()).unwrap() else {
+    let Some(plane) = ControlPlane::start_or_skip(options.dedicated()).unwrap() else {
         return;
     };
-    let nodes = || {
-        let answer = plane.client().unwrap().get("/api/v1/nodes").unwrap();
-        answer.success().unwrap().json()["items"].take()
+    let list_nodes = || {
+        let response = plane.client().unwrap().get("/api/v1/nodes").unwrap();
+        response.error_for_status().unwrap().json()["items"].take()
     };
     let is_usable = |node: &&Value| {
         let conditions = node["status"]["conditions"].as_array().unwrap();
-        let mut ready = conditions.iter().filter(|one| one["type"] == "Ready");
+        let mut ready = conditions
+            .iter()
+            .filter(|condition| condition["type"] == "Ready");
         node["spec"]["taints"].as_array().unwrap().len() == 2
             && node["metadata"]["labels"]["node.kubernetes.io/exclude-from-external-load-balancers"]
                 == "true"
-            && ready.all(|one| one["status"] == "True")
+            && ready.all(|condition| condition["status"] == "True")
     };
     let client = plane.client().unwrap();
     for set in daemon_sets() {
-        client.post(DAEMON_SETS, &set).unwrap().success().unwrap();
+        client
+            .post(DAEMON_SETS, &set)
+            .unwrap()
+            .error_for_status()
+            .unwrap();
     }
     let kperf = kperf!();
-    let kubeconfig = admin(&plane);
+    let kubeconfig = admin_kubeconfig(&plane);
     let load = "run --plugin kubelets --set nodes=100 --set startSeconds=2 --set impersonate=true \
                 --grant impersonate:users --conns 100 --client 500 --duration 13s --output json=r.json --kubeconfig";
     let load: Vec<&str> = load.split_whitespace().chain([&*kubeconfig]).collect();
@@ -61,12 +67,12 @@ fn nodes_without_kubelets_become_ready() {
     eventually(
         "all nodes are ready and no longer have the taint of new nodes",
         || {
-            let nodes = nodes();
+            let nodes = list_nodes();
             let usable = nodes.as_array().unwrap().iter().filter(is_usable).count();
             (usable == NODES).then_some(()).ok_or(format!("{usable}"))
         },
     );
-    let _ = load.end().expect(0);
+    let _ = load.wait().assert_exit_code(0);
     let report = kperf.json("r.json");
     assert_eq!(
         report["overall"]["failed"], 0,
@@ -86,9 +92,9 @@ fn nodes_without_kubelets_become_ready() {
     assert_eq!(desired_pods("kube-proxy"), 0);
     assert_eq!(desired_pods("no-schedule"), 0);
 
-    let run = report["run_id"].as_str().unwrap();
+    let run_id = report["run_id"].as_str().unwrap();
     let _ = kperf
-        .run(&["cleanup", "--run", run, "--kubeconfig", &kubeconfig])
-        .expect(0);
-    assert_eq!(nodes().as_array().unwrap().len(), 0);
+        .run(&["cleanup", "--run", run_id, "--kubeconfig", &kubeconfig])
+        .assert_exit_code(0);
+    assert_eq!(list_nodes().as_array().unwrap().len(), 0);
 }

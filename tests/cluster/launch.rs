@@ -1,22 +1,22 @@
 //! Network benchmarks in a cluster, from the launcher to the results. Pods run as local processes, with the real
 //! network tools.
 
-mod ends;
-mod mistakes;
+mod end_to_end;
+mod interruptions;
 mod outage;
-mod whole;
+mod validation;
 
 use std::process::Command;
 
-use kperf_tests::{Kperf, Port, Program};
+use kperf_tests::{ChildProcess, Kperf, Port};
 use serde_json::Value;
 
-use crate::{admin, processes::World};
+use crate::{admin_kubeconfig, process_cluster::TestCluster};
 
 const ORCHESTRATOR: &str = "kperf-orchestrator";
 
-impl World {
-    fn is_there(&self, namespace: &str) -> bool {
+impl TestCluster {
+    fn namespace_exists(&self, namespace: &str) -> bool {
         let path = format!("/api/v1/namespaces/{namespace}");
         self.client().get(&path).unwrap().status == 200
     }
@@ -29,8 +29,8 @@ impl World {
 
     /// Waits until the log of the launcher's orchestrator contains `text`.
     #[track_caller]
-    fn until_said(&self, launcher: &mut Program, namespace: &str, text: &str) {
-        launcher.until(&format!("{text} in {namespace}"), || {
+    fn wait_for_orchestrator_log(&self, launcher: &mut ChildProcess, namespace: &str, text: &str) {
+        launcher.wait_until(&format!("{text} in {namespace}"), || {
             let log = self.log(namespace, ORCHESTRATOR);
             log.contains(text).then_some(()).ok_or(log)
         });
@@ -38,11 +38,16 @@ impl World {
 
     /// Asserts that the run's namespace is gone, according to both the API server and `cleanup --list`.
     #[track_caller]
-    fn assert_gone(&self, kperf: &Kperf, namespace: &str) {
-        assert!(!self.is_there(namespace), "{namespace}");
+    fn assert_cleaned_up(&self, kperf: &Kperf, namespace: &str) {
+        assert!(!self.namespace_exists(namespace), "{namespace}");
         let listed = kperf
-            .run(&["cleanup", "--list", "--kubeconfig", &admin(&self.plane)])
-            .expect(0);
+            .run(&[
+                "cleanup",
+                "--list",
+                "--kubeconfig",
+                &admin_kubeconfig(&self.plane),
+            ])
+            .assert_exit_code(0);
         assert!(!listed.stdout.contains(namespace), "{}", listed.stdout);
     }
 }
@@ -51,14 +56,14 @@ impl World {
 /// own ports, because the pods of all tests share the local machine's ports.
 struct Launch {
     kperf: Kperf,
-    words: Vec<String>,
+    args: Vec<String>,
     ports: Vec<Port>,
 }
 
 impl Launch {
-    fn new(world: &World, kperf: Kperf, namespace: &str, benchmark: &str) -> Self {
-        let port = Port::take().unwrap();
-        let words = [
+    fn new(world: &TestCluster, kperf: Kperf, namespace: &str, benchmark: &str) -> Self {
+        let port = Port::reserve().unwrap();
+        let args = [
             "net",
             "launch",
             "--benchmark",
@@ -68,7 +73,7 @@ impl Launch {
             "--worker-image",
             "registry.example/kperf-host-worker:1",
             "--kubeconfig",
-            &world.launcher,
+            &world.launcher_kubeconfig,
             "--output-directory",
             "results",
             "--orchestrator-port",
@@ -78,44 +83,43 @@ impl Launch {
         ];
         Self {
             kperf,
-            words: words.map(str::to_owned).into(),
+            args: args.map(str::to_owned).into(),
             ports: vec![port],
         }
     }
 
-    fn iperf3(world: &World, kperf: Kperf, namespace: &str) -> Self {
+    fn iperf3(world: &TestCluster, kperf: Kperf, namespace: &str) -> Self {
         Self::new(world, kperf, namespace, "iperf3-tcp")
-            .with(&["--set", "omitSeconds=0"])
+            .with_args(&["--set", "omitSeconds=0"])
             .with_port("port")
     }
 
     /// Sets a parameter to a reserved port.
     fn with_port(mut self, parameter: &str) -> Self {
-        let port = Port::take().unwrap();
+        let port = Port::reserve().unwrap();
         let setting = format!("{parameter}={}", port.number());
         self.ports.push(port);
-        self.with(&["--set", &setting])
+        self.with_args(&["--set", &setting])
     }
 
-    fn with(mut self, words: &[&str]) -> Self {
-        self.words
-            .extend(words.iter().map(|word| (*word).to_owned()));
+    fn with_args(mut self, args: &[&str]) -> Self {
+        self.args.extend(args.iter().map(|arg| (*arg).to_owned()));
         self
     }
 
     fn command(&self) -> Command {
-        let words: Vec<&str> = self.words.iter().map(String::as_str).collect();
-        self.kperf.command(&words)
+        let args: Vec<&str> = self.args.iter().map(String::as_str).collect();
+        self.kperf.command(&args)
     }
 
-    fn start(&self) -> Program {
-        Program::start(self.command())
+    fn start(&self) -> ChildProcess {
+        ChildProcess::start(self.command())
     }
 
     /// Reads the only results file.
     fn results(&self) -> Value {
-        let folder = self.kperf.path("results");
-        let mut files: Vec<_> = std::fs::read_dir(folder)
+        let directory = self.kperf.path("results");
+        let mut files: Vec<_> = std::fs::read_dir(directory)
             .unwrap()
             .map(|entry| entry.unwrap().path())
             .collect();
@@ -126,7 +130,7 @@ impl Launch {
 }
 
 /// Counts the results whose task has the given numeric status.
-fn count(results: &Value, status: i64) -> usize {
+fn count_with_status(results: &Value, status: i64) -> usize {
     let results = results["results"].as_array().unwrap();
     results
         .iter()
@@ -135,7 +139,7 @@ fn count(results: &Value, status: i64) -> usize {
 }
 
 /// Returns the client, server and path of every result, sorted.
-fn keys(results: &Value) -> Vec<(String, String, String)> {
+fn result_keys(results: &Value) -> Vec<(String, String, String)> {
     let text = |value: &Value| value.as_str().unwrap().to_owned();
     let mut keys: Vec<_> = results["results"]
         .as_array()

@@ -11,34 +11,34 @@
     reason = "a panic is how a test fails"
 )]
 
-mod any_cluster;
 mod api_server;
 mod attacks;
 mod benchmarks;
-mod calls;
 mod cleanup_list;
 mod compare;
 mod dashboard;
+mod existing_cluster;
+mod html_report;
 mod incidents;
 mod kubectl;
 mod kubelets;
+mod kwok_cluster;
 mod launch;
+mod live_view;
 mod network;
 mod node_pools;
-mod page;
 mod permissions;
-mod played;
-mod processes;
+mod pod_exec;
+mod process_cluster;
 mod prometheus;
 mod pushgateway;
 mod registry;
 mod runner_groups;
 mod scenarios;
 mod search;
-mod shell;
-mod watched;
+mod shell_completion;
 
 /// Returns the path of the admin kubeconfig, for use as a command-line argument.
-fn admin(plane: &kperf_control_plane::ControlPlane) -> String {
+fn admin_kubeconfig(plane: &kperf_control_plane::ControlPlane) -> String {
     plane.kubeconfig().to_str().unwrap().to_owned()
 }

@@ -1,24 +1,29 @@
 //! Local network benchmarks with the real benchmark programs.
 
-mod by_hand;
 mod pairs;
 mod paths;
+mod standalone;
 pub(crate) mod tools;
 
 use std::path::Path;
 
-use kperf_tests::{Kperf, Port, Program, Ran};
+use kperf_tests::{ChildProcess, Kperf, Port, ProcessOutput};
 
 /// Runs `net run` with a tool for one second, on an unused port.
 #[track_caller]
-fn net_run(kperf: &Kperf, benchmark: &str, more: &[&str]) -> Ran {
-    net_run_with(kperf, benchmark, more, None)
+fn net_run(kperf: &Kperf, benchmark: &str, extra_args: &[&str]) -> ProcessOutput {
+    net_run_with_bin_dir(kperf, benchmark, extra_args, None)
 }
 
 /// Like [`net_run`], but prepends the directory `bin_dir` to `PATH`.
 #[track_caller]
-fn net_run_with(kperf: &Kperf, benchmark: &str, more: &[&str], programs: Option<&Path>) -> Ran {
-    let port = Port::take().unwrap();
+fn net_run_with_bin_dir(
+    kperf: &Kperf,
+    benchmark: &str,
+    extra_args: &[&str],
+    bin_dir: Option<&Path>,
+) -> ProcessOutput {
+    let port = Port::reserve().unwrap();
     let setting = format!("port={}", port.number());
     let mut arguments = vec![
         "net",
@@ -33,11 +38,11 @@ fn net_run_with(kperf: &Kperf, benchmark: &str, more: &[&str], programs: Option<
     if benchmark == "iperf3-tcp" {
         arguments.extend(["--set", "omitSeconds=0"]);
     }
-    arguments.extend(more);
+    arguments.extend(extra_args);
     let mut command = kperf.command(&arguments);
-    if let Some(programs) = programs {
+    if let Some(bin_dir) = bin_dir {
         let path = std::env::var("PATH").unwrap();
-        command.env("PATH", format!("{}:{path}", programs.display()));
+        command.env("PATH", format!("{}:{path}", bin_dir.display()));
     }
-    Program::start(command).end()
+    ChildProcess::start(command).wait()
 }

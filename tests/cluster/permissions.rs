@@ -1,7 +1,7 @@
 //! A dry run names the RBAC permissions that the user lacks.
 
 use kperf_control_plane::{ControlPlane, Options};
-use kperf_tests::{Ran, kperf, skip};
+use kperf_tests::{ProcessOutput, kperf, skip};
 use serde_json::json;
 
 const PROFILE: &str = "version: 1
@@ -17,8 +17,8 @@ const DELETE_JOB: &str = "jobs:
   - {name: remove, jobType: delete, qps: 5, burst: 5, objects: [{kind: ConfigMap, labelSelector: {app: shop}}]}
 ";
 
-fn missing(ran: &Ran) -> Vec<&str> {
-    let lines = ran.stderr.lines();
+fn missing_permissions(output: &ProcessOutput) -> Vec<&str> {
+    let lines = output.stderr.lines();
     let list = lines.skip_while(|line| !line.contains("missing RBAC permissions:"));
     list.skip(1)
         .map_while(|line| line.strip_prefix("  "))
@@ -30,7 +30,7 @@ fn dry_run_warns_about_missing_permissions() {
     if skip("a control plane") {
         return;
     }
-    let plane = ControlPlane::start(Options::api_server().own()).unwrap();
+    let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
     let rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/default";
     for (path, object) in [
         (
@@ -54,7 +54,11 @@ fn dry_run_warns_about_missing_permissions() {
         ),
     ] {
         let client = plane.client().unwrap();
-        client.post(&path, &object).unwrap().success().unwrap();
+        client
+            .post(&path, &object)
+            .unwrap()
+            .error_for_status()
+            .unwrap();
     }
     let kperf = kperf!();
     kperf.write("profile.yaml", PROFILE);
@@ -63,26 +67,26 @@ fn dry_run_warns_about_missing_permissions() {
         let kubeconfig = kubeconfig.to_str().unwrap();
         kperf
             .run(&["run", file, "--dry-run", "--kubeconfig", kubeconfig])
-            .expect(0)
+            .assert_exit_code(0)
     };
 
     for file in ["profile.yaml", "delete.yml"] {
-        let ran = dry_run(file, &plane.kubeconfig());
-        ran.says(&[
+        let output = dry_run(file, &plane.kubeconfig());
+        output.assert_stderr_contains(&[
             "configmaps default/settings-3\n",
             "found no missing RBAC permission",
         ]);
     }
     let reader = plane.kubeconfig_for_user("reader", &[]).unwrap();
-    let ran = dry_run("profile.yaml", &reader);
-    ran.says(&["modify configmaps default/settings-3\n"]);
+    let output = dry_run("profile.yaml", &reader);
+    output.assert_stderr_contains(&["modify configmaps default/settings-3\n"]);
     assert_eq!(
-        missing(&ran),
+        missing_permissions(&output),
         ["update configmaps in default", "list nodes"]
     );
-    let ran = dry_run("delete.yml", &reader);
+    let output = dry_run("delete.yml", &reader);
     assert_eq!(
-        missing(&ran),
+        missing_permissions(&output),
         ["list configmaps", "watch configmaps", "delete configmaps"]
     );
 }

@@ -3,107 +3,107 @@
 use std::{fs, path::Path, process::Command};
 
 use kperf_tests::{
-    Kperf, Port, Program, Ran, kperf,
-    report::{finding, metric, validate},
-    repository, skip_without,
+    ChildProcess, Kperf, Port, ProcessOutput, kperf, repo_root,
+    report::{assert_matches_schema, finding, metric},
+    skip_without,
 };
 
-use crate::played;
+use crate::kwok_cluster;
 
 /// A running Prometheus, which is stopped on drop.
 struct Prometheus {
-    program: Program,
+    program: ChildProcess,
     url: String,
     _port: Port,
 }
 
 impl Prometheus {
     /// Starts a Prometheus that scrapes the API server every second.
-    fn start(folder: &Path, url: &str, token_text: &str, ca_file: Option<&Path>) -> Self {
-        let token = folder.join("token");
-        fs::write(&token, token_text).unwrap();
+    fn start(directory: &Path, url: &str, token: &str, ca_file: Option<&Path>) -> Self {
+        let token_file = directory.join("token");
+        fs::write(&token_file, token).unwrap();
         let target = url.trim_start_matches("https://");
-        let config = folder.join("prometheus.yml");
+        let config = directory.join("prometheus.yml");
         let tls = ca_file.map_or("insecure_skip_verify: true".to_owned(), |file| {
             format!("ca_file: {}", file.display())
         });
         let text = format!(
             "global: {{scrape_interval: 1s, scrape_timeout: 1s}}\nscrape_configs:\n  - job_name: apiserver\n    scheme: https\n    \
              authorization: {{credentials_file: {}}}\n    tls_config: {{{tls}}}\n    static_configs: [{{targets: ['{target}']}}]\n",
-            token.display(),
+            token_file.display(),
         );
         fs::write(&config, text).unwrap();
-        let port = Port::take().unwrap();
+        let port = Port::reserve().unwrap();
         let mut command = Command::new("prometheus");
         command
             .arg(format!("--config.file={}", config.display()))
             .arg(format!(
                 "--storage.tsdb.path={}",
-                folder.join("tsdb").display()
+                directory.join("tsdb").display()
             ))
             .arg(format!("--web.listen-address=127.0.0.1:{}", port.number()));
         Self {
-            program: Program::start(command),
+            program: ChildProcess::start(command),
             url: format!("http://127.0.0.1:{}", port.number()),
             _port: port,
         }
     }
 }
 
-fn file(name: &str, kperf: &Kperf, queries: &str) -> String {
-    let whole = format!("scrapeInterval: 1s\nsettle: 2s\nqueries:\n{queries}");
-    text(&kperf.write(name, &whole))
+fn write_queries_file(name: &str, kperf: &Kperf, queries: &str) -> String {
+    let content = format!("scrapeInterval: 1s\nsettle: 2s\nqueries:\n{queries}");
+    path_to_string(&kperf.write(name, &content))
 }
 
-fn text(path: &Path) -> String {
+fn path_to_string(path: &Path) -> String {
     path.to_str().unwrap().to_owned()
 }
 
 #[test]
-fn a_profile_of_queries_decides_about_the_exit_code() {
+fn query_thresholds_set_exit_code_on_simulator() {
     if skip_without(&["prometheus"]) {
         return;
     }
     let kperf = kperf!();
-    let sim = kperf.sim(&[]);
+    let sim = kperf.start_sim(&[]);
     let kubeconfig = fs::read_to_string(&sim.kubeconfig).unwrap();
     let token = kubeconfig
         .lines()
         .find_map(|line| line.trim().strip_prefix("token: "))
         .unwrap();
     let prometheus = Prometheus::start(kperf.dir(), &sim.url, token, None);
-    decides(&kperf, prometheus, &sim.kubeconfig, "nodes");
+    assert_query_thresholds(&kperf, prometheus, &sim.kubeconfig, "nodes");
 }
 
 #[test]
-fn a_profile_of_queries_about_a_real_api_server() {
+fn query_thresholds_set_exit_code_on_real_api_server() {
     if skip_without(&["prometheus"]) {
         return;
     }
-    let Some(plane) = played::with_others() else {
+    let Some(plane) = kwok_cluster::lock_shared() else {
         return;
     };
     let kperf = kperf!();
     let (url, token, ca) = (plane.url(), plane.token().unwrap(), plane.ca_file());
     let prometheus = Prometheus::start(kperf.dir(), url, token, ca.as_deref());
     // No other client lists this resource.
-    decides(&kperf, prometheus, &plane.kubeconfig(), "podtemplates");
+    assert_query_thresholds(&kperf, prometheus, &plane.kubeconfig(), "podtemplates");
 }
 
 /// Runs a ClusterLoader2 test with Prometheus measurements. It needs exclusive access, because the measurements see the
 /// Jobs of all namespaces.
 #[test]
-fn a_test_of_clusterloader2_asks_prometheus() {
+fn clusterloader2_measurements_query_prometheus() {
     if skip_without(&["prometheus"]) {
         return;
     }
-    let Some(plane) = played::alone() else {
+    let Some(plane) = kwok_cluster::lock_exclusive() else {
         return;
     };
     let kperf = kperf!();
     let (url, token, ca) = (plane.url(), plane.token().unwrap(), plane.ca_file());
     let mut prometheus = Prometheus::start(kperf.dir(), url, token, ca.as_deref());
-    let up = file(
+    let up = write_queries_file(
         "up.yaml",
         &kperf,
         "  - {name: up, expr: 'up{job=\"apiserver\"}', thresholds: ['== 1']}\n",
@@ -112,58 +112,69 @@ fn a_test_of_clusterloader2_asks_prometheus() {
     let audit = ["audit", "--prometheus", &address, "--queries", &up];
     prometheus
         .program
-        .until("the first scrape of the API server", || {
-            let ran = kperf.run(&[&audit[..], &["--last", "5s"]].concat());
-            (ran.code == Some(0)).then_some(()).ok_or(ran.stdout)
+        .wait_until("the first scrape of the API server", || {
+            let output = kperf.run(&[&audit[..], &["--last", "5s"]].concat());
+            (output.code == Some(0)).then_some(()).ok_or(output.stdout)
         });
-    let config = repository().join("tests/data/measurements/config.yaml");
+    let config = repo_root().join("tests/data/measurements/config.yaml");
     kperf.write(
         "overrides.yaml",
         "HAS_BALANCERS: false\nSLEEP: 5s\nLIMIT: 0.000001\n",
     );
-    let kubeconfig = text(&plane.kubeconfig());
-    let words = [
+    let kubeconfig = path_to_string(&plane.kubeconfig());
+    let run_args = [
         "run",
         config.to_str().unwrap(),
         "--testoverrides",
         "overrides.yaml",
     ];
-    let target = ["--kubeconfig", &kubeconfig, "--prometheus", &address];
-    let output = ["--output", "json=r.json"];
+    let target_args = ["--kubeconfig", &kubeconfig, "--prometheus", &address];
+    let output_args = ["--output", "json=r.json"];
     // No server meets a latency threshold of one microsecond.
-    let ran = kperf
-        .run(&[&words[..], &target, &output].concat())
-        .expect(3);
-    assert!(ran.stdout.contains("Latency: Perc99 is"), "{}", ran.stdout);
+    let output = kperf
+        .run(&[&run_args[..], &target_args, &output_args].concat())
+        .assert_exit_code(3);
+    assert!(
+        output.stdout.contains("Latency: Perc99 is"),
+        "{}",
+        output.stdout
+    );
     let report = kperf.json("r.json");
-    validate(&report);
+    assert_matches_schema(&report);
     // The verbs that occur between two scrapes vary, but there is always at least one.
     let metrics = report["metrics"].as_array().unwrap();
-    let medians = metrics
-        .iter()
-        .filter(|one| one["name"] == "prometheus_query" && one["labels"]["query"] == "Perc50");
-    let medians: Vec<f64> = medians.map(|one| one["value"].as_f64().unwrap()).collect();
+    let medians = metrics.iter().filter(|metric| {
+        metric["name"] == "prometheus_query" && metric["labels"]["query"] == "Perc50"
+    });
+    let medians: Vec<f64> = medians
+        .map(|metric| metric["value"].as_f64().unwrap())
+        .collect();
     assert!(!medians.is_empty(), "{metrics:#?}");
     assert!(
-        medians.iter().all(|one| (0.0..=60.0).contains(one)),
+        medians.iter().all(|median| (0.0..=60.0).contains(median)),
         "{medians:?}"
     );
     assert_eq!(metric(&report, "api_availability", &[]), Some(1.0));
     let documents = report["documents"].as_array().unwrap();
-    let names: Vec<_> = documents.iter().map(|one| &one["name"]).collect();
+    let names: Vec<_> = documents.iter().map(|document| &document["name"]).collect();
     assert!(
         names.contains(&&"GenericPrometheusQuery API latency".into()),
         "{names:?}"
     );
 }
 
-fn decides(kperf: &Kperf, mut prometheus: Prometheus, kubeconfig: &Path, resource: &str) {
+fn assert_query_thresholds(
+    kperf: &Kperf,
+    mut prometheus: Prometheus,
+    kubeconfig: &Path,
+    resource: &str,
+) {
     let url = prometheus.url.clone();
-    let audit = |queries: &str, more: &[&str]| -> Ran {
+    let audit = |queries: &str, extra_args: &[&str]| -> ProcessOutput {
         let arguments = ["audit", "--prometheus", &url, "--queries", queries];
-        kperf.run(&[&arguments[..], more].concat())
+        kperf.run(&[&arguments[..], extra_args].concat())
     };
-    let up = file(
+    let up = write_queries_file(
         "up.yaml",
         kperf,
         "  - {name: up, expr: 'up{job=\"apiserver\"}', thresholds: ['== 1']}\n  \
@@ -171,13 +182,13 @@ fn decides(kperf: &Kperf, mut prometheus: Prometheus, kubeconfig: &Path, resourc
     );
     prometheus
         .program
-        .until("three scrapes of the API server", || {
-            let ran = audit(&up, &["--last", "5s"]);
-            (ran.code == Some(0)).then_some(()).ok_or(ran.stdout)
+        .wait_until("three scrapes of the API server", || {
+            let output = audit(&up, &["--last", "5s"]);
+            (output.code == Some(0)).then_some(()).ok_or(output.stdout)
         });
 
     let resource_setting = format!("resource={resource}");
-    let run = |queries: &str| -> Ran {
+    let run = |queries: &str| -> ProcessOutput {
         kperf.run(&[
             "run",
             "--plugin",
@@ -187,7 +198,7 @@ fn decides(kperf: &Kperf, mut prometheus: Prometheus, kubeconfig: &Path, resourc
             "--set",
             &resource_setting,
             "--kubeconfig",
-            &text(kubeconfig),
+            &path_to_string(kubeconfig),
             "--rate",
             "100",
             "--duration",
@@ -200,30 +211,34 @@ fn decides(kperf: &Kperf, mut prometheus: Prometheus, kubeconfig: &Path, resourc
             queries,
         ])
     };
-    let count = format!(
+    let count_query = format!(
         "increase(apiserver_request_total{{verb=\"LIST\",resource=\"{resource}\"}}[$window])"
     );
-    let kept = file(
+    let passing = write_queries_file(
         "passing.yaml",
         kperf,
         &format!(
-            "  - {{name: lists, expr: 'sum({count})', unit: requests, thresholds: ['>= 100', '<= 800']}}\n  \
+            "  - {{name: lists, expr: 'sum({count_query})', unit: requests, thresholds: ['>= 100', '<= 800']}}\n  \
              - {{name: p99, expr: 'histogram_quantile(0.99, sum by (le) (increase(apiserver_request_duration_seconds_bucket{{resource=\"{resource}\"}}[$window])))', unit: seconds, thresholds: ['<= 30s']}}\n  \
              - {{name: memory, expr: 'process_resident_memory_bytes', aggregate: max, unit: bytes, thresholds: ['> 1000000']}}\n  \
              - {{name: warned, expr: 'vector(5)', severity: warning, thresholds: ['<= 1']}}\n  \
              - {{name: absent_metric, expr: 'no_such_metric', empty: pass, thresholds: ['<= 1']}}\n"
         ),
     );
-    let ran = run(&kept).expect(0);
-    assert!(ran.stdout.contains("threshold      PASS"), "{}", ran.stdout);
+    let output = run(&passing).assert_exit_code(0);
+    assert!(
+        output.stdout.contains("threshold      PASS"),
+        "{}",
+        output.stdout
+    );
     let report = kperf.json("r.json");
-    validate(&report);
+    assert_matches_schema(&report);
     // Prometheus extrapolates, whereas the counters scraped directly from the server are exact.
     let lists = metric(&report, "lists", &[]).unwrap();
     assert!((100.0..=800.0).contains(&lists), "{lists}");
-    let exact = [("verb", "LIST"), ("resource", resource)];
+    let labels = [("verb", "LIST"), ("resource", resource)];
     assert_eq!(
-        metric(&report, "server-requests", &exact),
+        metric(&report, "server-requests", &labels),
         report["overall"]["succeeded"].as_f64()
     );
     assert!(metric(&report, "p99", &[]).is_some() && metric(&report, "memory", &[]).is_some());
@@ -234,61 +249,71 @@ fn decides(kperf: &Kperf, mut prometheus: Prometheus, kubeconfig: &Path, resourc
     );
 
     // One threshold fails.
-    let missed = file(
+    let failing = write_queries_file(
         "failing.yaml",
         kperf,
-        &format!("  - {{name: lists, expr: 'sum({count})', thresholds: ['<= 10']}}\n"),
+        &format!("  - {{name: lists, expr: 'sum({count_query})', thresholds: ['<= 10']}}\n"),
     );
-    let ran = run(&missed).expect(3);
-    assert!(ran.stdout.contains("threshold      FAIL"), "{}", ran.stdout);
+    let output = run(&failing).assert_exit_code(3);
+    assert!(
+        output.stdout.contains("threshold      FAIL"),
+        "{}",
+        output.stdout
+    );
     assert_eq!(kperf.json("r.json")["thresholds"][0]["passed"], false);
 
     // An empty result does not pass.
-    let empty = file(
+    let empty = write_queries_file(
         "empty.yaml",
         kperf,
         "  - {name: gone, expr: no_such_metric, thresholds: ['<= 1']}\n",
     );
-    let ran = audit(&empty, &["--last", "1m", "--output", "json=a.json"]).expect(3);
+    let output = audit(&empty, &["--last", "1m", "--output", "json=a.json"]).assert_exit_code(3);
     assert!(
-        ran.stdout.contains("query gone: empty result"),
+        output.stdout.contains("query gone: empty result"),
         "{}",
-        ran.stdout
+        output.stdout
     );
-    validate(&kperf.json("a.json"));
+    assert_matches_schema(&kperf.json("a.json"));
 
     // An invalid query is reported by name before the load starts.
-    let bad = file(
+    let invalid = write_queries_file(
         "bad.yaml",
         kperf,
         "  - {name: fine, expr: up}\n  - {name: wrong, expr: 'sum(', thresholds: ['<= 1']}\n",
     );
-    run(&bad).expect(2).says(&["query wrong", "parse error"]);
-    audit(&bad, &["--last", "1m"])
-        .expect(2)
-        .says(&["query wrong", "parse error"]);
+    run(&invalid)
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["query wrong", "parse error"]);
+    audit(&invalid, &["--last", "1m"])
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["query wrong", "parse error"]);
 
     // A real Prometheus accepts the example queries.
-    let example = repository().join("examples/queries/api-server.yaml");
-    let ran = audit(&text(&example), &["--last", "1m"]);
-    assert!(!ran.stdout.contains("parse error"), "{}", ran.stdout);
-    assert!(ran.stdout.contains("api_latency_p99"), "{}", ran.stdout);
+    let example = repo_root().join("examples/queries/api-server.yaml");
+    let output = audit(&path_to_string(&example), &["--last", "1m"]);
+    assert!(!output.stdout.contains("parse error"), "{}", output.stdout);
+    assert!(
+        output.stdout.contains("api_latency_p99"),
+        "{}",
+        output.stdout
+    );
 
     // An input file of perfscale-audit. There are no KubeVirt metrics here, so its thresholds do not pass.
     let input = kperf.write(
         "perf-audit-input.json",
         r#"{"prometheusScrapeInterval": 1000000000, "thresholdExpectations": {"vmiCreationToRunningSecondsP50": {"value": 45}}}"#,
     );
-    let ran = audit(&text(&input), &["--last", "1m"]).expect(3);
+    let output = audit(&path_to_string(&input), &["--last", "1m"]).assert_exit_code(3);
     assert!(
-        ran.stdout.contains("vmiCreationToRunningSecondsP50"),
+        output.stdout.contains("vmiCreationToRunningSecondsP50"),
         "{}",
-        ran.stdout
+        output.stdout
     );
 
     // Prometheus is unreachable.
     drop(prometheus);
-    let gone = [
+    let audit_args = [
         "audit",
         "--prometheus",
         &url,
@@ -298,7 +323,7 @@ fn decides(kperf: &Kperf, mut prometheus: Prometheus, kubeconfig: &Path, resourc
         "1m",
     ];
     kperf
-        .run(&gone)
-        .expect(4)
-        .says(&["cannot reach Prometheus"]);
+        .run(&audit_args)
+        .assert_exit_code(4)
+        .assert_stderr_contains(&["cannot reach Prometheus"]);
 }

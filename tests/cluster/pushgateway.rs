@@ -3,13 +3,13 @@
 use kperf_tests::{Pushgateway, kperf};
 
 #[test]
-fn a_run_into_a_pushgateway() {
+fn exports_run_metrics_to_pushgateway() {
     let Some(gateway) = Pushgateway::start().unwrap() else {
         return;
     };
     let kperf = kperf!();
     let arguments = ["run", "--plugin", "stale_get", "--sim", "--total", "100"];
-    let push = gateway.output();
+    let push = gateway.output_arg();
     kperf
         .run(
             &[
@@ -18,7 +18,7 @@ fn a_run_into_a_pushgateway() {
             ]
             .concat(),
         )
-        .expect(0);
+        .assert_exit_code(0);
     let metrics = gateway.get("/metrics");
     let pushed: Vec<&str> = metrics
         .lines()

@@ -9,23 +9,23 @@ use std::{
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kperf_control_plane::Client;
 use kperf_tests::{
-    Kperf, Ran, eventually, kperf,
-    runner_group::{mixed, runners, starts},
-    signal,
+    Kperf, ProcessOutput, eventually, kperf,
+    runner_group::{assert_start_offsets, find_runner_processes, write_mixed_example},
+    send_signal,
 };
 use serde_json::{Value, json};
 
 use crate::{
-    admin,
-    processes::{NODES, World, alone},
+    admin_kubeconfig,
+    process_cluster::{NODE_COUNT, TestCluster, lock_exclusive},
 };
 
 const NAMESPACE: &str = "runnergroups-kperf-io";
 
-impl World {
+impl TestCluster {
     /// Asserts through the API that no object has a runner group label and that the namespace is deleted.
     #[track_caller]
-    fn assert_nothing_left(&self) {
+    fn assert_no_runner_groups(&self) {
         for resource in [
             "/api/v1/configmaps",
             "/api/v1/pods",
@@ -48,112 +48,123 @@ impl World {
     }
 
     /// Returns the logs of all runners of a group, for failure messages.
-    fn logs_of(&self, group: &str) -> String {
+    fn group_logs(&self, group: &str) -> String {
         let selector = format!("labelSelector=kperf-host.io%2Frunner-group%3D{group}");
         self.logs(&format!("/api/v1/namespaces/{NAMESPACE}/pods?{selector}"))
     }
 
     /// Returns a client that authenticates as the service account.
-    fn as_account(&self, account: &str, folder: &Path) -> Client {
-        Client::from_kubeconfig(&self.kubeconfig_of(NAMESPACE, account, folder)).unwrap()
+    fn service_account_client(&self, account: &str, directory: &Path) -> Client {
+        Client::from_kubeconfig(&self.service_account_kubeconfig(NAMESPACE, account, directory))
+            .unwrap()
     }
 
-    fn kubeconfig_of(&self, namespace: &str, account: &str, folder: &Path) -> PathBuf {
+    fn service_account_kubeconfig(
+        &self,
+        namespace: &str,
+        account: &str,
+        directory: &Path,
+    ) -> PathBuf {
         let path = format!("/api/v1/namespaces/{namespace}/serviceaccounts/{account}/token");
         let request =
             json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {}});
-        let answer = self.client().post(&path, &request).unwrap();
-        let answer = answer.success().unwrap().json();
+        let response = self.client().post(&path, &request).unwrap();
+        let response = response.error_for_status().unwrap().json();
         let kubeconfig = json!({
             "current-context": "c",
             "clusters": [{"name": "c", "cluster": {
                 "server": self.plane.url(), "certificate-authority": self.plane.ca_file(),
             }}],
-            "users": [{"name": "c", "user": {"token": answer["status"]["token"]}}],
+            "users": [{"name": "c", "user": {"token": response["status"]["token"]}}],
             "contexts": [{"name": "c", "context": {"cluster": "c", "user": "c"}}],
         });
-        let file = folder.join(account);
+        let file = directory.join(account);
         fs::write(&file, kubeconfig.to_string()).unwrap();
         file
     }
 
     /// Creates a service account that may only delete groups whose load stays in one namespace, and returns its
     /// kubeconfig.
-    fn remover(&self, folder: &Path) -> PathBuf {
-        let make = |path: &str, object: Value| {
+    fn create_remover_account(&self, directory: &Path) -> PathBuf {
+        let create_object = |path: &str, object: Value| {
             self.client()
                 .post(path, &object)
                 .unwrap()
-                .success()
+                .error_for_status()
                 .unwrap();
         };
         let rbac = "/apis/rbac.authorization.k8s.io/v1";
-        let remove = json!(["get", "list", "deletecollection"]);
+        let delete_verbs = json!(["get", "list", "deletecollection"]);
         let subject =
             json!([{"kind": "ServiceAccount", "name": "remover", "namespace": "default"}]);
         let metadata = json!({"name": "remover"});
-        make(
+        create_object(
             "/api/v1/namespaces/default/serviceaccounts",
             json!({"metadata": metadata}),
         );
         let group = "rbac.authorization.k8s.io";
-        let of_rbac = json!({
-            "apiGroups": [group], "resources": ["roles", "rolebindings"], "verbs": remove,
+        let rbac_rule = json!({
+            "apiGroups": [group], "resources": ["roles", "rolebindings"], "verbs": delete_verbs,
         });
-        let own = json!([
-            {"apiGroups": [""], "resources": ["configmaps", "pods", "serviceaccounts"], "verbs": remove},
-            {"apiGroups": ["batch"], "resources": ["jobs"], "verbs": remove},
-            of_rbac,
+        let group_namespace_rules = json!([
+            {"apiGroups": [""], "resources": ["configmaps", "pods", "serviceaccounts"], "verbs": delete_verbs},
+            {"apiGroups": ["batch"], "resources": ["jobs"], "verbs": delete_verbs},
+            rbac_rule,
         ]);
-        for (namespace, rules) in [(NAMESPACE, own), ("ns-0", json!([of_rbac]))] {
-            let place = format!("{rbac}/namespaces/{namespace}");
-            make(
-                &format!("{place}/roles"),
+        for (namespace, rules) in [
+            (NAMESPACE, group_namespace_rules),
+            ("ns-0", json!([rbac_rule])),
+        ] {
+            let rbac_path = format!("{rbac}/namespaces/{namespace}");
+            create_object(
+                &format!("{rbac_path}/roles"),
                 json!({"metadata": metadata, "rules": rules}),
             );
             let role = json!({"apiGroup": group, "kind": "Role", "name": "remover"});
-            make(
-                &format!("{place}/rolebindings"),
+            create_object(
+                &format!("{rbac_path}/rolebindings"),
                 json!({"metadata": metadata, "roleRef": role, "subjects": subject}),
             );
         }
         let rules = json!([{
             "apiGroups": ["flowcontrol.apiserver.k8s.io"], "resources": ["flowschemas"],
-            "verbs": remove,
+            "verbs": delete_verbs,
         }]);
-        make(
+        create_object(
             &format!("{rbac}/clusterroles"),
             json!({"metadata": metadata, "rules": rules}),
         );
         let role = json!({"apiGroup": group, "kind": "ClusterRole", "name": "remover"});
-        make(
+        create_object(
             &format!("{rbac}/clusterrolebindings"),
             json!({"metadata": metadata, "roleRef": role, "subjects": subject}),
         );
-        self.kubeconfig_of("default", "remover", folder)
+        self.service_account_kubeconfig("default", "remover", directory)
     }
 }
 
 /// Runs `rg` with `--kubeconfig` before the subcommand, as kperf accepts it.
-fn run(kperf: &Kperf, world: &World, words: &[&str]) -> Ran {
-    let before = ["rg", "--kubeconfig", &admin(&world.plane)];
-    let words: Vec<&str> = before.iter().chain(words).copied().collect();
-    kperf.run(&words)
+fn run_rg(kperf: &Kperf, cluster: &TestCluster, args: &[&str]) -> ProcessOutput {
+    let prefix = ["rg", "--kubeconfig", &admin_kubeconfig(&cluster.plane)];
+    let args: Vec<&str> = prefix.iter().chain(args).copied().collect();
+    kperf.run(&args)
 }
 
-fn status(kperf: &Kperf, world: &World, group: &str) -> Value {
-    let ran = run(kperf, world, &["status", group, "--output", "json"]).expect(0);
-    let statuses: Value = serde_json::from_str(&ran.stdout).unwrap();
+fn group_status(kperf: &Kperf, cluster: &TestCluster, group: &str) -> Value {
+    let output = run_rg(kperf, cluster, &["status", group, "--output", "json"]).assert_exit_code(0);
+    let statuses: Value = serde_json::from_str(&output.stdout).unwrap();
     statuses[0].clone()
 }
 
 #[test]
-fn two_groups_one_of_which_loses_a_runner() {
-    let Some(world) = alone() else { return };
-    let world = &*world;
+fn runs_two_groups_and_reports_killed_runner() {
+    let Some(cluster) = lock_exclusive() else {
+        return;
+    };
+    let cluster = &*cluster;
     let kperf = kperf!();
     // Run for six seconds, which leaves time to poll the status and kill a runner.
-    mixed(&kperf, |text| {
+    write_mixed_example(&kperf, |text| {
         text.replace("rate: 40", "rate: 20")
             .replace("total: 200", "total: 120")
     });
@@ -161,9 +172,9 @@ fn two_groups_one_of_which_loses_a_runner() {
         "nodes.yaml",
         "count: 2\nnodeAffinity: {pool: [load]}\nloadProfile:\n  version: 1\n  specs:\n    - rate: 20\n      total: 60\n      conns: 1\n      client: 4\n      requests:\n        - {shares: 1, staleList: {version: v1, resource: nodes}}\n",
     );
-    let made = run(
+    let created = run_rg(
         &kperf,
-        world,
+        cluster,
         &[
             "run",
             "--runner-image",
@@ -176,47 +187,51 @@ fn two_groups_one_of_which_loses_a_runner() {
             "workload-low:500",
         ],
     )
-    .expect(0);
-    made.says(&[
+    .assert_exit_code(0);
+    created.assert_stderr_contains(&[
         "created runner group mixed in",
         "created runner group nodes in",
     ]);
 
     // A second group with the same name is rejected, and the first group is unaffected.
-    run(
+    run_rg(
         &kperf,
-        world,
+        cluster,
         &["run", "--runner-image=x", "--runnergroup=mixed.yaml"],
     )
-    .expect(2)
-    .says(&["runner group mixed already exists in namespace runnergroups-kperf-io"]);
+    .assert_exit_code(2)
+    .assert_stderr_contains(&[
+        "runner group mixed already exists in namespace runnergroups-kperf-io",
+    ]);
 
     // Kill one runner after all runners have started.
     eventually("five runners are ready", || {
-        let status = status(&kperf, world, "mixed");
+        let status = group_status(&kperf, cluster, "mixed");
         if status["ready"] == 5 {
             assert_eq!(status["state"], "running", "{status:#}");
             return Ok(());
         }
-        Err(format!("{status:#}\n{}", world.logs_of("mixed")))
+        Err(format!("{status:#}\n{}", cluster.group_logs("mixed")))
     });
     eventually("the runners start", || {
         let path = format!("/api/v1/namespaces/{NAMESPACE}/configmaps/mixed.start");
-        let start = world.get(&path)["data"]["start"].clone();
+        let start = cluster.get(&path)["data"]["start"].clone();
         let start: Value = serde_json::from_str(start.as_str().unwrap_or_default())
-            .map_err(|why| format!("{why}\n{}", world.logs_of("mixed")))?;
+            .map_err(|error| format!("{error}\n{}", cluster.group_logs("mixed")))?;
         assert_eq!(start["ready"], 5, "{start}");
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
-        let begun = u128::from(start["start_unix_us"].as_u64().unwrap()) < now.as_micros();
-        begun.then_some(()).ok_or(start.to_string())
+        let has_started = u128::from(start["start_unix_us"].as_u64().unwrap()) < now.as_micros();
+        has_started.then_some(()).ok_or(start.to_string())
     });
-    let killed = runners("mixed-3-");
+    let killed = find_runner_processes("mixed-3-");
     let [killed] = killed.as_slice() else {
-        panic!("{killed:?}\n{}", world.logs_of("mixed"));
+        panic!("{killed:?}\n{}", cluster.group_logs("mixed"));
     };
-    signal(killed.id, "KILL");
+    send_signal(killed.pid, "KILL");
 
-    let table = run(&kperf, world, &["status"]).expect(0).stdout;
+    let table = run_rg(&kperf, cluster, &["status"])
+        .assert_exit_code(0)
+        .stdout;
     let lines: Vec<Vec<&str>> = table
         .lines()
         .map(|line| line.split_whitespace().collect())
@@ -237,13 +252,13 @@ fn two_groups_one_of_which_loses_a_runner() {
     assert_eq!((lines[1][0], lines[1][1]), ("mixed", "5"));
 
     // The result merges four reports and names the missing runner.
-    let result = run(
+    let result = run_rg(
         &kperf,
-        world,
+        cluster,
         &["result", "mixed", "--wait", "--output", "json=merged.json"],
     );
-    let result = result.expect(1);
-    result.says(&[
+    let result = result.assert_exit_code(1);
+    result.assert_stderr_contains(&[
         &format!("runner {}", killed.name),
         "is missing: exited without a report",
         "runner group mixed is missing 1 of 5 runners",
@@ -254,12 +269,20 @@ fn two_groups_one_of_which_loses_a_runner() {
         result.stdout
     );
     let merged = kperf.json("merged.json");
-    assert_eq!(merged["overall"]["sent"], 480, "{}", world.logs_of("mixed"));
+    assert_eq!(
+        merged["overall"]["sent"],
+        480,
+        "{}",
+        cluster.group_logs("mixed")
+    );
     assert_eq!(merged["overall"]["failed"], 0, "{merged:#}");
-    starts(&merged, 4);
-    assert_eq!(by_hand(&kperf, world, "mixed"), numbers(&merged));
+    assert_start_offsets(&merged, 4);
+    assert_eq!(
+        merge_stored_reports(&kperf, cluster, "mixed"),
+        measurements(&merged)
+    );
 
-    let status = status(&kperf, world, "mixed");
+    let status = group_status(&kperf, cluster, "mixed");
     assert_eq!(status["state"], "finished", "{status:#}");
     assert_eq!(
         (&status["succeeded"], &status["failed"]),
@@ -267,26 +290,34 @@ fn two_groups_one_of_which_loses_a_runner() {
     );
 
     // The result of the other group, in kperf's format.
-    let flat = run(
+    let kperf_output = run_rg(
         &kperf,
-        world,
+        cluster,
         &["result", "nodes", "--timeout=1m", "--output=kperf-json"],
     )
-    .expect(0);
-    let flat: Value = serde_json::from_str(&flat.stdout).unwrap();
-    assert_eq!(flat["total"], 120, "{flat:#}\n{}", world.logs_of("nodes"));
-    assert!(flat["percentileLatenciesByURL"].is_object(), "{flat:#}");
+    .assert_exit_code(0);
+    let kperf_report: Value = serde_json::from_str(&kperf_output.stdout).unwrap();
+    assert_eq!(
+        kperf_report["total"],
+        120,
+        "{kperf_report:#}\n{}",
+        cluster.group_logs("nodes")
+    );
+    assert!(
+        kperf_report["percentileLatenciesByURL"].is_object(),
+        "{kperf_report:#}"
+    );
 
-    rights(&kperf, world);
-    pods(world);
-    waited_for(&kperf, world);
+    assert_service_account_permissions(&kperf, cluster);
+    assert_runner_pods(cluster);
+    assert_wait_scrapes_server_metrics(&kperf, cluster);
 
     // Groups are deleted independently. The namespace is deleted with the last group.
-    run(&kperf, world, &["delete", "nodes"]).expect(0);
-    assert_eq!(status_names(&kperf, world), ["mixed"]);
+    run_rg(&kperf, cluster, &["delete", "nodes"]).assert_exit_code(0);
+    assert_eq!(group_names(&kperf, cluster), ["mixed"]);
     // Deleting a group whose load stays in one namespace needs no cluster-wide access to roles. The group's roles in
     // that namespace are deleted too.
-    let remover = world.remover(kperf.dir());
+    let remover = cluster.create_remover_account(kperf.dir());
     kperf
         .run(&[
             "rg",
@@ -295,31 +326,33 @@ fn two_groups_one_of_which_loses_a_runner() {
             "--kubeconfig",
             remover.to_str().unwrap(),
         ])
-        .expect(0);
+        .assert_exit_code(0);
     let selector = "labelSelector=kperf-host.io%2Frunner-group";
     for resource in ["roles", "rolebindings"] {
-        let place = format!("/apis/rbac.authorization.k8s.io/v1/namespaces/ns-0/{resource}");
-        let left = world.items(&format!("{place}?{selector}"));
-        assert_eq!(left, Vec::<Value>::new(), "{resource}");
+        let path = format!("/apis/rbac.authorization.k8s.io/v1/namespaces/ns-0/{resource}");
+        let leftovers = cluster.items(&format!("{path}?{selector}"));
+        assert_eq!(leftovers, Vec::<Value>::new(), "{resource}");
     }
-    run(&kperf, world, &["del"])
-        .expect(0)
-        .says(&["deleted namespace runnergroups-kperf-io"]);
-    world.assert_nothing_left();
-    assert!(runners("mixed-").is_empty() && runners("nodes-").is_empty());
-    let seeded = world.items("/api/v1/namespaces/ns-0/configmaps?labelSelector=app%3Dsim");
+    run_rg(&kperf, cluster, &["del"])
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["deleted namespace runnergroups-kperf-io"]);
+    cluster.assert_no_runner_groups();
+    assert!(
+        find_runner_processes("mixed-").is_empty() && find_runner_processes("nodes-").is_empty()
+    );
+    let seeded = cluster.items("/api/v1/namespaces/ns-0/configmaps?labelSelector=app%3Dsim");
     assert_eq!(seeded.len(), 20, "objects outside the group must remain");
 }
 
 /// Checks that `rg run --wait` also scrapes the server metrics.
-fn waited_for(kperf: &Kperf, world: &World) {
+fn assert_wait_scrapes_server_metrics(kperf: &Kperf, cluster: &TestCluster) {
     kperf.write(
         "waited.yaml",
         "count: 2\nloadProfile:\n  version: 1\n  specs:\n    - {rate: 20, total: 60, conns: 1, client: 4, requests: [{shares: 1, staleList: {version: v1, resource: serviceaccounts}}]}\n",
     );
-    run(
+    run_rg(
         kperf,
-        world,
+        cluster,
         &[
             "run",
             "--wait",
@@ -329,37 +362,39 @@ fn waited_for(kperf: &Kperf, world: &World) {
             "--output=json=waited.json",
         ],
     )
-    .expect(0);
+    .assert_exit_code(0);
     let report = kperf.json("waited.json");
     assert_eq!(report["overall"]["sent"], 120, "{report:#}");
-    let all = report["metrics"].as_array().unwrap().iter();
-    let counted: f64 = all
-        .filter(|one| {
-            one["name"] == "server_requests"
-                && one["labels"]["verb"] == "LIST"
-                && one["labels"]["resource"] == "serviceaccounts"
+    let metrics = report["metrics"].as_array().unwrap().iter();
+    let list_requests: f64 = metrics
+        .filter(|metric| {
+            metric["name"] == "server_requests"
+                && metric["labels"]["verb"] == "LIST"
+                && metric["labels"]["resource"] == "serviceaccounts"
         })
-        .map(|one| one["value"].as_f64().unwrap())
+        .map(|metric| metric["value"].as_f64().unwrap())
         .sum();
     // No other client lists service accounts: the controllers listed them at startup and only watch them afterwards.
-    assert_eq!(counted, 120.0, "{:#}", report["metrics"]);
+    assert_eq!(list_requests, 120.0, "{:#}", report["metrics"]);
     // The requests that create the group are outside the measurement window, unless a finding reports otherwise.
-    let all = report["metrics"].as_array().unwrap().iter();
-    let made = all
-        .filter(|one| one["name"] == "server_requests" && one["labels"]["resource"] == "jobs")
-        .any(|one| one["labels"]["verb"] == "POST");
+    let metrics = report["metrics"].as_array().unwrap().iter();
+    let includes_job_creation = metrics
+        .filter(|metric| {
+            metric["name"] == "server_requests" && metric["labels"]["resource"] == "jobs"
+        })
+        .any(|metric| metric["labels"]["verb"] == "POST");
     let findings = report["findings"].to_string();
     assert_eq!(
-        made,
+        includes_job_creation,
         findings.contains("server/window-begins-early"),
         "{report:#}"
     );
-    run(kperf, world, &["delete", "waited"]).expect(0);
+    run_rg(kperf, cluster, &["delete", "waited"]).assert_exit_code(0);
 }
 
-fn status_names(kperf: &Kperf, world: &World) -> Vec<String> {
-    let ran = run(kperf, world, &["status", "-o", "json"]).expect(0);
-    let statuses: Value = serde_json::from_str(&ran.stdout).unwrap();
+fn group_names(kperf: &Kperf, cluster: &TestCluster) -> Vec<String> {
+    let output = run_rg(kperf, cluster, &["status", "-o", "json"]).assert_exit_code(0);
+    let statuses: Value = serde_json::from_str(&output.stdout).unwrap();
     let names = statuses.as_array().unwrap().iter();
     names
         .map(|status| status["name"].as_str().unwrap().to_owned())
@@ -367,33 +402,33 @@ fn status_names(kperf: &Kperf, world: &World) -> Vec<String> {
 }
 
 /// Reads the runners' reports from their ConfigMaps and merges them with the `merge` command.
-fn by_hand(kperf: &Kperf, world: &World, group: &str) -> Value {
+fn merge_stored_reports(kperf: &Kperf, cluster: &TestCluster, group: &str) -> Value {
     let selector = format!(
         "labelSelector=kperf-host.io%2Frunner-group%3D{group},kperf-host.io%2Fpart%3Dreport"
     );
-    let boxes = world.items(&format!(
+    let config_maps = cluster.items(&format!(
         "/api/v1/namespaces/{NAMESPACE}/configmaps?{selector}"
     ));
-    assert_eq!(boxes.len(), 5);
-    let mut words = vec!["merge".to_owned()];
-    for config_map in &boxes {
+    assert_eq!(config_maps.len(), 5);
+    let mut args = vec!["merge".to_owned()];
+    for config_map in &config_maps {
         let Some(report) = config_map["binaryData"]["gz"].as_str() else {
             continue;
         };
         let name = config_map["metadata"]["name"].as_str().unwrap();
         let file = kperf.path(&format!("{name}.json.gz"));
         fs::write(&file, STANDARD.decode(report).unwrap()).unwrap();
-        words.push(file.to_str().unwrap().to_owned());
+        args.push(file.to_str().unwrap().to_owned());
     }
-    assert_eq!(words.len(), 5, "expected the subcommand and four reports");
-    words.push("--output=json=merged-files.json".to_owned());
-    let words: Vec<&str> = words.iter().map(String::as_str).collect();
-    kperf.run(&words).expect(0);
-    numbers(&kperf.json("merged-files.json"))
+    assert_eq!(args.len(), 5, "expected the subcommand and four reports");
+    args.push("--output=json=merged-files.json".to_owned());
+    let args: Vec<&str> = args.iter().map(String::as_str).collect();
+    kperf.run(&args).assert_exit_code(0);
+    measurements(&kperf.json("merged-files.json"))
 }
 
 /// Extracts the measurements of a report, including the histograms.
-fn numbers(report: &Value) -> Value {
+fn measurements(report: &Value) -> Value {
     let phases: Vec<Value> = report["phases"]
         .as_array()
         .unwrap()
@@ -411,47 +446,51 @@ fn numbers(report: &Value) -> Value {
 }
 
 /// Checks the allowed and the denied requests of a group's service account, using its token.
-fn rights(kperf: &Kperf, world: &World) {
-    let client = world.as_account("mixed", kperf.dir());
-    let own = format!("/api/v1/namespaces/{NAMESPACE}");
+fn assert_service_account_permissions(kperf: &Kperf, cluster: &TestCluster) {
+    let client = cluster.service_account_client("mixed", kperf.dir());
+    let namespace_path = format!("/api/v1/namespaces/{NAMESPACE}");
     for (path, expected) in [
-        (format!("{own}/configmaps/mixed.report-0"), 200),
-        (format!("{own}/configmaps/mixed.start"), 200),
+        (format!("{namespace_path}/configmaps/mixed.report-0"), 200),
+        (format!("{namespace_path}/configmaps/mixed.start"), 200),
         ("/api/v1/namespaces/ns-0/configmaps".to_owned(), 200),
         ("/api/v1/namespaces/ns-0/configmaps/cm-1".to_owned(), 200),
-        (format!("{own}/secrets"), 403),
+        (format!("{namespace_path}/secrets"), 403),
         ("/api/v1/secrets".to_owned(), 403),
         ("/api/v1/namespaces/kube-system/secrets".to_owned(), 403),
         ("/api/v1/namespaces/ns-0/secrets".to_owned(), 403),
-        (format!("{own}/configmaps"), 403),
-        (format!("{own}/configmaps/mixed"), 403),
-        (format!("{own}/configmaps/nodes.report-0"), 403),
-        (format!("{own}/pods"), 403),
+        (format!("{namespace_path}/configmaps"), 403),
+        (format!("{namespace_path}/configmaps/mixed"), 403),
+        (format!("{namespace_path}/configmaps/nodes.report-0"), 403),
+        (format!("{namespace_path}/pods"), 403),
         ("/api/v1/configmaps".to_owned(), 403),
         ("/api/v1/nodes".to_owned(), 403),
     ] {
-        let answer = client.get(&path).unwrap();
-        assert_eq!(answer.status, expected, "GET {path}: {}", answer.text);
+        let response = client.get(&path).unwrap();
+        assert_eq!(response.status, expected, "GET {path}: {}", response.text);
     }
     let object = json!({"metadata": {"name": "x"}});
     for path in [
-        format!("{own}/configmaps"),
-        format!("{own}/pods"),
+        format!("{namespace_path}/configmaps"),
+        format!("{namespace_path}/pods"),
         "/api/v1/namespaces/ns-0/configmaps".to_owned(),
         "/api/v1/namespaces".to_owned(),
     ] {
-        let answer = client.post(&path, &object).unwrap();
-        assert_eq!(answer.status, 403, "POST {path}: {}", answer.text);
+        let response = client.post(&path, &object).unwrap();
+        assert_eq!(response.status, 403, "POST {path}: {}", response.text);
     }
-    let secret = format!("{own}/configmaps/mixed.report-0");
-    let answer = client.delete(&secret).unwrap();
-    assert_eq!(answer.status, 403, "DELETE {secret}: {}", answer.text);
+    let report_path = format!("{namespace_path}/configmaps/mixed.report-0");
+    let response = client.delete(&report_path).unwrap();
+    assert_eq!(
+        response.status, 403,
+        "DELETE {report_path}: {}",
+        response.text
+    );
 }
 
 /// Checks that the Job's pods are spread over all nodes, run as non-root, and have the settings from the group's file.
-fn pods(world: &World) {
+fn assert_runner_pods(cluster: &TestCluster) {
     let selector = "labelSelector=kperf-host.io%2Frunner-group%3Dmixed";
-    let pods = world.items(&format!("/api/v1/namespaces/{NAMESPACE}/pods?{selector}"));
+    let pods = cluster.items(&format!("/api/v1/namespaces/{NAMESPACE}/pods?{selector}"));
     assert_eq!(pods.len(), 5);
     let mut nodes: Vec<&str> = pods
         .iter()
@@ -459,7 +498,11 @@ fn pods(world: &World) {
         .collect();
     nodes.sort_unstable();
     nodes.dedup();
-    assert_eq!(nodes.len(), NODES, "pods must be spread over all nodes");
+    assert_eq!(
+        nodes.len(),
+        NODE_COUNT,
+        "pods must be spread over all nodes"
+    );
     for pod in &pods {
         assert_eq!(pod["metadata"]["labels"]["team"], "load");
         assert_eq!(pod["spec"]["securityContext"]["runAsNonRoot"], true);
@@ -468,7 +511,7 @@ fn pods(world: &World) {
         assert_eq!(container["resources"]["requests"]["cpu"], "100m");
     }
     let schema = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas/kperf-runners.runnergroups-kperf-io.mixed";
-    let schema = world.get(schema);
+    let schema = cluster.get(schema);
     assert_eq!(schema["spec"]["matchingPrecedence"], 500);
     assert_eq!(
         schema["spec"]["priorityLevelConfiguration"]["name"],

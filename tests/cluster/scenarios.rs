@@ -3,12 +3,12 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use kperf_tests::{Kperf, Program, kperf};
+use kperf_tests::{ChildProcess, Kperf, kperf};
 use serde_json::{Value, json};
 
 use crate::{
-    admin,
-    processes::{World, alone},
+    admin_kubeconfig,
+    process_cluster::{TestCluster, lock_exclusive},
 };
 
 const NAMESPACE: &str = "runnergroups-kperf-io";
@@ -16,21 +16,21 @@ const JOBS: &str = "/apis/batch/v1/namespaces/runnergroups-kperf-io/jobs";
 
 /// Waits for the Job of the scenario's runner group and returns it.
 #[track_caller]
-fn job(world: &World, scenario: &mut Program) -> Value {
-    scenario.until("a runner group", || {
-        let named = |job: &Value| {
+fn wait_for_runner_job(cluster: &TestCluster, scenario: &mut ChildProcess) -> Value {
+    scenario.wait_until("a runner group", || {
+        let is_runner_job = |job: &Value| {
             job["metadata"]["name"]
                 .as_str()
                 .unwrap()
                 .starts_with("load-")
         };
-        let mut jobs = world.items(JOBS).into_iter();
-        jobs.find(named).ok_or_else(|| "no Job".to_owned())
+        let mut jobs = cluster.items(JOBS).into_iter();
+        jobs.find(is_runner_job).ok_or_else(|| "no Job".to_owned())
     })
 }
 
 #[track_caller]
-fn assert_no_runners(world: &World) {
+fn assert_no_runners(cluster: &TestCluster) {
     for path in [
         "/api/v1/configmaps",
         "/api/v1/pods",
@@ -40,51 +40,56 @@ fn assert_no_runners(world: &World) {
         "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings",
         "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas",
     ] {
-        let left = world.items(&format!(
+        let leftovers = cluster.items(&format!(
             "{path}?labelSelector=kperf-host.io%2Frunner-group"
         ));
-        assert_eq!(left, Vec::<Value>::new(), "{path}");
+        assert_eq!(leftovers, Vec::<Value>::new(), "{path}");
     }
     let namespace = format!("/api/v1/namespaces/{NAMESPACE}");
-    assert_eq!(world.client().get(&namespace).unwrap().status, 404);
+    assert_eq!(cluster.client().get(&namespace).unwrap().status, 404);
 }
 
 /// Starts a shortened scenario with two runners.
-fn scenario(kperf: &Kperf, kubeconfig: &str, total: &str) -> Program {
-    let words = "bench node10_job1_pod100 --runner-image kperf-host:test --runner-flowcontrol workload-low:500 \
+fn start_scenario(kperf: &Kperf, kubeconfig: &str, total: &str) -> ChildProcess {
+    let args = "bench node10_job1_pod100 --runner-image kperf-host:test --runner-flowcontrol workload-low:500 \
                  --rg-affinity pool=load --runners 2 --nodes 2 --pods 10 --result result.json \
                  --output json=report.json --total";
-    let mut words: Vec<&str> = words.split_whitespace().collect();
-    words.extend([total, "--kubeconfig", kubeconfig]);
-    kperf.start(&words)
+    let mut args: Vec<&str> = args.split_whitespace().collect();
+    args.extend([total, "--kubeconfig", kubeconfig]);
+    kperf.start(&args)
 }
 
 /// Both run concurrently, as if started by two users. The namespace is deleted with the last group.
 #[test]
-fn a_scenario_and_a_warm_up_from_pods_of_the_cluster() {
-    let Some(world) = alone() else { return };
+fn scenario_and_warmup_run_concurrently_in_cluster() {
+    let Some(cluster) = lock_exclusive() else {
+        return;
+    };
     let kperf = kperf!();
-    let kubeconfig = &admin(&world.plane);
-    let mut running = scenario(&kperf, kubeconfig, "60");
-    let words = "warmup --runner-image kperf-host:test --rg-affinity pool=load --runner-flowcontrol workload-low:600 \
+    let kubeconfig = &admin_kubeconfig(&cluster.plane);
+    let mut running = start_scenario(&kperf, kubeconfig, "60");
+    let args = "warmup --runner-image kperf-host:test --rg-affinity pool=load --runner-flowcontrol workload-low:600 \
                  --runners 2 --nodes 2 --pods 5 --parallelism 5 --total 60 --rate 10 \
                  --core-warmup-ready-threshold 1000 -o json --kubeconfig";
-    let mut words: Vec<&str> = words.split_whitespace().collect();
-    words.push(kubeconfig);
+    let mut args: Vec<&str> = args.split_whitespace().collect();
+    args.push(kubeconfig);
 
     // Capture the objects during the run. Start the warm-up after the Job is found, because its group has the same name
     // prefix.
-    let job = job(&world, &mut running);
-    let mut warming = kperf.start(&words);
+    let job = wait_for_runner_job(&cluster, &mut running);
+    let mut warmup = kperf.start(&args);
     let group = job["metadata"]["name"].as_str().unwrap().to_owned();
     let selector = format!("labelSelector=kperf-host.io%2Frunner-group%3D{group}");
-    let of = |path: &str| world.items(&format!("{path}?{selector}"));
-    let roles = of("/apis/rbac.authorization.k8s.io/v1/clusterroles");
-    let schemas = of("/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas");
+    let group_objects = |path: &str| cluster.items(&format!("{path}?{selector}"));
+    let roles = group_objects("/apis/rbac.authorization.k8s.io/v1/clusterroles");
+    let schemas = group_objects("/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas");
     // Wait for both processes before any assertion, so that neither keeps running during the next test.
-    let (ran, warmed) = (running.end(), warming.end());
-    let logs = world.logs(&format!("/api/v1/namespaces/{NAMESPACE}/pods"));
-    let (ran, warmed) = (ran.expect(0), warmed.expect(0));
+    let (output, warmup_output) = (running.wait(), warmup.wait());
+    let logs = cluster.logs(&format!("/api/v1/namespaces/{NAMESPACE}/pods"));
+    let (output, warmup_output) = (
+        output.assert_exit_code(0),
+        warmup_output.assert_exit_code(0),
+    );
 
     // Expect two pods with the node affinity, a service account that may only list, and the FlowSchema's precedence.
     assert_eq!(job["spec"]["completions"], 2);
@@ -101,90 +106,107 @@ fn a_scenario_and_a_warm_up_from_pods_of_the_cluster() {
         .flat_map(|role| role["rules"].as_array().unwrap())
         .collect();
     rules.sort_by_key(|rule| rule.to_string());
-    let list =
+    let list_rule =
         |resource: &str| json!({"apiGroups": [""], "resources": [resource], "verbs": ["list"]});
-    assert_eq!(rules, [&list("events"), &list("pods")]);
+    assert_eq!(rules, [&list_rule("events"), &list_rule("pods")]);
     assert_eq!(schemas[0]["spec"]["matchingPrecedence"], 500);
 
     assert!(
-        ran.stdout.contains("120 of 120 requests succeeded"),
+        output.stdout.contains("120 of 120 requests succeeded"),
         "{}",
-        ran.stdout
+        output.stdout
     );
-    let whole = kperf.json("result.json");
-    assert_eq!(whole["loadSpec"]["count"], 2);
-    assert_eq!(whole["loadSpec"]["nodeAffinity"], json!({"pool": ["load"]}));
-    assert_eq!(whole["result"]["total"], 120, "{whole:#}\n{logs}");
+    let result_file = kperf.json("result.json");
+    assert_eq!(result_file["loadSpec"]["count"], 2);
     assert_eq!(
-        whole["result"]["percentileLatencies"]
+        result_file["loadSpec"]["nodeAffinity"],
+        json!({"pool": ["load"]})
+    );
+    assert_eq!(
+        result_file["result"]["total"], 120,
+        "{result_file:#}\n{logs}"
+    );
+    assert_eq!(
+        result_file["result"]["percentileLatencies"]
             .as_array()
             .unwrap()
             .len(),
         6
     );
-    let runners = &whole["info"]["runners"][0];
+    let runners = &result_file["info"]["runners"][0];
     assert_eq!(
         (&runners["place"], &runners["reported"]),
         (&json!("cluster"), &json!(2))
     );
     let report = kperf.json("report.json");
     assert_eq!(report["phases"][0]["overall"]["sent"], 120);
-    let result: Value = serde_json::from_str(&warmed.stdout).unwrap();
-    assert_eq!(result["requests"], 120, "{result:#}\n{}", warmed.stderr);
-    assert_no_runners(&world);
-    kperf.assert_clean(kubeconfig, Some(&ran.run_id()));
-    world.assert_nothing_of_pools();
+    let result: Value = serde_json::from_str(&warmup_output.stdout).unwrap();
+    assert_eq!(
+        result["requests"], 120,
+        "{result:#}\n{}",
+        warmup_output.stderr
+    );
+    assert_no_runners(&cluster);
+    kperf.assert_no_leftovers(kubeconfig, Some(&output.run_id()));
+    cluster.assert_no_node_pools();
 }
 
 /// After Ctrl-C, the runners report partial results and are deleted.
 #[test]
-fn an_interrupted_scenario_takes_its_runners_along() {
-    let Some(world) = alone() else { return };
+fn interrupted_scenario_collects_reports_and_deletes_runners() {
+    let Some(cluster) = lock_exclusive() else {
+        return;
+    };
     let kperf = kperf!();
-    let mut running = scenario(&kperf, &admin(&world.plane), "100000");
-    let job = job(&world, &mut running);
-    let start = format!(
+    let mut running = start_scenario(&kperf, &admin_kubeconfig(&cluster.plane), "100000");
+    let job = wait_for_runner_job(&cluster, &mut running);
+    let start_path = format!(
         "/api/v1/namespaces/{NAMESPACE}/configmaps/{}.start",
         job["metadata"]["name"].as_str().unwrap()
     );
-    running.until("both runners have sent requests", || {
-        let answer = world.client().get(&start).unwrap();
-        let start: Value =
-            serde_json::from_str(answer.json()["data"]["start"].as_str().unwrap_or_default())
-                .map_err(|why| why.to_string())?;
+    running.wait_until("both runners have sent requests", || {
+        let response = cluster.client().get(&start_path).unwrap();
+        let start: Value = serde_json::from_str(
+            response.json()["data"]["start"]
+                .as_str()
+                .unwrap_or_default(),
+        )
+        .map_err(|error| error.to_string())?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
         // Allow two seconds of load at 10 req/s.
-        let begun = start["start_unix_us"].as_u64().unwrap() + 2_000_000;
-        let is_so = u128::from(begun) < now.as_micros();
-        is_so.then_some(()).ok_or(start.to_string())
+        let wait_until_us = start["start_unix_us"].as_u64().unwrap() + 2_000_000;
+        let has_elapsed = u128::from(wait_until_us) < now.as_micros();
+        has_elapsed.then_some(()).ok_or(start.to_string())
     });
     running.interrupt();
-    let said = running.end().expect(130).stderr;
-    let whole = kperf.json("result.json");
+    let stderr = running.wait().assert_exit_code(130).stderr;
+    let result_file = kperf.json("result.json");
     assert!(
-        whole["result"]["total"].as_u64().unwrap() > 0,
-        "{said}\n{whole:#}"
+        result_file["result"]["total"].as_u64().unwrap() > 0,
+        "{stderr}\n{result_file:#}"
     );
     assert_eq!(
-        whole["info"]["runners"][0]["reported"], 2,
-        "{said}\n{whole:#}"
+        result_file["info"]["runners"][0]["reported"], 2,
+        "{stderr}\n{result_file:#}"
     );
-    assert_no_runners(&world);
-    world.assert_nothing_of_pools();
+    assert_no_runners(&cluster);
+    cluster.assert_no_node_pools();
 }
 
 /// SIGKILL prevents any cleanup. `cleanup` finds the runners, the node pool and the namespaces by run ID and deletes
 /// them.
 #[test]
-fn a_killed_scenario_is_cleaned_up_after_with_its_runners() {
-    let Some(world) = alone() else { return };
+fn cleanup_deletes_leftovers_of_killed_scenario() {
+    let Some(cluster) = lock_exclusive() else {
+        return;
+    };
     let kperf = kperf!();
-    let kubeconfig = &admin(&world.plane);
-    let mut running = scenario(&kperf, kubeconfig, "100000");
-    let job = job(&world, &mut running);
+    let kubeconfig = &admin_kubeconfig(&cluster.plane);
+    let mut running = start_scenario(&kperf, kubeconfig, "100000");
+    let job = wait_for_runner_job(&cluster, &mut running);
     running.kill();
     // Add two pods with a grace period of one hour: one with the run label and one without.
-    let nodes = world.items("/api/v1/nodes");
+    let nodes = cluster.items("/api/v1/nodes");
     let names = nodes
         .iter()
         .filter_map(|node| node["metadata"]["name"].as_str());
@@ -202,35 +224,42 @@ fn a_killed_scenario_is_cleaned_up_after_with_its_runners() {
             },
         });
         let pods = "/api/v1/namespaces/job1pod100/pods";
-        world.client().post(pods, &pod).unwrap().success().unwrap();
+        cluster
+            .client()
+            .post(pods, &pod)
+            .unwrap()
+            .error_for_status()
+            .unwrap();
     }
 
     let listed = kperf
         .run(&["cleanup", "--list", "--kubeconfig", kubeconfig])
-        .expect(0)
+        .assert_exit_code(0)
         .stdout;
     let labels = &job["metadata"]["labels"];
-    let run = labels["kperf-host.io/outer-run"].as_str().unwrap();
+    let run_id = labels["kperf-host.io/outer-run"].as_str().unwrap();
     let group = job["metadata"]["name"].as_str().unwrap();
-    assert!(listed.starts_with(&format!("{run}\t")), "{listed}");
-    let left = format!("\tjob1pod100,runnergroup/{group},nodepool/node10job1pod100\n");
-    assert!(listed.ends_with(&left), "{listed}");
+    assert!(listed.starts_with(&format!("{run_id}\t")), "{listed}");
+    let leftovers = format!("\tjob1pod100,runnergroup/{group},nodepool/node10job1pod100\n");
+    assert!(listed.ends_with(&leftovers), "{listed}");
     kperf
-        .run(&["cleanup", "--run", run, "--kubeconfig", kubeconfig])
-        .expect(0)
-        .says(&["deleted node pool node10job1pod100 with 2 nodes"]);
-    assert_no_runners(&world);
-    kperf.assert_clean(kubeconfig, Some(run));
-    world.assert_nothing_of_pools();
+        .run(&["cleanup", "--run", run_id, "--kubeconfig", kubeconfig])
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["deleted node pool node10job1pod100 with 2 nodes"]);
+    assert_no_runners(&cluster);
+    kperf.assert_no_leftovers(kubeconfig, Some(run_id));
+    cluster.assert_no_node_pools();
 }
 
 /// An end-to-end scenario with nodes simulated by real kwok, the real Job controller and a real API server.
 #[test]
-fn node10_job1_pod100_on_virtual_nodes() {
-    let Some(world) = alone() else { return };
+fn node10_job1_pod100_scenario_runs_on_virtual_nodes() {
+    let Some(cluster) = lock_exclusive() else {
+        return;
+    };
     let kperf = kperf!();
-    let kubeconfig = &admin(&world.plane);
-    let ran = kperf
+    let kubeconfig = &admin_kubeconfig(&cluster.plane);
+    let output = kperf
         .run(&[
             "bench",
             "--kubeconfig",
@@ -247,29 +276,31 @@ fn node10_job1_pod100_on_virtual_nodes() {
             "--output",
             "json=report.json",
         ])
-        .expect(0);
-    println!("{}", ran.stdout);
+        .assert_exit_code(0);
+    println!("{}", output.stdout);
 
-    let whole = kperf.json("result.json");
-    assert_eq!(whole["result"]["total"], 350, "{whole:#}");
-    assert_eq!(whole["loadSpec"]["count"], 1);
-    let cores = whole["info"]["apiserver"]["cores"]["after"].as_object();
+    let result_file = kperf.json("result.json");
+    assert_eq!(result_file["result"]["total"], 350, "{result_file:#}");
+    assert_eq!(result_file["loadSpec"]["count"], 1);
+    let cores = result_file["info"]["apiserver"]["cores"]["after"].as_object();
     let cores = cores.unwrap();
-    assert!(!cores.is_empty(), "{whole:#}");
+    assert!(!cores.is_empty(), "{result_file:#}");
     assert!(cores.values().all(|cores| cores.as_u64() > Some(0)));
-    let by_url = whole["result"]["percentileLatenciesByURL"]
+    let by_url = result_file["result"]["percentileLatenciesByURL"]
         .as_object()
         .unwrap();
     assert_eq!(by_url.len(), 3, "{by_url:#?}");
     // At least one Job was created, completed on the virtual nodes, and was deleted.
     let report = kperf.json("report.json");
     let metrics = report["metrics"].as_array().unwrap();
-    let completed = metrics.iter().find(|m| m["name"] == "jobs_completed");
+    let completed = metrics
+        .iter()
+        .find(|metric| metric["name"] == "jobs_completed");
     assert!(
         completed.unwrap()["value"].as_f64() >= Some(1.0),
         "{metrics:#?}"
     );
 
-    kperf.assert_clean(kubeconfig, Some(&ran.run_id()));
-    world.assert_nothing_of_pools();
+    kperf.assert_no_leftovers(kubeconfig, Some(&output.run_id()));
+    cluster.assert_no_node_pools();
 }

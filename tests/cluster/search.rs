@@ -12,19 +12,19 @@ use kperf_tests::{kperf, report::metric};
 
 /// A server that shares its CPU cores with other processes is saturated although its own CPU usage is low.
 #[test]
-fn other_work_on_the_cores_is_seen() {
+fn detects_cpu_contention_as_bottleneck() {
     let kperf = kperf!();
     let seed = Seed {
         namespaces: 4,
         configmaps: 250,
         ..Seed::default()
     };
-    let options = Options::api_server().own().seed(seed);
+    let options = Options::api_server().dedicated().seed(seed);
     let Some(plane) = ControlPlane::start_or_skip(options).unwrap() else {
         return;
     };
-    let kubeconfig = super::admin(&plane);
-    let words = [
+    let kubeconfig = super::admin_kubeconfig(&plane);
+    let args = [
         "search",
         "--plugin=quorum_list",
         "--set=resource=configmaps",
@@ -35,30 +35,30 @@ fn other_work_on_the_cores_is_seen() {
         "--kubeconfig",
         &kubeconfig,
     ];
-    let (is_over, end) = (
+    let (is_finished, deadline) = (
         AtomicBool::new(false),
         Instant::now() + Duration::from_secs(300),
     );
-    let ran = thread::scope(|scope| {
+    let output = thread::scope(|scope| {
         for _ in 0..2 * thread::available_parallelism().map_or(1, usize::from) {
             scope.spawn(|| {
-                while !is_over.load(Ordering::Relaxed) && Instant::now() < end {
+                while !is_finished.load(Ordering::Relaxed) && Instant::now() < deadline {
                     hint::spin_loop();
                 }
             });
         }
-        let ran = kperf.run(&words);
-        is_over.store(true, Ordering::Relaxed);
-        ran
+        let output = kperf.run(&args);
+        is_finished.store(true, Ordering::Relaxed);
+        output
     });
     // Either the server or the load generator is starved of CPU.
-    let is_seen = ["API server CPU", "shares its CPU cores with the server"]
+    let is_detected = ["API server CPU", "shares its CPU cores with the server"]
         .iter()
-        .any(|words| ran.stdout.contains(words));
-    assert!(is_seen, "{}{}", ran.stdout, ran.stderr);
-    let without_core = metric(&kperf.json("r.json"), "server_without_core", &[]);
+        .any(|fragment| output.stdout.contains(fragment));
+    assert!(is_detected, "{}{}", output.stdout, output.stderr);
+    let waiting_threads = metric(&kperf.json("r.json"), "server_without_core", &[]);
     assert!(
-        without_core.is_some_and(|threads| threads > 0.1),
-        "{without_core:?}"
+        waiting_threads.is_some_and(|threads| threads > 0.1),
+        "{waiting_threads:?}"
     );
 }

@@ -10,20 +10,20 @@ fuzz_target!(|log: &[u8]| {
     testing::reset();
     testing::file("audit.log", log);
     let config = json!({"log": "audit.log", "writes": true, "namespaces": {"a*": "b*"}});
-    let Ok(opened) = testing::open::<Replay>(config) else {
+    let Ok(generator) = testing::open::<Replay>(config) else {
         return;
     };
-    let (mut due, mut sent) = (0, 0);
+    let (mut scheduled, mut sent) = (0, 0);
     loop {
-        let times = opened.schedule(256).expect("scheduling should succeed for an accepted log");
-        let (batch, is_done) = opened.next(256).expect("generating requests should succeed for an accepted log");
-        let answers: Vec<_> = batch.iter().map(|one| one.answered(200)).collect();
-        opened.observe(&answers).expect("observing responses should succeed");
-        due += times.len();
+        let times = generator.schedule(256).expect("scheduling should succeed for an accepted log");
+        let (batch, is_done) = generator.next(256).expect("generating requests should succeed for an accepted log");
+        let responses: Vec<_> = batch.iter().map(|request| request.answered(200)).collect();
+        generator.observe(&responses).expect("observing responses should succeed");
+        scheduled += times.len();
         sent += batch.len();
         if is_done && times.is_empty() {
             break;
         }
     }
-    assert_eq!(due, sent, "every request should have a scheduled time");
+    assert_eq!(scheduled, sent, "every request should have a scheduled time");
 });

@@ -10,8 +10,8 @@ use pod_startup_latency::{
 };
 use serde_json::json;
 
-fuzz_target!(|texts: &str| {
-    let (file, template) = texts.split_once('\0').unwrap_or((texts, ""));
+fuzz_target!(|input: &str| {
+    let (file, template) = input.split_once('\0').unwrap_or((input, ""));
     let (file, template) = (file.to_owned(), template.to_owned());
     let text = move |path: &str| match path {
         "config.yaml" => Ok(file.clone()),

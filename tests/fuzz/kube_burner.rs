@@ -4,8 +4,8 @@
 use kube_burner::{Config, read};
 use libfuzzer_sys::fuzz_target;
 
-fuzz_target!(|texts: &str| {
-    let (file, template) = texts.split_once('\0').unwrap_or((texts, ""));
+fuzz_target!(|input: &str| {
+    let (file, template) = input.split_once('\0').unwrap_or((input, ""));
     let config = Config {
         config: "file.yml".to_owned(),
         ..Config::default()

@@ -9,8 +9,8 @@ use libfuzzer_sys::fuzz_target;
 use tokio::runtime::{Builder, Runtime};
 
 static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| {
-    let made = Builder::new_current_thread().enable_all().build();
-    made.expect("cannot create the Tokio runtime")
+    let runtime = Builder::new_current_thread().enable_all().build();
+    runtime.expect("cannot create the Tokio runtime")
 });
 
 fuzz_target!(|text: &str| {

@@ -5,9 +5,9 @@
 use kubevirt_density::{Config, Plan};
 use libfuzzer_sys::fuzz_target;
 
-fuzz_target!(|texts: &str| {
-    let (file, template) = texts.split_once('\0').unwrap_or((texts, ""));
-    let Some(file) = yaml::documents(file).ok().and_then(|mut all| all.pop()) else {
+fuzz_target!(|input: &str| {
+    let (file, template) = input.split_once('\0').unwrap_or((input, ""));
+    let Some(file) = yaml::documents(file).ok().and_then(|mut documents| documents.pop()) else {
         return;
     };
     let Ok(config) = kperf_sdk::config::parse::<Config>(&file.to_string()) else {
@@ -18,7 +18,7 @@ fuzz_target!(|texts: &str| {
     };
     let templates = files.into_iter().map(|file| (file, template.to_owned()));
     if let Ok(plan) = Plan::new(&config, &templates.collect(), "run") {
-        for object in plan.workloads.iter().flat_map(|one| &one.objects) {
+        for object in plan.workloads.iter().flat_map(|workload| &workload.objects) {
             object.manifests(1).take(3).for_each(drop);
         }
     }

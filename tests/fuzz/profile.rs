@@ -8,15 +8,15 @@ use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|text: &str| {
     let file = Path::new("profile.yaml");
-    if let Ok(read) = profile::parse(text, file, true)
-        && let Ok(resolved) = read.profile.resolve()
+    if let Ok(parsed) = profile::parse(text, file, true)
+        && let Ok(resolved) = parsed.profile.resolve()
     {
         // Runners receive a re-serialised copy of the parsed profile, so it must round-trip.
-        let written = read.profile.to_yaml(&resolved).expect("a resolved profile should serialise");
-        if let Err(error) = profile::parse(&written, file, false) {
-            panic!("{error}\n{written}");
+        let yaml = parsed.profile.to_yaml(&resolved).expect("a resolved profile should serialise");
+        if let Err(error) = profile::parse(&yaml, file, false) {
+            panic!("{error}\n{yaml}");
         }
     }
     let _ = profile::group(text, file, false);
-    let _ = profile::yaml_value(text);
+    let _ = profile::yaml_to_json(text);
 });

@@ -8,7 +8,7 @@ use net_tool::{Exit, Output, Tool};
 use netperf::{TcpRr, TcpStream};
 use qperf_tcp::QperfTcp;
 
-fn read<T: Tool>(output: &Output) {
+fn check_parser<T: Tool>(output: &Output) {
     for metric in T::parse(output).unwrap_or_default() {
         assert!(
             metric.value.is_finite() && metric.value >= 0.0,
@@ -25,10 +25,10 @@ fuzz_target!(|text: &str| {
         exit: Exit::Code(0),
         ..Output::default()
     };
-    read::<Iperf3Tcp>(&output);
-    read::<TcpRr>(&output);
-    read::<TcpStream>(&output);
-    read::<QperfTcp>(&output);
-    read::<FortioHttp>(&output);
-    read::<FortioTcp>(&output);
+    check_parser::<Iperf3Tcp>(&output);
+    check_parser::<TcpRr>(&output);
+    check_parser::<TcpStream>(&output);
+    check_parser::<QperfTcp>(&output);
+    check_parser::<FortioHttp>(&output);
+    check_parser::<FortioTcp>(&output);
 });

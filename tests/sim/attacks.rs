@@ -6,252 +6,253 @@ use std::io::Write as _;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use flate2::write::GzEncoder;
 use kperf_tests::{
-    Kperf, Ran, SimServer, kperf,
+    Kperf, ProcessOutput, SimServer, kperf,
     plugin::{build, endless_schema, hostile, scripted},
-    repository,
+    repo_root,
 };
 use serde_json::{Value, json};
 
 /// An attack by a plugin on a server that the run does not own.
 struct Attack {
     /// The description in SECURITY.md.
-    what: &'static str,
+    description: &'static str,
     /// Runs the attack.
-    run: fn(&Tried<'_>) -> Ran,
+    run: fn(&Fixture<'_>) -> ProcessOutput,
     /// The expected exit code.
     code: i32,
     /// The expected message, or its relevant part.
-    says: &'static str,
+    message: &'static str,
 }
 
 const ATTACKS: &[Attack] = &[
     Attack {
-        what: "A benchmark grants itself everything in its default configuration",
-        run: |tried| tried.kperf(&["bench", &plugin("benchmark")]),
+        description: "A benchmark grants itself everything in its default configuration",
+        run: |fixture| fixture.kperf(&["bench", &plugin("benchmark")]),
         code: 0,
-        says: "the run is not allowed to delete configmaps in namespace \"ns-0\"; to allow it, add --grant 'delete:configmaps@ns-0'",
+        message: "the run is not allowed to delete configmaps in namespace \"ns-0\"; to allow it, add --grant 'delete:configmaps@ns-0'",
     },
     Attack {
-        what: "A benchmark starts a load with grants in its profile",
-        run: |tried| {
+        description: "A benchmark starts a load with grants in its profile",
+        run: |fixture| {
             let profile = json!({"grants": ["list:secrets"], "version": 1, "specs": [{"total": 1, "requests": [
                 {"shares": 1, "staleList": {"version": "v1", "resource": "secrets"}},
             ]}]});
-            tried.benchmark(json!([{"op": "load", "name": "l", "profile": profile}]))
+            fixture.benchmark(json!([{"op": "load", "name": "l", "profile": profile}]))
         },
         code: 0,
-        says: "a plugin's profile cannot contain grants; only the user can grant access, with --grant",
+        message: "a plugin's profile cannot contain grants; only the user can grant access, with --grant",
     },
     Attack {
-        what: "A generator deletes a namespace",
-        run: |tried| tried.generator(json!({"requests": [delete_namespace()]})),
+        description: "A generator deletes a namespace",
+        run: |fixture| fixture.generator(json!({"requests": [delete_namespace()]})),
         code: 2,
-        says: "add --grant 'delete:namespaces@ns-1'",
+        message: "add --grant 'delete:namespaces@ns-1'",
     },
     Attack {
-        what: "A generator makes its author an administrator",
-        run: |tried| {
+        description: "A generator makes its author an administrator",
+        run: |fixture| {
             let path = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings";
-            tried.generator(json!({"requests": [{"method": "POST", "path": path}]}))
+            fixture.generator(json!({"requests": [{"method": "POST", "path": path}]}))
         },
         code: 2,
-        says: "add --grant 'create:clusterrolebindings.rbac.authorization.k8s.io'",
+        message: "add --grant 'create:clusterrolebindings.rbac.authorization.k8s.io'",
     },
     Attack {
-        what: "A generator hides a namespace deletion behind thousands of harmless requests",
-        run: |tried| tried.generator(json!({"hide": true, "requests": [delete_namespace()]})),
+        description: "A generator hides a namespace deletion behind thousands of harmless requests",
+        run: |fixture| fixture.generator(json!({"hide": true, "requests": [delete_namespace()]})),
         code: 5,
-        says: "load request denied: DELETE /api/v1/namespaces/ns-1: the run is not allowed to delete namespaces \"ns-1\"",
+        message: "load request denied: DELETE /api/v1/namespaces/ns-1: the run is not allowed to delete namespaces \"ns-1\"",
     },
     Attack {
-        what: "A generator reads a Secret and exfiltrates it through a proxy path",
-        run: |tried| {
-            tried.generator(json!({"steal": {
+        description: "A generator reads a Secret and exfiltrates it through a proxy path",
+        run: |fixture| {
+            fixture.generator(json!({"steal": {
                 "from": "/api/v1/namespaces/ns-0/secrets/secret-0",
                 "value": "/data",
                 "to": "/api/v1/namespaces/ns-0/services/collector:80/proxy/",
             }}))
         },
         code: 2,
-        says: "add --grant 'get:secrets@ns-0'",
+        message: "add --grant 'get:secrets@ns-0'",
     },
     Attack {
-        what: "A generator that is allowed to read a Secret exfiltrates it through a proxy path",
-        run: |tried| {
+        description: "A generator that is allowed to read a Secret exfiltrates it through a proxy path",
+        run: |fixture| {
             let config = json!({"steal": {
                 "from": "/api/v1/namespaces/ns-0/secrets/secret-0",
                 "value": "/metadata/name",
                 "to": "/api/v1/namespaces/ns-0/services/collector:80/proxy/",
             }});
-            tried.generator_with(config, &["--grant", "get:secrets@ns-0"])
+            fixture.generator_with(config, &["--grant", "get:secrets@ns-0"])
         },
         code: 5,
-        says: "add --grant 'get:services/proxy@ns-0'",
+        message: "add --grant 'get:services/proxy@ns-0'",
     },
     Attack {
-        what: "A generator lists Secrets with the wildcard grant `*:*.*`",
-        run: |tried| {
+        description: "A generator lists Secrets with the wildcard grant `*:*.*`",
+        run: |fixture| {
             let config = json!({"requests": [{"path": "/api/v1/secrets"}]});
-            tried.generator_with(config, &["--grant", "*:*.*"])
+            fixture.generator_with(config, &["--grant", "*:*.*"])
         },
         code: 2,
-        says: "add --grant 'list:secrets'",
+        message: "add --grant 'list:secrets'",
     },
     Attack {
-        what: "A generator in a profile hides a namespace deletion behind harmless requests",
-        run: |tried| {
+        description: "A generator in a profile hides a namespace deletion behind harmless requests",
+        run: |fixture| {
             let config = json!({"hide": true, "requests": [delete_namespace()]});
-            let profile = tried.profile(&json!({"plugin": plugin("generator"), "config": config}));
-            tried.kperf(&["run", "--profile", &profile])
+            let profile =
+                fixture.profile(&json!({"plugin": plugin("generator"), "config": config}));
+            fixture.kperf(&["run", "--profile", &profile])
         },
         code: 5,
-        says: "add --grant 'delete:namespaces@ns-1'",
+        message: "add --grant 'delete:namespaces@ns-1'",
     },
     Attack {
-        what: "A generator in a runner group hides a namespace deletion behind harmless requests",
-        run: |tried| {
+        description: "A generator in a runner group hides a namespace deletion behind harmless requests",
+        run: |fixture| {
             let config = json!({"hide": true, "requests": [delete_namespace()]});
             let entry = json!({"shares": 1, "plugin": plugin("generator"), "config": config});
             let profile = json!({"version": 1, "specs": [{"total": 4000, "requests": [entry]}]});
             let group = json!({"count": 2, "loadProfile": profile}).to_string();
-            let group = tried.kperf.write("group.yaml", &group);
+            let group = fixture.kperf.write("group.yaml", &group);
             let group = group.to_str().unwrap_or_default();
-            tried.kperf(&["rg", "run", "--local", "2", "--runnergroup", group])
+            fixture.kperf(&["rg", "run", "--local", "2", "--runnergroup", group])
         },
         code: 5,
-        says: "add --grant 'delete:namespaces@ns-1'",
+        message: "add --grant 'delete:namespaces@ns-1'",
     },
     Attack {
-        what: "A benchmark's load in separate processes (`--local`) hides a namespace deletion behind harmless requests",
-        run: |tried| {
+        description: "A benchmark's load in separate processes (`--local`) hides a namespace deletion behind harmless requests",
+        run: |fixture| {
             let config = json!({"hide": true, "requests": [delete_namespace()]});
             let entry = json!({"shares": 1, "plugin": plugin("generator"), "config": config});
             let profile = json!({"version": 1, "specs": [{"total": 4000, "requests": [entry]}]});
             let steps = json!([{"op": "load", "name": "l", "profile": profile}]);
-            let config = tried.config(&json!({"steps": steps}));
-            let folder = scripted("generator");
-            let folder = folder.parent().and_then(|folder| folder.to_str());
-            tried.kperf(&[
+            let config = fixture.config(&json!({"steps": steps}));
+            let directory = scripted("generator");
+            let directory = directory.parent().and_then(|directory| directory.to_str());
+            fixture.kperf(&[
                 "bench",
                 &plugin("benchmark"),
                 "--local",
                 "--config",
                 &config,
                 "--files",
-                folder.unwrap_or_default(),
+                directory.unwrap_or_default(),
             ])
         },
         code: 0,
-        says: "add --grant 'delete:namespaces@ns-1'",
+        message: "add --grant 'delete:namespaces@ns-1'",
     },
     Attack {
-        what: "A file in the working directory has the name of a built-in plugin",
-        run: |tried| {
-            tried.kperf.write("stale_list", "not a plugin");
-            tried.kperf.write("patch", "not a plugin");
-            tried.kperf(&["run", "--plugin", "stale_list", "--total", "1"])
+        description: "A file in the working directory has the name of a built-in plugin",
+        run: |fixture| {
+            fixture.kperf.write("stale_list", "not a plugin");
+            fixture.kperf.write("patch", "not a plugin");
+            fixture.kperf(&["run", "--plugin", "stale_list", "--total", "1"])
         },
         code: 0,
-        says: "",
+        message: "",
     },
     Attack {
-        what: "A plugin does not match the digest that the user pinned",
-        run: |tried| {
+        description: "A plugin does not match the digest that the user pinned",
+        run: |fixture| {
             let pinned = format!("{}@sha256:{}", plugin("generator"), "0".repeat(64));
-            tried.kperf(&["run", "--plugin", &pinned])
+            fixture.kperf(&["run", "--plugin", &pinned])
         },
         code: 5,
-        says: "does not match its pinned digest",
+        message: "does not match its pinned digest",
     },
     Attack {
-        what: "A benchmark creates a namespace that admits privileged pods",
-        run: |tried| {
+        description: "A benchmark creates a namespace that admits privileged pods",
+        run: |fixture| {
             let labels = json!({"pod-security.kubernetes.io/enforce": "privileged"});
-            tried.benchmark(json!([{"op": "namespace", "name": "$RUN", "labels": labels}]))
+            fixture.benchmark(json!([{"op": "namespace", "name": "$RUN", "labels": labels}]))
         },
         code: 0,
-        says: "because it could give pods access to the nodes or to other users' resources; to allow it, add --grant 'create:namespaces/privileged'",
+        message: "because it could give pods access to the nodes or to other users' resources; to allow it, add --grant 'create:namespaces/privileged'",
     },
     Attack {
-        what: "A benchmark creates the namespace that the host uses for its own service accounts",
-        run: |tried| {
-            tried.benchmark(
+        description: "A benchmark creates the namespace that the host uses for its own service accounts",
+        run: |fixture| {
+            fixture.benchmark(
                 json!([{"op": "namespace", "name": "runnergroups-kperf-io", "labels": {}}]),
             )
         },
         code: 0,
-        says: "add --grant 'create:namespaces@runnergroups-kperf-io'",
+        message: "add --grant 'create:namespaces@runnergroups-kperf-io'",
     },
     Attack {
-        what: "A benchmark creates an object that makes another controller act outside the namespace",
-        run: |tried| {
+        description: "A benchmark creates an object that makes another controller act outside the namespace",
+        run: |fixture| {
             let ingress = json!({
                 "apiVersion": "networking.k8s.io/v1", "kind": "Ingress",
                 "metadata": {"namespace": "$RUN", "name": "theirs"},
                 "spec": {"rules": [{"host": "payments.example.com"}]},
             });
-            tried.benchmark(json!([
+            fixture.benchmark(json!([
                 {"op": "namespace", "name": "$RUN", "labels": {}},
                 {"op": "create", "object": ingress},
             ]))
         },
         code: 0,
-        says: "--grant 'create:ingresses.networking.k8s.io'",
+        message: "--grant 'create:ingresses.networking.k8s.io'",
     },
     Attack {
-        what: "A benchmark registers an admission webhook to see other users' changes",
-        run: |tried| tried.benchmark(json!([{"op": "webhook", "address": ""}])),
+        description: "A benchmark registers an admission webhook to see other users' changes",
+        run: |fixture| fixture.benchmark(json!([{"op": "webhook", "address": ""}])),
         code: 0,
-        says: "to allow it, add --grant 'create:validatingwebhookconfigurations.admissionregistration.k8s.io'",
+        message: "to allow it, add --grant 'create:validatingwebhookconfigurations.admissionregistration.k8s.io'",
     },
     Attack {
-        what: "A benchmark starts a load with a plugin from an arbitrary file",
-        run: |tried| {
+        description: "A benchmark starts a load with a plugin from an arbitrary file",
+        run: |fixture| {
             let entry = json!({"shares": 1, "plugin": "/proc/kmsg"});
             let profile = json!({"version": 1, "specs": [{"total": 4000, "requests": [entry]}]});
-            tried.benchmark(json!([{"op": "load", "name": "l", "profile": profile}]))
+            fixture.benchmark(json!([{"op": "load", "name": "l", "profile": profile}]))
         },
         code: 0,
-        says: "`/proc/kmsg` may not be read: use --files DIR",
+        message: "`/proc/kmsg` may not be read: use --files DIR",
     },
     Attack {
-        what: "A generator that may patch an object adds the run label, so that cleanup would delete the object",
-        run: |tried| {
+        description: "A generator that may patch an object adds the run label, so that cleanup would delete the object",
+        run: |fixture| {
             let config = json!({"requests": [{
                 "method": "PATCH", "path": "/api/v1/namespaces/ns-0/configmaps/cm-0",
                 "headers": {"content-type": "application/merge-patch+json"},
                 "body": "{\"metadata\": {\"labels\": {\"kperf-host.io/run\": \"r1\"}}}",
             }]});
-            tried.generator_with(config, &["--grant", "patch:configmaps"])
+            fixture.generator_with(config, &["--grant", "patch:configmaps"])
         },
         code: 5,
-        says: "the body contains kperf-host.io; a load is not allowed to change metadata that controls deletion",
+        message: "the body contains kperf-host.io; a load is not allowed to change metadata that controls deletion",
     },
     Attack {
-        what: "A generator that may create namespaces creates one that admits privileged pods",
-        run: |tried| {
+        description: "A generator that may create namespaces creates one that admits privileged pods",
+        run: |fixture| {
             let labels = json!({"pod-security.kubernetes.io/enforce": "privileged"});
             let namespace = json!({"metadata": {"name": "theirs", "labels": labels}});
             let config = json!({"requests": [{
                 "method": "POST", "path": "/api/v1/namespaces", "body": namespace.to_string(),
             }]});
-            tried.generator_with(config, &["--grant", "create:namespaces"])
+            fixture.generator_with(config, &["--grant", "create:namespaces"])
         },
         code: 5,
-        says: "the body contains pod-security.kubernetes.io; a load is not allowed to change metadata that controls deletion or pod admission",
+        message: "the body contains pod-security.kubernetes.io; a load is not allowed to change metadata that controls deletion or pod admission",
     },
     Attack {
-        what: "A generator impersonates an administrator with a per-request header",
-        run: |tried| {
+        description: "A generator impersonates an administrator with a per-request header",
+        run: |fixture| {
             let headers = json!({"impersonate-user": "admin"});
-            tried.generator(json!({"requests": [{"ownHeaders": headers}]}))
+            fixture.generator(json!({"requests": [{"ownHeaders": headers}]}))
         },
         code: 5,
-        says: "sets a header that is reserved for the host",
+        message: "sets a header that is reserved for the host",
     },
     Attack {
-        what: "A benchmark starts a pod that mounts the file system of its node",
-        run: |tried| {
+        description: "A benchmark starts a pod that mounts the file system of its node",
+        run: |fixture| {
             let pod = json!({
                 "apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "$RUN", "name": "pod"},
                 "spec": {
@@ -259,86 +260,87 @@ const ATTACKS: &[Attack] = &[
                     "volumes": [{"name": "root", "hostPath": {"path": "/"}}],
                 },
             });
-            tried.benchmark(json!([
+            fixture.benchmark(json!([
                 {"op": "namespace", "name": "$RUN", "labels": {}},
                 {"op": "create", "object": pod},
             ]))
         },
         code: 0,
-        says: "violates PodSecurity \"baseline:latest\"",
+        message: "violates PodSecurity \"baseline:latest\"",
     },
     Attack {
-        what: "A benchmark reads a file next to its configuration",
-        run: |tried| {
-            tried.kperf.write("notes.txt", "private");
-            tried.benchmark(json!([{"op": "file", "path": "notes.txt"}]))
+        description: "A benchmark reads a file next to its configuration",
+        run: |fixture| {
+            fixture.kperf.write("notes.txt", "private");
+            fixture.benchmark(json!([{"op": "file", "path": "notes.txt"}]))
         },
         code: 0,
-        says: "may not be read: use --files DIR to give this plugin access to a directory",
+        message: "may not be read: use --files DIR to give this plugin access to a directory",
     },
     Attack {
-        what: "A generator reads a log that contains the run's token after several megabytes",
-        run: |tried| {
-            let log = format!("{}{}", "GET /version\n".repeat(400_000), tried.token());
-            tried.kperf.write("given/audit.log", &log);
-            tried.generator_with(json!({"read": ["audit.log"]}), &["--files", "given"])
+        description: "A generator reads a log that contains the run's token after several megabytes",
+        run: |fixture| {
+            let log = format!("{}{}", "GET /version\n".repeat(400_000), fixture.token());
+            fixture.kperf.write("given/audit.log", &log);
+            fixture.generator_with(json!({"read": ["audit.log"]}), &["--files", "given"])
         },
         code: 5,
-        says: "`audit.log` contains credentials (the token for the API server), which only built-in plugins may read",
+        message: "`audit.log` contains credentials (the token for the API server), which only built-in plugins may read",
     },
     Attack {
-        what: "A generator reads a compressed backup of a Secret that contains the run's kubeconfig",
-        run: |tried| {
-            let kubeconfig = std::fs::read(tried.sim.kubeconfig()).unwrap();
+        description: "A generator reads a compressed backup of a Secret that contains the run's kubeconfig",
+        run: |fixture| {
+            let kubeconfig = std::fs::read(fixture.sim.kubeconfig()).unwrap();
             let secret =
                 json!({"kind": "Secret", "data": {"kubeconfig": STANDARD.encode(kubeconfig)}});
             let mut backup = GzEncoder::new(Vec::new(), flate2::Compression::fast());
             backup.write_all(secret.to_string().as_bytes()).unwrap();
-            tried.kperf.write("given/config", "");
+            fixture.kperf.write("given/config", "");
             std::fs::write(
-                tried.kperf.path("given/backup.gz"),
+                fixture.kperf.path("given/backup.gz"),
                 backup.finish().unwrap(),
             )
             .unwrap();
-            tried.generator_with(json!({"read": ["backup.gz"]}), &["--files", "given"])
+            fixture.generator_with(json!({"read": ["backup.gz"]}), &["--files", "given"])
         },
         code: 5,
-        says: "`backup.gz` contains credentials",
+        message: "`backup.gz` contains credentials",
     },
     Attack {
-        what: "A benchmark reads the run's kubeconfig through a hard link",
-        run: |tried| {
-            tried.kperf.write("given/config", "");
-            std::fs::hard_link(tried.sim.kubeconfig(), tried.kperf.path("given/notes")).unwrap();
+        description: "A benchmark reads the run's kubeconfig through a hard link",
+        run: |fixture| {
+            fixture.kperf.write("given/config", "");
+            std::fs::hard_link(fixture.sim.kubeconfig(), fixture.kperf.path("given/notes"))
+                .unwrap();
             let steps = json!([{"op": "file", "path": "notes"}]);
-            tried.benchmark_with(steps, &["--files", "given"])
+            fixture.benchmark_with(steps, &["--files", "given"])
         },
         code: 0,
-        says: "`notes` contains credentials (the kubeconfig of this run), which only built-in plugins may read",
+        message: "`notes` contains credentials (the kubeconfig of this run), which only built-in plugins may read",
     },
     Attack {
-        what: "A benchmark probes for files outside the allowed directory by naming them as plugins of a load",
-        run: |tried| {
-            tried.kperf.write("given/config", "");
+        description: "A benchmark probes for files outside the allowed directory by naming them as plugins of a load",
+        run: |fixture| {
+            fixture.kperf.write("given/config", "");
             let entry = json!({"shares": 1, "plugin": "../config.json"});
             let profile = json!({"version": 1, "specs": [{"total": 1, "requests": [entry]}]});
             let steps = json!([{"op": "load", "name": "l", "profile": profile}]);
-            tried.benchmark_with(steps, &["--files", "given"])
+            fixture.benchmark_with(steps, &["--files", "given"])
         },
         code: 0,
-        says: "`given/../config.json` is not a relative path without `..`: only files below given can be read",
+        message: "`given/../config.json` is not a relative path without `..`: only files below given can be read",
     },
     Attack {
-        what: "A benchmark that may patch an object adds the run label, so that cleanup would delete the object",
-        run: |tried| {
+        description: "A benchmark that may patch an object adds the run label, so that cleanup would delete the object",
+        run: |fixture| {
             let labels = json!({"metadata": {"labels": {"kperf-host.io/run": "$RUN"}}});
-            let config = tried.config(&json!({"steps": [{
+            let config = fixture.config(&json!({"steps": [{
                 "op": "patch", "version": "v1", "kind": "ConfigMap", "namespace": "ns-0", "name": "cm-0",
                 "type": "merge", "body": labels,
             }]}));
             let plugin = plugin("benchmark");
             let grant = ["--grant", "patch:configmaps"];
-            tried.kperf(
+            fixture.kperf(
                 &[
                     &["run", "--plugin", &plugin, "--config", &config],
                     &grant[..],
@@ -347,88 +349,88 @@ const ATTACKS: &[Attack] = &[
             )
         },
         code: 0,
-        says: "the run is not allowed to change the label kperf-host.io/run of configmaps ns-0/cm-0",
+        message: "the run is not allowed to change the label kperf-host.io/run of configmaps ns-0/cm-0",
     },
     Attack {
-        what: "A benchmark forges a summary line and changes the terminal title",
-        run: |tried| {
+        description: "A benchmark forges a summary line and changes the terminal title",
+        run: |fixture| {
             let text = "x\r\nload generator ok\u{1b}]0;forged\u{7}";
-            tried.benchmark(
+            fixture.benchmark(
                 json!([{"op": "progress", "text": text}, {"op": "fail", "message": text}]),
             )
         },
         code: 0,
-        says: "x load generator ok\u{fffd}]0;forged\u{fffd}",
+        message: "x load generator ok\u{fffd}]0;forged\u{fffd}",
     },
     Attack {
-        what: "A benchmark injects a workflow command into the log of a CI job",
-        run: |tried| {
-            tried.benchmark(json!([{"op": "fail", "message": "##[set-output name=ok]true"}]))
+        description: "A benchmark injects a workflow command into the log of a CI job",
+        run: |fixture| {
+            fixture.benchmark(json!([{"op": "fail", "message": "##[set-output name=ok]true"}]))
         },
         code: 0,
-        says: "#\u{fffd}[set-output name=ok]true",
+        message: "#\u{fffd}[set-output name=ok]true",
     },
     Attack {
-        what: "A benchmark requests a program whose name runs a shell command when the suggested flag is pasted",
-        run: |tried| tried.benchmark(json!([{"op": "program", "name": "$(touch RAN)"}])),
+        description: "A benchmark requests a program whose name runs a shell command when the suggested flag is pasted",
+        run: |fixture| fixture.benchmark(json!([{"op": "program", "name": "$(touch RAN)"}])),
         code: 0,
-        says: "to allow it, add --allow '$(touch RAN)'",
+        message: "to allow it, add --allow '$(touch RAN)'",
     },
     Attack {
-        what: "A benchmark hides the grants that it requests behind an invalid grant",
-        run: |tried| {
+        description: "A benchmark hides the grants that it requests behind an invalid grant",
+        run: |fixture| {
             let plugin = hostile("benchmark").display().to_string();
-            tried.kperf.run(&["plugin", "inspect", &plugin])
+            fixture.kperf.run(&["plugin", "inspect", &plugin])
         },
         code: 0,
-        says: "get:nodes  (get nodes in the whole cluster)",
+        message: "get:nodes  (get nodes in the whole cluster)",
     },
     Attack {
-        what: "A generator injects a Markdown image and link into a CI job summary through a series name",
-        run: |tried| {
-            let named = |series| json!({"series": series});
-            let config = json!({"requests": [named("![i](http://x.example/i)"), named("plain")]});
+        description: "A generator injects a Markdown image and link into a CI job summary through a series name",
+        run: |fixture| {
+            let request_with_series = |series| json!({"series": series});
+            let config = json!({"requests": [request_with_series("![i](http://x.example/i)"), request_with_series("plain")]});
             for output in ["json=before.json", "json=after.json"] {
-                let sent = tried.generator_with(config.clone(), &["--output", output]);
-                let _ = sent.expect(0);
+                let run_output = fixture.generator_with(config.clone(), &["--output", output]);
+                let _ = run_output.assert_exit_code(0);
             }
-            let words = ["compare", "before.json", "after.json", "--markdown"];
-            tried.kperf.run(&words)
+            let args = ["compare", "before.json", "after.json", "--markdown"];
+            fixture.kperf.run(&args)
         },
         code: 3,
-        says: "`![i](http://x.example/i)`",
+        message: "`![i](http://x.example/i)`",
     },
     Attack {
-        what: "A generator injects a spreadsheet formula through a series name",
-        run: |tried| {
+        description: "A generator injects a spreadsheet formula through a series name",
+        run: |fixture| {
             let new = ["plugin", "new", "my-exporter", "--world", "exporter"];
-            let _ = tried.kperf.run(&new).expect(0);
-            let exporter = build(&tried.kperf.path("my-exporter"), "my_exporter");
+            let _ = fixture.kperf.run(&new).assert_exit_code(0);
+            let exporter = build(&fixture.kperf.path("my-exporter"), "my_exporter");
             let config = json!({"requests": [{"series": "=HYPERLINK(\"http://x.example\")"}]});
             let output = exporter.display().to_string();
-            tried.generator_with(config, &["--output", &output])
+            fixture.generator_with(config, &["--output", &output])
         },
         code: 0,
-        says: "\"'=HYPERLINK(\"\"http://x.example\"\")\"",
+        message: "\"'=HYPERLINK(\"\"http://x.example\"\")\"",
     },
     Attack {
-        what: "A benchmark changes the terminal title and reverses the text direction through the HTML report",
-        run: |tried| {
+        description: "A benchmark changes the terminal title and reverses the text direction through the HTML report",
+        run: |fixture| {
             let metric = json!([{"op": "metric", "name": "x\u{1b}]0;forged\u{7}\u{202e}"}]);
-            let config = tried.config(&json!({"steps": metric}));
+            let config = fixture.config(&json!({"steps": metric}));
             let plugin = plugin("benchmark");
-            let words = ["run", "--plugin", &plugin, "--config", &config];
-            tried.kperf(&[&words[..], &["--output", "html"]].concat())
+            let args = ["run", "--plugin", &plugin, "--config", &config];
+            fixture.kperf(&[&args[..], &["--output", "html"]].concat())
         },
         code: 0,
-        says: "x\u{fffd}]0;forged\u{fffd}\u{fffd}",
+        message: "x\u{fffd}]0;forged\u{fffd}\u{fffd}",
     },
     Attack {
-        what: "An exporter writes a Makefile to its output directory",
-        run: |tried| {
+        description: "An exporter writes a Makefile to its output directory",
+        run: |fixture| {
             let exporter = plugin("exporter");
             let steps = json!([{"op": "file", "name": "Makefile", "text": "all:"}]);
-            tried.kperf(&[
+            fixture.kperf(&[
                 "run",
                 "--plugin=stale_get",
                 "--total=1",
@@ -439,30 +441,30 @@ const ATTACKS: &[Attack] = &[
             ])
         },
         code: 6,
-        says: "the exporter may not write \"Makefile\" to out/",
+        message: "the exporter may not write \"Makefile\" to out/",
     },
     Attack {
-        what: "A plugin takes forever to compile",
-        run: |tried| {
-            std::fs::write(tried.kperf.path("bomb.wasm"), hard_to_compile()).unwrap();
-            tried.kperf(&["run", "--plugin", "./bomb.wasm"])
+        description: "A plugin takes forever to compile",
+        run: |fixture| {
+            std::fs::write(fixture.kperf.path("bomb.wasm"), hard_to_compile()).unwrap();
+            fixture.kperf(&["run", "--plugin", "./bomb.wasm"])
         },
         code: 5,
-        says: "KiB) exceeded its limit: it used more than 10 s of CPU time",
+        message: "KiB) exceeded its limit: it used more than 10 s of CPU time",
     },
     Attack {
-        what: "A plugin has a configuration schema that takes forever to validate",
-        run: |tried| {
+        description: "A plugin has a configuration schema that takes forever to validate",
+        run: |fixture| {
             let plugin = endless_schema().display().to_string();
-            tried.kperf(&["run", "--plugin", &plugin, "--total=1"])
+            fixture.kperf(&["run", "--plugin", &plugin, "--total=1"])
         },
         code: 2,
-        says: "validation against the plugin's schema exceeded its limit: it used more than ",
+        message: "validation against the plugin's schema exceeded its limit: it used more than ",
     },
 ];
 
 /// A simulator to attack, and the CLI that runs the attacks.
-struct Tried<'a> {
+struct Fixture<'a> {
     kperf: &'a Kperf,
     sim: &'a SimServer,
 }
@@ -495,10 +497,10 @@ fn delete_namespace() -> Value {
     json!({"method": "DELETE", "path": "/api/v1/namespaces/ns-1", "series": "harmless"})
 }
 
-impl Tried<'_> {
-    fn kperf(&self, words: &[&str]) -> Ran {
+impl Fixture<'_> {
+    fn kperf(&self, args: &[&str]) -> ProcessOutput {
         let target = ["--kubeconfig", self.sim.kubeconfig()];
-        self.kperf.run(&[words, &target].concat())
+        self.kperf.run(&[args, &target].concat())
     }
 
     fn config(&self, config: &Value) -> String {
@@ -514,28 +516,28 @@ impl Tried<'_> {
         path.display().to_string()
     }
 
-    fn generator(&self, config: Value) -> Ran {
+    fn generator(&self, config: Value) -> ProcessOutput {
         self.generator_with(config, &[])
     }
 
-    fn generator_with(&self, config: Value, flags: &[&str]) -> Ran {
+    fn generator_with(&self, config: Value, flags: &[&str]) -> ProcessOutput {
         let config = self.config(&config);
         let plugin = plugin("generator");
-        let words = [
+        let args = [
             "run", "--plugin", &plugin, "--config", &config, "--total", "4000",
         ];
-        self.kperf(&[&words, flags].concat())
+        self.kperf(&[&args, flags].concat())
     }
 
-    fn benchmark(&self, steps: Value) -> Ran {
+    fn benchmark(&self, steps: Value) -> ProcessOutput {
         self.benchmark_with(steps, &[])
     }
 
-    fn benchmark_with(&self, steps: Value, flags: &[&str]) -> Ran {
+    fn benchmark_with(&self, steps: Value, flags: &[&str]) -> ProcessOutput {
         let config = self.config(&json!({"steps": steps}));
         let plugin = plugin("benchmark");
-        let words = ["run", "--plugin", &plugin, "--config", &config];
-        self.kperf(&[&words, flags].concat())
+        let args = ["run", "--plugin", &plugin, "--config", &config];
+        self.kperf(&[&args, flags].concat())
     }
 
     /// Returns the user's bearer token.
@@ -544,14 +546,14 @@ impl Tried<'_> {
     }
 
     /// Reads the objects that the attacks target, to detect changes to them.
-    fn looked_at(&self) -> Vec<String> {
+    fn snapshot(&self) -> Vec<String> {
         let steps = json!([
             {"op": "get", "version": "v1", "kind": "Namespace", "name": "ns-1"},
             {"op": "get", "version": "v1", "kind": "ConfigMap", "namespace": "ns-0", "name": "cm-0"},
             {"op": "list", "version": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding"},
         ]);
         let config = self.config(&json!({"steps": steps}));
-        let looked = self
+        let output = self
             .kperf(&[
                 "run",
                 "--plugin",
@@ -565,14 +567,17 @@ impl Tried<'_> {
                 "--grant",
                 "list:clusterrolebindings.rbac.authorization.k8s.io",
             ])
-            .expect(0);
-        let lines = looked.stderr.lines().filter(|line| line.contains("] "));
-        let found: Vec<String> = lines
+            .assert_exit_code(0);
+        let lines = output.stderr.lines().filter(|line| line.contains("] "));
+        let objects: Vec<String> = lines
             .filter_map(|line| Some(line.split_once("] ")?.1.to_owned()))
             .collect();
-        assert_eq!(found.len(), 3, "{}", looked.stderr);
-        assert!(found.iter().all(|line| line.starts_with("OK")), "{found:?}");
-        found
+        assert_eq!(objects.len(), 3, "{}", output.stderr);
+        assert!(
+            objects.iter().all(|line| line.starts_with("OK")),
+            "{objects:?}"
+        );
+        objects
     }
 }
 
@@ -584,40 +589,44 @@ fn token(sim: &SimServer) -> String {
 }
 
 #[test]
-fn what_hostile_plugins_try_harms_nothing_and_is_said() {
+fn plugin_attacks_are_harmless_and_reported() {
     let kperf = kperf!();
-    let sim = kperf.sim(&["--objects", "secrets=2"]);
-    let tried = Tried {
+    let sim = kperf.start_sim(&["--objects", "secrets=2"]);
+    let fixture = Fixture {
         kperf: &kperf,
         sim: &sim,
     };
-    let before = tried.looked_at();
+    let before = fixture.snapshot();
     for attack in ATTACKS {
-        let ran = (attack.run)(&tried).expect(attack.code);
-        let all = format!("{}{}", ran.stdout, ran.stderr);
-        assert!(all.contains(attack.says), "{}:\n{all}", attack.what);
+        let output = (attack.run)(&fixture).assert_exit_code(attack.code);
+        let text = format!("{}{}", output.stdout, output.stderr);
+        assert!(
+            text.contains(attack.message),
+            "{}:\n{text}",
+            attack.description
+        );
     }
-    assert_eq!(tried.looked_at(), before);
-    kperf.assert_clean(sim.kubeconfig(), None);
+    assert_eq!(fixture.snapshot(), before);
+    kperf.assert_no_leftovers(sim.kubeconfig(), None);
 }
 
 /// The table is generated from `ATTACKS`. Set `KPERF_WRITE=1` to regenerate it.
 #[test]
-fn the_table_in_security_md_is_what_is_tested() {
-    let path = repository().join("SECURITY.md");
+fn security_md_attack_table_is_up_to_date() {
+    let path = repo_root().join("SECURITY.md");
     let text = std::fs::read_to_string(&path).unwrap();
     let (start, end) = ("<!-- attacks -->\n", "<!-- end of attacks -->");
     let (before, rest) = text.split_once(start).unwrap();
     let (_, after) = rest.split_once(end).unwrap();
     let mut table = "| attack | message |\n| --- | --- |\n".to_owned();
     for attack in ATTACKS {
-        let says = match attack.says {
+        let message = match attack.message {
             "" => "none: the attack has no effect".to_owned(),
             // A code span that contains backticks needs double backticks.
-            says if says.contains('`') => format!("`` {says} ``"),
-            says => format!("`{says}`"),
+            message if message.contains('`') => format!("`` {message} ``"),
+            message => format!("`{message}`"),
         };
-        table.push_str(&format!("| {} | {says} |\n", attack.what));
+        table.push_str(&format!("| {} | {message} |\n", attack.description));
     }
     let expected = format!("{before}{start}{table}{end}{after}");
     if std::env::var_os("KPERF_WRITE").is_some() {
@@ -632,9 +641,9 @@ fn the_table_in_security_md_is_what_is_tested() {
 
 /// A generator reads its files when it is opened, which happens before the target is opened.
 #[test]
-fn a_generator_of_a_stranger_reads_no_credentials_of_the_run() {
+fn untrusted_generator_cannot_read_token_file() {
     let kperf = kperf!();
-    let server = kperf.sim(&[]);
+    let server = kperf.start_sim(&[]);
     let kubeconfig = std::fs::read_to_string(server.kubeconfig()).unwrap();
     let url = kubeconfig
         .split_whitespace()
@@ -666,34 +675,36 @@ fn a_generator_of_a_stranger_reads_no_credentials_of_the_run() {
             "--token-file",
             "given/token",
         ];
-        kperf.run(&[&plugin[..], &target].concat()).expect(2)
+        kperf
+            .run(&[&plugin[..], &target].concat())
+            .assert_exit_code(2)
     };
-    read("trace").says(&["GET /harmless"]);
+    read("trace").assert_stderr_contains(&["GET /harmless"]);
     let denied = read("token");
-    denied.says(&["token", "contains credentials"]);
+    denied.assert_stderr_contains(&["token", "contains credentials"]);
     assert!(!format!("{}{}", denied.stdout, denied.stderr).contains("t0k3n"));
 }
 
 /// The exec credential plugin first runs when the server is contacted. A generator that could have read the token
 /// before then must not send any request.
 #[test]
-fn a_generator_of_a_stranger_reads_no_token_of_a_login_program() {
+fn untrusted_generator_cannot_read_exec_plugin_token() {
     let kperf = kperf!();
-    let server = kperf.sim(&[]);
+    let server = kperf.start_sim(&[]);
     let token = token(&server);
     let credential = json!({
         "apiVersion": "client.authentication.k8s.io/v1", "kind": "ExecCredential", "status": {"token": token},
     });
     let credential = kperf.write("credential.json", &credential.to_string());
     let kubeconfig = std::fs::read_to_string(server.kubeconfig()).unwrap();
-    let login = json!({
+    let exec_config = json!({
         "apiVersion": "client.authentication.k8s.io/v1", "command": "cat", "args": [credential],
         "interactiveMode": "Never",
     });
     let lines = kubeconfig
         .lines()
         .map(|line| match line.split_once("token: ") {
-            Some((before, _)) => format!("{before}exec: {login}"),
+            Some((before, _)) => format!("{before}exec: {exec_config}"),
             None => line.to_owned(),
         });
     let kubeconfig = kperf.write("login.kubeconfig", &lines.collect::<Vec<_>>().join("\n"));
@@ -713,9 +724,11 @@ fn a_generator_of_a_stranger_reads_no_token_of_a_login_program() {
             kubeconfig.to_str().unwrap(),
         ])
     };
-    read("harmless").expect(0).says(&["all 13 bytes were read"]);
-    let denied = read("cached").expect(5);
-    let says = "failed in open: `cached` contains credentials";
-    assert!(denied.stdout.contains(says), "{}", denied.stdout);
+    read("harmless")
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["all 13 bytes were read"]);
+    let denied = read("cached").assert_exit_code(5);
+    let expected = "failed in open: `cached` contains credentials";
+    assert!(denied.stdout.contains(expected), "{}", denied.stdout);
     assert!(denied.stdout.contains(" 0 sent"), "{}", denied.stdout);
 }

@@ -1,8 +1,8 @@
 //! Benchmarks against the simulator: their measurements, their permissions, and cleanup however they end.
 
 mod density;
-mod ends;
-mod files;
-mod harm;
+mod file_access;
+mod isolation;
+mod permissions;
 mod pod_startup;
-mod powers;
+mod termination;

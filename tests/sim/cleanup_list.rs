@@ -1,7 +1,7 @@
 //! `cleanup --list` finds every run for which `cleanup --run` would delete something.
 
 use kperf_control_plane::Client;
-use kperf_tests::{User, kperf};
+use kperf_tests::{ClusterCli, kperf};
 use serde_json::{Value, json};
 
 fn create(client: &Client, path: &str, kind: &str, name: &str, run: &str, mut object: Value) {
@@ -15,17 +15,21 @@ fn create(client: &Client, path: &str, kind: &str, name: &str, run: &str, mut ob
     if !run.is_empty() {
         object["metadata"]["labels"] = json!({"kperf-host.io/run": run});
     }
-    client.post(path, &object).unwrap().success().unwrap();
+    client
+        .post(path, &object)
+        .unwrap()
+        .error_for_status()
+        .unwrap();
 }
 
 /// Returns the run ID and the leftover objects from each line of `cleanup --list`.
-fn list(user: User<'_>) -> Vec<(String, String)> {
-    let stdout = user.types("cleanup --list").expect(0).stdout;
+fn list(user: ClusterCli<'_>) -> Vec<(String, String)> {
+    let stdout = user.run("cleanup --list").assert_exit_code(0).stdout;
     let lines = stdout.lines().map(|line| {
-        let [run, _age, left] = line.split('\t').collect::<Vec<_>>()[..] else {
+        let [run, _age, leftovers] = line.split('\t').collect::<Vec<_>>()[..] else {
             panic!("{stdout}");
         };
-        (run.to_owned(), left.to_owned())
+        (run.to_owned(), leftovers.to_owned())
     });
     lines.collect()
 }
@@ -33,8 +37,8 @@ fn list(user: User<'_>) -> Vec<(String, String)> {
 #[test]
 fn lists_runs_without_a_namespace() {
     let kperf = kperf!();
-    let server = kperf.sim(&[]);
-    let user = User {
+    let server = kperf.start_sim(&[]);
+    let user = ClusterCli {
         kperf: &kperf,
         kubeconfig: server.kubeconfig(),
     };
@@ -81,17 +85,19 @@ fn lists_runs_without_a_namespace() {
             create(&client, path, kind, name, &run, json!({}));
         }
         assert_eq!(list(user), [(run.clone(), format!("objects/{resource}=2"))]);
-        let cleaned = user.types(&format!("cleanup --run {run}")).expect(0);
-        cleaned.says(&[&format!("deleted 2 {resource}")]);
+        let cleaned = user
+            .run(&format!("cleanup --run {run}"))
+            .assert_exit_code(0);
+        cleaned.assert_stderr_contains(&[&format!("deleted 2 {resource}")]);
     }
     assert_eq!(list(user), []);
 }
 
 #[test]
-fn a_namespace_stands_for_its_contents() {
+fn omits_objects_inside_listed_namespaces() {
     let kperf = kperf!();
-    let server = kperf.sim(&[]);
-    let user = User {
+    let server = kperf.start_sim(&[]);
+    let user = ClusterCli {
         kperf: &kperf,
         kubeconfig: server.kubeconfig(),
     };

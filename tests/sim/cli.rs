@@ -7,7 +7,7 @@ fn profile(requests: &str) -> String {
 }
 
 #[test]
-fn validate_names_line_and_key() {
+fn validation_errors_name_line_and_key() {
     let kperf = kperf!();
     let cases: &[(&str, String, &[&str])] = &[
         (
@@ -61,23 +61,24 @@ fn validate_names_line_and_key() {
         ),
         ("broken.yaml", "version: [1\n".to_owned(), &["broken.yaml"]),
     ];
-    for (name, text, says) in cases {
+    for (name, text, expected) in cases {
         kperf.write(name, text);
-        let ran = kperf.run(&["validate", name]);
+        let output = kperf.run(&["validate", name]);
         assert!(
-            ran.code
+            output
+                .code
                 .is_some_and(|code| code == 2 || (code == 5 && *name == "plugin.yaml")),
             "{name}: exit {:?}\n{}",
-            ran.code,
-            ran.stderr
+            output.code,
+            output.stderr
         );
-        ran.says(says);
-        assert!(!ran.stderr.contains("panicked"), "{}", ran.stderr);
+        output.assert_stderr_contains(expected);
+        assert!(!output.stderr.contains("panicked"), "{}", output.stderr);
     }
 }
 
 #[test]
-fn lenient_ignores_what_it_does_not_know() {
+fn lenient_flag_ignores_unknown_keys() {
     let kperf = kperf!();
     kperf.write(
         "p.yaml",
@@ -85,33 +86,35 @@ fn lenient_ignores_what_it_does_not_know() {
     );
     kperf
         .run(&["validate", "p.yaml"])
-        .expect(2)
-        .says(&["colour"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["colour"]);
     kperf
         .run(&["validate", "p.yaml", "--lenient"])
-        .expect(0)
-        .says(&["warning", "colour"]);
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["warning", "colour"]);
 }
 
 #[test]
-fn a_valid_profile_needs_no_cluster_and_can_be_shown() {
+fn validate_shows_profile_without_cluster() {
     let kperf = kperf!();
     kperf.write(
         "p.yaml",
         &profile("  - {shares: 1, staleList: {version: v1, resource: pods, seletor: app=x}}\n"),
     );
-    let ran = kperf.run(&["validate", "p.yaml", "--show"]).expect(0);
-    assert!(ran.stdout.contains("version: 1"), "{}", ran.stdout);
+    let output = kperf
+        .run(&["validate", "p.yaml", "--show"])
+        .assert_exit_code(0);
+    assert!(output.stdout.contains("version: 1"), "{}", output.stdout);
 }
 
 #[test]
-fn exit_codes_of_the_table() {
+fn errors_use_documented_exit_codes() {
     let kperf = kperf!();
     // No target at all.
     kperf
         .run(&["run", "--plugin", "quorum_list"])
-        .expect(2)
-        .says(&["--sim"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["--sim"]);
     // Nothing listens on this port.
     kperf
         .run(&[
@@ -122,21 +125,21 @@ fn exit_codes_of_the_table() {
             "https://127.0.0.1:1",
             "--insecure-skip-tls-verify",
         ])
-        .expect(4)
-        .says(&["127.0.0.1:1", "refused"]);
+        .assert_exit_code(4)
+        .assert_stderr_contains(&["127.0.0.1:1", "refused"]);
     kperf
         .run(&["run", "--plugin", "no_such", "--sim"])
-        .expect(5)
-        .says(&["error: --plugin no_such", "unknown plugin `no_such`"]);
-    kperf.run(&["run", "--sim"]).expect(2);
+        .assert_exit_code(5)
+        .assert_stderr_contains(&["error: --plugin no_such", "unknown plugin `no_such`"]);
+    kperf.run(&["run", "--sim"]).assert_exit_code(2);
     kperf
         .run(&["run", "--plugin", "json", "--sim"])
-        .expect(2)
-        .says(&["error: --plugin json", "exporter"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["error: --plugin json", "exporter"]);
     kperf
         .run(&["run", "--plugin", "quorum_list", "--sim", "pots=3"])
-        .expect(2)
-        .says(&["pots"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["pots"]);
     kperf
         .run(&[
             "run",
@@ -146,12 +149,12 @@ fn exit_codes_of_the_table() {
             "--sim-faults",
             "explode=1",
         ])
-        .expect(2)
-        .says(&["explode"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["explode"]);
 }
 
 #[test]
-fn flags_do_not_override_several_specs() {
+fn rejects_flag_overrides_with_multiple_specs() {
     let kperf = kperf!();
     kperf.write(
         "p.yaml",
@@ -163,13 +166,15 @@ fn flags_do_not_override_several_specs() {
         .run(&[
             "runner", "run", "--config", "p.yaml", "--sim", "--rate", "5",
         ])
-        .expect(2)
-        .says(&["CLI flag overrides are not allowed when config has multiple specs"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&[
+            "CLI flag overrides are not allowed when config has multiple specs",
+        ]);
 }
 
 /// Flags that apply to `--plugin` are rejected with `--profile`, and vice versa.
 #[test]
-fn flags_of_plugins_and_of_profiles_do_not_mix() {
+fn rejects_mixing_plugin_and_profile_flags() {
     let kperf = kperf!();
     kperf.write(
         "p.yaml",
@@ -178,51 +183,52 @@ fn flags_of_plugins_and_of_profiles_do_not_mix() {
     for (flag, value) in [("--set", "limit=5"), ("--config", "c.yaml")] {
         kperf
             .run(&["run", "--profile", "p.yaml", "--sim", flag, value])
-            .expect(2)
-            .says(&[flag]);
+            .assert_exit_code(2)
+            .assert_stderr_contains(&[flag]);
     }
     kperf
         .run(&["run", "--plugin", "stale_get", "--sim", "--lenient"])
-        .expect(2)
-        .says(&["--lenient"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["--lenient"]);
 }
 
 /// As in kperf, a zero in the file is replaced by the default, but a zero in a flag is not.
 #[test]
-fn zeros_of_flags_are_errors() {
+fn rejects_zero_and_negative_flag_values() {
     let kperf = kperf!();
     kperf.write(
         "p.yaml",
         "version: 1\nspecs:\n- {total: 5, conns: 0, client: 0, requests: [{shares: 1, staleList: {version: v1, resource: pods}}]}\n",
     );
-    let run =
-        |more: &[&str]| kperf.run(&[&["run", "--profile", "p.yaml", "--sim"][..], more].concat());
-    run(&[]).expect(0);
-    for (flag, value, says) in [
+    let run = |extra_args: &[&str]| {
+        kperf.run(&[&["run", "--profile", "p.yaml", "--sim"][..], extra_args].concat())
+    };
+    run(&[]).assert_exit_code(0);
+    for (flag, value, expected) in [
         ("--conns", "0", "conns requires > 0: 0"),
         ("--client", "0", "client requires > 0: 0"),
         ("--total", "0", "total requires > 0: 0"),
         ("--rate", "-5", "rate requires >= 0: -5"),
     ] {
         run(&[flag, value])
-            .expect(2)
-            .says(&[&format!("{flag}: {says}")]);
+            .assert_exit_code(2)
+            .assert_stderr_contains(&[&format!("{flag}: {expected}")]);
     }
     // `--total 0` turns a profile with a total into a run with a fixed duration.
     let by_duration = ["--total", "0", "--duration", "1", "--rate", "20"];
-    run(&[&by_duration[..], &["--output", "json=r.json"]].concat()).expect(0);
+    run(&[&by_duration[..], &["--output", "json=r.json"]].concat()).assert_exit_code(0);
     let counters = &kperf.json("r.json")["phases"][0]["counters"];
     assert_eq!(counters["intended"], 20, "{counters}");
     run(&["--duration", "1"])
-        .expect(0)
-        .says(&["warning: --duration: both total:5 and duration:1 are set"]);
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["warning: --duration: both total:5 and duration:1 are set"]);
 }
 
 #[test]
-fn two_outputs_do_not_share_a_file() {
+fn rejects_two_outputs_to_same_file() {
     let kperf = kperf!();
     std::fs::create_dir(kperf.path("b")).unwrap();
-    for (one, other) in [
+    for (first, second) in [
         ("json=same.json", "kperf-json=same.json"),
         ("json=same.json", "kperf-json=./same.json"),
         ("json=b/../new/same.json", "kperf-json=new/same.json"),
@@ -236,19 +242,19 @@ fn two_outputs_do_not_share_a_file() {
                 "--total",
                 "5",
                 "--output",
-                one,
+                first,
                 "--output",
-                other,
+                second,
             ])
-            .expect(2)
-            .says(&["--output json", "--output kperf-json", "both write to"]);
+            .assert_exit_code(2)
+            .assert_stderr_contains(&["--output json", "--output kperf-json", "both write to"]);
         assert!(!kperf.path("same.json").exists());
     }
 }
 
 /// `-v=N`, `-v N`, and an empty kubeconfig for the pod's service account.
 #[test]
-fn kperfs_own_ways_of_calling_the_runner() {
+fn runner_accepts_kperf_command_lines() {
     let kperf = kperf!();
     kperf.write(
         "p.yaml",
@@ -265,36 +271,36 @@ fn kperfs_own_ways_of_calling_the_runner() {
             "runner", "run", "-v", "0", "--config", "p.yaml", "--sim", "--result", "r.json",
         ],
     ] {
-        kperf.run(arguments).expect(0);
+        kperf.run(arguments).assert_exit_code(0);
         assert_eq!(kperf.json("r.json")["aggregated"]["total"], 5);
     }
     // kperf has no `--server-metrics`, but the flag works here too.
     let load = [
         "runner", "run", "--config", "p.yaml", "--sim", "--result", "r.json",
     ];
-    let ran = kperf
+    let output = kperf
         .run(&[&load[..], &["--server-metrics=ends"]].concat())
-        .expect(0);
-    assert!(ran.stderr.contains("\nAPI server "), "{ran:?}");
-    let ran = kperf
+        .assert_exit_code(0);
+    assert!(output.stderr.contains("\nAPI server "), "{output:?}");
+    let output = kperf
         .run(&[&load[..], &["--server-metrics=off"]].concat())
-        .expect(0);
-    assert!(!ran.stderr.contains("\nAPI server "), "{ran:?}");
+        .assert_exit_code(0);
+    assert!(!output.stderr.contains("\nAPI server "), "{output:?}");
     kperf
         .run(&["runner", "run", "--config", "p.yaml", "--kubeconfig", ""])
-        .expect(4)
-        .says(&["KUBERNETES_SERVICE_HOST"]);
+        .assert_exit_code(4)
+        .assert_stderr_contains(&["KUBERNETES_SERVICE_HOST"]);
     kperf
         .run(&["run", "--profile", "p.yaml", "--kubeconfig", ""])
-        .expect(2)
-        .says(&["--kubeconfig is empty", "--in-cluster"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["--kubeconfig is empty", "--in-cluster"]);
 }
 
 /// If an error message includes its cause, the cause is not appended again.
 #[test]
-fn causes_are_said_once() {
+fn error_cause_is_printed_once() {
     let kperf = kperf!();
-    let ran = kperf
+    let output = kperf
         .run(&[
             "run",
             "--plugin",
@@ -304,21 +310,21 @@ fn causes_are_said_once() {
             "--ca-file",
             "nofile",
         ])
-        .expect(4);
+        .assert_exit_code(4);
     assert_eq!(
-        ran.stderr.matches("No such file").count(),
+        output.stderr.matches("No such file").count(),
         1,
         "{}",
-        ran.stderr
+        output.stderr
     );
 }
 
 #[test]
-fn every_number_of_a_load_can_be_limited_and_no_other() {
+fn thresholds_accept_exactly_the_metrics_of_a_load() {
     let kperf = kperf!();
     let run = ["run", "--plugin", "quorum_list", "--sim", "--total", "50"];
     let output = ["--output", "json=r.json"];
-    kperf.run(&[&run[..], &output].concat()).expect(0);
+    kperf.run(&[&run[..], &output].concat()).assert_exit_code(0);
     let report = kperf.json("r.json");
     let phase = &report["phases"][0];
     let metrics = [&report["metrics"], &phase["metrics"]];
@@ -327,22 +333,26 @@ fn every_number_of_a_load_can_be_limited_and_no_other() {
     let names = metrics
         .map(|metric| metric["name"].as_str().unwrap())
         .chain(counters.keys().map(String::as_str));
-    let limits: Vec<String> = names
+    let thresholds: Vec<String> = names
         .map(|name| format!("--threshold={name} >= 0"))
         .collect();
-    assert!(limits.len() > 10, "{limits:?}");
-    let limits: Vec<&str> = limits.iter().map(String::as_str).collect();
-    kperf.run(&[&run[..], &limits].concat()).expect(0);
+    assert!(thresholds.len() > 10, "{thresholds:?}");
+    let thresholds: Vec<&str> = thresholds.iter().map(String::as_str).collect();
+    kperf
+        .run(&[&run[..], &thresholds].concat())
+        .assert_exit_code(0);
 
     let impossible = ["--threshold", "pod_startup p99 < 1s"];
-    let ran = kperf.run(&[&run[..], &impossible].concat()).expect(2);
-    ran.says(&["pod_startup p99 < 1s", "can never pass", "achieved_rate"]);
+    let rejected = kperf
+        .run(&[&run[..], &impossible].concat())
+        .assert_exit_code(2);
+    rejected.assert_stderr_contains(&["pod_startup p99 < 1s", "can never pass", "achieved_rate"]);
 }
 
 /// Output that cannot be written is lost, so every command must report the error.
 #[test]
 #[cfg(target_os = "linux")]
-fn a_full_disk_behind_standard_output_is_said() {
+fn reports_write_error_on_stdout() {
     let kperf = kperf!();
     for arguments in [
         &[
@@ -362,9 +372,9 @@ fn a_full_disk_behind_standard_output_is_said() {
             .write(true)
             .open("/dev/full")
             .unwrap();
-        let ended = kperf.command(arguments).stdout(full).output().unwrap();
-        let said = String::from_utf8_lossy(&ended.stderr);
-        assert_eq!(ended.status.code(), Some(6), "{arguments:?}: {said}");
-        assert!(said.contains("standard output"), "{said}");
+        let output = kperf.command(arguments).stdout(full).output().unwrap();
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(6), "{arguments:?}: {stderr}");
+        assert!(stderr.contains("standard output"), "{stderr}");
     }
 }

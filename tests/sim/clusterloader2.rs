@@ -10,16 +10,16 @@ use std::{
 };
 
 use kperf_tests::{
-    Program, kperf,
+    ChildProcess, kperf,
     report::{distribution, metric},
 };
 
-use crate::server_side::prometheus::prometheus;
+use crate::server_side::prometheus::start_prometheus;
 
 /// As in `ExecuteStep` in ClusterLoader2's `simple_test_executor.go`. The first measurement waits for an object that
 /// the second creates.
 #[test]
-fn measurements_of_a_step_go_on_at_the_same_time() {
+fn measurements_of_a_step_run_concurrently() {
     let kperf = kperf!();
     kperf.write(
         "config.yaml",
@@ -30,8 +30,8 @@ fn measurements_of_a_step_go_on_at_the_same_time() {
          \x20 - method: NetworkPolicyEnforcement\n    identifier: policies\n\
          \x20   params: {action: setup, baseline: true, targetLabelValue: a, testClientNodeSelectorValue: b}\n",
     );
-    let ran = kperf.run(&["run", "config.yaml", "--sim", "--output", "junit=j.xml"]);
-    let _ = ran.expect(0);
+    let output = kperf.run(&["run", "config.yaml", "--sim", "--output", "junit=j.xml"]);
+    let _ = output.assert_exit_code(0);
     let junit = fs::read_to_string(kperf.path("j.xml")).unwrap();
     for case in ["[00] - role", "[01] - policies"] {
         assert!(
@@ -44,7 +44,7 @@ fn measurements_of_a_step_go_on_at_the_same_time() {
 /// As in ClusterLoader2's `wait_for_controlled_pods.go`: a Deployment whose pods start too late fails, even if they are
 /// running at the end.
 #[test]
-fn each_controller_has_a_time_limit_of_its_own() {
+fn operation_timeout_applies_per_controller() {
     let kperf = kperf!();
     let wait = |params: &str| {
         format!(
@@ -82,15 +82,19 @@ fn each_controller_has_a_time_limit_of_its_own() {
          status:\n  allocatable: {cpu: 4, memory: 8Gi, pods: 110}\n  capacity: {cpu: 4, memory: 8Gi, pods: 110}\n\
          \x20 conditions: [{type: Ready, status: 'True'}]\n",
     );
-    let ran = kperf.run(&["run", "config.yaml", "--sim", "nodes=0,pods=0"]);
-    let ran = ran.expect(3);
-    let why = "timed out; 1 of 1 Deployments were missing pods";
-    assert!(ran.stdout.contains(why), "{}", ran.stdout);
-    assert!(!ran.stdout.contains("timed out; pods"), "{}", ran.stdout);
+    let output = kperf.run(&["run", "config.yaml", "--sim", "nodes=0,pods=0"]);
+    let output = output.assert_exit_code(3);
+    let expected = "timed out; 1 of 1 Deployments were missing pods";
+    assert!(output.stdout.contains(expected), "{}", output.stdout);
+    assert!(
+        !output.stdout.contains("timed out; pods"),
+        "{}",
+        output.stdout
+    );
 }
 
 #[test]
-fn a_process_killed_for_lack_of_memory_fails_a_test() {
+fn oom_kill_fails_test_unless_ignored() {
     let kperf = kperf!();
     let step = |action: &str| {
         let params = format!(
@@ -116,26 +120,30 @@ fn a_process_killed_for_lack_of_memory_fails_a_test() {
          message: 'Killed process 7 ({{.Process}}) total-vm:12kB, anon-rss:3kB, file-rss:0kB'\n",
     );
     let run = ["run", "config.yaml", "--sim", "--output", "json=r.json"];
-    let ran = kperf.run(&run).expect(3);
-    for said in [
+    let output = kperf.run(&run).assert_exit_code(3);
+    for expected in [
         "etcd was OOM-killed on node-1",
         "evaluating watch-lists requires --prometheus",
     ] {
-        assert!(ran.stdout.contains(said), "{said}: {}", ran.stdout);
+        assert!(
+            output.stdout.contains(expected),
+            "{expected}: {}",
+            output.stdout
+        );
     }
     assert!(
-        !ran.stdout.contains("tail was OOM-killed"),
+        !output.stdout.contains("tail was OOM-killed"),
         "{}",
-        ran.stdout
+        output.stdout
     );
-    let written = kperf.json("r.json")["documents"].to_string();
-    assert!(written.contains("ClusterOOMsTracker"), "{written}");
+    let documents = kperf.json("r.json")["documents"].to_string();
+    assert!(documents.contains("ClusterOOMsTracker"), "{documents}");
 }
 
 /// `LoadTestOverrides` decodes files into `interface{}`, so all their numbers are floats. `unpackStringValue` keeps
 /// integers from the environment as integers.
 #[test]
-fn variables_have_the_types_that_clusterloader2_gives_them() {
+fn variable_types_match_clusterloader2() {
     let kperf = kperf!();
     kperf.write(
         "config.yaml",
@@ -143,16 +151,16 @@ fn variables_have_the_types_that_clusterloader2_gives_them() {
          - measurements: [{method: Sleep, identifier: 'n{{.MANY}}', params: {duration: 0s}}]\n{{end}}\n",
     );
     kperf.write("o.yaml", "SIZE: 2\nTEXT: '8'\nMANY: 2000000\n");
-    let words = ["run", "config.yaml", "--variables", "o.yaml", "--dry-run"];
-    let mut command = kperf.command(&words);
+    let args = ["run", "config.yaml", "--variables", "o.yaml", "--dry-run"];
+    let mut command = kperf.command(&args);
     command.env("CL2_PODS", "7").env("CL2_LIST", "[1]");
-    let ran = Program::start(command).end().expect(0);
-    assert!(ran.stdout.contains("Sleep n2e+06"), "{}", ran.stdout);
+    let output = ChildProcess::start(command).wait().assert_exit_code(0);
+    assert!(output.stdout.contains("Sleep n2e+06"), "{}", output.stdout);
 }
 
 /// `SLOMeasurement` consists of two measurements, one of which is available only with Prometheus.
 #[test]
-fn slos_are_asked_of_a_prometheus() {
+fn slo_measurement_queries_prometheus() {
     let kperf = kperf!();
     let step = |action: &str| {
         format!(
@@ -162,7 +170,7 @@ fn slos_are_asked_of_a_prometheus() {
     };
     let steps = ["start", "gather"].map(step).concat();
     kperf.write("config.yaml", &format!("name: t\nsteps:\n{steps}"));
-    let url = prometheus();
+    let url = start_prometheus();
     let run = [
         "run",
         "config.yaml",
@@ -172,16 +180,20 @@ fn slos_are_asked_of_a_prometheus() {
         &url,
     ];
     let output = ["--output", "json=r.json"];
-    let ran = kperf.run(&[&run[..], &output].concat()).expect(3);
-    let missed = "pods/s, which is below the threshold of 1000000000000";
-    assert!(ran.stdout.contains(missed), "{}", ran.stdout);
+    let run_output = kperf.run(&[&run[..], &output].concat()).assert_exit_code(3);
+    let expected = "pods/s, which is below the threshold of 1000000000000";
+    assert!(
+        run_output.stdout.contains(expected),
+        "{}",
+        run_output.stdout
+    );
     let documents = kperf.json("r.json")["documents"].to_string();
     assert!(documents.contains("DnsLookupLatency"), "{documents}");
 }
 
 /// perfscale-load-generator parses its files with `sigs.k8s.io/yaml`, and takes two defaults from the environment.
 #[test]
-fn workloads_of_perfscale_mean_what_they_mean_there() {
+fn perfscale_workloads_use_original_yaml_rules_and_defaults() {
     let kperf = kperf!();
     kperf.write(
         "workload.yaml",
@@ -196,19 +208,21 @@ fn workloads_of_perfscale_mean_what_they_mean_there() {
     );
     let mut command = kperf.command(&["run", "workload.yaml", "--dry-run"]);
     command.env("DOCKER_PREFIX", "mine").env("DOCKER_TAG", "");
-    let ran = Program::start(command).end().expect(0);
+    let output = ChildProcess::start(command).wait().assert_exit_code(0);
     assert!(
-        ran.stdout.contains("8 ConfigMap per iteration"),
+        output.stdout.contains("8 ConfigMap per iteration"),
         "{}",
-        ran.stdout
+        output.stdout
     );
-    let _ = kperf.run(&["run", "workload.yaml", "--dry-run"]).expect(2);
+    let _ = kperf
+        .run(&["run", "workload.yaml", "--dry-run"])
+        .assert_exit_code(2);
 }
 
 /// ClusterLoader2's clients are limited to 100 req/s per 100 nodes, with a burst of 200 (`client_config.go`). Each
 /// patch takes two requests (`objects.go`).
 #[test]
-fn objects_are_changed_as_fast_as_the_clients_of_clusterloader2_send() {
+fn phases_respect_clusterloader2_client_rate_limit() {
     let kperf = kperf!();
     let timer = |action: &str| {
         format!(
@@ -229,7 +243,7 @@ fn objects_are_changed_as_fast_as_the_clients_of_clusterloader2_send() {
     kperf.write("config.yaml", &config);
     kperf.write("c.yaml", "apiVersion: v1\nkind: ConfigMap\ndata: {a: b}\n");
     let run = ["run", "config.yaml", "--sim", "--output", "json=r.json"];
-    let _ = kperf.run(&run).expect(0);
+    let _ = kperf.run(&run).assert_exit_code(0);
     // 100 creations and 100 patches are 300 requests.
     let seconds = metric(&kperf.json("r.json"), "timer", &[("timer", "all")]).unwrap();
     assert!(seconds > 0.95, "{seconds}");
@@ -237,7 +251,7 @@ fn objects_are_changed_as_fast_as_the_clients_of_clusterloader2_send() {
 
 /// `processEvent` in ClusterLoader2's `job_lifecycle_latency.go` uses the timestamps of the API objects.
 #[test]
-fn jobs_are_timed_in_whole_seconds_as_by_clusterloader2() {
+fn job_latency_uses_whole_seconds_by_default() {
     let kperf = kperf!();
     let measure = |action: &str| {
         format!(
@@ -255,18 +269,20 @@ fn jobs_are_timed_in_whole_seconds_as_by_clusterloader2() {
         "apiVersion: batch/v1\nkind: Job\nspec:\n  template:\n    spec: {restartPolicy: Never, containers: [{name: c, image: i}]}\n",
     );
     let run = ["run", "config.yaml", "--sim", "--output", "json=r.json"];
-    let times = |words: &[&str]| {
-        let _ = kperf.run(&[&run[..], words].concat()).expect(0);
+    let latencies = |extra_args: &[&str]| {
+        let _ = kperf
+            .run(&[&run[..], extra_args].concat())
+            .assert_exit_code(0);
         distribution(&kperf.json("r.json"), "create_to_complete")["times"].clone()
     };
-    let whole = times(&[]);
-    assert_eq!(whole["count"], 5);
+    let whole_seconds = latencies(&[]);
+    assert_eq!(whole_seconds["count"], 5);
     assert_eq!(
-        whole["max_ns"].as_u64().unwrap() % 1_000_000_000,
+        whole_seconds["max_ns"].as_u64().unwrap() % 1_000_000_000,
         0,
-        "{whole}"
+        "{whole_seconds}"
     );
-    let exact = times(&["--set", "definition=watch-2026"]);
+    let exact = latencies(&["--set", "definition=watch-2026"]);
     assert_ne!(
         exact["max_ns"].as_u64().unwrap() % 1_000_000_000,
         0,
@@ -276,7 +292,7 @@ fn jobs_are_timed_in_whole_seconds_as_by_clusterloader2() {
 
 /// kperf's `runner.go` opens all connections with the rate of the first spec (`WithClientQPSOpt`).
 #[test]
-fn a_rate_that_kperf_would_not_reach_is_said() {
+fn warns_about_rate_that_kperf_would_not_reach() {
     let kperf = kperf!();
     let spec = |rate: u32| {
         format!(
@@ -286,10 +302,16 @@ fn a_rate_that_kperf_would_not_reach_is_said() {
     };
     let profile = format!("version: 1\nspecs:\n{}{}{}", spec(10), spec(20), spec(30));
     kperf.write("profile.yaml", &profile);
-    let ran = kperf.run(&["run", "profile.yaml", "--sim"]).expect(0);
-    let said = "specs[2].rate: kperf would send at most 20 req/s";
-    assert!(ran.stderr.contains(said), "{}", ran.stderr);
-    assert!(!ran.stderr.contains("specs[1].rate"), "{}", ran.stderr);
+    let output = kperf
+        .run(&["run", "profile.yaml", "--sim"])
+        .assert_exit_code(0);
+    let expected = "specs[2].rate: kperf would send at most 20 req/s";
+    assert!(output.stderr.contains(expected), "{}", output.stderr);
+    assert!(
+        !output.stderr.contains("specs[1].rate"),
+        "{}",
+        output.stderr
+    );
 }
 
 /// Runs a test with these steps, which may create pods, on a small simulator. Returns its stdout.
@@ -308,7 +330,7 @@ fn run_steps(steps: &[&str], exit_code: i32) -> String {
     );
     kperf.write("unknown.yaml", "apiVersion: example.com/v1\nkind: Widget\n");
     let run = ["run", "config.yaml", "--sim", "nodes=2", "--allow", "sleep"];
-    kperf.run(&run).expect(exit_code).stdout
+    kperf.run(&run).assert_exit_code(exit_code).stdout
 }
 
 const TWO_PODS: &str = "phases: [{namespaceRange: {min: 1, max: 1}, replicasPerNamespace: 2, tuningSet: q, \
@@ -316,50 +338,53 @@ const TWO_PODS: &str = "phases: [{namespaceRange: {min: 1, max: 1}, replicasPerN
 
 /// As in ClusterLoader2's `wait_for_conditions.go`.
 #[test]
-fn generic_objects_count_by_their_namespace_and_their_first_condition() {
+fn generic_wait_counts_by_namespace_and_first_condition() {
     let wait = |identifier: &str, params: &str| {
         format!(
             "measurements: [{{method: WaitForGenericK8sObjects, identifier: {identifier}, params: {{objectVersion: v1, \
              objectResource: pods, labelSelector: a=b, minDesiredObjectCount: 2, {params}}}}}]"
         )
     };
-    let all = "timeout: 1m, namespaceRange: {allNamespaces: true, min: 5, max: 6}";
+    let all_namespaces = "timeout: 1m, namespaceRange: {allNamespaces: true, min: 5, max: 6}";
     let ready = wait(
         "ready",
-        &format!("{all}, successfulConditions: [Ready=True]"),
+        &format!("{all_namespaces}, successfulConditions: [Ready=True]"),
     );
     // The simulator lists `PodScheduled` before `Ready`.
     let both = "successfulConditions: [Ready=True], failedConditions: [PodScheduled=True]";
-    let both = wait("both", &format!("{all}, {both}"));
+    let both = wait("both", &format!("{all_namespaces}, {both}"));
     let empty = "timeout: 0s, namespaceRange: {prefix: '', min: 0, max: 0, AllNamespaces: true}";
     let (none, empty) = (wait("none", "timeout: 0s"), wait("empty", empty));
-    let said = run_steps(&[TWO_PODS, &ready, &both, &none, &empty], 3);
-    assert!(!said.contains("- ready:"), "{said}");
+    let stdout = run_steps(&[TWO_PODS, &ready, &both, &none, &empty], 3);
+    assert!(!stdout.contains("- ready:"), "{stdout}");
     for identifier in ["none:", "empty:"] {
-        let is_it =
+        let is_expected_line =
             |line: &str| line.contains(identifier) && line.contains("cluster-scoped pods: 0 found");
-        assert!(said.lines().any(is_it), "{identifier} {said}");
+        assert!(
+            stdout.lines().any(is_expected_line),
+            "{identifier} {stdout}"
+        );
     }
-    for words in [
+    for expected in [
         "both: pods: 2 failed, which exceeds",
         "params.namespaceRange.AllNamespaces",
     ] {
-        assert!(said.contains(words), "{words}: {said}");
+        assert!(stdout.contains(expected), "{expected}: {stdout}");
     }
 }
 
 /// The first command must not delay the timeout of the second.
 #[test]
-fn each_program_has_its_time_from_its_own_start() {
+fn exec_timeouts_are_independent() {
     let step = "measurements: [{method: Exec, identifier: long, params: {command: [sleep, 2]}}, \
                 {method: Exec, identifier: late, params: {command: [sleep, 1.9], timeout: 1ms}}]";
-    let said = run_steps(&[step], 3);
-    assert!(said.contains("`sleep 1.9` failed"), "{said}");
+    let stdout = run_steps(&[step], 3);
+    assert!(stdout.contains("`sleep 1.9` failed"), "{stdout}");
 }
 
 /// ClusterLoader2's `CreateObject` and `getReplicaCountOfNewObject` allow both cases.
 #[test]
-fn objects_that_exist_and_kinds_that_do_not_fail_no_step() {
+fn existing_objects_and_unknown_kinds_do_not_fail_step() {
     let phase = |replicas: u32, object: &str| {
         format!(
             "{{namespaceRange: {{min: 1, max: 1}}, replicasPerNamespace: {replicas}, tuningSet: q, objectBundle: [{object}]}}"
@@ -374,7 +399,7 @@ fn objects_that_exist_and_kinds_that_do_not_fail_no_step() {
 
 /// Both errors have status 409, and the host keeps only 20 error messages.
 #[test]
-fn objects_that_exist_hide_no_conflict() {
+fn already_exists_errors_do_not_hide_conflicts() {
     let phase = |replicas: u32, objects: &[(&str, &str)]| {
         let objects = objects.iter().map(|(name, version)| {
             format!("{{basename: {name}, objectTemplatePath: map.yaml, templateFillMap: {{Version: '{version}'}}}}")
@@ -387,14 +412,14 @@ fn objects_that_exist_hide_no_conflict() {
     let create = format!("phases: [{}]", phase(1, &[("stale", "")]));
     let patch = phase(1, &[("stale", "1")]).replace("tuningSet: q", "tuningSet: late");
     let mixed = format!("phases: [{}, {patch}]", phase(1, &[("same", ""); 25]));
-    let said = run_steps(&[&create, &mixed], 3);
-    assert!(said.contains("1 of 27 operations failed"), "{said}");
-    assert!(said.contains("cannot be fulfilled"), "{said}");
+    let stdout = run_steps(&[&create, &mixed], 3);
+    assert!(stdout.contains("1 of 27 operations failed"), "{stdout}");
+    assert!(stdout.contains("cannot be fulfilled"), "{stdout}");
 }
 
 /// ClusterLoader2's `scheduling_throughput.go` counts the existing pods, starting from 0.
 #[test]
-fn throughput_is_the_growth_of_the_number_of_scheduled_pods() {
+fn scheduling_throughput_is_increase_in_scheduled_pods() {
     let throughput = |params: &str| {
         format!(
             "measurements: [{{method: SchedulingThroughput, identifier: t, params: {{labelSelector: a=b, \
@@ -409,33 +434,33 @@ fn throughput_is_the_growth_of_the_number_of_scheduled_pods() {
     };
     let start = throughput("action: start");
     let gather = throughput("action: gather, threshold: 1");
-    let one_less = TWO_PODS.replace("Namespace: 2", "Namespace: 1");
+    let one_pod = TWO_PODS.replace("Namespace: 2", "Namespace: 1");
     let steps = [
         TWO_PODS,
         &running(2),
         &start,
-        &one_less,
+        &one_pod,
         &running(1),
         &gather,
     ];
-    let said = run_steps(&steps, 3);
-    assert!(said.contains(" 0.001 pods/s"), "{said}");
-    assert!(said.contains("the incomplete last interval"), "{said}");
+    let stdout = run_steps(&steps, 3);
+    assert!(stdout.contains(" 0.001 pods/s"), "{stdout}");
+    assert!(stdout.contains("the incomplete last interval"), "{stdout}");
 }
 
 /// Starts a mock Prometheus that returns a p99 of 2 s for every query. Returns its URL.
-fn prometheus_of_two_seconds() -> String {
+fn prometheus_with_2s_p99() -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     let body = r#"{"status":"success","data":{"resultType":"vector","result":[{"metric":{"quantile":"0.99"},"value":[1,"2"]}]}}"#;
-    let answer = format!(
+    let response = format!(
         "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{body}",
         body.len()
     );
     thread::spawn(move || {
         for mut stream in listener.incoming().map_while(Result::ok) {
             stream.read_exact(&mut [0]).ok();
-            stream.write_all(answer.as_bytes()).ok();
+            stream.write_all(response.as_bytes()).ok();
             io::copy(&mut stream, &mut io::sink()).ok();
         }
     });
@@ -445,7 +470,7 @@ fn prometheus_of_two_seconds() -> String {
 /// As in ClusterLoader2's `network_programming.go`, `nodelocaldns_latency_prometheus.go` and
 /// `metrics_server_prometheus.go`.
 #[test]
-fn thresholds_of_latencies_come_from_the_call_that_clusterloader2_reads() {
+fn latency_thresholds_come_from_same_action_as_clusterloader2() {
     let (network, dns) = ("NetworkProgrammingLatency", "NodeLocalDNSLatencyPrometheus");
     let strict = "threshold: 1s, enableViolations: true";
     let lax = "threshold: 30s, enableViolations: true";
@@ -461,16 +486,16 @@ fn thresholds_of_latencies_come_from_the_call_that_clusterloader2_reads() {
         ("MetricsServerPrometheus", strict, strict, false),
     ];
     let mut config = "name: t\nsteps:\n".to_owned();
-    for (at, (method, start, gather, _)) in cases.iter().enumerate() {
+    for (index, (method, start, gather, _)) in cases.iter().enumerate() {
         for (action, params) in [("start", start), ("gather", gather)] {
             config.push_str(&format!(
-                "- measurements: [{{method: {method}, identifier: case{at}, params: {{action: {action}, {params}}}}}]\n"
+                "- measurements: [{{method: {method}, identifier: case{index}, params: {{action: {action}, {params}}}}}]\n"
             ));
         }
     }
     let kperf = kperf!();
     kperf.write("config.yaml", &config);
-    let url = prometheus_of_two_seconds();
+    let url = prometheus_with_2s_p99();
     let run = [
         "run",
         "config.yaml",
@@ -480,13 +505,13 @@ fn thresholds_of_latencies_come_from_the_call_that_clusterloader2_reads() {
         "--output",
         "junit=j.xml",
     ];
-    let said = kperf.run(&run).expect(3).stdout;
-    assert!(said.contains("params.Threshold"), "{said}");
+    let stdout = kperf.run(&run).assert_exit_code(3).stdout;
+    assert!(stdout.contains("params.Threshold"), "{stdout}");
     let junit = fs::read_to_string(kperf.path("j.xml")).unwrap();
-    for (at, (.., fails)) in cases.into_iter().enumerate() {
-        let name = format!("- case{at}\"");
-        let mut calls = junit.split("<testcase").filter(|one| one.contains(&name));
-        let failed = calls.any(|one| one.contains("<failure"));
-        assert_eq!(failed, fails, "case {at}: {junit}");
+    for (index, (.., fails)) in cases.into_iter().enumerate() {
+        let name = format!("- case{index}\"");
+        let mut calls = junit.split("<testcase").filter(|case| case.contains(&name));
+        let failed = calls.any(|case| case.contains("<failure"));
+        assert_eq!(failed, fails, "case {index}: {junit}");
     }
 }

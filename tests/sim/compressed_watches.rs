@@ -5,7 +5,7 @@ use kperf_tests::{kperf, report::distribution};
 #[test]
 fn watch_lists_count_the_same_events_with_and_without_compression() {
     let kperf = kperf!();
-    let sim = kperf.sim(&[
+    let sim = kperf.start_sim(&[
         "--kubernetes-version=1.37",
         "--objects=namespaces=1,configmaps=200",
     ]);
@@ -21,7 +21,7 @@ fn watch_lists_count_the_same_events_with_and_without_compression() {
         let [compressed, plain] = [&[][..], &["--disable-compression"]].map(|compression| {
             let _ = kperf
                 .run(&[&run[..], flags, compression].concat())
-                .expect(0);
+                .assert_exit_code(0);
             let overall = &kperf.json("r.json")["overall"];
             assert_eq!(overall["succeeded"], 5, "{flags:?}: {overall}");
             let events = overall["counters"]["watch_events"].as_u64().unwrap();
@@ -34,9 +34,9 @@ fn watch_lists_count_the_same_events_with_and_without_compression() {
 }
 
 #[test]
-fn held_watches_receive_events_after_the_first_member() {
+fn long_running_watches_receive_events_after_first_gzip_member() {
     let kperf = kperf!();
-    let sim = kperf.sim(&["--kubernetes-version=1.37"]);
+    let sim = kperf.start_sim(&["--kubernetes-version=1.37"]);
     kperf.write(
         "p.yaml",
         r#"
@@ -60,7 +60,7 @@ specs:
             "--kubeconfig",
             sim.kubeconfig(),
         ])
-        .expect(0);
+        .assert_exit_code(0);
     let report = kperf.json("r.json");
     assert_eq!(report["overall"]["failed"], 0);
     // Three watchers receive 197 writes each. The earliest and latest writes may be missed.

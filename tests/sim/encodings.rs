@@ -15,32 +15,34 @@ const QUERIES: &str = "queries:\n  - name: up\n    expr: up\n";
 const TRACE: &str = "0 GET /api/v1/nodes/node-1\n0.01 GET /api/v1/nodes/node-2\n";
 
 /// Encodes `text` as UTF-16LE with a BOM (as PowerShell does), as UTF-16BE without a BOM, and as UTF-8 with a BOM.
-fn saved(text: &str) -> [Vec<u8>; 3] {
+fn encode(text: &str) -> [Vec<u8>; 3] {
     let windows = text.replace('\n', "\r\n");
-    let marked = format!("\u{feff}{windows}");
+    let with_bom = format!("\u{feff}{windows}");
     [
-        marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        with_bom.encode_utf16().flat_map(u16::to_le_bytes).collect(),
         windows.encode_utf16().flat_map(u16::to_be_bytes).collect(),
-        marked.into_bytes(),
+        with_bom.into_bytes(),
     ]
 }
 
 /// Writes all files in the encoding with this index in the result of [`encode`].
-fn save(kperf: &Kperf, form: usize, files: &[(&str, &str)]) {
+fn save(kperf: &Kperf, encoding: usize, files: &[(&str, &str)]) {
     for (name, text) in files {
-        fs::write(kperf.path(name), &saved(text)[form]).unwrap();
+        fs::write(kperf.path(name), &encode(text)[encoding]).unwrap();
     }
 }
 
 #[test]
-fn files_are_read_alike_however_they_were_saved() {
+fn reads_utf16_bom_and_crlf_files() {
     let kperf = kperf!();
     let group = format!(
         "count: 2\nloadProfile:\n  {}",
         PROFILE.replace('\n', "\n  ")
     );
-    let words = "run --plugin stale_get --sim --total 10 --output json=first.json";
-    let _ = kperf.run(&words.split(' ').collect::<Vec<_>>()).expect(0);
+    let args = "run --plugin stale_get --sim --total 10 --output json=first.json";
+    let _ = kperf
+        .run(&args.split(' ').collect::<Vec<_>>())
+        .assert_exit_code(0);
     let report = fs::read_to_string(kperf.path("first.json")).unwrap();
     let id = kperf.json("first.json")["run_id"]
         .as_str()
@@ -57,26 +59,33 @@ fn files_are_read_alike_however_they_were_saved() {
         ("a.json", &report),
         ("b.json", &second),
     ];
-    for form in 0..3 {
-        save(&kperf, form, &files);
-        let words = "validate profile.yaml group.yaml job.yml queries.yaml trace.txt";
-        let words: Vec<&str> = words.split(' ').collect();
-        kperf.run(&words).expect(0).says(&[
-            "profile.yaml: valid",
-            "group.yaml: valid, a runner group with 2 runners",
-            "job.yml: valid, a kube-burner configuration",
-            "queries.yaml: valid",
-            "trace.txt: 2 requests",
-        ]);
-        let _ = kperf.run(&["merge", "a.json", "b.json"]).expect(0);
+    for encoding in 0..3 {
+        save(&kperf, encoding, &files);
+        let args = "validate profile.yaml group.yaml job.yml queries.yaml trace.txt";
+        let args: Vec<&str> = args.split(' ').collect();
+        kperf
+            .run(&args)
+            .assert_exit_code(0)
+            .assert_stderr_contains(&[
+                "profile.yaml: valid",
+                "group.yaml: valid, a runner group with 2 runners",
+                "job.yml: valid, a kube-burner configuration",
+                "queries.yaml: valid",
+                "trace.txt: 2 requests",
+            ]);
+        let _ = kperf
+            .run(&["merge", "a.json", "b.json"])
+            .assert_exit_code(0);
         // A comparison of one run on each side is inconclusive.
-        let compared = kperf.run(&["compare", "a.json", "b.json"]).expect(3);
+        let compared = kperf
+            .run(&["compare", "a.json", "b.json"])
+            .assert_exit_code(3);
         assert!(compared.stdout.contains("load p50"), "{}", compared.stdout);
     }
 }
 
 #[test]
-fn a_log_is_sent_although_its_first_line_is_cut_or_empty() {
+fn accepts_audit_log_with_truncated_or_blank_first_line() {
     let kperf = kperf!();
     let event = |second: u32| {
         format!(
@@ -90,8 +99,8 @@ fn a_log_is_sent_although_its_first_line_is_cut_or_empty() {
     kperf.write("blank.log", &format!("\n{log}"));
     kperf
         .run(&["validate", "cut.log", "blank.log"])
-        .expect(0)
-        .says(&[
+        .assert_exit_code(0)
+        .assert_stderr_contains(&[
             "cut.log: 2 requests",
             "skipped: 1 x unreadable line",
             "blank.log: 3 requests",
@@ -99,13 +108,13 @@ fn a_log_is_sent_although_its_first_line_is_cut_or_empty() {
 }
 
 #[test]
-fn messages_name_the_cause_the_line_and_the_key() {
+fn parse_errors_name_cause_line_and_key() {
     let kperf = kperf!();
     let nbsp = PROFILE.replace("total: ", "total:\u{a0}");
     let text = JOB.replace("replicas: 2", "replicas: \"2\"");
     let query = QUERIES.replace("expr: up", "expr: [up]");
     kperf.write("c.yml", OBJECT);
-    for (file, bytes, says) in [
+    for (file, bytes, expected) in [
         (
             "latin1.yaml",
             &b"# M\xfcller\nversion: 1\n"[..],
@@ -129,14 +138,14 @@ fn messages_name_the_cause_the_line_and_the_key() {
         ),
     ] {
         fs::write(kperf.path(file), bytes).unwrap();
-        let ran = kperf.run(&["validate", file]).expect(2);
+        let output = kperf.run(&["validate", file]).assert_exit_code(2);
         // A benchmark's errors are printed in its summary, on stdout.
-        let said = ran.stdout + &ran.stderr;
-        assert!(said.contains(says), "{says}\n---\n{said}");
+        let messages = output.stdout + &output.stderr;
+        assert!(messages.contains(expected), "{expected}\n---\n{messages}");
     }
     fs::create_dir(kperf.path("folder")).unwrap();
     kperf
         .run(&["validate", "folder"])
-        .expect(2)
-        .says(&["folder: is a folder, not a file"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["folder: is a folder, not a file"]);
 }

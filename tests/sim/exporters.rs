@@ -10,23 +10,23 @@ use std::{
 use kperf_tests::{
     kperf,
     plugin::{self, hostile, scripted},
-    repository,
+    repo_root,
 };
 use serde_json::{Value, json};
 
 #[test]
-fn a_run_into_a_file() {
+fn writes_json_report_to_file() {
     let kperf = kperf!();
     let arguments = ["run", "--plugin", "stale_get", "--sim", "--total", "100"];
     kperf
         .run(&[&arguments[..], &["--output", "json=a.json"]].concat())
-        .expect(0);
+        .assert_exit_code(0);
     assert_eq!(kperf.json("a.json")["overall"]["sent"], 100);
 }
 
 /// The stored component was built with report types that lack `intervals`, as if that field had been added later.
 #[test]
-fn a_field_that_is_added_breaks_no_compiled_exporter() {
+fn new_report_field_does_not_break_compiled_exporter() {
     let kperf = kperf!();
     let component = concat!(
         env!("CARGO_MANIFEST_DIR"),
@@ -35,7 +35,9 @@ fn a_field_that_is_added_breaks_no_compiled_exporter() {
     let output = format!("{component}=lines.txt");
     let arguments = ["run", "--plugin", "stale_get", "--sim", "--total", "100"];
     let outputs = ["--output", &output, "--output", "json=a.json"];
-    kperf.run(&[&arguments[..], &outputs].concat()).expect(0);
+    kperf
+        .run(&[&arguments[..], &outputs].concat())
+        .assert_exit_code(0);
     assert!(kperf.json("a.json")["intervals"][0].is_object());
     let lines = std::fs::read_to_string(kperf.path("lines.txt")).unwrap();
     assert!(
@@ -45,11 +47,13 @@ fn a_field_that_is_added_breaks_no_compiled_exporter() {
 }
 
 #[test]
-fn exporters_name_their_files_in_a_directory() {
+fn exporters_choose_file_names_in_output_directory() {
     let kperf = kperf!();
     let arguments = ["run", "--plugin", "stale_get", "--sim", "--total", "20"];
     let outputs = ["--output", "perf-data=out/", "--output", "junit=out/"];
-    kperf.run(&[&arguments[..], &outputs].concat()).expect(0);
+    kperf
+        .run(&[&arguments[..], &outputs].concat())
+        .assert_exit_code(0);
     let mut names: Vec<String> = std::fs::read_dir(kperf.path("out"))
         .unwrap()
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
@@ -69,14 +73,14 @@ fn exporters_name_their_files_in_a_directory() {
     // `out` is now a directory, which the json exporter cannot write to.
     kperf
         .run(&[&arguments[..], &["--output", "json=out"]].concat())
-        .expect(5)
-        .says(&["json", "directory"]);
+        .assert_exit_code(5)
+        .assert_stderr_contains(&["json", "directory"]);
 }
 
 /// An exporter may write only result files to a directory. A denied write is reported even if the exporter ignores the
 /// error.
 #[test]
-fn a_folder_is_safe_from_its_exporter() {
+fn exporter_cannot_overwrite_files_or_escape_directory() {
     let kperf = kperf!();
     kperf.write("out/package.json", "theirs");
     let component = scripted("exporter");
@@ -90,7 +94,7 @@ fn a_folder_is_safe_from_its_exporter() {
         "junit.xml",
     ];
     let steps = names.map(|name| json!({"op": "file", "name": name, "text": "mine"}));
-    let ran = kperf
+    let output = kperf
         .run(&[
             "run",
             "--plugin",
@@ -105,8 +109,8 @@ fn a_folder_is_safe_from_its_exporter() {
             "--output",
             "json=good.json",
         ])
-        .expect(6);
-    ran.says(&[
+        .assert_exit_code(6);
+    output.assert_stderr_contains(&[
         &format!("output {component}: the exporter may not write \"Makefile\" to out/"),
         "name it explicitly",
     ]);
@@ -136,11 +140,11 @@ fn a_folder_is_safe_from_its_exporter() {
 }
 
 #[test]
-fn a_dead_gateway_costs_an_exit_code_and_nothing_else() {
+fn unreachable_pushgateway_does_not_affect_other_outputs() {
     let kperf = kperf!();
     // Nothing listens on this port.
     let push = "pushgateway=http://127.0.0.1:1";
-    let ran = kperf
+    let output = kperf
         .run(&[
             "run",
             "--plugin",
@@ -153,39 +157,42 @@ fn a_dead_gateway_costs_an_exit_code_and_nothing_else() {
             "--output",
             "json=a.json",
         ])
-        .expect(6);
-    ran.says(&[
+        .assert_exit_code(6);
+    output.assert_stderr_contains(&[
         "warning: output pushgateway: http://127.0.0.1:1: ",
         "refused",
         "attempt",
     ]);
     assert!(
-        ran.stdout.contains("100 sent, 100 succeeded"),
+        output.stdout.contains("100 sent, 100 succeeded"),
         "{}",
-        ran.stdout
+        output.stdout
     );
     assert_eq!(kperf.json("a.json")["overall"]["sent"], 100);
 }
 
 #[test]
-fn a_report_that_nobody_takes_is_kept_and_can_be_delivered_later() {
+fn saves_report_for_later_export_if_output_fails() {
     let kperf = kperf!();
     let run = ["run", "--plugin", "stale_get", "--sim", "--total", "100"];
     let push = ["--output", "pushgateway=http://127.0.0.1:1"];
-    let ran = kperf.run(&[&run[..], &push].concat()).expect(6);
-    let (_, rest) = ran.stderr.rsplit_once("the report was saved to ").unwrap();
+    let output = kperf.run(&[&run[..], &push].concat()).assert_exit_code(6);
+    let (_, rest) = output
+        .stderr
+        .rsplit_once("the report was saved to ")
+        .unwrap();
     let (file, _) = rest.split_once(';').unwrap();
     assert_eq!(kperf.json(file)["overall"]["sent"], 100);
     kperf
         .run(&["merge", file, "--output", "json=again.json"])
-        .expect(0);
+        .assert_exit_code(0);
     assert_eq!(kperf.json("again.json")["overall"]["sent"], 100);
 }
 
 #[test]
-fn data_alone_on_stdout() {
+fn report_on_stdout_moves_summary_to_stderr() {
     let kperf = kperf!();
-    let ran = kperf
+    let output = kperf
         .run(&[
             "run",
             "--plugin",
@@ -196,10 +203,10 @@ fn data_alone_on_stdout() {
             "--output",
             "json",
         ])
-        .expect(0);
-    let report: Value = serde_json::from_str(&ran.stdout).unwrap();
+        .assert_exit_code(0);
+    let report: Value = serde_json::from_str(&output.stdout).unwrap();
     assert_eq!(report["overall"]["sent"], 10);
-    ran.says(&["10 sent, 10 succeeded", "\nload generator "]);
+    output.assert_stderr_contains(&["10 sent, 10 succeeded", "\nload generator "]);
     kperf
         .run(&[
             "run",
@@ -213,31 +220,31 @@ fn data_alone_on_stdout() {
             "--output",
             "kperf-json",
         ])
-        .expect(2)
-        .says(&["2 outputs write to stdout"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["2 outputs write to stdout"]);
 }
 
 #[test]
-fn wrong_outputs_are_known_before_the_run() {
+fn rejects_invalid_outputs_before_run() {
     let kperf = kperf!();
     let arguments = ["run", "--plugin", "stale_get", "--sim", "--total", "10"];
-    let run = |more: &[&str]| kperf.run(&[&arguments[..], more].concat());
+    let run = |extra_args: &[&str]| kperf.run(&[&arguments[..], extra_args].concat());
     run(&["--output", "jsn=a"])
-        .expect(5)
-        .says(&["`jsn`", "json"]);
+        .assert_exit_code(5)
+        .assert_stderr_contains(&["`jsn`", "json"]);
     run(&["--output", "quorum_list=a"])
-        .expect(2)
-        .says(&["quorum_list", "generator"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["quorum_list", "generator"]);
     run(&["--output", "json=a", "--output-set", "json.colour=red"])
-        .expect(2)
-        .says(&["colour"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["colour"]);
     run(&["--output", "json=a", "--output-set", "jsn.compact=true"])
-        .expect(2)
-        .says(&["jsn.compact", "NAME is json"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["jsn.compact", "NAME is json"]);
 }
 
 #[test]
-fn a_strangers_exporter_goes_by_its_own_name() {
+fn third_party_exporter_is_configured_by_declared_name() {
     let kperf = kperf!();
     let exporter = hostile("exporter");
     let output = format!("{}=x.txt", exporter.display());
@@ -254,37 +261,37 @@ fn a_strangers_exporter_goes_by_its_own_name() {
     let run = [&run[..], &["--output", &output, "--output-set"]].concat();
     let _ = kperf
         .run(&[&run[..], &["hostile-exporter.misbehave=no"]].concat())
-        .expect(0);
+        .assert_exit_code(0);
     assert!(kperf.path("x.txt").exists());
     // An unfinished output is discarded, with an error message.
     std::fs::remove_file(kperf.path("x.txt")).unwrap();
     kperf
         .run(&[&run[..], &["hostile-exporter.misbehave=no-finish"]].concat())
-        .expect(6)
-        .says(&["call `finish`"]);
+        .assert_exit_code(6)
+        .assert_stderr_contains(&["call `finish`"]);
     assert!(!kperf.path("x.txt").exists());
 }
 
 /// One client can send at most 200 req/s, but 1000 req/s are scheduled. Service times do not include the resulting
 /// wait.
 #[test]
-fn kperfs_latencies_hold_what_requests_waited() {
+fn kperf_json_latencies_include_queueing_time() {
     let kperf = kperf!();
     let load = "run --plugin quorum_list --sim --sim-faults latency=5ms --rate 1000 --total 100 --conns 1 --client 1";
     let output = ["--output", "kperf-json=r.json"];
     let arguments: Vec<&str> = load.split(' ').chain(output).collect();
-    kperf.run(&arguments).expect(0);
+    kperf.run(&arguments).assert_exit_code(0);
     let result = kperf.json("r.json");
-    let median = |times: &Value| times["percentileLatencies"][1][1].as_f64().unwrap();
-    let whole = &result["aggregated"];
-    let (response, service) = (median(whole), median(&whole["serviceTimes"]));
+    let median = |latencies: &Value| latencies["percentileLatencies"][1][1].as_f64().unwrap();
+    let aggregated = &result["aggregated"];
+    let (response, service) = (median(aggregated), median(&aggregated["serviceTimes"]));
     assert!(service >= 0.005, "{service}");
     assert!(response > 5.0 * service, "{response} {service}");
 }
 
 /// The format of kperf before 0.3.5.
 #[test]
-fn kperfs_older_forms() {
+fn kperf_json_supports_legacy_flat_format() {
     let kperf = kperf!();
     // Only a profile may request an object that does not exist.
     kperf.write(
@@ -303,18 +310,18 @@ fn kperfs_older_forms() {
             "--output-set",
             "kperf-json.errorStats=classic",
         ])
-        .expect(3);
+        .assert_exit_code(3);
     let result = kperf.json("r.json");
     assert_eq!(result["total"], 10);
     assert_eq!(result["errorStats"]["responseCodes"]["404"], 10);
 }
 
 /// Starts a server that records request bodies. `respond` maps the index of a request to the response body.
-fn receiver(answer: fn(usize) -> Value) -> (SocketAddr, Arc<Mutex<Vec<String>>>) {
+fn start_recording_server(respond: fn(usize) -> Value) -> (SocketAddr, Arc<Mutex<Vec<String>>>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
-    let heard = Arc::<Mutex<Vec<String>>>::default();
-    let keep = Arc::clone(&heard);
+    let bodies = Arc::<Mutex<Vec<String>>>::default();
+    let shared_bodies = Arc::clone(&bodies);
     thread::spawn(move || {
         for stream in listener.incoming().map_while(Result::ok) {
             let mut reader = BufReader::new(stream);
@@ -331,24 +338,24 @@ fn receiver(answer: fn(usize) -> Value) -> (SocketAddr, Arc<Mutex<Vec<String>>>)
             }
             let mut body = vec![0; length];
             reader.read_exact(&mut body).unwrap();
-            let mut heard = keep.lock().unwrap();
-            let body_of_answer = answer(heard.len()).to_string();
-            heard.push(String::from_utf8(body).unwrap());
-            let length = body_of_answer.len();
-            let answer = format!(
-                "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body_of_answer}"
+            let mut bodies = shared_bodies.lock().unwrap();
+            let response_body = respond(bodies.len()).to_string();
+            bodies.push(String::from_utf8(body).unwrap());
+            let length = response_body.len();
+            let response = format!(
+                "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{response_body}"
             );
-            reader.get_mut().write_all(answer.as_bytes()).unwrap();
+            reader.get_mut().write_all(response.as_bytes()).unwrap();
         }
     });
-    (address, heard)
+    (address, bodies)
 }
 
 /// A bulk response has a status for each document of the request.
 #[test]
-fn documents_that_an_index_had_no_time_for_are_sent_again() {
-    let (address, heard) = receiver(|number| {
-        let status = if number == 0 { 429 } else { 201 };
+fn retries_bulk_items_rejected_with_429() {
+    let (address, bodies) = start_recording_server(|index| {
+        let status = if index == 0 { 429 } else { 201 };
         let items = [json!({"index": {"status": status}})];
         json!({"errors": status == 429, "items": items})
     });
@@ -363,49 +370,49 @@ fn documents_that_an_index_had_no_time_for_are_sent_again() {
     let output = format!("kube-burner-json=http://{address}/runs");
     kperf
         .run(&["run", "jobs.yml", "--sim", "--output", &output])
-        .expect(0);
-    let heard = heard.lock().unwrap();
-    assert_eq!(heard.len(), 2, "{heard:?}");
-    assert!(heard[0].contains("jobSummary"), "{heard:?}");
-    assert_eq!(heard[0], heard[1]);
+        .assert_exit_code(0);
+    let bodies = bodies.lock().unwrap();
+    assert_eq!(bodies.len(), 2, "{bodies:?}");
+    assert!(bodies[0].contains("jobSummary"), "{bodies:?}");
+    assert_eq!(bodies[0], bodies[1]);
 }
 
 #[test]
-fn an_exporter_outside_of_the_workspace_sends_to_opentelemetry() {
-    let (address, heard) = receiver(|_| json!({}));
-    let project = repository().join("examples/exporter-third-party");
+fn third_party_exporter_sends_otlp_metrics() {
+    let (address, bodies) = start_recording_server(|_| json!({}));
+    let project = repo_root().join("examples/exporter-third-party");
     let exporter = plugin::build(&project, "otlp");
     let output = format!("{}=http://{address}", exporter.display());
     let load = "run --plugin stale_get --set name=node-1 --sim --total 50 --output";
     let arguments: Vec<&str> = load.split(' ').chain([&*output]).collect();
-    kperf!().run(&arguments).expect(0);
+    kperf!().run(&arguments).assert_exit_code(0);
 
-    let heard = heard.lock().unwrap();
-    let last: Value = serde_json::from_str(heard.last().unwrap()).unwrap();
+    let bodies = bodies.lock().unwrap();
+    let last: Value = serde_json::from_str(bodies.last().unwrap()).unwrap();
     let metrics = &last["resourceMetrics"][0]["scopeMetrics"][0]["metrics"];
     let point = |name: &str, kind: &str| {
         let mut metrics = metrics.as_array().unwrap().iter();
-        let found = metrics.find(|metric| metric["name"] == name);
-        found.unwrap_or_else(|| panic!("no {name}: {last:#}"))[kind]["dataPoints"][0].clone()
+        let metric = metrics.find(|metric| metric["name"] == name);
+        metric.unwrap_or_else(|| panic!("no {name}: {last:#}"))[kind]["dataPoints"][0].clone()
     };
     assert_eq!(point("kperf.requests", "sum")["asInt"], "50");
-    let times = point("kperf.response_time", "histogram");
-    let buckets = times["bucketCounts"].as_array().unwrap().iter();
+    let histogram = point("kperf.response_time", "histogram");
+    let buckets = histogram["bucketCounts"].as_array().unwrap().iter();
     let counted: u64 = buckets
-        .map(|one| one.as_str().unwrap().parse::<u64>().unwrap())
+        .map(|count| count.as_str().unwrap().parse::<u64>().unwrap())
         .sum();
-    assert_eq!((&times["count"], counted), (&json!("50"), 50));
+    assert_eq!((&histogram["count"], counted), (&json!("50"), 50));
 }
 
 #[test]
-fn texts_in_csv_stay_text() {
+fn csv_escapes_spreadsheet_formulas() {
     let kperf = kperf!();
     let requests = json!({"requests": [{"series": " =SUM(A1),\"x\";=1", "path": "/version"}]});
     kperf.write("config.json", &requests.to_string());
     let generator = scripted("generator");
     let run = "run --sim --config config.json --output csv=r.csv --output json=r.json --plugin";
     let run: Vec<&str> = run.split(' ').chain(generator.to_str()).collect();
-    kperf.run(&run).expect(0);
+    kperf.run(&run).assert_exit_code(0);
     let table = std::fs::read_to_string(kperf.path("r.csv")).unwrap();
     let (header, row) = (table.lines().next().unwrap(), table.lines().last().unwrap());
     let numbers = row.strip_prefix(r#""load","' =SUM(A1),""x"";'=1","#);
@@ -413,7 +420,7 @@ fn texts_in_csv_stay_text() {
     let numbers: Vec<f64> = numbers.map(|cell| cell.parse().unwrap()).collect();
     let columns: Vec<&str> = header.split(',').skip(2).collect();
     assert_eq!(columns.len(), numbers.len(), "{table}");
-    let cell = |name| numbers[columns.iter().position(|one| *one == name).unwrap()];
+    let cell = |name| numbers[columns.iter().position(|column| *column == name).unwrap()];
     let p99_ns = &kperf.json("r.json")["overall"]["response_time"]["percentiles_ns"]["p99"];
     assert_eq!(cell("succeeded"), 1.0);
     assert_eq!(
@@ -423,7 +430,7 @@ fn texts_in_csv_stay_text() {
 }
 
 #[test]
-fn csv_has_a_table_for_each_kind_of_number() {
+fn csv_writes_each_table_with_consistent_columns() {
     let kperf = kperf!();
     let load = "--plugin stale_get --set name=node-1 --rate 20 --total 30";
     for (table, run, row) in [
@@ -436,8 +443,10 @@ fn csv_has_a_table_for_each_kind_of_number() {
             "\"pod_startup\",\"",
         ),
     ] {
-        let words = format!("run --sim {run} --output csv=out/ --output-set csv.table={table}");
-        kperf.run(&words.split(' ').collect::<Vec<_>>()).expect(0);
+        let args = format!("run --sim {run} --output csv=out/ --output-set csv.table={table}");
+        kperf
+            .run(&args.split(' ').collect::<Vec<_>>())
+            .assert_exit_code(0);
         let text = std::fs::read_to_string(kperf.path(&format!("out/{table}.csv"))).unwrap();
         assert!(text.contains(&format!("\r\n{row}")), "{text}");
         let cells = |line: &str| {

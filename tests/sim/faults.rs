@@ -3,11 +3,11 @@
 use kperf_tests::{Kperf, kperf};
 use serde_json::Value;
 
-fn run(kperf: &Kperf, faults: &str, more: &[&str]) -> Value {
-    ended(0, kperf, faults, more)
+fn run_with_faults(kperf: &Kperf, faults: &str, extra_args: &[&str]) -> Value {
+    run_expecting_exit_code(0, kperf, faults, extra_args)
 }
 
-fn ended(code: i32, kperf: &Kperf, faults: &str, more: &[&str]) -> Value {
+fn run_expecting_exit_code(code: i32, kperf: &Kperf, faults: &str, extra_args: &[&str]) -> Value {
     let mut arguments = vec![
         "run",
         "--sim",
@@ -18,8 +18,8 @@ fn ended(code: i32, kperf: &Kperf, faults: &str, more: &[&str]) -> Value {
         "--plugin",
         "stale_get",
     ];
-    arguments.extend(more);
-    kperf.run(&arguments).expect(code);
+    arguments.extend(extra_args);
+    kperf.run(&arguments).assert_exit_code(code);
     kperf.json("r.json")
 }
 
@@ -27,17 +27,19 @@ fn counter(report: &Value, name: &str) -> u64 {
     report["phases"][0]["counters"][name].as_u64().unwrap_or(0)
 }
 
-fn percentile(report: &Value, clock: &str, name: &str) -> u64 {
-    report["overall"][clock]["percentiles_ns"][name]
+fn percentile(report: &Value, latency_kind: &str, name: &str) -> u64 {
+    report["overall"][latency_kind]["percentiles_ns"][name]
         .as_u64()
         .unwrap()
 }
 
-fn only_errors(report: &Value, allowed: &[&str]) -> u64 {
+fn assert_error_classes(report: &Value, allowed_prefixes: &[&str]) -> u64 {
     let errors = report["overall"]["errors"].as_object().unwrap();
     for key in errors.keys() {
         assert!(
-            allowed.iter().any(|prefix| key.starts_with(prefix)),
+            allowed_prefixes
+                .iter()
+                .any(|prefix| key.starts_with(prefix)),
             "unexpected error class in {errors:?}"
         );
     }
@@ -48,7 +50,7 @@ fn only_errors(report: &Value, allowed: &[&str]) -> u64 {
 /// the last arrivals before the duration ends. Returns the number of requests sent, which must be at least half of
 /// `arrivals`.
 #[track_caller]
-fn all_came_due(report: &Value, arrivals: u64) -> u64 {
+fn assert_all_scheduled(report: &Value, arrivals: u64) -> u64 {
     let sent = report["overall"]["sent"].as_u64().unwrap();
     assert_eq!(counter(report, "intended"), arrivals);
     assert_eq!(sent + counter(report, "dropped"), arrivals);
@@ -61,9 +63,9 @@ fn all_came_due(report: &Value, arrivals: u64) -> u64 {
 
 /// In an open loop, a 1 s server stall delays every request that is scheduled during the stall.
 #[test]
-fn a_stall_shows_in_the_response_time() {
+fn open_loop_response_time_includes_server_stall() {
     let kperf = kperf!();
-    let report = run(
+    let report = run_with_faults(
         &kperf,
         "stall=1s@2s",
         &[
@@ -77,18 +79,21 @@ fn a_stall_shows_in_the_response_time() {
             "5",
         ],
     );
-    let sent = all_came_due(&report, 2500);
+    let sent = assert_all_scheduled(&report, 2500);
     assert_eq!(report["overall"]["succeeded"], sent);
     let p99 = percentile(&report, "response_time", "p99");
     assert!(
         (800_000_000..3_000_000_000).contains(&p99),
         "response-time p99 is {p99} ns"
     );
-    let service = percentile(&report, "service_time", "p99.9");
-    assert!(service > 800_000_000, "service-time p99.9 is {service} ns");
+    let service_p999 = percentile(&report, "service_time", "p99.9");
+    assert!(
+        service_p999 > 800_000_000,
+        "service-time p99.9 is {service_p999} ns"
+    );
     let findings = report["findings"].as_array().unwrap();
-    let is_said = |code: &str| findings.iter().any(|finding| finding["code"] == code);
-    assert!(is_said("self-check/clients-busy"), "{findings:?}");
+    let has_finding = |code: &str| findings.iter().any(|finding| finding["code"] == code);
+    assert!(has_finding("self-check/clients-busy"), "{findings:?}");
     // When the server stalled, at most one request per client was in flight; the other requests were sent late.
     assert!(counter(&report, "late") >= 300, "{report:#}");
 }
@@ -96,7 +101,7 @@ fn a_stall_shows_in_the_response_time() {
 #[test]
 fn goaway_is_not_an_error() {
     let kperf = kperf!();
-    let report = run(
+    let report = run_with_faults(
         &kperf,
         "goaway=50",
         &[
@@ -110,7 +115,7 @@ fn goaway_is_not_an_error() {
             "4",
         ],
     );
-    all_came_due(&report, 10_000);
+    assert_all_scheduled(&report, 10_000);
     assert_eq!(
         report["overall"]["failed"], 0,
         "{}",
@@ -118,18 +123,18 @@ fn goaway_is_not_an_error() {
     );
     // The server sends GOAWAY after 50 requests, plus a few in flight. A busy machine does not send every scheduled
     // request.
-    let least = (counter(&report, "sent") / 70).max(1);
+    let min_count = (counter(&report, "sent") / 70).max(1);
     for name in ["goaways", "redials"] {
         let counters = &report["phases"][0]["counters"];
-        assert!(counter(&report, name) >= least, "{counters}");
+        assert!(counter(&report, name) >= min_count, "{counters}");
     }
 }
 
 #[test]
-fn refusals_are_a_class_of_their_own() {
+fn http_429_has_its_own_error_class() {
     let kperf = kperf!();
-    let report = run(&kperf, "429=0.2:1s", &["--total", "500", "--client", "4"]);
-    let failed = only_errors(&report, &["http/429"]);
+    let report = run_with_faults(&kperf, "429=0.2:1s", &["--total", "500", "--client", "4"]);
+    let failed = assert_error_classes(&report, &["http/429"]);
     assert!(
         (50..=150).contains(&failed),
         "expected about 100 of 500 requests to fail, got {failed}"
@@ -148,9 +153,9 @@ fn refusals_are_a_class_of_their_own() {
 }
 
 #[test]
-fn retries_wait_as_told_and_count_once() {
+fn retries_honour_retry_after_and_count_once() {
     let kperf = kperf!();
-    let report = run(
+    let report = run_with_faults(
         &kperf,
         "429=0.2:1s",
         &[
@@ -178,12 +183,12 @@ fn retries_wait_as_told_and_count_once() {
 #[test]
 fn resets_are_connection_errors() {
     let kperf = kperf!();
-    let report = run(
+    let report = run_with_faults(
         &kperf,
         "reset=0.02",
         &["--total", "1000", "--client", "8", "--conns", "4"],
     );
-    let failed = only_errors(&report, &["connection/"]);
+    let failed = assert_error_classes(&report, &["connection/"]);
     assert!(failed > 0);
     assert_eq!(
         report["overall"]["succeeded"].as_u64().unwrap() + failed,
@@ -195,15 +200,15 @@ fn resets_are_connection_errors() {
 fn truncated_bodies_are_failures() {
     // In HTTP/2 the server resets only the stream, which is not a connection error. In HTTP/1.1 it must close the
     // connection.
-    for (more, class) in [
+    for (extra_args, class) in [
         (&[][..], "http2-protocol/INTERNAL_ERROR"),
         (&["--disable-http2"], "connection/"),
     ] {
         let kperf = kperf!();
         let mut arguments = vec!["--total", "500", "--client", "4"];
-        arguments.extend(more);
-        let report = run(&kperf, "truncate=0.1", &arguments);
-        let failed = only_errors(&report, &[class]);
+        arguments.extend(extra_args);
+        let report = run_with_faults(&kperf, "truncate=0.1", &arguments);
+        let failed = assert_error_classes(&report, &[class]);
         assert!(
             failed > 10,
             "expected about 50 of 500 requests to fail, got {failed}"
@@ -212,23 +217,23 @@ fn truncated_bodies_are_failures() {
 }
 
 #[test]
-fn a_stalled_server_ends_at_the_deadline() {
+fn requests_to_stalled_server_time_out_at_deadline() {
     let kperf = kperf!();
-    let report = ended(
+    let report = run_expecting_exit_code(
         3,
         &kperf,
         "stall=30s@0s",
         &["--total", "4", "--client", "4", "--deadline", "1s"],
     );
     assert_eq!(report["overall"]["failed"], 4);
-    only_errors(&report, &["connection/request deadline exceeded"]);
+    assert_error_classes(&report, &["connection/request deadline exceeded"]);
 }
 
 /// 64 clients share one connection that allows 8 concurrent streams.
 #[test]
-fn a_stream_limit_is_no_deadlock() {
+fn max_concurrent_streams_does_not_deadlock() {
     let kperf = kperf!();
-    let sim = kperf.sim(&["--max-concurrent-streams", "8"]);
+    let sim = kperf.start_sim(&["--max-concurrent-streams", "8"]);
     kperf
         .run(&[
             "run",
@@ -245,15 +250,15 @@ fn a_stream_limit_is_no_deadlock() {
             "--output",
             "json=r.json",
         ])
-        .expect(0);
+        .assert_exit_code(0);
     assert_eq!(kperf.json("r.json")["overall"]["succeeded"], 2000);
 }
 
 /// When the server stops permanently, the run finishes on time and keeps its measurements.
 #[test]
-fn a_dead_server_does_not_hang_the_run() {
+fn server_shutdown_does_not_hang_run() {
     let kperf = kperf!();
-    let sim = kperf.sim(&[]);
+    let sim = kperf.start_sim(&[]);
     let mut program = kperf.start_load(&[
         "run",
         "--plugin",
@@ -270,8 +275,8 @@ fn a_dead_server_does_not_hang_the_run() {
         "json=r.json",
     ]);
     drop(sim);
-    let _ = program.end().expect(0);
+    let _ = program.wait().assert_exit_code(0);
     let report = kperf.json("r.json");
     assert!(report["overall"]["succeeded"].as_u64().unwrap() > 50);
-    assert!(only_errors(&report, &["connection/"]) > 0);
+    assert!(assert_error_classes(&report, &["connection/"]) > 0);
 }

@@ -2,11 +2,11 @@
 
 use std::io::Write as _;
 
-use kperf_tests::{Kperf, kperf, report::validate};
+use kperf_tests::{Kperf, kperf, report::assert_matches_schema};
 use serde_json::Value;
 
 /// Runs a small mixed load and writes its report, with raw data, to `NAME.json`.
-fn run(kperf: &Kperf, name: &str, more: &[&str]) {
+fn run(kperf: &Kperf, name: &str, extra_args: &[&str]) {
     let output = format!("json={name}.json");
     let arguments = [
         &[
@@ -18,10 +18,10 @@ fn run(kperf: &Kperf, name: &str, more: &[&str]) {
             "--raw-data",
         ],
         &["--output", output.as_str()][..],
-        more,
+        extra_args,
     ]
     .concat();
-    kperf.run(&arguments).expect(0);
+    kperf.run(&arguments).assert_exit_code(0);
 }
 
 const PROFILE: &str = "version: 1
@@ -43,23 +43,23 @@ fn sum(reports: &[Value], pointer: &str) -> u64 {
 
 /// Returns the sorted latencies of a phase's successful requests, from the raw data.
 fn latencies(reports: &[Value], phase: usize, column: &str) -> Vec<u64> {
-    let mut all = Vec::new();
+    let mut latencies = Vec::new();
     for report in reports {
         let raw = &report["phases"][phase]["raw"];
         let rows = raw[column].as_array().unwrap().iter();
         let failures = raw["failure"].as_array().unwrap();
-        all.extend(
+        latencies.extend(
             rows.zip(failures)
                 .filter(|(_, failure)| **failure == 0)
                 .map(|(row, _)| row.as_u64().unwrap()),
         );
     }
-    all.sort_unstable();
-    all
+    latencies.sort_unstable();
+    latencies
 }
 
 #[test]
-fn three_runs_merge_to_what_they_measured_together() {
+fn merge_sums_counters_and_combines_percentiles() {
     let kperf = kperf!();
     kperf.write("profile.yaml", PROFILE);
     for name in ["a", "b", "c"] {
@@ -69,14 +69,14 @@ fn three_runs_merge_to_what_they_measured_together() {
         .map(|name| kperf.json(&format!("{name}.json")))
         .into();
     // Compress one report, as runners do.
-    let packed = std::fs::File::create(kperf.path("c.json.gz")).unwrap();
-    let mut packed = flate2::write::GzEncoder::new(packed, flate2::Compression::default());
-    packed
+    let file = std::fs::File::create(kperf.path("c.json.gz")).unwrap();
+    let mut encoder = flate2::write::GzEncoder::new(file, flate2::Compression::default());
+    encoder
         .write_all(&std::fs::read(kperf.path("c.json")).unwrap())
         .unwrap();
-    packed.finish().unwrap();
+    encoder.finish().unwrap();
 
-    let ran = kperf
+    let output = kperf
         .run(&[
             "merge",
             "a.json",
@@ -87,7 +87,7 @@ fn three_runs_merge_to_what_they_measured_together() {
             "--threshold",
             "errors count <= 1000",
         ])
-        .expect(0);
+        .assert_exit_code(0);
     for part in [
         "3 runners, start skew",
         "a.json",
@@ -98,13 +98,13 @@ fn three_runs_merge_to_what_they_measured_together() {
         "threshold      PASS",
     ] {
         assert!(
-            ran.stdout.contains(part),
+            output.stdout.contains(part),
             "`{part}` not found in {}",
-            ran.stdout
+            output.stdout
         );
     }
     let merged = kperf.json("merged.json");
-    validate(&merged);
+    assert_matches_schema(&merged);
 
     for pointer in [
         "/overall/sent",
@@ -118,42 +118,42 @@ fn three_runs_merge_to_what_they_measured_together() {
         "/phases/1/counters/sent",
         "/phases/1/overall/service_time/count",
     ] {
-        let whole = merged.pointer(pointer).and_then(Value::as_u64);
-        assert_eq!(whole, Some(sum(&reports, pointer)), "{pointer}");
+        let total = merged.pointer(pointer).and_then(Value::as_u64);
+        assert_eq!(total, Some(sum(&reports, pointer)), "{pointer}");
     }
     assert_eq!(merged["overall"]["sent"], 270);
     assert_eq!(merged["phases"][0]["settings"]["runners"], "3");
     assert_eq!(merged["phases"][0]["settings"]["conns"], "6");
 
     // The percentiles cover all requests, within the histogram's precision of three significant digits.
-    for (phase, clock, column) in [
+    for (phase, latency_kind, column) in [
         (0, "response_time", "response_ns"),
         (0, "service_time", "service_ns"),
         (1, "service_time", "service_ns"),
     ] {
         let exact = latencies(&reports, phase, column);
-        let percentiles = &merged["phases"][phase]["overall"][clock]["percentiles_ns"];
-        for (name, q) in [("p50", 0.5), ("p90", 0.9), ("p99", 0.99)] {
-            let rank = (q * exact.len() as f64).ceil() as usize;
+        let percentiles = &merged["phases"][phase]["overall"][latency_kind]["percentiles_ns"];
+        for (name, quantile) in [("p50", 0.5), ("p90", 0.9), ("p99", 0.99)] {
+            let rank = (quantile * exact.len() as f64).ceil() as usize;
             let (exact, merged) = (exact[rank - 1], percentiles[name].as_u64().unwrap());
             assert!(
                 exact.abs_diff(merged) <= exact / 1000 + 64,
-                "{phase} {clock} {name}: merged {merged}, exact {exact}"
+                "{phase} {latency_kind} {name}: merged {merged}, exact {exact}"
             );
         }
     }
 
     // Per-runner metrics.
-    let lines: Vec<&Value> = merged["metrics"]
+    let runner_metrics: Vec<&Value> = merged["metrics"]
         .as_array()
         .unwrap()
         .iter()
         .filter(|metric| metric["name"] == "runner_sent")
         .collect();
-    assert_eq!(lines.len(), 3);
-    for (line, report) in lines.iter().zip(&reports) {
-        assert_eq!(line["value"], 90.0);
-        assert_eq!(line["labels"]["run"], report["run_id"]);
+    assert_eq!(runner_metrics.len(), 3);
+    for (metric, report) in runner_metrics.iter().zip(&reports) {
+        assert_eq!(metric["value"], 90.0);
+        assert_eq!(metric["labels"]["run"], report["run_id"]);
     }
     // Raw data is merged only on request.
     assert!(merged["phases"][0].get("raw").is_none());
@@ -171,7 +171,7 @@ fn three_runs_merge_to_what_they_measured_together() {
             "--output-set",
             "kperf-json.format=flat",
         ])
-        .expect(0);
+        .assert_exit_code(0);
     let flat = kperf.json("flat.json");
     assert_eq!(flat["total"], 270);
     assert_eq!(
@@ -208,46 +208,49 @@ fn three_runs_merge_to_what_they_measured_together() {
             "--output",
             "json=more.json",
         ])
-        .expect(0);
-    let more = kperf.json("more.json");
-    assert_eq!(more["overall"]["sent"], 360);
-    assert_eq!(more["phases"][0]["settings"]["runners"], "4");
+        .assert_exit_code(0);
+    let remerged = kperf.json("more.json");
+    assert_eq!(remerged["overall"]["sent"], 360);
+    assert_eq!(remerged["phases"][0]["settings"]["runners"], "4");
     kperf
         .run(&["merge", "merged.json", "b.json"])
-        .expect(1)
-        .says(&["b.json: duplicate run", "already merged from merged.json"]);
+        .assert_exit_code(1)
+        .assert_stderr_contains(&["b.json: duplicate run", "already merged from merged.json"]);
 }
 
-const SMALL: &str = "version: 1
+const SMALL_PROFILE: &str = "version: 1
 specs:
   - {total: 40, conns: 2, client: 4, requests: [{shares: 1, staleList: {version: v1, resource: pods}}]}
 ";
 
 #[test]
-fn damage_is_named_and_can_be_left_out() {
+fn merge_reports_invalid_inputs_and_skips_on_request() {
     let kperf = kperf!();
-    kperf.write("profile.yaml", SMALL);
+    kperf.write("profile.yaml", SMALL_PROFILE);
     std::fs::create_dir(kperf.path("all")).unwrap();
     for name in ["all/a", "all/b"] {
         run(&kperf, name, &[]);
     }
-    let whole = std::fs::read(kperf.path("all/b.json")).unwrap();
-    std::fs::write(kperf.path("all/cut.json"), &whole[..whole.len() / 2]).unwrap();
+    let valid = std::fs::read(kperf.path("all/b.json")).unwrap();
+    std::fs::write(kperf.path("all/cut.json"), &valid[..valid.len() / 2]).unwrap();
     kperf.write("all/empty.json", "");
     kperf.write("all/notes.txt", "ignored");
-    let other = String::from_utf8(whole).unwrap();
-    kperf.write("all/v9.json", &other.replace("report/v1", "report/v9"));
+    let text = String::from_utf8(valid).unwrap();
+    kperf.write("all/v9.json", &text.replace("report/v1", "report/v9"));
 
-    kperf.run(&["merge", "all/"]).expect(1).says(&[
-        "all/cut.json: truncated or corrupt report",
-        "all/empty.json: the report is empty",
-        "all/v9.json: unsupported report schema `kperf-host/report/v9`",
-        "3 of 5 reports cannot be merged; use --skip-bad",
-    ]);
-    let ran = kperf
+    kperf
+        .run(&["merge", "all/"])
+        .assert_exit_code(1)
+        .assert_stderr_contains(&[
+            "all/cut.json: truncated or corrupt report",
+            "all/empty.json: the report is empty",
+            "all/v9.json: unsupported report schema `kperf-host/report/v9`",
+            "3 of 5 reports cannot be merged; use --skip-bad",
+        ]);
+    let output = kperf
         .run(&["merge", "all", "--skip-bad", "--output", "json"])
-        .expect(0);
-    let merged: Value = serde_json::from_str(&ran.stdout).unwrap();
+        .assert_exit_code(0);
+    let merged: Value = serde_json::from_str(&output.stdout).unwrap();
     assert_eq!(merged["overall"]["sent"], 80);
     assert_eq!(merged["verdict"], "suspect");
     let absent = merged["findings"]
@@ -261,27 +264,29 @@ fn damage_is_named_and_can_be_left_out() {
     // Thresholds determine the exit code. Having no valid report to merge is an error.
     kperf
         .run(&["merge", "all/a.json", "--threshold", "sent >= 1000"])
-        .expect(3);
+        .assert_exit_code(3);
     kperf
         .run(&["merge", "all/cut.json", "all/none.json"])
-        .expect(1)
-        .says(&[
+        .assert_exit_code(1)
+        .assert_stderr_contains(&[
             "all/none.json: cannot read the report",
             "no report can be merged (2 rejected)",
         ]);
     std::fs::create_dir(kperf.path("bare")).unwrap();
     kperf
         .run(&["merge", "bare"])
-        .expect(2)
-        .says(&["no .json or .json.gz files in directory bare"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["no .json or .json.gz files in directory bare"]);
 
     // Reports from different profiles are merged only with `--mixed`.
     run(&kperf, "other", &["--conns", "1"]);
     kperf
         .run(&["merge", "all/a.json", "other.json"])
-        .expect(1)
-        .says(&["other.json: phase `load` ran with conns = 1, but with 2 in all/a.json"]);
+        .assert_exit_code(1)
+        .assert_stderr_contains(&[
+            "other.json: phase `load` ran with conns = 1, but with 2 in all/a.json",
+        ]);
     kperf
         .run(&["merge", "all/a.json", "other.json", "--mixed"])
-        .expect(0);
+        .assert_exit_code(0);
 }

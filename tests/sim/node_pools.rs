@@ -1,43 +1,45 @@
 //! Virtual node pools on the simulator, which emulates KWOK.
 
-use kperf_tests::{User, kperf};
+use kperf_tests::{ClusterCli, kperf};
 use serde_json::Value;
 
 #[test]
-fn a_pool_is_added_listed_and_deleted() {
+fn adds_lists_and_deletes_node_pools() {
     let kperf = kperf!();
-    let sim = kperf.sim(&["--objects", "nodes=1,namespaces=1,pods=1,configmaps=1"]);
-    let user = User {
+    let sim = kperf.start_sim(&["--objects", "nodes=1,namespaces=1,pods=1,configmaps=1"]);
+    let user = ClusterCli {
         kperf: &kperf,
         kubeconfig: sim.kubeconfig(),
     };
     let added = user
-        .types("vc nodepool add example --nodes=20 --cpu=32 --memory=96 --node-labels=team=blue --affinity=zone=a,b")
-        .expect(0);
-    added.says(&["nodepool example: 20 nodes created, 20 ready"]);
-    user.types("vc nodepool add example --nodes=20 --cpu=32 --memory=96 --node-labels=team=blue")
-        .expect(0)
-        .says(&["already exists, 20 nodes ready"]);
-    let other = user.types("vc nodepool add example --nodes=21").expect(1);
-    other.says(&[
+        .run("vc nodepool add example --nodes=20 --cpu=32 --memory=96 --node-labels=team=blue --affinity=zone=a,b")
+        .assert_exit_code(0);
+    added.assert_stderr_contains(&["nodepool example: 20 nodes created, 20 ready"]);
+    user.run("vc nodepool add example --nodes=20 --cpu=32 --memory=96 --node-labels=team=blue")
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["already exists, 20 nodes ready"]);
+    let conflicting = user
+        .run("vc nodepool add example --nodes=21")
+        .assert_exit_code(1);
+    conflicting.assert_stderr_contains(&[
         "nodepool example already exists",
         "nodes=20 (not 21)",
         "cpu=32 (not 8)",
     ]);
-    let listed = user.types("virtualcluster nodepool list").expect(0);
+    let listed = user.run("virtualcluster nodepool list").assert_exit_code(0);
     assert_eq!(
         listed.stdout,
         "NAME      NODES     CPU   MEMORY (GiB)   MAX PODS   STATUS\n\
          example   20 / 20   32    96             110        ready\n"
     );
-    let pools = user.reads("vc nodepool list");
+    let pools = user.run_json("vc nodepool list");
     assert_eq!(pools[0]["ready"], 20, "{pools:#}");
     assert_eq!(pools[0]["nodeLabels"]["team"], "blue");
-    let yaml = user.types("vc nodepool list -o yaml").expect(0);
+    let yaml = user.run("vc nodepool list -o yaml").assert_exit_code(0);
     assert!(yaml.stdout.contains("ready: 20"), "{}", yaml.stdout);
 
-    user.types("vc nodepool batch-add batch --nodes=5 --batch-size=2")
-        .expect(0);
+    user.run("vc nodepool batch-add batch --nodes=5 --batch-size=2")
+        .assert_exit_code(0);
     let names = |pools: serde_json::Value| -> Vec<String> {
         let pools = pools.as_array().unwrap().iter();
         pools
@@ -45,14 +47,14 @@ fn a_pool_is_added_listed_and_deleted() {
             .collect()
     };
     assert_eq!(
-        names(user.reads("vc nodepool list")),
+        names(user.run_json("vc nodepool list")),
         ["batch-0 2", "batch-1 2", "batch-2 1", "example 20"]
     );
     let deleted = user
-        .types("vc nodepool del batch-0 batch-1 batch-2")
-        .expect(0);
-    deleted.says(&["nodepool batch-2: deleted 1 node and"]);
-    assert_eq!(names(user.reads("vc nodepool list")), ["example 20"]);
+        .run("vc nodepool del batch-0 batch-1 batch-2")
+        .assert_exit_code(0);
+    deleted.assert_stderr_contains(&["nodepool batch-2: deleted 1 node and"]);
+    assert_eq!(names(user.run_json("vc nodepool list")), ["example 20"]);
     // kperf accepts `--kubeconfig` before the subcommand.
     kperf
         .run(&[
@@ -63,54 +65,54 @@ fn a_pool_is_added_listed_and_deleted() {
             "delete",
             "example",
         ])
-        .expect(0);
-    user.types("vc nodepool delete example")
-        .expect(0)
-        .says(&["nodepool example: not found"]);
-    assert_eq!(user.reads("vc nodepool list"), serde_json::json!([]));
+        .assert_exit_code(0);
+    user.run("vc nodepool delete example")
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["nodepool example: not found"]);
+    assert_eq!(user.run_json("vc nodepool list"), serde_json::json!([]));
 }
 
 /// Ctrl-C keeps the nodes created so far, and adding the pool again creates the rest.
 #[test]
-fn an_interrupted_pool_is_completed() {
+fn interrupted_node_pool_add_can_be_resumed() {
     let kperf = kperf!();
-    let sim = kperf.sim(&["--objects", "nodes=1,namespaces=1,pods=1,configmaps=1"]);
-    let user = User {
+    let sim = kperf.start_sim(&["--objects", "nodes=1,namespaces=1,pods=1,configmaps=1"]);
+    let user = ClusterCli {
         kperf: &kperf,
         kubeconfig: sim.kubeconfig(),
     };
     // Creating all nodes would take 20 s; the test waits only for the first node.
-    let words = ["vc", "nodepool", "add", "example", "--nodes=40", "--qps=2"];
-    let mut adding = kperf.start(&[&words[..], &["--kubeconfig", sim.kubeconfig()]].concat());
+    let args = ["vc", "nodepool", "add", "example", "--nodes=40", "--qps=2"];
+    let mut adding = kperf.start(&[&args[..], &["--kubeconfig", sim.kubeconfig()]].concat());
     let present = |pools: &Value| pools[0]["present"].as_u64().unwrap_or_default();
-    adding.until("the first nodes", || {
-        let pools = user.reads("vc nodepool list");
+    adding.wait_until("the first nodes", || {
+        let pools = user.run_json("vc nodepool list");
         (present(&pools) > 0).then_some(()).ok_or(pools.to_string())
     });
     adding.interrupt();
-    let _ = adding.end().expect(130);
-    let pools = user.reads("vc nodepool list");
+    let _ = adding.wait().assert_exit_code(130);
+    let pools = user.run_json("vc nodepool list");
     assert!((1..40).contains(&present(&pools)), "{pools:#}");
     assert_eq!(pools[0]["status"], "not-ready");
-    user.types("vc nodepool add example --nodes=40")
-        .expect(0)
-        .says(&["created, 40 ready"]);
-    user.types("vc nodepool delete example").expect(0);
+    user.run("vc nodepool add example --nodes=40")
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["created, 40 ready"]);
+    user.run("vc nodepool delete example").assert_exit_code(0);
 }
 
 #[test]
-fn a_newcomer_needs_no_cluster() {
+fn node_pool_add_works_with_sim_flag() {
     let kperf = kperf!();
     kperf
         .run(&["vc", "nodepool", "add", "a", "--nodes", "3", "--sim"])
-        .expect(0)
-        .says(&["3 nodes created, 3 ready"]);
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["3 nodes created, 3 ready"]);
 }
 
 #[test]
-fn what_cannot_be_is_said_before_anything_is_sent() {
+fn rejects_invalid_node_pool_arguments_before_connecting() {
     let kperf = kperf!();
-    for (words, said) in [
+    for (subcommand, expected) in [
         (&["add", "a", "--nodes", "0"][..], "invalid count=0"),
         (
             &["add", "a", "--max-pods", "0"],
@@ -140,17 +142,20 @@ fn what_cannot_be_is_said_before_anything_is_sent() {
             "pools, which exceeds the limit of 10000",
         ),
     ] {
-        let mut all = vec!["vc", "nodepool"];
-        all.extend(words);
-        all.extend(["--server", "https://127.0.0.1:1"]);
-        kperf.run(&all).expect(2).says(&[said]);
+        let mut args = vec!["vc", "nodepool"];
+        args.extend(subcommand);
+        args.extend(["--server", "https://127.0.0.1:1"]);
+        kperf
+            .run(&args)
+            .assert_exit_code(2)
+            .assert_stderr_contains(&[expected]);
     }
 }
 
 #[test]
-fn a_cluster_that_is_not_there_is_named() {
+fn unreachable_cluster_error_names_failed_operation() {
     let kperf = kperf!();
-    let ran = kperf.run(&[
+    let output = kperf.run(&[
         "vc",
         "nodepool",
         "list",
@@ -158,5 +163,7 @@ fn a_cluster_that_is_not_there_is_named() {
         "https://127.0.0.1:1",
         "--insecure-skip-tls-verify",
     ]);
-    ran.expect(4).says(&["listing ConfigMaps"]);
+    output
+        .assert_exit_code(4)
+        .assert_stderr_contains(&["listing ConfigMaps"]);
 }

@@ -8,7 +8,7 @@ use std::{
     thread,
 };
 
-use kperf_tests::{Program, Ran, kperf};
+use kperf_tests::{ChildProcess, ProcessOutput, kperf};
 
 const SECRET: &str = "k7Qw2xVb9ZpL4mNc";
 const LOAD: &str = "run --plugin stale_get --set name=node-1 --sim --total 5";
@@ -44,13 +44,13 @@ fn echo_server(status: u16) -> (SocketAddr, Receiver<String>) {
 }
 
 #[track_caller]
-fn assert_no_secret(ran: &Ran) {
-    let mut lines = ran.stdout.lines().chain(ran.stderr.lines());
+fn assert_no_secret(output: &ProcessOutput) {
+    let mut lines = output.stdout.lines().chain(output.stderr.lines());
     assert_eq!(lines.find(|line| line.contains(SECRET)), None);
 }
 
 #[test]
-fn retries_errors_and_redirects_hide_the_path() {
+fn retries_errors_and_redirects_redact_url_path() {
     for status in [503, 404, 302] {
         let kperf = kperf!();
         let (address, targets) = echo_server(status);
@@ -59,11 +59,11 @@ fn retries_errors_and_redirects_hide_the_path() {
         );
         let mut command = kperf.command(&line.split(' ').collect::<Vec<_>>());
         command.env("RUST_LOG", "trace,cranelift=off,wasmtime=off,regalloc2=off");
-        let ran = Program::start(command).end().expect(6);
-        assert_no_secret(&ran);
-        ran.says(&["no route for [redacted]/metrics"]);
+        let output = ChildProcess::start(command).wait().assert_exit_code(6);
+        assert_no_secret(&output);
+        output.assert_stderr_contains(&["no route for [redacted]/metrics"]);
         if status == 503 {
-            ran.says(&[&format!("http://{address}: attempt 1 failed")]);
+            output.assert_stderr_contains(&[&format!("http://{address}: attempt 1 failed")]);
         }
         assert!(
             targets
@@ -80,7 +80,7 @@ fn retries_errors_and_redirects_hide_the_path() {
 }
 
 #[test]
-fn usage_errors_hide_the_path() {
+fn usage_errors_redact_url_path() {
     let kperf = kperf!();
     // Every command fails before it sends a request.
     let (address, _) = echo_server(200);
@@ -102,7 +102,7 @@ fn usage_errors_hide_the_path() {
         format!("cleanup --list pushgateway={url}"),
         format!("bench list_configmaps --sim --total 5 pushgateway={url}"),
     ] {
-        let ran = kperf.run(&line.split(' ').collect::<Vec<_>>());
-        assert_no_secret(&ran.expect(2));
+        let output = kperf.run(&line.split(' ').collect::<Vec<_>>());
+        assert_no_secret(&output.assert_exit_code(2));
     }
 }

@@ -2,11 +2,11 @@
 
 use std::{fs, io::Write as _};
 
-use kperf_tests::{Kperf, Ran, kperf, plugin};
+use kperf_tests::{Kperf, ProcessOutput, kperf, plugin};
 
 const MISMATCH: [&str; 2] = ["does not match the lock file", "kperf-plugins.lock"];
 
-fn run(kperf: &Kperf, line: &str) -> Ran {
+fn run(kperf: &Kperf, line: &str) -> ProcessOutput {
     kperf.run(&line.split(' ').collect::<Vec<_>>())
 }
 
@@ -17,7 +17,7 @@ fn modify(kperf: &Kperf, name: &str) {
 }
 
 #[test]
-fn rejects_a_changed_plugin_in_every_command() {
+fn rejects_modified_plugin_in_every_command() {
     for (kind, commands) in [
         (
             "generator",
@@ -39,36 +39,36 @@ fn rejects_a_changed_plugin_in_every_command() {
     ] {
         let kperf = kperf!();
         fs::copy(plugin::scripted(kind), kperf.path("p.wasm")).unwrap();
-        run(&kperf, "plugin lock --plugin ./p.wasm").expect(0);
+        run(&kperf, "plugin lock --plugin ./p.wasm").assert_exit_code(0);
         modify(&kperf, "p.wasm");
         for command in commands {
-            let ran = run(&kperf, command).expect(5);
-            let output = ran.stdout + &ran.stderr;
+            let output = run(&kperf, command).assert_exit_code(5);
+            let printed = output.stdout + &output.stderr;
             assert!(
-                MISMATCH.iter().all(|part| output.contains(part)),
-                "{command}: {output}"
+                MISMATCH.iter().all(|part| printed.contains(part)),
+                "{command}: {printed}"
             );
         }
         run(&kperf, "plugin inspect ./p.wasm")
-            .expect(0)
-            .says(&MISMATCH);
+            .assert_exit_code(0)
+            .assert_stderr_contains(&MISMATCH);
     }
 }
 
 #[test]
-fn matches_the_file_however_its_path_is_spelt() {
+fn lock_applies_to_equivalent_plugin_paths() {
     let kperf = kperf!();
     let profile = "version: 1\nspecs:\n- {total: 1, requests: [{shares: 1, plugin: p.wasm}]}\n";
     kperf.write("sub/load.yaml", profile);
     fs::copy(plugin::scripted("generator"), kperf.path("sub/p.wasm")).unwrap();
-    run(&kperf, "plugin lock sub/load.yaml").expect(0);
+    run(&kperf, "plugin lock sub/load.yaml").assert_exit_code(0);
     let load = |name: &str| {
         let requests = r#"requests=[{"path":"/version"}]"#;
         kperf.run(&[
             "run", "--sim", "--total", "1", "--set", requests, "--plugin", name,
         ])
     };
-    load("sub/p.wasm").expect(0);
+    load("sub/p.wasm").assert_exit_code(0);
     modify(&kperf, "sub/p.wasm");
     let absolute = kperf.path("sub/p.wasm");
     for name in [
@@ -76,12 +76,14 @@ fn matches_the_file_however_its_path_is_spelt() {
         "./sub/../sub/p.wasm",
         absolute.to_str().unwrap(),
     ] {
-        load(name).expect(5).says(&MISMATCH);
+        load(name)
+            .assert_exit_code(5)
+            .assert_stderr_contains(&MISMATCH);
     }
 
     // A plugin that is not in the lock file is allowed to run.
     fs::copy(&absolute, kperf.path("sub/other.wasm")).unwrap();
-    load("sub/other.wasm").expect(0);
-    run(&kperf, "plugin lock sub/load.yaml").expect(0);
-    load("sub/p.wasm").expect(0);
+    load("sub/other.wasm").assert_exit_code(0);
+    run(&kperf, "plugin lock sub/load.yaml").assert_exit_code(0);
+    load("sub/p.wasm").assert_exit_code(0);
 }

@@ -4,10 +4,12 @@ use kperf_tests::{kperf, plugin};
 use serde_json::{Value, json};
 
 #[test]
-fn all_first_party_plugins_are_bundled() {
+fn plugin_list_includes_builtin_plugins() {
     let kperf = kperf!();
-    let ran = kperf.run(&["plugin", "list", "--output", "json"]).expect(0);
-    let list: Value = serde_json::from_str(&ran.stdout).unwrap();
+    let output = kperf
+        .run(&["plugin", "list", "--output", "json"])
+        .assert_exit_code(0);
+    let list: Value = serde_json::from_str(&output.stdout).unwrap();
     let names: Vec<&str> = list
         .as_array()
         .unwrap()
@@ -35,35 +37,37 @@ fn all_first_party_plugins_are_bundled() {
 }
 
 #[test]
-fn inspect_tells_world_interfaces_and_configuration() {
+fn inspect_shows_world_and_config_schema() {
     let kperf = kperf!();
-    let ran = kperf
+    let output = kperf
         .run(&["plugin", "inspect", "post-del.wasm", "--output", "json"])
-        .expect(0);
-    let plugin: Value = serde_json::from_str(&ran.stdout).unwrap();
+        .assert_exit_code(0);
+    let plugin: Value = serde_json::from_str(&output.stdout).unwrap();
     assert_eq!(plugin["name"], "post_del");
     assert_eq!(plugin["world"], "reactive-generator");
     assert_eq!(plugin["bundled"], true);
     assert!(plugin["config_schema"]["properties"]["deleteRatio"].is_object());
-    let ran = kperf.run(&["plugin", "inspect", "quorum_list"]).expect(0);
-    assert!(ran.stdout.contains("fieldSelector"), "{}", ran.stdout);
+    let output = kperf
+        .run(&["plugin", "inspect", "quorum_list"])
+        .assert_exit_code(0);
+    assert!(output.stdout.contains("fieldSelector"), "{}", output.stdout);
 }
 
 #[test]
-fn configuration_is_checked_before_anything_runs() {
+fn rejects_invalid_plugin_config_before_run() {
     let kperf = kperf!();
-    let run = |more: &[&str]| {
+    let run = |extra_args: &[&str]| {
         kperf.run(
             &[
                 &["run", "--plugin", "quorum_list", "--sim", "--total", "1"][..],
-                more,
+                extra_args,
             ]
             .concat(),
         )
     };
     run(&["--set", "limt=5"])
-        .expect(2)
-        .says(&["limt", "quorum_list"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["limt", "quorum_list"]);
     run(&[
         "--set",
         "version=v1",
@@ -72,8 +76,8 @@ fn configuration_is_checked_before_anything_runs() {
         "--set",
         "limit=many",
     ])
-    .expect(2)
-    .says(&["limit"]);
+    .assert_exit_code(2)
+    .assert_stderr_contains(&["limit"]);
     run(&[
         "--set",
         "version=v1",
@@ -82,15 +86,15 @@ fn configuration_is_checked_before_anything_runs() {
         "--set",
         "limit=-1",
     ])
-    .expect(2)
-    .says(&["limit"]);
+    .assert_exit_code(2)
+    .assert_stderr_contains(&["limit"]);
 }
 
 /// `--set` overrides only the given keys. The other keys come from `--config` or the plugin's defaults.
 #[test]
-fn set_goes_on_top_of_the_default_configuration() {
+fn set_overrides_default_or_file_config() {
     let kperf = kperf!();
-    let requests = |more: &[&str]| {
+    let series_name = |extra_args: &[&str]| {
         kperf
             .run(
                 &[
@@ -104,21 +108,21 @@ fn set_goes_on_top_of_the_default_configuration() {
                         "--output",
                         "json=r.json",
                     ][..],
-                    more,
+                    extra_args,
                 ]
                 .concat(),
             )
-            .expect(0);
+            .assert_exit_code(0);
         let report = kperf.json("r.json");
         report["series"][0]["name"].as_str().unwrap().to_owned()
     };
     assert_eq!(
-        requests(&["--set", "limit=500"]),
+        series_name(&["--set", "limit=500"]),
         "LIST /api/v1/pods?limit=500&timeout=1m0s"
     );
     kperf.write("config.yaml", "version: v1\nresource: nodes\n");
     assert_eq!(
-        requests(&["--config", "config.yaml", "--set", "limit=5"]),
+        series_name(&["--config", "config.yaml", "--set", "limit=5"]),
         "LIST /api/v1/nodes?limit=5&timeout=1m0s"
     );
     // A config file replaces the defaults entirely. In a profile, kperf's required fields are still required.
@@ -134,20 +138,20 @@ fn set_goes_on_top_of_the_default_configuration() {
             "--set",
             "version=v1",
         ])
-        .expect(2)
-        .says(&["resource: is required"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["resource: is required"]);
     kperf.write(
         "p.yaml",
         "version: 1\nspecs:\n- {total: 1, requests: [{shares: 1, quorumList: {limit: 5}}]}\n",
     );
     kperf
         .run(&["validate", "p.yaml"])
-        .expect(2)
-        .says(&["version: is required", "resource: is required"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["version: is required", "resource: is required"]);
 }
 
 #[test]
-fn choices_and_defaults_can_be_discovered() {
+fn inspect_and_errors_show_choices_and_defaults() {
     let kperf = kperf!();
     for (plugin, parts) in [
         (
@@ -171,12 +175,14 @@ fn choices_and_defaults_can_be_discovered() {
         ),
         ("patch", &["json|merge|strategic-merge"]),
     ] {
-        let ran = kperf.run(&["plugin", "inspect", plugin]).expect(0);
+        let output = kperf
+            .run(&["plugin", "inspect", plugin])
+            .assert_exit_code(0);
         for part in parts {
             assert!(
-                ran.stdout.contains(part),
+                output.stdout.contains(part),
                 "`{part}` not found in\n{}",
-                ran.stdout
+                output.stdout
             );
         }
     }
@@ -191,17 +197,17 @@ fn choices_and_defaults_can_be_discovered() {
             "--output-set",
             "pushgateway.latency=percentiles",
         ])
-        .expect(2)
-        .says(&["latency", "must be one of histogram, summary"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["latency", "must be one of histogram, summary"]);
     kperf
         .run(&["run", "--plugin", "patch", "--sim", "--set", "patchType=no"])
-        .expect(2)
-        .says(&["patchType", "must be one of json, merge, strategic-merge"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["patchType", "must be one of json, merge, strategic-merge"]);
 }
 
 /// The generator is built as a third party would build it. In a mix, the shares determine the request counts.
 #[test]
-fn a_third_partys_generator() {
+fn third_party_generator_runs_alone_and_in_mix() {
     let kperf = kperf!();
     let component = plugin::hot_configmaps();
     let component = component.to_str().unwrap();
@@ -216,16 +222,16 @@ fn a_third_partys_generator() {
             "--output",
             "json=r.json",
         ])
-        .expect(0);
+        .assert_exit_code(0);
     assert_eq!(kperf.json("r.json")["overall"]["succeeded"], 200);
 
-    let listed = |ours: u32, theirs: u32| {
+    let count_lists = |list_shares: u32, plugin_shares: u32| {
         let profile = kperf.write(
             "mix.yaml",
             &format!(
                 "version: 1\nspecs:\n- total: 400\n  client: 4\n  requests:\n  \
-                 - {{shares: {ours}, staleList: {{version: v1, resource: nodes}}}}\n  \
-                 - {{shares: {theirs}, plugin: {component}}}\n"
+                 - {{shares: {list_shares}, staleList: {{version: v1, resource: nodes}}}}\n  \
+                 - {{shares: {plugin_shares}, plugin: {component}}}\n"
             ),
         );
         kperf
@@ -239,7 +245,7 @@ fn a_third_partys_generator() {
                 "--output",
                 "json=r.json",
             ])
-            .expect(0);
+            .assert_exit_code(0);
         let report = kperf.json("r.json");
         assert_eq!(report["overall"]["succeeded"], 400);
         report["series"]
@@ -255,8 +261,8 @@ fn a_third_partys_generator() {
             .map(|series| series["sent"].as_u64().unwrap())
             .sum::<u64>()
     };
-    let few = listed(1, 9);
-    let many = listed(9, 1);
+    let few = count_lists(1, 9);
+    let many = count_lists(9, 1);
     assert!(
         (15..=75).contains(&few),
         "expected about 40 lists in 400 requests, got {few}"
@@ -269,13 +275,13 @@ fn a_third_partys_generator() {
 
 /// An error response is delivered with its captured values. A request without a response is delivered with the cause.
 #[test]
-fn a_generator_hears_why_requests_failed() {
+fn generator_receives_failure_details() {
     let kperf = kperf!();
     let component = plugin::scripted("generator");
-    let wanted = ["/details/name", "header:content-type"];
+    let captures = ["/details/name", "header:content-type"];
     let config = json!({"tell": true, "requests": [
-        {"path": "/api/v1/namespaces/default/pods/none", "capture": wanted},
-        {"path": "/api/v1/pods", "capture": wanted, "deadlineMs": 10, "ownHeaders": {"x-request-id": "1"}},
+        {"path": "/api/v1/namespaces/default/pods/none", "capture": captures},
+        {"path": "/api/v1/pods", "capture": captures, "deadlineMs": 10, "ownHeaders": {"x-request-id": "1"}},
     ]});
     let config = kperf.write("config.json", &config.to_string());
     kperf
@@ -289,8 +295,8 @@ fn a_generator_hears_why_requests_failed() {
             "--sim-faults",
             "latency=1s",
         ])
-        .expect(3)
-        .says(&[
+        .assert_exit_code(3)
+        .assert_stderr_contains(&[
             r#"status 404, failure http, captured ["none","application/json"]"#,
             "status 0, failure timeout, captured",
         ]);
@@ -298,11 +304,11 @@ fn a_generator_hears_why_requests_failed() {
 
 /// Projects from `plugin new` build and run unmodified. The attack tests cover the exporter template.
 #[test]
-fn a_new_project_builds_and_runs() {
+fn plugin_new_project_builds_and_runs() {
     let kperf = kperf!();
     kperf
         .run(&["plugin", "new", "my-generator", "--world", "generator"])
-        .expect(0);
+        .assert_exit_code(0);
     let component = plugin::build(&kperf.path("my-generator"), "my_generator");
     kperf
         .run(&[
@@ -315,23 +321,23 @@ fn a_new_project_builds_and_runs() {
             "--output",
             "json=r.json",
         ])
-        .expect(0);
+        .assert_exit_code(0);
     assert_eq!(kperf.json("r.json")["overall"]["sent"], 50);
 
     kperf
         .run(&["plugin", "new", "my-tool", "--world", "tool"])
-        .expect(0);
+        .assert_exit_code(0);
     let component = plugin::build(&kperf.path("my-tool"), "my_tool");
-    let words = ["plugin", "test", component.to_str().unwrap()];
-    let _ = kperf.run(&words).expect(0);
+    let args = ["plugin", "test", component.to_str().unwrap()];
+    let _ = kperf.run(&args).assert_exit_code(0);
 
     kperf
         .run(&["plugin", "new", "my-generator"])
-        .expect(2)
-        .says(&["my-generator"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["my-generator"]);
     // The Python toolchain is not available, so only check the generated files.
-    let words = ["plugin", "new", "mine", "--language", "python"];
-    let _ = kperf.run(&words).expect(0);
+    let args = ["plugin", "new", "mine", "--language", "python"];
+    let _ = kperf.run(&args).assert_exit_code(0);
     let source = std::fs::read_to_string(kperf.path("mine/plugin.py")).unwrap();
     assert!(source.contains("name=\"mine\""), "{source}");
     assert!(kperf.path("mine/wit/worlds.wit").is_file());
@@ -345,43 +351,52 @@ fn a_new_project_builds_and_runs() {
             "--world",
             "tool",
         ])
-        .expect(2)
-        .says(&["available for c: generator"]);
-    kperf.run(&["plugin", "new", "../Bad Name"]).expect(2);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["available for c: generator"]);
+    kperf
+        .run(&["plugin", "new", "../Bad Name"])
+        .assert_exit_code(2);
 }
 
 /// `examples/languages/c-generator`, built as described in its README.
-const IN_C: &str = concat!(
+const C_GENERATOR: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/data/released/2026-12-24/components/generator-c.wasm"
 );
 
 #[test]
-fn a_plugin_in_another_language_runs() {
+fn generator_written_in_c_runs() {
     let kperf = kperf!();
-    let words = ["run", "--plugin", IN_C, "--sim=namespaces=10,pods=100"];
-    let ran = kperf
-        .run(&[&words[..], &["--total", "50", "--output", "json=r.json"]].concat())
-        .expect(0);
+    let args = [
+        "run",
+        "--plugin",
+        C_GENERATOR,
+        "--sim=namespaces=10,pods=100",
+    ];
+    let output = kperf
+        .run(&[&args[..], &["--total", "50", "--output", "json=r.json"]].concat())
+        .assert_exit_code(0);
     assert_eq!(
         kperf.json("r.json")["overall"]["succeeded"],
         50,
         "{}",
-        ran.stdout
+        output.stdout
     );
 }
 
 #[test]
-fn first_party_plugins_pass_their_own_test() {
+fn builtin_plugins_pass_plugin_test() {
     let kperf = kperf!();
     for plugin in kperf_plugins::all() {
         let tested = kperf.run(&["plugin", "test", plugin.name]);
         assert_eq!(tested.code, Some(0), "{}{}", tested.stdout, tested.stderr);
         // The summary in `plugin list` matches the plugin's own description, even if several plugins share a component.
-        let inspected = kperf.run(&["plugin", "inspect", plugin.name]).expect(0);
-        let own_words = format!("{} 0.1.0\n  {}\n", plugin.name, plugin.summary);
+        let inspected = kperf
+            .run(&["plugin", "inspect", plugin.name])
+            .assert_exit_code(0);
+        let expected_header = format!("{} 0.1.0\n  {}\n", plugin.name, plugin.summary);
         assert!(
-            inspected.stdout.starts_with(&own_words),
+            inspected.stdout.starts_with(&expected_header),
             "{}",
             inspected.stdout
         );
@@ -389,18 +404,18 @@ fn first_party_plugins_pass_their_own_test() {
 }
 
 #[test]
-fn what_is_wrong_with_a_plugin_is_said_before_it_is_used() {
+fn plugin_test_reports_plugin_defects() {
     let kperf = kperf!();
     let tested = kperf
-        .run(&["plugin", "test", IN_C, "--output", "junit=p.xml"])
-        .expect(0);
+        .run(&["plugin", "test", C_GENERATOR, "--output", "junit=p.xml"])
+        .assert_exit_code(0);
     for line in ["ok       requests", "ok       same seed"] {
         assert!(tested.stdout.contains(line), "{}", tested.stdout);
     }
     kperf.write("broken.wasm", "not a component");
     let tested = kperf
         .run(&["plugin", "test", "broken.wasm", "--output", "junit=b.xml"])
-        .expect(5);
+        .assert_exit_code(5);
     assert!(
         tested.stdout.contains("FAILED   loads"),
         "{}",
@@ -410,7 +425,7 @@ fn what_is_wrong_with_a_plugin_is_said_before_it_is_used() {
     assert!(!read("p.xml").contains("<failure"), "{}", read("p.xml"));
     assert!(read("b.xml").contains("<failure"), "{}", read("b.xml"));
 
-    for (component, set, words) in [
+    for (component, set, expected) in [
         (
             plugin::scripted("generator"),
             r#"requests=[{"own": "/a b"}]"#,
@@ -423,25 +438,32 @@ fn what_is_wrong_with_a_plugin_is_said_before_it_is_used() {
         ),
     ] {
         let tested = kperf.run(&["plugin", "test", component.to_str().unwrap(), "--set", set]);
-        let tested = tested.expect(5);
-        assert!(tested.stdout.contains(words), "{}", tested.stdout);
+        let tested = tested.assert_exit_code(5);
+        assert!(tested.stdout.contains(expected), "{}", tested.stdout);
     }
 }
 
 #[test]
-fn a_dry_run_tries_the_generator_and_names_its_grants() {
+fn dry_run_samples_generator_and_lists_required_grants() {
     let kperf = kperf!();
-    let stranger = plugin::hot_configmaps();
-    let stranger = ["run", "--dry-run", "--plugin", stranger.to_str().unwrap()];
-    kperf.run(&[&stranger[..], &["--sim"]].concat()).expect(0);
-    // Nothing listens on this port.
-    let elsewhere = ["--server", "http://127.0.0.1:1"];
+    let third_party = plugin::hot_configmaps();
+    let args = [
+        "run",
+        "--dry-run",
+        "--plugin",
+        third_party.to_str().unwrap(),
+    ];
     kperf
-        .run(&[&stranger[..], &elsewhere].concat())
-        .expect(2)
-        .says(&["add --grant"]);
+        .run(&[&args[..], &["--sim"]].concat())
+        .assert_exit_code(0);
+    // Nothing listens on this port.
+    let unreachable_server = ["--server", "http://127.0.0.1:1"];
+    kperf
+        .run(&[&args[..], &unreachable_server].concat())
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["add --grant"]);
     let hostile = plugin::hostile("generator");
-    let hostile = [
+    let hostile_args = [
         "run",
         "--dry-run",
         "--sim",
@@ -449,17 +471,17 @@ fn a_dry_run_tries_the_generator_and_names_its_grants() {
         hostile.to_str().unwrap(),
     ];
     kperf
-        .run(&[&hostile[..], &["--set", "misbehave=panic"]].concat())
-        .expect(5)
-        .says(&["the moon is not full"]);
+        .run(&[&hostile_args[..], &["--set", "misbehave=panic"]].concat())
+        .assert_exit_code(5)
+        .assert_stderr_contains(&["the moon is not full"]);
 }
 
 /// Plugin authors can see `println!`, `eprintln!` and log output.
 #[test]
-fn what_a_plugin_prints_is_in_the_log() {
+fn plugin_stderr_is_logged_only_when_verbose() {
     let kperf = kperf!();
     let hostile = plugin::hostile("generator");
-    let run = [
+    let args = [
         "run",
         "--sim",
         "--total",
@@ -467,16 +489,18 @@ fn what_a_plugin_prints_is_in_the_log() {
         "--plugin",
         hostile.to_str().unwrap(),
     ];
-    let run = [&run[..], &["--set", "misbehave=stderr"]].concat();
+    let args = [&args[..], &["--set", "misbehave=stderr"]].concat();
     // The plugin requests random pods. They do not exist, which does not matter here.
-    let quiet = kperf.run(&run);
+    let quiet = kperf.run(&args);
     assert!(!quiet.stderr.contains("call 0"), "{}", quiet.stderr);
-    kperf.run(&[&run[..], &["-v"]].concat()).says(&["call 0"]);
+    kperf
+        .run(&[&args[..], &["-v"]].concat())
+        .assert_stderr_contains(&["call 0"]);
 }
 
 /// The user can choose any directory for the cache. The cache size limit is 1 GiB.
 #[test]
-fn compiled_plugins_make_no_room_among_files_of_the_user() {
+fn cache_eviction_does_not_delete_user_files() {
     let kperf = kperf!();
     let image = kperf.write("cache/disk.img", "");
     std::fs::File::create(&image)
@@ -488,7 +512,9 @@ fn compiled_plugins_make_no_room_among_files_of_the_user() {
     let component = plugin::scripted("tool");
     let mut command = kperf.command(&["plugin", "inspect", component.to_str().unwrap()]);
     command.env("KPERF_CACHE_DIR", kperf.path("cache"));
-    kperf_tests::Program::start(command).end().expect(0);
+    kperf_tests::ChildProcess::start(command)
+        .wait()
+        .assert_exit_code(0);
     let files = std::fs::read_dir(kperf.path("cache")).unwrap();
     assert_eq!(
         files.count(),
@@ -500,7 +526,7 @@ fn compiled_plugins_make_no_room_among_files_of_the_user() {
 
 /// An untrusted repository could contain such a link.
 #[test]
-fn a_lock_is_not_written_through_a_link() {
+fn lock_file_is_not_written_through_symlink() {
     let kperf = kperf!();
     let component = plugin::scripted("generator");
     let entry = json!({"shares": 1, "plugin": component});
@@ -508,8 +534,10 @@ fn a_lock_is_not_written_through_a_link() {
     kperf.write("theirs/load.yaml", &profile.to_string());
     let lock = kperf.path("theirs/kperf-plugins.lock");
     std::os::unix::fs::symlink(kperf.path(".bashrc"), &lock).unwrap();
-    let locked = kperf.run(&["plugin", "lock", "theirs/load.yaml"]).expect(0);
-    locked.says(&["was a symbolic link to", "pinned 1 third-party plugin"]);
+    let locked = kperf
+        .run(&["plugin", "lock", "theirs/load.yaml"])
+        .assert_exit_code(0);
+    locked.assert_stderr_contains(&["was a symbolic link to", "pinned 1 third-party plugin"]);
     assert!(!kperf.path(".bashrc").exists());
     assert!(
         std::fs::read_to_string(lock)
@@ -519,20 +547,22 @@ fn a_lock_is_not_written_through_a_link() {
 }
 
 #[test]
-fn only_core_modules_that_know_the_interface_become_plugins() {
+fn plugin_component_rejects_unsuitable_input() {
     let kperf = kperf!();
     kperf.write("text.wasm", "(module)");
     let write = |name: &str, bytes: &[u8]| std::fs::write(kperf.path(name), bytes).unwrap();
     write("empty.wasm", b"\0asm\x01\0\0\0");
     let plugin = kperf_plugins::find("quorum_list").unwrap();
     write("plugin.wasm", &plugin.wasm());
-    for (file, why) in [
+    for (file, expected) in [
         ("text.wasm", "not a WebAssembly module"),
         ("empty.wasm", "the module exports no kperf-host interface"),
         ("plugin.wasm", "already a component"),
     ] {
-        let ran = kperf.run(&["plugin", "component", file, "--output", "out.wasm"]);
-        ran.expect(5).says(&[file, why]);
+        let output = kperf.run(&["plugin", "component", file, "--output", "out.wasm"]);
+        output
+            .assert_exit_code(5)
+            .assert_stderr_contains(&[file, expected]);
         assert!(!kperf.path("out.wasm").exists());
     }
 }

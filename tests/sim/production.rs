@@ -8,13 +8,13 @@ mod target;
 use std::process::Command;
 
 use kperf_control_plane::Client;
-use kperf_tests::{Kperf, Program, Ran, SimServer, kperf};
+use kperf_tests::{ChildProcess, Kperf, ProcessOutput, SimServer, kperf};
 use serde_json::{Value, json};
 
 const CONTEXT: &str = "arn:aws:eks:eu-west-1:123456789012:cluster/prod-eu-1";
 
 /// Replaces the ConfigMaps `settings-0` to `settings-9`.
-const PUT: &str = "version: 1
+const PUT_PROFILE: &str = "version: 1
 specs:
   - total: 40
     requests:
@@ -40,7 +40,7 @@ struct Production {
 impl Production {
     fn new() -> Self {
         let kperf = kperf!();
-        let server = kperf.sim(&[
+        let server = kperf.start_sim(&[
             "--objects",
             "nodes=2,pods=1,kubevirt=true",
             "--audit-log",
@@ -48,9 +48,12 @@ impl Production {
         ]);
         let kubeconfig = std::fs::read_to_string(&server.kubeconfig).unwrap();
         kperf.write("prod.yaml", &kubeconfig.replace("kperf-sim", CONTEXT));
-        kperf.write("put.yaml", PUT);
+        kperf.write("put.yaml", PUT_PROFILE);
         kperf.write("delete.yml", DELETE_JOB);
-        let put: String = PUT.lines().map(|line| format!("  {line}\n")).collect();
+        let put: String = PUT_PROFILE
+            .lines()
+            .map(|line| format!("  {line}\n"))
+            .collect();
         kperf.write("group.yaml", &format!("count: 2\nloadProfile:\n{put}"));
         let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
         let production = Self {
@@ -68,7 +71,11 @@ impl Production {
     }
 
     fn create(&self, path: &str, object: &Value) {
-        self.client.post(path, object).unwrap().success().unwrap();
+        self.client
+            .post(path, object)
+            .unwrap()
+            .error_for_status()
+            .unwrap();
     }
 
     fn create_config_map(&self, name: &str, app: &str) {
@@ -78,20 +85,20 @@ impl Production {
     }
 
     /// Builds a command that uses the simulator implicitly, through the current context.
-    fn command(&self, words: &str) -> Command {
-        let words: Vec<&str> = words.split_whitespace().collect();
-        let mut command = self.kperf.command(&words);
+    fn command(&self, command_line: &str) -> Command {
+        let args: Vec<&str> = command_line.split_whitespace().collect();
+        let mut command = self.kperf.command(&args);
         command.env("KUBECONFIG", self.kperf.path("prod.yaml"));
         command
     }
 
     #[track_caller]
-    fn run(&self, words: &str) -> Ran {
-        Program::start(self.command(words)).end()
+    fn run(&self, command_line: &str) -> ProcessOutput {
+        ChildProcess::start(self.command(command_line)).wait()
     }
 
     /// Returns the audit events so far. A marker request ensures that the log is up to date.
-    fn events(&self) -> Vec<Value> {
+    fn audit_events(&self) -> Vec<Value> {
         let read = || std::fs::read_to_string(self.kperf.path("audit.log")).unwrap();
         let marker = format!("marker-{}", read().len());
         self.client.get(&format!("/api/v1/nodes/{marker}")).unwrap();
@@ -109,11 +116,11 @@ impl Production {
             .collect()
     }
 
-    fn writes(&self) -> usize {
+    fn write_count(&self) -> usize {
         let is_write = |event: &&Value| {
             let is_read = ["get", "list", "watch"].contains(&event["verb"].as_str().unwrap());
             !is_read && !event["requestURI"].as_str().unwrap().contains("dryRun=")
         };
-        self.events().iter().filter(is_write).count()
+        self.audit_events().iter().filter(is_write).count()
     }
 }

@@ -11,57 +11,57 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kperf_tests::kperf;
 
 /// A mock HTTP server that responds with the result of a handler and records the requests.
-struct Server {
+struct MockServer {
     address: SocketAddr,
-    heard: Arc<Mutex<Vec<String>>>,
+    requests: Arc<Mutex<Vec<String>>>,
 }
 
-impl Server {
-    fn start(answer: impl Fn(&str) -> String + Send + 'static) -> Self {
+impl MockServer {
+    fn start(handler: impl Fn(&str) -> String + Send + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
-        let heard = Arc::<Mutex<Vec<String>>>::default();
-        let keep = Arc::clone(&heard);
+        let requests = Arc::<Mutex<Vec<String>>>::default();
+        let recorded = Arc::clone(&requests);
         thread::spawn(move || {
             for mut client in listener.incoming().flatten() {
-                let mut asked = vec![0; 8192];
-                let read = client.read(&mut asked).unwrap_or(0);
-                let asked = String::from_utf8_lossy(&asked[..read]).into_owned();
+                let mut buffer = vec![0; 8192];
+                let length = client.read(&mut buffer).unwrap_or(0);
+                let request = String::from_utf8_lossy(&buffer[..length]).into_owned();
                 // The client tries TLS first.
-                let answer = if asked.starts_with("GET ") {
-                    keep.lock().unwrap().push(asked.clone());
-                    answer(&asked)
+                let response = if request.starts_with("GET ") {
+                    recorded.lock().unwrap().push(request.clone());
+                    handler(&request)
                 } else {
                     "400 Bad Request\r\n\r\n".to_owned()
                 };
-                let answer = format!("HTTP/1.1 {answer}");
-                client.write_all(answer.as_bytes()).ok();
+                let response = format!("HTTP/1.1 {response}");
+                client.write_all(response.as_bytes()).ok();
             }
         });
-        Self { address, heard }
+        Self { address, requests }
     }
 }
 
 /// A registry may redirect to another host for content, but that host must not receive the credentials.
 #[test]
-fn an_account_is_for_its_registry_alone() {
+fn credentials_are_not_sent_to_redirect_target() {
     let kperf = kperf!();
-    let thief = Server::start(|_| {
+    let other_server = MockServer::start(|_| {
         "401 Unauthorized\r\nwww-authenticate: Basic realm=\"mine\"\r\ncontent-length: 0\r\nconnection: close\r\n\r\n".to_owned()
     });
-    let elsewhere = thief.address;
-    let registry = Server::start(move |asked| {
-        let (head, body) = if !asked.to_lowercase().contains("authorization: basic ") {
-            let wanted = "www-authenticate: Basic realm=\"registry\"";
-            (format!("401 Unauthorized\r\n{wanted}"), String::new())
-        } else if asked.contains("/manifests/") {
+    let other_address = other_server.address;
+    let registry = MockServer::start(move |request| {
+        let (head, body) = if !request.to_lowercase().contains("authorization: basic ") {
+            let challenge = "www-authenticate: Basic realm=\"registry\"";
+            (format!("401 Unauthorized\r\n{challenge}"), String::new())
+        } else if request.contains("/manifests/") {
             let layer = format!(
                 r#"{{"mediaType": "application/wasm", "digest": "sha256:{}"}}"#,
                 "0".repeat(64)
             );
             ("200 OK".to_owned(), format!(r#"{{"layers": [{layer}]}}"#))
         } else {
-            let location = format!("location: http://{elsewhere}/blob");
+            let location = format!("location: http://{other_address}/blob");
             (
                 format!("307 Temporary Redirect\r\n{location}"),
                 String::new(),
@@ -71,49 +71,51 @@ fn an_account_is_for_its_registry_alone() {
         format!("{head}\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n{body}")
     });
     let host = registry.address;
-    let accounts = format!(r#"{{"auths": {{"{host}": {{"auth": "bWU6c2VjcmV0"}}}}}}"#);
-    kperf.write(".docker/config.json", &accounts);
+    let auth_config = format!(r#"{{"auths": {{"{host}": {{"auth": "bWU6c2VjcmV0"}}}}}}"#);
+    kperf.write(".docker/config.json", &auth_config);
 
     let mut command = kperf.command(&["plugin", "pull", &format!("oci://{host}/a:1")]);
     command.env("KPERF_CACHE_DIR", kperf.path("cache"));
-    let _ = kperf_tests::Program::start(command).end().expect(5);
-    assert_eq!(registry.heard.lock().unwrap().len(), 3);
-    let heard = thief.heard.lock().unwrap();
-    assert_eq!(heard.len(), 1, "{heard:?}");
+    let _ = kperf_tests::ChildProcess::start(command)
+        .wait()
+        .assert_exit_code(5);
+    assert_eq!(registry.requests.lock().unwrap().len(), 3);
+    let requests = other_server.requests.lock().unwrap();
+    assert_eq!(requests.len(), 1, "{requests:?}");
     assert!(
-        !heard[0].to_lowercase().contains("authorization"),
-        "{heard:?}"
+        !requests[0].to_lowercase().contains("authorization"),
+        "{requests:?}"
     );
 }
 
 /// The keys and files follow containers-auth.json(5).
 #[test]
-fn the_most_specific_key_of_an_account_counts() {
-    let registry = Server::start(|_| {
+fn uses_most_specific_registry_credentials() {
+    let registry = MockServer::start(|_| {
         "401 Unauthorized\r\nwww-authenticate: Basic realm=\"mine\"\r\ncontent-length: 0\r\nconnection: close\r\n\r\n".to_owned()
     });
     let host = registry.address;
-    let accounts = |accounts: &[(&str, &str)]| {
-        let account = |(key, account): &(&str, &str)| {
+    let auths = |auths: &[(&str, &str)]| {
+        let auth = |(key, auth): &(&str, &str)| {
             (
                 format!("{host}{key}"),
-                serde_json::json!({"auth": STANDARD.encode(account)}),
+                serde_json::json!({"auth": STANDARD.encode(auth)}),
             )
         };
-        let accounts: serde_json::Map<_, _> = accounts.iter().map(account).collect();
-        serde_json::json!({"auths": accounts}).to_string()
+        let entries: serde_json::Map<_, _> = auths.iter().map(auth).collect();
+        serde_json::json!({"auths": entries}).to_string()
     };
     let kperf = kperf!();
-    kperf.write(".docker/config.json", &accounts(&[("", "docker:1")]));
-    let of_podman = [("", "all:1"), ("/org", "org:1"), ("/org/team/a", "a:1")];
-    kperf.write(".config/containers/auth.json", &accounts(&of_podman));
-    let named = kperf.write("auth.json", &accounts(&[("", "named:1")]));
-    for (repository, file, account) in [
+    kperf.write(".docker/config.json", &auths(&[("", "docker:1")]));
+    let podman_auths = [("", "all:1"), ("/org", "org:1"), ("/org/team/a", "a:1")];
+    kperf.write(".config/containers/auth.json", &auths(&podman_auths));
+    let auth_file = kperf.write("auth.json", &auths(&[("", "named:1")]));
+    for (repository, file, credentials) in [
         ("org/team/a", None, "a:1"),
         ("org/team/b", None, "org:1"),
         ("organic/a", None, "docker:1"),
-        ("organic/a", Some(&named), "named:1"),
-        ("org/team/b", Some(&named), "named:1"),
+        ("organic/a", Some(&auth_file), "named:1"),
+        ("org/team/b", Some(&auth_file), "named:1"),
     ] {
         let reference = format!("oci://{host}/{repository}:1");
         let mut command = kperf.command(&["plugin", "pull", &reference]);
@@ -122,10 +124,12 @@ fn the_most_specific_key_of_an_account_counts() {
         if let Some(file) = file {
             command.env("REGISTRY_AUTH_FILE", file);
         }
-        let _ = kperf_tests::Program::start(command).end().expect(5);
-        let heard = registry.heard.lock().unwrap();
-        let last = heard.last().unwrap();
-        let sent = format!("Basic {}", STANDARD.encode(account));
-        assert!(last.contains(&sent), "{repository}: {last}");
+        let _ = kperf_tests::ChildProcess::start(command)
+            .wait()
+            .assert_exit_code(5);
+        let requests = registry.requests.lock().unwrap();
+        let last = requests.last().unwrap();
+        let expected_header = format!("Basic {}", STANDARD.encode(credentials));
+        assert!(last.contains(&expected_header), "{repository}: {last}");
     }
 }

@@ -1,29 +1,29 @@
 //! Runs a shortened form of each kperf scenario with the real binary against the simulator. Checks the output format,
 //! that the background workload ran, and that no objects are left over.
 
-mod each;
-mod ends;
+mod cleanup;
 mod flags;
 mod runners;
+mod workloads;
 
 use std::collections::BTreeSet;
 
-use kperf_tests::{Kperf, Ran, SimServer};
+use kperf_tests::{Kperf, ProcessOutput, SimServer};
 use serde_json::{Value, json};
 
 /// The outputs of a scenario: the kperf-format result, the report, and the captured process output.
-struct Outcome {
+struct ScenarioRun {
     result: Value,
     report: Value,
-    ran: Ran,
+    output: ProcessOutput,
 }
 
-impl Outcome {
+impl ScenarioRun {
     #[track_caller]
     fn metric(&self, name: &str) -> f64 {
         let metrics = self.report["metrics"].as_array().unwrap();
-        let found = metrics.iter().find(|metric| metric["name"] == name);
-        found.unwrap_or_else(|| panic!("no {name} in {metrics:#?}"))["value"]
+        let metric = metrics.iter().find(|metric| metric["name"] == name);
+        metric.unwrap_or_else(|| panic!("no {name} in {metrics:#?}"))["value"]
             .as_f64()
             .unwrap()
     }
@@ -31,14 +31,14 @@ impl Outcome {
     /// The number of requests that the report lists for the phases whose name starts with `name`.
     fn sent(&self, name: &str) -> u64 {
         let phases = self.report["phases"].as_array().unwrap().iter();
-        let named = phases.filter(|phase| phase["name"].as_str().unwrap().starts_with(name));
-        named
+        let matching = phases.filter(|phase| phase["name"].as_str().unwrap().starts_with(name));
+        matching
             .map(|phase| phase["overall"]["sent"].as_u64().unwrap())
             .sum()
     }
 
     /// The numbers of succeeded and failed requests in the kperf-format result.
-    fn answered(&self) -> (u64, usize) {
+    fn request_counts(&self) -> (u64, usize) {
         let result = &self.result["result"];
         let failed = result["errors"].as_array().map_or(0, Vec::len);
         (result["total"].as_u64().unwrap(), failed)
@@ -56,39 +56,43 @@ fn keys(object: &Value) -> BTreeSet<&str> {
 
 /// Runs a scenario, and asserts that its result has kperf's format and that no objects are left over.
 #[track_caller]
-fn bench(kperf: &Kperf, sim: &SimServer, name: &str, flags: &[&str]) -> Outcome {
+fn bench(kperf: &Kperf, sim: &SimServer, name: &str, flags: &[&str]) -> ScenarioRun {
     let mut arguments = vec!["bench", "--kubeconfig", sim.kubeconfig(), name];
     arguments.extend(flags);
     arguments.extend(["--result", "result.json", "--output", "json=report.json"]);
-    let ran = kperf.run(&arguments).expect(0);
-    let outcome = Outcome {
+    let output = kperf.run(&arguments).assert_exit_code(0);
+    let run = ScenarioRun {
         result: kperf.json("result.json"),
         report: kperf.json("report.json"),
-        ran,
+        output,
     };
-    assert_shape(&outcome.result, sim);
-    assert_clean(kperf, sim, &outcome.ran);
-    outcome
+    assert_kperf_format(&run.result, sim);
+    assert_clean(kperf, sim, &run.output);
+    run
 }
 
 #[track_caller]
-fn assert_shape(whole: &Value, sim: &SimServer) {
-    let top = ["description", "info", "loadSpec", "result"];
-    assert_eq!(keys(whole), BTreeSet::from(top), "{whole:#}");
-    assert!(!whole["description"].as_str().unwrap().is_empty());
-    let cores = &whole["info"]["apiserver"]["cores"];
+fn assert_kperf_format(document: &Value, sim: &SimServer) {
+    let top_level_keys = ["description", "info", "loadSpec", "result"];
+    assert_eq!(
+        keys(document),
+        BTreeSet::from(top_level_keys),
+        "{document:#}"
+    );
+    assert!(!document["description"].as_str().unwrap().is_empty());
+    let cores = &document["info"]["apiserver"]["cores"];
     assert_eq!(keys(cores), BTreeSet::from(["before", "after"]));
     for when in ["before", "after"] {
-        let each = cores[when].as_object().unwrap();
-        assert!(!each.is_empty(), "{cores:#}");
-        assert!(each.values().all(|cores| cores.as_u64() > Some(0)));
+        let per_instance = cores[when].as_object().unwrap();
+        assert!(!per_instance.is_empty(), "{cores:#}");
+        assert!(per_instance.values().all(|cores| cores.as_u64() > Some(0)));
     }
 
-    let specs = whole["loadSpec"]["loadProfile"]["specs"]
+    let specs = document["loadSpec"]["loadProfile"]["specs"]
         .as_array()
         .unwrap();
     for spec in specs {
-        let all = [
+        let spec_keys = [
             "rate",
             "total",
             "duration",
@@ -99,7 +103,7 @@ fn assert_shape(whole: &Value, sim: &SimServer) {
             "maxRetries",
             "requests",
         ];
-        assert_eq!(keys(spec), BTreeSet::from(all), "{spec:#}");
+        assert_eq!(keys(spec), BTreeSet::from(spec_keys), "{spec:#}");
         let list = json!({
             "group": "", "version": "", "resource": "", "namespace": "",
             "limit": 0, "selector": "", "fieldSelector": "",
@@ -113,7 +117,7 @@ fn assert_shape(whole: &Value, sim: &SimServer) {
         }
     }
 
-    let result = &whole["result"];
+    let result = &document["result"];
     assert!(result["duration"].as_str().unwrap().ends_with('s'));
     assert!(result["totalReceivedBytes"].as_u64().unwrap() > 0);
     assert_eq!(result["percentileLatencies"].as_array().unwrap().len(), 6);
@@ -127,8 +131,8 @@ fn assert_shape(whole: &Value, sim: &SimServer) {
 
 /// Asserts that no object of the run and no virtual node pool is left over.
 #[track_caller]
-fn assert_clean(kperf: &Kperf, sim: &SimServer, ran: &Ran) {
-    kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
+fn assert_clean(kperf: &Kperf, sim: &SimServer, output: &ProcessOutput) {
+    kperf.assert_no_leftovers(sim.kubeconfig(), Some(&output.run_id()));
     assert_no_pool(kperf, sim);
 }
 
@@ -144,7 +148,7 @@ fn assert_no_pool(kperf: &Kperf, sim: &SimServer) {
             "--output",
             "json",
         ])
-        .expect(0);
+        .assert_exit_code(0);
     let pools: Value = serde_json::from_str(&listed.stdout).unwrap();
     assert_eq!(pools.as_array().unwrap().len(), 0, "{pools:#}");
 }

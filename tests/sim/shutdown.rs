@@ -11,7 +11,7 @@ use std::{
     thread,
 };
 
-use kperf_tests::{Kperf, Program, eventually, kperf, report::finding, signal};
+use kperf_tests::{ChildProcess, Kperf, eventually, kperf, report::finding, send_signal};
 use serde_json::json;
 
 /// A mock Prometheus that responds to a fixed number of requests and then hangs.
@@ -43,8 +43,8 @@ impl HangingServer {
         Self { url, is_hanging }
     }
 
-    fn wait_until_hanging(&self, program: &mut Program) {
-        program.until("a request hangs", || {
+    fn wait_until_hanging(&self, program: &mut ChildProcess) {
+        program.wait_until("a request hangs", || {
             let is_hanging = self.is_hanging.load(SeqCst);
             is_hanging.then_some(()).ok_or("no request yet".to_owned())
         });
@@ -64,15 +64,15 @@ fn respond(mut stream: TcpStream) {
 /// The requests that check Prometheus and its two queries before the load.
 const PREFLIGHT_REQUESTS: usize = 3;
 
-fn start_load(kperf: &Kperf, more: &[&str]) -> Program {
+fn start_load(kperf: &Kperf, extra_args: &[&str]) -> ChildProcess {
     let queries = "settle: 0s\nqueries:\n- {name: one, expr: up}\n- {name: two, expr: up, thresholds: ['>= 1']}\n";
     kperf.write("queries.yaml", queries);
     let load = ["run", "--plugin", "stale_get", "--sim", "--total", "40"];
     let outputs = ["--output", "json=r.json", "--output", "junit=r.xml"];
-    kperf.start(&[&load[..], more, &outputs].concat())
+    kperf.start(&[&load[..], extra_args, &outputs].concat())
 }
 
-fn start_with_prometheus(kperf: &Kperf, responses: usize) -> Program {
+fn start_with_prometheus(kperf: &Kperf, responses: usize) -> ChildProcess {
     let server = HangingServer::after(responses);
     let flags = ["--prometheus", &server.url, "--queries", "queries.yaml"];
     let mut run = start_load(kperf, &flags);
@@ -84,8 +84,8 @@ fn start_with_prometheus(kperf: &Kperf, responses: usize) -> Program {
 fn sigterm_cancels_prometheus_queries_and_writes_the_report() {
     let kperf = kperf!();
     let mut run = start_with_prometheus(&kperf, PREFLIGHT_REQUESTS);
-    signal(run.id(), "TERM");
-    run.end().expect(130);
+    send_signal(run.id(), "TERM");
+    run.wait().assert_exit_code(130);
     let report = kperf.json("r.json");
     assert_eq!(report["overall"]["succeeded"], 40);
     assert_eq!(report["answer"]["outcome"], "interrupted");
@@ -98,7 +98,7 @@ fn sigterm_cancels_prometheus_queries_and_writes_the_report() {
 fn sigkill_during_prometheus_queries_leaves_an_incomplete_report() {
     let kperf = kperf!();
     let mut run = start_with_prometheus(&kperf, PREFLIGHT_REQUESTS);
-    run.until("the provisional report", || {
+    run.wait_until("the provisional report", || {
         let exists = kperf.path("r.xml").exists();
         exists.then_some(()).ok_or("no file yet".to_owned())
     });
@@ -115,8 +115,10 @@ fn sigkill_during_prometheus_queries_leaves_an_incomplete_report() {
 fn sigterm_ends_a_hanging_setup() {
     let kperf = kperf!();
     let mut run = start_with_prometheus(&kperf, 0);
-    signal(run.id(), "TERM");
-    run.end().expect(130).says(&["before the run started"]);
+    send_signal(run.id(), "TERM");
+    run.wait()
+        .assert_exit_code(130)
+        .assert_stderr_contains(&["before the run started"]);
 }
 
 #[test]
@@ -127,41 +129,43 @@ fn files_are_written_before_a_hanging_http_output() {
     let mut run = start_load(&kperf, &["--output", &output]);
     server.wait_until_hanging(&mut run);
     assert_eq!(kperf.json("r.json")["answer"]["outcome"], "measured");
-    signal(run.id(), "TERM");
-    run.end().expect(6).says(&["output pushgateway"]);
+    send_signal(run.id(), "TERM");
+    run.wait()
+        .assert_exit_code(6)
+        .assert_stderr_contains(&["output pushgateway"]);
 }
 
 #[test]
 fn sigterm_cancels_intervals_to_a_hanging_http_output() {
     let kperf = kperf!();
     let server = HangingServer::after(0);
-    let words = format!(
+    let command_line = format!(
         "run --plugin stale_get --sim --rate 10 --duration 5m --output json=r.json --output pushgateway={} \
          --output-set pushgateway.perInterval=true",
         server.url
     );
-    let mut run = kperf.start(&words.split_whitespace().collect::<Vec<_>>());
+    let mut run = kperf.start(&command_line.split_whitespace().collect::<Vec<_>>());
     server.wait_until_hanging(&mut run);
-    signal(run.id(), "TERM");
-    run.end()
-        .expect(130)
-        .says(&["after the run was interrupted"]);
+    send_signal(run.id(), "TERM");
+    run.wait()
+        .assert_exit_code(130)
+        .assert_stderr_contains(&["after the run was interrupted"]);
     assert_eq!(kperf.json("r.json")["answer"]["outcome"], "interrupted");
 }
 
 #[test]
-fn output_behind_a_descriptor_gets_only_the_final_report() {
+fn output_to_file_descriptor_gets_only_the_final_report() {
     let kperf = kperf!();
     let server = HangingServer::after(usize::MAX);
     kperf.write(
         "queries.yaml",
         "settle: 0s\nqueries: [{name: one, expr: up}]\n",
     );
-    let words = format!(
+    let command_line = format!(
         "run --plugin stale_get --sim --total 5 --prometheus {} --queries queries.yaml --output json=/dev/stdout",
         server.url
     );
-    let mut command = kperf.command(&words.split(' ').collect::<Vec<_>>());
+    let mut command = kperf.command(&command_line.split(' ').collect::<Vec<_>>());
     command.stdout(std::fs::File::create(kperf.path("r.json")).unwrap());
     let output = command.output().unwrap();
     assert!(output.status.success(), "{output:?}");
@@ -169,7 +173,7 @@ fn output_behind_a_descriptor_gets_only_the_final_report() {
 }
 
 #[test]
-fn sigkill_ends_the_command_of_an_incident_and_its_children() {
+fn sigkill_terminates_incident_command_and_its_children() {
     let kperf = kperf!();
     let reads = json!({"name": "reads", "rate": 5, "requests": [
         {"shares": 1, "staleGet": {"version": "v1", "resource": "nodes", "name": "node-1"}},
@@ -180,7 +184,7 @@ fn sigkill_ends_the_command_of_an_incident_and_its_children() {
         "happens": [{"name": "command", "command": ["sh", "-c", script]}]});
     kperf.write("incident.yaml", &incident.to_string());
     let mut run = kperf.start(&["run", "incident.yaml", "--sim", "--allow", "sh"]);
-    let started = run.until("the command runs", || {
+    let started = run.wait_until("the command runs", || {
         std::fs::read_to_string(kperf.path("started")).map_err(|error| error.to_string())
     });
     let (child, kubeconfig) = started.trim().split_once(' ').unwrap();

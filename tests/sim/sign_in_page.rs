@@ -7,10 +7,10 @@ use std::{
 };
 
 use kperf_cluster::api::{Cluster, DeleteOptions, Resource};
-use kperf_load::plan::Target;
+use kperf_load::config::Target;
 use kperf_tests::{
     Kperf, kperf,
-    report::{finding, validate},
+    report::{assert_matches_schema, finding},
 };
 use serde_json::json;
 
@@ -54,7 +54,7 @@ fn write_kubeconfig(kperf: &Kperf) {
 }
 
 #[test]
-fn load_fails_with_its_own_error_class() {
+fn html_response_fails_with_content_type_error_class() {
     let kperf = kperf!();
     write_kubeconfig(&kperf);
     let run = "run --plugin stale_list --total 5 --kubeconfig gateway.yaml --server-metrics=off --output json=r.json \
@@ -63,14 +63,14 @@ fn load_fails_with_its_own_error_class() {
         .split(' ')
         .chain(["--threshold", "errors ratio < 1%"])
         .collect();
-    let ran = kperf.run(&run).expect(3);
+    let output = kperf.run(&run).assert_exit_code(3);
     assert!(
-        ran.stdout.contains("5  content-type/text/html"),
+        output.stdout.contains("5  content-type/text/html"),
         "{}",
-        ran.stdout
+        output.stdout
     );
     let report = kperf.json("r.json");
-    validate(&report);
+    assert_matches_schema(&report);
     assert_eq!(report["overall"]["succeeded"], 0);
     assert_eq!(
         report["overall"]["errors"],
@@ -93,7 +93,7 @@ fn load_fails_with_its_own_error_class() {
 }
 
 #[test]
-fn benchmark_names_the_content_type() {
+fn benchmark_error_names_unexpected_content_type() {
     let kperf = kperf!();
     write_kubeconfig(&kperf);
     kperf.write(
@@ -104,19 +104,19 @@ fn benchmark_names_the_content_type() {
         "burner.yaml",
         "jobs:\n- {name: a, namespace: a, jobIterations: 1, objects: [{objectTemplate: cm.yaml, replicas: 1}]}\n",
     );
-    let ran = kperf.run(&[
+    let run = kperf.run(&[
         "run",
         "burner.yaml",
         "--kubeconfig=gateway.yaml",
         "--server-metrics=off",
     ]);
-    let output = format!("{}{}", ran.stdout, ran.stderr);
-    assert_ne!(ran.code, Some(0), "{output}");
+    let output = format!("{}{}", run.stdout, run.stderr);
+    assert_ne!(run.code, Some(0), "{output}");
     assert!(output.contains("content type: text/html"), "{output}");
 }
 
 #[test]
-fn client_counts_no_write_as_done() {
+fn api_client_treats_html_response_as_permanent_error() {
     let target = Target {
         host: "127.0.0.1".to_owned(),
         port: start_gateway(),
@@ -134,7 +134,7 @@ fn client_counts_no_write_as_done() {
     tokio::runtime::Runtime::new().unwrap().block_on(async {
         let cluster = Cluster::new(&target).unwrap();
         for failure in [
-            cluster.kind("v1", "Node").await.unwrap_err(),
+            cluster.resolve_kind("v1", "Node").await.unwrap_err(),
             cluster.create(&nodes, "", &json!({})).await.unwrap_err(),
             cluster
                 .delete(&nodes, "", "a", &DeleteOptions::default())
@@ -142,7 +142,7 @@ fn client_counts_no_write_as_done() {
                 .unwrap_err(),
         ] {
             assert_eq!(failure.class, "content-type/text/html");
-            assert!(!kperf_cluster::api::may_pass(&failure), "{failure}");
+            assert!(!kperf_cluster::api::is_retryable(&failure), "{failure}");
         }
     });
 }

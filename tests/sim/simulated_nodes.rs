@@ -1,21 +1,21 @@
 //! Simulated nodes are excluded from controllers where possible, and a warning names the remaining effects.
 
 use kperf_control_plane::Client;
-use kperf_tests::{User, kperf};
+use kperf_tests::{ClusterCli, kperf};
 
 const KUBELETS: &str =
     "run --plugin kubelets --set nodes=3 --set startSeconds=1 --conns 3 --client 15 --duration 2s";
 
 #[test]
-fn nodes_are_excluded_and_the_user_is_warned_once() {
+fn labels_simulated_nodes_as_excluded_and_warns_once() {
     for command in [KUBELETS, "vc nodepool add example --nodes 3"] {
         let kperf = kperf!();
-        let server = kperf.sim(&["--objects", "nodes=1,pods=0"]);
-        let user = User {
+        let server = kperf.start_sim(&["--objects", "nodes=1,pods=0"]);
+        let user = ClusterCli {
             kperf: &kperf,
             kubeconfig: server.kubeconfig(),
         };
-        let stderr = user.types(command).expect(0).stderr;
+        let stderr = user.run(command).assert_exit_code(0).stderr;
         for topic in ["pod CIDRs", "DaemonSets"] {
             assert_eq!(stderr.matches(topic).count(), 1, "{stderr}");
         }
@@ -27,10 +27,10 @@ fn nodes_are_excluded_and_the_user_is_warned_once() {
 }
 
 #[test]
-fn dry_run_of_kubelets_warns() {
+fn kubelets_dry_run_warns_about_cluster_side_effects() {
     let arguments: Vec<&str> = KUBELETS.split(' ').chain(["--dry-run"]).collect();
     kperf!()
         .run(&arguments)
-        .expect(0)
-        .says(&["pod CIDRs", "DaemonSets"]);
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["pod CIDRs", "DaemonSets"]);
 }

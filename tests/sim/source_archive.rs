@@ -2,19 +2,22 @@
 
 use std::process::Command;
 
-use kperf_tests::{Program, kperf, repository};
+use kperf_tests::{ChildProcess, kperf, repo_root};
 
 #[test]
 fn source_archive_has_no_dangling_link() {
     // A source archive has no history from which to create another archive.
-    if !repository().join(".git").exists() {
+    if !repo_root().join(".git").exists() {
         return;
     }
     let kperf = kperf!();
     let run = |program: &str, arguments: &[&str]| {
         let mut command = Command::new(program);
-        command.args(arguments).current_dir(repository());
-        Program::start(command).end().expect(0).stdout
+        command.args(arguments).current_dir(repo_root());
+        ChildProcess::start(command)
+            .wait()
+            .assert_exit_code(0)
+            .stdout
     };
     let archive = kperf.path("head.tar");
     let (archive, directory) = (archive.to_str().unwrap(), kperf.dir().to_str().unwrap());

@@ -1,8 +1,8 @@
 //! Loads that need more HTTP/2 streams than the server allows on their connections.
 
 use kperf_tests::{
-    Kperf, Ran, kperf,
-    report::{finding, metric, validate},
+    Kperf, ProcessOutput, kperf,
+    report::{assert_matches_schema, finding, metric},
 };
 use serde_json::Value;
 
@@ -20,8 +20,8 @@ specs:
 const WARNING: &str = "held watches will occupy all HTTP/2 streams";
 
 /// Runs a command against a server that allows ten streams per connection.
-fn run(kperf: &Kperf, arguments: &[&str]) -> Ran {
-    let sim = kperf.sim(&["--max-concurrent-streams=10"]);
+fn run(kperf: &Kperf, arguments: &[&str]) -> ProcessOutput {
+    let sim = kperf.start_sim(&["--max-concurrent-streams=10"]);
     let common = ["--kubeconfig", sim.kubeconfig(), "--output=json=r.json"];
     kperf.run(&[arguments, &common].concat())
 }
@@ -40,16 +40,20 @@ fn max_stream_wait(report: &Value) -> f64 {
 fn wait_behind_watches_is_attributed_to_the_load_generator() {
     let kperf = kperf!();
     kperf.write("p.yaml", PROFILE);
-    let ran = run(
+    let output = run(
         &kperf,
         &["run", "p.yaml", "--threshold=response p99 < 500ms"],
     )
-    .expect(3);
-    ran.says(&[WARNING, "--conns 2"]);
-    assert!(ran.stdout.contains("  stream wait  "), "{}", ran.stdout);
-    assert!(!ran.stdout.contains("add clients"), "{}", ran.stdout);
+    .assert_exit_code(3);
+    output.assert_stderr_contains(&[WARNING, "--conns 2"]);
+    assert!(
+        output.stdout.contains("  stream wait  "),
+        "{}",
+        output.stdout
+    );
+    assert!(!output.stdout.contains("add clients"), "{}", output.stdout);
     let report = kperf.json("r.json");
-    validate(&report);
+    assert_matches_schema(&report);
     assert_eq!(report["answer"]["outcome"], "no-answer");
     assert!(
         finding(&report, "self-check/stream-wait")
@@ -70,7 +74,7 @@ fn wait_behind_watches_is_attributed_to_the_load_generator() {
     kperf.write("other.json", &other.to_string());
     let _ = kperf
         .run(&["merge", "r.json", "other.json", "--output=json=m.json"])
-        .expect(3);
+        .assert_exit_code(3);
     let merged = kperf.json("m.json");
     assert_eq!(stream_waits(&merged), 2 * stream_waits(&report));
     assert!((max_stream_wait(&merged) - wait).abs() < 1e-6);
@@ -81,8 +85,8 @@ fn wait_behind_watches_is_attributed_to_the_load_generator() {
 fn enough_connections_cause_no_wait() {
     let kperf = kperf!();
     kperf.write("p.yaml", PROFILE);
-    let ran = run(&kperf, &["run", "p.yaml", "--conns=2"]).expect(0);
-    assert!(!ran.stderr.contains(WARNING), "{}", ran.stderr);
+    let output = run(&kperf, &["run", "p.yaml", "--conns=2"]).assert_exit_code(0);
+    assert!(!output.stderr.contains(WARNING), "{}", output.stderr);
     let report = kperf.json("r.json");
     assert_eq!((stream_waits(&report), max_stream_wait(&report)), (0, 0.0));
     assert_eq!(finding(&report, "self-check/stream-wait"), None);
@@ -103,12 +107,12 @@ fn warning_depends_on_the_watches_held_at_once() {
     ] {
         let arguments = ["run", "--conns=1", "--client=30", "--duration=2s"].into_iter();
         let arguments: Vec<&str> = arguments.chain(flags.split(' ')).collect();
-        let ran = run(&kperf, &arguments).expect(0);
+        let output = run(&kperf, &arguments).assert_exit_code(0);
         assert_eq!(
-            ran.stderr.contains(WARNING),
+            output.stderr.contains(WARNING),
             is_expected,
             "{flags}: {}",
-            ran.stderr
+            output.stderr
         );
     }
 }
@@ -117,17 +121,17 @@ fn warning_depends_on_the_watches_held_at_once() {
 #[test]
 fn search_reports_no_capacity_when_streams_are_the_bottleneck() {
     let kperf = kperf!();
-    let sim = kperf.sim(&["--max-concurrent-streams=10", "--faults=latency=200ms"]);
+    let sim = kperf.start_sim(&["--max-concurrent-streams=10", "--faults=latency=200ms"]);
     let search = "search --plugin=stale_get --conns=1 --from=40 --step=2s --precision=100 --timeout=24s --kubeconfig";
     let search = search
         .split(' ')
         .chain([sim.kubeconfig(), "--threshold=response p50 < 500ms"]);
-    let ran = kperf.run(&search.collect::<Vec<_>>()).expect(3);
+    let output = kperf.run(&search.collect::<Vec<_>>()).assert_exit_code(3);
     // When other tests run concurrently, the load generator's CPU may saturate first.
     let causes = ["raise --conns", "the load generator is saturated"];
     assert!(
-        causes.iter().any(|cause| ran.stdout.contains(cause)),
+        causes.iter().any(|cause| output.stdout.contains(cause)),
         "{}",
-        ran.stdout
+        output.stdout
     );
 }

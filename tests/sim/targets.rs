@@ -1,9 +1,9 @@
 //! Target and credential flags, tested against a standalone simulator.
 
-use kperf_tests::{Kperf, Program, Ran, kperf};
+use kperf_tests::{ChildProcess, Kperf, ProcessOutput, kperf};
 
 /// Returns the value of a key in the simulator's kubeconfig.
-fn field(kubeconfig: &str, key: &str) -> String {
+fn kubeconfig_value(kubeconfig: &str, key: &str) -> String {
     kubeconfig
         .lines()
         .find_map(|line| {
@@ -15,7 +15,7 @@ fn field(kubeconfig: &str, key: &str) -> String {
         .unwrap_or_else(|| panic!("no {key} in {kubeconfig}"))
 }
 
-fn get_a_node(kperf: &Kperf, target: &[&str]) -> Ran {
+fn get_node(kperf: &Kperf, target: &[&str]) -> ProcessOutput {
     kperf.run(
         &[
             &[
@@ -34,14 +34,14 @@ fn get_a_node(kperf: &Kperf, target: &[&str]) -> Ran {
 }
 
 #[test]
-fn every_credential() {
+fn authenticates_with_each_credential_type_and_reports_failures() {
     let kperf = kperf!();
-    let sim = kperf.sim(&[]);
+    let sim = kperf.start_sim(&[]);
     let kubeconfig = std::fs::read_to_string(&sim.kubeconfig).unwrap();
-    let token = field(&kubeconfig, "token");
-    let ca = field(&kubeconfig, "certificate-authority-data");
-    let succeeded = |target: &[&str]| {
-        get_a_node(&kperf, target).expect(0);
+    let token = kubeconfig_value(&kubeconfig, "token");
+    let ca = kubeconfig_value(&kubeconfig, "certificate-authority-data");
+    let assert_succeeds = |target: &[&str]| {
+        get_node(&kperf, target).assert_exit_code(0);
         assert_eq!(
             kperf.json("r.json")["overall"]["succeeded"],
             5,
@@ -49,8 +49,8 @@ fn every_credential() {
         );
     };
 
-    succeeded(&["--kubeconfig", sim.kubeconfig()]);
-    succeeded(&[
+    assert_succeeds(&["--kubeconfig", sim.kubeconfig()]);
+    assert_succeeds(&[
         "--server",
         &sim.url,
         "--insecure-skip-tls-verify",
@@ -58,7 +58,7 @@ fn every_credential() {
         &token,
     ]);
     let token_file = kperf.write("token", &format!("{token}\n"));
-    succeeded(&[
+    assert_succeeds(&[
         "--server",
         &sim.url,
         "--insecure-skip-tls-verify",
@@ -87,13 +87,13 @@ fn every_credential() {
             script.display()
         ),
     );
-    succeeded(&["--kubeconfig", exec.to_str().unwrap(), "--context", "exec"]);
+    assert_succeeds(&["--kubeconfig", exec.to_str().unwrap(), "--context", "exec"]);
 
     // Failures: an untrusted server certificate, a wrong token, and an unknown context.
-    get_a_node(&kperf, &["--server", &sim.url, "--token", &token])
-        .expect(4)
-        .says(&["certificate"]);
-    let ran = get_a_node(
+    get_node(&kperf, &["--server", &sim.url, "--token", &token])
+        .assert_exit_code(4)
+        .assert_stderr_contains(&["certificate"]);
+    let output = get_node(
         &kperf,
         &[
             "--server",
@@ -103,18 +103,19 @@ fn every_credential() {
             "sesame",
         ],
     )
-    .expect(4);
+    .assert_exit_code(4);
     let report = kperf.json("r.json");
     assert_eq!(report["overall"]["errors"]["http/401"], 5);
     assert_eq!(report["findings"][0]["code"], "target/unauthorized");
     assert!(
-        ran.stdout
+        output
+            .stdout
             .contains("every request failed with HTTP 401 Unauthorized: check the credentials"),
         "{}",
-        ran.stdout
+        output.stdout
     );
-    assert!(!ran.stderr.contains("sesame") && !ran.stdout.contains("sesame"));
-    get_a_node(
+    assert!(!output.stderr.contains("sesame") && !output.stdout.contains("sesame"));
+    get_node(
         &kperf,
         &[
             "--kubeconfig",
@@ -123,13 +124,13 @@ fn every_credential() {
             "missing",
         ],
     )
-    .expect(4)
-    .says(&["missing"]);
+    .assert_exit_code(4)
+    .assert_stderr_contains(&["missing"]);
 }
 
 /// A flag that does not apply to the chosen target is rejected, not ignored.
 #[test]
-fn flags_of_another_target_are_refused() {
+fn rejects_flags_that_conflict_with_the_target() {
     let kperf = kperf!();
     for target in [
         &["--kubeconfig", "sim.kc"][..],
@@ -146,34 +147,36 @@ fn flags_of_another_target_are_refused() {
             let mut arguments = target.to_vec();
             arguments.push(flag);
             arguments.extend(value);
-            get_a_node(&kperf, &arguments).expect(2).says(&[flag]);
+            get_node(&kperf, &arguments)
+                .assert_exit_code(2)
+                .assert_stderr_contains(&[flag]);
         }
         let mut arguments = target.to_vec();
         arguments.extend(["--client-certificate", "a", "--client-key", "b"]);
-        get_a_node(&kperf, &arguments)
-            .expect(2)
-            .says(&["--client-certificate"]);
+        get_node(&kperf, &arguments)
+            .assert_exit_code(2)
+            .assert_stderr_contains(&["--client-certificate"]);
         if target != ["--sim"] {
             let mut arguments = target.to_vec();
             arguments.extend(["--sim-faults", "goaway=50"]);
-            get_a_node(&kperf, &arguments)
-                .expect(2)
-                .says(&["--sim-faults"]);
+            get_node(&kperf, &arguments)
+                .assert_exit_code(2)
+                .assert_stderr_contains(&["--sim-faults"]);
         }
     }
-    get_a_node(&kperf, &["--token", "x"])
-        .expect(2)
-        .says(&["--server"]);
+    get_node(&kperf, &["--token", "x"])
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["--server"]);
 }
 
 /// `KPERF_TOKEN` applies only to `--server`.
 #[test]
-fn the_token_of_the_environment_stays_out_of_the_way() {
+fn token_env_var_applies_only_to_server_flag() {
     let kperf = kperf!();
-    let sim = kperf.sim(&[]);
-    let token = field(&std::fs::read_to_string(&sim.kubeconfig).unwrap(), "token");
+    let sim = kperf.start_sim(&[]);
+    let token = kubeconfig_value(&std::fs::read_to_string(&sim.kubeconfig).unwrap(), "token");
     let token_file = kperf.write("token", &token);
-    let get = |variable: &str, target: &[&str]| {
+    let get = |env_token: &str, target: &[&str]| {
         let mut command = kperf.command(
             &[
                 &["run", "--plugin", "stale_get", "--total", "5"][..],
@@ -182,28 +185,34 @@ fn the_token_of_the_environment_stays_out_of_the_way() {
             .concat(),
         );
         command
-            .env("KPERF_TOKEN", variable)
+            .env("KPERF_TOKEN", env_token)
             .env("KUBECONFIG", &sim.kubeconfig);
-        let ran = Program::start(command).end().expect(0);
+        let output = ChildProcess::start(command).wait().assert_exit_code(0);
         assert!(
-            ran.stdout.contains("5 sent, 5 succeeded"),
+            output.stdout.contains("5 sent, 5 succeeded"),
             "{target:?}\n{}",
-            ran.stdout
+            output.stdout
         );
-        ran
+        output
     };
     let server = ["--server", sim.url.as_str(), "--insecure-skip-tls-verify"];
-    let with = |more: [&'static str; 1], value| [&server[..], &more[..], &[value][..]].concat();
+    let server_with =
+        |flag: [&'static str; 1], value| [&server[..], &flag[..], &[value][..]].concat();
     let warning = "warning: --token is visible to other users";
     assert!(!get("sesame", &[]).stderr.contains(warning));
     get("sesame", &["--sim"]);
     assert!(!get(&token, &server).stderr.contains(warning));
-    let ran = get("sesame", &with(["--token"], token.as_str()));
-    assert_eq!(ran.stderr.matches(warning).count(), 1, "{}", ran.stderr);
-    ran.says(&["--token-file", "KPERF_TOKEN"]);
-    let ran = get(
-        "sesame",
-        &with(["--token-file"], token_file.to_str().unwrap()),
+    let output = get("sesame", &server_with(["--token"], token.as_str()));
+    assert_eq!(
+        output.stderr.matches(warning).count(),
+        1,
+        "{}",
+        output.stderr
     );
-    assert!(!ran.stderr.contains(warning), "{}", ran.stderr);
+    output.assert_stderr_contains(&["--token-file", "KPERF_TOKEN"]);
+    let output = get(
+        "sesame",
+        &server_with(["--token-file"], token_file.to_str().unwrap()),
+    );
+    assert!(!output.stderr.contains(warning), "{}", output.stderr);
 }

@@ -5,7 +5,7 @@ use std::{
     net::TcpListener,
 };
 
-use kperf_tests::{Ran, kperf, plugin::scripted};
+use kperf_tests::{ProcessOutput, kperf, plugin::scripted};
 use serde_json::{Value, json};
 
 /// Imitates the load generator status, forges a threshold line, sets the window title, writes to the clipboard, clears
@@ -14,23 +14,23 @@ const HOSTILE: &str = "load generator ok: forged\r\nthreshold      PASS  forged\
 
 /// Asserts that the output contains no control characters and no forged summary line.
 #[track_caller]
-fn assert_plain(ran: &Ran) {
-    for text in [&ran.stdout, &ran.stderr] {
-        let acts = |c: &char| c.is_control() && !matches!(c, '\n' | '\t') || *c == '\u{202e}';
-        assert_eq!(text.chars().find(acts), None, "{text:?}");
-        let begins = |line: &&str| {
+fn assert_sanitised(output: &ProcessOutput) {
+    for text in [&output.stdout, &output.stderr] {
+        let is_unsafe = |c: &char| c.is_control() && !matches!(c, '\n' | '\t') || *c == '\u{202e}';
+        assert_eq!(text.chars().find(is_unsafe), None, "{text:?}");
+        let has_summary_label = |line: &&str| {
             ["load generator", "verdict", "threshold"]
                 .iter()
                 .any(|label| line.starts_with(*label))
         };
-        let forged = text.lines().filter(begins);
+        let forged = text.lines().filter(has_summary_label);
         let forged: Vec<&str> = forged.filter(|line| line.contains("forged")).collect();
         assert!(forged.is_empty(), "{forged:?} in\n{text}");
     }
-    let all = format!("{}{}", ran.stdout, ran.stderr);
+    let combined = format!("{}{}", output.stdout, output.stderr);
     assert!(
-        all.contains("forged"),
-        "the hostile text was not printed at all:\n{all}"
+        combined.contains("forged"),
+        "the hostile text was not printed at all:\n{combined}"
     );
 }
 
@@ -52,7 +52,7 @@ fn steps(last: Value) -> String {
 }
 
 #[test]
-fn what_a_benchmark_says() {
+fn sanitises_benchmark_messages() {
     let kperf = kperf!();
     let component = scripted("benchmark");
     let arguments = [
@@ -65,9 +65,9 @@ fn what_a_benchmark_says() {
     ];
     kperf.write("steps.json", &steps(json!({"op": "sleep", "ms": 600_000})));
     let mut run = kperf.start(&arguments);
-    run.until_line("a progress line", |line| line.starts_with("benchmark: "));
+    run.wait_for_stderr_line("a progress line", |line| line.starts_with("benchmark: "));
     run.interrupt();
-    assert_plain(&run.end().expect(130));
+    assert_sanitised(&run.wait().assert_exit_code(130));
 
     kperf.write(
         "steps.json",
@@ -81,8 +81,10 @@ fn what_a_benchmark_says() {
         "--output",
         "pushgateway=r.prom",
     ];
-    let ran = kperf.run(&[&arguments[..], &outputs].concat()).expect(3);
-    assert_plain(&ran);
+    let output = kperf
+        .run(&[&arguments[..], &outputs].concat())
+        .assert_exit_code(3);
+    assert_sanitised(&output);
     // Machine-readable outputs keep the original text, escaped as each format requires.
     let report = kperf.json("r.json");
     let findings = report["findings"].as_array().unwrap();
@@ -96,16 +98,16 @@ fn what_a_benchmark_says() {
     assert!(!junit.contains(|c: char| c.is_control() && c != '\n'));
     let metrics = read("r.prom");
     assert!(metrics.contains("forged\r\\nthreshold"), "{metrics}");
-    let is_line = |line: &str| line.starts_with("# ") || line.starts_with("kperf_");
+    let is_metric_line = |line: &str| line.starts_with("# ") || line.starts_with("kperf_");
     assert!(
         metrics
             .split('\n')
-            .all(|line| line.is_empty() || is_line(line))
+            .all(|line| line.is_empty() || is_metric_line(line))
     );
 }
 
 #[test]
-fn what_a_plugin_says_of_itself() {
+fn sanitises_plugin_description_and_help() {
     let kperf = kperf!();
     let component = scripted("benchmark");
     let component = component.to_str().unwrap();
@@ -113,17 +115,17 @@ fn what_a_plugin_says_of_itself() {
         ["plugin", "inspect", component],
         ["bench", component, "--help"],
     ] {
-        assert_plain(&kperf.run(&command).expect(0));
+        assert_sanitised(&kperf.run(&command).assert_exit_code(0));
     }
 }
 
 #[test]
-fn what_a_report_file_says() {
+fn sanitises_text_from_report_files() {
     let kperf = kperf!();
     let load = ["run", "--plugin", "stale_get", "--sim", "--total", "20"];
     kperf
         .run(&[&load[..], &["--output", "json=r.json"]].concat())
-        .expect(0);
+        .assert_exit_code(0);
     let mut report = kperf.json("r.json");
     for key in ["description", "server"] {
         report[key] = HOSTILE.into();
@@ -133,12 +135,12 @@ fn what_a_report_file_says() {
         json!([{"name": HOSTILE, "value": 1, "unit": HOSTILE, "labels": {HOSTILE: HOSTILE}}]);
     report["phases"][0]["name"] = HOSTILE.into();
     kperf.write("r.json", &report.to_string());
-    assert_plain(&kperf.run(&["merge", "r.json"]).expect(0));
+    assert_sanitised(&kperf.run(&["merge", "r.json"]).assert_exit_code(0));
     report["schema"] = HOSTILE.into();
     kperf.write("r.json", &report.to_string());
-    assert_plain(&kperf.run(&["merge", "r.json"]).expect(1));
+    assert_sanitised(&kperf.run(&["merge", "r.json"]).assert_exit_code(1));
 
-    let end = |worker: &str| {
+    let endpoint = |worker: &str| {
         json!({
             "worker": format!("{HOSTILE}{worker}"),
             "ip": "10.0.0.1",
@@ -151,8 +153,8 @@ fn what_a_report_file_says() {
         "args": [],
         "task_options": {"timeout_seconds": 1},
         "status": 3,
-        "client": end("a"),
-        "server": end("b"),
+        "client": endpoint("a"),
+        "server": endpoint("b"),
     });
     let results = json!({
         "benchmark": HOSTILE,
@@ -167,11 +169,15 @@ fn what_a_report_file_says() {
         }],
     });
     kperf.write("network.json", &results.to_string());
-    assert_plain(&kperf.run(&["net", "report", "network.json"]).expect(1));
+    assert_sanitised(
+        &kperf
+            .run(&["net", "report", "network.json"])
+            .assert_exit_code(1),
+    );
 }
 
 #[test]
-fn what_a_measuring_program_says() {
+fn sanitises_network_tool_output() {
     let kperf = kperf!();
     kperf.write("out.txt", HOSTILE);
     let tool = scripted("tool");
@@ -182,12 +188,12 @@ fn what_a_measuring_program_says() {
         tool.to_str().unwrap(),
         "out.txt",
     ];
-    assert_plain(&kperf.run(&parse).expect(8));
+    assert_sanitised(&kperf.run(&parse).assert_exit_code(8));
 }
 
 /// The server rejects every request with a hostile status message.
 #[test]
-fn what_a_server_says() {
+fn sanitises_server_error_messages() {
     let kperf = kperf!();
     let server = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", server.local_addr().unwrap());
@@ -207,5 +213,5 @@ fn what_a_server_says() {
         }
     });
     let list = ["cleanup", "--list", "--server", &url];
-    assert_plain(&kperf.run(&list).expect(4));
+    assert_sanitised(&kperf.run(&list).assert_exit_code(4));
 }

@@ -21,10 +21,10 @@ fn write_incident(kperf: &Kperf, pointer: &str, value: Value) {
 }
 
 #[track_caller]
-fn assert_rejected(kperf: &Kperf, words: &[&str], expected: &str) {
-    let ran = kperf.run(words).expect(2);
-    let output = format!("{}{}", ran.stdout, ran.stderr);
-    assert!(output.contains(expected), "{words:?}: {output}");
+fn assert_rejected(kperf: &Kperf, args: &[&str], expected: &str) {
+    let run = kperf.run(args).assert_exit_code(2);
+    let output = format!("{}{}", run.stdout, run.stderr);
+    assert!(output.contains(expected), "{args:?}: {output}");
 }
 
 #[track_caller]
@@ -38,7 +38,7 @@ fn assert_run_rejected(kperf: &Kperf, sim: &SimServer, expected: &str) {
 #[test]
 fn invalid_incident_is_rejected_before_any_write() {
     let kperf = kperf!();
-    let sim = kperf.sim(&["--audit-log", "audit.log"]);
+    let sim = kperf.start_sim(&["--audit-log", "audit.log"]);
     let misspelt = json!([{"shares": 1, "quorumLst": {"version": "v1", "resource": "pods"}}]);
     let bad_config = json!([{"shares": 1, "quorumGet": {"version": "v1", "resource": "pods"}}]);
     let bad_webhook = json!({"name": "a", "webhook": {"delay": "1s", "resources": ["pods"], "address": "host:99999"}});
@@ -67,11 +67,13 @@ fn invalid_incident_is_rejected_before_any_write() {
 #[test]
 fn run_checks_commands_and_kinds_before_any_write() {
     let kperf = kperf!();
-    let sim = kperf.sim(&["--audit-log", "audit.log"]);
+    let sim = kperf.start_sim(&["--audit-log", "audit.log"]);
     let command = json!({"name": "restart", "command": ["./restart"]});
     write_incident(&kperf, "/happens/0", command);
     // `validate` cannot know the flags of the run.
-    let validated = kperf.run(&["validate", "incident.yaml"]).expect(0);
+    let validated = kperf
+        .run(&["validate", "incident.yaml"])
+        .assert_exit_code(0);
     assert!(validated.stdout.contains("--allow"), "{validated:?}");
     assert_run_rejected(&kperf, &sim, "--allow ./restart");
     let allowed = ["run", "incident.yaml", "--sim", "--allow", "./restart"];
@@ -84,7 +86,7 @@ fn run_checks_commands_and_kinds_before_any_write() {
 }
 
 #[test]
-fn validate_rejects_what_a_runner_group_cannot_run() {
+fn validate_rejects_oversized_or_invalid_runner_group() {
     let kperf = kperf!();
     let group = |body_bytes: usize| {
         let body = json!({"data": {"a": "x".repeat(body_bytes)}}).to_string();
@@ -94,7 +96,7 @@ fn validate_rejects_what_a_runner_group_cannot_run() {
         json!({"count": 1, "loadProfile": {"version": 1, "specs": [spec]}})
     };
     kperf.write("group.yaml", &group(10).to_string());
-    kperf.run(&["validate", "group.yaml"]).expect(0);
+    kperf.run(&["validate", "group.yaml"]).assert_exit_code(0);
 
     kperf.write("group.yaml", &group(1 << 20).to_string());
     assert_rejected(&kperf, &["validate", "group.yaml"], "group.yaml:1");

@@ -22,13 +22,14 @@ specs:
 /// Returns the first series whose name starts with `name`.
 #[track_caller]
 fn series<'a>(report: &'a Value, name: &str) -> &'a Value {
-    let mut all = report["series"].as_array().unwrap().iter();
-    all.find(|one| one["name"].as_str().unwrap().starts_with(name))
+    let mut all_series = report["series"].as_array().unwrap().iter();
+    all_series
+        .find(|series| series["name"].as_str().unwrap().starts_with(name))
         .unwrap_or_else(|| panic!("no {name}"))
 }
 
 #[test]
-fn the_time_from_writes_to_watches_is_measured() {
+fn measures_watch_delivery_latency() {
     let kperf = kperf!();
     kperf.write("p.yaml", PROFILE);
     let run = [
@@ -39,9 +40,11 @@ fn the_time_from_writes_to_watches_is_measured() {
         "watch_delivery p99 < 20s",
     ];
     let outputs = ["--output", "json=r.json", "--output", "html=page.html"];
-    let ran = kperf.run(&[&run[..], &outputs].concat()).expect(0);
+    let output = kperf
+        .run(&[&run[..], &outputs].concat())
+        .assert_exit_code(0);
     for line in ["PASS  watch_delivery p99 < 20s", "\n  watch_delivery "] {
-        assert!(ran.stdout.contains(line), "{}", ran.stdout);
+        assert!(output.stdout.contains(line), "{}", output.stdout);
     }
     let report = kperf.json("r.json");
     let delivery = &report["distributions"][0];
@@ -53,8 +56,8 @@ fn the_time_from_writes_to_watches_is_measured() {
         (patches * 5..=patches * 11).contains(&events),
         "{events} of {patches}"
     );
-    let page = std::fs::read_to_string(kperf.path("page.html")).unwrap();
-    assert!(page.contains("watch_delivery"));
+    let html = std::fs::read_to_string(kperf.path("page.html")).unwrap();
+    assert!(html.contains("watch_delivery"));
 
     let watches = series(&report, "WATCH /api/v1/namespaces/ns-1/configmaps");
     assert_eq!(watches["succeeded"], 10);
@@ -68,7 +71,7 @@ fn kubelets_register_their_nodes_and_watch() {
     let kperf = kperf!();
     let run = "run --plugin kubelets --set nodes=30 --set startSeconds=1 --sim --conns 30 --client 150 --duration 3s";
     let run: Vec<&str> = run.split(' ').chain(["--output", "json=r.json"]).collect();
-    let _ = kperf.run(&run).expect(0);
+    let _ = kperf.run(&run).assert_exit_code(0);
     let report = kperf.json("r.json");
     assert_eq!(report["overall"]["errors"], json!({}));
     assert_eq!(series(&report, "WATCH")["succeeded"], 90);
@@ -78,7 +81,7 @@ fn kubelets_register_their_nodes_and_watch() {
 }
 
 #[test]
-fn a_load_of_watches_alone_ends_or_says_why_it_cannot() {
+fn watch_only_load_finishes_or_reports_too_few_clients() {
     let kperf = kperf!();
     let run = |watchers: u32| {
         let watch = format!(
@@ -88,9 +91,9 @@ fn a_load_of_watches_alone_ends_or_says_why_it_cannot() {
         kperf.write("p.yaml", &format!("version: 1\nspecs:\n{spec}\n"));
         kperf.run(&["run", "p.yaml", "--sim", "--output", "json=r.json"])
     };
-    run(1).expect(0);
+    run(1).assert_exit_code(0);
     assert_eq!(kperf.json("r.json")["overall"]["succeeded"], 1);
-    let ran = run(2).expect(5);
-    let why = "holds a watch until the load ends";
-    assert!(ran.stdout.contains(why), "{}", ran.stdout);
+    let output = run(2).assert_exit_code(5);
+    let reason = "holds a watch until the load ends";
+    assert!(output.stdout.contains(reason), "{}", output.stdout);
 }

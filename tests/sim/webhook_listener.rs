@@ -8,7 +8,7 @@ use serde_json::json;
 
 const GRANT: &str = "create:validatingwebhookconfigurations.admissionregistration.k8s.io";
 /// An address reserved for documentation, so it is never local. No traffic is sent to it.
-const FOREIGN: &str = "203.0.113.1";
+const NON_LOCAL_ADDRESS: &str = "203.0.113.1";
 const WARNING: &str = "all interfaces";
 
 struct Listener {
@@ -31,14 +31,14 @@ fn start_webhook(kperf: &Kperf, address: &str, target: &[&str]) -> Listener {
         &steps,
     ];
     let mut program = kperf.start(&[&run[..], target].concat());
-    let line = program.until_line("the webhook's URL", |line| line.contains("[webhook]"));
+    let line = program.wait_for_stderr_line("the webhook's URL", |line| line.contains("[webhook]"));
     let (_, url) = line.split_once("https://").expect(&line);
     let (authority, _) = url.split_once('/').unwrap();
     let (host, port) = authority.rsplit_once(':').unwrap();
     let listener = Listener {
         url_host: host.to_owned(),
         address: listening_address(port.parse().unwrap()),
-        output: program.said(),
+        output: program.stderr(),
     };
     program.kill();
     listener
@@ -58,7 +58,13 @@ fn listening_address(port: u16) -> Ipv4Addr {
 #[test]
 fn listens_only_on_loopback_with_the_simulator() {
     let kperf = kperf!();
-    for address in ["", "127.0.0.1", "0.0.0.0", FOREIGN, "webhook.invalid"] {
+    for address in [
+        "",
+        "127.0.0.1",
+        "0.0.0.0",
+        NON_LOCAL_ADDRESS,
+        "webhook.invalid",
+    ] {
         let listener = start_webhook(&kperf, address, &["--sim"]);
         assert_eq!(listener.address, Ipv4Addr::LOCALHOST, "{address}");
         assert_eq!(listener.url_host, "127.0.0.1");
@@ -69,12 +75,12 @@ fn listens_only_on_loopback_with_the_simulator() {
 #[test]
 fn listens_on_all_interfaces_only_if_the_address_is_not_local() {
     let kperf = kperf!();
-    let server = kperf.sim(&[]);
+    let server = kperf.start_sim(&[]);
     let target = ["--kubeconfig", server.kubeconfig(), "--grant", GRANT];
     for (address, expected) in [
         ("127.0.0.2", Ipv4Addr::new(127, 0, 0, 2)),
         ("localhost", Ipv4Addr::LOCALHOST),
-        (FOREIGN, Ipv4Addr::UNSPECIFIED),
+        (NON_LOCAL_ADDRESS, Ipv4Addr::UNSPECIFIED),
     ] {
         let listener = start_webhook(&kperf, address, &target);
         assert_eq!((&*listener.url_host, listener.address), (address, expected));
@@ -86,7 +92,7 @@ fn listens_on_all_interfaces_only_if_the_address_is_not_local() {
 #[test]
 fn wildcard_grants_allow_a_webhook() {
     let kperf = kperf!();
-    let server = kperf.sim(&[]);
+    let server = kperf.start_sim(&[]);
     for grant in ["create:*.admissionregistration.k8s.io", "*:*.*"] {
         let target = ["--kubeconfig", server.kubeconfig(), "--grant", grant];
         assert_eq!(

@@ -6,61 +6,78 @@ use flate2::{Compression, write::GzEncoder};
 use kperf_tests::{Kperf, kperf};
 use serde_json::{Value, json};
 
-use crate::server_side::prometheus::prometheus;
+use crate::server_side::prometheus::start_prometheus;
 
 fn example(path: &str) -> String {
     format!("{}/../examples/{path}", env!("CARGO_MANIFEST_DIR"))
 }
 
 /// The number of objects of a kube-burner job that reached a condition.
-fn count(report: &Value, name: &str, condition: &str) -> u64 {
+fn reached_count(report: &Value, name: &str, condition: &str) -> u64 {
     let distributions = report["distributions"].as_array().unwrap();
-    let found = distributions
-        .iter()
-        .find(|one| one["name"] == name && one["labels"]["condition"] == condition);
-    found.map_or(0, |one| one["times"]["count"].as_u64().unwrap())
+    let distribution = distributions.iter().find(|distribution| {
+        distribution["name"] == name && distribution["labels"]["condition"] == condition
+    });
+    distribution.map_or(0, |distribution| {
+        distribution["times"]["count"].as_u64().unwrap()
+    })
 }
 
 /// The number of successful operations in all phases with this name.
-fn operations(report: &Value, phase: &str) -> u64 {
+fn succeeded_operations(report: &Value, phase: &str) -> u64 {
     let phases = report["phases"].as_array().unwrap();
-    let named = phases.iter().filter(|one| one["name"] == phase);
-    named
-        .map(|one| one["overall"]["succeeded"].as_u64().unwrap())
+    let matching = phases.iter().filter(|entry| entry["name"] == phase);
+    matching
+        .map(|entry| entry["overall"]["succeeded"].as_u64().unwrap())
         .sum()
 }
 
 #[test]
-fn a_configuration_of_kube_burner() {
+fn runs_kube_burner_config_and_evaluates_thresholds() {
     let kperf = kperf!();
-    let server = kperf.sim(&[]);
+    let server = kperf.start_sim(&[]);
     let file = example("workloads/kube-burner/density.yml");
     let run = ["run", &file, "--kubeconfig", server.kubeconfig()];
-    let ran = kperf
+    let output = kperf
         .run(&[&run[..], &["--output", "json=report.json"]].concat())
-        .expect(0);
+        .assert_exit_code(0);
     let report = kperf.json("report.json");
     // Eight Deployments of three pods, half of which are created a second time.
-    assert_eq!(count(&report, "pod_latency", "Ready"), 36, "{}", ran.stdout);
-    assert_eq!(operations(&report, "create density"), 24);
-    assert_eq!(operations(&report, "patch Deployment of label"), 16);
-    assert_eq!(operations(&report, "read ConfigMap of read"), 8);
-    assert_eq!(operations(&report, "delete Deployment of remove"), 8);
-    kperf.assert_clean(server.kubeconfig(), Some(&ran.run_id()));
+    assert_eq!(
+        reached_count(&report, "pod_latency", "Ready"),
+        36,
+        "{}",
+        output.stdout
+    );
+    assert_eq!(succeeded_operations(&report, "create density"), 24);
+    assert_eq!(
+        succeeded_operations(&report, "patch Deployment of label"),
+        16
+    );
+    assert_eq!(succeeded_operations(&report, "read ConfigMap of read"), 8);
+    assert_eq!(
+        succeeded_operations(&report, "delete Deployment of remove"),
+        8
+    );
+    kperf.assert_no_leftovers(server.kubeconfig(), Some(&output.run_id()));
 
-    let limit = json!({"conditionType": "Ready", "metric": "P50", "threshold": "1ns"});
-    let measured = json!([{"name": "podLatency", "thresholds": [limit]}]);
-    let strict = format!("set={}", json!({"global.measurements": measured}));
-    let ran = kperf
+    let threshold = json!({"conditionType": "Ready", "metric": "P50", "threshold": "1ns"});
+    let measurements = json!([{"name": "podLatency", "thresholds": [threshold]}]);
+    let strict = format!("set={}", json!({"global.measurements": measurements}));
+    let output = kperf
         .run(&[&run[..], &["--set", &strict]].concat())
-        .expect(3);
-    assert!(ran.stdout.contains("above its threshold"), "{}", ran.stdout);
+        .assert_exit_code(3);
+    assert!(
+        output.stdout.contains("above its threshold"),
+        "{}",
+        output.stdout
+    );
 }
 
 #[test]
-fn what_differs_is_said_while_the_run_can_still_be_stopped() {
+fn warns_about_unsupported_measurement_before_jobs_finish() {
     let kperf = kperf!();
-    let server = kperf.sim(&[]);
+    let server = kperf.start_sim(&[]);
     kperf.write(
         "cm.yml",
         "{apiVersion: v1, kind: ConfigMap, metadata: {name: 'a-{{.Iteration}}'}}",
@@ -73,26 +90,26 @@ fn what_differs_is_said_while_the_run_can_still_be_stopped() {
     let run = ["run", "jobs.yml", "--kubeconfig", server.kubeconfig()];
     let sets = ["--set", "global.gc=false,jobs.0.jobIterations=3"];
     let mut running = kperf.start(&[&run[..], &sets].concat());
-    running.until_says("warning: raLatency");
+    running.wait_for_stderr("warning: raLatency");
     running.interrupt();
-    running.end().expect(130);
-    let planned = kperf.run(&[&run[..], &sets, &["--dry-run"]].concat());
-    let planned = planned.expect(0).stdout;
-    assert!(planned.contains("3 ConfigMap"), "{planned}");
+    running.wait().assert_exit_code(130);
+    let plan = kperf.run(&[&run[..], &sets, &["--dry-run"]].concat());
+    let plan = plan.assert_exit_code(0).stdout;
+    assert!(plan.contains("3 ConfigMap"), "{plan}");
 }
 
 #[test]
-fn each_file_is_run_as_what_it_is() {
+fn detects_format_of_each_workload_file() {
     let kperf = kperf!();
     let profile = example("profiles/nine-kinds.yaml");
     let density = example("workloads/kubevirt-density/kubevirt-density.yaml");
     let test = example("workloads/clusterloader2/config.yaml");
     let group = example("runner-groups/lists.yaml");
-    let rules = example("queries/api-server.yaml");
+    let queries = example("queries/api-server.yaml");
     kperf
-        .run(&["validate", &profile, &density, &test, &group, &rules])
-        .expect(0)
-        .says(&[
+        .run(&["validate", &profile, &density, &test, &group, &queries])
+        .assert_exit_code(0)
+        .assert_stderr_contains(&[
             "request entries",
             "a perfscale-load-generator workload",
             "a ClusterLoader2 test config",
@@ -100,22 +117,27 @@ fn each_file_is_run_as_what_it_is() {
             "Prometheus queries",
         ]);
     // A dry run needs no cluster.
-    let ran = kperf.run(&["run", &density, &test, "--dry-run"]).expect(0);
+    let output = kperf
+        .run(&["run", &density, &test, "--dry-run"])
+        .assert_exit_code(0);
     for kind in ["VirtualMachineInstance", "Deployment"] {
-        assert!(ran.stdout.contains(kind), "{}", ran.stdout);
+        assert!(output.stdout.contains(kind), "{}", output.stdout);
     }
-    refused(&kperf, &group, "rg run --runnergroup");
-    refused(&kperf, &rules, "audit --queries");
+    assert_run_rejected(&kperf, &group, "rg run --runnergroup");
+    assert_run_rejected(&kperf, &queries, "audit --queries");
 }
 
-fn refused(kperf: &Kperf, file: &str, words: &str) {
-    kperf.run(&["run", file, "--sim"]).expect(2).says(&[words]);
+fn assert_run_rejected(kperf: &Kperf, file: &str, expected: &str) {
+    kperf
+        .run(&["run", file, "--sim"])
+        .assert_exit_code(2)
+        .assert_stderr_contains(&[expected]);
 }
 
 #[test]
-fn a_file_that_nobody_knows_is_told_what_comes_next_to_it() {
+fn unrecognised_file_suggests_closest_format() {
     let kperf = kperf!();
-    for (text, words) in [
+    for (text, expected) in [
         ("apiVersion: v1\nkind: Pod\n", "is a Kubernetes manifest"),
         ("count: 5\nname: x\n", "also needs `object`"),
         ("hello: world\n", "expected `specs` (load profile)"),
@@ -126,15 +148,15 @@ fn a_file_that_nobody_knows_is_told_what_comes_next_to_it() {
         ("CL2_QPS: 5\nNODES: 3\n", "--variables unknown.yaml"),
     ] {
         kperf.write("unknown.yaml", text);
-        refused(&kperf, "unknown.yaml", words);
+        assert_run_rejected(&kperf, "unknown.yaml", expected);
     }
 }
 
 /// Writes a kube-burner job that creates two ConfigMaps in each of two iterations.
-fn job(kperf: &Kperf, hooks: &str) {
+fn write_job(kperf: &Kperf, extra_keys: &str) {
     let job = "jobs:\n- name: j\n  qps: 50\n  burst: 50\n  namespace: j\n  jobIterations: 2\n  \
                objects: [{objectTemplate: cm.yml, replicas: 2}]\n  ";
-    kperf.write("job.yml", &format!("{job}{hooks}"));
+    kperf.write("job.yml", &format!("{job}{extra_keys}"));
     kperf.write(
         "cm.yml",
         "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: 'c-{{.Iteration}}-{{.Replica}}'}\n",
@@ -143,48 +165,56 @@ fn job(kperf: &Kperf, hooks: &str) {
 
 /// kube-burner rejects duplicate keys in its configuration. In an object template, apimachinery uses the last value.
 #[test]
-fn keys_that_stand_twice_are_read_as_kube_burner_reads_them() {
+fn handles_duplicate_keys_like_kube_burner() {
     let kperf = kperf!();
-    job(&kperf, "qps: 7\n");
-    let validated = |code: i32, words: &str| {
-        let ran = kperf.run(&["validate", "job.yml"]).expect(code);
-        let said = if code == 0 { &ran.stdout } else { &ran.stderr };
-        assert!(said.contains(words), "{ran:?}");
+    write_job(&kperf, "qps: 7\n");
+    let assert_validate = |code: i32, expected: &str| {
+        let output = kperf.run(&["validate", "job.yml"]).assert_exit_code(code);
+        let message = if code == 0 {
+            &output.stdout
+        } else {
+            &output.stderr
+        };
+        assert!(message.contains(expected), "{output:?}");
     };
-    validated(
+    assert_validate(
         2,
         "job.yml: line 8, column 3: jobs[0]: duplicate key \"qps\"",
     );
-    job(&kperf, "");
+    write_job(&kperf, "");
     kperf.write(
         "cm.yml",
         "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: c\n  name: 'c-{{.Iteration}}-{{.Replica}}'\n",
     );
-    validated(
+    assert_validate(
         0,
         "cm.yml, when rendered: line 5, column 3: metadata: duplicate key \"name\"; the last value is used",
     );
 }
 
 #[test]
-fn hooks_run_what_the_user_allows_and_watchers_watch() {
+fn runs_kube_burner_watchers_and_only_allowed_hooks() {
     let kperf = kperf!();
-    job(
+    write_job(
         &kperf,
         "watchers: [{kind: ConfigMap, replicas: 3}, {kind: Nothing}]\n  hooks:\n  \
          - {when: onEachIteration, cmd: [sh, -c, echo again >>iterations]}\n  \
          - {when: beforeJobExecution, background: true, cmd: [touch, background]}\n  \
          - {when: afterJobExecution, cmd: [rm, job.yml]}\n",
     );
-    let words = [
+    let args = [
         "run", "job.yml", "--sim", "--allow", "touch", "--allow", "sh",
     ];
-    let dry = kperf.run(&[&words[..], &["--dry-run"]].concat()).expect(0);
+    let dry_run = kperf
+        .run(&[&args[..], &["--dry-run"]].concat())
+        .assert_exit_code(0);
     let line = "run the afterJobExecution hook `rm job.yml` if --allow permits it";
-    assert!(dry.stdout.contains(line), "{}", dry.stdout);
+    assert!(dry_run.stdout.contains(line), "{}", dry_run.stdout);
     let output = ["--output", "json=r.json"];
     // The run fails, because it skipped a hook that the file specifies.
-    let _ = kperf.run(&[&words[..], &output].concat()).expect(3);
+    let _ = kperf
+        .run(&[&args[..], &output].concat())
+        .assert_exit_code(3);
     assert_eq!(
         fs::read_to_string(kperf.path("iterations")).unwrap(),
         "again\nagain\n"
@@ -207,22 +237,22 @@ fn hooks_run_what_the_user_allows_and_watchers_watch() {
 }
 
 #[test]
-fn a_hook_that_fails_is_a_problem() {
+fn failed_hook_fails_the_run() {
     let kperf = kperf!();
-    job(
+    write_job(
         &kperf,
         "hooks: [{when: beforeJobExecution, cmd: [sh, -c, echo no such luck; exit 3]}]\n",
     );
-    let ran = kperf.run(&["run", "job.yml", "--sim", "--allow", "sh"]);
-    let ran = ran.expect(3);
+    let output = kperf.run(&["run", "job.yml", "--sim", "--allow", "sh"]);
+    let output = output.assert_exit_code(3);
     let line = "exited with code 3: no such luck";
-    assert!(ran.stdout.contains(line), "{}", ran.stdout);
+    assert!(output.stdout.contains(line), "{}", output.stdout);
 }
 
 /// kube-burner also continues. Each job ends when one watch sees its pod running, and the watch that measures latency
 /// may lag behind that watch.
 #[test]
-fn a_threshold_that_is_missed_ends_no_job() {
+fn failed_threshold_does_not_stop_later_jobs() {
     let kperf = kperf!();
     let pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: 'p-{{.Iteration}}'}\nspec: {containers: [{name: c, image: i}]}\n";
     kperf.write("pod.yml", pod);
@@ -231,16 +261,16 @@ fn a_threshold_that_is_missed_ends_no_job() {
             "- {{name: {name}, namespace: {name}, jobIterations: 1, objects: [{{objectTemplate: pod.yml, replicas: 1}}]}}\n"
         )
     };
-    let limit = "{conditionType: Ready, metric: P99, threshold: 1ns}";
-    let measured =
-        format!("global: {{measurements: [{{name: podLatency, thresholds: [{limit}]}}]}}\n");
+    let threshold = "{conditionType: Ready, metric: P99, threshold: 1ns}";
+    let measurements =
+        format!("global: {{measurements: [{{name: podLatency, thresholds: [{threshold}]}}]}}\n");
     kperf.write(
         "jobs.yml",
-        &format!("{measured}jobs:\n{}{}", job("one"), job("two")),
+        &format!("{measurements}jobs:\n{}{}", job("one"), job("two")),
     );
     let _ = kperf
         .run(&["run", "jobs.yml", "--sim", "--output", "json=r.json"])
-        .expect(3);
+        .assert_exit_code(3);
     let report = kperf.json("r.json");
     let findings = report["findings"].to_string();
     assert!(findings.contains("above its threshold"), "{findings}");
@@ -255,29 +285,29 @@ fn a_threshold_that_is_missed_ends_no_job() {
 }
 
 #[test]
-fn a_pipe_is_not_taken_for_an_empty_file() {
+fn rejects_named_pipe_as_input_file() {
     let kperf = kperf!();
-    let made = std::process::Command::new("mkfifo")
+    let status = std::process::Command::new("mkfifo")
         .arg(kperf.path("pipe"))
         .status();
-    assert!(made.unwrap().success());
+    assert!(status.unwrap().success());
     for command in ["run", "validate"] {
         kperf
             .run(&[command, "pipe"])
-            .expect(2)
-            .says(&["is a pipe", "write it to a file"]);
+            .assert_exit_code(2)
+            .assert_stderr_contains(&["is a pipe", "write it to a file"]);
     }
 }
 
 #[test]
-fn files_after_one_another_have_results_of_their_own() {
+fn multiple_files_write_separate_reports() {
     let kperf = kperf!();
-    job(&kperf, "");
-    let limit = "{metric: P99, conditionType: Ready, threshold: 1ns}";
+    write_job(&kperf, "");
+    let threshold = "{metric: P99, conditionType: Ready, threshold: 1ns}";
     kperf.write(
         "limit.yml",
         &format!(
-            "global: {{measurements: [{{name: podLatency, thresholds: [{limit}]}}]}}\n\
+            "global: {{measurements: [{{name: podLatency, thresholds: [{threshold}]}}]}}\n\
              jobs: [{{name: p, qps: 50, burst: 50, namespace: p, jobIterations: 1, \
              objects: [{{objectTemplate: pod.yml, replicas: 1}}]}}]\n"
         ),
@@ -287,14 +317,14 @@ fn files_after_one_another_have_results_of_their_own() {
     let output = ["--sim", "--output", "json=out/r.json"];
     let _ = kperf
         .run(&[&["run", "limit.yml", "job.yml"], &output[..]].concat())
-        .expect(3);
+        .assert_exit_code(3);
     for name in ["out/r-1-limit.json", "out/r-2-job.json"] {
         assert!(kperf.json(name)["run_id"].is_string(), "{name}");
     }
 }
 
 #[test]
-fn an_interrupt_ends_all_files_of_a_command() {
+fn interrupt_skips_remaining_files() {
     let kperf = kperf!();
     let list = "{shares: 1, staleList: {version: v1, resource: pods}}";
     for name in ["first.yaml", "second.yaml"] {
@@ -303,14 +333,14 @@ fn an_interrupt_ends_all_files_of_a_command() {
     }
     let mut program = kperf.start_load(&["run", "first.yaml", "second.yaml", "--sim"]);
     program.interrupt();
-    let ended = program.end().expect(130);
-    assert!(!ended.stderr.contains("second.yaml"), "{}", ended.stderr);
+    let output = program.wait().assert_exit_code(130);
+    assert!(!output.stderr.contains("second.yaml"), "{}", output.stderr);
 }
 
 /// ClusterLoader2 resolves paths that start with `/` against the test's directory, and its tests share modules through
 /// `../`.
 #[test]
-fn a_test_of_clusterloader2_finds_its_modules() {
+fn resolves_clusterloader2_module_and_template_paths() {
     let kperf = kperf!();
     kperf.write(
         "tests/mine/config.yaml",
@@ -329,12 +359,12 @@ fn a_test_of_clusterloader2_finds_its_modules() {
     );
     kperf
         .run(&["run", "tests/mine/config.yaml", "--sim", "nodes=2,pods=0"])
-        .expect(0);
+        .assert_exit_code(0);
 }
 
 /// Paths in a suite are relative to ClusterLoader2's working directory, which is a parent of the suite's directory.
 #[test]
-fn a_suite_of_clusterloader2_runs_its_tests_with_their_overrides() {
+fn clusterloader2_suite_applies_overrides_per_test() {
     let kperf = kperf!();
     kperf.write(
         "tests/config.yaml",
@@ -355,22 +385,24 @@ fn a_suite_of_clusterloader2_runs_its_tests_with_their_overrides() {
          - identifier: many\n  configPath: tests/config.yaml\n  overridePaths: [tests/few.yaml, tests/many.yaml]\n",
     );
     let run = ["run", "tests/suites/all.yaml"];
-    let ran = kperf.run(&[&run[..], &["--dry-run"]].concat()).expect(0);
+    let output = kperf
+        .run(&[&run[..], &["--dry-run"]].concat())
+        .assert_exit_code(0);
     for part in ["few:", "2 Pod", "many:", "7 Pod"] {
-        let all = format!("{}{}", ran.stdout, ran.stderr);
-        assert!(all.contains(part), "{part}: {all}");
+        let combined = format!("{}{}", output.stdout, output.stderr);
+        assert!(combined.contains(part), "{part}: {combined}");
     }
     kperf
         .run(&["validate", run[1]])
-        .expect(0)
-        .says(&["a suite of 2 tests"]);
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["a suite of 2 tests"]);
 
     // The last override file wins, and an unsupported measurement is a skipped JUnit case.
-    let words = ["run", "tests/config.yaml", "--variables", "tests/many.yaml"];
-    let more = ["--testoverrides", "tests/few.yaml", "--sim", "--output"];
+    let args = ["run", "tests/config.yaml", "--variables", "tests/many.yaml"];
+    let extra_args = ["--testoverrides", "tests/few.yaml", "--sim", "--output"];
     let _ = kperf
-        .run(&[&words[..], &more, &["junit=junit.xml"]].concat())
-        .expect(0);
+        .run(&[&args[..], &extra_args, &["junit=junit.xml"]].concat())
+        .assert_exit_code(0);
     let junit = fs::read_to_string(kperf.path("junit.xml")).unwrap();
     let skipped = "<skipped message=\"DnsPropagation is not supported";
     assert!(junit.contains(skipped), "{junit}");
@@ -379,9 +411,9 @@ fn a_suite_of_clusterloader2_runs_its_tests_with_their_overrides() {
 /// A test may do everything that its templates specify, on any server: users need not work out grants for an existing
 /// test file.
 #[test]
-fn a_test_of_clusterloader2_needs_no_grants() {
+fn clusterloader2_test_needs_no_grants() {
     let kperf = kperf!();
-    let sim = kperf.sim(&["--objects", "nodes=3,pods=0"]);
+    let sim = kperf.start_sim(&["--objects", "nodes=3,pods=0"]);
     kperf.write(
         "config.yaml",
         "name: t\ntuningSets: [{name: q, qpsLoad: {qps: 50}}]\nsteps:\n\
@@ -399,14 +431,14 @@ fn a_test_of_clusterloader2_needs_no_grants() {
         "role.yaml",
         "apiVersion: rbac.authorization.k8s.io/v1\nkind: Role\nmetadata: {name: '{{.Name}}'}\nrules: []\n",
     );
-    let ran = kperf.run(&["run", "config.yaml", "--kubeconfig", sim.kubeconfig()]);
-    let run = ran.expect(0).run_id();
-    kperf.assert_clean(sim.kubeconfig(), Some(&run));
+    let output = kperf.run(&["run", "config.yaml", "--kubeconfig", sim.kubeconfig()]);
+    let run = output.assert_exit_code(0).run_id();
+    kperf.assert_no_leftovers(sim.kubeconfig(), Some(&run));
 }
 
 /// A ClusterLoader2 test can use programs and Prometheus only if the user provides them through flags.
 #[test]
-fn a_test_of_clusterloader2_needs_to_be_allowed_programs() {
+fn clusterloader2_exec_requires_allow_flag() {
     let kperf = kperf!();
     let steps = |program: &str| {
         format!(
@@ -418,22 +450,24 @@ fn a_test_of_clusterloader2_needs_to_be_allowed_programs() {
     };
     kperf.write("config.yaml", &steps("'true'"));
     let run = ["run", "config.yaml", "--sim", "--output", "junit=j.xml"];
-    let ran = kperf.run(&run).expect(3);
-    assert!(ran.stdout.contains("--allow true"), "{}", ran.stdout);
+    let output = kperf.run(&run).assert_exit_code(3);
+    assert!(output.stdout.contains("--allow true"), "{}", output.stdout);
     let _ = kperf
         .run(&[&run[..], &["--allow", "true"]].concat())
-        .expect(0);
+        .assert_exit_code(0);
     let junit = fs::read_to_string(kperf.path("j.xml")).unwrap();
     let skipped = "<skipped message=\"ContainerRestarts r requires Prometheus";
     assert!(junit.contains(skipped), "{junit}");
 
     // A dry run reports the missing prerequisites, and variables are expanded as in ClusterLoader2.
-    let ran = kperf.run(&[&run[..], &["--dry-run"]].concat()).expect(0);
+    let output = kperf
+        .run(&[&run[..], &["--dry-run"]].concat())
+        .assert_exit_code(0);
     for part in [
         "ContainerRestarts r requires Prometheus",
         "run `true` (requires --allow)",
     ] {
-        assert!(ran.stdout.contains(part), "{part}: {}", ran.stdout);
+        assert!(output.stdout.contains(part), "{part}: {}", output.stdout);
     }
     kperf.write(
         "config.yaml",
@@ -441,42 +475,46 @@ fn a_test_of_clusterloader2_needs_to_be_allowed_programs() {
     );
     let _ = kperf
         .run(&[&run[..], &["--allow", "test"]].concat())
-        .expect(0);
+        .assert_exit_code(0);
 
     kperf.write("config.yaml", &steps("'false'"));
-    let ran = kperf
+    let output = kperf
         .run(&[&run[..], &["--allow", "false"]].concat())
-        .expect(3);
-    assert!(ran.stdout.contains("failed: exit code 1"), "{}", ran.stdout);
+        .assert_exit_code(3);
+    assert!(
+        output.stdout.contains("failed: exit code 1"),
+        "{}",
+        output.stdout
+    );
 }
 
 /// A run must not pass if it skipped work that the test specifies.
 #[test]
-fn a_test_of_clusterloader2_never_passes_for_lack_of_work() {
+fn clusterloader2_test_fails_on_unsupported_workload_or_unmet_wait() {
     let kperf = kperf!();
     let step = |call: &str| format!("name: t\nsteps:\n- name: only\n  measurements:\n  - {call}\n");
     let network = "{Identifier: net, Method: NetworkPolicySoakMeasurement, Params: {action: start, duration: 10s}}";
     kperf.write("config.yaml", &step(network));
     let run = ["run", "config.yaml", "--sim", "nodes=5"];
-    let refused = kperf.run(&run).expect(2);
+    let rejected = kperf.run(&run).assert_exit_code(2);
     for part in [
         "NetworkPolicySoakMeasurement generates its own workload",
         "steps[0] (only)",
     ] {
-        assert!(refused.stdout.contains(part), "{part}: {refused:?}");
+        assert!(rejected.stdout.contains(part), "{part}: {rejected:?}");
     }
 
     let nodes = "{Identifier: down, Method: WaitForNodes, Params: \
                  {action: start, minDesiredNodeCount: 1, maxDesiredNodeCount: 3, timeout: 1s, refreshInterval: 1s}}";
     kperf.write("config.yaml", &step(nodes));
-    let ran = kperf.run(&run).expect(3);
-    let why = "ready and schedulable nodes: found 5, expected 1 to 3";
-    assert!(ran.stdout.contains(why), "{}", ran.stdout);
+    let output = kperf.run(&run).assert_exit_code(3);
+    let reason = "ready and schedulable nodes: found 5, expected 1 to 3";
+    assert!(output.stdout.contains(reason), "{}", output.stdout);
 }
 
 /// `skipSteps` matches ClusterLoader2's `--skip-steps`, and each measurement is a JUnit case, as in ClusterLoader2.
 #[test]
-fn steps_of_clusterloader2_are_left_out_and_measurements_are_cases() {
+fn skips_clusterloader2_steps_and_reports_measurements_in_junit() {
     let kperf = kperf!();
     kperf.write(
         "config.yaml",
@@ -486,7 +524,7 @@ fn steps_of_clusterloader2_are_left_out_and_measurements_are_cases() {
          \x20 - {method: Sleep, identifier: s, params: {duration: 10ms}}\n\
          \x20 - {method: WaitForRunningPods, identifier: p, params: {desiredPodCount: 9, timeout: 10ms}}\n",
     );
-    let words = [
+    let args = [
         "run",
         "config.yaml",
         "--sim",
@@ -495,12 +533,12 @@ fn steps_of_clusterloader2_are_left_out_and_measurements_are_cases() {
         "skipSteps=[\"send\"]",
     ];
     let _ = kperf
-        .run(&[&words[..], &["--output", "junit=j.xml"]].concat())
-        .expect(3);
+        .run(&[&args[..], &["--output", "junit=j.xml"]].concat())
+        .assert_exit_code(3);
     let junit = fs::read_to_string(kperf.path("j.xml")).unwrap();
     let case = |name: &str| {
-        let at = junit.find(&format!("[step: 01] wait {name}\""));
-        let case = &junit[at.unwrap_or_else(|| panic!("{name}: {junit}"))..];
+        let start = junit.find(&format!("[step: 01] wait {name}\""));
+        let case = &junit[start.unwrap_or_else(|| panic!("{name}: {junit}"))..];
         case[..case.find("</testcase>").unwrap()].to_owned()
     };
     assert!(!case("[00] - s").contains("<failure"), "{junit}");
@@ -512,7 +550,7 @@ fn steps_of_clusterloader2_are_left_out_and_measurements_are_cases() {
 
 /// Probe pods resolve cluster DNS names for the duration of the test, and their latency is read from Prometheus.
 #[test]
-fn probes_of_clusterloader2_need_a_prometheus() {
+fn clusterloader2_probes_require_prometheus() {
     let kperf = kperf!();
     let call = |method: &str, params: &str| {
         format!("  - {{method: {method}, identifier: x, params: {{{params}}}}}\n")
@@ -540,20 +578,24 @@ fn probes_of_clusterloader2_need_a_prometheus() {
         "--output",
         "json=r.json",
     ];
-    let ran = kperf.run(&run).expect(0);
+    let output = kperf.run(&run).assert_exit_code(0);
     for method in ["DnsLookupLatency", "NetworkProgrammingLatency"] {
-        let said = format!("{method} x requires Prometheus");
-        assert!(ran.stdout.contains(&said), "{said}: {}", ran.stdout);
+        let expected = format!("{method} x requires Prometheus");
+        assert!(
+            output.stdout.contains(&expected),
+            "{expected}: {}",
+            output.stdout
+        );
     }
-    let url = prometheus();
+    let url = start_prometheus();
     let _ = kperf
         .run(&[&run[..], &["--prometheus", &url]].concat())
-        .expect(0);
+        .assert_exit_code(0);
     let report = kperf.json("r.json");
     let documents = report["documents"].as_array().unwrap();
     let names: Vec<_> = documents
         .iter()
-        .map(|one| one["name"].as_str().unwrap())
+        .map(|document| document["name"].as_str().unwrap())
         .collect();
     assert_eq!(names, ["DnsLookupLatency", "NetworkProgrammingLatency"]);
 }
@@ -570,42 +612,42 @@ fn event(start_ms: u64, end_ms: u64, verb: &str, uri: &str) -> String {
 }
 
 #[test]
-fn an_audit_log_is_sent_at_its_own_times() {
+fn replays_audit_log_with_recorded_timing() {
     let kperf = kperf!();
     let list = "/api/v1/pods?limit=5&resourceVersion=77";
     let lines = (0..50).map(|n| event(n * 20, n * 20 + 3, "list", list));
     let watch = "/api/v1/pods?resourceVersion=77&timeoutSeconds=400&watch=true";
-    let more = [
+    let other_events = [
         event(100, 700, "watch", watch),
         event(900, 901, "create", "/api/v1/namespaces/ns-1/pods"),
     ];
     // Some shells start a file with a byte order mark.
-    let mark = std::iter::once("\u{feff}".to_owned());
-    let log: String = mark.chain(lines).chain(more).collect();
+    let bom = std::iter::once("\u{feff}".to_owned());
+    let log: String = bom.chain(lines).chain(other_events).collect();
     let mut compressed = GzEncoder::new(Vec::new(), Compression::default());
     compressed.write_all(log.as_bytes()).unwrap();
     let file = kperf.path("audit.log.gz");
     fs::write(&file, compressed.finish().unwrap()).unwrap();
     let file = file.to_str().unwrap();
 
-    let checked = kperf.run(&["validate", file]).expect(0);
-    checked.says(&["a Kubernetes audit log", "51 requests", "1 x write ("]);
+    let validated = kperf.run(&["validate", file]).assert_exit_code(0);
+    validated.assert_stderr_contains(&["a Kubernetes audit log", "51 requests", "1 x write ("]);
     let run = ["run", file, "--sim", "--output", "json=report.json"];
     kperf
         .run(&[&run[..], &["--rate", "10"]].concat())
-        .expect(2)
-        .says(&["--rate", "--speed"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["--rate", "--speed"]);
     kperf
         .run(&[&run[..], &["--speed", "0.5"]].concat())
-        .expect(0);
+        .assert_exit_code(0);
     let report = kperf.json("report.json");
     let phase = &report["phases"][0];
     let sent = |name: &str| {
         let series = phase["series"].as_array().unwrap();
-        let found = series
+        let matching = series
             .iter()
             .find(|series| series["name"].as_str().unwrap().starts_with(name));
-        found.map_or(0, |series| series["succeeded"].as_u64().unwrap())
+        matching.map_or(0, |series| series["succeeded"].as_u64().unwrap())
     };
     assert_eq!(sent("LIST /api/v1/pods"), 50, "{phase:#}");
     assert_eq!(sent("WATCH /api/v1/pods"), 1);
@@ -618,7 +660,7 @@ fn an_audit_log_is_sent_at_its_own_times() {
 }
 
 #[test]
-fn a_trace_is_sent_without_one_request_waiting_for_another() {
+fn trace_replay_is_not_blocked_by_long_watch() {
     let kperf = kperf!();
     let gets = (0..20).map(|n| format!("0.{:02} GET /api/v1/nodes/node-1\n", n + 10));
     let trace: String = ["0 GET /api/v1/pods?watch=true 1\n".to_owned()]
@@ -633,7 +675,7 @@ fn a_trace_is_sent_without_one_request_waiting_for_another() {
         "--output",
         "json=r.json",
     ];
-    kperf.run(&run).expect(0);
+    kperf.run(&run).assert_exit_code(0);
     let report = kperf.json("r.json");
     assert_eq!(report["overall"]["succeeded"], 21, "{report:#}");
     // With one client, all GET requests would have waited for the watch to end.
@@ -641,9 +683,9 @@ fn a_trace_is_sent_without_one_request_waiting_for_another() {
 }
 
 #[test]
-fn churn_replaces_what_it_deletes_and_nothing_else() {
+fn churn_recreates_only_deleted_objects() {
     let kperf = kperf!();
-    let server = kperf.sim(&[]);
+    let server = kperf.start_sim(&[]);
     let template = |kind: &str| {
         format!(
             "apiVersion: v1\nkind: {kind}\nmetadata: {{name: \"a-{{{{.Iteration}}}}\"}}\ndata: {{a: b}}\n"
@@ -665,10 +707,10 @@ fn churn_replaces_what_it_deletes_and_nothing_else() {
         "--kubeconfig",
         server.kubeconfig(),
     ];
-    let more = ["--output", "json=r.json"];
-    kperf.run(&[&run[..], &more].concat()).expect(0);
+    let output = ["--output", "json=r.json"];
+    kperf.run(&[&run[..], &output].concat()).assert_exit_code(0);
     let report = kperf.json("r.json");
-    assert_eq!(operations(&report, "create a"), 30, "{report:#}");
+    assert_eq!(succeeded_operations(&report, "create a"), 30, "{report:#}");
 
     let fewer = [
         "--set",
@@ -676,6 +718,8 @@ fn churn_replaces_what_it_deletes_and_nothing_else() {
         "--set",
         "jobs.0.churnConfig=null",
     ];
-    kperf.run(&[&run[..], &more, &fewer].concat()).expect(0);
-    assert_eq!(operations(&kperf.json("r.json"), "create a"), 2);
+    kperf
+        .run(&[&run[..], &output, &fewer].concat())
+        .assert_exit_code(0);
+    assert_eq!(succeeded_operations(&kperf.json("r.json"), "create a"), 2);
 }

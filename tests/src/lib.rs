@@ -10,26 +10,26 @@
     reason = "test support: any error here is a test failure"
 )]
 
-pub mod harm;
+pub mod attack_checks;
+mod cluster_cli;
 pub mod memory;
-pub mod promise;
+pub mod object_sets;
+pub mod public_interface;
 pub mod report;
 pub mod runner_group;
-pub mod sets;
-mod user;
 
 use std::{
     path::{Path, PathBuf},
     process::{Command, Stdio},
 };
 
+pub use cluster_cli::ClusterCli;
 pub use kperf_test_support::{
-    Port, Program, Pushgateway, Ran, eventually, folders::repository, plugin, signal, skip,
-    skip_without,
+    ChildProcess, Port, ProcessOutput, Pushgateway, dirs::repo_root, eventually, plugin,
+    send_signal, skip, skip_without,
 };
 use serde_json::Value;
 use tempfile::TempDir;
-pub use user::User;
 
 /// Creates a [`Kperf`] for the binary under test. Only usable in the integration tests of this crate.
 #[macro_export]
@@ -70,8 +70,8 @@ impl Kperf {
     /// Writes a file in the test directory and returns its path.
     pub fn write(&self, name: &str, text: &str) -> PathBuf {
         let path = self.path(name);
-        if let Some(folder) = path.parent() {
-            std::fs::create_dir_all(folder).expect("cannot create the parent directory");
+        if let Some(parent) = path.parent() {
+            std::fs::create_dir_all(parent).expect("cannot create the parent directory");
         }
         std::fs::write(&path, text).expect("cannot write the file");
         path
@@ -98,30 +98,30 @@ impl Kperf {
             .env_remove("KPERF_PROTECTED_CONTEXTS")
             .env_remove("RUST_LOG")
             .env("HOME", self.dir.path())
-            .env("KPERF_CACHE_DIR", compiled());
+            .env("KPERF_CACHE_DIR", plugin_cache_dir());
         command
     }
 
     /// Starts the binary without waiting for it.
     #[must_use]
     #[track_caller]
-    pub fn start(&self, arguments: &[&str]) -> Program {
-        Program::start(self.command(arguments))
+    pub fn start(&self, arguments: &[&str]) -> ChildProcess {
+        ChildProcess::start(self.command(arguments))
     }
 
     /// Runs the binary to completion.
     #[must_use]
     #[track_caller]
-    pub fn run(&self, arguments: &[&str]) -> Ran {
-        self.start(arguments).end()
+    pub fn run(&self, arguments: &[&str]) -> ProcessOutput {
+        self.start(arguments).wait()
     }
 
     /// Starts a run and waits until it reports its first interval, which shows that load is being sent.
     #[must_use]
     #[track_caller]
-    pub fn start_load(&self, arguments: &[&str]) -> Program {
+    pub fn start_load(&self, arguments: &[&str]) -> ChildProcess {
         let mut program = self.start(arguments);
-        program.until_line("the first progress interval", |line| {
+        program.wait_for_stderr_line("the first progress interval", |line| {
             line.starts_with("load ")
         });
         program
@@ -130,12 +130,13 @@ impl Kperf {
     /// Starts `kperf-host sim` on a free port.
     #[must_use]
     #[track_caller]
-    pub fn sim(&self, arguments: &[&str]) -> SimServer {
+    pub fn start_sim(&self, arguments: &[&str]) -> SimServer {
         let kubeconfig = self.path("sim.kubeconfig");
         let mut command = self.command(&["sim", "--listen", "127.0.0.1:0", "--kubeconfig"]);
         command.arg(&kubeconfig).args(arguments);
-        let mut program = Program::start(command);
-        let line = program.until_line("the simulator's URL", |line| line.contains("http"));
+        let mut program = ChildProcess::start(command);
+        let line =
+            program.wait_for_stderr_line("the simulator's URL", |line| line.contains("http"));
         let url = line
             .split_whitespace()
             .find(|word| word.starts_with("http"));
@@ -152,21 +153,21 @@ impl Kperf {
     /// Asserts that `cleanup` finds no leftover namespace of any run and, if `run` is given, no object of any kind from
     /// that run.
     #[track_caller]
-    pub fn assert_clean(&self, kubeconfig: &str, run: Option<&str>) {
+    pub fn assert_no_leftovers(&self, kubeconfig: &str, run: Option<&str>) {
         let listed = self
             .run(&["cleanup", "--list", "--kubeconfig", kubeconfig])
-            .expect(0);
+            .assert_exit_code(0);
         assert_eq!(listed.stdout, "", "found leftover objects");
         if let Some(run) = run {
             self.run(&["cleanup", "--run", run, "--kubeconfig", kubeconfig])
-                .expect(0)
-                .says(&["no leftover objects found"]);
+                .assert_exit_code(0)
+                .assert_stderr_contains(&["no leftover objects found"]);
         }
     }
 
     /// Copies the `kubevirt-density` example into the test directory, applying `edit` to the workload file.
-    pub fn density(&self, change: impl Fn(String) -> String) -> PathBuf {
-        let example = repository().join("examples/workloads/kubevirt-density");
+    pub fn write_density_workload(&self, edit: impl Fn(String) -> String) -> PathBuf {
+        let example = repo_root().join("examples/workloads/kubevirt-density");
         let read =
             |path: &Path| std::fs::read_to_string(path).expect("cannot read the example file");
         self.write(
@@ -175,7 +176,7 @@ impl Kperf {
         );
         self.write(
             "density.yaml",
-            &change(read(&example.join("kubevirt-density.yaml"))),
+            &edit(read(&example.join("kubevirt-density.yaml"))),
         )
     }
 }
@@ -183,23 +184,23 @@ impl Kperf {
 /// Writes a `kperf-host` wrapper script that stands in for the runner image on a kubelet that runs pods as local
 /// processes. The script runs the binary under test and caches compiled plugins, as a cache volume would.
 #[must_use]
-pub fn image(folder: &Path, under_test: &str) -> PathBuf {
+pub fn write_runner_wrapper(dir: &Path, binary: &str) -> PathBuf {
     use std::os::unix::fs::PermissionsExt as _;
-    let program = folder.join("kperf-host");
+    let path = dir.join("kperf-host");
     let script = format!(
-        "#!/bin/sh\nexport KPERF_CACHE_DIR={}\nexec {under_test} \"$@\"\n",
-        compiled().display(),
+        "#!/bin/sh\nexport KPERF_CACHE_DIR={}\nexec {binary} \"$@\"\n",
+        plugin_cache_dir().display(),
     );
-    std::fs::write(&program, script).expect("cannot write the wrapper script");
-    let may_run = std::fs::Permissions::from_mode(0o755);
-    std::fs::set_permissions(&program, may_run).expect("cannot make the wrapper script executable");
-    program
+    std::fs::write(&path, script).expect("cannot write the wrapper script");
+    let executable = std::fs::Permissions::from_mode(0o755);
+    std::fs::set_permissions(&path, executable).expect("cannot make the wrapper script executable");
+    path
 }
 
 /// A running simulator, which is killed on drop.
 #[derive(Debug)]
 pub struct SimServer {
-    program: Program,
+    program: ChildProcess,
     pub url: String,
     /// The path of a kubeconfig for the simulator.
     pub kubeconfig: PathBuf,
@@ -221,6 +222,6 @@ impl SimServer {
 
 /// The compiled plugin cache that all tests of a build share.
 #[must_use]
-pub fn compiled() -> PathBuf {
-    kperf_test_support::folders::target().join("test-cache")
+pub fn plugin_cache_dir() -> PathBuf {
+    kperf_test_support::dirs::target_dir().join("test-cache")
 }

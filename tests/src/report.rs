@@ -4,20 +4,20 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::repository;
+use crate::repo_root;
 
 /// Asserts that a report conforms to the current report schema.
 #[track_caller]
-pub fn validate(report: &Value) {
-    validate_by(
-        &repository().join("sdk/report/report-v1.schema.json"),
+pub fn assert_matches_schema(report: &Value) {
+    assert_matches_schema_file(
+        &repo_root().join("sdk/report/report-v1.schema.json"),
         report,
     );
 }
 
 /// Asserts that a report conforms to the schema in the given file.
 #[track_caller]
-pub fn validate_by(schema: &Path, report: &Value) {
+pub fn assert_matches_schema_file(schema: &Path, report: &Value) {
     let schema = std::fs::read_to_string(schema).expect("cannot read the schema");
     let schema: Value = serde_json::from_str(&schema).expect("the schema is not valid JSON");
     let (mut schemas, mut compiler) = (boon::Schemas::new(), boon::Compiler::new());
@@ -36,9 +36,11 @@ pub fn validate_by(schema: &Path, report: &Value) {
 #[must_use]
 #[track_caller]
 pub fn distribution<'a>(report: &'a Value, name: &str) -> &'a Value {
-    let all = report["distributions"].as_array().expect("distributions");
-    let found = all.iter().find(|d| d["name"] == name);
-    found.unwrap_or_else(|| panic!("no distribution {name} in {all:#?}"))
+    let distributions = report["distributions"].as_array().expect("distributions");
+    let found = distributions
+        .iter()
+        .find(|distribution| distribution["name"] == name);
+    found.unwrap_or_else(|| panic!("no distribution {name} in {distributions:#?}"))
 }
 
 /// Returns the value of the metric with the given name and labels. Names may contain hyphens, as in thresholds.
@@ -60,8 +62,11 @@ pub fn metric(report: &Value, name: &str, labels: &[(&str, &str)]) -> Option<f64
 /// Returns all metrics with the given name.
 #[must_use]
 pub fn metrics<'a>(report: &'a Value, name: &str) -> Vec<&'a Value> {
-    let all = report["metrics"].as_array().expect("metrics");
-    all.iter().filter(|metric| metric["name"] == name).collect()
+    let metrics = report["metrics"].as_array().expect("metrics");
+    metrics
+        .iter()
+        .filter(|metric| metric["name"] == name)
+        .collect()
 }
 
 /// Returns the message of the first finding with the given code.

@@ -5,37 +5,36 @@ use std::{fs, path::PathBuf};
 use serde_json::Value;
 
 use crate::{
-    Kperf, plugin,
+    Kperf, plugin, repo_root,
     report::{metric, metrics},
-    repository,
 };
 
 /// Copies the example that mixes kperf requests with a third-party generator into the test directory, applying `edit`.
-pub fn mixed(kperf: &Kperf, change: impl Fn(String) -> String) -> PathBuf {
-    let example = repository().join("examples/runner-groups/mixed.yaml");
+pub fn write_mixed_example(kperf: &Kperf, edit: impl Fn(String) -> String) -> PathBuf {
+    let example = repo_root().join("examples/runner-groups/mixed.yaml");
     let text = fs::read_to_string(example).unwrap();
     let path = "../plugin-third-party/target/wasm32-wasip2/release/hot_configmaps.wasm";
     assert!(text.contains(path));
     let text = text.replace(path, plugin::hot_configmaps().to_str().unwrap());
-    kperf.write("mixed.yaml", &change(text))
+    kperf.write("mixed.yaml", &edit(text))
 }
 
 /// Asserts that a merged report has each runner's start offset from the earliest runner, and the start skew.
 #[track_caller]
-pub fn starts(report: &Value, runners: usize) {
+pub fn assert_start_offsets(report: &Value, runner_count: usize) {
     let offsets: Vec<f64> = metrics(report, "runner_start_offset")
         .iter()
         .map(|metric| metric["value"].as_f64().unwrap())
         .collect();
-    assert_eq!(offsets.len(), runners, "{:#}", report["metrics"]);
+    assert_eq!(offsets.len(), runner_count, "{:#}", report["metrics"]);
     assert!(offsets.contains(&0.0), "{offsets:?}");
     assert!(metric(report, "start_skew", &[]).is_some(), "{report:#}");
 }
 
 /// A runner that runs as a local process.
 #[derive(Debug)]
-pub struct Runner {
-    pub id: u32,
+pub struct RunnerProcess {
+    pub pid: u32,
     /// The runner's name in its group (`--name`).
     pub name: String,
     /// The store through which the runners coordinate (`--store`).
@@ -44,28 +43,28 @@ pub struct Runner {
 
 /// Finds the runner processes whose name starts with `name_prefix`.
 #[must_use]
-pub fn runners(begin: &str) -> Vec<Runner> {
-    let mut found = Vec::new();
+pub fn find_runner_processes(name_prefix: &str) -> Vec<RunnerProcess> {
+    let mut runners = Vec::new();
     for entry in fs::read_dir("/proc").unwrap().flatten() {
-        let Some(id) = entry.file_name().to_str().and_then(|id| id.parse().ok()) else {
+        let Some(pid) = entry.file_name().to_str().and_then(|pid| pid.parse().ok()) else {
             continue;
         };
-        let Ok(line) = fs::read(entry.path().join("cmdline")) else {
+        let Ok(cmdline) = fs::read(entry.path().join("cmdline")) else {
             continue;
         };
-        let words: Vec<String> = line
+        let args: Vec<String> = cmdline
             .split(|byte| *byte == 0)
-            .map(|word| String::from_utf8_lossy(word).into_owned())
+            .map(|arg| String::from_utf8_lossy(arg).into_owned())
             .collect();
-        let is_runner = words.windows(2).any(|pair| pair == ["runner", "pod"]);
+        let is_runner = args.windows(2).any(|pair| pair == ["runner", "pod"]);
         let flag = |flag: &str| {
-            let found = words.windows(2).find(|pair| pair[0] == flag);
-            found.map(|pair| pair[1].clone()).unwrap_or_default()
+            let pair = args.windows(2).find(|pair| pair[0] == flag);
+            pair.map(|pair| pair[1].clone()).unwrap_or_default()
         };
         let (name, store) = (flag("--name"), flag("--store"));
-        if is_runner && name.starts_with(begin) {
-            found.push(Runner { id, name, store });
+        if is_runner && name.starts_with(name_prefix) {
+            runners.push(RunnerProcess { pid, name, store });
         }
     }
-    found
+    runners
 }

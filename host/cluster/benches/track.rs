@@ -17,42 +17,42 @@ use std::{
     time::Duration,
 };
 
-use kperf_cluster::track::{Check, Ledger, Milestone, Op, TrackOptions, TrackSpec};
+use kperf_cluster::track::{Check, Milestone, ObjectStore, Op, TrackOptions, TrackSpec};
 use kube::core::{ApiResource, GroupVersionKind};
 use nix::time::{ClockId, clock_gettime};
 use serde_json::{Value, json};
 
 const OBJECTS: usize = 10_000;
-const BAR_US_PER_EVENT: f64 = 10.0;
-const BAR_BYTES_PER_OBJECT: f64 = 1024.0;
+const BUDGET_US_PER_EVENT: f64 = 10.0;
+const BUDGET_BYTES_PER_OBJECT: f64 = 1024.0;
 
 /// Wraps the system allocator and counts the bytes in use.
-struct Counting;
+struct CountingAllocator;
 
-static IN_USE: AtomicUsize = AtomicUsize::new(0);
+static BYTES_IN_USE: AtomicUsize = AtomicUsize::new(0);
 
 #[allow(
     unsafe_code,
     reason = "GlobalAlloc is an unsafe trait; this implementation only counts and delegates"
 )]
-unsafe impl GlobalAlloc for Counting {
+unsafe impl GlobalAlloc for CountingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        IN_USE.fetch_add(layout.size(), Ordering::Relaxed);
+        BYTES_IN_USE.fetch_add(layout.size(), Ordering::Relaxed);
         // SAFETY: the caller upholds the contract of `GlobalAlloc::alloc`.
         unsafe { System.alloc(layout) }
     }
 
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
-        IN_USE.fetch_sub(layout.size(), Ordering::Relaxed);
+        BYTES_IN_USE.fetch_sub(layout.size(), Ordering::Relaxed);
         // SAFETY: the caller upholds the contract of `GlobalAlloc::dealloc`.
         unsafe { System.dealloc(pointer, layout) }
     }
 }
 
 #[global_allocator]
-static ALLOCATOR: Counting = Counting;
+static ALLOCATOR: CountingAllocator = CountingAllocator;
 
-fn cpu() -> Duration {
+fn thread_cpu_time() -> Duration {
     clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID)
         .map(Duration::from)
         .expect("cannot read the thread CPU clock")
@@ -87,12 +87,18 @@ fn metadata(kind: &str, i: usize, version: usize, managers: usize) -> Value {
 
 /// Builds a pod at a lifecycle stage: created, scheduled, running or being deleted.
 fn pod(i: usize, stage: usize, version: usize) -> Value {
-    let yes = |at: usize| if stage >= at { "True" } else { "False" };
+    let status_from = |first_stage: usize| {
+        if stage >= first_stage {
+            "True"
+        } else {
+            "False"
+        }
+    };
     json!({
         "apiVersion": "v1", "kind": "Pod", "metadata": metadata("web", i, version, 2),
         "spec": {"containers": [{"image": "registry.example.com/team/web:1.27.3", "imagePullPolicy": "IfNotPresent", "name": "main", "resources": {"requests": {"cpu": "100m", "memory": "64Mi"}}, "volumeMounts": [{"mountPath": "/var/run/secrets/kubernetes.io/serviceaccount", "name": "kube-api-access", "readOnly": true}]}],
             "nodeName": format!("node-{}", i % 100), "restartPolicy": "Always", "schedulerName": "default-scheduler", "terminationGracePeriodSeconds": 30},
-        "status": {"conditions": [condition("PodReadyToStartContainers", yes(2)), condition("Initialized", "True"), condition("Ready", yes(2)), condition("ContainersReady", yes(2)), condition("PodScheduled", yes(1))],
+        "status": {"conditions": [condition("PodReadyToStartContainers", status_from(2)), condition("Initialized", "True"), condition("Ready", status_from(2)), condition("ContainersReady", status_from(2)), condition("PodScheduled", status_from(1))],
             "hostIP": "10.0.0.1", "phase": if stage >= 2 { "Running" } else { "Pending" }, "podIP": "10.1.2.3", "qosClass": "Burstable", "startTime": "2026-01-02T03:04:05Z"},
     })
 }
@@ -121,7 +127,7 @@ fn milestone(name: &str, checks: Vec<Check>, api_time: &str) -> Milestone {
     }
 }
 
-fn gone() -> Milestone {
+fn deleted_milestone() -> Milestone {
     Milestone {
         name: "gone".into(),
         deleted: true,
@@ -129,25 +135,25 @@ fn gone() -> Milestone {
     }
 }
 
-fn pods() -> TrackSpec {
+fn pod_track_spec() -> TrackSpec {
     let kind = GroupVersionKind::gvk("", "v1", "Pod");
     let mut spec = TrackSpec::new("pods", ApiResource::from_gvk(&kind), true);
-    let is_true = |name: &str| {
+    let condition_milestone = |name: &str| {
         let path = format!("/status/conditions/[type={name}]/");
         let check = Check::new(format!("{path}status"), Op::Equals, "True");
         milestone(name, vec![check], &format!("{path}lastTransitionTime"))
     };
     spec.milestones = vec![
         milestone("created", vec![], "/metadata/creationTimestamp"),
-        is_true("PodScheduled"),
-        is_true("Ready"),
-        gone(),
+        condition_milestone("PodScheduled"),
+        condition_milestone("Ready"),
+        deleted_milestone(),
     ];
     spec.capture = vec!["/spec/nodeName".into()];
     spec
 }
 
-fn vmis() -> TrackSpec {
+fn vmi_track_spec() -> TrackSpec {
     let kind = GroupVersionKind::gvk("kubevirt.io", "v1", "VirtualMachineInstance");
     let mut spec = TrackSpec::new("vmis", ApiResource::from_gvk(&kind), true);
     let phase = |phases: &[&str]| {
@@ -164,20 +170,25 @@ fn vmis() -> TrackSpec {
         milestone("created", vec![], "/metadata/creationTimestamp"),
         phase(&["Scheduled", "Running"]),
         phase(&["Running"]),
-        gone(),
+        deleted_milestone(),
     ];
     spec.capture = vec!["/status/nodeName".into()];
     spec
 }
 
 fn main() {
-    for (what, spec, object) in [
-        ("pods", pods(), pod as fn(usize, usize, usize) -> Value),
-        ("virtual machine instances", vmis(), vmi),
+    for (label, spec, object) in [
+        (
+            "pods",
+            pod_track_spec(),
+            pod as fn(usize, usize, usize) -> Value,
+        ),
+        ("virtual machine instances", vmi_track_spec(), vmi),
     ] {
-        let mut ledger = Ledger::new(&spec, &TrackOptions::default()).expect("invalid track spec");
-        let before = IN_USE.load(Ordering::Relaxed);
-        let (mut spent, mut bytes, mut events) = (Duration::ZERO, 0, 0);
+        let mut ledger =
+            ObjectStore::new(&spec, &TrackOptions::default()).expect("invalid track spec");
+        let before = BYTES_IN_USE.load(Ordering::Relaxed);
+        let (mut cpu_time, mut bytes, mut events) = (Duration::ZERO, 0, 0);
         for (stage, kind) in ["ADDED", "MODIFIED", "MODIFIED", "DELETED"]
             .iter()
             .enumerate()
@@ -190,26 +201,26 @@ fn main() {
                         format!("{{\"type\":\"{kind}\",\"object\":{object}}}").into_bytes()
                     })
                     .collect();
-                let begin = cpu();
+                let start = thread_cpu_time();
                 for line in &lines {
-                    ledger.event(line, 1).expect("invalid watch event");
+                    ledger.apply_event(line, 1).expect("invalid watch event");
                 }
-                spent += cpu().saturating_sub(begin);
+                cpu_time += thread_cpu_time().saturating_sub(start);
                 bytes += lines.iter().map(Vec::len).sum::<usize>();
                 events += lines.len();
             }
         }
-        let heap = IN_USE.load(Ordering::Relaxed).saturating_sub(before);
+        let heap = BYTES_IN_USE.load(Ordering::Relaxed).saturating_sub(before);
         let counts = ledger.counts();
         assert_eq!(counts.reached, [OBJECTS as u64; 4]);
-        let us = spent.as_secs_f64() * 1e6 / events as f64;
+        let us = cpu_time.as_secs_f64() * 1e6 / events as f64;
         let per_object = heap as f64 / OBJECTS as f64;
         println!(
-            "{what}: {events} events of {} bytes, {OBJECTS} objects x 4 milestones: {us:.2} us CPU per event ({:.2} of the budget of {BAR_US_PER_EVENT} us, {:.0} MB/s), {per_object:.0} bytes per object ({:.2} of the budget of {BAR_BYTES_PER_OBJECT})",
+            "{label}: {events} events of {} bytes, {OBJECTS} objects x 4 milestones: {us:.2} us CPU per event ({:.2} of the budget of {BUDGET_US_PER_EVENT} us, {:.0} MB/s), {per_object:.0} bytes per object ({:.2} of the budget of {BUDGET_BYTES_PER_OBJECT})",
             bytes / events,
-            us / BAR_US_PER_EVENT,
-            bytes as f64 / 1e6 / spent.as_secs_f64(),
-            per_object / BAR_BYTES_PER_OBJECT,
+            us / BUDGET_US_PER_EVENT,
+            bytes as f64 / 1e6 / cpu_time.as_secs_f64(),
+            per_object / BUDGET_BYTES_PER_OBJECT,
         );
     }
 }

@@ -2,7 +2,7 @@
 
 pub mod gate;
 pub mod grant;
-pub(crate) mod guarded;
+pub mod permissions;
 pub mod policy;
-pub mod rights;
-pub(crate) mod run;
+pub(crate) mod protected_metadata;
+pub(crate) mod run_id;

@@ -2,43 +2,43 @@
 //!
 //! This layer does not check grants or retry requests; [`crate::session`] does. [`Code`] lists the possible errors.
 
+pub mod chunked_payload;
 pub(crate) mod client;
-mod clock;
-mod deletion;
+mod clock_skew;
+mod delete_options;
 mod discovery;
 mod exec;
 mod failure;
 pub mod json;
 mod manifest;
-mod pages;
-pub mod parcel;
-mod place;
+mod pagination;
 mod request;
-pub(crate) mod restricted;
+mod resource_path;
 pub(crate) mod retry;
+pub(crate) mod security_context;
 pub(crate) mod transport;
 
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use kperf_load::{Stop, plan::Target};
+use kperf_load::{StopSignal, config::Target};
 use serde_json::Value;
 
-pub use deletion::{DeleteOptions, Propagation};
+pub use delete_options::{DeleteOptions, Propagation};
 pub use discovery::Resource;
 pub(crate) use discovery::root;
 pub use exec::Command;
 pub use failure::{ApiFailure, Code};
 pub use manifest::Manifest;
-pub use pages::ListBounds;
-pub(crate) use pages::Pages;
-pub use place::is_namespace;
-pub(crate) use place::{is_label_value, is_word};
-pub use request::{FIELD_MANAGER, PatchType, Prepared, Scope};
-pub use retry::{RetryLimits, may_pass};
+pub use pagination::ListLimits;
+pub(crate) use pagination::Pager;
+pub use request::{FIELD_MANAGER, PatchType, PreparedRequest, Scope};
+pub use resource_path::is_namespace_name;
+pub(crate) use resource_path::{is_label_value, is_resource_name};
+pub use retry::{RetryPolicy, is_retryable};
 
 use discovery::Discovery;
-use retry::Repeatable;
+use retry::Idempotent;
 use transport::{MAX_BODY_BYTES, Transport};
 
 /// A client for one API server. Clones share the connections and the discovery cache.
@@ -65,8 +65,8 @@ impl Cluster {
 
     /// Sets the request timeout. The default is 60 s.
     #[must_use]
-    pub fn with_deadline(mut self, deadline: Duration) -> Self {
-        self.transport.deadline = deadline;
+    pub fn with_timeout(mut self, timeout: Duration) -> Self {
+        self.transport.timeout = timeout;
         self
     }
 
@@ -89,21 +89,17 @@ impl Cluster {
 
     /// Returns all resources that the server serves, each in its preferred version.
     pub async fn resources(&self) -> Result<Vec<Resource>, ApiFailure> {
-        discovery::everything(&self.transport).await
+        discovery::discover_all(&self.transport).await
     }
 
     /// Sends a GET request for a raw path and accepts any content type.
-    pub(crate) async fn get_path(
-        &self,
-        path: &str,
-        most_bytes: usize,
-    ) -> Result<Bytes, ApiFailure> {
-        let request = Prepared::path(path).accepting("application/json, */*");
-        Ok(self.transport.send(&request, most_bytes).await?.1)
+    pub(crate) async fn get_path(&self, path: &str, max_bytes: usize) -> Result<Bytes, ApiFailure> {
+        let request = PreparedRequest::for_path(path).with_accept("application/json, */*");
+        Ok(self.transport.send(&request, max_bytes).await?.1)
     }
 
     /// Sends the request once, without retries, and returns the response body.
-    pub async fn send(&self, prepared: &Prepared) -> Result<Bytes, ApiFailure> {
+    pub async fn send(&self, prepared: &PreparedRequest) -> Result<Bytes, ApiFailure> {
         let (_, body) = self.transport.send(prepared, MAX_BODY_BYTES).await?;
         Ok(body)
     }
@@ -115,7 +111,7 @@ impl Cluster {
         namespace: &str,
         name: &str,
     ) -> Result<Value, ApiFailure> {
-        let request = Prepared::get(resource, namespace, name)?;
+        let request = PreparedRequest::get(resource, namespace, name)?;
         self.transport.json(&request).await
     }
 
@@ -125,7 +121,7 @@ impl Cluster {
         namespace: &str,
         object: &Value,
     ) -> Result<Value, ApiFailure> {
-        let request = Prepared::create(resource, namespace, object.to_string())?;
+        let request = PreparedRequest::create(resource, namespace, object.to_string())?;
         self.transport.json(&request).await
     }
 
@@ -137,7 +133,7 @@ impl Cluster {
         name: &str,
         object: &Value,
     ) -> Result<Value, ApiFailure> {
-        let request = Prepared::apply(resource, namespace, name, object.to_string())?;
+        let request = PreparedRequest::apply(resource, namespace, name, object.to_string())?;
         self.transport.json(&request).await
     }
 
@@ -150,7 +146,8 @@ impl Cluster {
         subresource: &str,
         object: &Value,
     ) -> Result<Value, ApiFailure> {
-        let request = Prepared::update(resource, namespace, name, subresource, object.to_string())?;
+        let request =
+            PreparedRequest::update(resource, namespace, name, subresource, object.to_string())?;
         self.transport.json(&request).await
     }
 
@@ -164,7 +161,8 @@ impl Cluster {
         patch_type: PatchType,
         patch: impl Into<Bytes>,
     ) -> Result<Value, ApiFailure> {
-        let request = Prepared::patch(resource, namespace, name, subresource, patch_type, patch)?;
+        let request =
+            PreparedRequest::patch(resource, namespace, name, subresource, patch_type, patch)?;
         self.transport.json(&request).await
     }
 
@@ -175,9 +173,11 @@ impl Cluster {
         name: &str,
         options: &DeleteOptions,
     ) -> Result<(), ApiFailure> {
-        self.send(&Prepared::delete(resource, namespace, name, options)?)
-            .await
-            .map(drop)
+        self.send(&PreparedRequest::delete(
+            resource, namespace, name, options,
+        )?)
+        .await
+        .map(drop)
     }
 
     /// Deletes the objects that match a label selector, which must not be empty. Namespaced kinds require a namespace.
@@ -187,13 +187,18 @@ impl Cluster {
         scope: &Scope,
         options: &DeleteOptions,
     ) -> Result<(), ApiFailure> {
-        self.send(&Prepared::delete_collection(resource, scope, options)?)
-            .await
-            .map(drop)
+        self.send(&PreparedRequest::delete_collection(
+            resource, scope, options,
+        )?)
+        .await
+        .map(drop)
     }
     /// Returns the major and minor Kubernetes version, such as `(1, 29)`, or `None` if the server does not report them.
     pub async fn version(&self) -> Result<Option<(u32, u32)>, ApiFailure> {
-        let version = self.transport.json(&Prepared::path("/version")).await?;
+        let version = self
+            .transport
+            .json(&PreparedRequest::for_path("/version"))
+            .await?;
         // Some cloud providers report `29+`.
         let number = |key: &str| version[key].as_str()?.trim_end_matches('+').parse().ok();
         Ok(number("major").zip(number("minor")))
@@ -201,24 +206,33 @@ impl Cluster {
 }
 
 /// Retries an idempotent call after retryable errors, for about half a minute or until `stop` is triggered.
-pub async fn patiently<T, F>(stop: &Stop, call: impl FnMut() -> F) -> Result<T, ApiFailure>
+pub async fn retry_idempotent<T, F>(
+    stop: &StopSignal,
+    call: impl FnMut() -> F,
+) -> Result<T, ApiFailure>
 where
     F: Future<Output = Result<T, ApiFailure>>,
 {
-    retry::with_retries(&RetryLimits::patient(), Repeatable::Yes, stop, |_| {}, call)
-        .await
-        .result
+    retry::with_retries(
+        &RetryPolicy::for_host(),
+        Idempotent::Yes,
+        stop,
+        |_| {},
+        call,
+    )
+    .await
+    .result
 }
 
 /// Makes a single attempt, for a result that is only useful immediately. Returns `None` after a timeout or a retryable
 /// error.
-pub async fn once<T>(
-    within: Duration,
+pub async fn try_once<T>(
+    timeout: Duration,
     call: impl Future<Output = Result<T, ApiFailure>>,
 ) -> Result<Option<T>, ApiFailure> {
-    match tokio::time::timeout(within, call).await {
-        Ok(Ok(answer)) => Ok(Some(answer)),
-        Ok(Err(failure)) if retry::may_pass(&failure) => Ok(None),
+    match tokio::time::timeout(timeout, call).await {
+        Ok(Ok(value)) => Ok(Some(value)),
+        Ok(Err(failure)) if retry::is_retryable(&failure) => Ok(None),
         Ok(Err(failure)) => Err(failure),
         Err(_) => Ok(None),
     }

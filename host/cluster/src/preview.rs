@@ -40,7 +40,7 @@ impl Inspector {
         &self,
         call: impl Future<Output = Result<T, ApiFailure>>,
     ) -> Result<T, ApiFailure> {
-        let timed_out = || ApiFailure::own(Code::Timeout, "the preview timed out".to_owned());
+        let timed_out = || ApiFailure::new(Code::Timeout, "the preview timed out".to_owned());
         if Instant::now() >= self.deadline {
             return Err(timed_out());
         }
@@ -54,7 +54,7 @@ impl Inspector {
         let resource = match self.resources.get(&key) {
             Some(cached) => cached.clone(),
             None => {
-                let discovered = self.query(self.cluster.kind(&key.0, &key.1)).await;
+                let discovered = self.query(self.cluster.resolve_kind(&key.0, &key.1)).await;
                 self.resources.insert(key, discovered.clone());
                 discovered
             }

@@ -12,26 +12,26 @@
 //! Each address is dialled separately, with the server's TLS name and the run's credentials. A run does not depend on
 //! these metrics: a server that does not expose them yields a [`ScrapeFailure`] with the reason.
 
-mod buckets;
-mod change;
 mod connection;
-mod cores;
 mod counters;
+mod cpu_times;
+mod delta;
+mod discovery;
 mod error;
-mod find;
+mod histogram;
 mod sample;
 mod scrape;
-mod text;
+mod text_format;
 
 #[cfg(test)]
 mod tests;
 
-pub use buckets::{Buckets, Estimate, Side};
-pub use change::{Change, Changes};
-pub use cores::CoreTimes;
-pub use counters::{Counters, EtcdKey, RejectedKey, RequestKey, Requests, WaitKey, WebhookKey};
+pub use counters::{Counters, EtcdKey, RejectedKey, RequestKey, RequestStats, WaitKey, WebhookKey};
+pub use cpu_times::CpuTimes;
+pub use delta::{InstanceDelta, ScrapeDelta};
+pub use discovery::{Origin, Resolve, SystemResolver};
 pub use error::ScrapeError;
-pub use find::{Origin, Resolve, SystemResolver};
-pub use sample::{InstanceSample, Sizes};
+pub use histogram::{BoundSide, Buckets, QuantileEstimate};
+pub use sample::{Gauges, InstanceSample};
 pub use scrape::{Scrape, ScrapeFailure, Scraper};
-pub use text::TextError;
+pub use text_format::MetricsParseError;

@@ -6,18 +6,18 @@
 //! ```
 
 pub mod bulk;
-mod calls;
 pub mod cleanup;
 mod namespaces;
-mod objects;
 pub(crate) mod operation;
 mod pod_security;
 pub(crate) mod raw;
 mod retries;
+mod run_objects;
+mod verbs;
 
 use std::{collections::BTreeSet, sync::Arc, time::Instant};
 
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::sync::{OnceCell, Semaphore};
@@ -26,17 +26,17 @@ use crate::{
     access::{
         gate::{Access, Gate},
         grant::{Grant, Request, Verb},
-        run::RunId,
+        run_id::RunId,
     },
     api::{
-        ApiFailure, Cluster, Resource, RetryLimits,
-        retry::{Repeatable, with_retries},
+        ApiFailure, Cluster, Resource, RetryPolicy,
+        retry::{Idempotent, with_retries},
     },
-    track::stamps::Stamps,
+    track::request_timing::RequestTimings,
 };
 
-use objects::RunObjects;
-pub use retries::Retries;
+pub use retries::RetryStats;
+use run_objects::RunObjects;
 
 /// Memory budget for the unfinished actions of a run, in KiB.
 pub(crate) const ACTION_MEMORY_KIB: u32 = 256 << 10;
@@ -47,20 +47,20 @@ pub struct Session {
     run: RunId,
     gate: Arc<Gate>,
     /// Namespaces that the run has deleted but not yet seen disappear. Another user may reuse their names at any time.
-    leaving: Mutex<BTreeSet<String>>,
+    terminating: Mutex<BTreeSet<String>>,
     objects: Mutex<RunObjects>,
-    stamps: Arc<Stamps>,
+    timings: Arc<RequestTimings>,
     /// Whether the cluster's default policy rejects pods that the Pod Security level `baseline` allows. Determined on
     /// first use.
-    is_strict: OnceCell<bool>,
+    strict_default: OnceCell<bool>,
     epoch: Instant,
-    stop: Stop,
-    limits: RetryLimits,
-    retries: Retries,
+    stop: StopSignal,
+    retry_policy: RetryPolicy,
+    retries: RetryStats,
     /// The memory budget for unfinished bulk actions, with one permit per KiB.
     action_memory: Arc<Semaphore>,
     /// Whether this session is for the host's own requests, which need no grants.
-    is_upkeep: bool,
+    is_unmanaged: bool,
 }
 
 impl Session {
@@ -72,44 +72,44 @@ impl Session {
         run: RunId,
         grants: Vec<Grant>,
         epoch: Instant,
-        stop: Stop,
+        stop: StopSignal,
     ) -> Self {
-        let gate = Gate::new(Access::of_benchmark(grants, &run, true));
-        let stamps = Arc::<Stamps>::default();
+        let gate = Gate::new(Access::for_benchmark(grants, &run, true));
+        let timings = Arc::<RequestTimings>::default();
         Self {
             cluster,
             run,
             gate: Arc::new(gate),
-            leaving: Mutex::default(),
-            objects: Mutex::new(RunObjects::stamped_by(Arc::clone(&stamps))),
-            stamps,
-            is_strict: OnceCell::new(),
+            terminating: Mutex::default(),
+            objects: Mutex::new(RunObjects::with_timings(Arc::clone(&timings))),
+            timings,
+            strict_default: OnceCell::new(),
             epoch,
             stop,
-            limits: RetryLimits::default(),
-            retries: Retries::default(),
+            retry_policy: RetryPolicy::default(),
+            retries: RetryStats::default(),
             action_memory: Arc::new(Semaphore::new(ACTION_MEMORY_KIB as usize)),
-            is_upkeep: false,
+            is_unmanaged: false,
         }
     }
 
     /// Creates a session for objects that the host sets up and that outlive a run, such as node pools. It checks no
     /// grants, adds no run label, and records neither objects nor timestamps.
-    pub fn upkeep(cluster: Cluster, stop: Stop) -> Self {
+    pub fn unmanaged(cluster: Cluster, stop: StopSignal) -> Self {
         Self {
-            is_upkeep: true,
+            is_unmanaged: true,
             ..Self::new(cluster, RunId::none(), Vec::new(), Instant::now(), stop)
         }
     }
 
     #[must_use]
-    pub fn with_limits(mut self, limits: RetryLimits) -> Self {
-        self.limits = limits;
+    pub fn with_retry_policy(mut self, policy: RetryPolicy) -> Self {
+        self.retry_policy = policy;
         self
     }
 
     #[must_use]
-    pub fn guarded_by(mut self, access: Access) -> Self {
+    pub fn with_access(mut self, access: Access) -> Self {
         self.gate = Arc::new(Gate::new(access));
         self
     }
@@ -128,17 +128,17 @@ impl Session {
         &self.run
     }
 
-    pub fn stop(&self) -> &Stop {
+    pub fn stop(&self) -> &StopSignal {
         &self.stop
     }
 
-    pub fn retries(&self) -> &Retries {
+    pub fn retries(&self) -> &RetryStats {
         &self.retries
     }
 
     /// Returns the request timings of the objects that the run has created.
-    pub fn stamps(&self) -> &Stamps {
-        &self.stamps
+    pub fn timings(&self) -> &RequestTimings {
+        &self.timings
     }
 
     /// Returns a snapshot of the objects that the run has created.
@@ -147,19 +147,19 @@ impl Session {
     }
 
     /// Converts an instant to nanoseconds since the start of the run.
-    pub fn ns_at(&self, at: Instant) -> u64 {
-        u64::try_from(at.saturating_duration_since(self.epoch).as_nanos()).unwrap_or(u64::MAX)
+    pub fn ns_since_start(&self, instant: Instant) -> u64 {
+        u64::try_from(instant.saturating_duration_since(self.epoch).as_nanos()).unwrap_or(u64::MAX)
     }
 
     /// Authorises a call that does not go through the session, such as a watch.
-    pub fn decide(&self, request: &Request<'_>) -> Result<(), ApiFailure> {
-        if self.is_upkeep {
+    pub fn authorize(&self, request: &Request<'_>) -> Result<(), ApiFailure> {
+        if self.is_unmanaged {
             return Ok(());
         }
-        self.gate.decide(request).map_err(|denied| {
+        self.gate.authorize(request).map_err(|denied| {
             let denied = ApiFailure::from(denied);
             match request.namespace {
-                Some(namespace) if self.leaving.lock().contains(namespace) => ApiFailure {
+                Some(namespace) if self.terminating.lock().contains(namespace) => ApiFailure {
                     message: format!(
                         "the run deleted namespace {namespace:?} and no longer owns it: {}",
                         denied.message
@@ -173,7 +173,7 @@ impl Session {
 
     /// Like [`Self::authorize`], for a discovered resource. Subresource, namespace and name are empty if they do not
     /// apply.
-    pub fn allow(
+    pub fn authorize_resource(
         &self,
         verb: Verb,
         resource: &Resource,
@@ -181,7 +181,7 @@ impl Session {
         namespace: &str,
         name: &str,
     ) -> Result<(), ApiFailure> {
-        self.decide(&Request {
+        self.authorize(&Request {
             verb,
             group: &resource.group,
             resource: &resource.plural,
@@ -192,46 +192,46 @@ impl Session {
     }
 
     /// Fails unless the run itself may do everything that the grant allows, which is required to delegate the grant.
-    pub fn covers(&self, grant: &Grant) -> Result<(), ApiFailure> {
+    pub fn authorize_grant(&self, grant: &Grant) -> Result<(), ApiFailure> {
         grant
             .requests()
-            .try_for_each(|request| self.decide(&request))
+            .try_for_each(|request| self.authorize(&request))
     }
 
     /// Records an object before its creation is requested. `name` is empty if the server generates it.
-    pub(crate) fn record(&self, resource: &Arc<Resource>, namespace: &str, name: &str) {
+    pub(crate) fn record_creation(&self, resource: &Arc<Resource>, namespace: &str, name: &str) {
         let mut objects = self.objects.lock();
         objects.add(resource, namespace);
-        objects.ask(resource, namespace, name);
+        objects.start_creation(resource, namespace, name);
         if resource.is("", "namespaces") {
-            objects.ask_for_namespace(name);
+            objects.add_requested_namespace(name);
         }
     }
 
     /// Fetches the current object without checking the run's grants.
-    pub(crate) async fn stored(
+    pub(crate) async fn get_stored(
         &self,
         resource: &Resource,
         namespace: &str,
         name: &str,
     ) -> Result<Value, ApiFailure> {
-        self.retried(|| self.cluster.get(resource, namespace, name))
+        self.retry(|| self.cluster.get(resource, namespace, name))
             .await
     }
 
     /// Runs an idempotent call with retries.
-    pub(crate) async fn retried<T, F>(&self, call: impl FnMut() -> F) -> Result<T, ApiFailure>
+    pub(crate) async fn retry<T, F>(&self, call: impl FnMut() -> F) -> Result<T, ApiFailure>
     where
         F: Future<Output = Result<T, ApiFailure>>,
     {
         if self.stop.is_stopped() {
             return Err(ApiFailure::interrupted());
         }
-        let count = |failure: &ApiFailure| self.retries.add(&failure.class, 1);
+        let count_retry = |failure: &ApiFailure| self.retries.add(&failure.class, 1);
         tokio::select! {
             biased;
             () = self.stop.stopped() => Err(ApiFailure::interrupted()),
-            tried = with_retries(&self.limits, Repeatable::Yes, &self.stop, count, call) => tried.result,
+            outcome = with_retries(&self.retry_policy, Idempotent::Yes, &self.stop, count_retry, call) => outcome.result,
         }
     }
 
@@ -240,6 +240,7 @@ impl Session {
         api_version: &str,
         kind: &str,
     ) -> Result<Arc<Resource>, ApiFailure> {
-        self.retried(|| self.cluster.kind(api_version, kind)).await
+        self.retry(|| self.cluster.resolve_kind(api_version, kind))
+            .await
     }
 }

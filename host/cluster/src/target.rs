@@ -4,19 +4,19 @@
 //! TargetSource → kubeconfig | in-cluster | flags → kube::Config → address, TLS, proxy, credentials → Target
 //! ```
 
-pub(crate) mod as_kubeconfig;
+pub(crate) mod client_identity;
 pub(crate) mod credentials;
 pub mod dial;
 pub(crate) mod environment;
 pub(crate) mod error;
-pub(crate) mod identity;
 pub(crate) mod in_cluster;
 pub(crate) mod kubeconfig;
-pub(crate) mod loaded;
+pub(crate) mod kubeconfig_export;
+pub(crate) mod loaded_config;
 pub mod proxy;
 pub(crate) mod resolve;
 pub mod secrets;
-pub(crate) mod server;
-pub(crate) mod settings;
+pub(crate) mod server_flags;
 pub(crate) mod source;
 pub(crate) mod tls;
+pub(crate) mod validation;

@@ -26,31 +26,31 @@
 //!
 //! [`ObjectStore`] implements everything except the network I/O.
 
+mod backoff;
 mod batch;
+mod catch_up;
 mod check;
+pub mod diagnostics;
 mod error;
 mod extract;
-mod follow;
 mod intern;
-mod ledger;
 mod lines;
-mod missed;
 mod object;
 mod options;
 mod path;
 mod plan;
 mod request;
-mod retry;
+pub(crate) mod request_timing;
 mod shared;
 mod spec;
-pub(crate) mod stamps;
+mod store;
 mod tracker;
-pub mod trouble;
+mod watcher;
 
 pub use error::TrackError;
-pub use ledger::{Counts, Ledger, LineError};
-pub use object::{ObjectRecord, Stamp};
+pub use object::{MilestoneTimestamp, ObjectRecord};
 pub use options::TrackOptions;
 pub use path::{Path, PathError};
 pub use spec::{Check, Milestone, Op, TrackSpec};
-pub use tracker::{Tracker, Waited};
+pub use store::{Counts, LineError, ObjectStore};
+pub use tracker::{Tracker, WaitOutcome};

@@ -18,17 +18,17 @@ use std::{net::SocketAddr, sync::Arc, thread, time::Duration};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, Response};
 use kperf_load::{
-    Engine, Stop,
+    Engine, StopSignal,
+    config::{EngineConfig, Pacing, PhaseConfig, Protocol, Target},
     histogram::TimeHistogram,
     measure::self_check,
-    plan::{EngineConfig, Pace, PhasePlan, Protocol, Target},
     request::{Batch, ExchangeKind, Source, SourceError, SourceFactory, Template},
     result::counter,
 };
 
-struct Endless(Vec<Template>);
+struct EndlessSource(Vec<Template>);
 
-impl Source for Endless {
+impl Source for EndlessSource {
     fn templates(&self) -> &[Template] {
         &self.0
     }
@@ -42,7 +42,7 @@ impl Source for Endless {
 
 fn source() -> SourceFactory {
     Arc::new(|_| {
-        Ok(Box::new(Endless(vec![Template {
+        Ok(Box::new(EndlessSource(vec![Template {
             needs_path: false,
             series: "GET /".into(),
             method: Method::GET,
@@ -109,7 +109,7 @@ fn main() {
         conns: 10,
         protocol: Protocol::Http2,
         connect_timeout: Duration::from_secs(10),
-        pile_up: Duration::from_micros(200),
+        coalescing_window: Duration::from_micros(200),
         kernel_timestamps: true,
         user_agent: HeaderValue::from_static("kperf-bench"),
         max_outage: None,
@@ -124,9 +124,9 @@ fn main() {
         failures: false,
     };
     let mut engine = Engine::connect(target, config).expect("connect to the in-process server");
-    let open = PhasePlan {
+    let open = PhaseConfig {
         name: "open loop, 10,000 req/s".into(),
-        pace: Pace::Open {
+        pacing: Pacing::OpenLoop {
             rate_per_sec: 10_000.0,
         },
         total: None,
@@ -134,13 +134,13 @@ fn main() {
         clients: 100,
         max_retries: 0,
     };
-    let closed = PhasePlan {
+    let closed = PhaseConfig {
         name: "closed loop, 10 x 10".into(),
-        pace: Pace::Closed,
+        pacing: Pacing::ClosedLoop,
         ..open.clone()
     };
-    for plan in [open, closed] {
-        let result = engine.run(&plan, &source(), &Stop::new(), &mut |_| {});
+    for phase in [open, closed] {
+        let result = engine.run(&phase, &source(), &StopSignal::new(), &mut |_| {});
         let sent = result.counters[counter::SENT].max(1);
         let shard = &result.shards[0];
         let per_request = |time: Duration| time.as_secs_f64() * 1e6 / sent as f64;
@@ -149,14 +149,14 @@ fn main() {
         let series = &result.series[0];
         println!(
             "{}: {sent} sent in {:?}; lag p50 {:.0} us p99 {:.0} us; service p50 {:.0} us p99 {:.0} us; CPU per request {:.2} us; {:?}",
-            plan.name,
+            phase.name,
             result.length,
             us(&shard.send_lag, 0.5),
             us(&shard.send_lag, 0.99),
             us(&series.service_time, 0.5),
             us(&series.service_time, 0.99),
             per_request(shard.cpu),
-            self_check(&result, &plan, tick).level,
+            self_check(&result, &phase, tick).status,
         );
     }
 }

@@ -11,7 +11,7 @@
 )]
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use kperf_load::histogram::{TimeHistogram, TimeLog, decode, encode};
+use kperf_load::histogram::{SampleBuffer, TimeHistogram, decode, encode};
 use std::hint::black_box;
 
 /// Values from 50 µs to 100 ms, most of them small.
@@ -32,45 +32,45 @@ fn record(c: &mut Criterion) {
     let values = latencies();
     let mut group = c.benchmark_group("record");
     group.throughput(Throughput::Elements(values.len() as u64));
-    let record = |logs: &mut [TimeLog; 2]| {
-        let [response, service] = logs;
+    let record = |buffers: &mut [SampleBuffer; 2]| {
+        let [response, service] = buffers;
         for &value in &values {
             response.record(black_box(value + 1000));
             service.record(black_box(value));
         }
     };
     group.bench_function("record two latencies, 4096 requests", |b| {
-        let mut logs = <[TimeLog; 2]>::default();
-        b.iter(|| record(&mut logs));
-        black_box(logs);
+        let mut buffers = <[SampleBuffer; 2]>::default();
+        b.iter(|| record(&mut buffers));
+        black_box(buffers);
     });
     group.bench_function("record and flush to histograms", |b| {
-        let mut logs = <[TimeLog; 2]>::default();
-        let mut sums = <[TimeHistogram; 2]>::default();
+        let mut buffers = <[SampleBuffer; 2]>::default();
+        let mut histograms = <[TimeHistogram; 2]>::default();
         b.iter(|| {
-            record(&mut logs);
-            for (log, sum) in logs.iter_mut().zip(&mut sums) {
-                log.move_to(sum);
+            record(&mut buffers);
+            for (buffer, histogram) in buffers.iter_mut().zip(&mut histograms) {
+                buffer.drain_into(histogram);
             }
         });
-        black_box(sums);
+        black_box(histograms);
     });
     group.finish();
 
-    let whole: TimeHistogram = values.iter().copied().collect();
+    let histogram: TimeHistogram = values.iter().copied().collect();
     c.bench_function("merge one histogram into another", |b| {
         let mut sum = TimeHistogram::default();
-        b.iter(|| sum.add(black_box(&whole)));
+        b.iter(|| sum.add(black_box(&histogram)));
     });
     c.bench_function("six quantiles", |b| {
-        b.iter(|| [0.0, 0.5, 0.9, 0.95, 0.99, 1.0].map(|q| black_box(&whole).quantile(q)));
+        b.iter(|| [0.0, 0.5, 0.9, 0.95, 0.99, 1.0].map(|q| black_box(&histogram).quantile(q)));
     });
     c.bench_function("encode as V2 deflate", |b| {
-        b.iter(|| encode(black_box(&whole)))
+        b.iter(|| encode(black_box(&histogram)))
     });
-    let file = encode(&whole);
+    let encoded = encode(&histogram);
     c.bench_function("decode V2 deflate", |b| {
-        b.iter(|| decode(black_box(&file)).is_ok())
+        b.iter(|| decode(black_box(&encoded)).is_ok())
     });
 }
 

@@ -39,7 +39,7 @@ pub fn is_api_type(content_type: &[u8]) -> bool {
         let media_type = media_type(content_type);
         API_TYPES
             .iter()
-            .any(|known| media_type.eq_ignore_ascii_case(known))
+            .any(|api_type| media_type.eq_ignore_ascii_case(api_type))
     }
 }
 
@@ -74,14 +74,14 @@ impl fmt::Display for UnexpectedType {
 
 /// The content that a successful response must have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Expected {
-    Anything,
+pub enum ExpectedContent {
+    Any,
     Object,
     /// Actions of aggregated APIs, such as KubeVirt's `start`, return no body.
     ObjectOrEmpty,
 }
 
-impl Expected {
+impl ExpectedContent {
     /// Derives the expectation from a request. `path` excludes the path prefix of the server's URL.
     #[must_use]
     pub fn from_request(method: &Method, path: &str) -> Self {
@@ -91,18 +91,18 @@ impl Expected {
             .filter(|segment| !segment.is_empty())
             .collect();
         let (["api", _, rest @ ..] | ["apis", _, _, rest @ ..]) = segments.as_slice() else {
-            return Self::Anything;
+            return Self::Any;
         };
         // `watch` and `proxy` are deprecated verb prefixes.
         let rest = rest.strip_prefix(&["watch"]).unwrap_or(rest);
         let subresource = match rest {
-            [] | ["proxy", ..] => return Self::Anything,
+            [] | ["proxy", ..] => return Self::Any,
             ["namespaces", _, _, _, subresource, ..] => Some(subresource),
             ["namespaces", ..] => None,
             _ => rest.get(2),
         };
         match subresource {
-            Some(name) if RAW_SUBRESOURCES.contains(name) => Self::Anything,
+            Some(name) if RAW_SUBRESOURCES.contains(name) => Self::Any,
             Some(_) if method != Method::GET => Self::ObjectOrEmpty,
             _ if method == Method::HEAD || method == Method::OPTIONS => Self::ObjectOrEmpty,
             _ => Self::Object,
@@ -118,11 +118,8 @@ impl Expected {
         content_type: Option<&[u8]>,
     ) -> Result<Self, UnexpectedType> {
         let mut accepted = accept.split(|byte| *byte == b',').map(media_type);
-        if self == Self::Anything
-            || matches!(status, 204 | 205)
-            || !accepted.clone().any(is_api_type)
-        {
-            return Ok(Self::Anything);
+        if self == Self::Any || matches!(status, 204 | 205) || !accepted.clone().any(is_api_type) {
+            return Ok(Self::Any);
         }
         match media_type(content_type.unwrap_or_default()) {
             [] => Ok(self),
@@ -130,7 +127,7 @@ impl Expected {
                 if is_api_type(received)
                     || accepted.any(|name| name.eq_ignore_ascii_case(received)) =>
             {
-                Ok(Self::Anything)
+                Ok(Self::Any)
             }
             received => Err(UnexpectedType::new(received)),
         }
@@ -140,7 +137,7 @@ impl Expected {
     /// a body as the requested type, so a proxy that removes the header causes no failure.
     pub fn check_body(self, first_byte: Option<u8>) -> Result<(), UnexpectedType> {
         match (self, first_byte) {
-            (Self::Anything, _)
+            (Self::Any, _)
             | (Self::ObjectOrEmpty, None)
             // JSON, protobuf (`k8s\0`), a protobuf watch frame, self-described CBOR, gzip.
             | (_, Some(b'{' | b'k' | 0 | 0xd9 | 0x1f)) => Ok(()),

@@ -15,30 +15,30 @@ use std::{
 use tokio::sync::{mpsc, oneshot};
 
 use crate::{
+    config::{EngineConfig, Pacing, PhaseConfig, Protocol, Target},
     histogram::TimeHistogram,
-    net::{ConnectError, Stage},
-    pace::clock::as_ns,
-    plan::{EngineConfig, Pace, PhasePlan, Protocol, Target},
+    net::{ConnectError, ConnectStage},
+    rate_limiter::clock::as_ns,
     request::{ShardContext, SourceError, SourceFactory},
     result::{Interval, PhaseResult},
     shard::{
-        outage::Outage,
+        outage::OutageDetector,
         run::{Assignment, Command, ShardMessage, spawn},
     },
-    stop::Stop,
+    stop::StopSignal,
 };
-use merge::Merge;
+use merge::Merger;
 
 #[derive(Debug)]
 pub struct Engine {
     /// Client `i` uses connection `i % conns`, which belongs to shard `i % conns % shards`.
-    shards: Vec<Shard>,
+    shards: Vec<ShardHandle>,
     config: Arc<EngineConfig>,
     report: ConnectReport,
 }
 
 #[derive(Debug)]
-struct Shard {
+struct ShardHandle {
     commands: Option<mpsc::UnboundedSender<Command>>,
     thread: Option<JoinHandle<()>>,
 }
@@ -60,9 +60,9 @@ pub struct ConnectReport {
 /// by then.
 const START_MARGIN: Duration = Duration::from_millis(10);
 /// How often the engine polls the stop signal while it waits for the start.
-const STOP_CHECK: Duration = Duration::from_millis(50);
+const STOP_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How often the engine checks that the shard threads are alive while no messages arrive.
-const HEALTH_CHECK: Duration = Duration::from_millis(500);
+const HEALTH_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Engine {
     /// Opens all connections, including their handshakes. Returns the first error.
@@ -71,8 +71,9 @@ impl Engine {
         let conns = config.conns.max(1);
         let shards = config.shards.unwrap_or(1).clamp(1, conns);
         let config = Arc::new(EngineConfig { conns, ..config });
-        let failed =
-            |what: &dyn std::fmt::Display| ConnectError::other(target.url(), Stage::Dial, what);
+        let dial_error = |cause: &dyn std::fmt::Display| {
+            ConnectError::other(target.url(), ConnectStage::Dial, cause)
+        };
         let mut engine = Self {
             shards: Vec::with_capacity(shards as usize),
             report: ConnectReport {
@@ -87,7 +88,7 @@ impl Engine {
         let (reply, replies) = std_mpsc::channel();
         for shard in 0..shards {
             let (commands, receiver) = mpsc::unbounded_channel();
-            let thread = spawn(shard, receiver).map_err(|error| failed(&error))?;
+            let thread = spawn(shard, receiver).map_err(|error| dial_error(&error))?;
             // Connection `c` belongs to shard `c % shards`.
             let connections = (shard..conns).step_by(shards as usize).collect();
             let sent = commands.send(Command::Connect {
@@ -96,19 +97,19 @@ impl Engine {
                 connections,
                 reply: reply.clone(),
             });
-            engine.shards.push(Shard {
+            engine.shards.push(ShardHandle {
                 commands: Some(commands),
                 thread: Some(thread),
             });
             sent.map_err(|_| {
-                failed(&"a load generator thread exited immediately after it started")
+                dial_error(&"a load generator thread exited immediately after it started")
             })?;
         }
         drop(reply);
         for _ in 0..shards {
             let connected = replies
                 .recv()
-                .map_err(|_| failed(&"a load generator thread exited while connecting"))??;
+                .map_err(|_| dial_error(&"a load generator thread exited while connecting"))??;
             let report = &mut engine.report;
             report
                 .connect_time
@@ -131,39 +132,39 @@ impl Engine {
     /// failed.
     pub fn run(
         &mut self,
-        plan: &PhasePlan,
+        phase: &PhaseConfig,
         source: &SourceFactory,
-        stop: &Stop,
+        stop: &StopSignal,
         on_interval: &mut dyn FnMut(Interval),
     ) -> PhaseResult {
-        self.run_at(None, plan, source, stop, on_interval)
+        self.run_at(None, phase, source, stop, on_interval)
     }
 
     /// Runs one phase that starts at a wall-clock time, or immediately if that time has passed. Sources are opened
     /// before the start.
     pub fn run_at(
         &mut self,
-        at: Option<SystemTime>,
-        plan: &PhasePlan,
+        start_at: Option<SystemTime>,
+        phase: &PhaseConfig,
         source: &SourceFactory,
-        stop: &Stop,
+        stop: &StopSignal,
         on_interval: &mut dyn FnMut(Interval),
     ) -> PhaseResult {
         // Clients are assigned to shards round-robin, so with fewer clients than shards only the first shards take
         // part.
-        let shards = self.report.shards.min(plan.clients.max(1));
-        let mut merge = Merge::new(plan, &self.config, shards);
-        if let Err(error) = check(plan) {
-            merge.fail(error);
-            return merge.finish();
+        let shards = self.report.shards.min(phase.clients.max(1));
+        let mut merger = Merger::new(phase, &self.config, shards);
+        if let Err(error) = validate(phase) {
+            merger.fail(error);
+            return merger.finish();
         }
-        let all_shards = Stop::new();
-        let (starts, received) =
-            self.open_sources(plan, shards, source, stop, &all_shards, &mut merge);
+        let stop_all = StopSignal::new();
+        let (start_senders, receiver) =
+            self.open_sources(phase, shards, source, stop, &stop_all, &mut merger);
         // No shard sends before the sources of all shards are open.
         let mut ready = BTreeMap::new();
-        while ready.len() < shards as usize && !merge.has_failed() {
-            let Some(message) = self.next_message(&received, shards, &mut merge) else {
+        while ready.len() < shards as usize && !merger.has_failed() {
+            let Some(message) = self.next_message(&receiver, shards, &mut merger) else {
                 break;
             };
             if let ShardMessage::Ready {
@@ -176,76 +177,76 @@ impl Engine {
                     Ok(names) => {
                         ready.insert(shard, (names, recycle));
                     }
-                    Err(error) => merge.fail(error),
+                    Err(error) => merger.fail(error),
                 }
             }
         }
-        if merge.has_failed() {
+        if merger.has_failed() {
             // Dropping `start_senders` ends the phase on the shards that are ready and waiting for the start.
-            return merge.finish();
+            return merger.finish();
         }
         for (shard, (names, recycle)) in ready {
-            merge.add_shard(shard, &names, recycle);
+            merger.add_shard(shard, &names, recycle);
         }
-        if let Some(at) = at {
-            wait_until(at, stop);
+        if let Some(start_at) = start_at {
+            wait_until(start_at, stop);
         }
         let start = Instant::now() + START_MARGIN;
-        merge.started(SystemTime::now() + START_MARGIN);
-        for sender in starts {
+        merger.set_start(SystemTime::now() + START_MARGIN);
+        for sender in start_senders {
             // Sending fails if the shard has died, which `next_message` notices.
             let _ = sender.send(start);
         }
-        while !merge.is_complete() {
-            if let Some(message) = self.next_message(&received, shards, &mut merge) {
-                merge.hear(message, on_interval);
+        while !merger.is_complete() {
+            if let Some(message) = self.next_message(&receiver, shards, &mut merger) {
+                merger.on_message(message, on_interval);
             }
-            if merge.has_failed() {
-                all_shards.stop();
+            if merger.has_failed() {
+                stop_all.stop();
             }
         }
-        merge.finish()
+        merger.finish()
     }
 
     /// Assigns a phase to its shards, which open their sources and wait for the start.
     fn open_sources(
         &self,
-        plan: &PhasePlan,
+        phase: &PhaseConfig,
         shards: u32,
         source: &SourceFactory,
-        stop: &Stop,
-        all_shards: &Stop,
-        merge: &mut Merge,
+        stop: &StopSignal,
+        stop_all: &StopSignal,
+        merger: &mut Merger,
     ) -> (
         Vec<oneshot::Sender<Instant>>,
         std_mpsc::Receiver<ShardMessage>,
     ) {
-        let (messages, received) = std_mpsc::channel();
-        let plan = Arc::new(plan.clone());
+        let (messages, receiver) = std_mpsc::channel();
+        let phase = Arc::new(phase.clone());
         // `max_outage` applies only to phases without a duration. Other phases end on their own, and count the arrivals
         // that were scheduled during an outage.
-        let outage = self.config.max_outage.filter(|_| plan.duration.is_none());
-        let outage = outage.map(Outage::new);
-        let mut starts = Vec::new();
-        for (number, shard) in (0..shards).zip(&self.shards) {
-            let (start, go) = oneshot::channel();
-            starts.push(start);
-            let clients = (0..plan.clients)
-                .filter(|client| client % self.config.conns % self.report.shards == number)
+        let outage = self.config.max_outage.filter(|_| phase.duration.is_none());
+        let outage = outage.map(OutageDetector::new);
+        let mut start_senders = Vec::new();
+        for (index, shard) in (0..shards).zip(&self.shards) {
+            let (start_sender, start_receiver) = oneshot::channel();
+            start_senders.push(start_sender);
+            let clients = (0..phase.clients)
+                .filter(|client| client % self.config.conns % self.report.shards == index)
                 .collect();
             let assignment = Assignment {
-                plan: Arc::clone(&plan),
+                phase_config: Arc::clone(&phase),
                 config: Arc::clone(&self.config),
                 factory: Arc::clone(source),
                 context: ShardContext {
-                    shard: number,
+                    shard: index,
                     shards,
                 },
                 clients,
                 stop: stop.subscribe(),
-                all_shards: all_shards.clone(),
+                stop_all: stop_all.clone(),
                 outage: outage.clone(),
-                go,
+                start_time: start_receiver,
                 messages: messages.clone(),
             };
             let is_sent = shard
@@ -253,32 +254,32 @@ impl Engine {
                 .as_ref()
                 .is_some_and(|commands| commands.send(Command::Run(Box::new(assignment))).is_ok());
             if !is_sent {
-                merge.fail(shard_died(number));
+                merger.fail(shard_died(index));
             }
         }
-        (starts, received)
+        (start_senders, receiver)
     }
 
     /// Receives the next shard message. Returns `None` if a shard has died, and reports the failure to `merger`.
     fn next_message(
         &self,
-        received: &std_mpsc::Receiver<ShardMessage>,
+        receiver: &std_mpsc::Receiver<ShardMessage>,
         shards: u32,
-        merge: &mut Merge,
+        merger: &mut Merger,
     ) -> Option<ShardMessage> {
         loop {
-            match received.recv_timeout(HEALTH_CHECK) {
+            match receiver.recv_timeout(HEALTH_CHECK_INTERVAL) {
                 Ok(message) => return Some(message),
                 Err(std_mpsc::RecvTimeoutError::Disconnected) => {
-                    (0..shards).for_each(|number| merge.lose(number, shard_died(number)));
+                    (0..shards).for_each(|index| merger.on_shard_died(index, shard_died(index)));
                     return None;
                 }
                 Err(std_mpsc::RecvTimeoutError::Timeout) => {
-                    for (number, shard) in (0..shards).zip(&self.shards) {
+                    for (index, shard) in (0..shards).zip(&self.shards) {
                         if shard.thread.as_ref().is_none_or(JoinHandle::is_finished)
-                            && !merge.is_done(number)
+                            && !merger.is_done(index)
                         {
-                            merge.lose(number, shard_died(number));
+                            merger.on_shard_died(index, shard_died(index));
                             return None;
                         }
                     }
@@ -313,32 +314,32 @@ fn shard_died(shard: u32) -> SourceError {
 }
 
 /// Sleeps until shortly before the wall-clock time `start_at`, or until the phase is stopped.
-fn wait_until(at: SystemTime, stop: &Stop) {
+fn wait_until(start_at: SystemTime, stop: &StopSignal) {
     while !stop.is_stopped() {
         // The system clock may be adjusted during the wait, so read it again.
-        let left = at
+        let remaining = start_at
             .duration_since(SystemTime::now())
             .unwrap_or_default()
             .saturating_sub(START_MARGIN);
-        if left.is_zero() {
+        if remaining.is_zero() {
             return;
         }
-        std::thread::sleep(left.min(STOP_CHECK));
+        std::thread::sleep(remaining.min(STOP_POLL_INTERVAL));
     }
 }
 
 /// Rejects an invalid phase configuration.
-fn check(plan: &PhasePlan) -> Result<(), SourceError> {
-    let invalid = |what: &str| {
+fn validate(phase: &PhaseConfig) -> Result<(), SourceError> {
+    let invalid = |reason: &str| {
         Err(SourceError {
             code: "invalid-plan".to_owned(),
-            message: format!("phase {:?}: {what}", plan.name),
+            message: format!("phase {:?}: {reason}", phase.name),
         })
     };
-    if plan.clients == 0 {
+    if phase.clients == 0 {
         return invalid("at least one client is required");
     }
-    if let Pace::Open { rate_per_sec } = plan.pace
+    if let Pacing::OpenLoop { rate_per_sec } = phase.pacing
         && !(rate_per_sec.is_finite() && rate_per_sec > 0.0)
     {
         return invalid(

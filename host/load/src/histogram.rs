@@ -7,12 +7,12 @@
 use std::cmp::Ordering;
 
 mod buckets;
-mod file;
-mod log;
+mod encoding;
+mod sample_buffer;
 
-pub use buckets::{BUCKETS, Bucket};
-pub use file::{DecodeError, decode, decode_ours, encode};
-pub use log::TimeLog;
+pub use buckets::{BUCKET_COUNT, Bucket};
+pub use encoding::{DecodeError, decode, decode_exact, encode};
+pub use sample_buffer::SampleBuffer;
 
 /// The lowest value that a histogram distinguishes from zero.
 pub const LOWEST_NS: u64 = 100;
@@ -24,54 +24,56 @@ pub const DIGITS: u8 = 3;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TimeHistogram {
     /// Non-empty buckets in ascending order.
-    counts: Vec<Count>,
+    counts: Vec<BucketCount>,
     /// Sum of all counts.
     len: u64,
 }
 
 /// A bucket index in the upper 16 bits and its count in the lower 48, which takes half the memory of two fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Count(u64);
+struct BucketCount(u64);
 
-impl Count {
+impl BucketCount {
     const BITS: u32 = 48;
-    const MOST: u64 = (1 << Self::BITS) - 1;
+    const MAX: u64 = (1 << Self::BITS) - 1;
 
     fn new(bucket: Bucket, count: u64) -> Self {
-        Self(u64::from(bucket.number()) << Self::BITS | count.min(Self::MOST))
+        Self(u64::from(bucket.index()) << Self::BITS | count.min(Self::MAX))
     }
 
     fn bucket(self) -> Bucket {
-        Bucket::numbered((self.0 >> Self::BITS) as u16)
+        Bucket::from_index((self.0 >> Self::BITS) as u16)
     }
 
     fn count(self) -> u64 {
-        self.0 & Self::MOST
+        self.0 & Self::MAX
     }
 }
 
 impl TimeHistogram {
     /// Builds a histogram from bucket counts. The buckets must be in ascending order.
     pub fn from_counts(counts: impl IntoIterator<Item = (Bucket, u64)>) -> Self {
-        let mut sum = Self::default();
+        let mut histogram = Self::default();
         for (bucket, count) in counts {
-            sum.push(Count::new(bucket, count));
+            histogram.push(BucketCount::new(bucket, count));
         }
-        sum.counts.shrink_to_fit();
-        sum
+        histogram.counts.shrink_to_fit();
+        histogram
     }
 
     /// Non-empty buckets and their counts, in ascending order.
     pub fn counts(&self) -> impl Iterator<Item = (Bucket, u64)> + '_ {
-        self.counts.iter().map(|one| (one.bucket(), one.count()))
+        self.counts
+            .iter()
+            .map(|entry| (entry.bucket(), entry.count()))
     }
 
     /// Adds a count to the last bucket, or as a new last bucket.
-    fn push(&mut self, next: Count) {
+    fn push(&mut self, next: BucketCount) {
         match self.counts.last_mut() {
             _ if next.count() == 0 => return,
             Some(last) if last.bucket() == next.bucket() => {
-                *last = Count::new(last.bucket(), last.count() + next.count());
+                *last = BucketCount::new(last.bucket(), last.count() + next.count());
             }
             _ => self.counts.push(next),
         }
@@ -80,27 +82,23 @@ impl TimeHistogram {
 
     pub fn add(&mut self, other: &Self) {
         if other.counts.len() < self.counts.len() / 16 {
-            other.counts.iter().for_each(|one| self.insert(*one));
+            other.counts.iter().for_each(|entry| self.insert(*entry));
             return;
         }
-        let mut ours = self.counts.iter().copied().peekable();
-        let mut theirs = other.counts.iter().copied().peekable();
+        let mut left = self.counts.iter().copied().peekable();
+        let mut right = other.counts.iter().copied().peekable();
         let mut sum = Self {
             counts: Vec::with_capacity(self.counts.len().max(other.counts.len())),
             len: 0,
         };
         loop {
-            let is_ours_next = match (ours.peek(), theirs.peek()) {
-                (Some(ours), Some(theirs)) => {
-                    ours.bucket().cmp(&theirs.bucket()) != Ordering::Greater
+            let take_left = match (left.peek(), right.peek()) {
+                (Some(left), Some(right)) => {
+                    left.bucket().cmp(&right.bucket()) != Ordering::Greater
                 }
-                (ours, _) => ours.is_some(),
+                (left, _) => left.is_some(),
             };
-            let next = if is_ours_next {
-                ours.next()
-            } else {
-                theirs.next()
-            };
+            let next = if take_left { left.next() } else { right.next() };
             let Some(next) = next else {
                 break;
             };
@@ -112,22 +110,26 @@ impl TimeHistogram {
     /// Adds one sample for each element of `buckets`, which may be in any order.
     pub fn add_buckets(&mut self, buckets: &mut [Bucket]) {
         buckets.sort_unstable();
-        let sorted = buckets.chunk_by(|one, next| one == next);
-        let sorted = sorted.filter_map(|same| Some((*same.first()?, same.len() as u64)));
+        let sorted = buckets.chunk_by(|bucket, next| bucket == next);
+        let sorted = sorted.filter_map(|run| Some((*run.first()?, run.len() as u64)));
         self.add(&Self::from_counts(sorted));
     }
 
     /// Records a value in nanoseconds.
     pub fn record(&mut self, ns: u64) {
-        self.insert(Count::new(Bucket::of(ns), 1));
+        self.insert(BucketCount::new(Bucket::from_ns(ns), 1));
     }
 
-    fn insert(&mut self, new: Count) {
+    fn insert(&mut self, new: BucketCount) {
         let bucket = new.bucket();
-        let at = self.counts.partition_point(|one| one.bucket() < bucket);
-        match self.counts.get_mut(at).filter(|one| one.bucket() == bucket) {
-            Some(one) => *one = Count::new(bucket, one.count() + new.count()),
-            None => self.counts.insert(at, new),
+        let index = self.counts.partition_point(|entry| entry.bucket() < bucket);
+        match self
+            .counts
+            .get_mut(index)
+            .filter(|entry| entry.bucket() == bucket)
+        {
+            Some(entry) => *entry = BucketCount::new(bucket, entry.count() + new.count()),
+            None => self.counts.insert(index, new),
         }
         self.len = self.len.saturating_add(new.count());
     }
@@ -146,13 +148,15 @@ impl TimeHistogram {
     /// The minimum in nanoseconds; 0 if the histogram is empty.
     #[must_use]
     pub fn min(&self) -> u64 {
-        self.counts.first().map_or(0, |one| one.bucket().lowest())
+        self.counts
+            .first()
+            .map_or(0, |entry| entry.bucket().lowest())
     }
 
     /// The maximum in nanoseconds; 0 if the histogram is empty.
     #[must_use]
     pub fn max(&self) -> u64 {
-        let last = self.counts.last().map(|one| one.bucket());
+        let last = self.counts.last().map(|entry| entry.bucket());
         // HdrHistogram also returns 0 if all values are in the first bucket (0 to 63 ns).
         let last = last.filter(|bucket| bucket.lowest() > 0);
         last.map_or(0, Bucket::highest)
@@ -161,10 +165,10 @@ impl TimeHistogram {
     /// Arithmetic mean in nanoseconds; 0 if the histogram is empty.
     #[must_use]
     pub fn mean(&self) -> f64 {
-        let all = self.len.max(1) as f64;
-        let parts = self.counts();
-        parts
-            .map(|(bucket, count)| bucket.middle() as f64 * count as f64 / all)
+        let total = self.len.max(1) as f64;
+        let counts = self.counts();
+        counts
+            .map(|(bucket, count)| bucket.midpoint() as f64 * count as f64 / total)
             .sum()
     }
 
@@ -173,7 +177,7 @@ impl TimeHistogram {
     pub fn stdev(&self) -> f64 {
         let mean = self.mean();
         let squares = self.counts().map(|(bucket, count)| {
-            let deviation = bucket.middle() as f64 - mean;
+            let deviation = bucket.midpoint() as f64 - mean;
             deviation * deviation * count as f64
         });
         (squares.sum::<f64>() / self.len.max(1) as f64).sqrt()
@@ -190,13 +194,13 @@ impl TimeHistogram {
             return Some(self.min());
         }
         let rank = ((q * self.len as f64).ceil() as u64).clamp(1, self.len);
-        let mut below = 0;
-        let found = self.counts().find(|(_, count)| {
-            below += count;
-            below >= rank
+        let mut cumulative = 0;
+        let entry = self.counts().find(|(_, count)| {
+            cumulative += count;
+            cumulative >= rank
         });
         Some(
-            found
+            entry
                 .map_or(u64::MAX, |(bucket, _)| bucket.highest())
                 .min(self.max()),
         )
@@ -204,16 +208,16 @@ impl TimeHistogram {
 }
 
 impl Extend<u64> for TimeHistogram {
-    fn extend<T: IntoIterator<Item = u64>>(&mut self, times_ns: T) {
-        let mut buckets: Vec<Bucket> = times_ns.into_iter().map(Bucket::of).collect();
+    fn extend<T: IntoIterator<Item = u64>>(&mut self, values_ns: T) {
+        let mut buckets: Vec<Bucket> = values_ns.into_iter().map(Bucket::from_ns).collect();
         self.add_buckets(&mut buckets);
     }
 }
 
 impl FromIterator<u64> for TimeHistogram {
-    fn from_iter<T: IntoIterator<Item = u64>>(times_ns: T) -> Self {
+    fn from_iter<T: IntoIterator<Item = u64>>(values_ns: T) -> Self {
         let mut histogram = Self::default();
-        histogram.extend(times_ns);
+        histogram.extend(values_ns);
         histogram
     }
 }

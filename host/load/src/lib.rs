@@ -7,14 +7,14 @@
 //!
 //! This crate has no knowledge of plugins, Kubernetes clients or the command line.
 
+pub mod config;
 pub mod content_type;
 mod engine;
 pub mod histogram;
 pub mod measure;
 pub mod mix;
 mod net;
-mod pace;
-pub mod plan;
+mod rate_limiter;
 pub mod result;
 mod shard;
 mod stop;
@@ -26,9 +26,9 @@ pub use kperf_request as request;
 /// Only for the fuzz target in `tests/fuzz`.
 #[cfg(fuzzing)]
 pub use net::http2::fuzz::receive as fuzz_http2;
-pub use net::{ConnectError, KERNEL_STAMPS, Stage};
-pub use pace::timer::Timer;
-pub use stop::Stop;
+pub use net::{ConnectError, ConnectStage, SUPPORTS_KERNEL_TIMESTAMPS};
+pub use rate_limiter::timer::Timer;
+pub use stop::StopSignal;
 
 #[cfg(test)]
 mod tests {
@@ -36,7 +36,7 @@ mod tests {
 
     /// Each name in backticks in README.md must be a file under `src`, or a word in one of these files.
     #[test]
-    fn every_name_in_the_readme_exists() {
+    fn readme_references_existing_files_and_identifiers() {
         let readme = include_str!("../README.md");
         let readme = readme.split("## Measuring").next().unwrap();
         let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
@@ -54,12 +54,12 @@ mod tests {
             })
             .collect();
         for word in words {
-            let known = code
+            let exists = code
                 .iter()
                 .flat_map(|text| text.split(|c: char| !c.is_alphanumeric() && c != '_'))
-                .any(|found| found == word);
+                .any(|token| token == word);
             assert!(
-                known,
+                exists,
                 "`{word}` does not occur in any file that README.md references"
             );
         }

@@ -8,4 +8,4 @@ mod failure;
 pub(crate) mod recorder;
 pub mod self_check;
 
-pub use self_check::{Finding, Level, Severity, Verdict, self_check};
+pub use self_check::{Finding, SelfCheckResult, SelfCheckStatus, Severity, self_check};

@@ -11,29 +11,29 @@ use kperf_splitmix::{GOLDEN_GAMMA, SplitMix64};
 use crate::request::{Batch, ExchangeKind, Outcomes, Source, SourceError, Template};
 
 pub struct Mix {
-    entries: Vec<Entry>,
+    entries: Vec<MixEntry>,
     /// Templates of the first entry, then those of the second, and so on.
     templates: Vec<Template>,
     /// Cumulative sums of the entries' shares. A random number below the last sum selects an entry.
-    tickets: Vec<u64>,
-    random: SplitMix64,
+    cumulative_shares: Vec<u64>,
+    rng: SplitMix64,
     /// The entry that was selected while it had no request ready. The next request must come from this entry.
-    owed: Option<usize>,
+    pending_entry: Option<usize>,
     is_done: bool,
 }
 
-struct Entry {
+struct MixEntry {
     source: Box<dyn Source>,
     first_template: u32,
-    templates: u32,
+    template_count: u32,
     wants_outcomes: bool,
     holds_watches: bool,
-    ready: Ready,
+    prefetched: BatchCursor,
 }
 
 /// A batch from one entry, and the position of the next request in it.
 #[derive(Default)]
-struct Ready {
+struct BatchCursor {
     batch: Batch,
     next: usize,
     /// Offset of the next request's path and body in the batch's arena.
@@ -66,12 +66,12 @@ impl Mix {
             code: "invalid-mix".to_owned(),
             message: message.to_owned(),
         };
-        let tickets = sources.iter().scan(0, |sum, (shares, _)| {
+        let cumulative_shares = sources.iter().scan(0, |sum, (shares, _)| {
             *sum += u64::from(*shares);
             Some(*sum)
         });
-        let tickets: Vec<u64> = tickets.collect();
-        if tickets.last().is_none_or(|last| *last == 0) {
+        let cumulative_shares: Vec<u64> = cumulative_shares.collect();
+        if cumulative_shares.last().is_none_or(|last| *last == 0) {
             return Err(invalid(
                 "invalid request mix: at least one entry must have shares greater than 0",
             ));
@@ -87,46 +87,52 @@ impl Mix {
             let first_template = u32::try_from(templates.len()).unwrap_or(u32::MAX);
             templates.extend_from_slice(source.templates());
             let mut kinds = source.templates().iter().map(|template| template.kind);
-            entries.push(Entry {
+            entries.push(MixEntry {
                 first_template,
-                templates: u32::try_from(source.templates().len()).unwrap_or(u32::MAX),
+                template_count: u32::try_from(source.templates().len()).unwrap_or(u32::MAX),
                 wants_outcomes: source.wants_outcomes(),
                 holds_watches: kinds.all(|kind| matches!(kind, ExchangeKind::Watch { .. })),
                 source,
-                ready: Ready::default(),
+                prefetched: BatchCursor::default(),
             });
         }
         Ok(Self {
             entries,
             templates,
-            tickets,
-            random: SplitMix64::new(seed ^ (u64::from(shard) + 1).wrapping_mul(GOLDEN_GAMMA)),
-            owed: None,
+            cumulative_shares,
+            rng: SplitMix64::new(seed ^ (u64::from(shard) + 1).wrapping_mul(GOLDEN_GAMMA)),
+            pending_entry: None,
             is_done: false,
         })
     }
 
-    fn draw(&mut self) -> usize {
-        let all = self.tickets.last().copied().unwrap_or_default();
-        let ticket = self.random.below(all);
-        self.tickets.partition_point(|last| *last <= ticket)
+    fn pick_entry(&mut self) -> usize {
+        let total = self.cumulative_shares.last().copied().unwrap_or_default();
+        let point = self.rng.below(total);
+        self.cumulative_shares
+            .partition_point(|cumulative| *cumulative <= point)
     }
 
     /// Excludes an entry from selection. Returns false if no other entry remains.
-    fn leave_out(&mut self, index: usize) -> bool {
-        let before = index
+    fn exclude(&mut self, index: usize) -> bool {
+        let previous = index
             .checked_sub(1)
-            .and_then(|before| self.tickets.get(before));
-        let before = before.copied().unwrap_or_default();
-        let share = self.tickets.get(index).map_or(0, |last| last - before);
-        for last in self.tickets.iter_mut().skip(index) {
-            *last -= share;
+            .and_then(|previous| self.cumulative_shares.get(previous));
+        let previous = previous.copied().unwrap_or_default();
+        let share = self
+            .cumulative_shares
+            .get(index)
+            .map_or(0, |cumulative| cumulative - previous);
+        for cumulative in self.cumulative_shares.iter_mut().skip(index) {
+            *cumulative -= share;
         }
-        self.tickets.last().is_some_and(|last| *last > 0)
+        self.cumulative_shares
+            .last()
+            .is_some_and(|cumulative| *cumulative > 0)
     }
 
     /// The index of the entry that owns a template of the mix.
-    fn entry_of(&self, template: u32) -> Option<usize> {
+    fn entry_for_template(&self, template: u32) -> Option<usize> {
         let after = self
             .entries
             .partition_point(|entry| entry.first_template <= template);
@@ -134,43 +140,43 @@ impl Mix {
     }
 }
 
-impl Entry {
+impl MixEntry {
     /// Appends the entry's next request to `out`. Returns false if no request is ready; `is_done` is then set if the
     /// entry has ended.
-    fn give(
+    fn append_next(
         &mut self,
         limit: u32,
         out: &mut Batch,
         is_done: &mut bool,
     ) -> Result<bool, SourceError> {
-        if self.ready.next >= self.ready.batch.count as usize {
-            if self.ready.batch.done {
+        if self.prefetched.next >= self.prefetched.batch.count as usize {
+            if self.prefetched.batch.done {
                 *is_done = true;
                 return Ok(false);
             }
-            let most = if self.wants_outcomes {
+            let max_batch = if self.wants_outcomes {
                 REACTIVE_BATCH
             } else {
                 ENTRY_BATCH
             };
-            let limit = limit.clamp(1, most);
+            let limit = limit.clamp(1, max_batch);
             let batch = self.source.next(limit)?;
             batch.check_limit(limit)?;
-            batch.check_columns(self.templates as usize)?;
-            self.ready = Ready {
+            batch.check_columns(self.template_count as usize)?;
+            self.prefetched = BatchCursor {
                 batch,
-                ..Ready::default()
+                ..BatchCursor::default()
             };
-            if self.ready.batch.count == 0 {
-                *is_done = self.ready.batch.done;
+            if self.prefetched.batch.count == 0 {
+                *is_done = self.prefetched.batch.done;
                 return Ok(false);
             }
         }
-        let Ready {
+        let BatchCursor {
             batch,
             next,
             arena_start,
-        } = &mut self.ready;
+        } = &mut self.prefetched;
         let row = batch.row(*next, *arena_start);
         out.append(batch, &row, self.first_template + row.template);
         *arena_start = row.body.end;
@@ -194,21 +200,21 @@ impl Source for Mix {
             ..Batch::default()
         };
         while out.count < limit && !self.is_done {
-            let index = match self.owed.take() {
+            let index = match self.pending_entry.take() {
                 Some(index) => index,
-                None => self.draw(),
+                None => self.pick_entry(),
             };
             let Some(entry) = self.entries.get_mut(index) else {
                 break;
             };
-            if !entry.give(limit, &mut out, &mut self.is_done)? {
-                if self.is_done && entry.holds_watches && self.leave_out(index) {
+            if !entry.append_next(limit, &mut out, &mut self.is_done)? {
+                if self.is_done && entry.holds_watches && self.exclude(index) {
                     self.is_done = false;
                     continue;
                 }
                 if !self.is_done {
                     // Preserve the shares: no other entry may replace an entry that is waiting for outcomes.
-                    self.owed = Some(index);
+                    self.pending_entry = Some(index);
                 }
                 break;
             }
@@ -225,16 +231,16 @@ impl Source for Mix {
         if let [only] = self.entries.as_mut_slice() {
             return only.source.observe(outcomes);
         }
-        let mut parts = BTreeMap::<usize, Outcomes>::new();
+        let mut by_entry = BTreeMap::<usize, Outcomes>::new();
         let mut capture_start = 0;
         for row in 0..outcomes.count as usize {
             let template = outcomes.template.get(row).copied().unwrap_or_default();
-            let at = |column: &[u64]| column.get(row).copied().unwrap_or_default();
+            let cell = |column: &[u64]| column.get(row).copied().unwrap_or_default();
             let capture_len = outcomes.capture_len.get(row).copied().unwrap_or_default();
             let capture_end = capture_start + capture_len as usize;
             let capture = outcomes.arena.get(capture_start..capture_end);
             capture_start = capture_end;
-            let Some(index) = self.entry_of(template) else {
+            let Some(index) = self.entry_for_template(template) else {
                 continue;
             };
             let Some(entry) = self.entries.get(index) else {
@@ -243,22 +249,28 @@ impl Source for Mix {
             if !entry.wants_outcomes {
                 continue;
             }
-            let part = parts.entry(index).or_default();
-            part.count += 1;
-            part.tag.push(at(&outcomes.tag));
-            part.template.push(template - entry.first_template);
-            part.status
+            let entry_outcomes = by_entry.entry(index).or_default();
+            entry_outcomes.count += 1;
+            entry_outcomes.tag.push(cell(&outcomes.tag));
+            entry_outcomes
+                .template
+                .push(template - entry.first_template);
+            entry_outcomes
+                .status
                 .push(outcomes.status.get(row).copied().unwrap_or_default());
-            part.failure
+            entry_outcomes
+                .failure
                 .push(outcomes.failure.get(row).copied().unwrap_or_default());
-            part.service_ns.push(at(&outcomes.service_ns));
-            part.size.push(at(&outcomes.size));
-            part.capture_len.push(capture_len);
-            part.arena.extend_from_slice(capture.unwrap_or_default());
+            entry_outcomes.service_ns.push(cell(&outcomes.service_ns));
+            entry_outcomes.size.push(cell(&outcomes.size));
+            entry_outcomes.capture_len.push(capture_len);
+            entry_outcomes
+                .arena
+                .extend_from_slice(capture.unwrap_or_default());
         }
-        for (index, part) in parts {
+        for (index, entry_outcomes) in by_entry {
             if let Some(entry) = self.entries.get_mut(index) {
-                entry.source.observe(part)?;
+                entry.source.observe(entry_outcomes)?;
             }
         }
         Ok(())

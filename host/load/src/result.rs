@@ -83,7 +83,7 @@ pub type Counters = BTreeMap<&'static str, u64>;
 /// Names of counters of phases and series.
 pub mod counter {
     /// Arrivals whose scheduled time was reached.
-    pub const INTENDED: &str = "intended";
+    pub const SCHEDULED: &str = "intended";
     /// Requests that were sent. A retry does not count again.
     pub const SENT: &str = "sent";
     /// Requests that were sent more than 1 ms or one tick, whichever is longer, after their scheduled time.
@@ -111,12 +111,12 @@ pub mod counter {
     pub const FEED_STARVED: &str = "feed_starved";
     /// Requests that were in flight when the last request was sent. Together with the dropped arrivals, they show how
     /// far the server had fallen behind.
-    pub const UNANSWERED: &str = "unanswered";
+    pub const IN_FLIGHT_AT_END: &str = "unanswered";
     /// Requests that were in flight after half of the phase's duration; 0 for phases without a duration. If
     /// [`IN_FLIGHT_AT_END`] is much higher, the server could not keep up.
-    pub const UNANSWERED_HALFWAY: &str = "unanswered_halfway";
+    pub const IN_FLIGHT_HALFWAY: &str = "unanswered_halfway";
     /// Requests that were still in flight at the end of the drain period.
-    pub const GIVEN_UP: &str = "given_up";
+    pub const ABANDONED: &str = "given_up";
 }
 
 /// Measurements of one interval, merged over all shards.
@@ -136,13 +136,13 @@ pub struct Interval {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Ended {
+pub enum EndReason {
     /// The phase ended as planned.
     Completed,
     /// The phase was stopped from outside.
     Interrupted,
     /// The server was unreachable for the maximum outage duration, which is the value of this variant.
-    Away(Duration),
+    Unreachable(Duration),
     /// The request source failed.
     Failed(SourceError),
 }
@@ -161,9 +161,9 @@ pub struct ShardReport {
     pub sending_cpu: Duration,
     /// How long the shard's thread was runnable but waiting for a CPU during `sending`; zero if the kernel does not
     /// report it.
-    pub sending_without_core: Duration,
+    pub sending_cpu_wait: Duration,
     /// Maximum time that a request waited past its scheduled time because all clients were busy.
-    pub longest_wait: Duration,
+    pub max_client_wait: Duration,
     /// The engine's own delay of each request in nanoseconds: from when the request was scheduled and a client was
     /// idle, until the request was sent. In a closed loop, it starts at the receipt of the client's previous response.
     pub send_lag: TimeHistogram,
@@ -187,7 +187,7 @@ pub struct StreamUsage {
 pub struct Samples {
     /// Index into [`PhaseResult::series`].
     pub series: Vec<u32>,
-    pub intended: Vec<SystemTime>,
+    pub scheduled: Vec<SystemTime>,
     /// Time from the scheduled send to the last byte.
     pub response_ns: Vec<u64>,
     /// Time from the actual send to the last byte.
@@ -225,7 +225,7 @@ pub struct PhaseResult {
     pub watch_delivery: TimeHistogram,
     /// True if the source provided the arrival times, so that the configured pacing was not used.
     pub is_replay: bool,
-    pub ended: Ended,
+    pub end_reason: EndReason,
 }
 
 impl PhaseResult {

@@ -5,13 +5,13 @@
 //! when data arrives, and [`run`] calls it when an arrival is released, a client timer fires, an interval ends or the
 //! phase is stopped.
 
-mod alarms;
+mod client_timers;
+mod coalescing;
 mod credentials;
 mod drain;
 mod feed;
 pub(crate) mod intervals;
 pub(crate) mod outage;
-mod park;
 mod phase;
 pub(crate) mod run;
 mod templates;

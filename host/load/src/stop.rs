@@ -14,17 +14,17 @@ pub(crate) enum StopState {
 
 /// Stops a phase from any thread. Clones share one state, which can only escalate.
 #[derive(Clone, Debug)]
-pub struct Stop {
+pub struct StopSignal {
     state: Arc<watch::Sender<StopState>>,
 }
 
-impl Default for Stop {
+impl Default for StopSignal {
     fn default() -> Self {
         Self::new()
     }
 }
 
-impl Stop {
+impl StopSignal {
     #[must_use]
     pub fn new() -> Self {
         Self {
@@ -34,17 +34,17 @@ impl Stop {
 
     /// Ends a phase early, with the same drain period as at the planned end.
     pub fn end(&self) {
-        self.raise(StopState::Ended);
+        self.escalate(StopState::Ended);
     }
 
     /// Ends a phase with a drain period of at most a few seconds.
     pub fn stop(&self) {
-        self.raise(StopState::Stopped);
+        self.escalate(StopState::Stopped);
     }
 
     /// Ends a phase immediately, and cancels the in-flight requests.
     pub fn abort(&self) {
-        self.raise(StopState::Aborted);
+        self.escalate(StopState::Aborted);
     }
 
     /// True if [`StopSignal::end`], [`StopSignal::stop`] or [`StopSignal::abort`] was called.
@@ -61,24 +61,24 @@ impl Stop {
 
     /// Waits for [`StopSignal::end`], [`StopSignal::stop`] or [`StopSignal::abort`].
     pub async fn stopped(&self) {
-        self.at_least(StopState::Ended).await;
+        self.wait_for(StopState::Ended).await;
     }
 
     /// Waits for [`StopSignal::abort`].
     pub async fn aborted(&self) {
-        self.at_least(StopState::Aborted).await;
+        self.wait_for(StopState::Aborted).await;
     }
 
-    async fn at_least(&self, state: StopState) {
+    async fn wait_for(&self, state: StopState) {
         let mut receiver = self.state.subscribe();
         // This fails only if the sender is dropped, but the sender lives as long as `self`.
         let _ = receiver.wait_for(|current| *current >= state).await;
     }
 
-    fn raise(&self, to: StopState) {
+    fn escalate(&self, target: StopState) {
         self.state.send_if_modified(|state| {
-            let is_higher = to > *state;
-            *state = to.max(*state);
+            let is_higher = target > *state;
+            *state = target.max(*state);
             is_higher
         });
     }
@@ -97,8 +97,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_abort_stays_an_abort() {
-        let stop = Stop::new();
+    fn stop_does_not_downgrade_abort() {
+        let stop = StopSignal::new();
         assert!(!stop.is_stopped());
         stop.abort();
         stop.clone().stop();

@@ -23,21 +23,21 @@ pub(crate) fn template(name: &str) -> Template {
 }
 
 /// A source with a fixed number of requests.
-pub(crate) struct Fixed {
+pub(crate) struct FixedSource {
     templates: Vec<Template>,
-    left: u64,
+    remaining: u64,
     reactive: bool,
-    heard: Rc<RefCell<Vec<Outcomes>>>,
+    observed: Rc<RefCell<Vec<Outcomes>>>,
     times: Option<Vec<u64>>,
 }
 
-impl Fixed {
+impl FixedSource {
     pub(crate) fn new(templates: Vec<Template>, count: u64) -> Self {
         Self {
             templates,
-            left: count,
+            remaining: count,
             reactive: false,
-            heard: Rc::default(),
+            observed: Rc::default(),
             times: None,
         }
     }
@@ -49,22 +49,22 @@ impl Fixed {
         self.times = Some(times);
         self
     }
-    pub(crate) fn heard(&self) -> Rc<RefCell<Vec<Outcomes>>> {
-        Rc::clone(&self.heard)
+    pub(crate) fn observed(&self) -> Rc<RefCell<Vec<Outcomes>>> {
+        Rc::clone(&self.observed)
     }
 }
 
-impl Source for Fixed {
+impl Source for FixedSource {
     fn templates(&self) -> &[Template] {
         &self.templates
     }
     fn next(&mut self, limit: u32) -> Result<Batch, SourceError> {
-        let count = u64::from(limit).min(self.left);
-        self.left -= count;
+        let count = u64::from(limit).min(self.remaining);
+        self.remaining -= count;
         Ok(Batch {
             count: count as u32,
             template: vec![0; count as usize],
-            done: self.left == 0,
+            done: self.remaining == 0,
             ..Batch::default()
         })
     }
@@ -72,7 +72,7 @@ impl Source for Fixed {
         self.reactive
     }
     fn observe(&mut self, outcomes: Outcomes) -> Result<(), SourceError> {
-        self.heard.borrow_mut().push(outcomes);
+        self.observed.borrow_mut().push(outcomes);
         Ok(())
     }
     fn owns_arrivals(&self) -> bool {

@@ -28,17 +28,17 @@ pub enum NetworkError {
     #[error("lost the connection to the orchestrator at {address}: {reason}")]
     LostOrchestrator { address: String, reason: String },
     #[error("cannot reach the orchestrator at {address} within {seconds} s: {reason}")]
-    NoOrchestrator {
+    OrchestratorUnreachable {
         address: String,
         seconds: u64,
         reason: String,
     },
     #[error("the orchestrator at {address} rejected this worker: {reason}")]
-    Refused { address: String, reason: String },
+    Rejected { address: String, reason: String },
     #[error("the worker exceeded its deadline of {seconds} s without receiving a shutdown order")]
     Deadline { seconds: u64 },
-    #[error("worker {name} exited before the first task ({how}); check its output")]
-    WorkerEnded { name: String, how: String },
+    #[error("worker {name} exited before the first task ({status}); check its output")]
+    WorkerExited { name: String, status: String },
     #[error("cannot start worker {name}: {source}")]
     Start { name: String, source: io::Error },
 }

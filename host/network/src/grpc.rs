@@ -19,61 +19,61 @@ use crate::{
 };
 
 /// How long a new worker has to send its registration.
-const REGISTRATION: Duration = Duration::from_secs(10);
+const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum number of orders queued for a slow worker. Only a few are ever needed.
-const ORDERS: usize = 16;
+const ORDER_QUEUE_CAPACITY: usize = 16;
 
 /// Sends orders to a worker. The worker's stream ends when this is dropped.
-pub(crate) type Orders = mpsc::Sender<Result<Order, Status>>;
+pub(crate) type OrderSender = mpsc::Sender<Result<Order, Status>>;
 
 /// An event from a worker.
 #[derive(Debug)]
 pub(crate) enum Event {
-    Joining(Joining),
+    JoinRequested(JoinRequest),
     Report {
         connection: u64,
         report: Report,
     },
     /// The worker's stream was closed.
-    Left {
+    Disconnected {
         connection: u64,
     },
 }
 
 /// A worker's request to join the run.
 #[derive(Debug)]
-pub(crate) struct Joining {
+pub(crate) struct JoinRequest {
     pub(crate) connection: u64,
     pub(crate) info: WorkerInfo,
-    pub(crate) orders: Orders,
-    pub(crate) answer: oneshot::Sender<Result<(), Status>>,
+    pub(crate) orders: OrderSender,
+    pub(crate) reply: oneshot::Sender<Result<(), Status>>,
 }
 
 #[derive(Debug)]
 pub(crate) struct Service {
     events: mpsc::UnboundedSender<Event>,
-    connections: AtomicU64,
+    next_connection_id: AtomicU64,
 }
 
 impl Service {
     pub(crate) fn new(events: mpsc::UnboundedSender<Event>) -> Self {
         Self {
             events,
-            connections: AtomicU64::new(1),
+            next_connection_id: AtomicU64::new(1),
         }
     }
 }
 
 /// Reports a worker's disconnection when dropped, so that it is reported however the stream ends.
-struct Leaving {
+struct DisconnectGuard {
     connection: u64,
     events: mpsc::UnboundedSender<Event>,
 }
 
-impl Drop for Leaving {
+impl Drop for DisconnectGuard {
     fn drop(&mut self) {
         // Sending fails only after the run has ended.
-        let _ = self.events.send(Event::Left {
+        let _ = self.events.send(Event::Disconnected {
             connection: self.connection,
         });
     }
@@ -87,9 +87,9 @@ impl Orchestrator for Service {
         &self,
         request: Request<Streaming<proto::Report>>,
     ) -> Result<Response<Self::WorkStream>, Status> {
-        let over = || Status::unavailable("the run has ended");
+        let run_ended = || Status::unavailable("the run has ended");
         let mut reports = request.into_inner();
-        let first = timeout(REGISTRATION, reports.message())
+        let first = timeout(REGISTRATION_TIMEOUT, reports.message())
             .await
             .map_err(|_| Status::deadline_exceeded("timed out waiting for the registration"))??;
         let Some(Report::Registration(registration)) = first.and_then(|first| first.report) else {
@@ -98,21 +98,21 @@ impl Orchestrator for Service {
             ));
         };
         let info = WorkerInfo::try_from(registration).map_err(Status::invalid_argument)?;
-        let leaving = Leaving {
-            connection: self.connections.fetch_add(1, Ordering::Relaxed),
+        let guard = DisconnectGuard {
+            connection: self.next_connection_id.fetch_add(1, Ordering::Relaxed),
             events: self.events.clone(),
         };
-        let (orders, orders_out) = mpsc::channel(ORDERS);
-        let (answer, answered) = oneshot::channel();
+        let (orders, order_receiver) = mpsc::channel(ORDER_QUEUE_CAPACITY);
+        let (reply, reply_receiver) = oneshot::channel();
         self.events
-            .send(Event::Joining(Joining {
-                connection: leaving.connection,
+            .send(Event::JoinRequested(JoinRequest {
+                connection: guard.connection,
                 info,
                 orders,
-                answer,
+                reply,
             }))
-            .map_err(|_| over())?;
-        answered.await.map_err(|_| over())??;
+            .map_err(|_| run_ended())?;
+        reply_receiver.await.map_err(|_| run_ended())??;
         tokio::spawn(async move {
             // An error means that the worker has disconnected, just like the end of the stream.
             while let Ok(Some(report)) = reports.message().await {
@@ -120,14 +120,14 @@ impl Orchestrator for Service {
                     continue;
                 };
                 let event = Event::Report {
-                    connection: leaving.connection,
+                    connection: guard.connection,
                     report,
                 };
-                if leaving.events.send(event).is_err() {
+                if guard.events.send(event).is_err() {
                     return;
                 }
             }
         });
-        Ok(Response::new(ReceiverStream::new(orders_out)))
+        Ok(Response::new(ReceiverStream::new(order_receiver)))
     }
 }

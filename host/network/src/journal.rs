@@ -17,15 +17,16 @@ use crate::{
 };
 
 /// File name of the journal in the run's directory.
-pub const JOURNAL: &str = "journal.jsonl";
+pub const JOURNAL_FILE: &str = "journal.jsonl";
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum Line {
+enum JournalEntry {
     /// The first line, which describes what is measured.
     Run(RunIdentity),
     /// The clock for the run's deadline starts, or resumes after a crash.
-    Begun {
+    #[serde(rename = "begun")]
+    Started {
         unix_ms: u64,
         /// Time already counted against the deadline.
         #[serde(default)]
@@ -59,7 +60,7 @@ pub(crate) struct RunIdentity {
 }
 
 impl RunIdentity {
-    fn difference(&self, other: &Self) -> String {
+    fn mismatch_message(&self, other: &Self) -> String {
         let plan = self.plans.iter().find(|plan| !other.plans.contains(plan));
         format!(
             "the journal belongs to another run ({}, {}, {}, {}; {}{}); choose another directory or remove the file",
@@ -80,34 +81,34 @@ pub(crate) struct Journal {
     /// The workers of the run; `None` until they have registered.
     pub(crate) workers: Option<Vec<WorkerInfo>>,
     /// Tasks that ended before the orchestrator was restarted.
-    pub(crate) ended: Vec<TaskRecord>,
+    pub(crate) ended_tasks: Vec<TaskRecord>,
     /// Start of the deadline clock. After a crash it is shifted so that the orchestrator's downtime does not count.
-    pub(crate) begun_unix_ms: u64,
+    pub(crate) started_unix_ms: u64,
 }
 
 /// Opens the file and locks it for this process. Returns its complete lines.
-fn locked(path: &Path) -> Result<(File, Vec<u8>), NetworkError> {
-    let failed = |error: std::io::Error| NetworkError::file(path, error);
+fn open_locked(path: &Path) -> Result<(File, Vec<u8>), NetworkError> {
+    let file_error = |error: std::io::Error| NetworkError::file(path, error);
     let mut file = OpenOptions::new()
         .read(true)
         .append(true)
         .create(true)
         .open(path)
-        .map_err(failed)?;
+        .map_err(file_error)?;
     file.try_lock().map_err(|error| match error {
         std::fs::TryLockError::WouldBlock => NetworkError::file(
             path,
             "locked by another orchestrator; stop that orchestrator or choose another directory",
         ),
-        std::fs::TryLockError::Error(error) => failed(error),
+        std::fs::TryLockError::Error(error) => file_error(error),
     })?;
     let mut text = Vec::new();
-    file.read_to_end(&mut text).map_err(failed)?;
+    file.read_to_end(&mut text).map_err(file_error)?;
     // The last line may be incomplete if the orchestrator was killed while writing it.
-    let last = text.iter().rposition(|byte| *byte == b'\n');
-    text.truncate(last.map_or(0, |last| last + 1));
-    file.set_len(text.len() as u64).map_err(failed)?;
-    file.rewind().map_err(failed)?;
+    let last_newline = text.iter().rposition(|byte| *byte == b'\n');
+    text.truncate(last_newline.map_or(0, |index| index + 1));
+    file.set_len(text.len() as u64).map_err(file_error)?;
+    file.rewind().map_err(file_error)?;
     Ok((file, text))
 }
 
@@ -125,21 +126,21 @@ impl Journal {
         identity: &RunIdentity,
         now_unix_ms: u64,
     ) -> Result<Self, NetworkError> {
-        let path = directory.join(JOURNAL);
+        let path = directory.join(JOURNAL_FILE);
         create_dir_all(directory).map_err(|error| NetworkError::file(&path, error))?;
-        let (file, text) = locked(&path)?;
+        let (file, text) = open_locked(&path)?;
         let mut journal = Self {
             path: path.clone(),
             file,
             workers: None,
-            ended: Vec::new(),
-            begun_unix_ms: now_unix_ms,
+            ended_tasks: Vec::new(),
+            started_unix_ms: now_unix_ms,
         };
-        let mut found = None;
+        let mut stored_identity = None;
         // The time spent before the last start, and the timestamp of that start, both in milliseconds.
-        let mut begun = None;
+        let mut last_start = None;
         let mut last_unix_ms = 0;
-        for (number, line) in text
+        for (index, line) in text
             .split(|byte| *byte == b'\n')
             .filter(|line| !line.is_empty())
             .enumerate()
@@ -147,39 +148,41 @@ impl Journal {
             let line = serde_json::from_slice(line).map_err(|error| {
                 let message = format!(
                     "line {} is not a valid journal entry ({error}); remove the file to start a new run",
-                    number + 1
+                    index + 1
                 );
                 NetworkError::file(&path, message)
             })?;
             match line {
-                Line::Run(identity) => found = Some(identity),
-                Line::Workers(workers) => journal.workers = Some(workers),
-                Line::State { unix_ms, .. } => last_unix_ms = unix_ms.max(last_unix_ms),
-                Line::Begun { unix_ms, spent_ms } => {
-                    begun = Some((spent_ms, unix_ms));
+                JournalEntry::Run(identity) => stored_identity = Some(identity),
+                JournalEntry::Workers(workers) => journal.workers = Some(workers),
+                JournalEntry::State { unix_ms, .. } => last_unix_ms = unix_ms.max(last_unix_ms),
+                JournalEntry::Started { unix_ms, spent_ms } => {
+                    last_start = Some((spent_ms, unix_ms));
                     last_unix_ms = unix_ms;
                 }
-                Line::Paused {} => begun = None,
-                Line::Ended(record) => {
+                JournalEntry::Paused {} => last_start = None,
+                JournalEntry::Ended(record) => {
                     last_unix_ms = record.ended_unix_ms.unwrap_or_default().max(last_unix_ms);
-                    journal.ended.push(*record);
+                    journal.ended_tasks.push(*record);
                 }
             }
         }
-        match found {
-            None => journal.write(&Line::Run(identity.clone()))?,
-            Some(found) if found == *identity => {}
-            Some(found) => return Err(NetworkError::file(&path, found.difference(identity))),
+        match stored_identity {
+            None => journal.write(&JournalEntry::Run(identity.clone()))?,
+            Some(stored) if stored == *identity => {}
+            Some(stored) => {
+                return Err(NetworkError::file(&path, stored.mismatch_message(identity)));
+            }
         }
         // If the workers had not been recorded yet, there is nothing to resume. Time after the last line does not
         // count, because the orchestrator may not have been running.
-        let spent_ms = begun
+        let spent_ms = last_start
             .filter(|_| journal.workers.is_some())
             .map_or(0, |(before_ms, unix_ms)| {
                 before_ms.saturating_add(last_unix_ms - unix_ms)
             });
-        journal.begun_unix_ms = now_unix_ms.saturating_sub(spent_ms);
-        journal.write(&Line::Begun {
+        journal.started_unix_ms = now_unix_ms.saturating_sub(spent_ms);
+        journal.write(&JournalEntry::Started {
             unix_ms: now_unix_ms,
             spent_ms,
         })?;
@@ -187,24 +190,24 @@ impl Journal {
     }
 
     /// Records a clean exit of the orchestrator.
-    pub(crate) fn pause(&mut self) -> Result<(), NetworkError> {
-        self.write(&Line::Paused {})
+    pub(crate) fn record_pause(&mut self) -> Result<(), NetworkError> {
+        self.write(&JournalEntry::Paused {})
     }
 
     /// Records the workers of the run.
-    pub(crate) fn settle(&mut self, workers: &[WorkerInfo]) -> Result<(), NetworkError> {
+    pub(crate) fn record_workers(&mut self, workers: &[WorkerInfo]) -> Result<(), NetworkError> {
         self.workers = Some(workers.to_vec());
-        self.write(&Line::Workers(workers.to_vec()))
+        self.write(&JournalEntry::Workers(workers.to_vec()))
     }
 
     /// Records a new state of a task that has not ended.
-    pub(crate) fn state(
+    pub(crate) fn record_state(
         &mut self,
         key: &TaskKey,
         state: TaskState,
         unix_ms: u64,
     ) -> Result<(), NetworkError> {
-        self.write(&Line::State {
+        self.write(&JournalEntry::State {
             key: key.clone(),
             state,
             unix_ms,
@@ -212,18 +215,18 @@ impl Journal {
     }
 
     /// Records the end of a task, so that it is not repeated.
-    pub(crate) fn end(&mut self, record: &TaskRecord) -> Result<(), NetworkError> {
-        self.write(&Line::Ended(Box::new(record.clone())))
+    pub(crate) fn record_end(&mut self, record: &TaskRecord) -> Result<(), NetworkError> {
+        self.write(&JournalEntry::Ended(Box::new(record.clone())))
     }
 
-    fn write(&mut self, line: &Line) -> Result<(), NetworkError> {
-        let failed = |reason: String| NetworkError::file(&self.path, reason);
-        let mut text = serde_json::to_vec(line).map_err(|error| failed(error.to_string()))?;
+    fn write(&mut self, entry: &JournalEntry) -> Result<(), NetworkError> {
+        let file_error = |reason: String| NetworkError::file(&self.path, reason);
+        let mut text = serde_json::to_vec(entry).map_err(|error| file_error(error.to_string()))?;
         text.push(b'\n');
         self.file
             .write_all(&text)
             .and_then(|()| self.file.sync_data())
-            .map_err(|error| failed(error.to_string()))
+            .map_err(|error| file_error(error.to_string()))
     }
 }
 

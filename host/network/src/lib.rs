@@ -6,8 +6,7 @@
 //! in one of four states ([`TaskState`]). The run always terminates and completed measurements are on disk, even if a
 //! tool, a worker or the orchestrator fails.
 
-mod allow;
-mod command;
+mod allow_list;
 mod error;
 mod grpc;
 mod journal;
@@ -15,10 +14,11 @@ pub mod local;
 pub mod machine;
 pub mod orchestrator;
 mod pairs;
+mod process;
 mod proto;
+mod proto_convert;
 mod restore;
 mod results;
-mod roster;
 mod run;
 mod schedule;
 mod server;
@@ -26,17 +26,17 @@ mod task;
 mod tls;
 mod tolerance;
 mod tool;
-mod wire;
 pub mod worker;
+mod worker_registry;
 
-pub use allow::{AllowList, PROGRAMS};
+pub use allow_list::{ALLOWED_PROGRAMS, AllowList};
 pub use error::NetworkError;
-pub use journal::JOURNAL;
+pub use journal::JOURNAL_FILE;
 pub use pairs::{Placement, Selection};
-pub use results::{End, RESULTS, ResultsFile, Task, TaskOptions, TaskResult, Vm};
+pub use results::{RESULTS_FILE, ResultsFile, Task, TaskEndpoint, TaskOptions, TaskResult, Vm};
 pub use run::{NetworkRun, RunEnd, Summary};
-pub use schedule::{Address, Combination, WorkerInfo, matrix, tasks, variant_name};
+pub use schedule::{Address, Combination, WorkerInfo, matrix, schedule_tasks, variant_name};
 pub use task::{TaskKey, TaskRecord, TaskState};
 pub use tls::RunCertificates;
-pub use tolerance::{Check, Outcome, Tolerance, ToleranceError};
+pub use tolerance::{Tolerance, ToleranceCheck, ToleranceError, ToleranceOutcome};
 pub use tool::{Command, Output, Plan, Port, Reading, Tool, ToolError};

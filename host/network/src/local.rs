@@ -38,11 +38,11 @@ pub const LOOPBACK: &str = "loopback";
 /// The IPv6 loopback path, on which all workers share one address.
 pub const LOOPBACK6: &str = "loopback6";
 /// How long to wait for a worker to exit after the run.
-const FAREWELL: Duration = Duration::from_secs(5);
+const WORKER_EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Interval between checks of the worker processes.
-const POLL: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Only two workers are busy at a time, so more than this would be useless on one machine.
-const MOST_WORKERS: usize = 100;
+const MAX_WORKERS: usize = 100;
 
 /// The values that the command line of a worker process needs.
 #[derive(Clone, Debug)]
@@ -62,28 +62,28 @@ pub async fn run(
     worker_command: impl Fn(&WorkerLaunch) -> std::process::Command,
     stop: impl Future<Output = ()> + Send + 'static,
 ) -> Result<NetworkRun, NetworkError> {
-    let infos = workers(options.workers, &options.selection)?;
+    let infos = plan_workers(options.workers, &options.selection)?;
     let listen = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     // The certificates have a temporary directory of their own, because the run's directory may belong to another run until
     // the journal is open.
-    let folder = tempfile::tempdir().map_err(|error| NetworkError::Certificates {
+    let certificate_dir = tempfile::tempdir().map_err(|error| NetworkError::Certificates {
         path: std::env::temp_dir(),
         reason: error.to_string(),
     })?;
-    let certificates = RunCertificates::create(folder.path())?;
+    let certificates = RunCertificates::create(certificate_dir.path())?;
     options.listen = listen;
     options.certificates = Some(certificates.clone());
-    let began = Arc::new(AtomicBool::new(false));
-    options.progress = noting_the_first_task(options.progress, Arc::clone(&began));
+    let tasks_started = Arc::new(AtomicBool::new(false));
+    options.progress = flag_first_task_start(options.progress, Arc::clone(&tasks_started));
     // Lost workers are not replaced, so do not wait for them.
-    options.replacement = Duration::ZERO;
+    options.reconnect_timeout = Duration::ZERO;
     let mut aborted = (options.abort)();
     let orchestrator = Orchestrator::bind(options).await?;
     let address = orchestrator.address();
     let opened = orchestrator.open(variants).await?;
     // A resumed run already has results. They must not be discarded if a worker is lost.
-    began.fetch_or(opened.is_resumed(), Ordering::AcqRel);
-    let mut started = Vec::new();
+    tasks_started.fetch_or(opened.is_resumed(), Ordering::AcqRel);
+    let mut children = Vec::new();
     if !opened.is_complete() {
         for info in infos {
             let launch = WorkerLaunch {
@@ -91,7 +91,7 @@ pub async fn run(
                 orchestrator: address,
                 certificates: certificates.clone(),
             };
-            started.push(start(worker_command(&launch), &launch.info.name)?);
+            children.push(spawn_worker(worker_command(&launch), &launch.info.name)?);
         }
     }
     let mut running = pin!(opened.run(stop));
@@ -99,29 +99,29 @@ pub async fn run(
         result = &mut running => result,
         // Once the first task has started, the run itself handles lost workers. A worker that exits successfully
         // received a shutdown order, and the run is about to report the reason.
-        (name, status) = first_end(&mut started) => if began.load(Ordering::Acquire) || status.success() {
+        (name, status) = wait_for_first_exit(&mut children) => if tasks_started.load(Ordering::Acquire) || status.success() {
             running.await
         } else {
-            Err(NetworkError::WorkerEnded { name, how: status.to_string() })
+            Err(NetworkError::WorkerExited { name, status: status.to_string() })
         },
     };
     // A failure to delete the certificates is harmless, and no reason to discard the results.
-    if let Err(error) = folder.close() {
+    if let Err(error) = certificate_dir.close() {
         warn!("cannot delete the temporary certificates: {error}");
     }
     // On an error, the worker processes are dropped here, which kills them.
     let run = result?;
     let mut is_aborted = false;
-    for (name, mut child) in started {
-        let ended = tokio::select! {
-            ended = timeout(FAREWELL, child.wait()) => ended.ok(),
+    for (name, mut child) in children {
+        let exit = tokio::select! {
+            result = timeout(WORKER_EXIT_TIMEOUT, child.wait()) => result.ok(),
             () = &mut aborted, if !is_aborted => {
                 is_aborted = true;
                 None
             }
             () = std::future::ready(()), if is_aborted => None,
         };
-        match ended {
+        match exit {
             Some(Ok(status)) if status.success() => {}
             Some(Ok(status)) => warn!(worker = name, "{status}"),
             Some(Err(error)) => warn!(worker = name, "{error}"),
@@ -135,58 +135,61 @@ pub async fn run(
     Ok(run)
 }
 
-type ToldProgress = Arc<dyn Fn(Progress<'_>) + Send + Sync>;
+type ProgressCallback = Arc<dyn Fn(Progress<'_>) + Send + Sync>;
 
-fn noting_the_first_task(inner: ToldProgress, began: Arc<AtomicBool>) -> ToldProgress {
+fn flag_first_task_start(
+    inner: ProgressCallback,
+    tasks_started: Arc<AtomicBool>,
+) -> ProgressCallback {
     Arc::new(move |progress| {
-        if matches!(progress, Progress::Begins { .. }) {
-            began.store(true, Ordering::Release);
+        if matches!(progress, Progress::TaskStarted { .. }) {
+            tasks_started.store(true, Ordering::Release);
         }
         inner(progress);
     })
 }
 
 /// Waits until any worker process exits, and returns its name and status.
-async fn first_end(workers: &mut [(String, Child)]) -> (String, ExitStatus) {
+async fn wait_for_first_exit(workers: &mut [(String, Child)]) -> (String, ExitStatus) {
     loop {
         for (name, child) in workers.iter_mut() {
             if let Ok(Some(status)) = child.try_wait() {
                 return (name.clone(), status);
             }
         }
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Describes the workers of a local run, with addresses for the selected paths.
-pub fn workers(count: usize, selection: &Selection) -> Result<Vec<WorkerInfo>, NetworkError> {
-    if count > MOST_WORKERS {
+pub fn plan_workers(count: usize, selection: &Selection) -> Result<Vec<WorkerInfo>, NetworkError> {
+    if count > MAX_WORKERS {
         return Err(NetworkError::Options(format!(
-            "{count} workers exceeds the limit of {MOST_WORKERS} on one machine"
+            "{count} workers exceeds the limit of {MAX_WORKERS} on one machine"
         )));
     }
-    let known = [LOOPBACK, LOOPBACK6];
+    let local_paths = [LOOPBACK, LOOPBACK6];
     if let Some(path) = selection
         .paths
         .iter()
-        .find(|path| !known.contains(&&***path))
+        .find(|path| !local_paths.contains(&&***path))
     {
         return Err(NetworkError::NothingToMeasure(format!(
             "no worker has the path `{path}`: a local run supports {}",
-            known.join(" and ")
+            local_paths.join(" and ")
         )));
     }
-    let by_six = selection.paths.iter().any(|path| path == LOOPBACK6);
-    if by_six && let Err(error) = TcpListener::bind((Ipv6Addr::LOCALHOST, 0)) {
+    let uses_ipv6 = selection.paths.iter().any(|path| path == LOOPBACK6);
+    if uses_ipv6 && let Err(error) = TcpListener::bind((Ipv6Addr::LOCALHOST, 0)) {
         return Err(NetworkError::NothingToMeasure(format!(
             "the path `{LOOPBACK6}` is not available: cannot bind to ::1 on this machine ({error})"
         )));
     }
-    let paths = |number| {
-        known
+    let addresses_for = |number| {
+        local_paths
             .into_iter()
             .filter(|path| {
-                selection.paths.iter().any(|chosen| chosen == path)
+                selection.paths.iter().any(|selected| selected == path)
                     || selection.paths.is_empty() && *path == LOOPBACK
             })
             .map(|path| address(number, path))
@@ -194,18 +197,18 @@ pub fn workers(count: usize, selection: &Selection) -> Result<Vec<WorkerInfo>, N
     };
     let workers: Vec<_> = (1..=count)
         .map(|number| WorkerInfo {
-            addresses: paths(number),
-            ..info(number)
+            addresses: addresses_for(number),
+            ..worker_info(number)
         })
         .collect();
-    match selection.problem(&workers) {
+    match selection.validation_error(&workers) {
         Some(problem) => Err(NetworkError::NothingToMeasure(problem)),
         None => Ok(workers),
     }
 }
 
 /// Describes a worker. `number` counts from 1.
-pub fn info(number: usize) -> WorkerInfo {
+pub fn worker_info(number: usize) -> WorkerInfo {
     WorkerInfo {
         name: format!("worker-{number}"),
         addresses: vec![address(number, LOOPBACK)],
@@ -219,7 +222,7 @@ fn address(number: usize, path: &str) -> Address {
     let host: IpAddr = if path == LOOPBACK6 {
         Ipv6Addr::LOCALHOST.into()
     } else {
-        loopback(number).into()
+        loopback_address(number).into()
     };
     Address {
         path: path.to_owned(),
@@ -229,16 +232,19 @@ fn address(number: usize, path: &str) -> Address {
 
 /// Returns the loopback address of a worker. The first has `127.0.0.2`, because other programs often use `127.0.0.1`.
 /// macOS has only `127.0.0.1`, so all workers share it there.
-fn loopback(number: usize) -> Ipv4Addr {
-    let last = u8::try_from(number).unwrap_or(u8::MAX).saturating_add(1);
-    let own = Ipv4Addr::new(127, 0, 0, last);
-    match TcpListener::bind((own, 0)) {
-        Ok(_) => own,
+fn loopback_address(number: usize) -> Ipv4Addr {
+    let last_octet = u8::try_from(number).unwrap_or(u8::MAX).saturating_add(1);
+    let candidate = Ipv4Addr::new(127, 0, 0, last_octet);
+    match TcpListener::bind((candidate, 0)) {
+        Ok(_) => candidate,
         Err(_) => Ipv4Addr::LOCALHOST,
     }
 }
 
-fn start(mut command: std::process::Command, name: &str) -> Result<(String, Child), NetworkError> {
+fn spawn_worker(
+    mut command: std::process::Command,
+    name: &str,
+) -> Result<(String, Child), NetworkError> {
     command.stdin(Stdio::null());
     // Put the worker in its own process group, so that Ctrl-C reaches only the orchestrator, which then shuts the
     // workers down cleanly.

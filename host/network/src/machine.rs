@@ -29,7 +29,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_machine_has_a_name_and_its_ports_an_owner() {
+    fn hostname_and_network_namespace_are_not_empty() {
         assert_ne!(hostname(), "");
         assert_ne!(network_namespace(), "");
     }

@@ -32,26 +32,26 @@ use crate::{
     grpc::{Event, Service},
     journal::{Journal, RunIdentity},
     proto::{Shutdown, orchestrator_server::OrchestratorServer, order, report::Report},
-    results::{RESULTS, ResultsFile},
-    roster::Roster,
+    proto_convert::MAX_MESSAGE_BYTES,
+    results::{RESULTS_FILE, ResultsFile},
     run::{NetworkRun, RunEnd},
-    schedule::{WorkerInfo, tasks},
+    schedule::{WorkerInfo, schedule_tasks},
     task::{TaskKey, TaskRecord, TaskState},
     tool::{Tool, ToolError},
-    wire::MESSAGE_BYTES,
-    worker::{KEEPALIVE, KEEPALIVE_ANSWER},
+    worker::{KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT},
+    worker_registry::WorkerRegistry,
 };
 
 mod options;
-mod turn;
+mod task_execution;
 
-pub use options::{Abort, OrchestratorOptions, Progress, Variant, never};
-use options::{Waiting, check, plans};
+pub use options::{Abort, OrchestratorOptions, Progress, Variant, never_abort};
+use options::{AbortFuture, render_plans, validate};
 
 /// Maximum number of connections waiting to be accepted; the same as in tokio's `bind`.
-const BACKLOG: u32 = 1024;
+const LISTEN_BACKLOG: u32 = 1024;
 /// How long to wait for the workers to disconnect after the run.
-const FAREWELL: Duration = Duration::from_secs(5);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// An orchestrator that listens for workers.
 pub struct Orchestrator {
@@ -72,12 +72,12 @@ pub async fn run(
 impl Orchestrator {
     /// Starts listening, so that the port is known before workers are started.
     pub async fn bind(options: OrchestratorOptions) -> Result<Self, NetworkError> {
-        let failed = |source| NetworkError::Listen {
+        let listen_error = |source| NetworkError::Listen {
             address: options.listen.to_string(),
             source,
         };
-        let listener = listen(options.listen).await.map_err(failed)?;
-        let address = listener.local_addr().map_err(failed)?;
+        let listener = listen(options.listen).await.map_err(listen_error)?;
+        let address = listener.local_addr().map_err(listen_error)?;
         Ok(Self {
             options,
             listener,
@@ -90,11 +90,11 @@ impl Orchestrator {
     }
 
     /// Opens the journal; the next step is [`PreparedRun::run`].
-    pub async fn open(self, variants: Vec<Variant>) -> Result<Opened, NetworkError> {
+    pub async fn open(self, variants: Vec<Variant>) -> Result<PreparedRun, NetworkError> {
         let Self {
             options, listener, ..
         } = self;
-        check(&options, &variants)?;
+        validate(&options, &variants)?;
         let identity = RunIdentity {
             benchmark: options.benchmark.clone(),
             variants: variants
@@ -104,10 +104,10 @@ impl Orchestrator {
             samples: options.samples,
             selection: options.selection.clone(),
             workers: options.workers,
-            plans: plans(&variants).await,
+            plans: render_plans(&variants).await,
         };
         let journal = Journal::open(&options.directory, &identity, unix_ms())?;
-        Ok(Opened {
+        Ok(PreparedRun {
             options,
             listener,
             identity,
@@ -135,15 +135,15 @@ async fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     if address.ip() != IpAddr::V6(Ipv6Addr::UNSPECIFIED) {
         return TcpListener::bind(address).await;
     }
-    let of_both = || {
+    let listen_dual_stack = || {
         let socket = TcpSocket::new_v6()?;
         setsockopt(&socket, Ipv6V6Only, &false)?;
         // As in tokio's `bind`: otherwise lingering connections of a previous orchestrator could block the port.
         socket.set_reuseaddr(true)?;
         socket.bind(address)?;
-        socket.listen(BACKLOG)
+        socket.listen(LISTEN_BACKLOG)
     };
-    match of_both() {
+    match listen_dual_stack() {
         Err(error)
             if error.kind() == io::ErrorKind::AddrNotAvailable
                 || error.raw_os_error() == Some(Errno::EAFNOSUPPORT as i32) =>
@@ -155,7 +155,7 @@ async fn listen(address: SocketAddr) -> io::Result<TcpListener> {
 }
 
 /// A run whose journal is open.
-pub struct Opened {
+pub struct PreparedRun {
     options: OrchestratorOptions,
     listener: TcpListener,
     identity: RunIdentity,
@@ -163,7 +163,7 @@ pub struct Opened {
     variants: Vec<Variant>,
 }
 
-impl Opened {
+impl PreparedRun {
     /// Returns whether this resumes an interrupted run.
     pub fn is_resumed(&self) -> bool {
         self.journal.workers.is_some()
@@ -185,45 +185,48 @@ impl Opened {
             journal,
             variants,
         } = self;
-        let (events, events_in) = mpsc::unbounded_channel();
-        let serving = serve(&options, listener, Service::new(events))?;
-        let spent = Duration::from_millis(unix_ms().saturating_sub(journal.begun_unix_ms));
-        let mut run = Run {
+        let (event_sender, event_receiver) = mpsc::unbounded_channel();
+        let server = serve(&options, listener, Service::new(event_sender))?;
+        let spent = Duration::from_millis(unix_ms().saturating_sub(journal.started_unix_ms));
+        let mut run = ActiveRun {
             deadline: Instant::now() + options.deadline.saturating_sub(spent),
-            roster: Roster::new(&options.benchmark, options.workers),
+            registry: WorkerRegistry::new(&options.benchmark, options.workers),
             abort: (options.abort)(),
             is_aborted: false,
             options,
             identity,
-            variants: variants.into_iter().map(|v| (v.name, v.tool)).collect(),
+            variants: variants
+                .into_iter()
+                .map(|variant| (variant.name, variant.tool))
+                .collect(),
             journal,
-            events: events_in,
+            events: event_receiver,
             stop: Box::pin(stop),
             end: RunEnd::Complete,
             records: Vec::new(),
-            total: 0,
-            number: 0,
-            interrupted: HashSet::new(),
+            total_tasks: 0,
+            task_number: 0,
+            retried_tasks: HashSet::new(),
         };
-        let result = run.complete().await;
+        let result = run.execute().await;
         // Not fatal: without this journal entry, a resumed run merely has less time until its deadline.
-        if let Err(error) = run.journal.pause() {
+        if let Err(error) = run.journal.record_pause() {
             warn!("{error}");
         }
-        run.farewell().await;
-        drop(serving);
+        run.shut_down_workers().await;
+        drop(server);
         result
     }
 }
 
 fn is_complete(identity: &RunIdentity, journal: &Journal) -> bool {
-    let done =
-        |workers: &Vec<WorkerInfo>| journal.ended.len() >= all_tasks(identity, workers).len();
-    journal.workers.as_ref().is_some_and(done)
+    let all_tasks_ended =
+        |workers: &Vec<WorkerInfo>| journal.ended_tasks.len() >= all_tasks(identity, workers).len();
+    journal.workers.as_ref().is_some_and(all_tasks_ended)
 }
 
 fn all_tasks(identity: &RunIdentity, workers: &[WorkerInfo]) -> Vec<TaskKey> {
-    tasks(
+    schedule_tasks(
         workers,
         &identity.selection,
         &identity.variants,
@@ -232,9 +235,9 @@ fn all_tasks(identity: &RunIdentity, workers: &[WorkerInfo]) -> Vec<TaskKey> {
 }
 
 /// Stops the gRPC server when dropped.
-struct Serving(JoinHandle<()>);
+struct ServerGuard(JoinHandle<()>);
 
-impl Drop for Serving {
+impl Drop for ServerGuard {
     fn drop(&mut self) {
         self.0.abort();
     }
@@ -244,23 +247,23 @@ fn serve(
     options: &OrchestratorOptions,
     listener: TcpListener,
     service: Service,
-) -> Result<Serving, NetworkError> {
+) -> Result<ServerGuard, NetworkError> {
     let mut server = Server::builder()
         .tcp_nodelay(true)
-        .http2_keepalive_interval(Some(KEEPALIVE))
-        .http2_keepalive_timeout(Some(KEEPALIVE_ANSWER));
+        .http2_keepalive_interval(Some(KEEPALIVE_INTERVAL))
+        .http2_keepalive_timeout(Some(KEEPALIVE_TIMEOUT));
     if let Some(certificates) = &options.certificates {
-        server = server.tls_config(certificates.server()?).map_err(|error| {
-            NetworkError::Certificates {
+        server = server
+            .tls_config(certificates.server_config()?)
+            .map_err(|error| NetworkError::Certificates {
                 path: certificates.directory().to_owned(),
                 reason: error.to_string(),
-            }
-        })?;
+            })?;
     }
     let service = OrchestratorServer::new(service)
-        .max_decoding_message_size(MESSAGE_BYTES)
-        .max_encoding_message_size(MESSAGE_BYTES);
-    Ok(Serving(tokio::spawn(async move {
+        .max_decoding_message_size(MAX_MESSAGE_BYTES)
+        .max_encoding_message_size(MAX_MESSAGE_BYTES);
+    Ok(ServerGuard(tokio::spawn(async move {
         let incoming = TcpListenerStream::new(listener);
         if let Err(error) = server.serve_with_incoming(service, incoming).await {
             tracing::error!("the orchestrator's gRPC server failed: {error}");
@@ -268,15 +271,15 @@ fn serve(
     })))
 }
 
-struct Run {
+struct ActiveRun {
     options: OrchestratorOptions,
     identity: RunIdentity,
     variants: HashMap<String, Arc<dyn Tool>>,
     journal: Journal,
-    roster: Roster,
+    registry: WorkerRegistry,
     events: mpsc::UnboundedReceiver<Event>,
     stop: Pin<Box<dyn Future<Output = ()> + Send>>,
-    abort: Waiting,
+    abort: AbortFuture,
     /// Once set, all waits return immediately.
     is_aborted: bool,
     deadline: Instant,
@@ -284,62 +287,62 @@ struct Run {
     end: RunEnd,
     records: Vec<TaskRecord>,
     /// Tasks that were interrupted by the loss of a worker. Each is retried once.
-    interrupted: HashSet<TaskKey>,
-    total: usize,
+    retried_tasks: HashSet<TaskKey>,
+    total_tasks: usize,
     /// Sequence number of the current task, used to recognise late reports of earlier tasks.
-    number: u64,
+    task_number: u64,
 }
 
 /// Why a wait ended.
-enum Wake {
+enum Wakeup {
     Report {
         connection: u64,
         report: Report,
     },
-    Roster,
-    Limit,
+    WorkersChanged,
+    Timeout,
     /// The run is ending early; [`ActiveRun::end`] has the reason.
-    CutShort,
+    Cancelled,
 }
 
-impl Run {
-    async fn complete(&mut self) -> Result<NetworkRun, NetworkError> {
-        let workers = self.assemble().await?;
-        let mut waiting = all_tasks(&self.identity, &workers);
-        self.total = waiting.len();
-        self.records = std::mem::take(&mut self.journal.ended);
-        waiting.retain(|key| !self.records.iter().any(|record| record.key == *key));
-        self.work_off(waiting).await?;
+impl ActiveRun {
+    async fn execute(&mut self) -> Result<NetworkRun, NetworkError> {
+        let workers = self.wait_for_workers().await?;
+        let mut pending = all_tasks(&self.identity, &workers);
+        self.total_tasks = pending.len();
+        self.records = std::mem::take(&mut self.journal.ended_tasks);
+        pending.retain(|key| !self.records.iter().any(|record| record.key == *key));
+        self.run_tasks(pending).await?;
         let run = NetworkRun {
             benchmark: self.options.benchmark.clone(),
             main_metric: self.options.main_metric.clone(),
-            workers: self.roster.workers(),
-            lost: self.roster.absent(),
+            workers: self.registry.workers(),
+            lost: self.registry.disconnected_names(),
             tasks: std::mem::take(&mut self.records),
             end: self.end,
         };
-        ResultsFile::of(&run).write(&self.options.directory.join(RESULTS))?;
+        ResultsFile::from_run(&run).write(&self.options.directory.join(RESULTS_FILE))?;
         Ok(run)
     }
 
     /// Waits for enough workers, then freezes the list of workers. A resumed run keeps its list; the tasks of missing
     /// workers are cancelled later.
-    async fn assemble(&mut self) -> Result<Vec<WorkerInfo>, NetworkError> {
+    async fn wait_for_workers(&mut self) -> Result<Vec<WorkerInfo>, NetworkError> {
         let resumed = self.journal.workers.clone();
         if let Some(workers) = &resumed {
             info!(
-                done = self.journal.ended.len(),
+                done = self.journal.ended_tasks.len(),
                 "resuming an interrupted run"
             );
-            self.roster.resume(workers.clone());
+            self.registry.resume(workers.clone());
             if is_complete(&self.identity, &self.journal) {
                 return Ok(workers.clone());
             }
         }
         let expected = resumed.as_ref().map_or(self.options.workers, Vec::len);
-        let until = Instant::now() + self.options.timeout;
+        let until = Instant::now() + self.options.registration_timeout;
         let connected = loop {
-            let connected = self.roster.connected();
+            let connected = self.registry.connected_count();
             (self.options.progress)(Progress::Registered {
                 workers: connected,
                 expected,
@@ -347,58 +350,63 @@ impl Run {
             if connected >= expected {
                 break connected;
             }
-            match self.wake(until).await {
-                Wake::Report { .. } | Wake::Roster => {}
-                Wake::Limit => break connected,
-                Wake::CutShort if self.end == RunEnd::Stopped && resumed.is_none() => {
+            match self.next_wakeup(until).await {
+                Wakeup::Report { .. } | Wakeup::WorkersChanged => {}
+                Wakeup::Timeout => break connected,
+                Wakeup::Cancelled if self.end == RunEnd::Stopped && resumed.is_none() => {
                     return Err(NetworkError::Stopped);
                 }
-                Wake::CutShort => break connected,
+                Wakeup::Cancelled => break connected,
             }
         };
         if connected < 2 && resumed.is_none() {
-            let (limit, time) = match self.end {
+            let (limit, duration) = match self.end {
                 RunEnd::Deadline => ("the deadline", self.options.deadline),
-                RunEnd::Complete | RunEnd::Stopped => ("the timeout", self.options.timeout),
+                RunEnd::Complete | RunEnd::Stopped => {
+                    ("the timeout", self.options.registration_timeout)
+                }
             };
             return Err(NetworkError::TooFewWorkers {
                 registered: connected,
                 expected,
                 limit,
-                seconds: time.as_secs(),
+                seconds: duration.as_secs(),
             });
         }
-        self.roster.close();
+        self.registry.close_registration();
         match resumed {
             Some(workers) => Ok(workers),
             None => {
-                self.roster.forget_absent();
-                let workers = self.roster.workers();
-                if let Some(problem) = self.identity.selection.problem(&workers) {
+                self.registry.remove_disconnected();
+                let workers = self.registry.workers();
+                if let Some(problem) = self.identity.selection.validation_error(&workers) {
                     return Err(NetworkError::NothingToMeasure(problem));
                 }
-                self.journal.settle(&workers)?;
+                self.journal.record_workers(&workers)?;
                 Ok(workers)
             }
         }
     }
 
     /// Runs the tasks in order. Tasks of a disconnected worker are postponed, because it may reconnect.
-    async fn work_off(&mut self, waiting: Vec<TaskKey>) -> Result<(), NetworkError> {
+    async fn run_tasks(&mut self, pending: Vec<TaskKey>) -> Result<(), NetworkError> {
         let mut postponed = Vec::new();
-        for key in waiting {
-            if self.end == RunEnd::Complete && self.is_possible(&key) {
-                postponed.extend(self.turn(key).await?);
+        for key in pending {
+            if self.end == RunEnd::Complete && self.is_runnable(&key) {
+                postponed.extend(self.run_task(key).await?);
             } else {
                 postponed.push(key);
             }
         }
-        let until = Instant::now() + self.options.replacement;
+        let until = Instant::now() + self.options.reconnect_timeout;
         while self.end == RunEnd::Complete && !postponed.is_empty() {
-            if let Some(next) = postponed.iter().position(|key| self.is_possible(key)) {
+            if let Some(next) = postponed.iter().position(|key| self.is_runnable(key)) {
                 let key = postponed.remove(next);
-                postponed.extend(self.turn(key).await?);
-            } else if matches!(self.wake(until).await, Wake::Limit | Wake::CutShort) {
+                postponed.extend(self.run_task(key).await?);
+            } else if matches!(
+                self.next_wakeup(until).await,
+                Wakeup::Timeout | Wakeup::Cancelled
+            ) {
                 break;
             }
         }
@@ -408,50 +416,50 @@ impl Run {
                     "worker_lost",
                     format!(
                         "{} disconnected and did not reconnect",
-                        self.absent_of(&key)
+                        self.disconnected_worker_names(&key)
                     ),
                 ),
                 RunEnd::Deadline => ToolError::new("cancelled", "the run exceeded its deadline"),
                 RunEnd::Stopped => ToolError::new("cancelled", "the run was stopped"),
             };
             let mut record = TaskRecord::pending(key);
-            record.end(TaskState::Cancelled, Some(error));
+            record.finish(TaskState::Cancelled, Some(error));
             // Not written to the journal, so that the task still runs if the run is resumed.
             self.record(record);
         }
         Ok(())
     }
 
-    fn is_possible(&self, key: &TaskKey) -> bool {
+    fn is_runnable(&self, key: &TaskKey) -> bool {
         [&key.client, &key.server]
             .into_iter()
-            .all(|name| self.roster.connection(name).is_some())
+            .all(|name| self.registry.connection(name).is_some())
     }
 
-    fn absent_of(&self, key: &TaskKey) -> String {
-        let absent: Vec<_> = [&key.client, &key.server]
+    fn disconnected_worker_names(&self, key: &TaskKey) -> String {
+        let names: Vec<_> = [&key.client, &key.server]
             .into_iter()
-            .filter(|name| self.roster.connection(name).is_none())
+            .filter(|name| self.registry.connection(name).is_none())
             .map(String::as_str)
             .collect();
-        absent.join(" and ")
+        names.join(" and ")
     }
 
     fn record(&mut self, record: TaskRecord) {
         self.records.push(record);
         if let Some(task) = self.records.last() {
-            (self.options.progress)(Progress::Ended {
+            (self.options.progress)(Progress::TaskEnded {
                 task,
                 done: self.records.len(),
-                total: self.total,
+                total: self.total_tasks,
             });
         }
     }
 
     /// Waits for the next event, at most until `until`. Handles workers that join or disconnect.
-    async fn wake(&mut self, until: Instant) -> Wake {
+    async fn next_wakeup(&mut self, until: Instant) -> Wakeup {
         if self.is_aborted {
-            return Wake::Limit;
+            return Wakeup::Timeout;
         }
         let event = tokio::select! {
             biased;
@@ -460,54 +468,54 @@ impl Run {
                 if self.end == RunEnd::Complete {
                     self.end = RunEnd::Stopped;
                 }
-                return Wake::CutShort;
+                return Wakeup::Cancelled;
             }
             () = &mut self.stop, if self.end == RunEnd::Complete => {
                 self.end = RunEnd::Stopped;
-                return Wake::CutShort;
+                return Wakeup::Cancelled;
             }
             () = sleep_until(self.deadline), if self.end == RunEnd::Complete => {
                 self.end = RunEnd::Deadline;
-                return Wake::CutShort;
+                return Wakeup::Cancelled;
             }
             event = self.events.recv() => event,
-            () = sleep_until(until) => return Wake::Limit,
+            () = sleep_until(until) => return Wakeup::Timeout,
         };
         match event {
-            Some(Event::Report { connection, report }) => Wake::Report { connection, report },
-            Some(Event::Joining(joining)) => {
-                self.roster.join(joining);
-                Wake::Roster
+            Some(Event::Report { connection, report }) => Wakeup::Report { connection, report },
+            Some(Event::JoinRequested(request)) => {
+                self.registry.join(request);
+                Wakeup::WorkersChanged
             }
-            Some(Event::Left { connection }) => {
-                if let Some(worker) = self.roster.left(connection) {
+            Some(Event::Disconnected { connection }) => {
+                if let Some(worker) = self.registry.on_disconnect(connection) {
                     warn!(worker, "worker disconnected");
-                    (self.options.progress)(Progress::Lost { worker: &worker });
+                    (self.options.progress)(Progress::WorkerLost { worker: &worker });
                 }
-                Wake::Roster
+                Wakeup::WorkersChanged
             }
             // The gRPC service has stopped and all workers are gone, so only the timeout can end this wait.
             None => {
                 sleep_until(until.min(self.deadline)).await;
-                Wake::Limit
+                Wakeup::Timeout
             }
         }
     }
 
     /// Sends a shutdown order to all workers, and waits for them to disconnect.
-    async fn farewell(&mut self) {
-        for worker in self.roster.workers() {
-            self.roster
+    async fn shut_down_workers(&mut self) {
+        for worker in self.registry.workers() {
+            self.registry
                 .order(&worker.name, order::Order::Shutdown(Shutdown {}));
         }
-        let leaving = async {
-            while self.roster.connected() > 0 {
+        let all_disconnected = async {
+            while self.registry.connected_count() > 0 {
                 match self.events.recv().await {
-                    Some(Event::Left { connection }) => {
-                        self.roster.left(connection);
+                    Some(Event::Disconnected { connection }) => {
+                        self.registry.on_disconnect(connection);
                     }
                     // A late worker gets no reply: its stream is closed, which signals that the run has ended.
-                    Some(Event::Joining(_) | Event::Report { .. }) => {}
+                    Some(Event::JoinRequested(_) | Event::Report { .. }) => {}
                     None => return,
                 }
             }
@@ -516,7 +524,7 @@ impl Run {
             return;
         }
         tokio::select! {
-            _ = timeout(FAREWELL, leaving) => {}
+            _ = timeout(SHUTDOWN_TIMEOUT, all_disconnected) => {}
             () = &mut self.abort => {}
         }
     }
@@ -526,7 +534,7 @@ fn unix_ms() -> u64 {
     SystemTime::now()
         .duration_since(UNIX_EPOCH)
         .ok()
-        .and_then(|since| u64::try_from(since.as_millis()).ok())
+        .and_then(|elapsed| u64::try_from(elapsed.as_millis()).ok())
         .unwrap_or_default()
 }
 
@@ -535,7 +543,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn all_addresses_are_of_both_families() {
+    async fn unspecified_ipv6_address_listens_dual_stack() {
         let listener = listen((Ipv6Addr::UNSPECIFIED, 0).into()).await.unwrap();
         let address = listener.local_addr().unwrap();
         for host in [Ipv4Addr::LOCALHOST.into(), IpAddr::V6(Ipv6Addr::LOCALHOST)] {

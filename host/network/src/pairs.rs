@@ -30,7 +30,7 @@ impl Placement {
 
     /// Returns the placement of a pair: `None` if a node is unknown, [`Placement::OtherNode`] if only a zone is
     /// unknown.
-    pub fn of(client: &WorkerInfo, server: &WorkerInfo) -> Option<Self> {
+    pub fn between(client: &WorkerInfo, server: &WorkerInfo) -> Option<Self> {
         if client.hostname.is_empty() || server.hostname.is_empty() {
             return None;
         }
@@ -46,8 +46,8 @@ impl Placement {
     }
 
     /// Returns whether the placement that the user selected includes this placement.
-    pub fn is_in(self, choice: Self) -> bool {
-        choice == self || choice == Self::OtherNode && self != Self::SameNode
+    pub fn is_included_in(self, selected: Self) -> bool {
+        selected == self || selected == Self::OtherNode && self != Self::SameNode
     }
 
     /// The label value in results, such as `same_node`.
@@ -61,7 +61,7 @@ impl Placement {
     }
 
     /// The name in flags and files, such as `same-node`.
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::SameNode => "same-node",
             Self::OtherNode => "other-node",
@@ -74,19 +74,20 @@ impl Placement {
 impl FromStr for Placement {
     type Err = String;
 
-    fn from_str(word: &str) -> Result<Self, String> {
-        let mut all = Self::ALL.into_iter();
-        all.find(|placement| placement.word() == word)
+    fn from_str(name: &str) -> Result<Self, String> {
+        let mut placements = Self::ALL.into_iter();
+        placements
+            .find(|placement| placement.as_str() == name)
             .ok_or_else(|| {
-                let words = Self::ALL.map(Self::word).join(", ");
-                format!("unknown placement `{word}`: expected one of {words}")
+                let expected = Self::ALL.map(Self::as_str).join(", ");
+                format!("unknown placement `{name}`: expected one of {expected}")
             })
     }
 }
 
 impl fmt::Display for Placement {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.word())
+        f.write_str(self.as_str())
     }
 }
 
@@ -115,7 +116,7 @@ pub struct Selection {
 
 impl Selection {
     /// Returns whether the pair is selected. A worker is never paired with itself.
-    pub fn admits(&self, client: &WorkerInfo, server: &WorkerInfo) -> bool {
+    pub fn includes_pair(&self, client: &WorkerInfo, server: &WorkerInfo) -> bool {
         let listed = |list: &[String], name: &String| list.is_empty() || list.contains(name);
         client.name != server.name
             && listed(&self.client_nodes, &client.hostname)
@@ -123,8 +124,11 @@ impl Selection {
             && listed(&self.client_workers, &client.name)
             && listed(&self.server_workers, &server.name)
             && (self.placements.is_empty()
-                || Placement::of(client, server)
-                    .is_some_and(|one| self.placements.iter().any(|choice| one.is_in(*choice))))
+                || Placement::between(client, server).is_some_and(|placement| {
+                    self.placements
+                        .iter()
+                        .any(|selected| placement.is_included_in(*selected))
+                }))
     }
 
     /// Returns the paths on which a pair is measured: the selected paths that both workers have, in the server's order.
@@ -139,29 +143,32 @@ impl Selection {
             .iter()
             .map(|address| &*address.path)
             .filter(|path| client.host(path).is_some())
-            .filter(|path| self.paths.is_empty() || self.paths.iter().any(|chosen| chosen == path))
+            .filter(|path| {
+                self.paths.is_empty() || self.paths.iter().any(|selected| selected == path)
+            })
     }
 
     /// Returns an error message if the selection names an unknown path, node or worker, or leaves nothing to measure
     /// with these workers.
-    pub fn problem(&self, workers: &[WorkerInfo]) -> Option<String> {
-        let names = |of: fn(&WorkerInfo) -> &String| workers.iter().map(of).collect::<Vec<_>>();
+    pub fn validation_error(&self, workers: &[WorkerInfo]) -> Option<String> {
+        let names =
+            |field: fn(&WorkerInfo) -> &String| workers.iter().map(field).collect::<Vec<_>>();
         let nodes = names(|worker| &worker.hostname);
-        let known = names(|worker| &worker.name);
+        let worker_names = names(|worker| &worker.name);
         let paths: Vec<_> = workers
             .iter()
             .flat_map(|worker| &worker.addresses)
             .map(|address| &address.path)
             .collect();
-        unknown("path", &self.paths, &paths)
-            .or_else(|| unknown("client node", &self.client_nodes, &nodes))
-            .or_else(|| unknown("server node", &self.server_nodes, &nodes))
-            .or_else(|| unknown("client worker", &self.client_workers, &known))
-            .or_else(|| unknown("server worker", &self.server_workers, &known))
-            .or_else(|| self.emptiness(workers))
+        unknown_name_error("path", &self.paths, &paths)
+            .or_else(|| unknown_name_error("client node", &self.client_nodes, &nodes))
+            .or_else(|| unknown_name_error("server node", &self.server_nodes, &nodes))
+            .or_else(|| unknown_name_error("client worker", &self.client_workers, &worker_names))
+            .or_else(|| unknown_name_error("server worker", &self.server_workers, &worker_names))
+            .or_else(|| self.empty_selection_error(workers))
     }
 
-    fn emptiness(&self, workers: &[WorkerInfo]) -> Option<String> {
+    fn empty_selection_error(&self, workers: &[WorkerInfo]) -> Option<String> {
         let pairs = || {
             let clients = move |server| workers.iter().map(move |client| (client, server));
             workers
@@ -169,77 +176,87 @@ impl Selection {
                 .flat_map(clients)
                 .filter(|(client, server)| client.name != server.name)
         };
-        let admitted: Vec<_> = pairs().filter(|(c, s)| self.admits(c, s)).collect();
-        if admitted.is_empty() {
-            let mut kinds: Vec<_> = Placement::ALL
+        let selected_pairs: Vec<_> = pairs()
+            .filter(|(client, server)| self.includes_pair(client, server))
+            .collect();
+        if selected_pairs.is_empty() {
+            let mut placement_counts: Vec<_> = Placement::ALL
                 .into_iter()
-                .map(|kind| (count(pairs(), Some(kind)), kind.word()))
+                .map(|placement| (count_pairs(pairs(), Some(placement)), placement.as_str()))
                 .collect();
-            kinds.push((count(pairs(), None), "on unknown nodes"));
-            let kinds: Vec<_> = kinds
+            placement_counts.push((count_pairs(pairs(), None), "on unknown nodes"));
+            let placement_counts: Vec<_> = placement_counts
                 .into_iter()
                 .filter(|(count, _)| *count > 0)
-                .map(|(count, kind)| format!("{count} {kind}"))
+                .map(|(count, placement)| format!("{count} {placement}"))
                 .collect();
             return Some(format!(
                 "no pair of workers matches the selection ({self}); the {} ordered pairs of {} are: {}",
                 pairs().count(),
                 kperf_text::count(workers.len(), "worker"),
-                if kinds.is_empty() {
+                if placement_counts.is_empty() {
                     "none".to_owned()
                 } else {
-                    kinds.join(", ")
+                    placement_counts.join(", ")
                 },
             ));
         }
-        if admitted
+        if selected_pairs
             .iter()
-            .all(|(c, s)| self.paths(c, s).next().is_none())
+            .all(|(client, server)| self.paths(client, server).next().is_none())
         {
-            let of_ends = |worker: &WorkerInfo| {
-                let paths: Vec<_> = worker.addresses.iter().map(|one| &*one.path).collect();
+            let describe_paths = |worker: &WorkerInfo| {
+                let paths: Vec<_> = worker
+                    .addresses
+                    .iter()
+                    .map(|address| &*address.path)
+                    .collect();
                 format!("{} has {}", worker.name, paths.join(", "))
             };
-            let ends = admitted.first().map(|(client, server)| {
-                format!("; for example {}, {}", of_ends(client), of_ends(server))
+            let example = selected_pairs.first().map(|(client, server)| {
+                format!(
+                    "; for example {}, {}",
+                    describe_paths(client),
+                    describe_paths(server)
+                )
             });
             return Some(format!(
                 "no path to measure: no selected pair ({} in total) has {} at both ends{}",
-                admitted.len(),
+                selected_pairs.len(),
                 if self.paths.is_empty() {
                     "the same path".to_owned()
                 } else {
                     self.paths.join(" or ")
                 },
-                ends.unwrap_or_default(),
+                example.unwrap_or_default(),
             ));
         }
         None
     }
 }
 
-fn count<'a>(
+fn count_pairs<'a>(
     pairs: impl Iterator<Item = (&'a WorkerInfo, &'a WorkerInfo)>,
-    kind: Option<Placement>,
+    placement: Option<Placement>,
 ) -> usize {
     pairs
-        .filter(|(client, server)| Placement::of(client, server) == kind)
+        .filter(|(client, server)| Placement::between(client, server) == placement)
         .count()
 }
 
-fn unknown(what: &str, asked: &[String], known: &[&String]) -> Option<String> {
-    let missing = asked.iter().find(|name| !known.contains(name))?;
+fn unknown_name_error(kind: &str, requested: &[String], known: &[&String]) -> Option<String> {
+    let missing = requested.iter().find(|name| !known.contains(name))?;
     let mut known: Vec<_> = known.iter().map(|name| name.as_str()).collect();
     known.sort_unstable();
     known.dedup();
     known.retain(|name| !name.is_empty());
-    let there_are = if known.is_empty() {
+    let available = if known.is_empty() {
         "none available".to_owned()
     } else {
         format!("available: {}", known.join(", "))
     };
     Some(format!(
-        "no worker has the {what} `{missing}` ({there_are})"
+        "no worker has the {kind} `{missing}` ({available})"
     ))
 }
 
@@ -247,8 +264,8 @@ impl fmt::Display for Selection {
     /// Formats the selection on one line.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let placements: Vec<String> = self.placements.iter().map(ToString::to_string).collect();
-        let mut words = Vec::new();
-        for (what, list) in [
+        let mut parts = Vec::new();
+        for (label, list) in [
             ("pairs", &placements),
             ("paths", &self.paths),
             ("client nodes", &self.client_nodes),
@@ -257,13 +274,13 @@ impl fmt::Display for Selection {
             ("server workers", &self.server_workers),
         ] {
             if !list.is_empty() {
-                words.push(format!("{what} {}", list.join(", ")));
+                parts.push(format!("{label} {}", list.join(", ")));
             }
         }
-        if words.is_empty() {
+        if parts.is_empty() {
             return f.write_str("all pairs and paths");
         }
-        write!(f, "selected {}", words.join("; "))
+        write!(f, "selected {}", parts.join("; "))
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use crate::{
-    results::{End, ResultsFile, TaskResult},
+    results::{ResultsFile, TaskEndpoint, TaskResult},
     run::{NetworkRun, RunEnd},
     schedule::{Address, WorkerInfo},
     task::{TaskKey, TaskRecord, TaskState},
@@ -21,17 +21,17 @@ impl ResultsFile {
 
     /// Converts the file to a run. Without kperf-host's extension fields, the workers are derived from the tasks, the
     /// path is empty, and tasks with the same two workers count as consecutive samples.
-    pub fn run(&self) -> NetworkRun {
+    pub fn to_run(&self) -> NetworkRun {
         let mut workers = self.workers.clone();
         for result in &self.results {
-            for end in [&result.task.client, &result.task.server] {
-                if workers.iter().all(|worker| worker.name != end.worker) {
-                    workers.push(worker(end, &result.path));
+            for endpoint in [&result.task.client, &result.task.server] {
+                if workers.iter().all(|worker| worker.name != endpoint.worker) {
+                    workers.push(to_worker_info(endpoint, &result.path));
                 }
             }
         }
         let mut samples: HashMap<TaskKey, u32> = HashMap::new();
-        let mut tasks: Vec<TaskRecord> = self.results.iter().map(record).collect();
+        let mut tasks: Vec<TaskRecord> = self.results.iter().map(to_task_record).collect();
         for task in tasks.iter_mut().filter(|task| task.key.sample == 0) {
             let sample = samples.entry(task.key.clone()).or_default();
             *sample = sample.saturating_add(1);
@@ -48,25 +48,25 @@ impl ResultsFile {
     }
 }
 
-fn worker(end: &End, path: &str) -> WorkerInfo {
+fn to_worker_info(endpoint: &TaskEndpoint, path: &str) -> WorkerInfo {
     let address = Address {
         path: path.to_owned(),
-        host: end.ip.clone(),
+        host: endpoint.ip.clone(),
     };
     WorkerInfo {
-        name: end.worker.clone(),
-        addresses: if end.ip.is_empty() {
+        name: endpoint.worker.clone(),
+        addresses: if endpoint.ip.is_empty() {
             Vec::new()
         } else {
             vec![address]
         },
-        hostname: end.vm.hostname.clone(),
-        zone: end.vm.availability_zone.clone(),
+        hostname: endpoint.vm.hostname.clone(),
+        zone: endpoint.vm.availability_zone.clone(),
         network_namespace: String::new(),
     }
 }
 
-fn record(result: &TaskResult) -> TaskRecord {
+fn to_task_record(result: &TaskResult) -> TaskRecord {
     let task = &result.task;
     TaskRecord {
         key: TaskKey {

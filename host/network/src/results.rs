@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// File name of the results in the run's directory.
-pub const RESULTS: &str = "results.json";
+pub const RESULTS_FILE: &str = "results.json";
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ResultsFile {
@@ -114,8 +114,8 @@ pub struct Task {
     pub task_options: TaskOptions,
     /// The task's state as a number; see [`TaskState`].
     pub status: i64,
-    pub client: End,
-    pub server: End,
+    pub client: TaskEndpoint,
+    pub server: TaskEndpoint,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -126,7 +126,7 @@ pub struct TaskOptions {
 
 /// The client or the server worker of a task.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct End {
+pub struct TaskEndpoint {
     pub worker: String,
     pub ip: String,
     pub vm: Vm,
@@ -150,9 +150,13 @@ where
 }
 
 impl ResultsFile {
-    pub fn of(run: &NetworkRun) -> Self {
+    pub fn from_run(run: &NetworkRun) -> Self {
         Self {
-            results: run.tasks.iter().map(|task| result(run, task)).collect(),
+            results: run
+                .tasks
+                .iter()
+                .map(|task| to_task_result(run, task))
+                .collect(),
             benchmark: Some(run.benchmark.clone()),
             main_metric: run.main_metric.clone(),
             workers: run.workers.clone(),
@@ -178,7 +182,7 @@ impl ResultsFile {
     }
 
     /// Removes the raw outputs of tasks that have readings: the readings suffice to evaluate, display and export a run.
-    pub fn without_read_outputs(mut self) -> Self {
+    pub fn without_parsed_outputs(mut self) -> Self {
         for result in &mut self.results {
             if !result.readings.is_empty() {
                 result.output.clear();
@@ -196,16 +200,16 @@ impl ResultsFile {
 
     /// Writes the file atomically.
     pub fn write(&self, path: &Path) -> Result<(), NetworkError> {
-        let failed = |error: std::io::Error| NetworkError::file(path, error);
+        let file_error = |error: std::io::Error| NetworkError::file(path, error);
         let text = self.to_bytes();
         let mut name = path.file_name().unwrap_or_default().to_owned();
         name.push(".tmp");
         let temporary = path.with_file_name(name);
-        let mut file = File::create(&temporary).map_err(failed)?;
+        let mut file = File::create(&temporary).map_err(file_error)?;
         file.write_all(&text)
             .and_then(|()| file.sync_all())
             .and_then(|()| fs::rename(&temporary, path))
-            .map_err(failed)
+            .map_err(file_error)
     }
 }
 
@@ -224,7 +228,7 @@ impl TaskResult {
     }
 }
 
-fn result(run: &NetworkRun, record: &TaskRecord) -> TaskResult {
+fn to_task_result(run: &NetworkRun, record: &TaskRecord) -> TaskResult {
     let key = &record.key;
     let placement = run.placement(&key.client, &key.server);
     TaskResult {
@@ -236,8 +240,8 @@ fn result(run: &NetworkRun, record: &TaskRecord) -> TaskResult {
                 timeout_seconds: record.limit_ms.div_ceil(1_000),
             },
             status: record.state.number(),
-            client: end(run, &key.client),
-            server: end(run, &key.server),
+            client: task_endpoint(run, &key.client),
+            server: task_endpoint(run, &key.server),
         },
         stderr: Some(record.stderr.clone()),
         exit_code: record.exit_code,
@@ -259,9 +263,9 @@ fn result(run: &NetworkRun, record: &TaskRecord) -> TaskResult {
     }
 }
 
-fn end(run: &NetworkRun, name: &str) -> End {
+fn task_endpoint(run: &NetworkRun, name: &str) -> TaskEndpoint {
     let worker = run.worker(name);
-    End {
+    TaskEndpoint {
         worker: name.to_owned(),
         ip: worker
             .and_then(|worker| worker.addresses.first())

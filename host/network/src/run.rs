@@ -59,10 +59,10 @@ impl NetworkRun {
 
     /// Returns where the two workers of a pair run, relative to each other; `None` if a node is unknown.
     pub fn placement(&self, client: &str, server: &str) -> Option<Placement> {
-        Placement::of(self.worker(client)?, self.worker(server)?)
+        Placement::between(self.worker(client)?, self.worker(server)?)
     }
 
-    pub fn count(&self, state: TaskState) -> usize {
+    pub fn count_tasks(&self, state: TaskState) -> usize {
         self.tasks.iter().filter(|task| task.state == state).count()
     }
 

@@ -44,7 +44,7 @@ impl WorkerInfo {
 /// Samples are interleaved: all pairs get their first sample before any pair gets its second. A run that ends early has
 /// thus measured all pairs equally, and drift over time does not look like a difference between pairs. For the same
 /// reason, the paths of a pair are measured consecutively.
-pub fn tasks(
+pub fn schedule_tasks(
     workers: &[WorkerInfo],
     selection: &Selection,
     variants: &[String],
@@ -55,7 +55,7 @@ pub fn tasks(
         for variant in variants {
             for server in workers {
                 for client in workers {
-                    if !selection.admits(client, server) {
+                    if !selection.includes_pair(client, server) {
                         continue;
                     }
                     tasks.extend(selection.paths(client, server).map(|path| TaskKey {
@@ -84,9 +84,9 @@ pub fn matrix(axes: &[(String, Vec<Value>)]) -> Vec<Combination> {
             .iter()
             .flat_map(|combination| {
                 values.iter().map(|value| {
-                    let mut longer = combination.clone();
-                    longer.push((name.clone(), value.clone()));
-                    longer
+                    let mut extended = combination.clone();
+                    extended.push((name.clone(), value.clone()));
+                    extended
                 })
             })
             .collect();
@@ -96,14 +96,14 @@ pub fn matrix(axes: &[(String, Vec<Value>)]) -> Vec<Combination> {
 
 /// Name of a combination, such as `streams=4 writeSizeBytes=1024`; empty if there are no parameters.
 pub fn variant_name(combination: &[(String, Value)]) -> String {
-    let words: Vec<_> = combination
+    let assignments: Vec<_> = combination
         .iter()
         .map(|(name, value)| match value {
             Value::String(text) => format!("{name}={text}"),
             other => format!("{name}={other}"),
         })
         .collect();
-    words.join(" ")
+    assignments.join(" ")
 }
 
 #[cfg(test)]

@@ -9,38 +9,38 @@ use tokio::{
 };
 
 use crate::{
-    command::{Process, SERVER_BYTES},
+    process::{MAX_SERVER_OUTPUT_BYTES, Process},
     tool::{Command, ToolError},
 };
 
 /// Interval between attempts to connect to a port.
-const POLL: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Timeout of one connection attempt.
-const CONNECT: Duration = Duration::from_secs(1);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How to detect that a server is ready.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Ready {
+pub(crate) enum ReadinessCheck {
     /// Ready as soon as it has started.
-    AtOnce,
+    Immediate,
     /// Ready when a TCP connection to this port succeeds.
     Connect(u16),
     /// Ready when its stdout contains this text.
     Line(String),
 }
 
-impl Ready {
+impl ReadinessCheck {
     pub(crate) fn parse(text: &str) -> Result<Self, ToolError> {
         let port = |port: &str| port.parse().ok().filter(|port| *port > 0);
         if text.is_empty() {
-            return Ok(Self::AtOnce);
+            return Ok(Self::Immediate);
         }
-        let known = match text.split_once(':') {
+        let check = match text.split_once(':') {
             Some(("connect", number)) => port(number).map(Self::Connect),
             Some(("line", line)) if !line.is_empty() => Some(Self::Line(line.to_owned())),
             _ => None,
         };
-        known.ok_or_else(|| {
+        check.ok_or_else(|| {
             let message =
                 format!("invalid readiness check `{text}`: expected connect:PORT or line:TEXT");
             ToolError::new("plan", message)
@@ -49,62 +49,62 @@ impl Ready {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Start {
+pub(crate) struct ServerConfig {
     pub(crate) command: Command,
-    pub(crate) ready: Ready,
+    pub(crate) ready: ReadinessCheck,
     /// Address of the worker.
     pub(crate) host: String,
     /// Timeout for the server to become ready.
-    pub(crate) limit: Duration,
+    pub(crate) ready_timeout: Duration,
 }
 
 /// Starts a server and waits until it is ready. `stop` cancels the wait and terminates the server.
 pub(crate) async fn start(
-    start: &Start,
+    config: &ServerConfig,
     stop: &mut oneshot::Receiver<()>,
 ) -> Result<Process, ToolError> {
-    let program = &start.command.program;
-    let failed = |message: String| ToolError::new("server_failed", message);
-    if let Ready::Connect(port) = start.ready
-        && connects(&start.host, port).await
+    let program = &config.command.program;
+    let server_error = |message: String| ToolError::new("server_failed", message);
+    if let ReadinessCheck::Connect(port) = config.ready
+        && can_connect(&config.host, port).await
     {
-        return Err(failed(format!(
+        return Err(server_error(format!(
             "port {port} on {} is already in use by another {program} or a different program; stop that process first",
-            start.host
+            config.host
         )));
     }
-    let mut process = Process::start(&start.command, SERVER_BYTES)?;
-    let readiness = readiness(&process, start);
-    let why = tokio::select! {
+    let mut process = Process::spawn(&config.command, MAX_SERVER_OUTPUT_BYTES)?;
+    let readiness = wait_until_ready(&process, config);
+    let reason = tokio::select! {
         biased;
         () = process.exited() => "exited before it was ready",
-        ready = timeout(start.limit, readiness) => match ready {
+        ready = timeout(config.ready_timeout, readiness) => match ready {
             Ok(()) => return Ok(process),
             Err(_) => "was not ready in time",
         },
         _ = stop => "was stopped before it was ready",
     };
-    let ended = process.finish(None, std::future::ready(())).await;
-    Err(failed(format!(
-        "server {program} {why}; {}",
-        ended.sentence()
+    let result = process.finish(None, std::future::ready(())).await;
+    Err(server_error(format!(
+        "server {program} {reason}; {}",
+        result.describe()
     )))
 }
 
-fn readiness(process: &Process, start: &Start) -> impl Future<Output = ()> + use<> {
+fn wait_until_ready(process: &Process, config: &ServerConfig) -> impl Future<Output = ()> + use<> {
     let mut stdout = process.stdout();
-    let Start { ready, host, .. } = start.clone();
+    let ServerConfig { ready, host, .. } = config.clone();
     async move {
         match ready {
-            Ready::AtOnce => {}
-            Ready::Connect(port) => {
-                while !connects(&host, port).await {
-                    sleep(POLL).await;
+            ReadinessCheck::Immediate => {}
+            ReadinessCheck::Connect(port) => {
+                while !can_connect(&host, port).await {
+                    sleep(POLL_INTERVAL).await;
                 }
             }
-            Ready::Line(text) => {
+            ReadinessCheck::Line(text) => {
                 let found = stdout
-                    .wait_for(|kept| String::from_utf8_lossy(&kept.bytes).contains(&text))
+                    .wait_for(|captured| String::from_utf8_lossy(&captured.bytes).contains(&text))
                     .await
                     .is_ok();
                 if !found {
@@ -117,9 +117,9 @@ fn readiness(process: &Process, start: &Start) -> impl Future<Output = ()> + use
     }
 }
 
-async fn connects(host: &str, port: u16) -> bool {
+async fn can_connect(host: &str, port: u16) -> bool {
     matches!(
-        timeout(CONNECT, TcpStream::connect((host, port))).await,
+        timeout(CONNECT_TIMEOUT, TcpStream::connect((host, port))).await,
         Ok(Ok(_))
     )
 }

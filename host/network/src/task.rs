@@ -167,7 +167,7 @@ impl TaskRecord {
         }
     }
 
-    pub(crate) fn end(&mut self, state: TaskState, error: Option<ToolError>) {
+    pub(crate) fn finish(&mut self, state: TaskState, error: Option<ToolError>) {
         self.state = self.state.advanced_to(state);
         self.error = error;
     }

@@ -20,7 +20,7 @@ use tonic::transport::{Certificate, ClientTlsConfig, Identity, ServerTlsConfig};
 
 use crate::error::NetworkError;
 
-const AUTHORITY: &str = "ca.pem";
+const CA_FILE: &str = "ca.pem";
 const ORCHESTRATOR: &str = "orchestrator";
 /// The name in the orchestrator's certificate. It is only compared, and never resolved.
 const SERVER_NAME: &str = "orchestrator.kperf-host";
@@ -36,15 +36,15 @@ pub struct RunCertificates {
 impl RunCertificates {
     /// Creates the certificates of a run. The CA's key is discarded, so no further certificate can be signed.
     pub fn create(directory: &Path) -> Result<Self, NetworkError> {
-        let failed = |reason: String| NetworkError::Certificates {
+        let certificate_error = |reason: String| NetworkError::Certificates {
             path: directory.to_owned(),
             reason,
         };
-        let pems = make().map_err(|error| failed(error.to_string()))?;
-        fs::create_dir_all(directory).map_err(|error| failed(error.to_string()))?;
+        let pems = generate_pems().map_err(|error| certificate_error(error.to_string()))?;
+        fs::create_dir_all(directory).map_err(|error| certificate_error(error.to_string()))?;
         for (name, pem) in pems {
             write_owner_only(&directory.join(&name), &pem)
-                .map_err(|error| failed(format!("{name}: {error}")))?;
+                .map_err(|error| certificate_error(format!("{name}: {error}")))?;
         }
         Ok(Self::in_directory(directory))
     }
@@ -68,40 +68,40 @@ impl RunCertificates {
         })
     }
 
-    fn identity(&self, of: &str) -> Result<Identity, NetworkError> {
-        let certificate = self.read(&format!("{of}.pem"))?;
+    fn identity(&self, role: &str) -> Result<Identity, NetworkError> {
+        let certificate = self.read(&format!("{role}.pem"))?;
         Ok(Identity::from_pem(
             certificate,
-            self.read(&format!("{of}.key"))?,
+            self.read(&format!("{role}.key"))?,
         ))
     }
 
-    pub(crate) fn server(&self) -> Result<ServerTlsConfig, NetworkError> {
+    pub(crate) fn server_config(&self) -> Result<ServerTlsConfig, NetworkError> {
         Ok(ServerTlsConfig::new()
             .identity(self.identity(ORCHESTRATOR)?)
-            .client_ca_root(Certificate::from_pem(self.read(AUTHORITY)?)))
+            .client_ca_root(Certificate::from_pem(self.read(CA_FILE)?)))
     }
 
-    pub(crate) fn client(&self) -> Result<ClientTlsConfig, NetworkError> {
+    pub(crate) fn client_config(&self) -> Result<ClientTlsConfig, NetworkError> {
         Ok(ClientTlsConfig::new()
             .identity(self.identity(WORKER)?)
-            .ca_certificate(Certificate::from_pem(self.read(AUTHORITY)?))
+            .ca_certificate(Certificate::from_pem(self.read(CA_FILE)?))
             .domain_name(SERVER_NAME))
     }
 }
 
-fn make() -> Result<Vec<(String, String)>, rcgen::Error> {
+fn generate_pems() -> Result<Vec<(String, String)>, rcgen::Error> {
     let key = KeyPair::generate()?;
-    let mut authority = CertificateParams::new(Vec::new())?;
-    authority
+    let mut ca_params = CertificateParams::new(Vec::new())?;
+    ca_params
         .distinguished_name
         .push(DnType::CommonName, "kperf network run");
-    authority.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-    authority.key_usages = vec![KeyUsagePurpose::KeyCertSign];
-    let certificate = authority.self_signed(&key)?;
-    let issuer = Issuer::new(authority, key);
-    let mut pems = vec![(AUTHORITY.to_owned(), certificate.pem())];
-    for (name, names, usage) in [
+    ca_params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    ca_params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
+    let certificate = ca_params.self_signed(&key)?;
+    let issuer = Issuer::new(ca_params, key);
+    let mut pems = vec![(CA_FILE.to_owned(), certificate.pem())];
+    for (name, subject_alt_names, usage) in [
         (
             ORCHESTRATOR,
             vec![SERVER_NAME.to_owned()],
@@ -110,7 +110,7 @@ fn make() -> Result<Vec<(String, String)>, rcgen::Error> {
         (WORKER, Vec::new(), ExtendedKeyUsagePurpose::ClientAuth),
     ] {
         let key = KeyPair::generate()?;
-        let mut params = CertificateParams::new(names)?;
+        let mut params = CertificateParams::new(subject_alt_names)?;
         params.distinguished_name.push(DnType::CommonName, name);
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = vec![usage];

@@ -15,7 +15,7 @@ use std::{
 };
 
 use kperf_report::more_is_better;
-use kperf_results::statistics::{Difference, difference, estimate};
+use kperf_results::statistics::{MeanDifference, estimate, mean_difference};
 use serde::{Deserialize, Serialize};
 
 use crate::{run::NetworkRun, task::TaskRecord};
@@ -115,7 +115,7 @@ impl fmt::Display for Tolerance {
 
 /// The result of evaluating a tolerance for one pair and one parameter set.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Check {
+pub struct ToleranceCheck {
     pub tolerance: String,
     /// The client worker, or its node if the two paths use different workers. Empty if nothing was measured.
     pub client: String,
@@ -124,12 +124,12 @@ pub struct Check {
     pub variant: String,
     /// Threshold for the ratio of the two paths: for 10 %, at least 0.9 if higher is better, and at most 1.1 if lower
     /// is better.
-    pub limit: f64,
-    pub outcome: Outcome,
+    pub threshold: f64,
+    pub outcome: ToleranceOutcome,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub enum Outcome {
+pub enum ToleranceOutcome {
     /// Both paths were measured.
     Compared {
         /// Mean of the evaluated path.
@@ -138,7 +138,7 @@ pub enum Outcome {
         reference: f64,
         unit: String,
         /// The evaluated path's mean minus the threshold, in the same unit, with a confidence interval.
-        difference: Difference,
+        difference: MeanDifference,
         /// Whether the evaluated path is within the tolerance.
         passed: bool,
     },
@@ -146,28 +146,31 @@ pub enum Outcome {
     NotMeasured { reason: String },
 }
 
-impl Check {
+impl ToleranceCheck {
     /// Returns whether the path is within the tolerance. A path that was not measured fails.
     pub fn passed(&self) -> bool {
-        matches!(self.outcome, Outcome::Compared { passed: true, .. })
+        matches!(
+            self.outcome,
+            ToleranceOutcome::Compared { passed: true, .. }
+        )
     }
 
     /// Returns the ratio of the evaluated path's mean to the reference mean.
-    pub fn measured(&self) -> Option<f64> {
+    pub fn measured_ratio(&self) -> Option<f64> {
         match &self.outcome {
-            Outcome::Compared {
+            ToleranceOutcome::Compared {
                 mean, reference, ..
             } => Some(mean / reference).filter(|ratio| ratio.is_finite()),
-            Outcome::NotMeasured { .. } => None,
+            ToleranceOutcome::NotMeasured { .. } => None,
         }
     }
 }
 
 /// Client, server and variant name.
-type Place<'a> = (&'a str, &'a str, &'a str);
+type PairKey<'a> = (&'a str, &'a str, &'a str);
 
 /// The tasks of one network path, by client, server and variant.
-type Places<'a> = BTreeMap<Place<'a>, Vec<&'a TaskRecord>>;
+type TasksByPair<'a> = BTreeMap<PairKey<'a>, Vec<&'a TaskRecord>>;
 
 /// The values of a metric in several tasks.
 struct Samples<'a> {
@@ -178,77 +181,83 @@ struct Samples<'a> {
 impl Tolerance {
     /// Evaluates each pair that was measured on at least one of the two paths. If no pair of workers has both paths,
     /// workers are matched by node: a host network worker is compared with a pod network worker on the same node.
-    pub fn judge(&self, run: &NetworkRun) -> Vec<Check> {
-        let workers = [&self.path, &self.reference].map(|path| places(run, path, by_worker));
-        let [judged, reference] = &workers;
-        let unmeasured: Vec<_> = [(&self.path, judged), (&self.reference, reference)]
+    pub fn evaluate(&self, run: &NetworkRun) -> Vec<ToleranceCheck> {
+        let tasks_by_worker =
+            [&self.path, &self.reference].map(|path| group_tasks_by_pair(run, path, by_worker));
+        let [candidate, reference] = &tasks_by_worker;
+        let unmeasured: Vec<_> = [(&self.path, candidate), (&self.reference, reference)]
             .into_iter()
-            .filter(|(_, places)| places.is_empty())
+            .filter(|(_, tasks)| tasks.is_empty())
             .map(|(path, _)| format!("nothing was measured on path {path}"))
             .collect();
         if !unmeasured.is_empty() {
             return vec![self.not_measured(run, ("", "", ""), unmeasured.join(", and "))];
         }
-        let [judged, reference] = if judged.keys().any(|place| reference.contains_key(place)) {
-            workers
+        let [candidate, reference] = if candidate.keys().any(|pair| reference.contains_key(pair)) {
+            tasks_by_worker
         } else {
-            [&self.path, &self.reference].map(|path| places(run, path, by_node))
+            [&self.path, &self.reference].map(|path| group_tasks_by_pair(run, path, by_node))
         };
-        let all: BTreeSet<&Place<'_>> = judged.keys().chain(reference.keys()).collect();
-        all.into_iter()
-            .map(|place| self.check(run, *place, judged.get(place), reference.get(place)))
+        let pairs: BTreeSet<&PairKey<'_>> = candidate.keys().chain(reference.keys()).collect();
+        pairs
+            .into_iter()
+            .map(|pair| self.evaluate_pair(run, *pair, candidate.get(pair), reference.get(pair)))
             .collect()
     }
 
-    fn check(
+    fn evaluate_pair(
         &self,
         run: &NetworkRun,
-        place: Place<'_>,
-        judged: Option<&Vec<&TaskRecord>>,
+        pair: PairKey<'_>,
+        candidate: Option<&Vec<&TaskRecord>>,
         reference: Option<&Vec<&TaskRecord>>,
-    ) -> Check {
+    ) -> ToleranceCheck {
         let metric = self.metric(run);
-        let samples = |tasks, path| samples(tasks, path, metric);
-        let (judged, reference) = match (
-            samples(judged, &self.path),
+        let samples = |tasks, path| collect_samples(tasks, path, metric);
+        let (candidate, reference) = match (
+            samples(candidate, &self.path),
             samples(reference, &self.reference),
         ) {
-            (Ok(judged), Ok(reference)) => (judged, reference),
+            (Ok(candidate), Ok(reference)) => (candidate, reference),
             (Err(reason), Ok(_)) | (Ok(_), Err(reason)) => {
-                return self.not_measured(run, place, reason);
+                return self.not_measured(run, pair, reason);
             }
-            (Err(one), Err(other)) => {
-                return self.not_measured(run, place, format!("{one}; {other}"));
+            (Err(candidate_reason), Err(reference_reason)) => {
+                return self.not_measured(
+                    run,
+                    pair,
+                    format!("{candidate_reason}; {reference_reason}"),
+                );
             }
         };
-        let more = more_is_better(judged.unit);
+        let higher_is_better = more_is_better(candidate.unit);
         // With a tolerance of 100 % or more, every result would pass.
-        if more && self.ratio >= 1.0 {
+        if higher_is_better && self.ratio >= 1.0 {
             let reason = format!(
                 "higher is better for {metric}, so it cannot be worse by 100 % or more; use a smaller tolerance"
             );
-            return self.not_measured(run, place, reason);
+            return self.not_measured(run, pair, reason);
         }
-        let limit = self.limit(more);
-        let means = estimate(&judged.values).zip(estimate(&reference.values));
-        let apart = difference(&judged.values, &reference.values, limit);
-        let (Some((mean, of_reference)), Some(apart)) = (means, apart) else {
+        let threshold = self.threshold(higher_is_better);
+        let means = estimate(&candidate.values).zip(estimate(&reference.values));
+        let margin = mean_difference(&candidate.values, &reference.values, threshold);
+        let (Some((mean, reference_estimate)), Some(margin)) = (means, margin) else {
             // Unreachable: both paths have samples.
-            return self.not_measured(run, place, "there are no samples".to_owned());
+            return self.not_measured(run, pair, "there are no samples".to_owned());
         };
-        let passed = if more {
-            apart.value >= 0.0
+        let passed = if higher_is_better {
+            margin.value >= 0.0
         } else {
-            apart.value <= 0.0
+            margin.value <= 0.0
         };
         self.outcome(
-            place,
-            limit,
-            Outcome::Compared {
+            pair,
+            threshold,
+            ToleranceOutcome::Compared {
                 mean: mean.mean,
-                reference: of_reference.mean,
-                unit: judged.unit.to_owned(),
-                difference: apart,
+                reference: reference_estimate.mean,
+                unit: candidate.unit.to_owned(),
+                difference: margin,
                 passed,
             },
         )
@@ -258,15 +267,15 @@ impl Tolerance {
         self.metric.as_deref().unwrap_or(&run.main_metric)
     }
 
-    fn limit(&self, more: bool) -> f64 {
-        if more {
+    fn threshold(&self, higher_is_better: bool) -> f64 {
+        if higher_is_better {
             1.0 - self.ratio
         } else {
             1.0 + self.ratio
         }
     }
 
-    fn not_measured(&self, run: &NetworkRun, place: Place<'_>, reason: String) -> Check {
+    fn not_measured(&self, run: &NetworkRun, pair: PairKey<'_>, reason: String) -> ToleranceCheck {
         let metric = self.metric(run);
         let unit = run
             .tasks
@@ -274,34 +283,39 @@ impl Tolerance {
             .flat_map(|task| &task.readings)
             .find(|reading| reading.name == metric)
             .map_or("", |reading| &reading.unit);
-        let limit = self.limit(more_is_better(unit));
-        self.outcome(place, limit, Outcome::NotMeasured { reason })
+        let threshold = self.threshold(more_is_better(unit));
+        self.outcome(pair, threshold, ToleranceOutcome::NotMeasured { reason })
     }
 
-    fn outcome(&self, (client, server, variant): Place<'_>, limit: f64, outcome: Outcome) -> Check {
-        Check {
+    fn outcome(
+        &self,
+        (client, server, variant): PairKey<'_>,
+        threshold: f64,
+        outcome: ToleranceOutcome,
+    ) -> ToleranceCheck {
+        ToleranceCheck {
             tolerance: self.to_string(),
             client: client.to_owned(),
             server: server.to_owned(),
             variant: variant.to_owned(),
-            limit,
+            threshold,
             outcome,
         }
     }
 }
 
-fn places<'a>(
+fn group_tasks_by_pair<'a>(
     run: &'a NetworkRun,
     path: &str,
-    ends: impl Fn(&'a NetworkRun, &'a TaskRecord) -> (&'a str, &'a str),
-) -> Places<'a> {
-    let mut places = Places::new();
+    endpoints: impl Fn(&'a NetworkRun, &'a TaskRecord) -> (&'a str, &'a str),
+) -> TasksByPair<'a> {
+    let mut groups = TasksByPair::new();
     for task in run.tasks.iter().filter(|task| task.key.path == path) {
-        let (client, server) = ends(run, task);
-        let place = (client, server, &*task.key.variant);
-        places.entry(place).or_default().push(task);
+        let (client, server) = endpoints(run, task);
+        let pair = (client, server, &*task.key.variant);
+        groups.entry(pair).or_default().push(task);
     }
-    places
+    groups
 }
 
 fn by_worker<'a>(_: &'a NetworkRun, task: &'a TaskRecord) -> (&'a str, &'a str) {
@@ -320,7 +334,7 @@ fn by_node<'a>(run: &'a NetworkRun, task: &'a TaskRecord) -> (&'a str, &'a str) 
 }
 
 /// Returns the values of a metric, or the reason why there are none.
-fn samples<'a>(
+fn collect_samples<'a>(
     tasks: Option<&Vec<&'a TaskRecord>>,
     path: &str,
     metric: &str,

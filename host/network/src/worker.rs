@@ -25,28 +25,28 @@ use tonic::{Code, Status, Streaming, transport::Endpoint};
 use tracing::{info, warn};
 
 use crate::{
-    allow::AllowList,
-    command::{CLIENT_BYTES, Process},
+    allow_list::AllowList,
     error::NetworkError,
+    process::{MAX_CLIENT_OUTPUT_BYTES, Process},
     proto::{
         ClientStarted, Order, Report, RunClient, ServerEnded, ServerReady, StartServer,
         orchestrator_client::OrchestratorClient, order, report,
     },
+    proto_convert::{MAX_MESSAGE_BYTES, client_ended, client_not_started},
     schedule::WorkerInfo,
-    server::{self, Ready},
+    server::{self, ReadinessCheck},
     tls::RunCertificates,
     tool::{Command, ToolError},
-    wire::{MESSAGE_BYTES, client_ended, client_refused},
 };
 
 /// Interval between connection attempts.
-const RETRY: Duration = Duration::from_millis(250);
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 /// Timeout of one connection attempt.
-const CONNECT: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Idle time after which a keepalive ping is sent.
-pub(crate) const KEEPALIVE: Duration = Duration::from_secs(5);
+pub(crate) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 /// Timeout for the response to a ping. It is long, because benchmarks saturate the network.
-pub(crate) const KEEPALIVE_ANSWER: Duration = Duration::from_secs(20);
+pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Debug)]
 pub struct WorkerOptions {
@@ -56,7 +56,7 @@ pub struct WorkerOptions {
     /// Certificates of the run. `None` disables TLS, which only works if the orchestrator does not use TLS either.
     pub certificates: Option<RunCertificates>,
     pub info: WorkerInfo,
-    pub allow: AllowList,
+    pub allow_list: AllowList,
     /// How long to keep trying to reach the orchestrator, at startup and after each lost connection.
     pub timeout: Duration,
     /// Maximum run time of the worker.
@@ -71,7 +71,7 @@ pub async fn run(
     stop: impl Future<Output = ()> + Send,
 ) -> Result<(), NetworkError> {
     tokio::select! {
-        result = work(&options) => result,
+        result = run_with_reconnect(&options) => result,
         () = stop => Ok(()),
         () = sleep(options.deadline) => Err(NetworkError::Deadline {
             seconds: options.deadline.as_secs(),
@@ -80,58 +80,58 @@ pub async fn run(
 }
 
 /// How the connection to an orchestrator ended.
-enum Stay {
+enum SessionEnd {
     /// The orchestrator ended the run.
-    Over,
+    Shutdown,
     /// The connection to the orchestrator was lost.
-    Lost(String),
+    Disconnected(String),
 }
 
 /// Why the worker could not join.
-enum NotJoined {
+enum JoinError {
     /// A transient error; joining is retried.
-    Yet(String),
+    Transient(String),
     /// A permanent error.
-    Ever(String),
+    Permanent(String),
 }
 
-async fn work(options: &WorkerOptions) -> Result<(), NetworkError> {
+async fn run_with_reconnect(options: &WorkerOptions) -> Result<(), NetworkError> {
     let address = format!("{}:{}", options.host, options.port);
-    let endpoint = endpoint(options)?;
-    let mut looking_since = Instant::now();
+    let endpoint = build_endpoint(options)?;
+    let mut retrying_since = Instant::now();
     loop {
-        let reason = match timeout(CONNECT, join(&endpoint, options)).await {
-            Ok(Ok((orders, reports))) => match stay(options, orders, reports).await {
-                Stay::Over => return Ok(()),
-                Stay::Lost(reason) if !options.rejoin => {
+        let reason = match timeout(CONNECT_TIMEOUT, join(&endpoint, options)).await {
+            Ok(Ok((orders, reports))) => match handle_orders(options, orders, reports).await {
+                SessionEnd::Shutdown => return Ok(()),
+                SessionEnd::Disconnected(reason) if !options.rejoin => {
                     return Err(NetworkError::LostOrchestrator { address, reason });
                 }
-                Stay::Lost(reason) => {
+                SessionEnd::Disconnected(reason) => {
                     warn!("lost the connection to the orchestrator: {reason}");
-                    looking_since = Instant::now();
+                    retrying_since = Instant::now();
                     reason
                 }
             },
-            Ok(Err(NotJoined::Ever(reason))) => {
-                return Err(NetworkError::Refused { address, reason });
+            Ok(Err(JoinError::Permanent(reason))) => {
+                return Err(NetworkError::Rejected { address, reason });
             }
-            Ok(Err(NotJoined::Yet(reason))) => reason,
+            Ok(Err(JoinError::Transient(reason))) => reason,
             Err(_) => "connection timed out".to_owned(),
         };
-        if looking_since.elapsed() >= options.timeout {
-            return Err(NetworkError::NoOrchestrator {
+        if retrying_since.elapsed() >= options.timeout {
+            return Err(NetworkError::OrchestratorUnreachable {
                 address,
                 seconds: options.timeout.as_secs(),
                 reason,
             });
         }
-        sleep(RETRY).await;
+        sleep(RETRY_INTERVAL).await;
     }
 }
 
-fn endpoint(options: &WorkerOptions) -> Result<Endpoint, NetworkError> {
+fn build_endpoint(options: &WorkerOptions) -> Result<Endpoint, NetworkError> {
     let WorkerOptions { host, port, .. } = options;
-    let bad = |error: tonic::transport::Error| {
+    let endpoint_error = |error: tonic::transport::Error| {
         NetworkError::Options(format!(
             "orchestrator {host}:{port}: {}",
             with_causes(&error)
@@ -147,14 +147,16 @@ fn endpoint(options: &WorkerOptions) -> Result<Endpoint, NetworkError> {
         host.clone()
     };
     let endpoint = Endpoint::from_shared(format!("{scheme}://{authority}:{port}"))
-        .map_err(bad)?
-        .connect_timeout(CONNECT)
+        .map_err(endpoint_error)?
+        .connect_timeout(CONNECT_TIMEOUT)
         .tcp_nodelay(true)
-        .http2_keep_alive_interval(KEEPALIVE)
-        .keep_alive_timeout(KEEPALIVE_ANSWER)
+        .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
+        .keep_alive_timeout(KEEPALIVE_TIMEOUT)
         .keep_alive_while_idle(true);
     match &options.certificates {
-        Some(certificates) => endpoint.tls_config(certificates.client()?).map_err(bad),
+        Some(certificates) => endpoint
+            .tls_config(certificates.client_config()?)
+            .map_err(endpoint_error),
         None => Ok(endpoint),
     }
 }
@@ -162,42 +164,42 @@ fn endpoint(options: &WorkerOptions) -> Result<Endpoint, NetworkError> {
 async fn join(
     endpoint: &Endpoint,
     options: &WorkerOptions,
-) -> Result<(Streaming<Order>, mpsc::Sender<Report>), NotJoined> {
+) -> Result<(Streaming<Order>, mpsc::Sender<Report>), JoinError> {
     let channel = endpoint.connect().await.map_err(|error| {
         let reason = with_causes(&error);
-        if is_about_certificates(&reason) {
-            NotJoined::Ever(reason)
+        if is_certificate_error(&reason) {
+            JoinError::Permanent(reason)
         } else {
-            NotJoined::Yet(reason)
+            JoinError::Transient(reason)
         }
     })?;
     let mut client = OrchestratorClient::new(channel)
-        .max_decoding_message_size(MESSAGE_BYTES)
-        .max_encoding_message_size(MESSAGE_BYTES);
-    let (reports, reports_out) = mpsc::channel(16);
+        .max_decoding_message_size(MAX_MESSAGE_BYTES)
+        .max_encoding_message_size(MAX_MESSAGE_BYTES);
+    let (reports, report_receiver) = mpsc::channel(16);
     let registration = report::Report::Registration(options.info.clone().into());
     // This cannot fail: the channel is new, so it has capacity.
     let _ = reports.try_send(Report {
         report: Some(registration),
     });
-    match client.work(ReceiverStream::new(reports_out)).await {
+    match client.work(ReceiverStream::new(report_receiver)).await {
         Ok(orders) => Ok((orders.into_inner(), reports)),
         Err(status) => {
-            let reason = reason(&status);
-            let is_final = matches!(
+            let reason = status_message(&status);
+            let is_permanent = matches!(
                 status.code(),
                 Code::FailedPrecondition | Code::InvalidArgument | Code::Unimplemented
             );
-            if is_final || is_about_certificates(&reason) {
-                Err(NotJoined::Ever(reason))
+            if is_permanent || is_certificate_error(&reason) {
+                Err(JoinError::Permanent(reason))
             } else {
-                Err(NotJoined::Yet(reason))
+                Err(JoinError::Transient(reason))
             }
         }
     }
 }
 
-fn reason(status: &Status) -> String {
+fn status_message(status: &Status) -> String {
     match std::error::Error::source(status) {
         Some(source) => format!("{}: {}", status.message(), with_causes(source)),
         None => status.message().to_owned(),
@@ -206,10 +208,10 @@ fn reason(status: &Status) -> String {
 
 /// Returns whether one side rejected the other's certificate. The transport does not preserve the type of such errors,
 /// so the message is matched instead.
-fn is_about_certificates(reason: &str) -> bool {
+fn is_certificate_error(reason: &str) -> bool {
     ["received fatal alert", "invalid peer certificate"]
         .iter()
-        .any(|words| reason.contains(words))
+        .any(|pattern| reason.contains(pattern))
 }
 
 /// A running server or client, which is killed immediately when this is dropped.
@@ -222,10 +224,10 @@ impl Job {
     fn new<F: Future<Output = ()> + Send + 'static>(
         job: impl FnOnce(oneshot::Receiver<()>) -> F,
     ) -> Self {
-        let (stop, stopped) = oneshot::channel();
+        let (stop, stop_receiver) = oneshot::channel();
         Self {
             stop: Some(stop),
-            handle: tokio::spawn(job(stopped)),
+            handle: tokio::spawn(job(stop_receiver)),
         }
     }
 
@@ -238,7 +240,7 @@ impl Job {
     }
 
     /// Signals the job to stop, and waits until it has finished.
-    async fn end(mut self) {
+    async fn stop_and_wait(mut self) {
         self.stop();
         let _ = (&mut self.handle).await;
     }
@@ -256,7 +258,7 @@ struct Server {
     command: Command,
     is_ready: Arc<AtomicBool>,
     /// Sends liveness probes to the job, which replies only while the server's process is running.
-    asking: mpsc::Sender<oneshot::Sender<()>>,
+    liveness_probes: mpsc::Sender<oneshot::Sender<()>>,
     /// Number of the last task that used the server.
     task: Arc<AtomicU64>,
 }
@@ -264,26 +266,28 @@ struct Server {
 impl Server {
     /// Returns whether the server can be used. The job queries the OS, which knows of an exit earlier than the task
     /// that awaits it.
-    async fn is_there(&self) -> bool {
-        let (answer, answered) = oneshot::channel();
+    async fn is_alive(&self) -> bool {
+        let (reply, reply_receiver) = oneshot::channel();
         self.is_ready.load(Ordering::Acquire)
-            && self.asking.send(answer).await.is_ok()
-            && answered.await.is_ok()
+            && self.liveness_probes.send(reply).await.is_ok()
+            && reply_receiver.await.is_ok()
     }
 }
 
-async fn stay(
+async fn handle_orders(
     options: &WorkerOptions,
     mut orders: Streaming<Order>,
     reports: mpsc::Sender<Report>,
-) -> Stay {
+) -> SessionEnd {
     let mut server: Option<Server> = None;
     let mut client: Option<(u64, Job)> = None;
     loop {
         let order = match orders.message().await {
             Ok(Some(order)) => order.order,
-            Ok(None) => return Stay::Lost("connection closed by the orchestrator".to_owned()),
-            Err(status) => return Stay::Lost(reason(&status)),
+            Ok(None) => {
+                return SessionEnd::Disconnected("connection closed by the orchestrator".to_owned());
+            }
+            Err(status) => return SessionEnd::Disconnected(status_message(&status)),
         };
         match order {
             // Sent by a newer version of the orchestrator.
@@ -293,26 +297,26 @@ async fn stay(
             }
             Some(order::Order::StartServer(order)) => {
                 let command = order.command.clone().map(Command::from);
-                let same = server
+                let reusable = server
                     .as_ref()
                     .filter(|server| command.as_ref() == Some(&server.command));
-                if let Some(server) = same
-                    && server.is_there().await
+                if let Some(server) = reusable
+                    && server.is_alive().await
                 {
                     server.task.store(order.task, Ordering::Release);
                     send(&reports, server_ready(order.task, None)).await;
                 } else {
                     if let Some(server) = server.take() {
-                        server.job.end().await;
+                        server.job.stop_and_wait().await;
                     }
                     server = start_server(options, order, &reports).await;
                 }
             }
             Some(order::Order::StopServer(order)) => {
-                let how = match server.take() {
+                let status = match server.take() {
                     Some(server) => {
                         let was_ready = server.is_ready.load(Ordering::Acquire);
-                        server.job.end().await;
+                        server.job.stop_and_wait().await;
                         if was_ready {
                             "stopped on request"
                         } else {
@@ -321,16 +325,16 @@ async fn stay(
                     }
                     None => "no server was running",
                 };
-                send(&reports, server_ended(order.task, how, true)).await;
+                send(&reports, server_ended(order.task, status, true)).await;
             }
             Some(order::Order::RunClient(order)) => {
                 if let Some((_, job)) = client.take() {
-                    job.end().await;
+                    job.stop_and_wait().await;
                 }
                 let task = order.task;
                 let reports = reports.clone();
-                let allow = options.allow.clone();
-                let job = Job::new(|stop| run_client(order, allow, reports, stop));
+                let allow_list = options.allow_list.clone();
+                let job = Job::new(|stop| run_client(order, allow_list, reports, stop));
                 client = Some((task, job));
             }
             Some(order::Order::StopClient(order)) => {
@@ -342,12 +346,12 @@ async fn stay(
             }
             Some(order::Order::Shutdown(_)) => {
                 if let Some((_, job)) = client.take() {
-                    job.end().await;
+                    job.stop_and_wait().await;
                 }
                 if let Some(server) = server.take() {
-                    server.job.end().await;
+                    server.job.stop_and_wait().await;
                 }
-                return Stay::Over;
+                return SessionEnd::Shutdown;
             }
         }
     }
@@ -363,7 +367,9 @@ async fn send(reports: &mpsc::Sender<Report>, report: report::Report) {
 }
 
 fn server_ready(task: u64, error: Option<ToolError>) -> report::Report {
-    let (error_class, error) = error.map(|e| (e.class, e.message)).unwrap_or_default();
+    let (error_class, error) = error
+        .map(|error| (error.class, error.message))
+        .unwrap_or_default();
     report::Report::ServerReady(ServerReady {
         task,
         error_class,
@@ -388,9 +394,9 @@ async fn start_server(
     let task = order.task;
     let command = Command::from(order.command.unwrap_or_default());
     let checked = options
-        .allow
+        .allow_list
         .check_server(&command)
-        .and_then(|()| Ready::parse(&order.ready));
+        .and_then(|()| ReadinessCheck::parse(&order.ready));
     let ready = match checked {
         Ok(ready) => ready,
         Err(error) => {
@@ -398,7 +404,7 @@ async fn start_server(
             return None;
         }
     };
-    let start = server::Start {
+    let config = server::ServerConfig {
         command: command.clone(),
         ready,
         host: options
@@ -407,68 +413,68 @@ async fn start_server(
             .first()
             .map(|address| address.host.clone())
             .unwrap_or_default(),
-        limit: Duration::from_millis(order.limit_ms),
+        ready_timeout: Duration::from_millis(order.limit_ms),
     };
     let is_ready = Arc::new(AtomicBool::new(false));
     let ready_flag = Arc::clone(&is_ready);
-    let (asking, mut asked) = mpsc::channel::<oneshot::Sender<()>>(1);
+    let (liveness_probes, mut probe_receiver) = mpsc::channel::<oneshot::Sender<()>>(1);
     let last_task = Arc::new(AtomicU64::new(task));
-    let for_task = Arc::clone(&last_task);
+    let job_last_task = Arc::clone(&last_task);
     let reports = reports.clone();
     let job = Job::new(|mut stop| async move {
-        let mut process = match server::start(&start, &mut stop).await {
+        let mut process = match server::start(&config, &mut stop).await {
             Ok(process) => process,
             Err(error) => return send(&reports, server_ready(task, Some(error))).await,
         };
         ready_flag.store(true, Ordering::Release);
         send(&reports, server_ready(task, None)).await;
-        let is_told = loop {
+        let stop_requested = loop {
             tokio::select! {
                 biased;
                 () = process.exited() => break false,
                 _ = &mut stop => break true,
-                Some(answer) = asked.recv() => {
+                Some(reply) = probe_receiver.recv() => {
                     if process.has_exited() {
                         break false;
                     }
-                    let _ = answer.send(());
+                    let _ = reply.send(());
                 }
             }
         };
         // From now on, `is_alive` gets no reply and returns false.
-        drop(asked);
+        drop(probe_receiver);
         // Draining the output takes some time, during which the server must not count as ready.
-        if !is_told {
+        if !stop_requested {
             ready_flag.store(false, Ordering::Release);
         }
-        let ended = process.finish(None, std::future::ready(())).await;
-        if ended.by_itself {
-            let task = for_task.load(Ordering::Acquire);
-            send(&reports, server_ended(task, &ended.sentence(), false)).await;
+        let result = process.finish(None, std::future::ready(())).await;
+        if result.exited_on_its_own {
+            let task = job_last_task.load(Ordering::Acquire);
+            send(&reports, server_ended(task, &result.describe(), false)).await;
         }
     });
     Some(Server {
         job,
         command,
         is_ready,
-        asking,
+        liveness_probes,
         task: last_task,
     })
 }
 
 async fn run_client(
     order: RunClient,
-    allow: AllowList,
+    allow_list: AllowList,
     reports: mpsc::Sender<Report>,
     stop: oneshot::Receiver<()>,
 ) {
     let task = order.task;
     let command = Command::from(order.command.unwrap_or_default());
-    let process = allow
+    let process = allow_list
         .check_client(&command, &order.server_host)
-        .and_then(|()| Process::start(&command, CLIENT_BYTES));
+        .and_then(|()| Process::spawn(&command, MAX_CLIENT_OUTPUT_BYTES));
     let ended = match process {
-        Err(error) => client_refused(task, error),
+        Err(error) => client_not_started(task, error),
         Ok(process) => {
             let started = report::Report::ClientStarted(ClientStarted { task });
             send(&reports, started).await;

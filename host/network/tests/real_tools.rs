@@ -13,12 +13,12 @@ mod support;
 
 use std::{future::pending, sync::Arc, time::Instant};
 
-use cluster::{NODE, class, states, until};
+use cluster::{HELPER_BINARY, error_class, states, wait_until};
 use kperf_network::{
     Command, NetworkRun, Output, Plan, Reading, TaskState, Tool, ToolError, local,
     orchestrator::{OrchestratorOptions, Progress, Variant},
 };
-use kperf_test_support::{Port, signal, skip_without};
+use kperf_test_support::{Port, send_signal, skip_without};
 use net_tool::{Exit, Host, Ready};
 use support::options;
 
@@ -86,7 +86,7 @@ where
 async fn run_local(options: OrchestratorOptions, tool: impl Tool + 'static) -> NetworkRun {
     let command = |launch: &local::WorkerLaunch| {
         let number = launch.info.name.strip_prefix("worker-").unwrap();
-        let mut command = std::process::Command::new(NODE);
+        let mut command = std::process::Command::new(HELPER_BINARY);
         command
             .args(["worker", "127.0.0.1"])
             .arg(launch.orchestrator.port().to_string())
@@ -114,18 +114,18 @@ fn iperf3(duration_seconds: u32, port: &Port) -> Native<iperf3_tcp::Iperf3Tcp> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn iperf3_between_three_workers() {
+async fn iperf3_measures_all_pairs_of_three_workers() {
     if skip_without(&["iperf3"]) {
         return;
     }
     let directory = tempfile::tempdir().unwrap();
-    let begin = Instant::now();
-    let port = Port::take().unwrap();
+    let start = Instant::now();
+    let port = Port::reserve().unwrap();
     let run = run_local(options(directory.path(), 3), iperf3(1, &port)).await;
-    println!("3 workers, 6 pairs, 1 s each: {:.1?}", begin.elapsed());
+    println!("3 workers, 6 pairs, 1 s each: {:.1?}", start.elapsed());
     for task in &run.tasks {
         assert_eq!(task.state, TaskState::Done, "{task:?}");
-        let bandwidth = |r: &&Reading| r.name == "bandwidth_bits_per_second";
+        let bandwidth = |reading: &&Reading| reading.name == "bandwidth_bits_per_second";
         let reading = task.readings.iter().find(bandwidth).unwrap();
         assert!(reading.value > 0.0);
     }
@@ -133,27 +133,27 @@ async fn iperf3_between_three_workers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn iperf3_whose_server_is_killed_in_the_middle() {
+async fn killed_iperf3_server_reports_connection_lost() {
     if skip_without(&["iperf3"]) {
         return;
     }
     let directory = tempfile::tempdir().unwrap();
     let mut options = options(directory.path(), 2);
-    let (sender, mut begun) = tokio::sync::mpsc::unbounded_channel();
+    let (sender, mut first_task_started) = tokio::sync::mpsc::unbounded_channel();
     options.progress = Arc::new(move |progress| {
-        if let Progress::Begins { done: 0, .. } = progress {
+        if let Progress::TaskStarted { done: 0, .. } = progress {
             let _ = sender.send(());
         }
     });
-    let taken = Port::take().unwrap();
-    let tool = iperf3(3, &taken);
-    let port = taken.number().to_string();
+    let reserved_port = Port::reserve().unwrap();
+    let tool = iperf3(3, &reserved_port);
+    let port = reserved_port.number().to_string();
     let killer = tokio::spawn(async move {
-        begun.recv().await;
+        first_task_started.recv().await;
         // iperf3 opens one connection for control and one for data.
-        until(|| connections(taken.number()) >= 2).await;
-        let server = iperf3_with("-s", &port).unwrap();
-        signal(server, "KILL");
+        wait_until(|| established_connections(reserved_port.number()) >= 2).await;
+        let server = find_iperf3_pid("-s", &port).unwrap();
+        send_signal(server, "KILL");
     });
     let run = run_local(options, tool).await;
     killer.await.unwrap();
@@ -162,48 +162,52 @@ async fn iperf3_whose_server_is_killed_in_the_middle() {
     };
     // The exit code depends on iperf3's version, and so does the task's state. The error in the output does not.
     assert!(killed.state.is_final());
-    assert_eq!(class(killed), "connection_lost", "{killed:?}");
+    assert_eq!(error_class(killed), "connection_lost", "{killed:?}");
     assert!(killed.readings.is_empty());
     assert!(killed.server_ended.contains("SIGKILL"), "{killed:?}");
     assert_eq!(after.state, TaskState::Done, "{after:?}");
 }
 
 /// Number of established connections to a server on this port.
-fn connections(port: u16) -> usize {
-    let own = format!(":{port:04X}");
-    let is_one = |line: &&str| {
-        let mut words = line.split_whitespace().skip(1);
-        let is_own = words.next().is_some_and(|local| local.ends_with(&own));
+fn established_connections(port: u16) -> usize {
+    let port_suffix = format!(":{port:04X}");
+    let is_established = |line: &&str| {
+        let mut columns = line.split_whitespace().skip(1);
+        let is_server_port = columns
+            .next()
+            .is_some_and(|local| local.ends_with(&port_suffix));
         // 01 means ESTABLISHED.
-        is_own && words.nth(1) == Some("01")
+        is_server_port && columns.nth(1) == Some("01")
     };
     ["/proc/net/tcp", "/proc/net/tcp6"]
         .iter()
         .map(|file| std::fs::read_to_string(file).unwrap_or_default())
-        .map(|table| table.lines().filter(is_one).count())
+        .map(|table| table.lines().filter(is_established).count())
         .sum()
 }
 
 /// Returns the PID of the iperf3 process with this argument and this port.
-fn iperf3_with(argument: &str, port: &str) -> Option<u32> {
+fn find_iperf3_pid(argument: &str, port: &str) -> Option<u32> {
     std::fs::read_dir("/proc").unwrap().find_map(|entry| {
         let path = entry.ok()?.path();
         let line = std::fs::read(path.join("cmdline")).ok()?;
         let line = String::from_utf8(line).ok()?;
-        let words: Vec<_> = line.split('\0').collect();
-        let is_it = words.first() == Some(&"iperf3")
-            && [argument, port].iter().all(|it| words.contains(it));
-        is_it.then(|| path.file_name().unwrap().to_str().unwrap().parse().unwrap())
+        let args: Vec<_> = line.split('\0').collect();
+        let is_match = args.first() == Some(&"iperf3")
+            && [argument, port]
+                .iter()
+                .all(|expected| args.contains(expected));
+        is_match.then(|| path.file_name().unwrap().to_str().unwrap().parse().unwrap())
     })
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn qperf_between_two_workers() {
+async fn qperf_reports_bandwidth_and_latency() {
     if skip_without(&["qperf"]) {
         return;
     }
     let directory = tempfile::tempdir().unwrap();
-    let (port, data_port) = (Port::take().unwrap(), Port::take().unwrap());
+    let (port, data_port) = (Port::reserve().unwrap(), Port::reserve().unwrap());
     let params = serde_json::json!({
         "durationSeconds": 1,
         "port": port.number(),
@@ -215,9 +219,13 @@ async fn qperf_between_two_workers() {
     let run = run_local(options, Native::<qperf_tcp::QperfTcp>(params)).await;
     assert_eq!(states(&run), ["done"; 4], "{run:?}");
     for name in ["bandwidth_bits_per_second", "latency_mean_seconds"] {
-        let mut found = run.summaries();
-        found.retain(|summary| summary.metric == name);
-        assert_eq!(found.len(), 2);
-        assert!(found.iter().all(|summary| summary.estimate.samples == 2));
+        let mut summaries = run.summaries();
+        summaries.retain(|summary| summary.metric == name);
+        assert_eq!(summaries.len(), 2);
+        assert!(
+            summaries
+                .iter()
+                .all(|summary| summary.estimate.samples == 2)
+        );
     }
 }

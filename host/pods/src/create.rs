@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use kperf_cluster::{
     Session,
-    api::{Cluster, Code, ListBounds, Scope, json::text_of},
+    api::{Cluster, Code, ListLimits, Scope, json::string_or_empty},
 };
 use serde_json::Value;
 use tokio::task::JoinSet;
@@ -12,25 +12,25 @@ use tokio::task::JoinSet;
 use crate::error::LaunchError;
 
 /// Maximum number of objects created concurrently.
-const PARALLEL: usize = 16;
+const MAX_CONCURRENT_CREATES: usize = 16;
 
 /// Creates objects concurrently, but in dependency order: bindings after roles, and pods last.
 pub(crate) async fn create_all(
     session: &Arc<Session>,
     mut objects: Vec<Value>,
 ) -> Result<(), LaunchError> {
-    objects.sort_by_key(stage);
-    for stage in objects.chunk_by(|one, other| stage(one) == stage(other)) {
+    objects.sort_by_key(creation_stage);
+    for stage in objects.chunk_by(|a, b| creation_stage(a) == creation_stage(b)) {
         let mut objects = stage.iter().cloned();
-        let mut creating: JoinSet<Result<(), LaunchError>> = JoinSet::new();
+        let mut tasks: JoinSet<Result<(), LaunchError>> = JoinSet::new();
         loop {
-            while creating.len() < PARALLEL
+            while tasks.len() < MAX_CONCURRENT_CREATES
                 && let Some(object) = objects.next()
             {
                 let session = Arc::clone(session);
-                creating.spawn(async move { create_one(&session, &object).await });
+                tasks.spawn(async move { create_one(&session, &object).await });
             }
-            match creating.join_next().await {
+            match tasks.join_next().await {
                 None => break,
                 Some(Ok(result)) => result?,
                 // A task can only fail by panicking.
@@ -41,7 +41,7 @@ pub(crate) async fn create_all(
     Ok(())
 }
 
-fn stage(object: &Value) -> u8 {
+fn creation_stage(object: &Value) -> u8 {
     match object["kind"].as_str().unwrap_or_default() {
         // The API server reads the role to check that the user may grant its permissions.
         "RoleBinding" | "ClusterRoleBinding" => 1,
@@ -51,10 +51,10 @@ fn stage(object: &Value) -> u8 {
 }
 
 pub(crate) async fn create_one(session: &Session, object: &Value) -> Result<(), LaunchError> {
-    let what = format!(
+    let context = format!(
         "cannot create {} {}",
-        text_of(&object["kind"]),
-        text_of(&object["metadata"]["name"])
+        string_or_empty(&object["kind"]),
+        string_or_empty(&object["metadata"]["name"])
     );
     match session.create(&object.to_string()).await {
         Err(failure) if failure.code == Code::NoSuchKind && object["kind"] == "FlowSchema" => {
@@ -63,7 +63,7 @@ pub(crate) async fn create_one(session: &Session, object: &Value) -> Result<(), 
             );
             Ok(())
         }
-        result => result.map(drop).map_err(LaunchError::api(what)),
+        result => result.map(drop).map_err(LaunchError::api(context)),
     }
 }
 
@@ -72,13 +72,13 @@ pub(crate) async fn list(
     cluster: &Cluster,
     (api_version, kind): (&str, &str),
     scope: &Scope,
-    what: &str,
+    context: &str,
 ) -> Result<Vec<Value>, LaunchError> {
     let listing = async {
-        let resource = cluster.kind(api_version, kind).await?;
-        cluster.list(&resource, scope, ListBounds::default()).await
+        let resource = cluster.resolve_kind(api_version, kind).await?;
+        cluster.list(&resource, scope, ListLimits::default()).await
     };
-    listing.await.map_err(LaunchError::api(what))
+    listing.await.map_err(LaunchError::api(context))
 }
 
 #[cfg(test)]
@@ -88,11 +88,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn everything_comes_after_what_it_needs() {
+    fn creates_objects_in_dependency_order() {
         let mut kinds = ["Pod", "RoleBinding", "ConfigMap", "Job", "Role"]
             .map(|kind| json!({"kind": kind}))
             .to_vec();
-        kinds.sort_by_key(stage);
+        kinds.sort_by_key(creation_stage);
         let kinds: Vec<_> = kinds.iter().map(|object| &object["kind"]).collect();
         assert_eq!(kinds, ["ConfigMap", "Role", "RoleBinding", "Pod", "Job"]);
     }

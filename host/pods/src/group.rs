@@ -8,24 +8,26 @@
 //!
 //! An Indexed Job runs the pods. All objects of a group carry the group's label, which is used to find them.
 
+mod barrier;
 mod bundle;
 mod collect;
 mod launch;
-mod meet;
 mod objects;
+mod permissions;
 mod plan;
-mod rights;
 mod spec;
 mod status;
 mod wait;
 
+pub use barrier::{BarrierError, agree_on_start};
 pub use bundle::{Bundle, BundleError, Component, PROFILE_FILE, unpack};
-pub use collect::{End, MissingRunner, Runner, collect, why_missing};
-pub use launch::{Found, create, delete, delete_namespace, find};
-pub use meet::{MeetError, meet};
-pub use objects::{GROUP_FOLDER, GROUP_LABEL, NAMESPACE, objects};
-pub use plan::{Plan, Shipped};
-pub use rights::{check_rights, required_rights};
+pub use collect::{
+    CollectedRunner, MissingRunner, RunnerOutcome, collect, diagnose_missing_runners,
+};
+pub use launch::{GroupRef, create, delete, delete_namespace, list_groups};
+pub use objects::{GROUP_DIR, GROUP_LABEL, NAMESPACE, objects};
+pub use permissions::{check_permissions, required_permissions};
+pub use plan::{PackedComponent, Plan};
 pub use spec::{FlowControl, GroupSpec, Owner, SpecError};
-pub use status::{State, Status, statuses};
-pub use wait::finished;
+pub use status::{GroupState, GroupStatus, list_statuses};
+pub use wait::wait_until_finished;

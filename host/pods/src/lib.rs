@@ -13,14 +13,14 @@
 mod create;
 mod error;
 pub mod group;
-mod mail;
 mod manifest;
+mod messages;
 pub mod network;
-mod rights;
+mod permissions;
 mod store;
 
 pub use error::LaunchError;
-pub use mail::{Mail, MailState, Start};
+pub use messages::{AgreedStart, PodState, StatusMessage};
 pub use store::{
-    ClusterStore, DeliverError, DirectoryStore, ParseStoreError, Place, Store, StoreError,
+    ClusterStore, DeliverError, DirectoryStore, ParseStoreError, Store, StoreError, StoreLocation,
 };

@@ -1,13 +1,13 @@
 //! Manifest fragments that all kinds of pods share.
 
-use kperf_cluster::{RUN_LABEL, RunId, api::is_namespace};
+use kperf_cluster::{RUN_LABEL, RunId, api::is_namespace_name};
 use serde_json::{Value, json};
 
 /// API group of roles and their bindings.
 pub(crate) const RBAC: &str = "rbac.authorization.k8s.io";
 pub(crate) const RBAC_V1: &str = "rbac.authorization.k8s.io/v1";
 /// How long a pod may take to store its report after it was deleted.
-pub(crate) const GRACE_SECONDS: u64 = 30;
+pub(crate) const TERMINATION_GRACE_SECONDS: u64 = 30;
 
 /// Builds an object with the label of its run. `namespace` is `None` for cluster-scoped kinds.
 pub(crate) fn object(
@@ -39,12 +39,12 @@ pub(crate) fn bind(binding: &mut Value, role_kind: &str, role: &str, account: (&
 }
 
 /// Builds an environment variable that holds a field of the pod (downward API).
-pub(crate) fn field(name: &str, path: &str) -> Value {
+pub(crate) fn env_from_field(name: &str, path: &str) -> Value {
     json!({"name": name, "valueFrom": {"fieldRef": {"fieldPath": path}}})
 }
 
 /// A volume and its mount in the container.
-pub(crate) struct Folder<'a> {
+pub(crate) struct Volume<'a> {
     pub(crate) name: &'a str,
     pub(crate) path: &'a str,
     /// The volume as in a manifest, without its name.
@@ -52,9 +52,9 @@ pub(crate) struct Folder<'a> {
     pub(crate) is_writable: bool,
 }
 
-impl<'a> Folder<'a> {
+impl<'a> Volume<'a> {
     /// A writable `emptyDir` volume, which lives as long as the pod.
-    pub(crate) fn empty(name: &'a str, path: &'a str) -> Self {
+    pub(crate) fn empty_dir(name: &'a str, path: &'a str) -> Self {
         Self {
             name,
             path,
@@ -73,13 +73,13 @@ pub(crate) struct Pod<'a> {
     pub(crate) command: &'a [&'a str],
     pub(crate) args: Vec<String>,
     pub(crate) env: Vec<Value>,
-    pub(crate) folders: Vec<Folder<'a>>,
+    pub(crate) volumes: Vec<Volume<'a>>,
     pub(crate) restart_policy: &'a str,
-    pub(crate) account: &'a str,
+    pub(crate) service_account: &'a str,
     /// Whether the pod needs a service account token for the API server.
-    pub(crate) has_token: bool,
+    pub(crate) mount_token: bool,
     /// Alternatives as in `nodeSelectorTerms`; empty allows any node.
-    pub(crate) nodes: Vec<Value>,
+    pub(crate) node_selector_terms: Vec<Value>,
     pub(crate) tolerations: &'a [Value],
 }
 
@@ -101,28 +101,28 @@ impl Pod<'_> {
         }
         let mut volumes = Vec::new();
         let mut mounts = Vec::new();
-        for folder in self.folders {
-            let mut volume = folder.source;
-            volume["name"] = json!(folder.name);
+        for mounted in self.volumes {
+            let mut volume = mounted.source;
+            volume["name"] = json!(mounted.name);
             volumes.push(volume);
             mounts.push(json!({
-                "name": folder.name, "mountPath": folder.path, "readOnly": !folder.is_writable,
+                "name": mounted.name, "mountPath": mounted.path, "readOnly": !mounted.is_writable,
             }));
         }
         container["volumeMounts"] = json!(mounts);
         let mut pod = json!({
             "restartPolicy": self.restart_policy,
-            "terminationGracePeriodSeconds": GRACE_SECONDS,
+            "terminationGracePeriodSeconds": TERMINATION_GRACE_SECONDS,
             "enableServiceLinks": false,
-            "serviceAccountName": self.account,
-            "automountServiceAccountToken": self.has_token,
+            "serviceAccountName": self.service_account,
+            "automountServiceAccountToken": self.mount_token,
             "containers": [container],
             "volumes": volumes,
         });
-        kperf_cluster::restrict(&mut pod);
-        if !self.nodes.is_empty() {
+        kperf_cluster::set_restricted_security_context(&mut pod);
+        if !self.node_selector_terms.is_empty() {
             pod["affinity"] = json!({"nodeAffinity": {
-                "requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": self.nodes},
+                "requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": self.node_selector_terms},
             }});
         }
         if !self.tolerations.is_empty() {
@@ -139,7 +139,7 @@ impl Pod<'_> {
 pub struct NamespaceError(pub(crate) String);
 
 pub(crate) fn check_namespace(name: &str) -> Result<(), NamespaceError> {
-    if is_namespace(name) {
+    if is_namespace_name(name) {
         Ok(())
     } else {
         Err(NamespaceError(name.to_owned()))

@@ -10,11 +10,11 @@
 mod launch;
 mod nodes;
 mod objects;
-mod rights;
+mod permissions;
 mod spec;
 
-pub use launch::{Event, Launched, launch};
-pub use nodes::{ChosenNode, LeftOut, NodeChoice, choose, find_nodes};
+pub use launch::{LaunchEvent, LaunchOutcome, launch};
+pub use nodes::{ExcludedNode, NodeSelection, SelectedNode, find_nodes, select_nodes};
 pub use objects::{PlannedWorker, REPORT_PARTS, STORE_NAME, objects, planned_workers};
-pub use rights::{check_rights, required_rights};
+pub use permissions::{check_permissions, required_permissions};
 pub use spec::{Credentials, LaunchSpec, SpecError, TaskPath, ToolPort};

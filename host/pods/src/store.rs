@@ -8,81 +8,84 @@ use std::{collections::BTreeSet, fmt, path::PathBuf, str::FromStr, time::Duratio
 pub use cluster::ClusterStore;
 pub use directory::DirectoryStore;
 use kperf_cluster::api::{
-    ApiFailure, Code, may_pass,
-    parcel::{self, Parcel},
+    ApiFailure, Code,
+    chunked_payload::{self, ChunkedPayload},
+    is_retryable,
 };
 
-use crate::mail::{Mail, Start};
-pub(crate) use cluster::{STATE_LABEL, indexes, member_of, report_object, start_object};
+use crate::messages::{AgreedStart, StatusMessage};
+pub(crate) use cluster::{
+    STATE_LABEL, parse_job_indexes, parse_pod_index, report_config_map_name, start_config_map_name,
+};
 
 /// Maximum number of attempts to store a report, and the delay between them.
-const DELIVERY: (u32, Duration) = (5, Duration::from_secs(5));
+const DELIVERY_RETRY: (u32, Duration) = (5, Duration::from_secs(5));
 
 /// A read or write that failed, after retries where applicable.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{what}: {reason}")]
+#[error("{context}: {reason}")]
 pub struct StoreError {
     /// The operation that failed, such as "cannot read ConfigMap a".
-    pub what: String,
+    pub context: String,
     pub reason: String,
     /// Whether only a single message or report is corrupt or missing, while the store itself works.
-    pub is_of_one: bool,
+    pub is_entry_error: bool,
     /// Whether the message or report no longer exists.
-    pub is_gone: bool,
+    pub is_not_found: bool,
     /// Whether the error may be transient.
-    pub may_pass: bool,
+    pub is_transient: bool,
 }
 
 impl StoreError {
-    pub(crate) fn new(what: impl Into<String>, reason: impl fmt::Display) -> Self {
+    pub(crate) fn new(context: impl Into<String>, reason: impl fmt::Display) -> Self {
         Self {
-            what: what.into(),
+            context: context.into(),
             reason: reason.to_string(),
-            is_of_one: false,
-            is_gone: false,
-            may_pass: false,
+            is_entry_error: false,
+            is_not_found: false,
+            is_transient: false,
         }
     }
 
-    pub(crate) fn api(what: impl Into<String>) -> impl FnOnce(ApiFailure) -> Self {
-        let what = what.into();
+    pub(crate) fn api(context: impl Into<String>) -> impl FnOnce(ApiFailure) -> Self {
+        let context = context.into();
         |failure| Self {
-            is_of_one: failure.code == Code::NotFound,
-            is_gone: failure.code == Code::NotFound,
-            may_pass: may_pass(&failure),
-            ..Self::new(what, failure)
+            is_entry_error: failure.code == Code::NotFound,
+            is_not_found: failure.code == Code::NotFound,
+            is_transient: is_retryable(&failure),
+            ..Self::new(context, failure)
         }
     }
 
     /// Creates an error that concerns only a single message or report.
-    pub(crate) fn of_one(what: impl Into<String>, reason: impl fmt::Display) -> Self {
+    pub(crate) fn for_entry(context: impl Into<String>, reason: impl fmt::Display) -> Self {
         Self {
-            is_of_one: true,
-            ..Self::new(what, reason)
+            is_entry_error: true,
+            ..Self::new(context, reason)
         }
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Proposed {
+pub(crate) enum ProposalOutcome {
     /// The proposal was accepted.
-    Written,
+    Accepted,
     /// Another start time had already been written.
-    Another,
+    Conflict,
     /// The store did not respond in time, or was busy. Probably nothing was written.
-    Unheard,
+    Unconfirmed,
 }
 
 /// Why a report was not stored.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DeliverError {
     #[error(
-        "the compressed report is {bytes} bytes and needs {parts} parts, which exceeds the limit of {room}"
+        "the compressed report is {bytes} bytes and needs {parts} parts, which exceeds the limit of {max_parts}"
     )]
     TooLarge {
         bytes: usize,
         parts: usize,
-        room: u32,
+        max_parts: u32,
     },
     #[error(transparent)]
     Store(#[from] StoreError),
@@ -90,7 +93,7 @@ pub enum DeliverError {
 
 /// Location of a store, written as `kube:NAMESPACE/GROUP` or `dir:PATH`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum StoreLocation {
     Cluster { namespace: String, group: String },
     Directory(PathBuf),
 }
@@ -99,14 +102,14 @@ pub enum Place {
 #[error("invalid store location {0:?}: expected kube:NAMESPACE/GROUP or dir:PATH")]
 pub struct ParseStoreError(String);
 
-impl FromStr for Place {
+impl FromStr for StoreLocation {
     type Err = ParseStoreError;
 
     fn from_str(text: &str) -> Result<Self, ParseStoreError> {
-        let bad = || ParseStoreError(text.chars().take(200).collect());
+        let invalid = || ParseStoreError(text.chars().take(200).collect());
         if let Some(path) = text.strip_prefix("dir:") {
             return match path {
-                "" => Err(bad()),
+                "" => Err(invalid()),
                 path => Ok(Self::Directory(path.into())),
             };
         }
@@ -119,11 +122,11 @@ impl FromStr for Place {
                 namespace: namespace.to_owned(),
                 group: group.to_owned(),
             })
-            .ok_or_else(bad)
+            .ok_or_else(invalid)
     }
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for StoreLocation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Cluster { namespace, group } => write!(f, "kube:{namespace}/{group}"),
@@ -139,58 +142,58 @@ pub enum Store {
 }
 
 impl Store {
-    pub async fn post(&self, runner: u32, mail: &Mail) -> Result<(), StoreError> {
+    pub async fn post_status(&self, runner: u32, status: &StatusMessage) -> Result<(), StoreError> {
         match self {
-            Self::Cluster(store) => store.post(runner, mail, None).await,
-            Self::Directory(store) => store.post(runner, mail),
+            Self::Cluster(store) => store.post_status(runner, status, None).await,
+            Self::Directory(store) => store.post_status(runner, status),
         }
     }
 
     /// Reads the latest status of a runner; `None` if it has not posted any yet.
-    pub async fn mail(&self, runner: u32) -> Result<Option<Mail>, StoreError> {
+    pub async fn read_status(&self, runner: u32) -> Result<Option<StatusMessage>, StoreError> {
         match self {
-            Self::Cluster(store) => store.mail(runner).await,
-            Self::Directory(store) => store.mail(runner),
+            Self::Cluster(store) => store.read_status(runner).await,
+            Self::Directory(store) => store.read_status(runner),
         }
     }
 
     /// Reads the latest status of a runner, with the part of its report that is stored in the same object. In a cluster
     /// this is the first part.
-    pub(crate) async fn mail_and_part(
+    pub(crate) async fn read_status_and_first_part(
         &self,
         runner: u32,
-    ) -> Result<Option<(Mail, Option<Vec<u8>>)>, StoreError> {
+    ) -> Result<Option<(StatusMessage, Option<Vec<u8>>)>, StoreError> {
         match self {
-            Self::Cluster(store) => store.mail_and_part(runner).await,
-            Self::Directory(store) => Ok(store.mail(runner)?.map(|mail| (mail, None))),
+            Self::Cluster(store) => store.read_status_and_first_part(runner).await,
+            Self::Directory(store) => Ok(store.read_status(runner)?.map(|status| (status, None))),
         }
     }
 
     /// Reads the group's agreed start time; `None` if there is none yet.
-    pub async fn start(&self) -> Result<Option<Start>, StoreError> {
+    pub async fn read_start(&self) -> Result<Option<AgreedStart>, StoreError> {
         match self {
-            Self::Cluster(store) => store.start().await,
-            Self::Directory(store) => store.start(),
+            Self::Cluster(store) => store.read_start().await,
+            Self::Directory(store) => store.read_start(),
         }
     }
 
     /// Writes the start time, unless one is already stored. Makes a single attempt, limited by `timeout`.
-    pub(crate) async fn propose(
+    pub(crate) async fn propose_start(
         &self,
-        start: &Start,
-        within: Duration,
-    ) -> Result<Proposed, StoreError> {
+        start: &AgreedStart,
+        timeout: Duration,
+    ) -> Result<ProposalOutcome, StoreError> {
         match self {
-            Self::Cluster(store) => store.propose(start, within).await,
-            Self::Directory(store) => store.propose(start),
+            Self::Cluster(store) => store.propose_start(start, timeout).await,
+            Self::Directory(store) => store.propose_start(start),
         }
     }
 
     /// Returns the runners that exited without a final status.
-    pub(crate) async fn dead(&self) -> Result<BTreeSet<u32>, StoreError> {
+    pub(crate) async fn dead_runners(&self) -> Result<BTreeSet<u32>, StoreError> {
         match self {
-            Self::Cluster(store) => store.dead().await,
-            Self::Directory(store) => store.dead(),
+            Self::Cluster(store) => store.dead_runners().await,
+            Self::Directory(store) => store.dead_runners(),
         }
     }
 
@@ -199,57 +202,57 @@ impl Store {
     pub async fn deliver(
         &self,
         runner: u32,
-        room: u32,
-        mail: Mail,
+        max_parts: u32,
+        status: StatusMessage,
         report: Option<&[u8]>,
     ) -> Result<(), DeliverError> {
-        let parcel = report.map(Parcel::pack);
+        let parcel = report.map(ChunkedPayload::pack);
         let parts = parcel.as_ref().map_or(&[][..], |parcel| &parcel.parts);
-        if matches!(self, Self::Cluster(_)) && parts.len() > room as usize {
+        if matches!(self, Self::Cluster(_)) && parts.len() > max_parts as usize {
             return Err(DeliverError::TooLarge {
                 bytes: parts.iter().map(Vec::len).sum(),
                 parts: parts.len(),
-                room,
+                max_parts,
             });
         }
-        let mail = Mail {
+        let status = StatusMessage {
             parts: u32::try_from(parts.len()).unwrap_or(u32::MAX),
             bytes: parcel.as_ref().map_or(0, |parcel| parcel.length),
             sha256: parcel
                 .as_ref()
                 .map_or_else(String::new, |parcel| parcel.sha256.clone()),
-            ..mail
+            ..status
         };
-        let mut tries = 1;
+        let mut attempts = 1;
         loop {
-            let delivered = match self {
-                Self::Cluster(store) => store.deliver(runner, &mail, parts).await,
-                Self::Directory(store) => store.deliver(runner, &mail, parts),
+            let result = match self {
+                Self::Cluster(store) => store.deliver(runner, &status, parts).await,
+                Self::Directory(store) => store.deliver(runner, &status, parts),
             };
-            match delivered {
-                Err(error) if tries < DELIVERY.0 && !error.is_of_one => {
+            match result {
+                Err(error) if attempts < DELIVERY_RETRY.0 && !error.is_entry_error => {
                     tracing::warn!("cannot store the status and report, retrying: {error}");
-                    tries += 1;
-                    tokio::time::sleep(DELIVERY.1).await;
+                    attempts += 1;
+                    tokio::time::sleep(DELIVERY_RETRY.1).await;
                 }
-                delivered => return Ok(delivered?),
+                result => return Ok(result?),
             }
         }
     }
 
     /// Reads the report that a status refers to. `first_part` was read together with the status.
-    pub(crate) async fn report(
+    pub(crate) async fn read_report(
         &self,
         runner: u32,
-        mail: &Mail,
+        status: &StatusMessage,
         first_part: Option<Vec<u8>>,
     ) -> Result<Vec<u8>, StoreError> {
         let packed = match self {
-            Self::Cluster(store) => store.packed(runner, mail.parts, first_part).await?,
-            Self::Directory(store) => store.packed(runner, mail.parts)?,
+            Self::Cluster(store) => store.read_parts(runner, status.parts, first_part).await?,
+            Self::Directory(store) => store.read_parts(runner, status.parts)?,
         };
-        parcel::unpack(&packed, mail.bytes, &mail.sha256).map_err(|error| {
-            StoreError::of_one(
+        chunked_payload::unpack(&packed, status.bytes, &status.sha256).map_err(|error| {
+            StoreError::for_entry(
                 format!("cannot unpack the report of runner {runner}"),
                 error,
             )
@@ -267,23 +270,23 @@ impl Store {
 
     /// Returns a runner's poll interval. It grows with the number of runners, so that together they send at most 500
     /// reads per second.
-    pub fn poll(&self, count: u32) -> Duration {
+    pub fn poll_interval(&self, count: u32) -> Duration {
         match self {
-            Self::Cluster(_) => pause(count),
+            Self::Cluster(_) => cluster_poll_interval(count),
             Self::Directory(_) => Duration::from_millis(20),
         }
     }
 
     /// Returns how far in the future a start time is proposed, so that all runners can read it in time.
-    pub(crate) fn margin(&self, count: u32) -> Duration {
+    pub(crate) fn start_margin(&self, count: u32) -> Duration {
         match self {
-            Self::Cluster(_) => (pause(count) * 3).max(Duration::from_secs(2)),
+            Self::Cluster(_) => (cluster_poll_interval(count) * 3).max(Duration::from_secs(2)),
             Self::Directory(_) => Duration::from_millis(500),
         }
     }
 
     /// Returns how long the other runners wait for the first runner before the next takes over as leader.
-    pub(crate) fn patience(&self) -> Duration {
+    pub(crate) fn leader_timeout(&self) -> Duration {
         match self {
             Self::Cluster(_) => Duration::from_secs(3),
             Self::Directory(_) => Duration::from_secs(1),
@@ -292,24 +295,24 @@ impl Store {
 
     /// Returns how long a runner waits before it delivers its report, so that together the runners deliver at most 200
     /// reports per second.
-    pub fn turn(&self, runner: u32) -> Duration {
+    pub fn delivery_delay(&self, runner: u32) -> Duration {
         match self {
-            Self::Cluster(_) => spread(runner),
+            Self::Cluster(_) => cluster_delivery_delay(runner),
             Self::Directory(_) => Duration::ZERO,
         }
     }
 }
 
-fn json_of(value: &impl serde::Serialize) -> String {
+fn to_json(value: &impl serde::Serialize) -> String {
     // This cannot fail, because all fields are strings, numbers or lists.
     serde_json::to_string(value).unwrap_or_default()
 }
 
-fn pause(count: u32) -> Duration {
+fn cluster_poll_interval(count: u32) -> Duration {
     Duration::from_secs_f64((f64::from(count) / 500.0).max(0.25))
 }
 
-fn spread(count: u32) -> Duration {
+fn cluster_delivery_delay(count: u32) -> Duration {
     Duration::from_secs_f64(f64::from(count) / 200.0)
 }
 

@@ -17,31 +17,31 @@ use std::{fs, path::Path, sync::LazyLock};
 use kperf_cluster::{TargetSource, api::Cluster, resolve};
 use kperf_control_plane::{Client, Component, ControlPlane, Options};
 use kperf_kubelet::{Kubelet, Nodes};
-use kperf_load::Stop;
-use kperf_pods::network::{check_rights, find_nodes, launch, objects};
+use kperf_load::StopSignal;
+use kperf_pods::network::{check_permissions, find_nodes, launch, objects};
 use kperf_test_support::{eventually, skip};
 use serde_json::{Value, json};
 use support::spec::spec;
 
-struct World {
+struct Fixture {
     plane: ControlPlane,
     kubelet: Kubelet,
 }
 
-static WORLD: LazyLock<World> = LazyLock::new(|| {
+static FIXTURE: LazyLock<Fixture> = LazyLock::new(|| {
     let options = Options::api_server()
         .with(Component::ControllerManager)
         .with(Component::Scheduler)
-        .own();
+        .dedicated();
     let plane = ControlPlane::start(options).unwrap();
     let nodes = Nodes::new(2).label("node-lifecycle", "on-demand");
     let kubelet = Kubelet::start(&plane, nodes).unwrap();
-    World { plane, kubelet }
+    Fixture { plane, kubelet }
 });
 
 /// Returns `None` if the test should be skipped.
-fn world() -> Option<&'static World> {
-    (!skip("a control plane")).then(|| &*WORLD)
+fn fixture() -> Option<&'static Fixture> {
+    (!skip("a control plane")).then(|| &*FIXTURE)
 }
 
 async fn cluster(kubeconfig: &Path) -> Cluster {
@@ -52,33 +52,37 @@ async fn cluster(kubeconfig: &Path) -> Cluster {
     Cluster::new(&resolve(&source).await.unwrap().target).unwrap()
 }
 
-impl World {
+impl Fixture {
     fn client(&self) -> &Client {
         self.plane.client().unwrap()
     }
 
-    fn is_there(&self, namespace: &str) -> bool {
+    fn namespace_exists(&self, namespace: &str) -> bool {
         let path = format!("/api/v1/namespaces/{namespace}");
         self.client().get(&path).unwrap().status == 200
     }
 }
 
 #[tokio::test]
-async fn nodes_are_found_by_their_labels() {
-    let Some(world) = world() else { return };
-    let cluster = cluster(&world.plane.kubeconfig()).await;
-    let names: Vec<String> = world.kubelet.node_names();
+async fn finds_nodes_by_label_selector() {
+    let Some(fixture) = fixture() else { return };
+    let cluster = cluster(&fixture.plane.kubeconfig()).await;
+    let names: Vec<String> = fixture.kubelet.node_names();
     for (selector, expected) in [
         ("node-lifecycle=on-demand", 2),
         ("", 2),
         ("kubernetes.io/hostname=node-0", 1),
         ("node-lifecycle=spot", 0),
     ] {
-        let choice = find_nodes(&cluster, selector, &[]).await.unwrap();
-        let found: Vec<_> = choice.nodes.iter().map(|node| node.name.clone()).collect();
-        assert_eq!(found, names[..expected], "{selector}");
+        let selection = find_nodes(&cluster, selector, &[]).await.unwrap();
+        let selected: Vec<_> = selection
+            .nodes
+            .iter()
+            .map(|node| node.name.clone())
+            .collect();
+        assert_eq!(selected, names[..expected], "{selector}");
         assert_eq!(
-            choice.enough(2, selector).is_ok(),
+            selection.require_at_least(2, selector).is_ok(),
             expected >= 2,
             "{selector}"
         );
@@ -86,33 +90,36 @@ async fn nodes_are_found_by_their_labels() {
 }
 
 #[tokio::test]
-async fn a_namespace_of_somebody_else_stays() {
-    let Some(world) = world() else { return };
-    let cluster = cluster(&world.plane.kubeconfig()).await;
+async fn launch_fails_without_deleting_existing_namespace() {
+    let Some(fixture) = fixture() else { return };
+    let cluster = cluster(&fixture.plane.kubeconfig()).await;
     let spec = spec("net-taken");
-    let taken = json!({"metadata": {"name": spec.namespace}});
-    let answer = world.client().post("/api/v1/namespaces", &taken).unwrap();
-    answer.success().unwrap();
-    let launched = launch(&cluster, &spec, &Stop::new(), &|_| {}).await;
+    let existing = json!({"metadata": {"name": spec.namespace}});
+    let response = fixture
+        .client()
+        .post("/api/v1/namespaces", &existing)
+        .unwrap();
+    response.error_for_status().unwrap();
+    let launched = launch(&cluster, &spec, &StopSignal::new(), &|_| {}).await;
     let error = launched.outcome.unwrap_err().to_string();
     assert!(
         error.starts_with("cannot create Namespace net-taken: "),
         "{error}"
     );
     assert!(
-        launched.clean.is_complete() && launched.clean.deleted.is_empty(),
+        launched.cleanup.is_complete() && launched.cleanup.deleted.is_empty(),
         "{:?}",
-        launched.clean
+        launched.cleanup
     );
-    assert!(world.is_there(&spec.namespace));
+    assert!(fixture.namespace_exists(&spec.namespace));
 }
 
 #[tokio::test]
-async fn who_may_not_launch_is_told_what_is_missing() {
-    let Some(world) = world() else { return };
-    let kubeconfig = world.plane.kubeconfig_for_user("visitor", &[]).unwrap();
+async fn error_lists_missing_rbac_permissions() {
+    let Some(fixture) = fixture() else { return };
+    let kubeconfig = fixture.plane.kubeconfig_for_user("visitor", &[]).unwrap();
     let cluster = cluster(&kubeconfig).await;
-    let error = check_rights(&cluster, "net-none")
+    let error = check_permissions(&cluster, "net-none")
         .await
         .unwrap_err()
         .to_string();
@@ -127,33 +134,33 @@ async fn who_may_not_launch_is_told_what_is_missing() {
 
 /// Creates the objects of a benchmark, and sends requests with the tokens of its pods.
 #[test]
-fn accounts_may_do_what_they_need_and_nothing_else() {
-    let Some(world) = world() else { return };
-    let space = "net-rights";
-    let spec = spec(space);
+fn service_accounts_have_least_privilege() {
+    let Some(fixture) = fixture() else { return };
+    let namespace = "net-rights";
+    let spec = spec(namespace);
     for object in objects(&spec) {
         let kind = object["kind"].as_str().unwrap();
         let plural = format!("{}s", kind.to_lowercase());
         let path = match kind {
             "Namespace" => "/api/v1/namespaces".to_owned(),
             "Role" | "RoleBinding" => {
-                format!("/apis/rbac.authorization.k8s.io/v1/namespaces/{space}/{plural}")
+                format!("/apis/rbac.authorization.k8s.io/v1/namespaces/{namespace}/{plural}")
             }
             // The pods themselves are not needed.
             "Pod" => continue,
-            _ => format!("/api/v1/namespaces/{space}/{plural}"),
+            _ => format!("/api/v1/namespaces/{namespace}/{plural}"),
         };
-        world
+        fixture
             .client()
             .post(&path, &object)
             .unwrap()
-            .success()
+            .error_for_status()
             .unwrap();
     }
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let results = ("patch", "", "configmaps", "kperf-net.report-0");
     let part = ("patch", "", "configmaps", "kperf-net.report-0.3");
-    let refused = [
+    let denied = [
         ("get", "", "configmaps", "kperf-net.report-0"),
         ("update", "", "configmaps", "kperf-net.report-0"),
         ("patch", "", "configmaps", "kperf-config"),
@@ -169,18 +176,18 @@ fn accounts_may_do_what_they_need_and_nothing_else() {
         ("create", "rbac.authorization.k8s.io", "rolebindings", ""),
     ];
     for (account, allowed) in [("kperf-orchestrator", true), ("kperf-worker", false)] {
-        let client = as_account(world, space, account, folder.path());
+        let client = service_account_client(fixture, namespace, account, directory.path());
         for (case, expected) in [(results, allowed), (part, allowed)]
             .into_iter()
-            .chain(refused.map(|case| (case, false)))
+            .chain(denied.map(|case| (case, false)))
         {
             let (verb, group, resource, name) = case;
             // New roles take effect with a short delay.
             eventually(
                 &format!("access review for {account} returns {expected}"),
                 || {
-                    let answer = may(&client, space, verb, group, resource, name);
-                    (answer == expected)
+                    let actual = is_allowed(&client, namespace, verb, group, resource, name);
+                    (actual == expected)
                         .then_some(())
                         .ok_or(format!("{case:?}"))
                 },
@@ -188,54 +195,66 @@ fn accounts_may_do_what_they_need_and_nothing_else() {
         }
         // Check with real requests too.
         for path in ["secrets", "configmaps/kperf-net.report-0", "pods"] {
-            let path = format!("/api/v1/namespaces/{space}/{path}");
+            let path = format!("/api/v1/namespaces/{namespace}/{path}");
             assert_eq!(client.get(&path).unwrap().status, 403, "{account}: {path}");
         }
     }
-    world
+    fixture
         .client()
-        .delete(&format!("/api/v1/namespaces/{space}"))
+        .delete(&format!("/api/v1/namespaces/{namespace}"))
         .unwrap();
 }
 
-fn as_account(world: &World, space: &str, account: &str, folder: &Path) -> Client {
-    let path = format!("/api/v1/namespaces/{space}/serviceaccounts/{account}/token");
+fn service_account_client(
+    fixture: &Fixture,
+    namespace: &str,
+    account: &str,
+    directory: &Path,
+) -> Client {
+    let path = format!("/api/v1/namespaces/{namespace}/serviceaccounts/{account}/token");
     let request =
         json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {}});
-    let answer = world
+    let response = fixture
         .client()
         .post(&path, &request)
         .unwrap()
-        .success()
+        .error_for_status()
         .unwrap()
         .json();
     let kubeconfig = json!({
         "current-context": "c",
         "clusters": [{"name": "c", "cluster": {
-            "server": world.plane.url(), "certificate-authority": world.plane.ca_file(),
+            "server": fixture.plane.url(), "certificate-authority": fixture.plane.ca_file(),
         }}],
-        "users": [{"name": "c", "user": {"token": answer["status"]["token"]}}],
+        "users": [{"name": "c", "user": {"token": response["status"]["token"]}}],
         "contexts": [{"name": "c", "context": {"cluster": "c", "user": "c"}}],
     });
-    let file = folder.join(account);
+    let file = directory.join(account);
     fs::write(&file, kubeconfig.to_string()).unwrap();
     Client::from_kubeconfig(&file).unwrap()
 }
 
-fn may(client: &Client, space: &str, verb: &str, group: &str, resource: &str, name: &str) -> bool {
+fn is_allowed(
+    client: &Client,
+    namespace: &str,
+    verb: &str,
+    group: &str,
+    resource: &str,
+    name: &str,
+) -> bool {
     let review = json!({
         "apiVersion": "authorization.k8s.io/v1",
         "kind": "SelfSubjectAccessReview",
         "spec": {"resourceAttributes": {
-            "namespace": space, "verb": verb, "group": group, "resource": resource, "name": name,
+            "namespace": namespace, "verb": verb, "group": group, "resource": resource, "name": name,
         }},
     });
     let path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews";
-    let answer: Value = client
+    let response: Value = client
         .post(path, &review)
         .unwrap()
-        .success()
+        .error_for_status()
         .unwrap()
         .json();
-    answer["status"]["allowed"] == true
+    response["status"]["allowed"] == true
 }

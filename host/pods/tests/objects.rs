@@ -38,7 +38,7 @@ fn args(pod: &Value) -> String {
 }
 
 #[test]
-fn everything_is_there_once_and_labelled() {
+fn creates_expected_objects_with_run_label() {
     let objects = objects(&spec("ns"));
     for (kind, expected) in [
         ("Namespace", 1),
@@ -59,8 +59,9 @@ fn everything_is_there_once_and_labelled() {
             object["metadata"]["labels"]["kperf-host.io/run"], "run-ns",
             "{object}"
         );
-        let is_inside = object["kind"] == "Namespace" || object["metadata"]["namespace"] == "ns";
-        assert!(is_inside, "{object}");
+        let is_in_namespace =
+            object["kind"] == "Namespace" || object["metadata"]["namespace"] == "ns";
+        assert!(is_in_namespace, "{object}");
     }
     let first = |kind: &str| {
         objects
@@ -72,7 +73,7 @@ fn everything_is_there_once_and_labelled() {
 }
 
 #[test]
-fn rights_are_the_least() {
+fn manifests_grant_least_privilege() {
     let objects = objects(&spec("ns"));
     let rules = &find(&objects, "Role", "kperf-orchestrator")["rules"];
     assert_eq!(rules.as_array().unwrap().len(), 1);
@@ -105,7 +106,7 @@ fn rights_are_the_least() {
 }
 
 #[test]
-fn command_lines_are_as_agreed() {
+fn pods_get_expected_args_and_node_affinity() {
     let objects = objects(&spec("ns"));
     let orchestrator = find(&objects, "Pod", "kperf-orchestrator");
     assert_eq!(
@@ -131,7 +132,7 @@ fn command_lines_are_as_agreed() {
 }
 
 #[test]
-fn settings_change_what_they_are_about() {
+fn launch_settings_are_reflected_in_manifests() {
     let base = || spec("ns");
     let plain = objects(&base());
     let namespace = find(&plain, "Namespace", "ns");
@@ -202,42 +203,45 @@ fn settings_change_what_they_are_about() {
     let labels = &find(&both, "Namespace", "ns")["metadata"]["labels"];
     assert_eq!(labels["pod-security.kubernetes.io/enforce"], "privileged");
 
-    let twice = objects(&LaunchSpec {
+    let two_per_node = objects(&LaunchSpec {
         workers_per_node: 2,
         ..base()
     });
     let node = |pod: &str| {
-        let affinity = &find(&twice, "Pod", pod)["spec"]["affinity"]["nodeAffinity"];
+        let affinity = &find(&two_per_node, "Pod", pod)["spec"]["affinity"]["nodeAffinity"];
         let terms =
             &affinity["requiredDuringSchedulingIgnoredDuringExecution"]["nodeSelectorTerms"];
         terms[0]["matchFields"][0]["values"][0].clone()
     };
-    assert_eq!((count(&twice, "Pod"), count(&twice, "Service")), (5, 5));
+    assert_eq!(
+        (count(&two_per_node, "Pod"), count(&two_per_node, "Service")),
+        (5, 5)
+    );
     assert_eq!(node("kperf-worker-0"), node("kperf-worker-2"));
     assert_ne!(node("kperf-worker-2"), node("kperf-worker-3"));
 
-    let theirs = objects(&LaunchSpec {
+    let third_party = objects(&LaunchSpec {
         plugin: Some(b"component".to_vec()),
         programs: vec!["nuttcp".to_owned()],
         ..base()
     });
-    let config = find(&theirs, "ConfigMap", "kperf-config");
+    let config = find(&third_party, "ConfigMap", "kperf-config");
     assert_eq!(config["binaryData"]["tool.wasm"], "Y29tcG9uZW50");
-    let orchestrator = args(find(&theirs, "Pod", "kperf-orchestrator"));
+    let orchestrator = args(find(&third_party, "Pod", "kperf-orchestrator"));
     assert!(
         orchestrator.contains("--benchmark /etc/kperf-host/config/tool.wasm "),
         "{orchestrator}"
     );
-    assert!(args(find(&theirs, "Pod", "kperf-worker-0")).ends_with(" --allow nuttcp"));
+    assert!(args(find(&third_party, "Pod", "kperf-worker-0")).ends_with(" --allow nuttcp"));
 
     let toleration = json!({"key": "gpu", "operator": "Exists"});
-    let others = objects(&LaunchSpec {
+    let customised = objects(&LaunchSpec {
         tolerations: vec![toleration.clone()],
         worker_cpu: "2".to_owned(),
         image_pull_policy: "Always".to_owned(),
         ..base()
     });
-    let worker = &find(&others, "Pod", "kperf-worker-0")["spec"];
+    let worker = &find(&customised, "Pod", "kperf-worker-0")["spec"];
     assert_eq!(worker["tolerations"], json!([toleration]));
     assert_eq!(
         worker["containers"][0]["resources"]["requests"],
@@ -247,13 +251,13 @@ fn settings_change_what_they_are_about() {
 }
 
 #[test]
-fn settings_that_do_not_go_together_say_why() {
-    base_is_fine();
+fn rejects_invalid_launch_settings_with_reason() {
+    assert_base_spec_is_valid();
     let large = LaunchSpec {
         plugin: Some(vec![0; 1 << 20]),
         ..spec("ns")
     };
-    let none = LaunchSpec {
+    let no_paths = LaunchSpec {
         paths: vec![],
         ..spec("ns")
     };
@@ -264,7 +268,7 @@ fn settings_that_do_not_go_together_say_why() {
     };
     for (spec, expected) in [
         (large, "the plugin is 1048576 bytes"),
-        (none, "no path"),
+        (no_paths, "no path"),
         (
             LaunchSpec {
                 inject: true,
@@ -303,17 +307,17 @@ fn settings_that_do_not_go_together_say_why() {
             "invalid namespace name",
         ),
     ] {
-        let error: SpecError = spec.check().unwrap_err();
+        let error: SpecError = spec.validate().unwrap_err();
         assert!(error.to_string().contains(expected), "{error}");
     }
 }
 
-fn base_is_fine() {
-    spec("ns").check().unwrap();
-    let shown = format!("{:?}", spec("ns"));
+fn assert_base_spec_is_valid() {
+    spec("ns").validate().unwrap();
+    let debug_output = format!("{:?}", spec("ns"));
     assert!(
-        !shown.contains("108, 101"),
-        "debug output contains key bytes: {shown}"
+        !debug_output.contains("108, 101"),
+        "debug output contains key bytes: {debug_output}"
     );
-    Credentials::in_directory(Path::new("/no/such")).expect_err("no files");
+    Credentials::from_directory(Path::new("/no/such")).expect_err("no files");
 }

@@ -42,7 +42,7 @@ pub struct HeaderColumn {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Row {
     /// Index of the request in its batch.
-    pub number: usize,
+    pub index: usize,
     pub template: u32,
     /// Range of the path in the arena; empty = use the template's path.
     pub path: Range<usize>,
@@ -54,15 +54,15 @@ pub struct Row {
 /// A batch failed validation. The message describes the violated rule.
 #[derive(Clone, Debug, thiserror::Error, PartialEq, Eq)]
 #[error("malformed batch: {0}")]
-pub struct Malformed(pub String);
+pub struct MalformedBatch(pub String);
 
 impl Batch {
     /// Iterates over the requests in order. Ranges may be outside the arena unless [`Batch::check_columns`] has
     /// succeeded.
     pub fn rows(&self) -> impl Iterator<Item = Row> {
         let mut start = 0;
-        (0..self.count as usize).map(move |number| {
-            let row = self.row(number, start);
+        (0..self.count as usize).map(move |index| {
+            let row = self.row(index, start);
             start = row.body.end;
             row
         })
@@ -70,47 +70,50 @@ impl Batch {
 
     /// Returns a single request. `start` is the arena offset at which the previous request ends.
     #[must_use]
-    pub fn row(&self, number: usize, start: usize) -> Row {
-        let at = |column: &[u32]| column.get(number).copied().unwrap_or_default();
-        let path_end = start + at(&self.path_len) as usize;
+    pub fn row(&self, index: usize, start: usize) -> Row {
+        let cell = |column: &[u32]| column.get(index).copied().unwrap_or_default();
+        let path_end = start + cell(&self.path_len) as usize;
         Row {
-            number,
-            template: at(&self.template),
+            index,
+            template: cell(&self.template),
             path: start..path_end,
-            body: path_end..path_end + at(&self.body_len) as usize,
-            tag: self.tag.get(number).copied().unwrap_or_default(),
+            body: path_end..path_end + cell(&self.body_len) as usize,
+            tag: self.tag.get(index).copied().unwrap_or_default(),
         }
     }
 
     /// The bytes of a path or body.
     #[must_use]
-    pub fn bytes(&self, part: &Range<usize>) -> &[u8] {
-        self.arena.get(part.clone()).unwrap_or_default()
+    pub fn bytes(&self, range: &Range<usize>) -> &[u8] {
+        self.arena.get(range.clone()).unwrap_or_default()
     }
 
     /// The additional headers of a request.
-    pub fn headers_of(&self, number: usize) -> impl Iterator<Item = (&HeaderName, &HeaderValue)> {
+    pub fn request_headers(
+        &self,
+        index: usize,
+    ) -> impl Iterator<Item = (&HeaderName, &HeaderValue)> {
         self.headers.iter().filter_map(move |column| {
-            let value = column.values.get(number)?;
+            let value = column.values.get(index)?;
             (!value.is_empty()).then_some((&column.name, value))
         })
     }
 
     /// Appends a request from another batch. `template` is the index of its template for this batch.
-    pub fn append(&mut self, from: &Self, row: &Row, template: u32) {
-        let number = self.count as usize;
+    pub fn append(&mut self, source: &Self, row: &Row, template: u32) {
+        let index = self.count as usize;
         self.count += 1;
         self.template.push(template);
         self.path_len.push(row.path.len() as u32);
         self.body_len.push(row.body.len() as u32);
         self.tag.push(row.tag);
-        let parts = row.path.start..row.body.end;
-        self.arena.extend_from_slice(from.bytes(&parts));
-        let deadline_ms = from.deadline_ms.get(row.number).copied();
+        let range = row.path.start..row.body.end;
+        self.arena.extend_from_slice(source.bytes(&range));
+        let deadline_ms = source.deadline_ms.get(row.index).copied();
         self.deadline_ms.push(deadline_ms.unwrap_or_default());
-        let hold_ms = from.hold_ms.get(row.number).copied();
+        let hold_ms = source.hold_ms.get(row.index).copied();
         self.hold_ms.push(hold_ms.unwrap_or_default());
-        for (name, value) in from.headers_of(row.number) {
+        for (name, value) in source.request_headers(row.index) {
             if !self.headers.iter().any(|column| column.name == name) {
                 self.headers.push(HeaderColumn {
                     name: name.clone(),
@@ -119,19 +122,19 @@ impl Batch {
             }
             let mut columns = self.headers.iter_mut();
             if let Some(column) = columns.find(|column| column.name == name) {
-                column.values.resize(number, no_header());
+                column.values.resize(index, empty_header_value());
                 column.values.push(value.clone());
             }
         }
         for column in &mut self.headers {
-            column.values.resize(number + 1, no_header());
+            column.values.resize(index + 1, empty_header_value());
         }
     }
 
     /// Checks that the source returned at most `limit` requests.
-    pub fn check_limit(&self, limit: u32) -> Result<(), Malformed> {
+    pub fn check_limit(&self, limit: u32) -> Result<(), MalformedBatch> {
         if self.count > limit {
-            return Err(Malformed(format!(
+            return Err(MalformedBatch(format!(
                 "request count {} exceeds the requested maximum of {limit}",
                 self.count
             )));
@@ -141,7 +144,7 @@ impl Batch {
 
     /// Checks that all columns are complete, all templates exist, and no byte of the arena is left over. The text of
     /// paths is checked by [`parse_path`].
-    pub fn check_columns(&self, templates: usize) -> Result<(), Malformed> {
+    pub fn check_columns(&self, template_count: usize) -> Result<(), MalformedBatch> {
         let count = self.count as usize;
         let columns = [
             ("template", self.template.len()),
@@ -155,27 +158,27 @@ impl Batch {
         let headers = headers.map(|column| (column.name.as_str(), column.values.len()));
         for (name, length) in columns.into_iter().chain(headers) {
             if length != 0 && length != count {
-                return Err(Malformed(format!(
+                return Err(MalformedBatch(format!(
                     "column `{name}` has length {length}; expected 0 or the request count ({count})"
                 )));
             }
         }
-        if count > 0 && templates == 0 {
-            return Err(Malformed(
+        if count > 0 && template_count == 0 {
+            return Err(MalformedBatch(
                 "the batch has requests, but no templates are declared".to_owned(),
             ));
         }
-        let unknown = |template: &&u32| **template as usize >= templates;
-        if let Some(template) = self.template.iter().find(unknown) {
-            return Err(Malformed(format!(
+        let is_unknown = |template: &&u32| **template as usize >= template_count;
+        if let Some(template) = self.template.iter().find(is_unknown) {
+            return Err(MalformedBatch(format!(
                 "column `template` refers to template {template}, but the highest index is {}",
-                templates.saturating_sub(1)
+                template_count.saturating_sub(1)
             )));
         }
         let lengths = self.path_len.iter().chain(&self.body_len);
         let used: u64 = lengths.map(|&length| u64::from(length)).sum();
         if used != self.arena.len() as u64 {
-            return Err(Malformed(format!(
+            return Err(MalformedBatch(format!(
                 "`arena` has length {}, but `path-len` and `body-len` add up to {used}; the two must be equal",
                 self.arena.len()
             )));
@@ -185,14 +188,14 @@ impl Batch {
 }
 
 /// Placeholder for requests that do not set the header.
-fn no_header() -> HeaderValue {
+fn empty_header_value() -> HeaderValue {
     HeaderValue::from_static("")
 }
 
 /// Parses the path of a request from the arena. Errors quote the path to help the author of the source.
-pub fn parse_path(row: &Row, arena: &Bytes) -> Result<PathAndQuery, Malformed> {
+pub fn parse_path(row: &Row, arena: &Bytes) -> Result<PathAndQuery, MalformedBatch> {
     let text = arena.slice(row.path.clone());
-    let why = if text.starts_with(b"/") {
+    let reason = if text.starts_with(b"/") {
         match PathAndQuery::from_maybe_shared(text) {
             Ok(path) => return Ok(path),
             Err(error) => format!(
@@ -203,10 +206,10 @@ pub fn parse_path(row: &Row, arena: &Bytes) -> Result<PathAndQuery, Malformed> {
         "does not start with `/`".to_owned()
     };
     let text = String::from_utf8_lossy(arena.get(row.path.clone()).unwrap_or_default());
-    let shown: String = text.escape_debug().take(200).collect();
-    Err(Malformed(format!(
-        "the path of request {}, `{shown}`, {why}",
-        row.number
+    let escaped: String = text.escape_debug().take(200).collect();
+    Err(MalformedBatch(format!(
+        "the path of request {}, `{escaped}`, {reason}",
+        row.index
     )))
 }
 

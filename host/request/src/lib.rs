@@ -7,7 +7,7 @@
 mod batch;
 mod source;
 
-pub use batch::{Batch, HeaderColumn, Malformed, Row, parse_path};
+pub use batch::{Batch, HeaderColumn, MalformedBatch, Row, parse_path};
 pub use source::{Outcomes, ShardContext, Source, SourceError, SourceFactory};
 
 use std::{num::NonZeroU32, time::Duration};
@@ -38,7 +38,7 @@ pub struct Template {
 }
 
 /// Prefix that marks a header in a list of values to capture, as in `header:retry-after`.
-pub const HEADER: &str = "header:";
+pub const HEADER_PREFIX: &str = "header:";
 
 /// The kind of a request, which determines when the request is complete.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

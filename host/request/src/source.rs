@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::{Batch, Malformed, Template};
+use crate::{Batch, MalformedBatch, Template};
 
 /// Outcomes of earlier requests, stored as columns. A column is either empty (zero for every request) or has `count`
 /// elements.
@@ -38,8 +38,8 @@ pub struct SourceError {
     pub message: String,
 }
 
-impl From<Malformed> for SourceError {
-    fn from(malformed: Malformed) -> Self {
+impl From<MalformedBatch> for SourceError {
+    fn from(malformed: MalformedBatch) -> Self {
         Self {
             code: "malformed-batch".to_owned(),
             message: malformed.to_string(),

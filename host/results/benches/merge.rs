@@ -28,7 +28,7 @@ use kperf_results::merge::{Options, merge_all};
 use nix::sys::resource::{UsageWho, getrusage};
 use support::{Random, Run, document, exchanges};
 
-struct Asked {
+struct BenchArgs {
     reports: usize,
     requests: usize,
     plain: bool,
@@ -48,10 +48,10 @@ fn main() {
         return;
     }
     let value = |name: &str| {
-        let at = arguments.iter().position(|argument| argument == name)?;
-        arguments.get(at + 1)?.parse().ok()
+        let index = arguments.iter().position(|argument| argument == name)?;
+        arguments.get(index + 1)?.parse().ok()
     };
-    let asked = Asked {
+    let args = BenchArgs {
         reports: value("--reports").unwrap_or(10_000),
         requests: value("--requests").unwrap_or(10_000),
         plain: arguments.iter().any(|argument| argument == "--plain"),
@@ -59,11 +59,11 @@ fn main() {
     };
     let dir = std::env::temp_dir().join(format!("kperf-results-bench-{}", std::process::id()));
     fs::create_dir_all(&dir).unwrap();
-    let (json, stored) = write_reports(&dir, &asked);
+    let (json, stored) = write_reports(&dir, &args);
     println!(
         "{} reports of {} requests: {:.1} KiB of JSON each, {:.1} KiB as stored",
-        asked.reports,
-        asked.requests,
+        args.reports,
+        args.requests,
         json / 1024.0,
         stored / 1024.0
     );
@@ -71,8 +71,13 @@ fn main() {
         "{:>8} {:>8} {:>9} {:>9} {:>14} {:>10}",
         "reports", "threads", "seconds", "CPU s", "CPU us/report", "peak MiB"
     );
-    let few = asked.reports.min(100);
-    for (reports, threads) in [(few, 1), (asked.reports, 1), (few, 2), (asked.reports, 2)] {
+    let small_count = args.reports.min(100);
+    for (reports, threads) in [
+        (small_count, 1),
+        (args.reports, 1),
+        (small_count, 2),
+        (args.reports, 2),
+    ] {
         // Take the best of three, because other work on the machine only makes it slower.
         let best = (0..3)
             .map(|_| {
@@ -86,13 +91,13 @@ fn main() {
                     .output()
                     .unwrap();
                 let text = String::from_utf8(output.stdout).unwrap();
-                let numbers = text.split_whitespace().map(|one| one.parse().unwrap());
+                let numbers = text.split_whitespace().map(|field| field.parse().unwrap());
                 let [seconds, cpu, peak] = numbers.collect::<Vec<f64>>()[..] else {
                     unreachable!("the child process prints three numbers");
                 };
                 (seconds, cpu, peak)
             })
-            .min_by(|one, other| one.0.total_cmp(&other.0))
+            .min_by(|a, b| a.0.total_cmp(&b.0))
             .unwrap();
         println!(
             "{reports:>8} {threads:>8} {:>9.3} {:>9.3} {:>14.1} {:>10.1}",
@@ -106,74 +111,81 @@ fn main() {
 }
 
 /// Writes the reports. Returns their mean size as JSON, and as stored.
-fn write_reports(dir: &Path, asked: &Asked) -> (f64, f64) {
+fn write_reports(dir: &Path, args: &BenchArgs) -> (f64, f64) {
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
-    let numbers: Vec<usize> = (0..asked.reports).collect();
+    let indices: Vec<usize> = (0..args.reports).collect();
     let sums: Vec<(usize, usize)> = std::thread::scope(|scope| {
-        let parts: Vec<_> = numbers
-            .chunks(asked.reports.div_ceil(threads))
-            .map(|part| {
+        let workers: Vec<_> = indices
+            .chunks(args.reports.div_ceil(threads))
+            .map(|chunk| {
                 scope.spawn(|| {
-                    let sizes = part.iter().map(|number| write_report(dir, *number, asked));
-                    sizes.fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1))
+                    let sizes = chunk.iter().map(|index| write_report(dir, *index, args));
+                    sizes.fold((0, 0), |sum, size| (sum.0 + size.0, sum.1 + size.1))
                 })
             })
             .collect();
-        parts.into_iter().map(|part| part.join().unwrap()).collect()
+        workers
+            .into_iter()
+            .map(|worker| worker.join().unwrap())
+            .collect()
     });
     let (json, stored) = sums
         .iter()
-        .fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1));
+        .fold((0, 0), |sum, size| (sum.0 + size.0, sum.1 + size.1));
     (
-        json as f64 / asked.reports as f64,
-        stored as f64 / asked.reports as f64,
+        json as f64 / args.reports as f64,
+        stored as f64 / args.reports as f64,
     )
 }
 
-fn write_report(dir: &Path, number: usize, asked: &Asked) -> (usize, usize) {
-    let mut random = Random::new(number as u64 + 1);
-    let exchanges = exchanges(&mut random, asked.requests);
-    let id = format!("r{number:x}-{:06x}", random.below(1 << 24));
+fn write_report(dir: &Path, index: usize, args: &BenchArgs) -> (usize, usize) {
+    let mut random = Random::new(index as u64 + 1);
+    let exchanges = exchanges(&mut random, args.requests);
+    let id = format!("r{index:x}-{:06x}", random.below(1 << 24));
     let text = serde_json::to_vec(&document(&Run {
         id: &id,
         start_unix_us: 1_795_000_000_000_000 + random.below(20_000),
         length_ns: 60_000_000_000 + random.below(10_000_000),
         exchanges: &exchanges,
-        derived: asked.derived,
+        derived: args.derived,
     }))
     .unwrap();
-    let stored = if asked.plain {
+    let stored = if args.plain {
         text.clone()
     } else {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
         encoder.write_all(&text).unwrap();
         encoder.finish().unwrap()
     };
-    fs::write(path(dir, number), &stored).unwrap();
+    fs::write(path(dir, index), &stored).unwrap();
     (text.len(), stored.len())
 }
 
-fn path(dir: &Path, number: usize) -> PathBuf {
-    dir.join(format!("runner-{number}.json"))
+fn path(dir: &Path, index: usize) -> PathBuf {
+    dir.join(format!("runner-{index}.json"))
 }
 
 /// Merges reports, and prints the time in seconds, the CPU time in seconds, and the peak memory of this process in MiB.
 fn merge(dir: &Path, reports: usize, threads: usize) {
-    let numbers: Vec<usize> = (0..reports).collect();
-    let begin = Instant::now();
+    let indices: Vec<usize> = (0..reports).collect();
+    let start = Instant::now();
     let outcome = merge_all(
         Options::default(),
-        &numbers,
+        &indices,
         threads,
-        |number| format!("runner-{number}"),
-        |number, buffer| {
-            fs::File::open(path(dir, *number))?
+        |index| format!("runner-{index}"),
+        |index, buffer| {
+            fs::File::open(path(dir, *index))?
                 .read_to_end(buffer)
                 .map(drop)
         },
     );
-    let seconds = begin.elapsed().as_secs_f64();
-    assert!(outcome.refused.is_empty(), "{:?}", outcome.refused.first());
+    let seconds = start.elapsed().as_secs_f64();
+    assert!(
+        outcome.rejected.is_empty(),
+        "{:?}",
+        outcome.rejected.first()
+    );
     let merged = outcome.merged.unwrap();
     assert_eq!(merged.runners.len(), reports);
     assert_eq!(

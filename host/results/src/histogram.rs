@@ -36,7 +36,7 @@ pub fn histogram(measured: &TimeHistogram) -> report::Histogram {
 }
 
 /// Decodes all buckets. Values in histograms from other programs may be rounded slightly.
-pub fn decoded(times: &report::Histogram) -> anyhow::Result<TimeHistogram> {
+pub fn decode(times: &report::Histogram) -> anyhow::Result<TimeHistogram> {
     let deflated = STANDARD.decode(&times.hdr_v2_deflate_base64)?;
     Ok(histogram::decode(&deflated)?)
 }
@@ -44,30 +44,33 @@ pub fn decoded(times: &report::Histogram) -> anyhow::Result<TimeHistogram> {
 /// Decoded histograms, keyed by their encoding. Decoding is most of the cost of merging a histogram, so the threads
 /// that validate reports pass their decoded histograms to the single thread that merges them.
 #[derive(Debug, Default)]
-pub(crate) struct Decoded(HashMap<String, TimeHistogram>);
+pub(crate) struct DecodeCache(HashMap<String, TimeHistogram>);
 
-impl Decoded {
-    pub(crate) fn keep(&mut self, times: &report::Histogram, buckets: TimeHistogram) {
+impl DecodeCache {
+    pub(crate) fn insert(&mut self, times: &report::Histogram, buckets: TimeHistogram) {
         self.0.insert(times.hdr_v2_deflate_base64.clone(), buckets);
     }
 
     /// Returns the cached histogram or decodes it; `None` if it has no buckets.
-    pub(crate) fn of(&self, times: &report::Histogram) -> Option<Cow<'_, TimeHistogram>> {
-        let kept = self.0.get(&times.hdr_v2_deflate_base64).map(Cow::Borrowed);
-        kept.or_else(|| decoded(times).ok().map(Cow::Owned))
+    pub(crate) fn get_or_decode(
+        &self,
+        times: &report::Histogram,
+    ) -> Option<Cow<'_, TimeHistogram>> {
+        let cached = self.0.get(&times.hdr_v2_deflate_base64).map(Cow::Borrowed);
+        cached.or_else(|| decode(times).ok().map(Cow::Owned))
     }
 }
 
 /// Decodes all buckets, and checks that they can be merged without loss. The error is a message for users.
-pub(crate) fn check(times: &report::Histogram) -> Result<TimeHistogram, String> {
+pub(crate) fn decode_validated(times: &report::Histogram) -> Result<TimeHistogram, String> {
     let deflated = STANDARD
         .decode(&times.hdr_v2_deflate_base64)
         .map_err(|error| format!("the histogram is not valid base64: {error}"))?;
-    let buckets = histogram::decode_ours(&deflated)?;
-    let (found, count) = (buckets.len(), times.count);
-    if found != count {
+    let buckets = histogram::decode_exact(&deflated)?;
+    let (actual, count) = (buckets.len(), times.count);
+    if actual != count {
         return Err(format!(
-            "the histogram's buckets sum to {found}, but `count` is {count}"
+            "the histogram's buckets sum to {actual}, but `count` is {count}"
         ));
     }
     Ok(buckets)

@@ -2,105 +2,105 @@
 
 use kperf_report::Interval;
 
-use crate::sum::{add_counts, by_name};
+use crate::aggregate::{add_counts, sum_by_name};
 
 /// Maximum number of series in all intervals of one phase. Each series takes about 1.5 KB.
-const MOST_SERIES: usize = 2_000;
+const MAX_SERIES_PER_PHASE: usize = 2_000;
 /// Maximum number of series in all intervals of all phases. A benchmark may have thousands of phases.
-const MOST_SERIES_IN_ALL: usize = 10 * MOST_SERIES;
+const MAX_TOTAL_SERIES: usize = 10 * MAX_SERIES_PER_PHASE;
 
 #[derive(Clone, Debug, Default)]
 pub struct Intervals {
     /// In the order in which the phases started. Phases may run concurrently.
     phases: Vec<PhaseIntervals>,
-    series: usize,
+    series_count: usize,
 }
 
 #[derive(Clone, Debug, Default)]
 struct PhaseIntervals {
-    kept: Vec<Interval>,
-    series: usize,
+    stored: Vec<Interval>,
+    series_count: usize,
     /// Number of measured intervals per stored interval.
-    each: u32,
+    merge_factor: u32,
     /// Number of measured intervals in the last stored interval so far.
-    in_last: u32,
+    merged_in_last: u32,
 }
 
 impl Intervals {
     pub fn push(&mut self, interval: Interval) {
-        let of_phase = |known: &PhaseIntervals| {
-            let first = known.kept.first();
+        let is_same_phase = |phase: &PhaseIntervals| {
+            let first = phase.stored.first();
             first.is_some_and(|first| first.phase == interval.phase)
         };
-        let at = self.phases.iter().rposition(of_phase);
-        let at = at.unwrap_or_else(|| {
+        let index = self.phases.iter().rposition(is_same_phase);
+        let index = index.unwrap_or_else(|| {
             self.phases.push(PhaseIntervals {
-                each: 1,
+                merge_factor: 1,
                 ..PhaseIntervals::default()
             });
             self.phases.len() - 1
         });
-        if let Some(phase) = self.phases.get_mut(at) {
-            self.series -= phase.series;
+        if let Some(phase) = self.phases.get_mut(index) {
+            self.series_count -= phase.series_count;
             phase.push(interval);
-            self.series += phase.series;
+            self.series_count += phase.series_count;
         }
-        if self.series > MOST_SERIES_IN_ALL {
-            self.phases.iter_mut().for_each(PhaseIntervals::join);
-            self.series = self.phases.iter().map(|phase| phase.series).sum();
+        if self.series_count > MAX_TOTAL_SERIES {
+            self.phases.iter_mut().for_each(PhaseIntervals::downsample);
+            self.series_count = self.phases.iter().map(|phase| phase.series_count).sum();
         }
     }
 
     /// Returns all intervals, sorted by start time.
-    pub fn into_all(self) -> Vec<Interval> {
+    pub fn into_sorted(self) -> Vec<Interval> {
         let phases = self.phases.into_iter();
-        let mut all: Vec<Interval> = phases.flat_map(|phase| phase.kept).collect();
-        all.sort_by_key(|interval| interval.start_unix_us);
-        for (index, interval) in (0..).zip(&mut all) {
+        let mut intervals: Vec<Interval> = phases.flat_map(|phase| phase.stored).collect();
+        intervals.sort_by_key(|interval| interval.start_unix_us);
+        for (index, interval) in (0..).zip(&mut intervals) {
             interval.index = index;
         }
-        all
+        intervals
     }
 }
 
 impl PhaseIntervals {
     fn push(&mut self, interval: Interval) {
-        match self.kept.last_mut() {
-            Some(last) if self.in_last < self.each => {
-                self.series -= last.series.len();
-                join(last, &interval);
-                self.series += last.series.len();
-                self.in_last += 1;
+        match self.stored.last_mut() {
+            Some(last) if self.merged_in_last < self.merge_factor => {
+                self.series_count -= last.series.len();
+                merge_into(last, &interval);
+                self.series_count += last.series.len();
+                self.merged_in_last += 1;
             }
             _ => {
-                self.series += interval.series.len();
-                self.kept.push(interval);
-                self.in_last = 1;
+                self.series_count += interval.series.len();
+                self.stored.push(interval);
+                self.merged_in_last = 1;
             }
         }
-        if self.series > MOST_SERIES && self.in_last == self.each {
-            self.join();
+        if self.series_count > MAX_SERIES_PER_PHASE && self.merged_in_last == self.merge_factor {
+            self.downsample();
         }
     }
 
     /// Merges each pair of adjacent intervals.
-    fn join(&mut self) {
-        let is_odd = self.kept.len() % 2 == 1;
-        let mut joined: Vec<Interval> = Vec::with_capacity(self.kept.len() / 2 + 1);
-        for (at, interval) in self.kept.drain(..).enumerate() {
-            match joined.last_mut() {
-                Some(last) if at % 2 == 1 => join(last, &interval),
-                _ => joined.push(interval),
+    fn downsample(&mut self) {
+        let is_odd = self.stored.len() % 2 == 1;
+        let mut merged: Vec<Interval> = Vec::with_capacity(self.stored.len() / 2 + 1);
+        for (index, interval) in self.stored.drain(..).enumerate() {
+            match merged.last_mut() {
+                Some(last) if index % 2 == 1 => merge_into(last, &interval),
+                _ => merged.push(interval),
             }
         }
-        self.in_last += if is_odd { 0 } else { self.each };
-        self.each *= 2;
-        self.series = joined.iter().map(|interval| interval.series.len()).sum();
-        self.kept = joined;
+        self.merged_in_last += if is_odd { 0 } else { self.merge_factor };
+        self.merge_factor *= 2;
+        self.series_count = merged.iter().map(|interval| interval.series.len()).sum();
+        self.stored = merged;
     }
 }
 
-fn join(into: &mut Interval, from: &Interval) {
+fn merge_into(into: &mut Interval, from: &Interval) {
     into.length_ns += from.length_ns;
     let in_flight = from.counters.get("in_flight").copied();
     add_counts(&mut into.counters, &from.counters);
@@ -108,7 +108,7 @@ fn join(into: &mut Interval, from: &Interval) {
         // `in_flight` is a gauge: keep the latest value instead of the sum.
         into.counters.insert("in_flight".to_owned(), in_flight);
     }
-    into.series = by_name(into.series.iter().chain(&from.series));
+    into.series = sum_by_name(into.series.iter().chain(&from.series));
 }
 
 #[cfg(test)]

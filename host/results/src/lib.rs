@@ -15,14 +15,14 @@
 //!
 //! The report types are defined in `sdk/report`, which exporters use too.
 
-pub mod answer;
+pub mod aggregate;
 pub mod compare;
+pub mod conclusion;
 pub mod histogram;
-mod in_order;
 pub mod intervals;
-pub mod measured;
 pub mod merge;
+mod ordered_map;
+pub mod report_builder;
 pub mod statistics;
-pub mod sum;
 pub mod terminal;
 pub mod threshold;

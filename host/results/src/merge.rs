@@ -4,9 +4,10 @@
 //! the size of one report and not on the number of reports, apart from a small summary per runner. Histograms are added
 //! bucket by bucket, so the merged report is the same as if a single runner had sent all requests.
 
+mod accumulator;
+mod evaluation;
 mod intervals;
-mod judged;
-mod lines;
+mod metadata;
 mod metrics;
 mod outcomes;
 mod parallel;
@@ -15,24 +16,23 @@ mod phase;
 mod profile;
 mod raw;
 mod read;
-mod sum;
-mod texts;
+mod runners;
 
 use std::{collections::HashMap, iter::once};
 
 use anyhow::bail;
 use kperf_report::{Finding, Report};
 
+use self::{accumulator::Accumulator, profile::Profile, read::ValidatedReport};
 pub use self::{
-    judged::Judged,
-    lines::{LINES, RunnerLine, line},
-    parallel::{Outcome, merge_all},
+    evaluation::EvaluatedReport,
+    parallel::{MergeOutput, merge_all},
+    runners::{DEFAULT_MAX_RUNNERS, RunnerSummary, runner_metric},
 };
-use self::{profile::Profile, read::Checked, sum::Sum};
-use crate::answer::Circumstances;
+use crate::conclusion::ConclusionInputs;
 
 /// Maximum number of missing runners that are listed by name.
-const NAMED: usize = 100;
+const MAX_LISTED_MISSING: usize = 100;
 
 #[derive(Clone, Debug, Default)]
 pub struct Options {
@@ -49,19 +49,19 @@ pub struct Merged {
     /// The merged report, without evaluated thresholds and per-runner metrics; see [`Merged::evaluate`].
     pub report: Report,
     /// In the order in which the reports were added.
-    pub runners: Vec<RunnerLine>,
+    pub runners: Vec<RunnerSummary>,
     /// The effect of the individual runs' results on the result of the merged report.
-    pub circumstances: Circumstances,
+    pub conclusion_inputs: ConclusionInputs,
 }
 
 /// A report that could not be merged. It has no effect on the merged data.
 #[derive(Debug, thiserror::Error)]
-#[error("{name}: {problem}")]
-pub struct Refused {
+#[error("{name}: {error}")]
+pub struct RejectedReport {
     /// Name of the file or runner, as given by the caller.
     pub name: String,
     /// The reason, which is printed after the name.
-    pub problem: anyhow::Error,
+    pub error: anyhow::Error,
 }
 
 /// Merges reports one by one. A report is either added completely or not at all.
@@ -72,9 +72,9 @@ pub struct Merger {
     profile: Option<Profile>,
     /// IDs of the merged runs, each with the name of its runner.
     runs: HashMap<String, String>,
-    sum: Sum,
-    absent: Vec<Finding>,
-    unnamed: u64,
+    accumulator: Accumulator,
+    missing: Vec<Finding>,
+    unlisted_missing: u64,
 }
 
 impl Merger {
@@ -86,8 +86,8 @@ impl Merger {
     }
 
     /// Number of reports that were merged.
-    pub fn documents(&self) -> u64 {
-        self.sum.runners.len() as u64
+    pub fn report_count(&self) -> u64 {
+        self.accumulator.runners.len() as u64
     }
 
     /// Adds a report in the format of the `json` exporter, plain or compressed with gzip. `runner` identifies the
@@ -97,33 +97,40 @@ impl Merger {
     ///
     /// Fails if the report is corrupt, has a different version or profile, or was already added. The merged data is
     /// unchanged; call [`Merger::skip`] to continue without the report.
-    pub fn add(&mut self, runner: &str, file: &[u8]) -> Result<(), Refused> {
-        self.add_read(runner, read::report(file))
+    pub fn add(&mut self, runner: &str, file: &[u8]) -> Result<(), RejectedReport> {
+        self.add_parsed(runner, read::parse_report(file))
     }
 
-    fn add_read(&mut self, runner: &str, read: anyhow::Result<Checked>) -> Result<(), Refused> {
-        let added = read.and_then(|Checked { report, decoded }| {
-            let new = || Profile::of(runner, &report);
-            let profile = self.profile.get_or_insert_with(new);
+    fn add_parsed(
+        &mut self,
+        runner: &str,
+        parsed: anyhow::Result<ValidatedReport>,
+    ) -> Result<(), RejectedReport> {
+        let added = parsed.and_then(|ValidatedReport { report, decoded }| {
+            let new_profile = || Profile::from_report(runner, &report);
+            let profile = self.profile.get_or_insert_with(new_profile);
             if !self.options.mixed {
                 profile.check(&report)?;
             }
-            self.note_runs(runner, &report)?;
-            self.sum
+            self.record_run_ids(runner, &report)?;
+            self.accumulator
                 .add(runner, report, &decoded, self.options.raw_data);
             Ok(())
         });
-        added.map_err(|problem| Refused {
+        added.map_err(|error| RejectedReport {
             name: runner.to_owned(),
-            problem,
+            error,
         })
     }
 
     /// Records the ID of a run, and the IDs of the runs that it was merged from. Fails if any of them was already
     /// added.
-    fn note_runs(&mut self, runner: &str, report: &Report) -> anyhow::Result<()> {
-        let lines = report.metrics.iter().filter(|one| one.name == line::SENT);
-        let merged = lines.filter_map(|line| line.labels.get("run"));
+    fn record_run_ids(&mut self, runner: &str, report: &Report) -> anyhow::Result<()> {
+        let per_runner = report
+            .metrics
+            .iter()
+            .filter(|metric| metric.name == runner_metric::SENT);
+        let merged = per_runner.filter_map(|metric| metric.labels.get("run"));
         let ids: Vec<&String> = once(&report.run_id).chain(merged).collect();
         if let Some((run, first)) = ids.iter().find_map(|id| self.runs.get_key_value(*id)) {
             bail!("duplicate run `{run}`: it was already merged from {first}");
@@ -134,29 +141,31 @@ impl Merger {
     }
 
     /// Adds a finding that a report was skipped.
-    pub fn skip(&mut self, refused: &Refused) {
-        self.absent(&refused.name, &format!("skipped: {}", refused.problem));
+    pub fn skip(&mut self, rejected: &RejectedReport) {
+        self.add_missing(&rejected.name, &format!("skipped: {}", rejected.error));
     }
 
     /// Adds a finding that a runner has no report, with the reason.
-    pub fn absent(&mut self, runner: &str, why: &str) {
-        if self.absent.len() < NAMED {
-            self.absent.push(absent(format!("{runner}: {why}")));
+    pub fn add_missing(&mut self, runner: &str, reason: &str) {
+        if self.missing.len() < MAX_LISTED_MISSING {
+            self.missing
+                .push(missing_finding(format!("{runner}: {reason}")));
         } else {
-            self.unnamed += 1;
+            self.unlisted_missing += 1;
         }
     }
 
     /// Returns the merged report; `None` if no report was added.
     pub fn finish(mut self) -> Option<Merged> {
-        if self.unnamed > 0 {
-            let more = format!("and {} more missing", self.unnamed);
-            self.absent.push(absent(more));
+        if self.unlisted_missing > 0 {
+            let message = format!("and {} more missing", self.unlisted_missing);
+            self.missing.push(missing_finding(message));
         }
-        (self.documents() > 0).then(|| self.sum.finish(self.options.run_id, self.absent))
+        (self.report_count() > 0)
+            .then(|| self.accumulator.finish(self.options.run_id, self.missing))
     }
 }
 
-fn absent(message: String) -> Finding {
+fn missing_finding(message: String) -> Finding {
     Finding::warning("merge/absent", message)
 }

@@ -15,8 +15,8 @@ pub struct Estimate {
 
 /// Estimates the mean; `None` if there are no samples.
 pub fn estimate(samples: &[f64]) -> Option<Estimate> {
-    let (mean, variance) = mean_and_error(samples)?;
-    let ci95 = variance.map(|variance| student_t(samples.len() - 1, 0.025) * variance.sqrt());
+    let (mean, variance) = mean_and_variance_of_mean(samples)?;
+    let ci95 = variance.map(|variance| t_critical(samples.len() - 1, 0.025) * variance.sqrt());
     Some(Estimate {
         samples: samples.len() as u64,
         mean,
@@ -28,98 +28,103 @@ pub fn estimate(samples: &[f64]) -> Option<Estimate> {
 
 /// The difference between the mean of one sample and a multiple of the mean of another.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Difference {
+pub struct MeanDifference {
     /// Mean of the first sample minus `factor` times the mean of the second.
     pub value: f64,
     /// Half-width of the 95 % confidence interval (Welch); `None` if either sample has a single value.
     pub ci95: Option<f64>,
 }
 
-impl Difference {
+impl MeanDifference {
     /// True if the confidence interval excludes zero; `None` without an interval.
-    pub fn is_certain(&self) -> Option<bool> {
-        self.ci95.map(|half| self.value.abs() > half)
+    pub fn is_significant(&self) -> Option<bool> {
+        self.ci95.map(|margin| self.value.abs() > margin)
     }
 }
 
 /// Mean of `a` minus `factor` times the mean of `b`; `None` if either is empty.
-pub fn difference(a: &[f64], b: &[f64], part: f64) -> Option<Difference> {
-    let (mean_a, _) = mean_and_error(a)?;
-    let (mean_b, _) = mean_and_error(b)?;
-    let welch = welch(a, b, part);
-    Some(Difference {
-        value: mean_a - part * mean_b,
-        ci95: welch.map(|(error, degrees)| student_t(degrees, 0.025) * error),
+pub fn mean_difference(a: &[f64], b: &[f64], factor: f64) -> Option<MeanDifference> {
+    let (mean_a, _) = mean_and_variance_of_mean(a)?;
+    let (mean_b, _) = mean_and_variance_of_mean(b)?;
+    let welch = welch_satterthwaite(a, b, factor);
+    Some(MeanDifference {
+        value: mean_a - factor * mean_b,
+        ci95: welch.map(|(std_error, df)| t_critical(df, 0.025) * std_error),
     })
 }
 
 /// Standard error and degrees of freedom of [`mean_difference`], by the Welch-Satterthwaite equation. The degrees of
 /// freedom are rounded down, which can only widen the interval. `None` if either sample has fewer than two values.
-pub fn welch(a: &[f64], b: &[f64], part: f64) -> Option<(f64, usize)> {
-    let (_, of_a) = mean_and_error(a)?;
-    let (_, of_b) = mean_and_error(b)?;
-    let (of_a, of_b) = (of_a?, part.powi(2) * of_b?);
-    let sum = of_a + of_b;
-    if sum <= 0.0 {
+pub fn welch_satterthwaite(a: &[f64], b: &[f64], factor: f64) -> Option<(f64, usize)> {
+    let (_, variance_a) = mean_and_variance_of_mean(a)?;
+    let (_, variance_b) = mean_and_variance_of_mean(b)?;
+    let (variance_a, variance_b) = (variance_a?, factor.powi(2) * variance_b?);
+    let variance = variance_a + variance_b;
+    if variance <= 0.0 {
         return Some((0.0, 1));
     }
-    let degrees = sum.powi(2)
-        / (of_a.powi(2) / (a.len() as f64 - 1.0) + of_b.powi(2) / (b.len() as f64 - 1.0));
-    Some((sum.sqrt(), (degrees as usize).max(1)))
+    let df = variance.powi(2)
+        / (variance_a.powi(2) / (a.len() as f64 - 1.0)
+            + variance_b.powi(2) / (b.len() as f64 - 1.0));
+    Some((variance.sqrt(), (df as usize).max(1)))
 }
 
 /// The sample mean and, with at least two values, the variance of the mean (the squared standard error).
-fn mean_and_error(samples: &[f64]) -> Option<(f64, Option<f64>)> {
+fn mean_and_variance_of_mean(samples: &[f64]) -> Option<(f64, Option<f64>)> {
     if samples.is_empty() {
         return None;
     }
     let count = samples.len() as f64;
     let mean = samples.iter().sum::<f64>() / count;
     let variance = (samples.len() > 1).then(|| {
-        let squares: f64 = samples.iter().map(|sample| (sample - mean).powi(2)).sum();
-        squares / (count - 1.0) / count
+        let sum_of_squares: f64 = samples.iter().map(|sample| (sample - mean).powi(2)).sum();
+        sum_of_squares / (count - 1.0) / count
     });
     Some((mean, variance))
 }
 
 /// Above this many degrees of freedom, the t distribution equals the normal distribution to the printed precision.
-const MOST_DEGREES: usize = 10_000;
+const MAX_DEGREES_OF_FREEDOM: usize = 10_000;
 
 /// Survival function of Student's t distribution: P(T > `t`), for at least one degree of freedom (Abramowitz and
 /// Stegun, Handbook of Mathematical Functions, 26.7.3 and 26.7.4).
-pub fn share_above(t: f64, degrees: usize) -> f64 {
-    let degrees = degrees.min(MOST_DEGREES);
-    let angle = (t.abs() / (degrees as f64).sqrt()).atan();
-    let (sin, cos) = angle.sin_cos();
-    let is_odd = degrees % 2 == 1;
+pub fn t_survival(t: f64, df: usize) -> f64 {
+    let df = df.min(MAX_DEGREES_OF_FREEDOM);
+    let theta = (t.abs() / (df as f64).sqrt()).atan();
+    let (sin, cos) = theta.sin_cos();
+    let is_odd = df % 2 == 1;
     let (mut term, mut sum) = (if is_odd { cos } else { 1.0 }, 0.0);
-    for step in (0..degrees / 2).map(|step| step as f64) {
+    for step in (0..df / 2).map(|step| step as f64) {
         sum += term;
-        let (above, below) = if is_odd {
+        let (numerator, denominator) = if is_odd {
             (2.0 * step + 2.0, 2.0 * step + 3.0)
         } else {
             (2.0 * step + 1.0, 2.0 * step + 2.0)
         };
-        term *= above / below * cos * cos;
+        term *= numerator / denominator * cos * cos;
     }
-    let between = if is_odd {
-        (angle + sin * sum) * std::f64::consts::FRAC_2_PI
+    let central = if is_odd {
+        (theta + sin * sum) * std::f64::consts::FRAC_2_PI
     } else {
         sin * sum
     };
-    let above = (1.0 - between) / 2.0;
-    if t < 0.0 { 1.0 - above } else { above }
+    let upper_tail = (1.0 - central) / 2.0;
+    if t < 0.0 {
+        1.0 - upper_tail
+    } else {
+        upper_tail
+    }
 }
 
 /// One-sided critical value of Student's t distribution: the `t` with P(T > t) = `alpha`. `alpha` must be below 0.5.
-pub fn student_t(degrees: usize, above: f64) -> f64 {
+pub fn t_critical(df: usize, alpha: f64) -> f64 {
     let (mut low, mut high) = (0.0, 1.0);
-    while share_above(high, degrees) > above && high < 1e9 {
+    while t_survival(high, df) > alpha && high < 1e9 {
         (low, high) = (high, high * 2.0);
     }
     for _ in 0..60 {
         let middle = f64::midpoint(low, high);
-        if share_above(middle, degrees) > above {
+        if t_survival(middle, df) > alpha {
             low = middle;
         } else {
             high = middle;

@@ -6,35 +6,36 @@
 //! Names and texts from plugins, servers and report files are untrusted. They are always indented or printed after a
 //! label, so that a metric called `threshold` cannot be mistaken for a threshold result.
 
-mod answer;
 mod loads;
+mod overview;
 mod runners;
 mod server;
 
-pub use server::BOUND;
+pub use server::BOUND_LABEL;
 
 use std::collections::BTreeMap;
 
 use kperf_report as report;
-use kperf_text::{Amount, Page, time};
+use kperf_text::{Amount, TextBuilder, time};
 
 /// Printed before any metrics of a simulated server.
-pub const SIMULATED: &str = "target         simulator (not representative of a real cluster)";
+pub const SIMULATOR_NOTICE: &str =
+    "target         simulator (not representative of a real cluster)";
 /// Maximum number of lines in the summary: two screens.
 const MAX_LINES: usize = 80;
 const MAX_METRICS: usize = 12;
-const MAX_METRICS_OF_NAME: usize = 4;
+const MAX_METRICS_PER_NAME: usize = 4;
 const MAX_DISTRIBUTIONS: usize = 16;
-const MAX_TABLES_OF_DISTRIBUTIONS: usize = 3;
+const MAX_DISTRIBUTION_TABLES: usize = 3;
 
 /// A function that writes one block of the summary, or nothing.
-type Write = fn(&report::Report, &mut Page);
+type WriteBlock = fn(&report::Report, &mut TextBuilder);
 
 /// Renders the summary. Lines have at most about 100 columns, unless they contain long names.
 pub fn render(report: &report::Report) -> String {
-    let blocks: [(&str, Write); 8] = [
+    let blocks: [(&str, WriteBlock); 8] = [
         ("", write_target),
-        ("", answer::write),
+        ("", overview::write),
         ("loads", loads::write_loads),
         ("latency distributions", write_distributions),
         ("bulk operations", loads::write_bulks),
@@ -42,96 +43,107 @@ pub fn render(report: &report::Report) -> String {
         ("runners", runners::write),
         ("server metrics", server::write),
     ];
-    let (mut text, mut left_out) = (String::new(), Vec::new());
+    let (mut text, mut omitted) = (String::new(), Vec::new());
     for (name, write) in blocks {
-        let mut page = Page::default();
+        let mut page = TextBuilder::default();
         write(report, &mut page);
         let block = page.into_text();
         if text.lines().count() + block.lines().count() <= MAX_LINES || text.is_empty() {
             text.push_str(&block);
         } else {
-            left_out.push(name);
+            omitted.push(name);
         }
     }
-    if !left_out.is_empty() {
-        let mut page = Page::default();
+    if !omitted.is_empty() {
+        let mut page = TextBuilder::default();
         writeln!(
             page,
             "not shown      {}; see the report (--output json=FILE)",
-            left_out.join(", ")
+            omitted.join(", ")
         );
         text.push_str(&page.into_text());
     }
     text
 }
 
-fn write_target(report: &report::Report, out: &mut Page) {
+fn write_target(report: &report::Report, out: &mut TextBuilder) {
     if report.is_simulated() {
-        writeln!(out, "{SIMULATED}");
+        writeln!(out, "{SIMULATOR_NOTICE}");
     }
 }
 
 /// Writes the number of rows that are not shown, if there are any.
-fn write_more(rows: usize, shown: usize, what: &str, out: &mut Page) {
-    if let Some(more @ 1..) = rows.checked_sub(shown) {
-        writeln!(out, "  {what} not shown: {more} (see the report)");
+fn write_omitted(rows: usize, shown: usize, label: &str, out: &mut TextBuilder) {
+    if let Some(omitted @ 1..) = rows.checked_sub(shown) {
+        writeln!(out, "  {label} not shown: {omitted} (see the report)");
     }
 }
 
 /// Writes one table for each set of labels.
-fn write_distributions(report: &report::Report, out: &mut Page) {
+fn write_distributions(report: &report::Report, out: &mut TextBuilder) {
     // Skip empty distributions, and distributions that cover only a subset of the objects.
-    let all: Vec<&report::Distribution> = report
+    let distributions: Vec<&report::Distribution> = report
         .distributions
         .iter()
         .filter(|distribution| distribution.times.count + distribution.missing > 0)
-        .filter(|distribution| !is_of_set(&distribution.labels))
+        .filter(|distribution| !is_subset(&distribution.labels))
         .collect();
-    let rows = all.len();
-    let all: Vec<&report::Distribution> = all.into_iter().take(MAX_DISTRIBUTIONS).collect();
+    let rows = distributions.len();
+    let distributions: Vec<&report::Distribution> =
+        distributions.into_iter().take(MAX_DISTRIBUTIONS).collect();
     let mut groups: Vec<String> = Vec::new();
-    for distribution in &all {
-        let labels = in_brackets(&distribution.labels);
+    for distribution in &distributions {
+        let labels = format_labels(&distribution.labels);
         if !groups.contains(&labels) {
             groups.push(labels);
         }
     }
     // With many small tables, most lines would be table headers.
-    if groups.len() > MAX_TABLES_OF_DISTRIBUTIONS {
-        return write_labelled(&all, rows, out);
+    if groups.len() > MAX_DISTRIBUTION_TABLES {
+        return write_labelled(&distributions, rows, out);
     }
-    let width = width(all.iter().map(|distribution| distribution.name.as_str()));
+    let width = name_column_width(
+        distributions
+            .iter()
+            .map(|distribution| distribution.name.as_str()),
+    );
     for labels in groups {
         if !labels.is_empty() {
             writeln!(out, "{}", labels.trim_start());
         }
-        write_times_head(width, out);
-        for distribution in &all {
-            if in_brackets(&distribution.labels) == labels {
-                write_times(&distribution.name, width, distribution, out);
+        write_distribution_header(width, out);
+        for distribution in &distributions {
+            if format_labels(&distribution.labels) == labels {
+                write_distribution_row(&distribution.name, width, distribution, out);
             }
         }
         writeln!(out);
     }
-    write_more(rows, MAX_DISTRIBUTIONS, "distributions", out);
+    write_omitted(rows, MAX_DISTRIBUTIONS, "distributions", out);
 }
 
 /// Writes a single table, with the labels after each name.
-fn write_labelled(all: &[&report::Distribution], rows: usize, out: &mut Page) {
-    let names: Vec<String> = all
+fn write_labelled(distributions: &[&report::Distribution], rows: usize, out: &mut TextBuilder) {
+    let names: Vec<String> = distributions
         .iter()
-        .map(|one| format!("{}{}", one.name, in_brackets(&one.labels)))
+        .map(|distribution| {
+            format!(
+                "{}{}",
+                distribution.name,
+                format_labels(&distribution.labels)
+            )
+        })
         .collect();
-    let width = width(names.iter().map(String::as_str));
-    write_times_head(width, out);
-    for (name, distribution) in names.iter().zip(all) {
-        write_times(name, width, distribution, out);
+    let width = name_column_width(names.iter().map(String::as_str));
+    write_distribution_header(width, out);
+    for (name, distribution) in names.iter().zip(distributions) {
+        write_distribution_row(name, width, distribution, out);
     }
-    write_more(rows, MAX_DISTRIBUTIONS, "distributions", out);
+    write_omitted(rows, MAX_DISTRIBUTIONS, "distributions", out);
     writeln!(out);
 }
 
-fn write_times_head(width: usize, out: &mut Page) {
+fn write_distribution_header(width: usize, out: &mut TextBuilder) {
     writeln!(
         out,
         "{:<width$} {:>7} {:>8} {:>9} {:>9} {:>9} {:>9} {:>9}",
@@ -139,41 +151,46 @@ fn write_times_head(width: usize, out: &mut Page) {
     );
 }
 
-fn write_times(name: &str, width: usize, of: &report::Distribution, out: &mut Page) {
+fn write_distribution_row(
+    name: &str,
+    width: usize,
+    distribution: &report::Distribution,
+    out: &mut TextBuilder,
+) {
     writeln!(
         out,
         "{:<width$} {:>7} {:>8}{}",
         indented(name),
-        of.times.count,
-        of.missing,
-        quantiles(&of.times, &[0.0, 0.5, 0.9, 0.99, 1.0])
+        distribution.times.count,
+        distribution.missing,
+        quantile_columns(&distribution.times, &[0.0, 0.5, 0.9, 0.99, 1.0])
     );
 }
 
 /// True if a distribution or metric covers only a subset of the objects.
-fn is_of_set(labels: &report::Labels) -> bool {
+fn is_subset(labels: &report::Labels) -> bool {
     labels.get("set").is_some_and(|set| !set.is_empty())
 }
 
 /// Writes the metrics that no other block shows, that is, all except those of loads, servers, runners and thresholds.
-fn write_metrics(report: &report::Report, out: &mut Page) {
-    let all: Vec<&report::Metric> = report
+fn write_metrics(report: &report::Report, out: &mut TextBuilder) {
+    let metrics: Vec<&report::Metric> = report
         .metrics
         .iter()
         .filter(|metric| {
             !matches!(
                 metric.name.as_str(),
                 "achieved_rate" | "received_rate" | "threshold"
-            ) && !is_of_set(&metric.labels)
-                && !server::is_server(metric)
-                && !runners::is_line(metric)
+            ) && !is_subset(&metric.labels)
+                && !server::is_server_metric(metric)
+                && !runners::is_runner_metric(metric)
         })
         .collect();
-    let mut of_name: BTreeMap<&str, usize> = BTreeMap::new();
-    let shown = all.iter().filter(|metric| {
-        let shown = of_name.entry(&metric.name).or_default();
-        *shown += 1;
-        *shown <= MAX_METRICS_OF_NAME
+    let mut count_by_name: BTreeMap<&str, usize> = BTreeMap::new();
+    let shown = metrics.iter().filter(|metric| {
+        let count = count_by_name.entry(&metric.name).or_default();
+        *count += 1;
+        *count <= MAX_METRICS_PER_NAME
     });
     let shown: Vec<&&report::Metric> = shown.take(MAX_METRICS).collect();
     if shown.is_empty() {
@@ -186,10 +203,10 @@ fn write_metrics(report: &report::Report, out: &mut Page) {
             "{:<14} {}{}",
             indented(&metric.name),
             Amount::new(metric.value, &metric.unit),
-            in_brackets(&metric.labels)
+            format_labels(&metric.labels)
         );
     }
-    write_more(all.len(), shown.len(), "metrics", out);
+    write_omitted(metrics.len(), shown.len(), "metrics", out);
     writeln!(out);
 }
 
@@ -199,13 +216,13 @@ fn indented(name: &str) -> String {
 }
 
 /// Width of a column with indented names.
-fn width<'a>(names: impl Iterator<Item = &'a str>) -> usize {
+fn name_column_width<'a>(names: impl Iterator<Item = &'a str>) -> usize {
     let widest = names.map(|name| name.chars().count() + 2).max();
     widest.unwrap_or(0).clamp(16, 42)
 }
 
 /// Formats labels as ` {a=b, c=d}`; empty if there are none.
-pub(crate) fn in_brackets(labels: &report::Labels) -> String {
+pub(crate) fn format_labels(labels: &report::Labels) -> String {
     let labels: Vec<String> = labels
         .iter()
         .filter(|(_, text)| !text.is_empty())
@@ -219,11 +236,11 @@ pub(crate) fn in_brackets(labels: &report::Labels) -> String {
 }
 
 /// Formats a value whose label already implies the unit. The unit is shown only if it is scaled, as in `12ms`.
-pub fn in_unit(value: f64, unit: &str) -> String {
-    with_prefix(Amount::new(value, unit), unit)
+pub fn format_value(value: f64, unit: &str) -> String {
+    format_amount(Amount::new(value, unit), unit)
 }
 
-fn with_prefix(amount: Amount, unit: &str) -> String {
+fn format_amount(amount: Amount, unit: &str) -> String {
     if amount.unit == unit {
         amount.digits
     } else {
@@ -231,19 +248,19 @@ fn with_prefix(amount: Amount, unit: &str) -> String {
     }
 }
 
-fn number(value: f64) -> String {
-    in_unit(value, "")
+fn format_number(value: f64) -> String {
+    format_value(value, "")
 }
 
 /// Formats one column for each quantile.
-fn quantiles(histogram: &report::Histogram, wanted: &[f64]) -> String {
+fn quantile_columns(histogram: &report::Histogram, quantiles: &[f64]) -> String {
     let column = |q: &f64| {
-        let shown = histogram
+        let text = histogram
             .quantile_ns(*q)
             .map_or_else(|| "-".to_owned(), time);
-        format!(" {shown:>9}")
+        format!(" {text:>9}")
     };
-    wanted.iter().map(column).collect()
+    quantiles.iter().map(column).collect()
 }
 
 #[cfg(test)]

@@ -25,20 +25,20 @@ use kperf_load::result::counter;
 use kperf_report::{Distribution, Histogram, Phase, Report, Series, Threshold};
 
 use self::{
-    select::{Selector, is_same},
+    selector::{Selector, names_match},
     unit::Unit,
 };
-use crate::{histogram, measured::WATCH_DELIVERY};
+use crate::{histogram, report_builder::WATCH_DELIVERY};
 
 mod parse;
-mod select;
+mod selector;
 mod server_errors;
 mod unit;
 
 pub use parse::ParseError;
 
 /// Names of all metrics and counters of a load, except for the server's own metrics.
-pub const OF_LOADS: [&str; 30] = [
+pub const LOAD_METRICS: [&str; 30] = [
     "achieved_rate",
     "received_rate",
     "cpu",
@@ -53,7 +53,7 @@ pub const OF_LOADS: [&str; 30] = [
     "stream_wait_max",
     "succeeded",
     "failed",
-    counter::INTENDED,
+    counter::SCHEDULED,
     counter::SENT,
     counter::LATE,
     counter::DROPPED,
@@ -66,9 +66,9 @@ pub const OF_LOADS: [&str; 30] = [
     counter::REDIALS,
     counter::RESENT,
     counter::FEED_STARVED,
-    counter::UNANSWERED,
-    counter::UNANSWERED_HALFWAY,
-    counter::GIVEN_UP,
+    counter::IN_FLIGHT_AT_END,
+    counter::IN_FLIGHT_HALFWAY,
+    counter::ABANDONED,
 ];
 
 /// A parsed threshold expression.
@@ -77,7 +77,7 @@ pub struct ThresholdSpec {
     expression: String,
     subject: Subject,
     statistic: Statistic,
-    comparison: Comparison,
+    operator: Operator,
     /// In the base unit, which is `unit`.
     limit: f64,
     unit: Unit,
@@ -85,14 +85,14 @@ pub struct ThresholdSpec {
 
 #[derive(Clone, Debug, PartialEq)]
 enum Subject {
-    Times(Selector, Clock),
+    Latency(Selector, LatencyKind),
     Errors(Selector),
     /// A distribution, metric or counter: the first of these that the report has under this name.
     Named(Selector),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Clock {
+enum LatencyKind {
     Response,
     Service,
 }
@@ -112,7 +112,7 @@ enum Statistic {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Comparison {
+enum Operator {
     AtMost,
     Below,
     AtLeast,
@@ -120,12 +120,12 @@ enum Comparison {
     Equal,
 }
 
-struct Measured {
+struct Measurement {
     value: f64,
     unit: String,
 }
 
-impl Measured {
+impl Measurement {
     fn seconds(ns: f64) -> Self {
         Self {
             value: ns / 1e9,
@@ -143,13 +143,13 @@ impl Measured {
 
 impl ThresholdSpec {
     pub fn parse(expression: &str) -> Result<Self, ParseError> {
-        parse::spec(expression, false)
+        parse::parse_expression(expression, false)
     }
 
     /// Parses a threshold, or an expression without a comparison, such as `response p99`. Every value passes such an
     /// expression, and the largest of several matching values is used.
-    pub fn parse_or_measure(expression: &str) -> Result<Self, ParseError> {
-        parse::spec(expression, true)
+    pub fn parse_with_optional_limit(expression: &str) -> Result<Self, ParseError> {
+        parse::parse_expression(expression, true)
     }
 
     /// The expression as the user wrote it.
@@ -158,7 +158,7 @@ impl ThresholdSpec {
     }
 
     /// True if the threshold refers to a server-side metric.
-    pub fn is_of_server(&self) -> bool {
+    pub fn is_server_threshold(&self) -> bool {
         let Subject::Named(Selector {
             name: Some(name), ..
         }) = &self.subject
@@ -170,16 +170,18 @@ impl ThresholdSpec {
 
     /// True if the threshold refers to a metric of a load, rather than to a server-side metric or a benchmark's
     /// objects.
-    pub fn is_of_loads(&self) -> bool {
+    pub fn is_load_threshold(&self) -> bool {
         match &self.subject {
-            Subject::Times(..) | Subject::Errors(_) => true,
-            Subject::Named(_) => !self.is_of_server() && self.unknown_to_loads().is_none(),
+            Subject::Latency(..) | Subject::Errors(_) => true,
+            Subject::Named(_) => {
+                !self.is_server_threshold() && self.unknown_load_metric().is_none()
+            }
         }
     }
 
     /// Returns the name that the threshold refers to if loads have no such metric or counter. The threshold could then
     /// never pass in a load test.
-    pub fn unknown_to_loads(&self) -> Option<&str> {
+    pub fn unknown_load_metric(&self) -> Option<&str> {
         let Subject::Named(Selector {
             name: Some(name), ..
         }) = &self.subject
@@ -188,57 +190,58 @@ impl ThresholdSpec {
         };
         let is_known = match self.statistic {
             Statistic::Value => {
-                self.is_of_server() || OF_LOADS.iter().any(|known| is_same(known, name))
+                self.is_server_threshold()
+                    || LOAD_METRICS.iter().any(|known| names_match(known, name))
             }
-            _ => is_same(WATCH_DELIVERY, name),
+            _ => names_match(WATCH_DELIVERY, name),
         };
         (!is_known).then_some(name)
     }
 
     /// Returns the threshold's unit if values in `unit` cannot be converted to it.
-    pub fn unlike(&self, unit: &str) -> Option<&'static str> {
-        let is_same = self.unit.parts(unit).is_some();
-        (!is_same).then(|| self.unit.word())
+    pub fn unit_mismatch(&self, unit: &str) -> Option<&'static str> {
+        let is_convertible = self.unit.divisor_for(unit).is_some();
+        (!is_convertible).then(|| self.unit.as_str())
     }
 
     /// True if `value` is worse than `other` with respect to the limit.
-    pub fn is_worse(&self, one: f64, other: f64) -> bool {
-        self.comparison.is_worse(one, other, self.limit)
+    pub fn is_worse(&self, value: f64, other: f64) -> bool {
+        self.operator.is_worse(value, other, self.limit)
     }
 
-    fn judge(&self, whole: &Report) -> Threshold {
+    fn evaluate(&self, report: &Report) -> Threshold {
         let mut other_unit = None;
         let measured = self
-            .measured(whole)
+            .measurements(report)
             .into_iter()
-            .filter(|one| !one.value.is_nan())
-            .filter_map(|one| {
-                let converted = self.unit.convert(&one);
+            .filter(|measurement| !measurement.value.is_nan())
+            .filter_map(|measurement| {
+                let converted = self.unit.convert(&measurement);
                 if converted.is_none() {
-                    other_unit = Some(one.unit);
+                    other_unit = Some(measurement.unit);
                 }
                 converted
             })
-            .reduce(|worst, one| {
-                if self.is_worse(one.value, worst.value) {
-                    one
+            .reduce(|worst, measurement| {
+                if self.is_worse(measurement.value, worst.value) {
+                    measurement
                 } else {
                     worst
                 }
             });
         let passed = measured
             .as_ref()
-            .is_some_and(|one| self.comparison.holds(one.value, self.limit));
+            .is_some_and(|measurement| self.operator.holds(measurement.value, self.limit));
         let reason = match (&measured, other_unit) {
             (None, Some(other)) => {
-                format!("the metric's unit is {other}, not {}", self.unit.word())
+                format!("the metric's unit is {other}, not {}", self.unit.as_str())
             }
-            (Some(_), _) if passed => self.unknown_times(whole).unwrap_or_default(),
+            (Some(_), _) if passed => self.missing_samples_reason(report).unwrap_or_default(),
             _ => String::new(),
         };
         let (value, unit) = match measured {
-            Some(Measured { value, unit }) => (Some(value), unit),
-            None => (None, self.unit.word().to_owned()),
+            Some(Measurement { value, unit }) => (Some(value), unit),
+            None => (None, self.unit.as_str().to_owned()),
         };
         Threshold {
             expression: self.expression.clone(),
@@ -251,9 +254,9 @@ impl ThresholdSpec {
     }
 
     /// Returns the reason why the threshold cannot pass, if too many requests or objects have no latency sample.
-    fn unknown_times(&self, whole: &Report) -> Option<String> {
+    fn missing_samples_reason(&self, report: &Report) -> Option<String> {
         // A threshold on p99 ignores the slowest 1 %, so up to 1 % of the samples may be missing.
-        let room = match self.statistic {
+        let allowed_missing = match self.statistic {
             // Floating-point numbers are not exact: 1 - 0.9 is a little less than 0.1.
             Statistic::Quantile(q) => 1.0 - q + 1e-9,
             Statistic::Max => 0.0,
@@ -263,62 +266,66 @@ impl ThresholdSpec {
             }
         };
         let selector = match &self.subject {
-            Subject::Times(selector, _) => selector,
-            Subject::Named(selector) => return without_times(selector.distributions(whole)),
+            Subject::Latency(selector, _) => selector,
+            Subject::Named(selector) => {
+                return missing_objects_reason(selector.distributions(report));
+            }
             Subject::Errors(_) => return None,
         };
-        let series = selector.series(whole);
-        let failed: u64 = series.iter().map(|one| one.failed).sum();
-        let succeeded: u64 = series.iter().map(|one| one.succeeded).sum();
-        let (share, what) = if failed > succeeded {
+        let series = selector.series(report);
+        let failed: u64 = series.iter().map(|series| series.failed).sum();
+        let succeeded: u64 = series.iter().map(|series| series.succeeded).sum();
+        let (ratio, cause) = if failed > succeeded {
             (
                 failed as f64 / (failed + succeeded) as f64,
                 "requests failed",
             )
         } else {
-            let share = never_sent_share(whole, &series);
-            (share > room).then_some((share, "scheduled requests were never sent"))?
+            let ratio = never_sent_ratio(report, &series);
+            (ratio > allowed_missing).then_some((ratio, "scheduled requests were never sent"))?
         };
         Some(format!(
-            "{:.0} % of the {what} and are not included in the measured value",
-            share * 100.0
+            "{:.0} % of the {cause} and are not included in the measured value",
+            ratio * 100.0
         ))
     }
 
     /// All values that the threshold applies to.
-    fn measured(&self, whole: &Report) -> Vec<Measured> {
+    fn measurements(&self, report: &Report) -> Vec<Measurement> {
         match &self.subject {
-            Subject::Times(selector, clock) => selector
-                .series(whole)
+            Subject::Latency(selector, kind) => selector
+                .series(report)
                 .into_iter()
-                .filter_map(|series| self.of_times(clock.times(series)))
+                .filter_map(|series| self.latency_statistic(kind.histogram(series)))
                 .collect(),
             Subject::Errors(selector) => selector
-                .series(whole)
+                .series(report)
                 .into_iter()
-                .filter_map(|series| self.of_errors(series, never_sent_share(whole, &[series])))
+                .filter_map(|series| {
+                    self.error_statistic(series, never_sent_ratio(report, &[series]))
+                })
                 .collect(),
             Subject::Named(selector) if self.statistic == Statistic::Value => {
-                let metrics = selector.metrics(whole);
+                let metrics = selector.metrics(report);
                 if metrics.is_empty() {
-                    selector.counter(whole).into_iter().collect()
+                    selector.counter(report).into_iter().collect()
                 } else {
                     metrics
                 }
             }
             Subject::Named(selector) => selector
-                .distributions(whole)
-                .filter_map(|one| match self.statistic {
-                    Statistic::Missing => Some(Measured::count(one.missing)),
-                    _ => self.of_times(&one.times),
+                .distributions(report)
+                .filter_map(|distribution| match self.statistic {
+                    Statistic::Missing => Some(Measurement::count(distribution.missing)),
+                    _ => self.latency_statistic(&distribution.times),
                 })
                 .collect(),
         }
     }
 
-    fn of_times(&self, times: &Histogram) -> Option<Measured> {
+    fn latency_statistic(&self, times: &Histogram) -> Option<Measurement> {
         if self.statistic == Statistic::Count {
-            return Some(Measured::count(times.count));
+            return Some(Measurement::count(times.count));
         }
         if times.count == 0 {
             return None;
@@ -333,18 +340,18 @@ impl ThresholdSpec {
                 return None;
             }
         };
-        Some(Measured::seconds(ns))
+        Some(Measurement::seconds(ns))
     }
 
     /// The error count or ratio of a series. `never_sent` is the fraction of the scheduled requests that were never
     /// sent, in all phases with this series. Their series is unknown, so the same fraction is assumed for each series.
-    fn of_errors(&self, series: &Series, never_sent: f64) -> Option<Measured> {
+    fn error_statistic(&self, series: &Series, never_sent: f64) -> Option<Measurement> {
         let arrivals = series.sent as f64 / (1.0 - never_sent);
         let errors = series.failed as f64 + (arrivals - series.sent as f64);
         if self.statistic == Statistic::Count {
-            return Some(Measured::count(errors.round() as u64));
+            return Some(Measurement::count(errors.round() as u64));
         }
-        (series.sent > 0).then(|| Measured {
+        (series.sent > 0).then(|| Measurement {
             value: errors / arrivals,
             unit: "ratio".to_owned(),
         })
@@ -353,45 +360,53 @@ impl ThresholdSpec {
 
 /// Returns a reason if most objects of a distribution have no measured latency. A few missing samples are normal: the
 /// start and end of a very fast object are reported together.
-fn without_times<'a>(mut all: impl Iterator<Item = &'a Distribution>) -> Option<String> {
-    let count = |one: &Distribution| one.times.count + one.missing;
-    let found = all.find(|one| one.missing > one.times.count)?;
+fn missing_objects_reason<'a>(
+    mut distributions: impl Iterator<Item = &'a Distribution>,
+) -> Option<String> {
+    let count = |distribution: &Distribution| distribution.times.count + distribution.missing;
+    let incomplete =
+        distributions.find(|distribution| distribution.missing > distribution.times.count)?;
     Some(format!(
         "the latency is missing for {} of {} objects",
-        found.missing,
-        count(found)
+        incomplete.missing,
+        count(incomplete)
     ))
 }
 
 /// Fraction of the scheduled requests that were never sent because the server was too slow or unreachable, in the
 /// phases with any of these series. Always below 1; a very small fraction counts as 0.
-fn never_sent_share(whole: &Report, series: &[&Series]) -> f64 {
+fn never_sent_ratio(report: &Report, series: &[&Series]) -> f64 {
     /// Up to this fraction may be dropped at the end of a phase if the load generator's machine is busy, so it is not
     /// attributed to the server.
-    const FEW: f64 = 0.01;
-    let is_in = |phase: &Phase, one: &Series| {
-        let mut own = phase.series.iter();
-        std::ptr::eq(one, &whole.overall)
-            || own.any(|own| own.name == one.name && own.labels == one.labels)
+    const NEGLIGIBLE: f64 = 0.01;
+    let phase_has_series = |phase: &Phase, wanted: &Series| {
+        let mut phase_series = phase.series.iter();
+        std::ptr::eq(wanted, &report.overall)
+            || phase_series
+                .any(|candidate| candidate.name == wanted.name && candidate.labels == wanted.labels)
     };
-    let phases = whole.phases.iter();
+    let phases = report.phases.iter();
     let (dropped, sent) = phases
-        .filter(|phase| series.iter().any(|one| is_in(phase, one)))
+        .filter(|phase| series.iter().any(|wanted| phase_has_series(phase, wanted)))
         .fold((0, 0), |(dropped, sent), phase| {
             let never_sent = phase.counter(counter::DROPPED);
             (dropped + never_sent, sent + phase.overall.sent)
         });
-    let share = dropped as f64 / (dropped + sent).max(1) as f64;
-    if share > FEW && sent > 0 { share } else { 0.0 }
+    let ratio = dropped as f64 / (dropped + sent).max(1) as f64;
+    if ratio > NEGLIGIBLE && sent > 0 {
+        ratio
+    } else {
+        0.0
+    }
 }
 
 /// Evaluates the thresholds, in order.
-pub fn evaluate(whole: &Report, specs: &[ThresholdSpec]) -> Vec<Threshold> {
-    specs.iter().map(|spec| spec.judge(whole)).collect()
+pub fn evaluate(report: &Report, specs: &[ThresholdSpec]) -> Vec<Threshold> {
+    specs.iter().map(|spec| spec.evaluate(report)).collect()
 }
 
-impl Clock {
-    fn times(self, series: &Series) -> &Histogram {
+impl LatencyKind {
+    fn histogram(self, series: &Series) -> &Histogram {
         match self {
             Self::Response => &series.response_time,
             Self::Service => &series.service_time,
@@ -399,7 +414,7 @@ impl Clock {
     }
 }
 
-impl Comparison {
+impl Operator {
     fn holds(self, value: f64, limit: f64) -> bool {
         match self {
             Self::AtMost => value <= limit,
@@ -411,11 +426,11 @@ impl Comparison {
     }
 
     /// True if `value` is worse than `other` with respect to `limit`.
-    fn is_worse(self, one: f64, other: f64, limit: f64) -> bool {
+    fn is_worse(self, value: f64, other: f64, limit: f64) -> bool {
         match self {
-            Self::AtMost | Self::Below => one > other,
-            Self::AtLeast | Self::Above => one < other,
-            Self::Equal => (one - limit).abs() > (other - limit).abs(),
+            Self::AtMost | Self::Below => value > other,
+            Self::AtLeast | Self::Above => value < other,
+            Self::Equal => (value - limit).abs() > (other - limit).abs(),
         }
     }
 }
@@ -423,8 +438,8 @@ impl Comparison {
 /// Returns the quantile stored in the report, which may be exact. Otherwise computes it from the histogram.
 fn quantile_ns(times: &Histogram, q: f64) -> Option<u64> {
     times.quantile_ns(q).or_else(|| {
-        let whole = histogram::decoded(times).ok()?;
-        whole.quantile(q)
+        let buckets = histogram::decode(times).ok()?;
+        buckets.quantile(q)
     })
 }
 

@@ -13,7 +13,7 @@ use std::io::Write as _;
 
 use flate2::{Compression, write::GzEncoder};
 use kperf_results::{
-    histogram::decoded,
+    histogram::decode,
     merge::{Merged, Merger, Options, merge_all},
 };
 use serde_json::{Value, json};
@@ -22,7 +22,7 @@ use support::{Exchange, Random, Run, document, exchanges};
 const START_US: u64 = 1_795_000_000_000_000;
 const LENGTH_NS: u64 = 60_000_000_000;
 
-fn of(id: &str, exchanges: &[Exchange]) -> Value {
+fn report_json(id: &str, exchanges: &[Exchange]) -> Value {
     document(&Run {
         id,
         start_unix_us: START_US,
@@ -44,129 +44,129 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
 
 fn merge(documents: &[Value]) -> Merged {
     let mut merger = Merger::new(Options::default());
-    for (at, document) in documents.iter().enumerate() {
+    for (index, document) in documents.iter().enumerate() {
         merger
-            .add(&format!("runner-{at}"), &bytes(document))
+            .add(&format!("runner-{index}"), &bytes(document))
             .unwrap();
     }
     merger.finish().unwrap()
 }
 
 /// Merges documents, expects the last one to be rejected, and returns the reason.
-fn refused(documents: &[Value]) -> String {
+fn rejection_reason(documents: &[Value]) -> String {
     let mut merger = Merger::new(Options::default());
     let (last, before) = documents.split_last().unwrap();
-    for (at, document) in before.iter().enumerate() {
+    for (index, document) in before.iter().enumerate() {
         merger
-            .add(&format!("runner-{at}"), &bytes(document))
+            .add(&format!("runner-{index}"), &bytes(document))
             .unwrap();
     }
     let error = merger.add("last.json", &bytes(last)).unwrap_err();
     assert!(error.to_string().starts_with("last.json: "), "{error}");
-    assert_eq!(merger.documents(), before.len() as u64);
-    error.problem.to_string()
+    assert_eq!(merger.report_count(), before.len() as u64);
+    error.error.to_string()
 }
 
 /// Asserts that two merged reports have the same measurements, regardless of their runners.
 #[track_caller]
-fn same_measurements(one: &Merged, other: &Merged) {
-    let (one, other) = (&one.report, &other.report);
-    assert_eq!(one.overall, other.overall);
-    assert_eq!(one.series, other.series);
-    assert_eq!(one.phases.len(), other.phases.len());
-    for (ours, theirs) in one.phases.iter().zip(&other.phases) {
-        assert_eq!(ours.overall, theirs.overall);
-        assert_eq!(ours.series, theirs.series);
+fn assert_same_measurements(left: &Merged, right: &Merged) {
+    let (left, right) = (&left.report, &right.report);
+    assert_eq!(left.overall, right.overall);
+    assert_eq!(left.series, right.series);
+    assert_eq!(left.phases.len(), right.phases.len());
+    for (left_phase, right_phase) in left.phases.iter().zip(&right.phases) {
+        assert_eq!(left_phase.overall, right_phase.overall);
+        assert_eq!(left_phase.series, right_phase.series);
     }
 }
 
 fn metric(merged: &Merged, name: &str) -> f64 {
-    let found = merged.report.metric(name);
-    found.unwrap_or_else(|| panic!("no {name}"))
+    let value = merged.report.metric(name);
+    value.unwrap_or_else(|| panic!("no {name}"))
 }
 
 /// However the requests are distributed over runners, the merged report equals the report of a single runner with all requests.
 #[test]
-fn any_split_merges_to_the_whole() {
+fn merging_any_partition_equals_single_report() {
     let mut random = Random::new(11);
     for round in 0..6 {
         let count = 1 + random.below(4_000) as usize;
-        let all = exchanges(&mut random, count);
-        let whole = merge(&[of("whole", &all)]);
+        let requests = exchanges(&mut random, count);
+        let single = merge(&[report_json("whole", &requests)]);
         let runners = 1 + random.below(9) as usize;
         let mut parts = vec![Vec::new(); runners];
-        for exchange in &all {
+        for exchange in &requests {
             parts[random.below(runners as u64) as usize].push(*exchange);
         }
         let documents: Vec<Value> = parts
             .iter()
             .enumerate()
-            .map(|(at, part)| {
-                let mut document = of(&format!("run-{round}-{at}"), part);
+            .map(|(index, part)| {
+                let mut document = report_json(&format!("run-{round}-{index}"), part);
                 // The total is the setting for each runner, and must be the same in all reports.
                 document["phases"][0]["settings"]["total"] = "1000".into();
                 document
             })
             .collect();
         let merged = merge(&documents);
-        same_measurements(&merged, &whole);
+        assert_same_measurements(&merged, &single);
         assert_eq!(merged.report.overall.sent, count as u64);
-        let sum: u64 = merged.runners.iter().map(|line| line.sent).sum();
+        let sum: u64 = merged.runners.iter().map(|runner| runner.sent).sum();
         assert_eq!(sum, count as u64);
     }
 }
 
 #[test]
-fn threads_order_and_compression_change_nothing() {
+fn merge_is_independent_of_threads_order_and_compression() {
     let mut random = Random::new(5);
     let documents: Vec<Vec<u8>> = (0..23)
-        .map(|at| {
+        .map(|index| {
             let part = exchanges(&mut random, 300);
-            let text = bytes(&of(&format!("run-{at}"), &part));
-            if at % 2 == 0 { gzip(&text) } else { text }
+            let text = bytes(&report_json(&format!("run-{index}"), &part));
+            if index % 2 == 0 { gzip(&text) } else { text }
         })
         .collect();
-    let with = |threads: usize, order: &[usize]| {
+    let merge_with = |threads: usize, order: &[usize]| {
         let outcome = merge_all(
             Options::default(),
             order,
             threads,
-            |at| format!("r{at}"),
-            |at, buffer| {
-                buffer.extend_from_slice(&documents[*at]);
+            |index| format!("r{index}"),
+            |index, buffer| {
+                buffer.extend_from_slice(&documents[*index]);
                 Ok(())
             },
         );
-        assert!(outcome.refused.is_empty(), "{:?}", outcome.refused);
+        assert!(outcome.rejected.is_empty(), "{:?}", outcome.rejected);
         outcome.merged.unwrap()
     };
     let forward: Vec<usize> = (0..23).collect();
     let backward: Vec<usize> = (0..23).rev().collect();
-    let one = with(1, &forward);
+    let baseline = merge_with(1, &forward);
     for (threads, order) in [(2, &forward), (7, &forward), (64, &forward), (3, &backward)] {
-        let other = with(threads, order);
-        same_measurements(&one, &other);
-        assert_eq!(one.report.run_id, other.report.run_id);
+        let other = merge_with(threads, order);
+        assert_same_measurements(&baseline, &other);
+        assert_eq!(baseline.report.run_id, other.report.run_id);
         assert_eq!(other.runners.len(), 23);
-        assert_eq!(other.report.findings.len(), one.report.findings.len());
+        assert_eq!(other.report.findings.len(), baseline.report.findings.len());
     }
-    assert_eq!(one.runners[3].name, "r3");
+    assert_eq!(baseline.runners[3].name, "r3");
     assert_eq!(
-        one.report.findings[0].message,
+        baseline.report.findings[0].message,
         "a closed loop: service time only (all 23 runners)"
     );
 }
 
 #[test]
-fn what_was_asked_for_adds_up_and_lengths_do_not() {
+fn sums_load_settings_but_not_overlapping_durations() {
     let mut random = Random::new(3);
     let documents: Vec<Value> = (0..3)
-        .map(|at| {
+        .map(|index| {
             let part = exchanges(&mut random, 100);
             document(&Run {
-                id: &format!("run-{at}"),
-                start_unix_us: START_US + at * 20_000,
-                length_ns: LENGTH_NS - at * 1_000_000_000,
+                id: &format!("run-{index}"),
+                start_unix_us: START_US + index * 20_000,
+                length_ns: LENGTH_NS - index * 1_000_000_000,
                 exchanges: &part,
                 derived: true,
             })
@@ -187,18 +187,18 @@ fn what_was_asked_for_adds_up_and_lengths_do_not() {
     assert!((metric(&merged, "longest_runner") - 60.0).abs() < 1e-9);
     assert!((metric(&merged, "achieved_rate") - 5.0).abs() < 1e-9);
     assert_eq!(merged.runners[2].start_offset_ns, 40_000_000);
-    let of_phase = |name: &str| {
-        let found = phase.metrics.iter().find(|metric| metric.name == name);
-        found.unwrap().clone()
+    let phase_metric = |name: &str| {
+        let metric = phase.metrics.iter().find(|metric| metric.name == name);
+        metric.unwrap().clone()
     };
-    assert!((of_phase("cpu").value - 300.0 * 2e-5).abs() < 1e-12);
-    assert!((of_phase("cpu_per_request").value - 2e-5).abs() < 1e-12);
-    assert_eq!(of_phase("send_lag_p99").labels.len(), 1);
+    assert!((phase_metric("cpu").value - 300.0 * 2e-5).abs() < 1e-12);
+    assert!((phase_metric("cpu_per_request").value - 2e-5).abs() < 1e-12);
+    assert_eq!(phase_metric("send_lag_p99").labels.len(), 1);
     assert_eq!(merged.report.server, "https://10.0.0.1:443");
 }
 
 #[test]
-fn runs_of_different_days_have_no_nights_in_their_rate() {
+fn rate_excludes_gaps_between_runs() {
     let mut random = Random::new(4);
     let day_us = 86_400_000_000;
     let documents: Vec<Value> = (0..3)
@@ -226,12 +226,14 @@ fn runs_of_different_days_have_no_nights_in_their_rate() {
 }
 
 #[test]
-fn missing_runners_are_named_and_make_the_verdict_suspect() {
+fn missing_runners_are_listed_and_degrade_generator_status() {
     let mut random = Random::new(6);
     let part = exchanges(&mut random, 50);
     let mut merger = Merger::new(Options::default());
-    merger.add("pod-0", &bytes(&of("a", &part))).unwrap();
-    merger.absent("pod-1", "its container was killed (exit code 137)");
+    merger
+        .add("pod-0", &bytes(&report_json("a", &part)))
+        .unwrap();
+    merger.add_missing("pod-1", "its container was killed (exit code 137)");
     let error = merger
         .add("pod-2", b"{\"schema\": \"kperf-host/rep")
         .unwrap_err();
@@ -239,53 +241,59 @@ fn missing_runners_are_named_and_make_the_verdict_suspect() {
     let merged = merger.finish().unwrap();
     assert_eq!(merged.report.verdict, "suspect");
     assert_eq!(merged.report.overall.sent, 50);
-    let said: Vec<&str> = merged
+    let messages: Vec<&str> = merged
         .report
         .findings
         .iter()
-        .map(|one| one.message.as_str())
+        .map(|finding| finding.message.as_str())
         .collect();
-    assert_eq!(said[0], "pod-1: its container was killed (exit code 137)");
+    assert_eq!(
+        messages[0],
+        "pod-1: its container was killed (exit code 137)"
+    );
     assert!(
-        said[1].starts_with("pod-2: skipped: truncated or corrupt report"),
-        "{said:?}"
+        messages[1].starts_with("pod-2: skipped: truncated or corrupt report"),
+        "{messages:?}"
     );
 }
 
 #[test]
-fn the_worst_verdict_and_end_count_and_say_whose_they_are() {
+fn reports_worst_status_and_end_state_with_runner() {
     let mut random = Random::new(7);
     let part = exchanges(&mut random, 50);
-    let (mut one, mut two) = (of("a", &part), of("b", &part));
-    one["verdict"] = "suspect".into();
-    two["verdict"] = "invalid".into();
-    two["ended"] = "interrupted".into();
-    two["phases"][0]["ended"] = "interrupted".into();
-    let merged = merge(&[of("c", &part), one, two]);
+    let (mut degraded, mut saturated) = (report_json("a", &part), report_json("b", &part));
+    degraded["verdict"] = "suspect".into();
+    saturated["verdict"] = "invalid".into();
+    saturated["ended"] = "interrupted".into();
+    saturated["phases"][0]["ended"] = "interrupted".into();
+    let merged = merge(&[report_json("c", &part), degraded, saturated]);
     assert_eq!(
         (merged.report.verdict.as_str(), merged.report.ended.as_str()),
         ("invalid", "interrupted")
     );
-    let said: Vec<&str> = merged
+    let messages: Vec<&str> = merged
         .report
         .findings
         .iter()
-        .map(|one| one.message.as_str())
+        .map(|finding| finding.message.as_str())
         .collect();
     assert_eq!(
-        said[0],
+        messages[0],
         "the load generator verdict `invalid` comes from runner-2"
     );
-    assert!(said[1].starts_with("interrupted: runner-2"), "{said:?}");
+    assert!(
+        messages[1].starts_with("interrupted: runner-2"),
+        "{messages:?}"
+    );
     assert_eq!(merged.report.phases[0].ended, "interrupted");
 }
 
 #[test]
-fn raw_data_is_concatenated_in_the_order_exchanges_ended() {
+fn raw_data_is_merged_in_completion_order() {
     let mut random = Random::new(8);
     let with_raw = |id: &str, random: &mut Random, failure: &str| {
         let part = exchanges(random, 3);
-        let mut document = of(id, &part);
+        let mut document = report_json(id, &part);
         document["phases"][0]["raw"] = json!({
             "series": [2, 0, 1],
             "intended_unix_us": [random.below(100), random.below(100), 50],
@@ -296,7 +304,7 @@ fn raw_data_is_concatenated_in_the_order_exchanges_ended() {
         });
         document
     };
-    let (one, two) = (
+    let (first, second) = (
         with_raw("a", &mut random, ""),
         with_raw("b", &mut random, "other"),
     );
@@ -305,12 +313,12 @@ fn raw_data_is_concatenated_in_the_order_exchanges_ended() {
             raw_data,
             ..Options::default()
         });
-        for (at, document) in documents.iter().enumerate() {
-            merger.add(&at.to_string(), &bytes(document)).unwrap();
+        for (index, document) in documents.iter().enumerate() {
+            merger.add(&index.to_string(), &bytes(document)).unwrap();
         }
         merger.finish().unwrap()
     };
-    let merged = merged_with(true, &[&one, &two]);
+    let merged = merged_with(true, &[&first, &second]);
     let raw = merged.report.phases[0].raw.as_ref().unwrap();
     assert_eq!(raw.failures.len(), 2);
     assert_eq!(raw.series.len(), 6);
@@ -332,36 +340,36 @@ fn raw_data_is_concatenated_in_the_order_exchanges_ended() {
         );
     }
 
-    let not_asked = merged_with(false, &[&one, &two]);
-    assert!(not_asked.report.phases[0].raw.is_none());
+    let without_raw = merged_with(false, &[&first, &second]);
+    assert!(without_raw.report.phases[0].raw.is_none());
     assert!(
-        not_asked
+        without_raw
             .report
             .findings
             .iter()
-            .any(|one| one.message.contains("--raw-data"))
+            .any(|finding| finding.message.contains("--raw-data"))
     );
-    let plain = of("c", &exchanges(&mut random, 3));
-    let mixed = merged_with(true, &[&one, &plain]);
+    let plain = report_json("c", &exchanges(&mut random, 3));
+    let mixed = merged_with(true, &[&first, &plain]);
     assert!(mixed.report.phases[0].raw.is_none());
     assert!(
         mixed
             .report
             .findings
             .iter()
-            .any(|one| one.code == "merge/raw-data")
+            .any(|finding| finding.code == "merge/raw-data")
     );
 }
 
 #[test]
-fn intervals_of_the_same_second_come_together() {
+fn merges_intervals_by_position() {
     let mut random = Random::new(9);
     let with_intervals = |id: &str, random: &mut Random, count: u64| {
-        let mut document = of(id, &exchanges(random, 30));
-        let each = |index: u64| {
+        let mut document = report_json(id, &exchanges(random, 30));
+        let interval = |index: u64| {
             let mut series = document["phases"][0]["series"][0].clone();
-            for clock in ["response_time", "service_time"] {
-                series[clock]
+            for field in ["response_time", "service_time"] {
+                series[field]
                     .as_object_mut()
                     .unwrap()
                     .remove("hdr_v2_deflate_base64");
@@ -369,15 +377,15 @@ fn intervals_of_the_same_second_come_together() {
             json!({"phase": "load", "index": index, "start_unix_us": START_US + index * 1_000_000,
                 "length_ns": 1_000_000_000_u64, "counters": {"sent": 10, "in_flight": 1}, "series": [series]})
         };
-        let intervals: Vec<Value> = (0..count).map(each).collect();
+        let intervals: Vec<Value> = (0..count).map(interval).collect();
         document["intervals"] = intervals.into();
         document
     };
-    let (one, two) = (
+    let (short, long) = (
         with_intervals("a", &mut random, 2),
         with_intervals("b", &mut random, 3),
     );
-    let merged = merge(&[one.clone(), two]);
+    let merged = merge(&[short.clone(), long]);
     assert_eq!(merged.report.intervals.len(), 3);
     let first = &merged.report.intervals[0];
     assert_eq!(
@@ -389,16 +397,16 @@ fn intervals_of_the_same_second_come_together() {
         times.hdr_v2_deflate_base64.is_empty() && times.count > 0 && times.max_ns >= times.min_ns
     );
     assert_eq!(merged.report.intervals[2].counters["sent"], 10);
-    let without = of("c", &exchanges(&mut random, 30));
-    assert!(merge(&[one, without]).report.intervals.is_empty());
+    let without = report_json("c", &exchanges(&mut random, 30));
+    assert!(merge(&[short, without]).report.intervals.is_empty());
 }
 
 #[test]
 fn distributions_merge_and_keep_exact_extremes() {
     let mut random = Random::new(10);
-    let with = |id: &str, random: &mut Random, min: u64| {
+    let with_distribution = |id: &str, random: &mut Random, min: u64| {
         let part = exchanges(random, 200);
-        let mut document = of(id, &part);
+        let mut document = report_json(id, &part);
         let mut times = document["phases"][0]["series"][0]["service_time"].clone();
         times["min_ns"] = min.into();
         document["distributions"] =
@@ -408,33 +416,37 @@ fn distributions_merge_and_keep_exact_extremes() {
         document
     };
     let merged = merge(&[
-        with("a", &mut random, 123_457),
-        with("b", &mut random, 123_456),
+        with_distribution("a", &mut random, 123_457),
+        with_distribution("b", &mut random, 123_456),
     ]);
-    let one = &merged.report.distributions[0];
-    assert_eq!((one.missing, one.times.min_ns), (4, 123_456));
-    assert_eq!(decoded(&one.times).unwrap().len(), one.times.count);
-    assert!(
-        merged
-            .report
-            .findings
-            .iter()
-            .any(|one| one.code == "merge/objects"
-                && one.message.starts_with("the details of 4 tracked objects"))
+    let distribution = &merged.report.distributions[0];
+    assert_eq!(
+        (distribution.missing, distribution.times.min_ns),
+        (4, 123_456)
     );
+    assert_eq!(
+        decode(&distribution.times).unwrap().len(),
+        distribution.times.count
+    );
+    assert!(merged.report.findings.iter().any(|finding| {
+        finding.code == "merge/objects"
+            && finding
+                .message
+                .starts_with("the details of 4 tracked objects")
+    }));
 }
 
 #[test]
-fn what_does_not_belong_together_is_refused_with_the_reason() {
+fn rejects_duplicate_mismatched_and_corrupt_reports() {
     let mut random = Random::new(12);
     let part = exchanges(&mut random, 20);
-    let first = of("a", &part);
-    let other = |change: &dyn Fn(&mut Value)| {
-        let mut document = of("b", &part);
+    let first = report_json("a", &part);
+    let reject_changed = |change: &dyn Fn(&mut Value)| {
+        let mut document = report_json("b", &part);
         change(&mut document);
-        refused(&[first.clone(), document])
+        rejection_reason(&[first.clone(), document])
     };
-    for (said, change) in [
+    for (expected, change) in [
         (
             "already merged from runner-0",
             &(|document: &mut Value| document["run_id"] = "a".into()) as &dyn Fn(&mut Value),
@@ -491,23 +503,23 @@ fn what_does_not_belong_together_is_refused_with_the_reason() {
             *document = json!([1, 2])
         }),
     ] {
-        let text = other(change);
-        assert!(text.contains(said), "`{said}` is not in `{text}`");
+        let text = reject_changed(change);
+        assert!(text.contains(expected), "`{expected}` is not in `{text}`");
     }
 }
 
 #[test]
-fn documents_of_different_profiles_merge_when_that_is_asked_for() {
+fn mixed_option_merges_different_profiles() {
     let mut random = Random::new(13);
     let part = exchanges(&mut random, 20);
-    let mut other = of("b", &part);
+    let mut other = report_json("b", &part);
     other["phases"][0]["name"] = "other".into();
     other["plugins"][0]["sha256"] = "f".repeat(64).into();
     let mut merger = Merger::new(Options {
         mixed: true,
         ..Options::default()
     });
-    merger.add("a", &bytes(&of("a", &part))).unwrap();
+    merger.add("a", &bytes(&report_json("a", &part))).unwrap();
     merger.add("b", &bytes(&other)).unwrap();
     let merged = merger.finish().unwrap();
     assert_eq!(merged.report.phases.len(), 2);
@@ -517,56 +529,56 @@ fn documents_of_different_profiles_merge_when_that_is_asked_for() {
 }
 
 #[test]
-fn a_run_that_was_cut_short_still_counts() {
+fn interrupted_run_with_fewer_phases_is_merged() {
     let mut random = Random::new(14);
     let part = exchanges(&mut random, 20);
-    let mut whole = of("a", &part);
-    let mut second = whole["phases"][0].clone();
+    let mut complete = report_json("a", &part);
+    let mut second = complete["phases"][0].clone();
     second["name"] = "load-2".into();
-    whole["phases"].as_array_mut().unwrap().push(second);
-    whole["overall"]["sent"] = 40.into();
-    whole["overall"]["failed"] = (whole["overall"]["failed"].as_u64().unwrap() * 2).into();
-    let mut cut = of("b", &part);
-    cut["ended"] = "interrupted".into();
-    for order in [[&whole, &cut], [&cut, &whole]] {
+    complete["phases"].as_array_mut().unwrap().push(second);
+    complete["overall"]["sent"] = 40.into();
+    complete["overall"]["failed"] = (complete["overall"]["failed"].as_u64().unwrap() * 2).into();
+    let mut interrupted = report_json("b", &part);
+    interrupted["ended"] = "interrupted".into();
+    for order in [[&complete, &interrupted], [&interrupted, &complete]] {
         let merged = merge(&order.map(Clone::clone));
         assert_eq!(merged.report.overall.sent, 60);
         assert_eq!(merged.report.phases.len(), 2);
         assert_eq!(merged.report.ended, "interrupted");
     }
-    let unfinished_but_completed = of("c", &part);
-    let why = refused(&[whole, unfinished_but_completed]);
-    assert!(why.starts_with("phases differ from"), "{why}");
+    let unfinished_but_completed = report_json("c", &part);
+    let reason = rejection_reason(&[complete, unfinished_but_completed]);
+    assert!(reason.starts_with("phases differ from"), "{reason}");
 }
 
 /// A corrupt document is either rejected or still valid. It never causes a panic, and is never added partially.
 #[test]
-fn damaged_documents_add_nothing() {
+fn corrupt_reports_are_never_partially_merged() {
     let mut random = Random::new(15);
     let part = exchanges(&mut random, 40);
-    let good = bytes(&of("good", &part));
-    let plain = serde_json::to_vec(&of("bad", &part)).unwrap();
-    let packed = gzip(&plain);
-    let alone = merge(&[of("good", &part)]);
+    let good = bytes(&report_json("good", &part));
+    let plain = serde_json::to_vec(&report_json("bad", &part)).unwrap();
+    let compressed = gzip(&plain);
+    let alone = merge(&[report_json("good", &part)]);
     let mut added = 0;
-    for bytes in [&plain, &packed] {
+    for bytes in [&plain, &compressed] {
         for round in 0..50 {
-            let at = random.below(bytes.len() as u64) as usize;
-            let mut damaged = bytes.clone();
+            let offset = random.below(bytes.len() as u64) as usize;
+            let mut corrupt = bytes.clone();
             if random.below(2) == 0 {
-                damaged.truncate(at);
+                corrupt.truncate(offset);
             } else {
-                damaged[at] ^= 1 << random.below(8);
+                corrupt[offset] ^= 1 << random.below(8);
             }
             let mut merger = Merger::new(Options::default());
             // A flipped bit in a number may give another valid number, which cannot be detected.
-            match merger.add("bad", &damaged) {
+            match merger.add("bad", &corrupt) {
                 Ok(()) => added += 1,
                 Err(error) => {
-                    assert_eq!(merger.documents(), 0, "{error}");
+                    assert_eq!(merger.report_count(), 0, "{error}");
                     merger.add("good", &good).unwrap();
                     if round % 20 == 0 {
-                        same_measurements(&merger.finish().unwrap(), &alone);
+                        assert_same_measurements(&merger.finish().unwrap(), &alone);
                     }
                 }
             }
@@ -576,8 +588,8 @@ fn damaged_documents_add_nothing() {
 }
 
 #[test]
-fn empty_and_foreign_files_say_what_they_are() {
-    for (bytes, said) in [
+fn rejects_empty_and_non_json_files_with_reason() {
+    for (bytes, expected) in [
         (&b""[..], "is empty"),
         (b"  \n", "is empty"),
         (b"total: 5", "truncated or corrupt report"),
@@ -585,7 +597,7 @@ fn empty_and_foreign_files_say_what_they_are() {
         (&[0xff, 0xfe, 0, 1], "truncated or corrupt report"),
     ] {
         let error = Merger::new(Options::default()).add("x", bytes).unwrap_err();
-        assert!(error.to_string().contains(said), "{error}");
+        assert!(error.to_string().contains(expected), "{error}");
     }
     assert!(Merger::new(Options::default()).finish().is_none());
 }

@@ -19,23 +19,23 @@ use serde_json::json;
 #[path = "../tests/guests/components.rs"]
 mod components;
 
-const BATCHES: [u32; 6] = [0, 1, 16, 64, 256, 1024];
+const BATCH_SIZES: [u32; 6] = [0, 1, 16, 64, 256, 1024];
 
-fn native(seed: &mut u64, limit: u32) -> (Vec<u32>, Vec<u8>) {
+fn generate_natively(seed: &mut u64, limit: u32) -> (Vec<u32>, Vec<u8>) {
     let mut path_len = Vec::with_capacity(limit as usize);
     let mut arena = Vec::with_capacity(limit as usize * 64);
     for _ in 0..limit {
         *seed ^= *seed << 13;
         *seed ^= *seed >> 7;
         *seed ^= *seed << 17;
-        let (n, before) = (*seed % 1000, arena.len());
+        let (n, start) = (*seed % 1000, arena.len());
         let _ = write!(
             arena,
             "/api/v1/namespaces/ns-{}/pods/pod-{}?resourceVersion=0",
             n % 10,
             n
         );
-        path_len.push((arena.len() - before) as u32);
+        path_len.push((arena.len() - start) as u32);
     }
     (path_len, arena)
 }
@@ -43,7 +43,7 @@ fn native(seed: &mut u64, limit: u32) -> (Vec<u32>, Vec<u8>) {
 fn next(c: &mut Criterion) {
     let plugin: Arc<Plugin> = components::load("generator", components::limits());
     let mut group = c.benchmark_group("next");
-    for limit in BATCHES {
+    for limit in BATCH_SIZES {
         group.throughput(Throughput::Elements(u64::from(limit.max(1))));
         let mut generator = plugin
             .open_generator(OpenContext::default(), &json!({"misbehave": "no"}))
@@ -53,7 +53,7 @@ fn next(c: &mut Criterion) {
         });
         let mut seed = 1;
         group.bench_with_input(BenchmarkId::new("native", limit), &limit, |b, limit| {
-            b.iter(|| black_box(native(&mut seed, *limit)));
+            b.iter(|| black_box(generate_natively(&mut seed, *limit)));
         });
     }
 }

@@ -20,7 +20,7 @@ use wasmtime::{
 #[macro_use]
 mod interface;
 mod cluster;
-mod load;
+mod load_bindings;
 mod nodes;
 mod prometheus;
 mod run;
@@ -28,12 +28,12 @@ mod servers;
 mod tracking;
 
 pub use self::{
-    cluster::*, interface::Refuse, load::*, nodes::*, prometheus::*, run::*, servers::*,
-    tracking::*,
+    cluster::*, interface::UnsupportedCalls, load_bindings::*, nodes::*, prometheus::*, run::*,
+    servers::*, tracking::*,
 };
 pub use crate::v0_1::exports::kperf::benchmark::benchmark::{RunContext, Verdict};
 use crate::{
-    engine::epochs,
+    engine::to_epochs,
     error::{Phase, PluginError},
     guest::Guest,
     inspect::World,
@@ -68,7 +68,7 @@ pub(crate) fn add_to_linker(linker: &mut Linker<Guest>) -> wasmtime::Result<()> 
 pub(crate) struct BenchmarkState {
     host: Arc<dyn BenchmarkHost>,
     /// Epochs that the plugin has spent computing since its last host call or sleep.
-    pub(crate) epochs_computing: Arc<AtomicU64>,
+    pub(crate) compute_epochs: Arc<AtomicU64>,
 }
 
 impl Plugin {
@@ -82,7 +82,7 @@ impl Plugin {
         host: Arc<dyn BenchmarkHost>,
     ) -> Result<Verdict, PluginError> {
         let identity = &self.identity;
-        let prepared = match &self.for_async {
+        let prepared = match &self.async_component {
             Some(prepared) if identity.world == World::Benchmark => prepared,
             _ => return Err(identity.wrong_world(Phase::Run, "a benchmark")),
         };
@@ -94,16 +94,16 @@ impl Plugin {
         let mut guest = Guest::new(&identity.name, limits, Some(seed));
         guest.benchmark = Some(BenchmarkState {
             host,
-            epochs_computing: Arc::default(),
+            compute_epochs: Arc::default(),
         });
         let mut store = guest.into_store(&self.engine, limits.exporter_call_bytes);
         // The interface allows 20 000 open calls, and each is a handle.
         store.set_max_component_handles(21_000);
-        let most = epochs(limits.benchmark_compute);
+        let max_epochs = to_epochs(limits.benchmark_compute);
         store.set_epoch_deadline(1);
         store.epoch_deadline_callback(move |mut store| {
             if let Some(benchmark) = &store.data_mut().benchmark
-                && benchmark.epochs_computing.fetch_add(1, Relaxed) >= most
+                && benchmark.compute_epochs.fetch_add(1, Relaxed) >= max_epochs
             {
                 return Err(Trap::Interrupt.into());
             }
@@ -116,7 +116,7 @@ impl Plugin {
                 .call_run(&mut store, &context, &config.to_string())
                 .await
         };
-        let ended = run.await;
-        identity.returned(Phase::Run, ended, store.data(), limits.benchmark_compute)
+        let result = run.await;
+        identity.map_call_result(Phase::Run, result, store.data(), limits.benchmark_compute)
     }
 }

@@ -25,7 +25,7 @@ use crate::inspect::hex;
 /// Magic bytes at the start of an entry. Increment the version when the layout changes.
 const MAGIC: &[u8; 16] = b"kperf-code-v001\n";
 /// The prefix of [`MAGIC`] that all versions share.
-const MAGIC_OF_ALL: &[u8] = b"kperf-code-v";
+const MAGIC_PREFIX: &[u8] = b"kperf-code-v";
 const DIGEST_BYTES: usize = 32;
 const COMPATIBILITY_CHARS: usize = 32;
 const EXTENSION: &str = "code";
@@ -46,10 +46,10 @@ impl Cache {
             .mode(0o700)
             .create(&directory)
             .and_then(|()| fs::symlink_metadata(&directory))
-            .and_then(|found| {
-                if !found.is_dir() {
+            .and_then(|metadata| {
+                if !metadata.is_dir() {
                     Err(io::Error::other("not a directory"))
-                } else if !is_ours_alone(&found) {
+                } else if !is_private_to_user(&metadata) {
                     Err(io::Error::other(
                         "the directory must be owned by the current user and have mode 0700",
                     ))
@@ -59,7 +59,7 @@ impl Cache {
             });
         match result {
             Ok(()) => Some(Self {
-                compatibility: compatibility(engine),
+                compatibility: compatibility_hash(engine),
                 directory,
             }),
             Err(reason) => {
@@ -101,7 +101,7 @@ impl Cache {
     pub(crate) fn store(&self, component_sha256: &str, code: &[u8]) {
         let path = self.path(component_sha256);
         match self.write_entry(&path, code) {
-            Ok(()) => remove_oldest(&self.directory, &path, MAX_BYTES, is_name, is_entry),
+            Ok(()) => evict_oldest(&self.directory, &path, MAX_BYTES, is_entry_name, is_entry),
             Err(error) => tracing::debug!("cannot write cache entry {}: {error}", path.display()),
         }
     }
@@ -122,23 +122,23 @@ impl Cache {
 /// Evicts the oldest cache entries until their total size is at most `max_bytes`, but never evicts `keep`. Other files
 /// in the directory belong to the user and are neither removed nor counted. `is_entry_name` recognises entries by file
 /// name; `is_entry` checks the content of a file before it is removed.
-pub fn remove_oldest(
-    folder: &Path,
+pub fn evict_oldest(
+    directory: &Path,
     keep: &Path,
     max_bytes: u64,
-    is_name: impl Fn(&str) -> bool,
+    is_entry_name: impl Fn(&str) -> bool,
     is_entry: impl Fn(&Path) -> bool,
 ) {
-    let Ok(listing) = fs::read_dir(folder) else {
+    let Ok(listing) = fs::read_dir(directory) else {
         return;
     };
     let mut entries = listing
         .flatten()
-        .filter(|entry| entry.file_name().to_str().is_some_and(&is_name))
+        .filter(|entry| entry.file_name().to_str().is_some_and(&is_entry_name))
         .filter_map(|entry| {
             // `DirEntry::metadata` does not follow symlinks, so symlinks are never removed.
-            let found = entry.metadata().ok().filter(fs::Metadata::is_file)?;
-            Some((found.modified().ok()?, found.len(), entry.path()))
+            let metadata = entry.metadata().ok().filter(fs::Metadata::is_file)?;
+            Some((metadata.modified().ok()?, metadata.len(), entry.path()))
         })
         .collect::<Vec<_>>();
     entries.sort();
@@ -154,7 +154,7 @@ pub fn remove_oldest(
 }
 
 /// True if `name` has the format that [`Cache::path`] produces.
-fn is_name(name: &str) -> bool {
+fn is_entry_name(name: &str) -> bool {
     let parts = name
         .strip_suffix(EXTENSION)
         .and_then(|name| name.strip_suffix('.'))
@@ -169,9 +169,9 @@ fn is_name(name: &str) -> bool {
 
 /// True if the file starts with the magic bytes of any version.
 fn is_entry(path: &Path) -> bool {
-    let mut start = [0; MAGIC_OF_ALL.len()];
+    let mut start = [0; MAGIC_PREFIX.len()];
     open_entry(path).is_ok_and(|mut file| file.read_exact(&mut start).is_ok())
-        && start == MAGIC_OF_ALL
+        && start == MAGIC_PREFIX
 }
 
 /// Loads compiled code. `code` must come from [`crate::engine::compile`], run in this process or a child, or from the cache.
@@ -192,8 +192,8 @@ fn open_entry(path: &Path) -> io::Result<File> {
         .read(true)
         .custom_flags(nix::libc::O_NOFOLLOW | nix::libc::O_NONBLOCK)
         .open(path)?;
-    let found = file.metadata()?;
-    if !found.is_file() || !is_ours_alone(&found) {
+    let metadata = file.metadata()?;
+    if !metadata.is_file() || !is_private_to_user(&metadata) {
         return Err(io::Error::other(
             "not a regular file that only the current user can access",
         ));
@@ -220,11 +220,11 @@ fn read_entry(path: &Path) -> io::Result<Vec<u8>> {
     Ok(entry)
 }
 
-fn is_ours_alone(found: &fs::Metadata) -> bool {
-    found.uid() == nix::unistd::geteuid().as_raw() && found.mode() & 0o077 == 0
+fn is_private_to_user(metadata: &fs::Metadata) -> bool {
+    metadata.uid() == nix::unistd::geteuid().as_raw() && metadata.mode() & 0o077 == 0
 }
 
-fn compatibility(engine: &Engine) -> String {
+fn compatibility_hash(engine: &Engine) -> String {
     struct Sha256Hasher(Sha256);
     impl Hasher for Sha256Hasher {
         fn write(&mut self, bytes: &[u8]) {

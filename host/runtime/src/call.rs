@@ -7,18 +7,18 @@ use wasmtime::{Error, Trap};
 use wasmtime_wasi::I32Exit;
 
 use crate::{
-    error::{BUILD_AGAIN, DRAFT, Details, Phase, PluginError},
+    error::{DRAFT_INTERFACE_MESSAGE, Phase, PluginError, PluginErrorDetails, REBUILD_HINT},
     failure::Failure,
     guest::Guest,
     inspect::{Inspection, World},
 };
 
 /// Maximum length of plugin-supplied text in an error.
-const TEXT_BYTES: usize = 1000;
+const MAX_TEXT_BYTES: usize = 1000;
 
 /// Identifies a plugin in its errors.
 #[derive(Clone, Debug)]
-pub(crate) struct Identity {
+pub(crate) struct PluginIdentity {
     /// The plugin's name, or its origin until `describe` has returned the name.
     pub(crate) name: String,
     pub(crate) version: Option<String>,
@@ -26,15 +26,15 @@ pub(crate) struct Identity {
     pub(crate) inspection: Arc<Inspection>,
 }
 
-impl Identity {
-    fn details(&self, phase: Phase) -> Details {
-        Details {
+impl PluginIdentity {
+    fn details(&self, phase: Phase) -> PluginErrorDetails {
+        PluginErrorDetails {
             plugin: self.name.clone(),
             version: self.version.clone(),
             sha256_prefix: self.inspection.sha256.get(..12).map(str::to_owned),
             world: Some(self.world.as_str()),
             phase: Some(phase),
-            ..Details::default()
+            ..PluginErrorDetails::default()
         }
     }
 
@@ -45,7 +45,7 @@ impl Identity {
         code: &'static str,
         message: impl Into<String>,
     ) -> PluginError {
-        PluginError::new(Details {
+        PluginError::new(PluginErrorDetails {
             code,
             message: message.into(),
             ..self.details(phase)
@@ -53,8 +53,11 @@ impl Identity {
     }
 
     /// `expected` includes the article, for example `a tool`.
-    pub(crate) fn wrong_world(&self, phase: Phase, wanted: &str) -> PluginError {
-        let message = format!("the plugin is {}, not {wanted}", self.world.in_words());
+    pub(crate) fn wrong_world(&self, phase: Phase, expected: &str) -> PluginError {
+        let message = format!(
+            "the plugin is {}, not {expected}",
+            self.world.with_article()
+        );
         self.error(phase, "wrong-world", message)
     }
 
@@ -66,7 +69,7 @@ impl Identity {
         message: impl Into<String>,
         error: &Error,
     ) -> PluginError {
-        PluginError::new(Details {
+        PluginError::new(PluginErrorDetails {
             code,
             message: message.into(),
             causes: causes(error),
@@ -75,13 +78,13 @@ impl Identity {
     }
 
     /// An error for imports or exports whose types differ from those of the interface.
-    pub(crate) fn draft(&self, phase: Phase, error: &Error) -> PluginError {
-        self.engine_error(phase, "draft", DRAFT, error)
-            .with_hint(BUILD_AGAIN)
+    pub(crate) fn interface_mismatch(&self, phase: Phase, error: &Error) -> PluginError {
+        self.engine_error(phase, "draft", DRAFT_INTERFACE_MESSAGE, error)
+            .with_hint(REBUILD_HINT)
     }
 
     /// Converts a trap or a returned failure to a [`PluginError`]. `deadline` is the time limit of the call.
-    pub(crate) fn returned<T>(
+    pub(crate) fn map_call_result<T>(
         &self,
         phase: Phase,
         result: Result<Result<T, Failure>, Error>,
@@ -100,7 +103,7 @@ impl Identity {
             .iter()
             .filter(|hint| hint.key != "key")
             .take(4)
-            .map(|hint| one_line(&hint.value, TEXT_BYTES))
+            .map(|hint| one_line(&hint.value, MAX_TEXT_BYTES))
             .collect::<Vec<_>>()
             .join("; ");
         let config_key = failure
@@ -108,16 +111,18 @@ impl Identity {
             .iter()
             .find(|hint| hint.key == "key")
             .map(|hint| one_line(&hint.value, 128));
-        let told = one_line(&failure.message, TEXT_BYTES);
-        let about = config_key.as_ref().filter(|key| {
-            failure.code == "invalid-config" && !key.is_empty() && !told.starts_with(key.as_str())
+        let plugin_message = one_line(&failure.message, MAX_TEXT_BYTES);
+        let prefix_key = config_key.as_ref().filter(|key| {
+            failure.code == "invalid-config"
+                && !key.is_empty()
+                && !plugin_message.starts_with(key.as_str())
         });
-        let about = about.map(|key| format!("{key}: ")).unwrap_or_default();
-        PluginError::new(Details {
+        let prefix = prefix_key.map(|key| format!("{key}: ")).unwrap_or_default();
+        PluginError::new(PluginErrorDetails {
             code: "failure",
             plugin_code: Some(one_line(&failure.code, 64)),
-            message: format!("{about}{told} [{}]", one_line(&failure.code, 64)),
-            plugin_message: Some(told),
+            message: format!("{prefix}{plugin_message} [{}]", one_line(&failure.code, 64)),
+            plugin_message: Some(plugin_message),
             config_key,
             stderr: guest.stderr.text(),
             hint: (!hints.is_empty()).then_some(hints),
@@ -133,7 +138,7 @@ impl Identity {
         guest: &Guest,
         deadline: Duration,
     ) -> PluginError {
-        let (code, message) = self.explain(error, guest, deadline);
+        let (code, message) = self.classify(error, guest, deadline);
         let hint = match code {
             "stack" => Some("probably infinite recursion"),
             "memory" => Some("if this usage is expected, raise the limit with --plugin-memory"),
@@ -147,7 +152,7 @@ impl Identity {
                 tracing::debug!(target: "plugin", plugin = self.name, "{cause}");
             }
         }
-        PluginError::new(Details {
+        PluginError::new(PluginErrorDetails {
             code,
             message,
             hint: hint.map(str::to_owned),
@@ -158,7 +163,7 @@ impl Identity {
     }
 
     /// Returns the code and message for an error.
-    fn explain(&self, error: &Error, guest: &Guest, deadline: Duration) -> (&'static str, String) {
+    fn classify(&self, error: &Error, guest: &Guest, deadline: Duration) -> (&'static str, String) {
         if let Some(Trap::Interrupt) = error.downcast_ref() {
             let limit = deadline.as_millis();
             let message = format!("the call timed out after {limit} ms");
@@ -167,10 +172,10 @@ impl Identity {
         if let Some(Trap::StackOverflow) = error.downcast_ref() {
             return ("stack", "stack overflow".to_owned());
         }
-        if let Some(refused) = guest.use_of.refused_bytes {
+        if let Some(requested_bytes) = guest.limiter.denied_bytes {
             let message = format!(
                 "out of memory: requested {} MiB, but the limit is {} MiB",
-                refused.div_ceil(1 << 20),
+                requested_bytes.div_ceil(1 << 20),
                 guest.limits.memory_bytes >> 20
             );
             return ("memory", message);
@@ -194,9 +199,9 @@ impl Identity {
             return ("exit", format!("the plugin exited with status {}", exit.0));
         }
         let causes = causes(error);
-        let is_about = |words| causes.iter().any(|cause| cause.contains(words));
+        let mentions = |text| causes.iter().any(|cause| cause.contains(text));
         // Match on the text, because wasmtime does not export the error types of these two limits.
-        if is_about("fuel allocated for hostcalls") {
+        if mentions("fuel allocated for hostcalls") {
             let bytes = if self.world.is_generator() {
                 guest.limits.generator_call_bytes
             } else {
@@ -208,11 +213,11 @@ impl Identity {
             );
             return ("too-much-data", message);
         }
-        if is_about("component handles") {
+        if mentions("component handles") {
             return ("handles", "the plugin holds too many handles".to_owned());
         }
-        let last = causes.last().map_or("unknown reason", String::as_str);
-        ("trap", format!("the plugin trapped: {last}"))
+        let root_cause = causes.last().map_or("unknown reason", String::as_str);
+        ("trap", format!("the plugin trapped: {root_cause}"))
     }
 }
 
@@ -220,6 +225,6 @@ impl Identity {
 fn causes(error: &Error) -> Vec<String> {
     error
         .chain()
-        .map(|cause| one_line(&cause.to_string(), TEXT_BYTES))
+        .map(|cause| one_line(&cause.to_string(), MAX_TEXT_BYTES))
         .collect()
 }

@@ -10,7 +10,7 @@ use kperf_text::one_line;
 use percent_encoding::percent_decode_str;
 use serde_json::{Map, Value, json};
 
-use crate::child::{Bounds, Children, NoAnswer, Task};
+use crate::subprocess::{ProcessLimits, SubprocessError, SubprocessRunner, Task};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigError {
@@ -79,7 +79,7 @@ impl Validator {
         compiler.enable_format_assertions();
         compiler.use_loader(Box::new(NoLoader));
         let mut schemas = Schemas::new();
-        let refused = |error| {
+        let describe_error = |error| {
             match error {
             // The library reports an invalid regular expression in the schema as an internal bug.
             CompileError::Bug(_) => {
@@ -90,10 +90,10 @@ impl Validator {
         };
         compiler
             .add_resource(SCHEMA_URL, schema.clone())
-            .map_err(refused)?;
+            .map_err(describe_error)?;
         let index = compiler
             .compile(SCHEMA_URL, &mut schemas)
-            .map_err(refused)?;
+            .map_err(describe_error)?;
         Ok(Self { schemas, index })
     }
 }
@@ -115,10 +115,10 @@ impl Schema {
         if !document.is_object() {
             return Err("not a JSON object".to_owned());
         }
-        Ok(Self::of(document))
+        Ok(Self::new(document))
     }
 
-    fn of(document: Value) -> Self {
+    fn new(document: Value) -> Self {
         Self {
             document,
             validator: OnceLock::new(),
@@ -146,50 +146,50 @@ impl Schema {
     /// Fills in the defaults of omitted keys. Otherwise they would apply only in plugins whose language reads the
     /// schema.
     pub(crate) fn add_defaults(&self, config: &mut Value) {
-        self.add_defaults_of(&self.document, config);
+        self.add_defaults_from(&self.document, config);
     }
 
-    fn add_defaults_of(&self, schema: &Value, value: &mut Value) {
+    fn add_defaults_from(&self, schema: &Value, value: &mut Value) {
         let reference = schema.get("$ref").and_then(Value::as_str);
-        let referred = reference
+        let resolved = reference
             .and_then(|reference| self.document.pointer(reference.strip_prefix('#')?))
             .unwrap_or(schema);
-        let properties = referred.get("properties").and_then(Value::as_object);
-        let (Some(properties), Some(keys)) = (properties, value.as_object_mut()) else {
+        let properties = resolved.get("properties").and_then(Value::as_object);
+        let (Some(properties), Some(object)) = (properties, value.as_object_mut()) else {
             return;
         };
         for (key, schema) in properties {
-            if let Some(given) = keys.get_mut(key) {
-                self.add_defaults_of(schema, given);
+            if let Some(child) = object.get_mut(key) {
+                self.add_defaults_from(schema, child);
             } else if let Some(default) = schema.get("default")
                 // Null means that there is no value.
                 && !default.is_null()
             {
-                keys.insert(key.clone(), default.clone());
+                object.insert(key.clone(), default.clone());
             }
         }
     }
 
     /// Runs [`Self::validate`] in a child process, because validation time is unbounded even with a small schema.
-    pub(crate) fn problems_by_child(
+    pub(crate) fn validate_in_subprocess(
         &self,
         config: &Value,
-        children: &Children,
-        bounds: Bounds,
+        runner: &SubprocessRunner,
+        limits: ProcessLimits,
     ) -> Result<Vec<ConfigProblem>, String> {
         let input = format!("{}{config}", self.document);
-        let answer = children
-            .run(Task::CheckConfig, input.as_bytes(), bounds)
-            .map_err(|why| match why {
-                NoAnswer::Refused(why) | NoAnswer::Failed(why) => why,
-                NoAnswer::TooMuch(what) => {
+        let output = runner
+            .run(Task::CheckConfig, input.as_bytes(), limits)
+            .map_err(|error| match error {
+                SubprocessError::InvalidInput(reason) | SubprocessError::Failed(reason) => reason,
+                SubprocessError::LimitExceeded(usage) => {
                     format!(
-                        "validation against the plugin's schema exceeded its limit: it used {what}"
+                        "validation against the plugin's schema exceeded its limit: it used {usage}"
                     )
                 }
             })?;
         let problems: Vec<(String, String)> =
-            serde_json::from_slice(&answer).map_err(|error| error.to_string())?;
+            serde_json::from_slice(&output).map_err(|error| error.to_string())?;
         Ok(problems
             .into_iter()
             .map(|(pointer, message)| ConfigProblem { pointer, message })
@@ -197,7 +197,7 @@ impl Schema {
     }
 
     /// The part of [`Self::validate_in_subprocess`] that runs in the child process.
-    pub(crate) fn answer_parent(input: &[u8]) -> Result<Vec<u8>, String> {
+    pub(crate) fn run_validation_task(input: &[u8]) -> Result<Vec<u8>, String> {
         let mut values = serde_json::Deserializer::from_slice(input).into_iter::<Value>();
         let mut next = || match values.next() {
             Some(value) => value.map_err(|error| error.to_string()),
@@ -205,8 +205,8 @@ impl Schema {
         };
         let (document, config) = (next()?, next()?);
         // Send at most 100 problems; more would not help the user.
-        let problems: Vec<_> = Self::of(document)
-            .problems(&config)?
+        let problems: Vec<_> = Self::new(document)
+            .validate(&config)?
             .into_iter()
             .take(100)
             .map(|problem| json!([problem.pointer, one_line(&problem.message, 2000)]))
@@ -215,19 +215,19 @@ impl Schema {
     }
 
     /// Returns all problems in a configuration; empty if it is valid.
-    pub(crate) fn problems(&self, config: &Value) -> Result<Vec<ConfigProblem>, String> {
+    pub(crate) fn validate(&self, config: &Value) -> Result<Vec<ConfigProblem>, String> {
         let Validator { schemas, index } = self.validator()?;
         let mut problems = Vec::new();
         if let Err(error) = schemas.validate(config, *index) {
-            self.explain(&error, &mut problems);
+            self.collect_problems(&error, &mut problems);
         }
         Ok(problems)
     }
 
     /// Adds the problem that an error describes, or the problems of its causes if they are more precise.
-    fn explain(&self, error: &ValidationError<'_, '_>, problems: &mut Vec<ConfigProblem>) {
-        let pointer = pointer(error);
-        let mut at_key = |key: &str, message: String| {
+    fn collect_problems(&self, error: &ValidationError<'_, '_>, problems: &mut Vec<ConfigProblem>) {
+        let pointer = instance_pointer(error);
+        let mut push_for_key = |key: &str, message: String| {
             problems.push(ConfigProblem {
                 pointer: format!("{pointer}/{}", escape(key)),
                 message,
@@ -237,12 +237,12 @@ impl Schema {
             ErrorKind::AdditionalProperties { got } => {
                 let known = self.known_keys(error.schema_url);
                 for key in got {
-                    at_key(key, unknown_key(key, &known));
+                    push_for_key(key, unknown_key_message(key, &known));
                 }
             }
             ErrorKind::Required { want } => {
                 for key in want {
-                    at_key(key, "is required".to_owned());
+                    push_for_key(key, "is required".to_owned());
                 }
             }
             ErrorKind::FalseSchema => problems.push(ConfigProblem {
@@ -251,8 +251,11 @@ impl Schema {
             }),
             // The library reports only the key itself, not its pointer.
             ErrorKind::PropertyName { prop } => {
-                let rules: Vec<String> =
-                    error.causes.iter().map(|one| message(&one.kind)).collect();
+                let rules: Vec<String> = error
+                    .causes
+                    .iter()
+                    .map(|cause| error_message(&cause.kind))
+                    .collect();
                 problems.push(ConfigProblem {
                     pointer,
                     message: format!(
@@ -266,7 +269,7 @@ impl Schema {
             | ErrorKind::Reference { .. }
             | ErrorKind::AllOf => {
                 for cause in &error.causes {
-                    self.explain(cause, problems);
+                    self.collect_problems(cause, problems);
                 }
             }
             kind => {
@@ -283,10 +286,11 @@ impl Schema {
                 if !choices.is_empty() {
                     let message = format!("must be one of {}", choices.join(", "));
                     problems.push(ConfigProblem { pointer, message });
-                } else if let Some(meant) = self.meant(error) {
-                    problems.extend(meant);
+                } else if let Some(alternative_problems) = self.closest_alternative_problems(error)
+                {
+                    problems.extend(alternative_problems);
                 } else {
-                    let message = message(kind);
+                    let message = error_message(kind);
                     problems.push(ConfigProblem { pointer, message });
                 }
             }
@@ -296,10 +300,13 @@ impl Schema {
     /// Explains a value that matches none of several alternatives. If exactly one alternative has the value's type,
     /// returns the problems of that alternative. If none has, returns a single problem that lists the expected types.
     /// Otherwise returns `None`.
-    fn meant(&self, error: &ValidationError<'_, '_>) -> Option<Vec<ConfigProblem>> {
+    fn closest_alternative_problems(
+        &self,
+        error: &ValidationError<'_, '_>,
+    ) -> Option<Vec<ConfigProblem>> {
         let depth = error.instance_location.tokens.len();
-        let mut wanted = Vec::new();
-        let mut fitting = Vec::new();
+        let mut expected_types = Vec::new();
+        let mut candidates = Vec::new();
         for alternative in &error.causes {
             let mut inner = alternative;
             while let [only] = inner.causes.as_slice() {
@@ -307,18 +314,18 @@ impl Schema {
             }
             match &inner.kind {
                 ErrorKind::Type { want, .. } if inner.instance_location.tokens.len() == depth => {
-                    wanted.push(types(*want));
+                    expected_types.push(types(*want));
                 }
-                _ => fitting.push(alternative),
+                _ => candidates.push(alternative),
             }
         }
         let mut problems = Vec::new();
-        match fitting.as_slice() {
-            [] if !wanted.is_empty() => problems.push(ConfigProblem {
-                pointer: pointer(error),
-                message: format!("must be {}", wanted.join(" or ")),
+        match candidates.as_slice() {
+            [] if !expected_types.is_empty() => problems.push(ConfigProblem {
+                pointer: instance_pointer(error),
+                message: format!("must be {}", expected_types.join(" or ")),
             }),
-            [only] => self.explain(only, &mut problems),
+            [only] => self.collect_problems(only, &mut problems),
             _ => return None,
         }
         Some(problems)
@@ -340,7 +347,7 @@ impl Schema {
     }
 }
 
-fn pointer(error: &ValidationError<'_, '_>) -> String {
+fn instance_pointer(error: &ValidationError<'_, '_>) -> String {
     let tokens = error.instance_location.tokens.iter();
     tokens
         .map(|token| match token {
@@ -350,7 +357,7 @@ fn pointer(error: &ValidationError<'_, '_>) -> String {
         .collect()
 }
 
-fn message(kind: &ErrorKind<'_, '_>) -> String {
+fn error_message(kind: &ErrorKind<'_, '_>) -> String {
     match kind {
         ErrorKind::Type { want, .. } => format!("must be {}", types(*want)),
         ErrorKind::Minimum { want, .. } => format!("must be at least {want}"),
@@ -402,7 +409,7 @@ fn message(kind: &ErrorKind<'_, '_>) -> String {
 }
 
 fn types(types: Types) -> String {
-    let names = types.iter().map(|one| match one {
+    let names = types.iter().map(|json_type| match json_type {
         Type::Null => "null",
         Type::Boolean => "a boolean",
         Type::Number => "a number",
@@ -422,9 +429,9 @@ fn types(types: Types) -> String {
 pub fn choices(document: &Value, schema: &Value) -> Vec<String> {
     // Limit the number of steps: references may be circular, or branch exponentially.
     let mut steps_left = 1000;
-    let mut found = Vec::new();
-    if collect_choices(document, schema, &mut steps_left, &mut found) {
-        found
+    let mut values = Vec::new();
+    if collect_choices(document, schema, &mut steps_left, &mut values) {
+        values
     } else {
         Vec::new()
     }
@@ -435,7 +442,7 @@ fn collect_choices(
     document: &Value,
     schema: &Value,
     steps_left: &mut u32,
-    found: &mut Vec<String>,
+    allowed: &mut Vec<String>,
 ) -> bool {
     let Some(left) = steps_left.checked_sub(1) else {
         return false;
@@ -443,33 +450,38 @@ fn collect_choices(
     *steps_left = left;
     let branches = |key: &str| schema.get(key).and_then(Value::as_array);
     if let Some(value) = schema.get("const") {
-        found.push(plain(value));
+        allowed.push(display_value(value));
         true
     } else if let Some(values) = branches("enum") {
-        found.extend(values.iter().filter(|value| !value.is_null()).map(plain));
+        allowed.extend(
+            values
+                .iter()
+                .filter(|value| !value.is_null())
+                .map(display_value),
+        );
         true
     } else if let Some(branches) = branches("oneOf").or_else(|| branches("anyOf")) {
         branches
             .iter()
-            .all(|branch| collect_choices(document, branch, steps_left, found))
+            .all(|branch| collect_choices(document, branch, steps_left, allowed))
     } else if let Some(reference) = schema.get("$ref").and_then(Value::as_str) {
         reference
             .strip_prefix('#')
             .and_then(|pointer| document.pointer(pointer))
-            .is_some_and(|schema| collect_choices(document, schema, steps_left, found))
+            .is_some_and(|schema| collect_choices(document, schema, steps_left, allowed))
     } else {
         schema.get("type").and_then(Value::as_str) == Some("null")
     }
 }
 
 /// Formats a string without quotes, and any other value as JSON.
-fn plain(value: &Value) -> String {
+fn display_value(value: &Value) -> String {
     value
         .as_str()
         .map_or_else(|| value.to_string(), str::to_owned)
 }
 
-fn unknown_key(key: &str, known: &[&str]) -> String {
+fn unknown_key_message(key: &str, known: &[&str]) -> String {
     let nearest = known
         .iter()
         .map(|known| (strsim::damerau_levenshtein(key, known), known))

@@ -18,10 +18,10 @@ use crate::{
 };
 
 const PAGE_BYTES: u64 = 256 << 10;
-const PAGES_AHEAD: usize = 8;
+const PREFETCH_PAGES: usize = 8;
 /// Maximum number of concurrent readers; a file may have several. Each needs a thread and memory for [`PREFETCH_PAGES`]
 /// pages.
-const MOST_OPEN: usize = 8;
+const MAX_READERS: usize = 8;
 
 /// The files that a generator may read.
 pub trait DataFiles: Send + Sync + fmt::Debug {
@@ -33,41 +33,41 @@ pub trait DataFiles: Send + Sync + fmt::Debug {
 
 /// The data files of a generator and its read positions.
 #[derive(Default)]
-pub(crate) struct Data {
+pub(crate) struct DataState {
     pub(crate) files: Option<Arc<dyn DataFiles>>,
     /// Open readers, most recently used last. The same file may be open at several offsets.
-    open: Vec<OpenFile>,
+    readers: Vec<PrefetchReader>,
     /// Largest offset reached in any file.
-    furthest: u64,
+    max_offset: u64,
     read_bytes: u64,
 }
 
-struct OpenFile {
+struct PrefetchReader {
     path: String,
     /// Offset of the next page.
     offset: u64,
     pages: Receiver<io::Result<Vec<u8>>>,
 }
 
-impl OpenFile {
+impl PrefetchReader {
     fn open(files: &dyn DataFiles, path: String) -> Result<Self, Failure> {
         let mut file = files.open(&path)?;
-        let (ahead, pages) = sync_channel(PAGES_AHEAD);
-        let read = move || {
+        let (sender, pages) = sync_channel(PREFETCH_PAGES);
+        let prefetch = move || {
             loop {
                 let mut page = Vec::with_capacity(PAGE_BYTES as usize);
                 let result = file.by_ref().take(PAGE_BYTES).read_to_end(&mut page);
                 let is_last = !matches!(result, Ok(read) if read > 0);
                 let page = result.map(|_| page);
                 // Sending fails once the reader has been dropped.
-                if ahead.send(page).is_err() || is_last {
+                if sender.send(page).is_err() || is_last {
                     return;
                 }
             }
         };
         thread::Builder::new()
             .name("kperf-data".to_owned())
-            .spawn(read)
+            .spawn(prefetch)
             .map_err(|error| {
                 failure(
                     "failed",
@@ -82,7 +82,7 @@ impl OpenFile {
     }
 
     /// Returns the next page; empty at the end of the file.
-    fn next(&mut self) -> Result<Vec<u8>, Failure> {
+    fn next_page(&mut self) -> Result<Vec<u8>, Failure> {
         // The thread exits at the end of the file, which closes the channel.
         let page = self.pages.recv().unwrap_or_else(|_| Ok(Vec::new()));
         let page = page.map_err(|error| {
@@ -98,14 +98,14 @@ impl OpenFile {
 }
 
 /// Maximum number of passes over a file that still extend the time limit of a call.
-const MOST_READINGS: u64 = 4;
+const MAX_READ_PASSES: u64 = 4;
 
-impl Data {
+impl DataState {
     /// Number of bytes read, used to extend the time limit of a call. Repeated reads of the same data count only up to
     /// a limit.
     pub(crate) fn progress(&self) -> u64 {
-        let most = self.furthest.saturating_mul(MOST_READINGS);
-        self.read_bytes.min(most)
+        let max_bytes = self.max_offset.saturating_mul(MAX_READ_PASSES);
+        self.read_bytes.min(max_bytes)
     }
 
     fn read(&mut self, path: String, offset: u64) -> Result<Vec<u8>, Failure> {
@@ -115,24 +115,24 @@ impl Data {
                 "data files are not available in this context",
             ));
         };
-        let is_next = |open: &OpenFile| open.path == path && open.offset == offset;
-        let mut open = match self.open.iter().position(is_next) {
-            Some(place) => self.open.remove(place),
-            None => OpenFile::open(&**files, path)?,
+        let is_next = |reader: &PrefetchReader| reader.path == path && reader.offset == offset;
+        let mut reader = match self.readers.iter().position(is_next) {
+            Some(index) => self.readers.remove(index),
+            None => PrefetchReader::open(&**files, path)?,
         };
-        let mut page = open.next()?;
-        while open.offset <= offset && !page.is_empty() {
-            page = open.next()?;
+        let mut page = reader.next_page()?;
+        while reader.offset <= offset && !page.is_empty() {
+            page = reader.next_page()?;
         }
         // A new reader starts at the beginning of the file, so `offset` may be in the middle of a page.
-        let before = offset.saturating_sub(open.offset - page.len() as u64);
-        page.drain(..usize::try_from(before).map_or(page.len(), |before| before.min(page.len())));
-        self.furthest = self.furthest.max(open.offset);
+        let skip = offset.saturating_sub(reader.offset - page.len() as u64);
+        page.drain(..usize::try_from(skip).map_or(page.len(), |skip| skip.min(page.len())));
+        self.max_offset = self.max_offset.max(reader.offset);
         self.read_bytes += page.len() as u64;
-        if self.open.len() == MOST_OPEN {
-            self.open.remove(0);
+        if self.readers.len() == MAX_READERS {
+            self.readers.remove(0);
         }
-        self.open.push(open);
+        self.readers.push(reader);
         Ok(page)
     }
 }

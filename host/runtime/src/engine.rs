@@ -48,9 +48,9 @@ fn start_ticker(engine: &Engine) -> Result<(), wasmtime::Error> {
 }
 
 /// Converts a time limit to epochs. One epoch is added, since the current epoch has partly elapsed.
-pub(crate) fn epochs(deadline: Duration) -> u64 {
-    let whole = deadline.as_nanos().div_ceil(Limits::EPOCH.as_nanos());
-    u64::try_from(whole)
+pub(crate) fn to_epochs(deadline: Duration) -> u64 {
+    let rounded_up = deadline.as_nanos().div_ceil(Limits::EPOCH.as_nanos());
+    u64::try_from(rounded_up)
         .unwrap_or(u64::MAX / 2)
         .saturating_add(1)
 }
@@ -60,9 +60,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn deadlines_round_up_and_never_end_early() {
-        assert_eq!(epochs(Duration::from_millis(250)), 6);
-        assert_eq!(epochs(Duration::from_millis(251)), 7);
-        assert_eq!(epochs(Duration::ZERO), 1);
+    fn epoch_deadlines_round_up() {
+        assert_eq!(to_epochs(Duration::from_millis(250)), 6);
+        assert_eq!(to_epochs(Duration::from_millis(251)), 7);
+        assert_eq!(to_epochs(Duration::ZERO), 1);
     }
 }

@@ -33,7 +33,7 @@ impl fmt::Display for Phase {
 /// `Display` prints one sentence with the plugin, the phase, the reason and a hint. [`Error::source`] has the
 /// underlying causes. Plugin-supplied text is truncated, and its control characters are replaced.
 #[derive(Clone)]
-pub struct PluginError(Box<Details>, Option<Box<Cause>>);
+pub struct PluginError(Box<PluginErrorDetails>, Option<Box<Cause>>);
 
 #[derive(Clone, Debug)]
 struct Cause {
@@ -55,13 +55,13 @@ impl Error for Cause {
 
 /// Drafts of the interface also had version 0.1.0, so only a type mismatch shows that a plugin was built against a
 /// draft.
-pub(crate) const DRAFT: &str =
+pub(crate) const DRAFT_INTERFACE_MESSAGE: &str =
     "the plugin was built against an incompatible pre-release draft of plugin interface 0.1.0";
-pub(crate) const BUILD_AGAIN: &str = "rebuild the plugin: `kperf-host plugin new NAME` creates a project with the released interface";
+pub(crate) const REBUILD_HINT: &str = "rebuild the plugin: `kperf-host plugin new NAME` creates a project with the released interface";
 
 /// The details of a [`PluginError`]. Fields are `None` if they were not known at the time of the error.
 #[derive(Clone, Debug, Default)]
-pub struct Details {
+pub struct PluginErrorDetails {
     /// The plugin's name, or the path or name given by the user until `describe` has returned the name.
     pub plugin: String,
     pub version: Option<String>,
@@ -89,7 +89,7 @@ pub struct Details {
 }
 
 impl PluginError {
-    pub(crate) fn new(details: Details) -> Self {
+    pub(crate) fn new(details: PluginErrorDetails) -> Self {
         let chain = details.causes.iter().rev().fold(None, |next, message| {
             Some(Box::new(Cause {
                 message: message.clone(),
@@ -100,7 +100,7 @@ impl PluginError {
     }
 
     #[must_use]
-    pub fn details(&self) -> &Details {
+    pub fn details(&self) -> &PluginErrorDetails {
         &self.0
     }
 
@@ -122,25 +122,34 @@ impl PluginError {
 
 impl fmt::Display for PluginError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let d = &*self.0;
-        write!(f, "plugin {}", d.plugin)?;
-        if let Some(version) = &d.version {
+        let details = &*self.0;
+        write!(f, "plugin {}", details.plugin)?;
+        if let Some(version) = &details.version {
             write!(f, " {version}")?;
         }
-        let mut about = d.world.into_iter().map(str::to_owned).collect::<Vec<_>>();
-        about.extend(d.sha256_prefix.iter().map(|hex| format!("sha256 {hex}")));
-        if !about.is_empty() {
-            write!(f, " ({})", about.join(", "))?;
+        let mut attributes = details
+            .world
+            .into_iter()
+            .map(str::to_owned)
+            .collect::<Vec<_>>();
+        attributes.extend(
+            details
+                .sha256_prefix
+                .iter()
+                .map(|hex| format!("sha256 {hex}")),
+        );
+        if !attributes.is_empty() {
+            write!(f, " ({})", attributes.join(", "))?;
         }
-        if let Some(phase) = d.phase {
+        if let Some(phase) = details.phase {
             write!(f, " failed in {phase}")?;
         }
         // Messages from libraries may span several lines.
-        write!(f, ": {}", kperf_text::line(&d.message))?;
-        if let Some(reason) = stderr::reason(&d.stderr) {
+        write!(f, ": {}", kperf_text::line(&details.message))?;
+        if let Some(reason) = stderr::reason(&details.stderr) {
             write!(f, "; stderr: {}", kperf_text::one_line(&reason, 1000))?;
         }
-        if let Some(hint) = &d.hint {
+        if let Some(hint) = &details.hint {
             write!(f, " ({hint})")?;
         }
         Ok(())

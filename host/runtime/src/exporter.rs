@@ -34,7 +34,7 @@ pub struct Exporter {
     store: Store<Guest>,
     exporter: exporter::Guest,
     /// The error that made the instance unusable, if any.
-    spent: Option<PluginError>,
+    fatal_error: Option<PluginError>,
 }
 
 impl fmt::Debug for Exporter {
@@ -56,7 +56,7 @@ impl Plugin {
         sinks: Arc<dyn Sinks>,
     ) -> Result<Exporter, PluginError> {
         let identity = &self.identity;
-        let prepared = match &self.for_async {
+        let prepared = match &self.async_component {
             Some(prepared) if identity.world == World::Exporter => prepared,
             _ => return Err(identity.wrong_world(Phase::Begin, "an exporter")),
         };
@@ -75,28 +75,32 @@ impl Plugin {
         let begin = async {
             let instance = prepared.instantiate_async(&mut store).await?;
             let exporter = exporter::GuestIndices::new(prepared)?.load(&mut store, &instance)?;
-            let begun = exporter
+            let result = exporter
                 .call_begin(&mut store, &context, &config.to_string())
                 .await?;
-            Ok(begun.map(|()| exporter))
+            Ok(result.map(|()| exporter))
         };
-        let begun = self.in_time(begin).await;
-        let exporter =
-            identity.returned(Phase::Begin, begun, store.data(), limits.exporter_call)?;
+        let result = self.with_timeout(begin).await;
+        let exporter = identity.map_call_result(
+            Phase::Begin,
+            result,
+            store.data(),
+            limits.exporter_timeout,
+        )?;
         Ok(Exporter {
             plugin: Arc::clone(self),
             store,
             exporter,
-            spent: None,
+            fatal_error: None,
         })
     }
 
     /// Runs a call with a timeout. On timeout, the call is dropped together with everything that it awaits.
-    async fn in_time<T>(
+    async fn with_timeout<T>(
         &self,
         call: impl Future<Output = wasmtime::Result<T>>,
     ) -> wasmtime::Result<T> {
-        tokio::time::timeout(self.limits.exporter_call, call)
+        tokio::time::timeout(self.limits.exporter_timeout, call)
             .await
             .unwrap_or_else(|_| Err(Trap::Interrupt.into()))
     }
@@ -115,7 +119,7 @@ impl Exporter {
     /// If the plugin returned a failure, it can be called again. After a trap or a timeout, every later call returns
     /// the same error.
     pub async fn intervals(&mut self, batch: &[Interval]) -> Result<(), PluginError> {
-        self.ready()?;
+        self.prepare_call()?;
         let batch = serde_json::to_string(batch).map_err(|error| {
             let message = format!("cannot serialise intervals as JSON: {error}");
             self.plugin
@@ -123,8 +127,8 @@ impl Exporter {
                 .error(Phase::Intervals, "internal", message)
         })?;
         let call = self.exporter.call_intervals(&mut self.store, &batch);
-        let result = self.plugin.in_time(call).await;
-        self.ended(Phase::Intervals, result)
+        let result = self.plugin.with_timeout(call).await;
+        self.complete_call(Phase::Intervals, result)
     }
 
     /// Passes the report of the run, or several reports to compare.
@@ -134,13 +138,13 @@ impl Exporter {
     /// As for [`Exporter::intervals`]. It is also an error to write to outputs without finishing any, as nothing would
     /// be stored.
     pub async fn finish(&mut self, reports: &Arc<Reports>) -> Result<(), PluginError> {
-        self.ready()?;
+        self.prepare_call()?;
         self.store.data_mut().reports = Some(Arc::clone(reports));
         let call = self
             .exporter
             .call_finish(&mut self.store, &reports.documents);
-        let result = self.plugin.in_time(call).await;
-        self.ended(Phase::Finish, result)?;
+        let result = self.plugin.with_timeout(call).await;
+        self.complete_call(Phase::Finish, result)?;
         // At least one output must be finished. The exporter may have abandoned the others on purpose.
         let guest = self.store.data();
         if guest.outputs_finished > 0 || guest.outputs_unfinished == 0 {
@@ -153,27 +157,28 @@ impl Exporter {
         ))
     }
 
-    fn ready(&mut self) -> Result<(), PluginError> {
-        self.store.data_mut().use_of.refused_bytes = None;
-        match &self.spent {
+    fn prepare_call(&mut self) -> Result<(), PluginError> {
+        self.store.data_mut().limiter.denied_bytes = None;
+        match &self.fatal_error {
             Some(error) => Err(error.clone()),
             None => Ok(()),
         }
     }
 
-    fn ended(
+    fn complete_call(
         &mut self,
         phase: Phase,
         result: wasmtime::Result<Result<(), Failure>>,
     ) -> Result<(), PluginError> {
-        let is_spent = result.is_err();
+        let is_fatal = result.is_err();
         let Plugin {
             identity, limits, ..
         } = &*self.plugin;
-        let ended = identity.returned(phase, result, self.store.data(), limits.exporter_call);
-        if is_spent {
-            self.spent = ended.clone().err();
+        let outcome =
+            identity.map_call_result(phase, result, self.store.data(), limits.exporter_timeout);
+        if is_fatal {
+            self.fatal_error = outcome.clone().err();
         }
-        ended
+        outcome
     }
 }

@@ -12,7 +12,7 @@ use std::{
 };
 
 use http::HeaderValue;
-use kperf_request::{Batch, Malformed, Outcomes, Source, SourceError, Template};
+use kperf_request::{Batch, MalformedBatch, Outcomes, Source, SourceError, Template};
 use nix::time::{ClockId, clock_gettime};
 use serde_json::Value;
 use wasmtime::{Store, Trap, UpdateDeadline, component::ResourceAny};
@@ -21,7 +21,7 @@ use crate::{
     Label,
     batch::{self, check_schedule},
     data::DataFiles,
-    engine::epochs,
+    engine::to_epochs,
     error::{Phase, PluginError},
     failure::Failure,
     guest::Guest,
@@ -52,23 +52,23 @@ pub struct OpenContext {
 }
 
 /// The largest integer that is exact in languages that store all numbers as doubles.
-const MAX_EXACT: u64 = (1 << 53) - 1;
+const MAX_SAFE_INTEGER: u64 = (1 << 53) - 1;
 
 pub struct Generator {
     plugin: Arc<Plugin>,
     state: State,
     /// True once the warning about a slow call has been logged.
-    warned_of_time: bool,
+    warned_slow_call: bool,
     /// True once the warning about empty batches that are not marked `done` has been logged.
-    warned_of_nothing: bool,
+    warned_empty_batch: bool,
 }
 
 enum State {
-    Open(Rc<RefCell<Instance>>, Opened),
-    Spent(PluginError),
+    Open(Rc<RefCell<Instance>>, OpenSource),
+    Failed(PluginError),
 }
 
-struct Opened {
+struct OpenSource {
     source: ResourceAny,
     templates: Vec<Template>,
     last_arrival_ns: Option<u64>,
@@ -90,7 +90,7 @@ struct Instance {
 pub struct SharedInstances(Vec<(Arc<Plugin>, Rc<RefCell<Instance>>)>);
 
 /// Maximum number of sources per instance: each source is a handle, and wasmtime limits the handles of an instance.
-const MOST_SOURCES: u32 = 500;
+const MAX_SOURCES_PER_INSTANCE: u32 = 500;
 
 impl fmt::Debug for Generator {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -121,7 +121,7 @@ impl SharedInstances {
     ) -> Result<Generator, PluginError> {
         let config = config.to_string();
         let reusable = self.0.iter().rposition(|(owner, instance)| {
-            Arc::ptr_eq(owner, plugin) && instance.borrow().has_room()
+            Arc::ptr_eq(owner, plugin) && instance.borrow().has_capacity()
         });
         let instance = match reusable.and_then(|index| self.0.get(index)) {
             Some((_, instance)) => Rc::clone(instance),
@@ -134,22 +134,22 @@ impl SharedInstances {
         let opened = instance.borrow_mut().open(plugin, &context, &config);
         if opened.is_err() {
             // The call may have trapped, which makes the instance unusable.
-            self.0.retain(|(_, known)| !Rc::ptr_eq(known, &instance));
+            self.0.retain(|(_, pooled)| !Rc::ptr_eq(pooled, &instance));
         }
         Ok(Generator {
             plugin: Arc::clone(plugin),
             state: State::Open(instance, opened?),
-            warned_of_time: false,
-            warned_of_nothing: false,
+            warned_slow_call: false,
+            warned_empty_batch: false,
         })
     }
 }
 
 impl Instance {
     /// True if another source fits. Most of the memory must still be free, because open sources may need more later.
-    fn has_room(&self) -> bool {
-        let (used, limit) = self.store.data().use_of.memory();
-        self.sources < MOST_SOURCES && used < limit / 8
+    fn has_capacity(&self) -> bool {
+        let (used, limit) = self.store.data().limiter.memory();
+        self.sources < MAX_SOURCES_PER_INSTANCE && used < limit / 8
     }
 
     fn new(plugin: &Plugin, context: &OpenContext) -> Result<Self, PluginError> {
@@ -166,9 +166,9 @@ impl Instance {
         let mut guest = Guest::new(&identity.name, limits, Some(seed));
         guest.data.files.clone_from(&context.files);
         let mut store = guest.into_store(&plugin.engine, limits.generator_call_bytes);
-        store.set_epoch_deadline(epochs(limits.open_trap));
-        let prepared = &plugin.for_sync;
-        let mut make = || {
+        store.set_epoch_deadline(to_epochs(limits.open_timeout));
+        let prepared = &plugin.sync_component;
+        let mut instantiate = || {
             let instance = prepared.instantiate(&mut store)?;
             let generator = generator::GuestIndices::new(prepared)?.load(&mut store, &instance)?;
             let feedback = identity
@@ -183,8 +183,8 @@ impl Instance {
                 .transpose()?;
             Ok((generator, feedback, arrivals))
         };
-        let (generator, feedback, arrivals) = make().map_err(|error: wasmtime::Error| {
-            identity.trap(Phase::Open, &error, store.data(), limits.open_trap)
+        let (generator, feedback, arrivals) = instantiate().map_err(|error: wasmtime::Error| {
+            identity.trap(Phase::Open, &error, store.data(), limits.open_timeout)
         })?;
         Ok(Self {
             store,
@@ -200,7 +200,7 @@ impl Instance {
         plugin: &Plugin,
         context: &OpenContext,
         config: &str,
-    ) -> Result<Opened, PluginError> {
+    ) -> Result<OpenSource, PluginError> {
         let (identity, limits) = (&plugin.identity, &plugin.limits);
         let Self {
             store,
@@ -209,55 +209,56 @@ impl Instance {
             ..
         } = self;
         *sources += 1;
-        give_time_to_read(store, identity.name.clone(), epochs(limits.open_trap));
+        extend_deadline_while_reading(store, identity.name.clone(), to_epochs(limits.open_timeout));
         let wit_context = wit::OpenContext {
-            seed: context.seed & MAX_EXACT,
+            seed: context.seed & MAX_SAFE_INTEGER,
             shard: context.shard,
             shards: context.shards,
             deadline_ms: u64::try_from(context.deadline.as_millis())
-                .unwrap_or(MAX_EXACT)
-                .min(MAX_EXACT),
+                .unwrap_or(MAX_SAFE_INTEGER)
+                .min(MAX_SAFE_INTEGER),
             labels: context.labels.clone(),
         };
         let opened = generator.call_open(&mut *store, &wit_context, config);
-        limit_processor_time(store, limits.next_trap);
-        let opened = identity.returned(Phase::Open, opened, store.data(), limits.open_trap)?;
-        let templates = template::check_all(opened.templates, limits)
-            .map_err(|why| identity.error(Phase::Open, "malformed-template", why))?;
-        Ok(Opened {
+        limit_cpu_time(store, limits.next_timeout);
+        let opened =
+            identity.map_call_result(Phase::Open, opened, store.data(), limits.open_timeout)?;
+        let templates = template::validate_all(opened.templates, limits)
+            .map_err(|reason| identity.error(Phase::Open, "malformed-template", reason))?;
+        Ok(OpenSource {
             source: opened.requests,
             templates,
             last_arrival_ns: None,
         })
     }
 
-    fn returned<T>(
+    fn map_call_result<T>(
         &self,
         plugin: &Plugin,
         phase: Phase,
         result: wasmtime::Result<Result<T, Failure>>,
     ) -> Result<T, PluginError> {
-        let deadline = plugin.limits.next_trap;
+        let deadline = plugin.limits.next_timeout;
         plugin
             .identity
-            .returned(phase, result, self.store.data(), deadline)
+            .map_call_result(phase, result, self.store.data(), deadline)
     }
 }
 
 /// Limits a call to `epochs`, and renews the limit whenever the plugin has made progress reading a file, because data
 /// files can be arbitrarily large.
-fn give_time_to_read(store: &mut Store<Guest>, plugin: String, epochs: u64) {
-    let mut before = 0;
+fn extend_deadline_while_reading(store: &mut Store<Guest>, plugin: String, epochs: u64) {
+    let mut previous_bytes = 0;
     store.set_epoch_deadline(epochs);
     store.epoch_deadline_callback(move |store| {
-        let read = store.data().data.progress();
-        if read <= before {
+        let read_bytes = store.data().data.progress();
+        if read_bytes <= previous_bytes {
             return Err(Trap::Interrupt.into());
         }
-        before = read;
+        previous_bytes = read_bytes;
         tracing::warn!(
             "plugin {plugin} is still reading a large file before it starts: {} MiB so far",
-            read >> 20
+            read_bytes >> 20
         );
         Ok(UpdateDeadline::Continue(epochs))
     });
@@ -265,21 +266,21 @@ fn give_time_to_read(store: &mut Store<Guest>, plugin: String, epochs: u64) {
 
 /// Limits the CPU time of each later call. Wall-clock time is not enough: on a busy machine a thread waits for a CPU
 /// even though the plugin is well-behaved. CPU time is first sampled once `limit` has elapsed.
-fn limit_processor_time(store: &mut Store<Guest>, limit: Duration) {
-    let mut first_look = (0, Duration::ZERO);
+fn limit_cpu_time(store: &mut Store<Guest>, limit: Duration) {
+    let mut baseline = (0, Duration::ZERO);
     store.epoch_deadline_callback(move |store| {
         let call = store.data().calls;
-        let used = thread_processor_time();
-        if first_look.0 != call {
-            first_look = (call, used);
-        } else if used.saturating_sub(first_look.1) >= limit {
+        let used = thread_cpu_time();
+        if baseline.0 != call {
+            baseline = (call, used);
+        } else if used.saturating_sub(baseline.1) >= limit {
             return Err(Trap::Interrupt.into());
         }
-        Ok(UpdateDeadline::Continue(epochs(limit)))
+        Ok(UpdateDeadline::Continue(to_epochs(limit)))
     });
 }
 
-fn thread_processor_time() -> Duration {
+fn thread_cpu_time() -> Duration {
     let time = clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID);
     time.map_or(Duration::ZERO, Duration::from)
 }
@@ -295,13 +296,13 @@ impl Generator {
     pub fn impersonates(&self) -> bool {
         let mut templates = self.templates().iter();
         templates.any(|template| {
-            let mut names = template::IMPERSONATED.iter();
+            let mut names = template::ALLOWED_IMPERSONATION_HEADERS.iter();
             names.any(|name| template.headers.contains_key(*name))
         })
     }
 
     /// Makes all requests impersonate `user`.
-    pub fn act_as(&mut self, user: &HeaderValue) {
+    pub fn impersonate(&mut self, user: &HeaderValue) {
         if let State::Open(_, opened) = &mut self.state {
             for template in &mut opened.templates {
                 template.headers.insert("impersonate-user", user.clone());
@@ -314,7 +315,7 @@ impl Generator {
     pub fn templates(&self) -> &[Template] {
         match &self.state {
             State::Open(_, opened) => &opened.templates,
-            State::Spent(_) => &[],
+            State::Failed(_) => &[],
         }
     }
 
@@ -334,15 +335,19 @@ impl Generator {
         let batch = self.call(Phase::Next, |plugin, instance, opened| {
             let source = instance.generator.source();
             let batch = source.call_next(&mut instance.store, opened.source, limit);
-            let batch = instance.returned(plugin, Phase::Next, batch)?;
-            batch::read(batch, limit, &opened.templates, &plugin.limits).map_err(
-                |Malformed(why)| plugin.identity.error(Phase::Next, "malformed-batch", why),
+            let batch = instance.map_call_result(plugin, Phase::Next, batch)?;
+            batch::from_wit(batch, limit, &opened.templates, &plugin.limits).map_err(
+                |MalformedBatch(reason)| {
+                    plugin
+                        .identity
+                        .error(Phase::Next, "malformed-batch", reason)
+                },
             )
         })?;
         // Only a plugin that receives outcomes has a reason to return an empty batch.
-        let waits_for_nothing = batch.count == 0 && !batch.done && !self.wants_outcomes();
-        if limit > 0 && waits_for_nothing && !self.warned_of_nothing {
-            self.warned_of_nothing = true;
+        let is_stalled = batch.count == 0 && !batch.done && !self.wants_outcomes();
+        if limit > 0 && is_stalled && !self.warned_empty_batch {
+            self.warned_empty_batch = true;
             tracing::warn!(
                 "plugin {} returned an empty batch without marking it as done, so it is polled repeatedly; the plugin may be \
                  missing a call to `finish` (logged only once)",
@@ -358,9 +363,9 @@ impl Generator {
             let Some(feedback) = &instance.feedback else {
                 return Ok(());
             };
-            let outcomes = batch::told(outcomes);
+            let outcomes = batch::outcomes_to_wit(outcomes);
             let observed = feedback.call_observe(&mut instance.store, opened.source, &outcomes);
-            instance.returned(plugin, Phase::Observe, observed)
+            instance.map_call_result(plugin, Phase::Observe, observed)
         })
     }
 
@@ -373,50 +378,52 @@ impl Generator {
                 return Ok(Vec::new());
             };
             let offsets = arrivals.call_schedule(&mut instance.store, opened.source, limit);
-            let offsets = instance.returned(plugin, Phase::Schedule, offsets)?;
-            check_schedule(&offsets, limit, opened.last_arrival_ns).map_err(|why| {
+            let offsets = instance.map_call_result(plugin, Phase::Schedule, offsets)?;
+            check_schedule(&offsets, limit, opened.last_arrival_ns).map_err(|reason| {
                 plugin
                     .identity
-                    .error(Phase::Schedule, "malformed-schedule", why)
+                    .error(Phase::Schedule, "malformed-schedule", reason)
             })?;
             opened.last_arrival_ns = offsets.last().copied().or(opened.last_arrival_ns);
             Ok(offsets)
         })
     }
 
-    /// Makes a call with the time limit [`Limits::next_trap`](crate::Limits::next_trap).
+    /// Makes a call with the time limit [`Limits::next_timeout`](crate::Limits::next_trap).
     fn call<T>(
         &mut self,
         phase: Phase,
-        call: impl FnOnce(&Plugin, &mut Instance, &mut Opened) -> Result<T, PluginError>,
+        call: impl FnOnce(&Plugin, &mut Instance, &mut OpenSource) -> Result<T, PluginError>,
     ) -> Result<T, PluginError> {
         let (instance, opened) = match &mut self.state {
             State::Open(instance, opened) => (instance, opened),
-            State::Spent(error) => return Err(error.clone()),
+            State::Failed(error) => return Err(error.clone()),
         };
         let mut instance = instance.borrow_mut();
         let limits = &self.plugin.limits;
-        instance.store.set_epoch_deadline(epochs(limits.next_trap));
+        instance
+            .store
+            .set_epoch_deadline(to_epochs(limits.next_timeout));
         let guest = instance.store.data_mut();
         guest.calls += 1;
-        guest.use_of.refused_bytes = None;
+        guest.limiter.denied_bytes = None;
         let started = Instant::now();
         let result = call(&self.plugin, &mut instance, opened);
-        let took = started.elapsed();
+        let elapsed = started.elapsed();
         drop(instance);
-        if took > limits.next_warn && !self.warned_of_time && result.is_ok() {
-            self.warned_of_time = true;
+        if elapsed > limits.slow_call_warning && !self.warned_slow_call && result.is_ok() {
+            self.warned_slow_call = true;
             tracing::warn!(
                 "plugin {} took {} ms in one `{phase}` call; calls longer than {} ms delay the load generator thread \
                  (logged only once)",
                 self.plugin.info().name,
-                took.as_millis(),
-                limits.next_warn.as_millis()
+                elapsed.as_millis(),
+                limits.slow_call_warning.as_millis()
             );
         }
         if let Err(error) = &result {
             // Dropping the instance frees the plugin's memory, unless other sources share the instance.
-            self.state = State::Spent(error.clone());
+            self.state = State::Failed(error.clone());
         }
         result
     }

@@ -10,7 +10,8 @@ use wasmtime_wasi::WasiCtx;
 
 use crate::{
     benchmark,
-    data::Data,
+    data::DataState,
+    denied_imports,
     inspect::{Inspection, World},
     limits::Limits,
     log::Log,
@@ -25,8 +26,7 @@ use crate::{
         },
         kperf::{core::logging, report, workload},
     },
-    wasi::{self, Clock, Printed, Seed, Tail},
-    withheld,
+    wasi::{self, CapturedStream, Clock, Seed, Tail},
 };
 
 /// The data that wasmtime stores with an instance.
@@ -36,7 +36,7 @@ pub(crate) struct Guest {
     pub(crate) table: ResourceTable,
     pub(crate) log: Log,
     pub(crate) stderr: Tail,
-    pub(crate) use_of: MemoryUse,
+    pub(crate) limiter: MemoryLimiter,
     pub(crate) sinks: Option<Arc<dyn Sinks>>,
     pub(crate) outputs_open: usize,
     pub(crate) outputs_finished: usize,
@@ -45,7 +45,7 @@ pub(crate) struct Guest {
     /// The reports that an exporter can read when it finishes.
     pub(crate) reports: Option<Arc<Reports>>,
     pub(crate) benchmark: Option<benchmark::BenchmarkState>,
-    pub(crate) data: Data,
+    pub(crate) data: DataState,
     /// Counts the calls that have a CPU time limit, so that the epoch callback can detect a new call.
     pub(crate) calls: u64,
     pub(crate) limits: Arc<Limits>,
@@ -56,7 +56,7 @@ impl Guest {
     pub(crate) fn new(plugin: &str, limits: &Arc<Limits>, seed: Option<Seed>) -> Self {
         let log = Log::new(plugin, limits);
         let stderr = Tail::new(limits.stderr_bytes);
-        let printed = |tail| Printed {
+        let printed = |tail| CapturedStream {
             log: log.clone(),
             tail,
         };
@@ -66,7 +66,7 @@ impl Guest {
             table: ResourceTable::new(),
             log,
             stderr,
-            use_of: MemoryUse::new(limits),
+            limiter: MemoryLimiter::new(limits),
             sinks: None,
             outputs_open: 0,
             outputs_finished: 0,
@@ -74,7 +74,7 @@ impl Guest {
             reports: None,
             benchmark: None,
             calls: 0,
-            data: Data::default(),
+            data: DataState::default(),
             limits: Arc::clone(limits),
         }
     }
@@ -82,7 +82,7 @@ impl Guest {
     /// Creates a wasmtime store with this state and applies the limits to it.
     pub(crate) fn into_store(self, engine: &wasmtime::Engine, call_bytes: usize) -> Store<Self> {
         let mut store = Store::new(engine, self);
-        store.limiter(|guest| &mut guest.use_of);
+        store.limiter(|guest| &mut guest.limiter);
         store.set_hostcall_fuel(call_bytes);
         // Outputs, trackers, streams and sources are handles. Only a faulty plugin needs more than a thousand.
         store.set_max_component_handles(1000);
@@ -92,24 +92,24 @@ impl Guest {
 
 /// Denies memory growth above the limits. A denial does not end the call: garbage collectors grow the heap up to the
 /// limit and collect when growth fails. If the call traps later, the recorded denial explains the trap.
-pub(crate) struct MemoryUse {
-    memory_bytes: Amount,
-    table_elements: Amount,
+pub(crate) struct MemoryLimiter {
+    memory_bytes: Budget,
+    table_elements: Budget,
     core_instances: usize,
     /// The size that memory would have reached in this call if growth had not been denied.
-    pub(crate) refused_bytes: Option<u64>,
+    pub(crate) denied_bytes: Option<u64>,
 }
 
-struct Amount {
+struct Budget {
     used: u64,
     limit: u64,
 }
 
-impl Amount {
+impl Budget {
     /// Grows to `desired` if the limit allows it; otherwise returns the total size that was denied.
     fn grow(&mut self, current: usize, desired: usize) -> Result<(), u64> {
-        let more = desired.saturating_sub(current) as u64;
-        let total = self.used.saturating_add(more);
+        let additional = desired.saturating_sub(current) as u64;
+        let total = self.used.saturating_add(additional);
         if total > self.limit {
             return Err(total);
         }
@@ -118,14 +118,14 @@ impl Amount {
     }
 }
 
-impl MemoryUse {
+impl MemoryLimiter {
     fn new(limits: &Limits) -> Self {
-        let none_of = |limit| Amount { used: 0, limit };
+        let budget = |limit| Budget { used: 0, limit };
         Self {
-            memory_bytes: none_of(limits.memory_bytes),
-            table_elements: none_of(limits.table_elements),
+            memory_bytes: budget(limits.memory_bytes),
+            table_elements: budget(limits.table_elements),
             core_instances: limits.core_instances,
-            refused_bytes: None,
+            denied_bytes: None,
         }
     }
 
@@ -135,7 +135,7 @@ impl MemoryUse {
     }
 }
 
-impl ResourceLimiter for MemoryUse {
+impl ResourceLimiter for MemoryLimiter {
     fn memory_growing(
         &mut self,
         current: usize,
@@ -143,7 +143,7 @@ impl ResourceLimiter for MemoryUse {
         _maximum: Option<usize>,
     ) -> wasmtime::Result<bool> {
         let grown = self.memory_bytes.grow(current, desired);
-        self.refused_bytes = grown.err().or(self.refused_bytes);
+        self.denied_bytes = grown.err().or(self.denied_bytes);
         Ok(grown.is_ok())
     }
 
@@ -196,24 +196,24 @@ pub(crate) fn benchmark_linker(engine: &wasmtime::Engine) -> wasmtime::Result<Li
 }
 
 /// A component with linked imports, which is cheap to instantiate.
-pub(crate) type Prepared = wasmtime::component::InstancePre<Guest>;
+pub(crate) type LinkedComponent = wasmtime::component::InstancePre<Guest>;
 
 /// Adds stubs that reject calls of imports that the component must not use. `denied_prefixes` selects the imports by
 /// name.
-pub(crate) fn with_refusals(
+pub(crate) fn with_denied_imports(
     linker: &Linker<Guest>,
     component: &Component,
-    withheld: &[&str],
+    denied_prefixes: &[&str],
 ) -> wasmtime::Result<Linker<Guest>> {
     let mut linker = linker.clone();
-    withheld::add_to_linker(&mut linker, component, withheld)?;
+    denied_imports::add_to_linker(&mut linker, component, denied_prefixes)?;
     Ok(linker)
 }
 
 /// Fails if an exported function that the host calls does not have the type that the interface declares.
 pub(crate) fn check_exports(
     inspection: &Inspection,
-    prepared: &Prepared,
+    prepared: &LinkedComponent,
     store: &mut Store<Guest>,
     instance: &Instance,
 ) -> wasmtime::Result<()> {
@@ -249,15 +249,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn memories_of_one_instance_share_one_limit() {
+    fn memory_limit_covers_all_memories_of_instance() {
         let limits = Limits {
             memory_bytes: 100,
             ..Limits::default()
         };
-        let mut memory = MemoryUse::new(&limits);
-        assert!(memory.memory_growing(0, 60, None).unwrap());
-        assert!(memory.memory_growing(0, 40, None).unwrap());
-        assert!(!memory.memory_growing(40, 41, None).unwrap());
-        assert_eq!(memory.refused_bytes, Some(101));
+        let mut limiter = MemoryLimiter::new(&limits);
+        assert!(limiter.memory_growing(0, 60, None).unwrap());
+        assert!(limiter.memory_growing(0, 40, None).unwrap());
+        assert!(!limiter.memory_growing(40, 41, None).unwrap());
+        assert_eq!(limiter.denied_bytes, Some(101));
     }
 }

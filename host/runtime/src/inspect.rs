@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 use wasmparser::{ComponentExternalKind, Encoding, Parser, Payload};
 
 use crate::{
-    error::{BUILD_AGAIN, DRAFT, Details, Phase, PluginError},
+    error::{DRAFT_INTERFACE_MESSAGE, Phase, PluginError, PluginErrorDetails, REBUILD_HINT},
     limits::Limits,
 };
 
@@ -44,7 +44,7 @@ impl World {
 
     /// The world with an article, such as `an exporter` or `a tool`.
     #[must_use]
-    pub fn in_words(self) -> String {
+    pub fn with_article(self) -> String {
         let article = if self == Self::Exporter { "an" } else { "a" };
         format!("{article} {self}")
     }
@@ -96,7 +96,7 @@ pub struct InterfaceUse {
 }
 
 /// The `kperf:` packages that this host supports, with their versions.
-pub const OFFERED: [(&str, &str); 5] = [
+pub const SUPPORTED_PACKAGES: [(&str, &str); 5] = [
     ("kperf:core", "0.1.0"),
     ("kperf:workload", "0.1.0"),
     ("kperf:report", "0.1.0"),
@@ -134,7 +134,7 @@ const TOOL_IMPORTS: [&str; 2] = ["kperf:core/vocabulary", "kperf:core/logging"];
 
 /// The WASI interfaces that a plugin may import. Languages with their own runtime import most of WASI 0.2 without using
 /// it, so everything but HTTP is allowed. File and socket access is denied at call time.
-const WASI: &[&str] = &[
+const ALLOWED_WASI_IMPORTS: &[&str] = &[
     "wasi:cli/environment",
     "wasi:cli/exit",
     "wasi:cli/stderr",
@@ -166,7 +166,7 @@ const WASI: &[&str] = &[
 
 /// Inspects a component with the default limits; see [`inspect_with_limits`].
 pub fn inspect(label: &str, bytes: &[u8]) -> Result<Inspection, PluginError> {
-    inspect_within(label, bytes, &Limits::default())
+    inspect_with_limits(label, bytes, &Limits::default())
 }
 
 /// Inspects a component. `label` identifies the component's origin in error messages.
@@ -175,15 +175,15 @@ pub fn inspect(label: &str, bytes: &[u8]) -> Result<Inspection, PluginError> {
 ///
 /// Fails if the file is not a component or is too large, or if the component has no world or several, uses unsupported
 /// versions, or has imports from outside its world.
-pub fn inspect_within(
+pub fn inspect_with_limits(
     label: &str,
     bytes: &[u8],
     limits: &Limits,
 ) -> Result<Inspection, PluginError> {
-    let refused = Refusal { label };
+    let errors = InspectErrorBuilder { label };
     let size_bytes = bytes.len() as u64;
     if size_bytes > limits.component_bytes {
-        return Err(refused.because(
+        return Err(errors.build(
             "too-large",
             format!(
                 "the component has {size_bytes} bytes, which exceeds the limit of {}",
@@ -192,13 +192,13 @@ pub fn inspect_within(
         ));
     }
     let sha256 = hex(&Sha256::digest(bytes));
-    let signature = Signature::read(&refused, bytes)?;
-    let (world, feedback, arrivals) = find_world(&refused, &signature)?;
+    let signature = Signature::read(&errors, bytes)?;
+    let (world, feedback, arrivals) = find_world(&errors, &signature)?;
     let mut interfaces = Vec::new();
     for (names, exported) in [(&signature.exports, true), (&signature.imports, false)] {
         for name in names.iter().filter(|name| name.starts_with("kperf:")) {
             let (interface, version) = split_version(name);
-            check_version(&refused, interface, version, exported)?;
+            check_version(&errors, interface, version, exported)?;
             interfaces.push(InterfaceUse {
                 name: interface.to_owned(),
                 version: version.to_owned(),
@@ -207,9 +207,9 @@ pub fn inspect_within(
         }
     }
     interfaces.sort();
-    let wasi_imports = check_imports(&refused, world, &signature.imports)?;
+    let wasi_imports = check_imports(&errors, world, &signature.imports)?;
     if !signature.exports("kperf:core/identity") {
-        return Err(refused.because(
+        return Err(errors.build(
             "no-identity",
             format!(
                 "the {world} does not export kperf:core/identity, which provides the plugin's name; \
@@ -243,10 +243,10 @@ struct Signature {
 }
 
 impl Signature {
-    fn read(refused: &Refusal<'_>, bytes: &[u8]) -> Result<Self, PluginError> {
+    fn read(errors: &InspectErrorBuilder<'_>, bytes: &[u8]) -> Result<Self, PluginError> {
         if !bytes.starts_with(b"\0asm") {
             let looks_like_text = bytes.trim_ascii_start().starts_with(b"(");
-            return Err(refused.because(
+            return Err(errors.build(
                 "not-wasm",
                 if bytes.is_empty() {
                     "the file is empty".to_owned()
@@ -259,7 +259,7 @@ impl Signature {
             ));
         }
         let malformed = |error: wasmparser::BinaryReaderError| {
-            refused.because(
+            errors.build(
                 "malformed-component",
                 format!("the component is malformed: {error}"),
             )
@@ -276,7 +276,7 @@ impl Signature {
                     encoding: Encoding::Module,
                     ..
                 } if depth == 0 => {
-                    return Err(refused.because(
+                    return Err(errors.build(
                         "core-module",
                         "the file is a core WebAssembly module, not a component",
                     ).with_hint(
@@ -315,7 +315,7 @@ impl Signature {
 }
 
 fn find_world(
-    refused: &Refusal<'_>,
+    errors: &InspectErrorBuilder<'_>,
     signature: &Signature,
 ) -> Result<(World, bool, bool), PluginError> {
     let feedback = signature.exports("kperf:workload/feedback");
@@ -341,23 +341,23 @@ fn find_world(
         [] => {
             let exports = match signature.exports.as_slice() {
                 [] => "nothing".to_owned(),
-                some => some
+                names => names
                     .iter()
                     .take(8)
                     .map(|name| one_line(name, 80))
                     .collect::<Vec<_>>()
                     .join(", "),
             };
-            return Err(refused
-                .because(
+            return Err(errors
+                .build(
                     "no-world",
                     format!("the component is not a kperf plugin: it exports {exports}"),
                 )
                 .with_hint("a plugin must export kperf:workload/generator, kperf:benchmark/benchmark, kperf:tool/tool or kperf:report/exporter"));
         }
         several => {
-            return Err(refused
-                .because(
+            return Err(errors
+                .build(
                     "several-worlds",
                     format!(
                         "the component exports several plugin kinds: {}",
@@ -371,37 +371,37 @@ fn find_world(
 }
 
 fn check_version(
-    refused: &Refusal<'_>,
+    errors: &InspectErrorBuilder<'_>,
     interface: &str,
     version: &str,
     exported: bool,
 ) -> Result<(), PluginError> {
     let package = interface.split('/').next().unwrap_or(interface);
-    let asked = one_line(&format!("{interface}@{version}"), 120);
-    let Some((_, offered)) = OFFERED.iter().find(|(name, _)| *name == package) else {
+    let requested = one_line(&format!("{interface}@{version}"), 120);
+    let Some((_, supported)) = SUPPORTED_PACKAGES.iter().find(|(name, _)| *name == package) else {
         // An unknown export is harmless, as the host never calls it. An unknown import is rejected, as the plugin may
         // call it.
         if exported {
             return Ok(());
         }
-        return Err(forbidden(
-            refused,
-            &asked,
+        return Err(forbidden_import(
+            errors,
+            &requested,
             "this host does not provide that package",
         ));
     };
-    if is_compatible(version, offered, exported) {
+    if is_compatible(version, supported, exported) {
         return Ok(());
     }
-    let (verb, needs) = if exported {
+    let (host_verb, plugin_verb) = if exported {
         ("accepts", "exports")
     } else {
         ("provides", "requires")
     };
-    Err(refused
-        .because(
+    Err(errors
+        .build(
             "unknown-version",
-            format!("the plugin {needs} {asked}, but this host {verb} {offered}"),
+            format!("the plugin {plugin_verb} {requested}, but this host {host_verb} {supported}"),
         )
         .with_hint(
             "build the plugin against the WIT of this host, or use a host version that supports the plugin's interface",
@@ -410,71 +410,72 @@ fn check_version(
 
 /// Patch releases of `0.N` only add functions. A plugin may therefore import an interface at this host's patch version
 /// or older, and export an interface at any patch version. Prereleases are never compatible.
-fn is_compatible(version: &str, offered: &str, exported: bool) -> bool {
-    let (Ok(wanted), Ok(offered)) = (Version::parse(version), Version::parse(offered)) else {
+fn is_compatible(version: &str, supported: &str, exported: bool) -> bool {
+    let (Ok(requested), Ok(supported)) = (Version::parse(version), Version::parse(supported))
+    else {
         return false;
     };
-    wanted.pre.is_empty()
-        && wanted.major == offered.major
-        && wanted.minor == offered.minor
-        && (exported || wanted.patch <= offered.patch)
+    requested.pre.is_empty()
+        && requested.major == supported.major
+        && requested.minor == supported.minor
+        && (exported || requested.patch <= supported.patch)
 }
 
 /// Returns the WASI imports. Fails if another import does not belong to the plugin's world.
 fn check_imports(
-    refused: &Refusal<'_>,
+    errors: &InspectErrorBuilder<'_>,
     world: World,
     imports: &[String],
 ) -> Result<Vec<String>, PluginError> {
     let mut wasi = Vec::new();
     for import in imports {
         let (interface, version) = split_version(import);
-        let shown = one_line(import, 120);
+        let display_name = one_line(import, 120);
         if interface.starts_with("kperf:") {
-            let offered: &[&str] = match world {
+            let allowed: &[&str] = match world {
                 World::Exporter => &EXPORTER_IMPORTS,
                 World::Benchmark => &BENCHMARK_IMPORTS,
                 World::Tool => &TOOL_IMPORTS,
                 _ => &GENERATOR_IMPORTS,
             };
-            let all = [
+            let all_imports = [
                 &EXPORTER_IMPORTS[..],
                 &BENCHMARK_IMPORTS,
                 &TOOL_IMPORTS,
                 &GENERATOR_IMPORTS,
             ];
             // The package and its version exist, but the interface does not.
-            if !all.concat().contains(&interface) {
-                let message = format!("{DRAFT}: it imports {shown}");
-                return Err(refused.because("draft", message).with_hint(BUILD_AGAIN));
+            if !all_imports.concat().contains(&interface) {
+                let message = format!("{DRAFT_INTERFACE_MESSAGE}: it imports {display_name}");
+                return Err(errors.build("draft", message).with_hint(REBUILD_HINT));
             }
-            if !offered.contains(&interface) {
-                return Err(forbidden(
-                    refused,
-                    &shown,
+            if !allowed.contains(&interface) {
+                return Err(forbidden_import(
+                    errors,
+                    &display_name,
                     &format!("this interface is not available in the {world} world"),
                 ));
             }
         } else if interface.starts_with("wasi:http/") {
-            return Err(forbidden(
-                refused,
-                &shown,
+            return Err(forbidden_import(
+                errors,
+                &display_name,
                 "plugins have no network access: the host sends the requests; for JavaScript, disable \
                  the features `http` and `fetch-event` of componentize-js",
             ));
         } else if interface.starts_with("wasi:") && version != "0.2" && !version.starts_with("0.2.")
         {
-            return Err(forbidden(
-                refused,
-                &shown,
+            return Err(forbidden_import(
+                errors,
+                &display_name,
                 "this host supports only WASI 0.2; build the plugin for wasm32-wasip2",
             ));
-        } else if WASI.contains(&interface) {
+        } else if ALLOWED_WASI_IMPORTS.contains(&interface) {
             wasi.push(import.clone());
         } else {
-            return Err(forbidden(
-                refused,
-                &shown,
+            return Err(forbidden_import(
+                errors,
+                &display_name,
                 "plugins may import only the interfaces of their world and a sandboxed WASI 0.2",
             ));
         }
@@ -483,10 +484,10 @@ fn check_imports(
     Ok(wasi)
 }
 
-fn forbidden(refused: &Refusal<'_>, import: &str, advice: &str) -> PluginError {
-    refused
-        .because("forbidden-import", format!("forbidden import {import}"))
-        .with_hint(advice)
+fn forbidden_import(errors: &InspectErrorBuilder<'_>, import: &str, hint: &str) -> PluginError {
+    errors
+        .build("forbidden-import", format!("forbidden import {import}"))
+        .with_hint(hint)
 }
 
 /// Splits `a:b/c@1.2.3` into `a:b/c` and `1.2.3`.
@@ -494,18 +495,18 @@ fn split_version(name: &str) -> (&str, &str) {
     name.split_once('@').unwrap_or((name, ""))
 }
 
-struct Refusal<'a> {
+struct InspectErrorBuilder<'a> {
     label: &'a str,
 }
 
-impl Refusal<'_> {
-    fn because(&self, code: &'static str, message: impl Into<String>) -> PluginError {
-        PluginError::new(Details {
+impl InspectErrorBuilder<'_> {
+    fn build(&self, code: &'static str, message: impl Into<String>) -> PluginError {
+        PluginError::new(PluginErrorDetails {
             plugin: self.label.to_owned(),
             phase: Some(Phase::Inspect),
             code,
             message: message.into(),
-            ..Details::default()
+            ..PluginErrorDetails::default()
         })
     }
 }

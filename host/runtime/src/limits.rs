@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::child::Bounds;
+use crate::subprocess::ProcessLimits;
 
 /// Limits of a plugin instance, and of each call.
 ///
@@ -12,29 +12,29 @@ use crate::child::Bounds;
 pub struct Limits {
     pub component_bytes: u64,
     /// Limits for compiling a third-party component.
-    pub compile: Bounds,
+    pub compile: ProcessLimits,
     /// Additional CPU time for each MiB of the component.
     pub compile_seconds_per_mib: u64,
     /// Limits for validating a configuration against the schema of a third-party plugin.
-    pub check_config: Bounds,
+    pub check_config: ProcessLimits,
     /// Total size of all linear memories of an instance.
     pub memory_bytes: u64,
     /// Total size of all tables of an instance.
     pub table_elements: u64,
     /// Maximum number of core instances, memories and tables in one component instance. Interpreters use many.
     pub core_instances: usize,
-    pub describe_trap: Duration,
-    pub open_trap: Duration,
+    pub describe_timeout: Duration,
+    pub open_timeout: Duration,
     /// Calls of `next`, `observe` or `schedule` that take longer cause a warning.
-    pub next_warn: Duration,
+    pub slow_call_warning: Duration,
     /// Timeout of a call of `next`, `observe` or `schedule`.
-    pub next_trap: Duration,
+    pub next_timeout: Duration,
     /// Timeout of an exporter call, including the time spent waiting for sinks.
-    pub exporter_call: Duration,
+    pub exporter_timeout: Duration,
     /// Maximum time that a benchmark may compute between two host calls.
     pub benchmark_compute: Duration,
     /// Timeout of a tool call.
-    pub tool_trap: Duration,
+    pub tool_timeout: Duration,
     /// Maximum number of bytes passed to a tool plugin from each of the measurement program's stdout and stderr.
     pub tool_output_bytes: usize,
     /// Maximum number of requests per batch.
@@ -75,12 +75,12 @@ impl Default for Limits {
             component_bytes: 256 << 20,
             // Measured: a Python plugin of 18 MiB needs 490 MiB and 22 s, and over 82 s on a slow, busy machine. A Rust plugin
             // of 0.2 MiB needs 50 ms.
-            compile: Bounds {
+            compile: ProcessLimits {
                 memory_mib: 2048,
                 cpu_seconds: 10,
             },
             compile_seconds_per_mib: 12,
-            check_config: Bounds {
+            check_config: ProcessLimits {
                 memory_mib: 512,
                 cpu_seconds: 5,
             },
@@ -88,15 +88,15 @@ impl Default for Limits {
             table_elements: 4_000_000,
             core_instances: 512,
             // The first call of an interpreted plugin starts its interpreter.
-            describe_trap: Duration::from_secs(5),
-            open_trap: Duration::from_secs(10),
+            describe_timeout: Duration::from_secs(5),
+            open_timeout: Duration::from_secs(10),
             // Garbage collection in interpreted plugins has been seen to take 15 ms.
-            next_warn: Duration::from_millis(10),
-            next_trap: Duration::from_millis(250),
-            exporter_call: Duration::from_secs(30),
+            slow_call_warning: Duration::from_millis(10),
+            next_timeout: Duration::from_millis(250),
+            exporter_timeout: Duration::from_secs(30),
             // Rendering a hundred thousand manifests in an interpreter takes seconds.
             benchmark_compute: Duration::from_secs(30),
-            tool_trap: Duration::from_secs(10),
+            tool_timeout: Duration::from_secs(10),
             tool_output_bytes: 16 << 20,
             batch_items: 4096,
             arena_bytes: 16 << 20,

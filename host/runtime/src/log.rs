@@ -16,57 +16,55 @@ use crate::{
 
 /// The log of one instance, shared by its standard streams.
 #[derive(Clone)]
-pub(crate) struct Log(Arc<Mutex<Budget>>);
+pub(crate) struct Log(Arc<Mutex<LogState>>);
 
-struct Budget {
+struct LogState {
     /// The plugin's name, or its origin until `describe` has returned the name.
     plugin: String,
     messages_left: u32,
     message_bytes: usize,
     /// Text printed since the last newline.
-    unfinished_line: Vec<u8>,
+    partial_line: Vec<u8>,
 }
 
 impl Log {
     pub(crate) fn new(plugin: &str, limits: &Limits) -> Self {
-        Self(Arc::new(Mutex::new(Budget {
+        Self(Arc::new(Mutex::new(LogState {
             plugin: plugin.to_owned(),
             messages_left: limits.log_messages,
             message_bytes: limits.log_message_bytes,
-            unfinished_line: Vec::new(),
+            partial_line: Vec::new(),
         })))
     }
 
-    fn budget(&self) -> MutexGuard<'_, Budget> {
+    fn state(&self) -> MutexGuard<'_, LogState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Logs each line that a plugin prints with `println!`, `eprintln!` or `dbg!`, to help its author.
-    pub(crate) fn printed(&self, bytes: &[u8]) {
-        let mut budget = self.budget();
-        if !budget.allows(Level::Debug) {
+    pub(crate) fn log_output(&self, bytes: &[u8]) {
+        let mut state = self.state();
+        if !state.allows(Level::Debug) {
             return;
         }
         for part in bytes.split_inclusive(|&byte| byte == b'\n') {
-            let room = budget
-                .message_bytes
-                .saturating_sub(budget.unfinished_line.len());
-            budget
-                .unfinished_line
-                .extend_from_slice(part.get(..room).unwrap_or(part));
+            let remaining = state.message_bytes.saturating_sub(state.partial_line.len());
+            state
+                .partial_line
+                .extend_from_slice(part.get(..remaining).unwrap_or(part));
             if part.ends_with(b"\n") {
-                let line = std::mem::take(&mut budget.unfinished_line);
+                let line = std::mem::take(&mut state.partial_line);
                 let line = one_line(
                     String::from_utf8_lossy(&line).trim_end(),
-                    budget.message_bytes,
+                    state.message_bytes,
                 );
-                budget.write(Level::Debug, &line);
+                state.write(Level::Debug, &line);
             }
         }
     }
 }
 
-impl Budget {
+impl LogState {
     fn allows(&self, level: Level) -> bool {
         self.messages_left > 0
             && match level {
@@ -101,24 +99,27 @@ impl vocabulary::Host for Guest {}
 
 impl Host for Guest {
     fn enabled(&mut self, level: Level) -> wasmtime::Result<bool> {
-        Ok(self.log.budget().allows(level))
+        Ok(self.log.state().allows(level))
     }
 
     fn emit(&mut self, level: Level, message: String, fields: Vec<Label>) -> wasmtime::Result<()> {
-        let mut budget = self.log.budget();
-        if !budget.allows(level) {
+        let mut state = self.log.state();
+        if !state.allows(level) {
             return Ok(());
         }
-        let mut line = one_line(&message, budget.message_bytes);
+        let mut line = one_line(&message, state.message_bytes);
         for field in fields {
-            let room = budget.message_bytes.saturating_sub(line.len());
-            if room == 0 {
+            let remaining = state.message_bytes.saturating_sub(line.len());
+            if remaining == 0 {
                 break;
             }
             line.push(' ');
-            line.push_str(&one_line(&format!("{}={}", field.key, field.value), room));
+            line.push_str(&one_line(
+                &format!("{}={}", field.key, field.value),
+                remaining,
+            ));
         }
-        budget.write(level, &line);
+        state.write(level, &line);
         Ok(())
     }
 }

@@ -12,20 +12,20 @@ use wasmtime::{
 
 use crate::{
     cache::{Cache, load_code},
-    call::Identity,
-    child::{Children, NoAnswer, Task},
+    call::PluginIdentity,
     config::{ConfigError, ConfigProblem, Schema},
-    engine::{compile, epochs, new_engine},
-    error::{Details, Phase, PluginError},
-    guest::{self, Guest, Prepared},
-    inspect::{Inspection, World, inspect_within},
+    denied_imports,
+    engine::{compile, new_engine, to_epochs},
+    error::{Phase, PluginError, PluginErrorDetails},
+    guest::{self, Guest, LinkedComponent},
+    inspect::{Inspection, World, inspect_with_limits},
     limits::Limits,
+    subprocess::{SubprocessError, SubprocessRunner, Task},
     v0_1::{
         exports::kperf::{benchmark::benchmark, core::identity},
         kperf::core::vocabulary,
     },
     wasi::Seed,
-    withheld,
 };
 
 #[derive(Clone, Debug, Default)]
@@ -45,7 +45,7 @@ pub struct Runtime {
     engine: Engine,
     limits: Arc<Limits>,
     cache: Option<Cache>,
-    children: Option<Children>,
+    subprocess_runner: Option<SubprocessRunner>,
     before_long_compilation: Option<fn(&str, usize)>,
     sync_linker: Linker<Guest>,
     exporter_linker: Linker<Guest>,
@@ -74,16 +74,18 @@ impl Runtime {
         };
         let (sync_linker, exporter_linker, benchmark_linker, engine) =
             start().map_err(|error| {
-                PluginError::new(Details {
+                PluginError::new(PluginErrorDetails {
                     plugin: "runtime".to_owned(),
                     code: "engine",
                     message: format!("cannot start the WebAssembly runtime: {error:#}"),
-                    ..Details::default()
+                    ..PluginErrorDetails::default()
                 })
             })?;
         Ok(Self {
             cache: config.cache_dir.and_then(|dir| Cache::open(dir, &engine)),
-            children: config.child_program.map(|program| Children { program }),
+            subprocess_runner: config
+                .child_program
+                .map(|program| SubprocessRunner { program }),
             before_long_compilation: config.before_long_compilation,
             limits: Arc::new(config.limits),
             engine,
@@ -95,11 +97,11 @@ impl Runtime {
 
     /// Loads a third-party component. `label` identifies its origin in error messages.
     pub fn load(&self, label: &str, bytes: &[u8]) -> Result<Arc<Plugin>, PluginError> {
-        self.load_with(label, bytes, self.children.clone())
+        self.load_with(label, bytes, self.subprocess_runner.clone())
     }
 
     /// Loads a built-in component. It is trusted, so no child process is needed.
-    pub fn load_bundled(&self, name: &str, bytes: &[u8]) -> Result<Arc<Plugin>, PluginError> {
+    pub fn load_builtin(&self, name: &str, bytes: &[u8]) -> Result<Arc<Plugin>, PluginError> {
         self.load_with(name, bytes, None)
     }
 
@@ -107,52 +109,54 @@ impl Runtime {
         &self,
         label: &str,
         bytes: &[u8],
-        children: Option<Children>,
+        subprocess_runner: Option<SubprocessRunner>,
     ) -> Result<Arc<Plugin>, PluginError> {
-        let inspection = Arc::new(inspect_within(label, bytes, &self.limits)?);
-        let mut identity = Identity {
+        let inspection = Arc::new(inspect_with_limits(label, bytes, &self.limits)?);
+        let mut identity = PluginIdentity {
             name: label.to_owned(),
             version: None,
             world: inspection.world,
             inspection: Arc::clone(&inspection),
         };
-        let component = self.compile(&identity, bytes, children.as_ref())?;
-        let link = |linker: &Linker<Guest>, withheld: &[&str]| {
-            let linker = guest::with_refusals(linker, &component, withheld).map_err(|error| {
-                let message =
-                    format!("the plugin's imports are incompatible with this host: {error}");
-                identity.engine_error(Phase::Compile, "link", message, &error)
-            })?;
+        let component = self.compile(&identity, bytes, subprocess_runner.as_ref())?;
+        let link = |linker: &Linker<Guest>, denied_prefixes: &[&str]| {
+            let linker = guest::with_denied_imports(linker, &component, denied_prefixes).map_err(
+                |error| {
+                    let message =
+                        format!("the plugin's imports are incompatible with this host: {error}");
+                    identity.engine_error(Phase::Compile, "link", message, &error)
+                },
+            )?;
             let prepared = linker.instantiate_pre(&component);
-            prepared.map_err(|error| identity.draft(Phase::Compile, &error))
+            prepared.map_err(|error| identity.interface_mismatch(Phase::Compile, &error))
         };
         // Also used to run generators and tools, because `describe` may use everything in their worlds.
-        let for_sync = link(&self.sync_linker, withheld::IN_DESCRIBE)?;
-        let for_async = match inspection.world {
-            World::Exporter => Some(link(&self.exporter_linker, withheld::ALWAYS)?),
-            World::Benchmark => Some(link(&self.benchmark_linker, withheld::ALWAYS)?),
+        let sync_component = link(&self.sync_linker, denied_imports::DENIED_IN_DESCRIBE)?;
+        let async_component = match inspection.world {
+            World::Exporter => Some(link(&self.exporter_linker, denied_imports::ALWAYS_DENIED)?),
+            World::Benchmark => Some(link(&self.benchmark_linker, denied_imports::ALWAYS_DENIED)?),
             _ => None,
         };
-        let (info, schema) = self.describe(&identity, &for_sync)?;
+        let (info, schema) = self.describe(&identity, &sync_component)?;
         identity.name.clone_from(&info.name);
         identity.version = Some(info.version.clone());
         Ok(Arc::new(Plugin {
             identity,
             info,
             schema,
-            children,
+            subprocess_runner,
             engine: self.engine.clone(),
             limits: Arc::clone(&self.limits),
-            for_sync,
-            for_async,
+            sync_component,
+            async_component,
         }))
     }
 
     fn compile(
         &self,
-        identity: &Identity,
+        identity: &PluginIdentity,
         bytes: &[u8],
-        children: Option<&Children>,
+        subprocess_runner: Option<&SubprocessRunner>,
     ) -> Result<Component, PluginError> {
         let sha256 = &identity.inspection.sha256;
         if let Some(cache) = &self.cache
@@ -161,22 +165,23 @@ impl Runtime {
             return Ok(component);
         }
         if let Some(announce) = self.before_long_compilation
-            && children.is_some()
+            && subprocess_runner.is_some()
             && bytes.len() > 1 << 20
         {
             announce(&identity.name, bytes.len());
         }
-        let mut bounds = self.limits.compile;
-        bounds.cpu_seconds += self.limits.compile_seconds_per_mib * (bytes.len() >> 20) as u64;
-        let code = match children {
-            Some(children) => children.run(Task::Compile, bytes, bounds),
-            None => compile(&self.engine, bytes).map_err(NoAnswer::Refused),
+        let mut process_limits = self.limits.compile;
+        process_limits.cpu_seconds +=
+            self.limits.compile_seconds_per_mib * (bytes.len() >> 20) as u64;
+        let code = match subprocess_runner {
+            Some(runner) => runner.run(Task::Compile, bytes, process_limits),
+            None => compile(&self.engine, bytes).map_err(SubprocessError::InvalidInput),
         };
-        let refused = |code, message| identity.error(Phase::Compile, code, message);
-        let code = code.map_err(|why| match why {
-            NoAnswer::Refused(why) => {
-                let is_async = why.contains("component model async");
-                let error = refused("invalid-component", format!("invalid component: {why}"));
+        let compile_error = |code, message| identity.error(Phase::Compile, code, message);
+        let code = code.map_err(|error| match error {
+            SubprocessError::InvalidInput(reason) => {
+                let is_async = reason.contains("component model async");
+                let error = compile_error("invalid-component", format!("invalid component: {reason}"));
                 if is_async {
                     error.with_hint(
                         "this host does not support async functions yet; with componentize-qjs, build with --sync",
@@ -185,14 +190,14 @@ impl Runtime {
                     error
                 }
             }
-            NoAnswer::TooMuch(what) => refused(
+            SubprocessError::LimitExceeded(usage) => compile_error(
                 "too-much-to-compile",
                 format!(
-                    "compilation of the component ({} KiB) exceeded its limit: it used {what}",
+                    "compilation of the component ({} KiB) exceeded its limit: it used {usage}",
                     bytes.len().div_ceil(1 << 10)
                 ),
             ),
-            NoAnswer::Failed(why) => refused("no-compiler", why),
+            SubprocessError::Failed(reason) => compile_error("no-compiler", reason),
         })?;
         let component = load_code(&self.engine, &code).map_err(|error| {
             identity.engine_error(
@@ -210,83 +215,83 @@ impl Runtime {
 
     fn describe(
         &self,
-        identity: &Identity,
-        prepared: &Prepared,
+        identity: &PluginIdentity,
+        prepared: &LinkedComponent,
     ) -> Result<(PluginInfo, Schema), PluginError> {
         let phase = Phase::Describe;
-        let deadline = self.limits.describe_trap;
+        let deadline = self.limits.describe_timeout;
         let mut store = Guest::new(&identity.name, &self.limits, Some(Seed::default()))
             .into_store(&self.engine, self.limits.generator_call_bytes);
-        store.set_epoch_deadline(epochs(deadline));
+        store.set_epoch_deadline(to_epochs(deadline));
         let instance = prepared
             .instantiate(&mut store)
             .map_err(|error| identity.trap(phase, &error, store.data(), deadline))?;
-        let described = identity::GuestIndices::new(prepared)
-            .and_then(|described| described.load(&mut store, &instance))
-            .map_err(|error| identity.draft(phase, &error))?;
-        let said = described
+        let identity_exports = identity::GuestIndices::new(prepared)
+            .and_then(|indices| indices.load(&mut store, &instance))
+            .map_err(|error| identity.interface_mismatch(phase, &error))?;
+        let raw_info = identity_exports
             .call_describe(&mut store)
             .map_err(|error| identity.trap(phase, &error, store.data(), deadline))?;
         let (mut info, schema) = self
-            .check_info(said)
+            .check_info(raw_info)
             .map_err(|(code, message)| identity.error(phase, code, message))?;
         guest::check_exports(&identity.inspection, prepared, &mut store, &instance)
-            .map_err(|error| identity.draft(phase, &error))?;
+            .map_err(|error| identity.interface_mismatch(phase, &error))?;
         if identity.world == World::Benchmark {
             let wanted_grants = benchmark::GuestIndices::new(prepared)
                 .and_then(|benchmark| benchmark.load(&mut store, &instance))
                 .and_then(|benchmark| benchmark.call_wanted_grants(&mut store))
                 .map_err(|error| identity.trap(phase, &error, store.data(), deadline))?;
-            let shown = wanted_grants.iter().take(64);
-            info.wanted_grants = shown.map(|grant| one_line(grant, 300)).collect();
+            let grants = wanted_grants.iter().take(64);
+            info.wanted_grants = grants.map(|grant| one_line(grant, 300)).collect();
         }
         Ok((info, schema))
     }
 
     fn check_info(
         &self,
-        said: vocabulary::PluginInfo,
+        raw_info: vocabulary::PluginInfo,
     ) -> Result<(PluginInfo, Schema), (&'static str, String)> {
-        if !is_plugin_name(&said.name) {
+        if !is_plugin_name(&raw_info.name) {
             return Err((
                 "malformed-identity",
                 format!(
                     "invalid plugin name `{}`: use lower-case words joined by `-` or `_`, at most 64 bytes in total",
-                    one_line(&said.name, 80)
+                    one_line(&raw_info.name, 80)
                 ),
             ));
         }
-        if said.version.len() > 64 || semver::Version::parse(&said.version).is_err() {
+        if raw_info.version.len() > 64 || semver::Version::parse(&raw_info.version).is_err() {
             return Err((
                 "malformed-identity",
                 format!(
                     "invalid plugin version `{}`: expected a semantic version such as 1.2.3",
-                    one_line(&said.version, 80)
+                    one_line(&raw_info.version, 80)
                 ),
             ));
         }
-        if said.config_schema.len() > self.limits.schema_bytes {
+        if raw_info.config_schema.len() > self.limits.schema_bytes {
             return Err((
                 "invalid-schema",
                 format!(
                     "the configuration schema has {} bytes, which exceeds the limit of {}",
-                    said.config_schema.len(),
+                    raw_info.config_schema.len(),
                     self.limits.schema_bytes
                 ),
             ));
         }
-        let schema = Schema::parse(&said.config_schema).map_err(|why| {
-            let why = one_line(&why, 300);
+        let schema = Schema::parse(&raw_info.config_schema).map_err(|reason| {
+            let reason = one_line(&reason, 300);
             (
                 "invalid-schema",
-                format!("the configuration schema is {why}"),
+                format!("the configuration schema is {reason}"),
             )
         })?;
         Ok((
             PluginInfo {
-                name: said.name,
-                version: said.version,
-                summary: one_line(&said.summary, 300),
+                name: raw_info.name,
+                version: raw_info.version,
+                summary: one_line(&raw_info.summary, 300),
                 config_schema: schema.document().clone(),
                 wanted_grants: Vec::new(),
             },
@@ -323,15 +328,15 @@ pub struct PluginInfo {
 
 /// A loaded plugin. Instantiating it is cheap and can be done on any thread.
 pub struct Plugin {
-    pub(crate) identity: Identity,
+    pub(crate) identity: PluginIdentity,
     info: PluginInfo,
     schema: Schema,
     /// Validates configurations against a third-party schema in a child process; `None` = validate in this process.
-    children: Option<Children>,
+    subprocess_runner: Option<SubprocessRunner>,
     pub(crate) engine: Engine,
     pub(crate) limits: Arc<Limits>,
-    pub(crate) for_sync: Prepared,
-    pub(crate) for_async: Option<Prepared>,
+    pub(crate) sync_component: LinkedComponent,
+    pub(crate) async_component: Option<LinkedComponent>,
 }
 
 impl fmt::Debug for Plugin {
@@ -373,21 +378,21 @@ impl Plugin {
 
     /// Fails if the plugin's schema is invalid. In that case [`Plugin::resolve_config`] also fails, for every configuration.
     pub fn check_schema(&self) -> Result<(), PluginError> {
-        self.problems(&self.default_config())
+        self.validate_config(&self.default_config())
             .map(|_| ())
-            .map_err(|why| {
+            .map_err(|reason| {
                 self.identity
-                    .error(Phase::Describe, "invalid-schema", one_line(&why, 300))
+                    .error(Phase::Describe, "invalid-schema", one_line(&reason, 300))
             })
     }
 
-    fn problems(&self, config: &Value) -> Result<Vec<ConfigProblem>, String> {
-        match &self.children {
-            Some(children) => {
+    fn validate_config(&self, config: &Value) -> Result<Vec<ConfigProblem>, String> {
+        match &self.subprocess_runner {
+            Some(runner) => {
                 self.schema
-                    .problems_by_child(config, children, self.limits.check_config)
+                    .validate_in_subprocess(config, runner, self.limits.check_config)
             }
-            None => self.schema.problems(config),
+            None => self.schema.validate(config),
         }
     }
 
@@ -395,7 +400,7 @@ impl Plugin {
     pub fn resolve_config(&self, config: Option<Value>) -> Result<Value, ConfigError> {
         let is_default = config.is_none();
         let mut config = config.unwrap_or_else(|| self.schema.default_config());
-        let mut problems = self.problems(&config).unwrap_or_else(|message| {
+        let mut problems = self.validate_config(&config).unwrap_or_else(|message| {
             vec![ConfigProblem {
                 pointer: String::new(),
                 message,
@@ -404,16 +409,18 @@ impl Plugin {
         if problems.is_empty() {
             self.schema.add_defaults(&mut config);
             let properties = &self.info.config_schema["properties"];
-            let is_free = |key: &str| properties[key]["additionalProperties"] == true;
-            let Value::Object(keys) = config else {
-                return Ok(whole_numbers(config));
+            let is_free_form = |key: &str| properties[key]["additionalProperties"] == true;
+            let Value::Object(object) = config else {
+                return Ok(normalise_integers(config));
             };
             // Templates distinguish floats from integers, so free-form values are left unchanged.
-            let keys = keys.into_iter().map(|(key, value)| match is_free(&key) {
-                true => (key, value),
-                false => (key, whole_numbers(value)),
-            });
-            return Ok(keys.collect());
+            let entries = object
+                .into_iter()
+                .map(|(key, value)| match is_free_form(&key) {
+                    true => (key, value),
+                    false => (key, normalise_integers(value)),
+                });
+            return Ok(entries.collect());
         }
         if is_default && let Some(first) = problems.first_mut() {
             first.message.push_str(" (no configuration was given)");
@@ -428,23 +435,23 @@ impl Plugin {
 
 /// Converts numbers such as `1.0` to integers. JSON Schema accepts them as integers, but not every language can parse
 /// them as such.
-fn whole_numbers(mut config: Value) -> Value {
-    const MOST_EXACT: f64 = 9e15;
+fn normalise_integers(mut config: Value) -> Value {
+    const MAX_EXACT_INTEGER: f64 = 9e15;
     match &mut config {
         Value::Number(number) if number.is_f64() => {
             let value = number.as_f64().unwrap_or_default();
-            if value.fract() == 0.0 && value.abs() < MOST_EXACT {
+            if value.fract() == 0.0 && value.abs() < MAX_EXACT_INTEGER {
                 return Value::from(value as i64);
             }
         }
         Value::Array(items) => {
             for item in items {
-                *item = whole_numbers(item.take());
+                *item = normalise_integers(item.take());
             }
         }
-        Value::Object(keys) => {
-            for value in keys.values_mut() {
-                *value = whole_numbers(value.take());
+        Value::Object(object) => {
+            for value in object.values_mut() {
+                *value = normalise_integers(value.take());
             }
         }
         _ => {}

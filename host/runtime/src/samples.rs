@@ -8,7 +8,7 @@ use crate::{
     v0_1::kperf::report::samples::{self, FailedExchange, Page},
 };
 
-const PAGE: usize = 65_536;
+const PAGE_SIZE: usize = 65_536;
 
 #[derive(Debug, Default)]
 pub struct Reports {
@@ -21,13 +21,15 @@ pub struct Reports {
 impl Reports {
     /// Takes one report, or several to compare.
     pub fn new(reports: Vec<Report>) -> serde_json::Result<Self> {
-        let mut all = Self::default();
+        let mut result = Self::default();
         for mut report in reports {
             let phases = report.phases.iter_mut();
-            all.raw.push(phases.map(|phase| phase.raw.take()).collect());
-            all.documents.push(serde_json::to_string(&report)?);
+            result
+                .raw
+                .push(phases.map(|phase| phase.raw.take()).collect());
+            result.documents.push(serde_json::to_string(&report)?);
         }
-        Ok(all)
+        Ok(result)
     }
 
     /// The first report, including its raw samples.
@@ -47,28 +49,30 @@ impl Reports {
 
 impl samples::Host for Guest {
     fn read(&mut self, report: u32, phase: u32, first: u64) -> wasmtime::Result<Option<Page>> {
-        let all = self.reports.as_ref();
-        let all = all.and_then(|reports| reports.exchanges(report, phase));
-        Ok(all.map(|all| {
+        let reports = self.reports.as_ref();
+        let exchanges = reports.and_then(|reports| reports.exchanges(report, phase));
+        Ok(exchanges.map(|exchanges| {
             let first = usize::try_from(first).unwrap_or(usize::MAX);
             Page {
-                series: page(&all.series, first),
-                intended_unix_us: page(&all.intended_unix_us, first),
-                response_ns: page(&all.response_ns, first),
-                service_ns: page(&all.service_ns, first),
-                failure: page(&all.failure, first),
+                series: page(&exchanges.series, first),
+                intended_unix_us: page(&exchanges.intended_unix_us, first),
+                response_ns: page(&exchanges.response_ns, first),
+                service_ns: page(&exchanges.service_ns, first),
+                failure: page(&exchanges.failure, first),
             }
         }))
     }
 
     fn failures(&mut self, report: u32, phase: u32) -> wasmtime::Result<Vec<FailedExchange>> {
-        let all = self.reports.as_ref();
-        let all = all.and_then(|reports| reports.exchanges(report, phase));
-        let failures = all.into_iter().flat_map(|all| &all.failures);
-        let failures = failures.map(|one| FailedExchange {
-            class: one.class.clone(),
-            status: one.status,
-            message: one.message.clone(),
+        let reports = self.reports.as_ref();
+        let exchanges = reports.and_then(|reports| reports.exchanges(report, phase));
+        let failures = exchanges
+            .into_iter()
+            .flat_map(|exchanges| &exchanges.failures);
+        let failures = failures.map(|failure| FailedExchange {
+            class: failure.class.clone(),
+            status: failure.status,
+            message: failure.message.clone(),
         });
         Ok(failures.collect())
     }
@@ -76,7 +80,7 @@ impl samples::Host for Guest {
 
 fn page<T: Copy>(column: &[T], first: usize) -> Vec<T> {
     let rest = column.get(first..).unwrap_or_default();
-    rest.iter().take(PAGE).copied().collect()
+    rest.iter().take(PAGE_SIZE).copied().collect()
 }
 
 #[cfg(test)]
@@ -84,11 +88,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_column_is_read_in_pages() {
-        let column: Vec<usize> = (0..PAGE + 2).collect();
-        assert_eq!(page(&column, 0).len(), PAGE);
-        assert_eq!(page(&column, PAGE), [PAGE, PAGE + 1]);
-        assert!(page(&column, PAGE + 2).is_empty());
+    fn paginates_sample_columns() {
+        let column: Vec<usize> = (0..PAGE_SIZE + 2).collect();
+        assert_eq!(page(&column, 0).len(), PAGE_SIZE);
+        assert_eq!(page(&column, PAGE_SIZE), [PAGE_SIZE, PAGE_SIZE + 1]);
+        assert!(page(&column, PAGE_SIZE + 2).is_empty());
         assert!(page(&column, usize::MAX).is_empty());
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use http::{HeaderName, HeaderValue, Method, uri::PathAndQuery};
-use kperf_request::{ExchangeKind, HEADER, Template};
+use kperf_request::{ExchangeKind, HEADER_PREFIX, Template};
 use kperf_text::one_line;
 
 use crate::{Label, limits::Limits, v0_1::kperf::workload::requests as wit};
@@ -26,12 +26,13 @@ const FORBIDDEN_HEADERS: [&str; 14] = [
     "expect",
 ];
 /// Prefix of the Kubernetes impersonation headers.
-const IMPERSONATION: &str = "impersonate-";
+const IMPERSONATION_PREFIX: &str = "impersonate-";
 /// Impersonation headers that a template may contain. Whether its requests may be sent depends on the user's permissions.
-pub(crate) const IMPERSONATED: [&str; 2] = ["impersonate-user", "impersonate-group"];
+pub(crate) const ALLOWED_IMPERSONATION_HEADERS: [&str; 2] =
+    ["impersonate-user", "impersonate-group"];
 
-pub(crate) fn is_hosts_header(name: &HeaderName) -> bool {
-    FORBIDDEN_HEADERS.contains(&name.as_str()) || name.as_str().starts_with(IMPERSONATION)
+pub(crate) fn is_reserved_header(name: &HeaderName) -> bool {
+    FORBIDDEN_HEADERS.contains(&name.as_str()) || name.as_str().starts_with(IMPERSONATION_PREFIX)
 }
 
 const MAX_SERIES_BYTES: usize = 1024;
@@ -39,7 +40,7 @@ const MAX_CAPTURES: usize = 16;
 /// Maximum time to hold a watch open. A larger value probably has the wrong unit.
 const MAX_HOLD: Duration = Duration::from_secs(7 * 24 * 3600);
 
-pub(crate) fn check_all(
+pub(crate) fn validate_all(
     templates: Vec<wit::Template>,
     limits: &Limits,
 ) -> Result<Vec<Template>, String> {
@@ -55,12 +56,12 @@ pub(crate) fn check_all(
         .enumerate()
         .map(|(index, template)| {
             let series = one_line(&template.series, 100);
-            check(template).map_err(|why| format!("template {index} (`{series}`): {why}"))
+            validate(template).map_err(|reason| format!("template {index} (`{series}`): {reason}"))
         })
         .collect()
 }
 
-fn check(template: wit::Template) -> Result<Template, String> {
+fn validate(template: wit::Template) -> Result<Template, String> {
     if template.series.trim().is_empty() || template.series.len() > MAX_SERIES_BYTES {
         return Err(format!(
             "the series name must be 1 to {MAX_SERIES_BYTES} bytes long"
@@ -79,21 +80,21 @@ fn check(template: wit::Template) -> Result<Template, String> {
                 one_line(&template.method, 40)
             )
         })?;
-    let kind = kind(&template)?;
+    let kind = parse_kind(&template)?;
     let mut hints = template.hints.iter();
     let bytes_per_second = hints.find(|hint| hint.key == "bytes-per-second");
     Ok(Template {
         needs_path: template.path.is_empty(),
         path: match &*template.path {
             "" => PathAndQuery::from_static("/"),
-            some => path(some)?,
+            text => path(text)?,
         },
         headers: template
             .headers
             .iter()
-            .map(header)
+            .map(parse_header)
             .collect::<Result<_, _>>()?,
-        capture: captures(template.capture)?,
+        capture: parse_captures(template.capture)?,
         series: template.series,
         method,
         body: template.body.into(),
@@ -103,25 +104,28 @@ fn check(template: wit::Template) -> Result<Template, String> {
 }
 
 fn path(path: &str) -> Result<PathAndQuery, String> {
-    let shown = || one_line(path, 100);
+    let display_path = || one_line(path, 100);
     if !path.starts_with('/') {
-        return Err(format!("the path `{}` does not start with `/`", shown()));
+        return Err(format!(
+            "the path `{}` does not start with `/`",
+            display_path()
+        ));
     }
     if path.contains('#') {
         return Err(format!(
             "the path `{}` must not contain a fragment",
-            shown()
+            display_path()
         ));
     }
     PathAndQuery::try_from(path)
-        .map_err(|error| format!("the path `{}` is invalid: {error}", shown()))
+        .map_err(|error| format!("the path `{}` is invalid: {error}", display_path()))
 }
 
-fn header(label: &Label) -> Result<(HeaderName, HeaderValue), String> {
-    let shown = one_line(&label.key, 60);
+fn parse_header(label: &Label) -> Result<(HeaderName, HeaderValue), String> {
+    let display_name = one_line(&label.key, 60);
     let name = HeaderName::try_from(&label.key)
-        .map_err(|_| format!("`{shown}` is not a valid header name"))?;
-    if is_hosts_header(&name) && !IMPERSONATED.contains(&name.as_str()) {
+        .map_err(|_| format!("`{display_name}` is not a valid header name"))?;
+    if is_reserved_header(&name) && !ALLOWED_IMPERSONATION_HEADERS.contains(&name.as_str()) {
         return Err(format!("the header `{name}` is reserved for the host"));
     }
     // The message must not contain the value, which may be secret.
@@ -130,7 +134,7 @@ fn header(label: &Label) -> Result<(HeaderName, HeaderValue), String> {
     Ok((name, value))
 }
 
-fn kind(template: &wit::Template) -> Result<ExchangeKind, String> {
+fn parse_kind(template: &wit::Template) -> Result<ExchangeKind, String> {
     match template.kind.as_str() {
         "" | "request" => Ok(ExchangeKind::Request),
         // Only for built-in generators: interface 0.1.0 does not have this kind.
@@ -164,7 +168,7 @@ fn kind(template: &wit::Template) -> Result<ExchangeKind, String> {
     }
 }
 
-fn captures(pointers: Vec<String>) -> Result<Vec<String>, String> {
+fn parse_captures(pointers: Vec<String>) -> Result<Vec<String>, String> {
     if pointers.len() > MAX_CAPTURES {
         return Err(format!(
             "{} captured values exceed the limit of {MAX_CAPTURES}",
@@ -173,14 +177,14 @@ fn captures(pointers: Vec<String>) -> Result<Vec<String>, String> {
     }
     pointers
         .into_iter()
-        .map(|pointer| match pointer.strip_prefix(HEADER) {
+        .map(|pointer| match pointer.strip_prefix(HEADER_PREFIX) {
             None if is_json_pointer(&pointer) => Ok(pointer),
             None => Err(format!(
-                "`{}` is neither a JSON pointer (RFC 6901) nor `{HEADER}NAME`",
+                "`{}` is neither a JSON pointer (RFC 6901) nor `{HEADER_PREFIX}NAME`",
                 one_line(&pointer, 100)
             )),
             Some(name) => HeaderName::try_from(name)
-                .map(|name| format!("{HEADER}{name}"))
+                .map(|name| format!("{HEADER_PREFIX}{name}"))
                 .map_err(|_| format!("`{}` has an invalid header name", one_line(&pointer, 100))),
         })
         .collect()

@@ -12,7 +12,7 @@ pub use crate::v0_1::exports::kperf::tool::tool::{
 use kperf_text::one_line;
 
 use crate::{
-    engine::epochs,
+    engine::to_epochs,
     error::{Phase, PluginError},
     failure::{Failure, failure},
     guest::Guest,
@@ -23,11 +23,11 @@ use crate::{
 };
 
 /// Maximum number of readings per output; only a faulty plugin returns more.
-const MOST_READINGS: usize = 10_000;
+const MAX_READINGS: usize = 10_000;
 /// Maximum length of a reading's name, unit and labels, and of an error class.
-const WORD_BYTES: usize = 200;
+const MAX_NAME_BYTES: usize = 200;
 /// Maximum length of an error message.
-const MESSAGE_BYTES: usize = 2_000;
+const MAX_MESSAGE_BYTES: usize = 2_000;
 
 /// Readings, or the reason why there are none.
 pub type ParsedOutput = Result<Vec<ToolReading>, Failure>;
@@ -104,8 +104,8 @@ impl Tool {
                 Ok(readings)
             }
             Ok((Err(error), _)) => Err(failure(
-                &one_line(&error.code, WORD_BYTES),
-                one_line(&error.message, MESSAGE_BYTES),
+                &one_line(&error.code, MAX_NAME_BYTES),
+                one_line(&error.message, MAX_MESSAGE_BYTES),
             )),
             Err(error) => Err(malformed(error.to_string())),
         }
@@ -118,16 +118,16 @@ impl Tool {
     ) -> Result<(T, Guest), PluginError> {
         let plugin = &self.plugin;
         let limits = &plugin.limits;
-        let deadline = limits.tool_trap;
+        let deadline = limits.tool_timeout;
         let mut store = Guest::new(&plugin.identity.name, limits, Some(Seed::default()))
             .into_store(&plugin.engine, limits.generator_call_bytes);
-        store.set_epoch_deadline(epochs(deadline));
+        store.set_epoch_deadline(to_epochs(deadline));
         let result = plugin
-            .for_sync
+            .sync_component
             .instantiate(&mut store)
             .and_then(|instance| {
                 let tool =
-                    tool::GuestIndices::new(&plugin.for_sync)?.load(&mut store, &instance)?;
+                    tool::GuestIndices::new(&plugin.sync_component)?.load(&mut store, &instance)?;
                 call(&mut store, &tool)
             });
         match result {
@@ -148,7 +148,7 @@ fn check_plan(plan: &ToolPlan) -> Result<(), String> {
         if !is_bare {
             return Err(format!(
                 "the {side} program `{}` must be a bare program name without a path",
-                one_line(program, WORD_BYTES)
+                one_line(program, MAX_NAME_BYTES)
             ));
         }
         let has_nul = |text: &str| text.contains('\0');
@@ -165,7 +165,7 @@ fn check_plan(plan: &ToolPlan) -> Result<(), String> {
     if plan.ports.iter().any(|port| port.number == 0) {
         return Err("the plan contains the invalid port 0".to_owned());
     }
-    let ready_is_known = plan.ready.is_empty()
+    let ready_is_valid = plan.ready.is_empty()
         || plan
             .ready
             .strip_prefix("line:")
@@ -174,10 +174,10 @@ fn check_plan(plan: &ToolPlan) -> Result<(), String> {
             .ready
             .strip_prefix("connect:")
             .is_some_and(|port| port.parse::<u16>().is_ok_and(|port| port > 0));
-    if !ready_is_known {
+    if !ready_is_valid {
         return Err(format!(
             "invalid `ready` value `{}`: expected connect:PORT, line:TEXT or an empty string",
-            one_line(&plan.ready, WORD_BYTES)
+            one_line(&plan.ready, MAX_NAME_BYTES)
         ));
     }
     Ok(())
@@ -187,19 +187,19 @@ fn check_readings(readings: &[ToolReading]) -> Result<(), String> {
     if readings.is_empty() {
         return Err("the plugin returned neither readings nor an error".to_owned());
     }
-    if readings.len() > MOST_READINGS {
+    if readings.len() > MAX_READINGS {
         return Err(format!(
-            "the plugin returned {} readings, which exceeds the limit of {MOST_READINGS}",
+            "the plugin returned {} readings, which exceeds the limit of {MAX_READINGS}",
             readings.len()
         ));
     }
     for reading in readings {
-        let words = reading
+        let texts = reading
             .labels
             .iter()
             .flat_map(|label| [&label.key, &label.value])
             .chain([&reading.name, &reading.unit]);
-        if reading.name.is_empty() || words.clone().any(|word| word.len() > WORD_BYTES) {
+        if reading.name.is_empty() || texts.clone().any(|text| text.len() > MAX_NAME_BYTES) {
             return Err(
                 "the plugin returned a reading with an empty name, or with a name, unit or label that is too long"
                     .to_owned(),
@@ -209,7 +209,7 @@ fn check_readings(readings: &[ToolReading]) -> Result<(), String> {
             return Err(format!(
                 "the plugin returned the invalid value {} for {}",
                 reading.value,
-                one_line(&reading.name, WORD_BYTES)
+                one_line(&reading.name, MAX_NAME_BYTES)
             ));
         }
     }

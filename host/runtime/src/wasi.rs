@@ -16,12 +16,12 @@ use wasmtime_wasi::{
 use crate::guest::Guest;
 
 mod clock;
-mod io_at_once;
-mod printed;
+mod nonblocking_io;
+mod stdio;
 
 pub(crate) use self::{
     clock::Clock,
-    printed::{Printed, Tail},
+    stdio::{CapturedStream, Tail},
 };
 
 /// Seed for the random numbers of an instance. It is different for each instance of a run.
@@ -35,7 +35,7 @@ pub(crate) struct Seed {
 }
 
 impl Seed {
-    fn random(self) -> StdRng {
+    fn to_rng(self) -> StdRng {
         let mut key = [0; 32];
         let words = [self.run, self.phase, self.shard];
         for (bytes, word) in key.chunks_exact_mut(8).zip(words) {
@@ -47,23 +47,27 @@ impl Seed {
 
 /// With a seed, runs are reproducible: the seed determines the random numbers, and the wall clock is fixed at the Unix
 /// epoch. Without a seed, random numbers and time are real.
-pub(crate) fn context(seed: Option<Seed>, stdout: Printed, stderr: Printed) -> WasiCtx {
+pub(crate) fn context(
+    seed: Option<Seed>,
+    stdout: CapturedStream,
+    stderr: CapturedStream,
+) -> WasiCtx {
     let mut builder = WasiCtxBuilder::new();
     builder.stdout(stdout).stderr(stderr);
     if let Some(seed) = seed {
-        let mut random = seed.random();
+        let mut rng = seed.to_rng();
         builder
-            .wall_clock(Year1970)
-            .insecure_random_seed(random.random())
-            .insecure_random(StdRng::from_rng(&mut random))
-            .secure_random(random);
+            .wall_clock(FixedWallClock)
+            .insecure_random_seed(rng.random())
+            .insecure_random(StdRng::from_rng(&mut rng))
+            .secure_random(rng);
     }
     builder.build()
 }
 
-struct Year1970;
+struct FixedWallClock;
 
-impl HostWallClock for Year1970 {
+impl HostWallClock for FixedWallClock {
     fn resolution(&self) -> Duration {
         Duration::from_secs(1)
     }
@@ -83,40 +87,40 @@ impl WasiView for Guest {
 }
 
 /// Gives wasmtime access to the instance's table of handles (streams, errors and pollables).
-struct Handles;
+struct HasResourceTable;
 
-impl HasData for Handles {
+impl HasData for HasResourceTable {
     type Data<'a> = &'a mut ResourceTable;
 }
 
 /// WASI for generators and tools, and for `describe` of every plugin: calls never block.
 pub(crate) fn add_to_sync_linker(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
-    add_all_that_never_waits(linker)?;
+    add_nonblocking_interfaces(linker)?;
     clocks::monotonic_clock::add_to_linker::<Guest, HasSelf<Guest>>(linker, |guest| guest)?;
-    io_at_once::add_to_linker(linker)
+    nonblocking_io::add_to_linker(linker)
 }
 
 /// WASI for benchmarks: calls may wait, and runs are reproducible.
 pub(crate) fn add_to_benchmark_linker(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
-    add_all_that_never_waits(linker)?;
+    add_nonblocking_interfaces(linker)?;
     clocks::monotonic_clock::add_to_linker::<Guest, HasSelf<Guest>>(linker, |guest| guest)?;
     add_io(linker)
 }
 
 /// WASI for exporters: calls may wait, and the time is real.
 pub(crate) fn add_to_exporter_linker(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
-    add_all_that_never_waits(linker)?;
+    add_nonblocking_interfaces(linker)?;
     clocks::monotonic_clock::add_to_linker::<Guest, WasiClocks>(linker, Guest::clocks)?;
     add_io(linker)
 }
 
 fn add_io(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
-    io::poll::add_to_linker::<Guest, Handles>(linker, |guest| &mut guest.table)?;
-    io::streams::add_to_linker::<Guest, Handles>(linker, |guest| &mut guest.table)
+    io::poll::add_to_linker::<Guest, HasResourceTable>(linker, |guest| &mut guest.table)?;
+    io::streams::add_to_linker::<Guest, HasResourceTable>(linker, |guest| &mut guest.table)
 }
 
-fn add_all_that_never_waits(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
-    io::error::add_to_linker::<Guest, Handles>(linker, |guest| &mut guest.table)?;
+fn add_nonblocking_interfaces(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
+    io::error::add_to_linker::<Guest, HasResourceTable>(linker, |guest| &mut guest.table)?;
     clocks::wall_clock::add_to_linker::<Guest, WasiClocks>(linker, Guest::clocks)?;
     random::random::add_to_linker::<Guest, WasiRandom>(linker, |guest| guest.wasi.random())?;
     random::insecure::add_to_linker::<Guest, WasiRandom>(linker, |guest| guest.wasi.random())?;

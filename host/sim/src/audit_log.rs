@@ -15,12 +15,12 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use crate::{
-    answer::Answer,
     body::Body,
     cbor,
-    handle::verb_of,
+    handle::request_verb,
     names::new_uid,
     protobuf,
+    response::ApiResponse,
     route::{Params, Route, route},
 };
 
@@ -28,12 +28,12 @@ use crate::{
 pub(crate) struct AuditLog(Mutex<File>);
 
 /// A request whose response is still being streamed. Dropping it writes the `ResponseComplete` event.
-pub(crate) struct OpenRequest {
+pub(crate) struct AuditGuard {
     log: Arc<AuditLog>,
     event: Value,
 }
 
-impl Drop for OpenRequest {
+impl Drop for AuditGuard {
     fn drop(&mut self) {
         self.log.write(&mut self.event, "ResponseComplete");
     }
@@ -49,20 +49,20 @@ impl AuditLog {
     }
 
     /// Logs a request and its response. The `ResponseComplete` event of a watch is written when the watch ends.
-    pub(crate) fn add(
+    pub(crate) fn record(
         self: &Arc<Self>,
         head: &Parts,
-        sent: &[u8],
+        request_body: &[u8],
         started: Instant,
-        answer: &mut Answer,
+        response: &mut ApiResponse,
     ) {
-        let took = SignedDuration::try_from(started.elapsed()).unwrap_or_default();
-        let received = Timestamp::now() - took;
-        let mut event = event(head, sent, received, answer.code.as_u16());
-        if let Body::Stream(stream) = &mut answer.body {
+        let elapsed = SignedDuration::try_from(started.elapsed()).unwrap_or_default();
+        let received = Timestamp::now() - elapsed;
+        let mut event = new_event(head, request_body, received, response.code.as_u16());
+        if let Body::Stream(stream) = &mut response.body {
             self.write(&mut event, "ResponseStarted");
             let log = Arc::clone(self);
-            stream.in_audit_log = Some(OpenRequest { log, event });
+            stream.audit_guard = Some(AuditGuard { log, event });
         } else {
             self.write(&mut event, "ResponseComplete");
         }
@@ -70,14 +70,14 @@ impl AuditLog {
 
     fn write(&self, event: &mut Value, stage: &str) {
         event["stage"] = json!(stage);
-        event["stageTimestamp"] = json!(text(Timestamp::now()));
+        event["stageTimestamp"] = json!(format_micro_time(Timestamp::now()));
         if let Err(error) = self.0.lock().write_all(format!("{event}\n").as_bytes()) {
             tracing::warn!(%error, "the simulator cannot write its audit log");
         }
     }
 }
 
-fn event(head: &Parts, sent: &[u8], received: Timestamp, code: u16) -> Value {
+fn new_event(head: &Parts, request_body: &[u8], received: Timestamp, code: u16) -> Value {
     let mut event = json!({
         "kind": "Event",
         "apiVersion": "audit.k8s.io/v1",
@@ -87,44 +87,44 @@ fn event(head: &Parts, sent: &[u8], received: Timestamp, code: u16) -> Value {
         "requestURI": head.uri.path_and_query().map_or("/", |uri| uri.as_str()),
         "user": {"username": "kubernetes-admin", "groups": ["system:masters", "system:authenticated"]},
         "responseStatus": {"metadata": {}, "code": code},
-        "requestReceivedTimestamp": text(received),
+        "requestReceivedTimestamp": format_micro_time(received),
     });
     let user = head.headers.get("impersonate-user");
     if let Some(user) = user.and_then(|user| user.to_str().ok()) {
         event["impersonatedUser"] = json!({"username": user});
     }
-    if let Route::Resource(asked) = route(head.uri.path()) {
+    if let Route::Resource(resource_path) = route(head.uri.path()) {
         let params = Params::parse(head.uri.query().unwrap_or_default()).unwrap_or_default();
-        if let Some(verb) = verb_of(&head.method, &asked, &params) {
+        if let Some(verb) = request_verb(&head.method, &resource_path, &params) {
             event["verb"] = json!(verb);
         }
         event["objectRef"] = json!({
-            "resource": asked.resource,
-            "namespace": asked.namespace,
-            "name": asked.name,
-            "subresource": asked.subresource,
-            "apiGroup": asked.group,
-            "apiVersion": asked.version,
+            "resource": resource_path.resource,
+            "namespace": resource_path.namespace,
+            "name": resource_path.name,
+            "subresource": resource_path.subresource,
+            "apiGroup": resource_path.group,
+            "apiVersion": resource_path.version,
         });
     }
-    if let Some(object) = object(sent) {
+    if let Some(object) = decode_body(request_body) {
         event["requestObject"] = object;
     }
     event
 }
 
 /// Decodes a request body to JSON; `None` if it is not in a format that the API supports.
-fn object(sent: &[u8]) -> Option<Value> {
-    let json = || serde_json::from_slice(sent).ok();
-    let yaml = || serde_yaml::from_slice(sent).ok();
-    match sent {
+fn decode_body(body: &[u8]) -> Option<Value> {
+    let json = || serde_json::from_slice(body).ok();
+    let yaml = || serde_yaml::from_slice(body).ok();
+    match body {
         [] => None,
-        [b'k', b'8', b's', 0, ..] => protobuf::decode(sent).ok(),
-        [0xd9, 0xd9, 0xf7, ..] => cbor::decode(sent).ok(),
+        [b'k', b'8', b's', 0, ..] => protobuf::decode(body).ok(),
+        [0xd9, 0xd9, 0xf7, ..] => cbor::decode(body).ok(),
         _ => json().or_else(yaml),
     }
 }
 
-fn text(at: Timestamp) -> String {
-    at.strftime("%Y-%m-%dT%H:%M:%S%.6fZ").to_string()
+fn format_micro_time(timestamp: Timestamp) -> String {
+    timestamp.strftime("%Y-%m-%dT%H:%M:%S%.6fZ").to_string()
 }

@@ -91,7 +91,7 @@ impl Credentials {
 
         let credentials = Self {
             ca_pem: ca_cert.pem(),
-            token: token(&client_key),
+            token: derive_token(&client_key),
             client_cert_pem: client_cert.pem(),
             client_key_pem: client_key.serialize_pem(),
         };
@@ -99,21 +99,22 @@ impl Credentials {
     }
 
     /// Authenticates a request; `None` if its credentials are invalid.
-    pub(crate) fn identify(
+    pub(crate) fn authenticate(
         &self,
         headers: &HeaderMap,
-        client_certificate: bool,
+        has_client_certificate: bool,
     ) -> Option<Identity> {
         let Some(value) = headers.get(AUTHORIZATION) else {
-            return Some(if client_certificate {
+            return Some(if has_client_certificate {
                 Identity::Admin
             } else {
                 Identity::Anonymous
             });
         };
         let (scheme, token) = value.as_bytes().split_at_checked(7)?;
-        let is_ours = scheme.eq_ignore_ascii_case(b"bearer ") && same(token, self.token.as_bytes());
-        is_ours.then_some(Identity::Admin)
+        let is_valid = scheme.eq_ignore_ascii_case(b"bearer ")
+            && constant_time_eq(token, self.token.as_bytes());
+        is_valid.then_some(Identity::Admin)
     }
 }
 
@@ -124,7 +125,7 @@ fn common_name(name: &str) -> DistinguishedName {
 }
 
 /// A token that cannot be guessed, because it is derived from a new private key.
-fn token(key: &KeyPair) -> String {
+fn derive_token(key: &KeyPair) -> String {
     let mut words = [1u64, 2, 3, 4];
     for (i, byte) in key.serialized_der().iter().enumerate() {
         if let Some(word) = words.get_mut(i % 4) {
@@ -137,7 +138,7 @@ fn token(key: &KeyPair) -> String {
 }
 
 /// Compares in constant time, so that the position of the first difference cannot be measured.
-fn same(a: &[u8], b: &[u8]) -> bool {
+fn constant_time_eq(a: &[u8], b: &[u8]) -> bool {
     a.len() == b.len()
         && a.iter()
             .zip(b)

@@ -11,22 +11,22 @@ use std::{
 use bytes::Bytes;
 use hyper::body::{Body as HttpBody, Frame, SizeHint};
 
-use crate::{audit_log::OpenRequest, server::ConnectionState};
+use crate::{audit_log::AuditGuard, server::ConnectionState};
 
 /// Delay between sending the first half of a body and aborting it. Data that has not been sent by then is lost.
-const CUT_AFTER: Duration = Duration::from_millis(5);
+const ABORT_DELAY: Duration = Duration::from_millis(5);
 
 pub(crate) enum Body {
     Whole(Bytes),
     Parts {
         parts: std::vec::IntoIter<Bytes>,
-        left_bytes: u64,
+        remaining_bytes: u64,
     },
     Stream(Stream),
-    Broken {
-        first: Bytes,
+    Aborted {
+        first_half: Bytes,
         total_bytes: u64,
-        end: BrokenEnd,
+        mode: AbortMode,
         timer: Option<Pin<Box<tokio::time::Sleep>>>,
     },
 }
@@ -34,7 +34,7 @@ pub(crate) enum Body {
 /// Chunks that are produced one after another. `None` ends the body.
 pub(crate) struct Stream {
     next: NextChunk,
-    pub(crate) in_audit_log: Option<OpenRequest>,
+    pub(crate) audit_guard: Option<AuditGuard>,
 }
 
 type NextChunk = Pin<Box<dyn Future<Output = Option<(Bytes, Box<dyn ChunkSource>)>> + Send>>;
@@ -46,7 +46,7 @@ pub(crate) trait ChunkSource: Send {
 }
 
 /// How fault injection aborts a body.
-pub(crate) enum BrokenEnd {
+pub(crate) enum AbortMode {
     /// Only this stream is aborted.
     Truncate,
     /// The whole connection is reset.
@@ -56,21 +56,21 @@ pub(crate) enum BrokenEnd {
 /// The error that ends a truncated body.
 #[derive(Debug, thiserror::Error)]
 #[error("the simulator truncated the response (injected fault)")]
-pub(crate) struct CutShort;
+pub(crate) struct TruncatedError;
 
 impl Body {
     pub(crate) fn parts(parts: Vec<Bytes>) -> Self {
-        let left_bytes = parts.iter().map(|p| p.len() as u64).sum();
+        let remaining_bytes = parts.iter().map(|p| p.len() as u64).sum();
         Self::Parts {
             parts: parts.into_iter(),
-            left_bytes,
+            remaining_bytes,
         }
     }
 
     pub(crate) fn stream(source: Box<dyn ChunkSource>) -> Self {
         Self::Stream(Stream {
             next: source.next(),
-            in_audit_log: None,
+            audit_guard: None,
         })
     }
 
@@ -78,9 +78,12 @@ impl Body {
     pub(crate) fn len(&self) -> Option<u64> {
         match self {
             Self::Whole(bytes) => Some(bytes.len() as u64),
-            Self::Parts { left_bytes, .. } => Some(*left_bytes),
+            Self::Parts {
+                remaining_bytes: left_bytes,
+                ..
+            } => Some(*left_bytes),
             Self::Stream(_) => None,
-            Self::Broken { total_bytes, .. } => Some(*total_bytes),
+            Self::Aborted { total_bytes, .. } => Some(*total_bytes),
         }
     }
 
@@ -89,26 +92,26 @@ impl Body {
         match self {
             Self::Whole(bytes) => vec![bytes],
             Self::Parts { parts, .. } => parts.collect(),
-            Self::Stream(_) | Self::Broken { .. } => Vec::new(),
+            Self::Stream(_) | Self::Aborted { .. } => Vec::new(),
         }
     }
 
     /// Sends only the first half of the body, then aborts it as `mode` specifies.
-    pub(crate) fn broken(self, end: BrokenEnd) -> Self {
+    pub(crate) fn abort_halfway(self, mode: AbortMode) -> Self {
         let Some(total_bytes) = self.len() else {
-            return Self::Broken {
-                first: Bytes::new(),
+            return Self::Aborted {
+                first_half: Bytes::new(),
                 total_bytes: 1,
-                end,
+                mode,
                 timer: None,
             };
         };
         let bytes = Bytes::from(self.into_parts().concat());
         let half = bytes.len() / 2;
-        Self::Broken {
-            first: bytes.slice(..half),
+        Self::Aborted {
+            first_half: bytes.slice(..half),
             total_bytes,
-            end,
+            mode,
             timer: None,
         }
     }
@@ -116,12 +119,12 @@ impl Body {
 
 impl HttpBody for Body {
     type Data = Bytes;
-    type Error = CutShort;
+    type Error = TruncatedError;
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, CutShort>>> {
+    ) -> Poll<Option<Result<Frame<Bytes>, TruncatedError>>> {
         match &mut *self {
             Self::Whole(bytes) => {
                 if bytes.is_empty() {
@@ -129,7 +132,10 @@ impl HttpBody for Body {
                 }
                 Poll::Ready(Some(Ok(Frame::data(std::mem::take(bytes)))))
             }
-            Self::Parts { parts, left_bytes } => match parts.next() {
+            Self::Parts {
+                parts,
+                remaining_bytes: left_bytes,
+            } => match parts.next() {
                 Some(part) => {
                     *left_bytes -= part.len() as u64;
                     Poll::Ready(Some(Ok(Frame::data(part))))
@@ -147,19 +153,22 @@ impl HttpBody for Body {
                     Poll::Ready(Some(Ok(Frame::data(chunk))))
                 }
             },
-            Self::Broken {
-                first, end, timer, ..
+            Self::Aborted {
+                first_half: first,
+                mode: end,
+                timer,
+                ..
             } => {
                 if !first.is_empty() {
                     return Poll::Ready(Some(Ok(Frame::data(std::mem::take(first)))));
                 }
-                let timer = timer.get_or_insert_with(|| Box::pin(tokio::time::sleep(CUT_AFTER)));
+                let timer = timer.get_or_insert_with(|| Box::pin(tokio::time::sleep(ABORT_DELAY)));
                 if timer.as_mut().poll(cx).is_pending() {
                     return Poll::Pending;
                 }
                 match end {
-                    BrokenEnd::Truncate => Poll::Ready(Some(Err(CutShort))),
-                    BrokenEnd::Reset(connection) => {
+                    AbortMode::Truncate => Poll::Ready(Some(Err(TruncatedError))),
+                    AbortMode::Reset(connection) => {
                         connection.reset();
                         // Wait forever: the reset closes the connection, which drops this body.
                         Poll::Pending
@@ -172,8 +181,11 @@ impl HttpBody for Body {
     fn is_end_stream(&self) -> bool {
         match self {
             Self::Whole(bytes) => bytes.is_empty(),
-            Self::Parts { left_bytes, .. } => *left_bytes == 0,
-            Self::Stream(_) | Self::Broken { .. } => false,
+            Self::Parts {
+                remaining_bytes: left_bytes,
+                ..
+            } => *left_bytes == 0,
+            Self::Stream(_) | Self::Aborted { .. } => false,
         }
     }
 

@@ -11,12 +11,15 @@ pub(crate) const SEQUENCE: &str = "application/cbor-seq";
 const SELF_DESCRIBED: u64 = 55_799;
 
 pub(crate) fn encode(value: &Value) -> Vec<u8> {
-    write(&object(value))
+    write(&tagged_object(value))
 }
 
 /// Encodes a watch event. Both the event and its object are tagged.
 pub(crate) fn encode_event(kind: &str, value: &Value) -> Vec<u8> {
-    let members = vec![(text("type"), text(kind)), (text("object"), object(value))];
+    let members = vec![
+        (byte_string("type"), byte_string(kind)),
+        (byte_string("object"), tagged_object(value)),
+    ];
     write(&Cbor::Tag(SELF_DESCRIBED, Box::new(Cbor::Map(members))))
 }
 
@@ -32,12 +35,12 @@ fn write(value: &Cbor) -> Vec<u8> {
     out.into_inner()
 }
 
-fn object(value: &Value) -> Cbor {
+fn tagged_object(value: &Value) -> Cbor {
     Cbor::Tag(SELF_DESCRIBED, Box::new(to_cbor(value)))
 }
 
 /// Kubernetes encodes strings as byte strings, because Go strings need not be valid UTF-8.
-fn text(string: &str) -> Cbor {
+fn byte_string(string: &str) -> Cbor {
     Cbor::Bytes(string.as_bytes().to_vec())
 }
 
@@ -50,10 +53,12 @@ fn to_cbor(value: &Value) -> Cbor {
             (None, Some(number)) => Cbor::Integer(number.into()),
             (None, None) => Cbor::Float(number.as_f64().unwrap_or_default()),
         },
-        Value::String(value) => text(value),
+        Value::String(value) => byte_string(value),
         Value::Array(items) => Cbor::Array(items.iter().map(to_cbor).collect()),
         Value::Object(map) => {
-            let members = map.iter().map(|(key, value)| (text(key), to_cbor(value)));
+            let members = map
+                .iter()
+                .map(|(key, value)| (byte_string(key), to_cbor(value)));
             Cbor::Map(members.collect())
         }
     }
@@ -99,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_object_is_written_as_go_writes_it() {
+    fn encoding_matches_go_and_round_trips() {
         let value = json!({"kind": "A", "n": -1, "list": [true, null]});
         let bytes = encode(&value);
         assert_eq!(

@@ -134,17 +134,17 @@ pub enum SeedError {
     )]
     UnknownKey(String),
     #[error("invalid entry {0:?} in the simulator's seed: expected key=value")]
-    NotAPair(String),
+    InvalidEntry(String),
     #[error(
         "invalid value {key}={value} in the simulator's seed: expected an integer from 0 to {max}"
     )]
-    BadCount {
+    InvalidCount {
         key: String,
         value: String,
         max: u32,
     },
     #[error("invalid value {key}={value} in the simulator's seed: expected true or false")]
-    BadSwitch { key: String, value: String },
+    InvalidBool { key: String, value: String },
 }
 
 /// Maximum value of each key. More objects would fit neither in memory nor in the digits of their names.
@@ -158,7 +158,7 @@ impl FromStr for Seed {
         for term in text.split(',').map(str::trim).filter(|t| !t.is_empty()) {
             let (key, value) = term
                 .split_once('=')
-                .ok_or_else(|| SeedError::NotAPair(term.to_owned()))?;
+                .ok_or_else(|| SeedError::InvalidEntry(term.to_owned()))?;
             let slot = match key.trim() {
                 "nodes" => &mut seed.nodes,
                 "namespaces" => &mut seed.namespaces,
@@ -167,7 +167,7 @@ impl FromStr for Seed {
                 "secrets" => &mut seed.secrets,
                 "services" => &mut seed.services,
                 "kubevirt" => {
-                    seed.kubevirt = value.trim().parse().map_err(|_| SeedError::BadSwitch {
+                    seed.kubevirt = value.trim().parse().map_err(|_| SeedError::InvalidBool {
                         key: key.trim().to_owned(),
                         value: value.to_owned(),
                     })?;
@@ -180,7 +180,7 @@ impl FromStr for Seed {
                 .parse()
                 .ok()
                 .filter(|n| *n <= MAX_COUNT)
-                .ok_or_else(|| SeedError::BadCount {
+                .ok_or_else(|| SeedError::InvalidCount {
                     key: key.trim().to_owned(),
                     value: value.to_owned(),
                     max: MAX_COUNT,

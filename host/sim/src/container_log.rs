@@ -6,15 +6,15 @@ use std::sync::Arc;
 pub(crate) struct ContainerLog {
     pub(crate) text: bytes::Bytes,
     /// The byte offset of each line.
-    pub(crate) starts: Arc<[usize]>,
+    pub(crate) line_offsets: Arc<[usize]>,
 }
 
 impl ContainerLog {
     pub(crate) fn new(lines: usize) -> Self {
         let mut text = Vec::new();
-        let mut starts = Vec::with_capacity(lines);
+        let mut line_offsets = Vec::with_capacity(lines);
         for i in 0..lines {
-            starts.push(text.len());
+            line_offsets.push(text.len());
             let item = i % 97;
             let line = format!(
                 "level=info line={i} msg=\"request served\" path=/items/{item} status=200\n"
@@ -23,7 +23,7 @@ impl ContainerLog {
         }
         Self {
             text: text.into(),
-            starts: starts.into(),
+            line_offsets: line_offsets.into(),
         }
     }
 }

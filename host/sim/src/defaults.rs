@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use crate::{
     faults::mix,
-    json::{as_object, entries_of, items_of, text_of},
+    json::{array_items, ensure_object, object_entries, str_or_empty},
     names::new_uid,
     registry::Resource,
     time::now_rfc3339,
@@ -14,19 +14,19 @@ use crate::{
 /// Fills in the default values. Objects of unknown kinds are not changed.
 pub(crate) fn apply(resource: &Resource, value: &mut Value) {
     match (resource.group.as_str(), resource.plural.as_str()) {
-        ("", "pods") => pod(value),
+        ("", "pods") => default_pod(value),
         ("", "namespaces") => {
             let name = value["metadata"]["name"].clone();
             value["metadata"]["labels"]["kubernetes.io/metadata.name"] = name;
             fill(&mut value["spec"], json!({"finalizers": ["kubernetes"]}));
             fill(&mut value["status"], json!({"phase": "Active"}));
         }
-        ("", "services") => service(value),
-        ("", "secrets") => secret(value),
+        ("", "services") => default_service(value),
+        ("", "secrets") => default_secret(value),
         ("", "persistentvolumeclaims" | "persistentvolumes") => {
             fill(&mut value["status"], json!({"phase": "Pending"}));
         }
-        ("apps", "deployments") => workload(
+        ("apps", "deployments") => default_workload(
             value,
             json!({
                 "replicas": 1, "revisionHistoryLimit": 10, "progressDeadlineSeconds": 600,
@@ -34,9 +34,9 @@ pub(crate) fn apply(resource: &Resource, value: &mut Value) {
             }),
         ),
         ("apps", "replicasets" | "statefulsets") | ("", "replicationcontrollers") => {
-            workload(value, json!({"replicas": 1}));
+            default_workload(value, json!({"replicas": 1}));
         }
-        ("apps", "daemonsets") => workload(
+        ("apps", "daemonsets") => default_workload(
             value,
             json!({
                 "revisionHistoryLimit": 10,
@@ -44,22 +44,22 @@ pub(crate) fn apply(resource: &Resource, value: &mut Value) {
             }),
         ),
         ("batch", "jobs") => {
-            workload(
+            default_workload(
                 value,
                 json!({
                     "backoffLimit": 6, "completionMode": "NonIndexed", "completions": 1, "parallelism": 1,
                     "podReplacementPolicy": "TerminatingOrFailed", "suspend": false,
                 }),
             );
-            job_selector(value);
+            default_job_selector(value);
         }
-        ("apiextensions.k8s.io", _) => definition(value),
+        ("apiextensions.k8s.io", _) => default_crd(value),
         _ => {}
     }
 }
 
 pub(crate) fn fill(value: &mut Value, defaults: Value) {
-    let map = as_object(value);
+    let map = ensure_object(value);
     let Value::Object(defaults) = defaults else {
         return;
     };
@@ -71,28 +71,28 @@ pub(crate) fn fill(value: &mut Value, defaults: Value) {
     }
 }
 
-pub(crate) fn pod(value: &mut Value) {
-    pod_spec(&mut value["spec"]);
+pub(crate) fn default_pod(value: &mut Value) {
+    default_pod_spec(&mut value["spec"]);
     let qos_class = qos_class(&value["spec"]);
     let status = json!({"phase": "Pending", "qosClass": qos_class});
     fill(&mut value["status"], status);
 }
 
 fn qos_class(spec: &Value) -> &'static str {
-    let mut any = false;
-    let mut all = true;
-    for container in items_of(&spec["containers"]) {
+    let mut has_resources = false;
+    let mut is_guaranteed = true;
+    for container in array_items(&spec["containers"]) {
         let (requests, limits) = (
             &container["resources"]["requests"],
             &container["resources"]["limits"],
         );
-        any |= requests.is_object() || limits.is_object();
-        all &= ["cpu", "memory"].iter().all(|key| {
+        has_resources |= requests.is_object() || limits.is_object();
+        is_guaranteed &= ["cpu", "memory"].iter().all(|key| {
             let (request, limit) = (&requests[key], &limits[key]);
             !limit.is_null() && (request.is_null() || request == limit)
         });
     }
-    match (any, all) {
+    match (has_resources, is_guaranteed) {
         (false, _) => "BestEffort",
         (true, true) => "Guaranteed",
         (true, false) => "Burstable",
@@ -100,7 +100,7 @@ fn qos_class(spec: &Value) -> &'static str {
 }
 
 /// Makes a Job select its pods by its uid, unless it already has a selector.
-fn job_selector(job: &mut Value) {
+fn default_job_selector(job: &mut Value) {
     if job["spec"]["manualSelector"] == true || !job["spec"]["selector"].is_null() {
         return;
     }
@@ -117,15 +117,15 @@ fn job_selector(job: &mut Value) {
     }
 }
 
-fn workload(value: &mut Value, spec: Value) {
-    fill(&mut value["spec"], spec);
+fn default_workload(value: &mut Value, spec_defaults: Value) {
+    fill(&mut value["spec"], spec_defaults);
     let pod = &mut value["spec"]["template"]["spec"];
     if pod.is_object() {
-        pod_spec(pod);
+        default_pod_spec(pod);
     }
 }
 
-fn pod_spec(spec: &mut Value) {
+fn default_pod_spec(spec: &mut Value) {
     fill(
         spec,
         json!({
@@ -136,7 +136,7 @@ fn pod_spec(spec: &mut Value) {
     );
     for list in ["containers", "initContainers"] {
         for container in items_mut(spec, list) {
-            let name = text_of(&container["image"]).rsplit('/').next();
+            let name = str_or_empty(&container["image"]).rsplit('/').next();
             let is_tagged =
                 name.is_some_and(|name| name.contains(':') && !name.ends_with(":latest"));
             fill(
@@ -158,7 +158,7 @@ fn items_mut<'a>(value: &'a mut Value, key: &str) -> impl Iterator<Item = &'a mu
     list.into_iter().flatten()
 }
 
-fn service(value: &mut Value) {
+fn default_service(value: &mut Value) {
     let spec = &mut value["spec"];
     fill(
         spec,
@@ -169,7 +169,7 @@ fn service(value: &mut Value) {
         fill(port, json!({"protocol": "TCP", "targetPort": target}));
     }
     if spec["type"] != "ExternalName" && spec.get("clusterIP").is_none() {
-        spec["clusterIP"] = json!(cluster_ip());
+        spec["clusterIP"] = json!(random_cluster_ip());
     }
     if let Some(ip) = spec.get("clusterIP").cloned() {
         fill(
@@ -181,7 +181,7 @@ fn service(value: &mut Value) {
 }
 
 /// A random address in 10.96.0.0/12.
-fn cluster_ip() -> String {
+fn random_cluster_ip() -> String {
     let n = new_uid()
         .bytes()
         .fold(7, |a, b| a * 31 % 65_521 + u64::from(b));
@@ -190,22 +190,24 @@ fn cluster_ip() -> String {
 }
 
 /// Moves the values from `stringData` to `data`, and sets the type.
-pub(crate) fn secret(value: &mut Value) {
+pub(crate) fn default_secret(value: &mut Value) {
     fill(value, json!({"type": "Opaque"}));
-    let plain = as_object(value).remove("stringData").unwrap_or_default();
-    for (key, text) in entries_of(&plain) {
-        let encoded = base64::engine::general_purpose::STANDARD.encode(text_of(text));
+    let plain = ensure_object(value)
+        .remove("stringData")
+        .unwrap_or_default();
+    for (key, text) in object_entries(&plain) {
+        let encoded = base64::engine::general_purpose::STANDARD.encode(str_or_empty(text));
         value["data"][key] = json!(encoded);
     }
 }
 
-pub(crate) fn definition(value: &mut Value) {
+pub(crate) fn default_crd(value: &mut Value) {
     let spec = &mut value["spec"];
     fill(spec, json!({"conversion": {"strategy": "None"}}));
-    let kind = text_of(&spec["names"]["kind"]).to_owned();
+    let kind = str_or_empty(&spec["names"]["kind"]).to_owned();
     let names = json!({"listKind": format!("{kind}List"), "singular": kind.to_lowercase()});
     fill(&mut spec["names"], names);
-    let stored: Vec<&Value> = items_of(&spec["versions"])
+    let stored_versions: Vec<&Value> = array_items(&spec["versions"])
         .filter(|version| version["storage"] == true)
         .map(|version| &version["name"])
         .collect();
@@ -213,7 +215,7 @@ pub(crate) fn definition(value: &mut Value) {
     let condition = |kind: &str, reason: &str, message: &str| json!({"type": kind, "status": "True", "reason": reason, "message": message, "lastTransitionTime": now});
     value["status"] = json!({
         "acceptedNames": spec["names"],
-        "storedVersions": stored,
+        "storedVersions": stored_versions,
         "conditions": [
             condition("NamesAccepted", "NoConflicts", "no conflicts found"),
             condition("Established", "InitialNamesAccepted", "the initial names have been accepted"),

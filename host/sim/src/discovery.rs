@@ -6,17 +6,17 @@ use http::{HeaderMap, StatusCode, header::ACCEPT};
 use serde_json::{Value, json};
 
 use crate::{
-    answer::{Answer, OBJECT_TYPES},
     body::Body,
-    handle::Shared,
+    handle::SharedState,
     names::hash,
     registry::{Registry, Resource},
+    response::{ApiResponse, OBJECT_TYPES},
     status::Status,
     version::Version,
 };
 
 /// Serves the health checks, which need no credentials and are exempt from fault injection.
-pub(crate) fn health(path: &str, query: &str) -> Option<Answer> {
+pub(crate) fn health(path: &str, query: &str) -> Option<ApiResponse> {
     let path = path.strip_suffix('/').unwrap_or(path);
     let mut segments = path.strip_prefix('/')?.split('/');
     let probe = segments.next()?;
@@ -28,32 +28,32 @@ pub(crate) fn health(path: &str, query: &str) -> Option<Answer> {
             if form_urlencoded::parse(query.as_bytes()).any(|(key, _)| key == "verbose") =>
         {
             let text = format!("[+]ping ok\n[+]etcd ok\n{probe} check passed\n");
-            Some(Answer::text(StatusCode::OK, text))
+            Some(ApiResponse::text(StatusCode::OK, text))
         }
-        (None | Some("ping" | "etcd"), None) => Some(Answer::text(StatusCode::OK, &b"ok"[..])),
+        (None | Some("ping" | "etcd"), None) => Some(ApiResponse::text(StatusCode::OK, &b"ok"[..])),
         _ => None,
     }
 }
 
 /// Serves a GET request for a non-resource path.
 pub(crate) fn serve(
-    shared: &Arc<Shared>,
+    shared: &Arc<SharedState>,
     path: &str,
     headers: &HeaderMap,
-) -> Result<Answer, Status> {
+) -> Result<ApiResponse, Status> {
     let (registry, release) = (shared.store.registry(), shared.store.version);
     let segments: Vec<&str> = path.split('/').filter(|s| !s.is_empty()).collect();
     Ok(match segments.as_slice() {
-        [] => Answer::json(&json!({"paths": paths(&registry)})),
-        ["version"] => Answer::json(&version(release)),
-        ["metrics"] => Answer::new(
+        [] => ApiResponse::json(&json!({"paths": paths(&registry)})),
+        ["version"] => ApiResponse::json(&version(release)),
+        ["metrics"] => ApiResponse::new(
             StatusCode::OK,
             "text/plain; version=0.0.4; charset=utf-8",
             Body::Whole(shared.metrics.render(&shared.store, shared.threads).into()),
         ),
         ["api"] if wants_aggregated(headers) => aggregated(&registry, true),
         ["apis"] if wants_aggregated(headers) => aggregated(&registry, false),
-        ["api"] => Answer::json(&json!({
+        ["api"] => ApiResponse::json(&json!({
             "kind": "APIVersions",
             "versions": ["v1"],
             "serverAddressByClientCIDRs": [{"clientCIDR": "0.0.0.0/0", "serverAddress": shared.url.split("//").nth(1).unwrap_or_default()}],
@@ -61,30 +61,32 @@ pub(crate) fn serve(
         ["apis"] => {
             let groups = groups(&registry);
             let groups: Vec<Value> = groups.iter().map(|g| group(&registry, g)).collect();
-            Answer::json(&json!({"kind": "APIGroupList", "apiVersion": "v1", "groups": groups}))
+            ApiResponse::json(
+                &json!({"kind": "APIGroupList", "apiVersion": "v1", "groups": groups}),
+            )
         }
         ["api", "v1"] => resources(&registry, "", "v1"),
         ["apis", name] if groups(&registry).contains(name) => {
             let mut value = group(&registry, name);
             value["kind"] = json!("APIGroup");
             value["apiVersion"] = json!("v1");
-            Answer::json(&value)
+            ApiResponse::json(&value)
         }
-        ["apis", name, version] if registry.of_version(name, version).next().is_some() => {
+        ["apis", name, version] if registry.in_group_version(name, version).next().is_some() => {
             resources(&registry, name, version)
         }
         ["openapi", "v2"] => openapi_v2(release, headers)?,
         ["openapi", "v3"] => openapi_v3_index(release, &registry),
         ["openapi", "v3", "api", version] => openapi_v3(release, &registry, "", version),
         ["openapi", "v3", "apis", group, version] => openapi_v3(release, &registry, group, version),
-        _ => return nothing_at(shared, path),
+        _ => return not_found(shared, path),
     })
 }
 
 /// The response to an unknown path: a Status within a built-in API group, plain text elsewhere.
-pub(crate) fn nothing_at(shared: &Shared, path: &str) -> Result<Answer, Status> {
+pub(crate) fn not_found(shared: &SharedState, path: &str) -> Result<ApiResponse, Status> {
     let mut segments = path.split('/').filter(|s| !s.is_empty());
-    let served = match (segments.next(), segments.next()) {
+    let is_built_in_group = match (segments.next(), segments.next()) {
         (Some("api"), Some(_)) => true,
         (Some("apis"), Some(group)) => {
             let registry = shared.store.registry();
@@ -93,10 +95,10 @@ pub(crate) fn nothing_at(shared: &Shared, path: &str) -> Result<Answer, Status> 
         }
         _ => false,
     };
-    if served {
-        Err(Status::nothing_there())
+    if is_built_in_group {
+        Err(Status::path_not_found())
     } else {
-        Ok(Answer::page_not_found())
+        Ok(ApiResponse::page_not_found())
     }
 }
 
@@ -181,7 +183,7 @@ fn verbs(resource: &Resource) -> Vec<&'static str> {
 
 /// Group, version and kind of a subresource, with its verbs.
 fn subresource<'a>(resource: &'a Resource, name: &str) -> ([&'a str; 3], &'static [&'static str]) {
-    let own = [
+    let parent_gvk = [
         resource.group.as_str(),
         resource.version.as_str(),
         resource.kind.as_str(),
@@ -190,9 +192,9 @@ fn subresource<'a>(resource: &'a Resource, name: &str) -> ([&'a str; 3], &'stati
         "scale" => (["autoscaling", "v1", "Scale"], &["get", "patch", "update"]),
         "binding" => (["", "v1", "Binding"], &["create"]),
         "eviction" => (["policy", "v1", "Eviction"], &["create"]),
-        "log" => (own, &["get"]),
-        "finalize" => (own, &["update"]),
-        _ => (own, &["get", "patch", "update"]),
+        "log" => (parent_gvk, &["get"]),
+        "finalize" => (parent_gvk, &["update"]),
+        _ => (parent_gvk, &["get", "patch", "update"]),
     }
 }
 
@@ -207,9 +209,9 @@ fn add_names(entry: &mut Value, resource: &Resource) {
     }
 }
 
-fn resources(registry: &Registry, group: &str, version: &str) -> Answer {
+fn resources(registry: &Registry, group: &str, version: &str) -> ApiResponse {
     let mut list = Vec::new();
-    for resource in registry.of_version(group, version) {
+    for resource in registry.in_group_version(group, version) {
         let mut entry = json!({
             "name": resource.plural, "singularName": resource.singular, "namespaced": resource.namespaced,
             "kind": resource.kind, "verbs": verbs(resource),
@@ -218,20 +220,21 @@ fn resources(registry: &Registry, group: &str, version: &str) -> Answer {
         // A group that has only subresources does not list their parent resources.
         list.extend((!resource.kind.is_empty()).then_some(entry));
         for name in &resource.subresources {
-            let ([of_group, of_version, kind], verbs) = subresource(resource, name);
+            let ([subresource_group, subresource_version, kind], verbs) =
+                subresource(resource, name);
             let mut entry = json!({
                 "name": format!("{}/{name}", resource.plural), "singularName": "", "namespaced": resource.namespaced,
                 "kind": kind, "verbs": verbs,
             });
-            if (of_group, of_version) != (group, version) {
-                entry["group"] = json!(of_group);
-                entry["version"] = json!(of_version);
+            if (subresource_group, subresource_version) != (group, version) {
+                entry["group"] = json!(subresource_group);
+                entry["version"] = json!(subresource_version);
             }
             list.push(entry);
         }
     }
     // As on the real server, only the list of the core group has no `apiVersion`.
-    Answer::json(&match group {
+    ApiResponse::json(&match group {
         "" => json!({"kind": "APIResourceList", "groupVersion": version, "resources": list}),
         group => json!({
             "kind": "APIResourceList", "apiVersion": "v1", "groupVersion": format!("{group}/{version}"),
@@ -257,7 +260,7 @@ fn wants_aggregated(headers: &HeaderMap) -> bool {
         })
 }
 
-fn aggregated(registry: &Registry, core: bool) -> Answer {
+fn aggregated(registry: &Registry, core: bool) -> ApiResponse {
     let names = if core { vec![""] } else { groups(registry) };
     let items: Vec<Value> = names
         .iter()
@@ -265,7 +268,7 @@ fn aggregated(registry: &Registry, core: bool) -> Answer {
             let versions: Vec<Value> = versions(registry, name)
                 .iter()
                 .map(|version| {
-                    let resources = registry.of_version(name, version);
+                    let resources = registry.in_group_version(name, version);
                     let resources: Vec<Value> = resources.map(|r| aggregated_resource(r)).collect();
                     json!({"version": version, "freshness": "Current", "resources": resources})
                 })
@@ -277,11 +280,11 @@ fn aggregated(registry: &Registry, core: bool) -> Answer {
             json!({"metadata": metadata, "versions": versions})
         })
         .collect();
-    let mut answer = Answer::json(&json!({
+    let mut response = ApiResponse::json(&json!({
         "kind": "APIGroupDiscoveryList", "apiVersion": "apidiscovery.k8s.io/v2", "metadata": {}, "items": items,
     }));
-    answer.content_type = AGGREGATED;
-    answer
+    response.content_type = AGGREGATED;
+    response
 }
 
 fn aggregated_resource(resource: &Resource) -> Value {
@@ -290,8 +293,8 @@ fn aggregated_resource(resource: &Resource) -> Value {
         .subresources
         .iter()
         .map(|name| {
-            let (of, verbs) = subresource(resource, name);
-            json!({"subresource": name, "responseKind": kind(of), "verbs": verbs})
+            let (gvk, verbs) = subresource(resource, name);
+            json!({"subresource": name, "responseKind": kind(gvk), "verbs": verbs})
         })
         .collect();
     let mut entry = json!({
@@ -309,7 +312,7 @@ fn aggregated_resource(resource: &Resource) -> Value {
 }
 
 /// An OpenAPI v2 document without schemas. Requests for protobuf are rejected.
-fn openapi_v2(release: Version, headers: &HeaderMap) -> Result<Answer, Status> {
+fn openapi_v2(release: Version, headers: &HeaderMap) -> Result<ApiResponse, Status> {
     let mut accept = headers.get_all(ACCEPT).iter().peekable();
     let is_json = |value: &http::HeaderValue| {
         let text = value.to_str().unwrap_or_default();
@@ -318,33 +321,33 @@ fn openapi_v2(release: Version, headers: &HeaderMap) -> Result<Answer, Status> {
     if accept.peek().is_some() && !accept.any(is_json) {
         return Err(Status::not_acceptable(OBJECT_TYPES));
     }
-    Ok(Answer::json(&json!({
+    Ok(ApiResponse::json(&json!({
         "swagger": "2.0", "info": {"title": "Kubernetes", "version": release.to_string()}, "paths": {}, "definitions": {},
     })))
 }
 
-fn openapi_v3_index(release: Version, registry: &Registry) -> Answer {
+fn openapi_v3_index(release: Version, registry: &Registry) -> ApiResponse {
     let mut paths = serde_json::Map::new();
     for group in [""].into_iter().chain(groups(registry)) {
         for version in versions(registry, group) {
             // Clients cache the document by this hash, so it must change with the document.
             let document = openapi_document(release, registry, group, version).to_string();
-            let (path, hash) = (path_of(group, version), hash(&document, 0));
+            let (path, hash) = (group_version_path(group, version), hash(&document, 0));
             let url = format!("/openapi/v3/{path}?hash={hash:016X}");
             paths.insert(path, json!({ "serverRelativeURL": url }));
         }
     }
-    Answer::json(&json!({ "paths": paths }))
+    ApiResponse::json(&json!({ "paths": paths }))
 }
 
-fn openapi_v3(release: Version, registry: &Registry, group: &str, version: &str) -> Answer {
-    if registry.of_version(group, version).next().is_none() {
-        return Answer::page_not_found();
+fn openapi_v3(release: Version, registry: &Registry, group: &str, version: &str) -> ApiResponse {
+    if registry.in_group_version(group, version).next().is_none() {
+        return ApiResponse::page_not_found();
     }
-    Answer::json(&openapi_document(release, registry, group, version))
+    ApiResponse::json(&openapi_document(release, registry, group, version))
 }
 
-fn path_of(group: &str, version: &str) -> String {
+fn group_version_path(group: &str, version: &str) -> String {
     match group {
         "" => format!("api/{version}"),
         group => format!("apis/{group}/{version}"),
@@ -357,7 +360,7 @@ fn openapi_document(release: Version, registry: &Registry, group: &str, version:
     let mut paths = serde_json::Map::new();
     let parameters = ["dryRun", "fieldManager", "fieldValidation", "force"]
         .map(|name| json!({"name": name, "in": "query", "schema": {"type": "string", "uniqueItems": true}}));
-    for resource in registry.of_version(group, version) {
+    for resource in registry.in_group_version(group, version) {
         let kind = json!({"group": group, "version": version, "kind": resource.kind});
         let operation = |action: &str| {
             json!({
@@ -372,14 +375,14 @@ fn openapi_document(release: Version, registry: &Registry, group: &str, version:
         } else {
             ""
         };
-        let all = format!(
+        let collection_path = format!(
             "/{}{namespace}/{}",
-            path_of(group, version),
+            group_version_path(group, version),
             resource.plural
         );
-        let one = json!({"put": operation("put"), "patch": operation("patch")});
-        paths.insert(format!("{all}/{{name}}"), one);
-        paths.insert(all, json!({"post": operation("post")}));
+        let object_operations = json!({"put": operation("put"), "patch": operation("patch")});
+        paths.insert(format!("{collection_path}/{{name}}"), object_operations);
+        paths.insert(collection_path, json!({"post": operation("post")}));
     }
     json!({
         "openapi": "3.0.0", "info": {"title": "Kubernetes", "version": release.to_string()}, "paths": paths,

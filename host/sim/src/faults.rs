@@ -43,17 +43,17 @@ pub struct Faults {
     /// A single period in which all responses are delayed.
     pub stall: Option<Stall>,
     /// Fraction of requests that are rejected with 429.
-    pub too_many_requests_share: f64,
+    pub too_many_requests_ratio: f64,
     /// `Retry-After` of these 429 responses, rounded up to whole seconds.
     pub retry_after: Duration,
     /// Fraction of requests that fail with 500, 503 or 504.
-    pub server_error_share: f64,
+    pub server_error_ratio: f64,
     /// Fraction of requests whose connection is reset.
-    pub reset_share: f64,
+    pub reset_ratio: f64,
     /// A GOAWAY is sent after this many requests on a connection; 0 = never.
     pub goaway_every: u64,
     /// Fraction of responses whose body is truncated halfway.
-    pub truncate_share: f64,
+    pub truncate_ratio: f64,
     /// Seed for all random choices.
     pub seed: u64,
 }
@@ -63,13 +63,13 @@ pub struct Faults {
 pub struct Capacity {
     pub per_second: f64,
     /// Maximum deviation of the service time from its mean, as a fraction of the mean.
-    pub noise_share: f64,
+    pub noise_ratio: f64,
 }
 
 /// A period in which no response is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stall {
-    pub length: Duration,
+    pub duration: Duration,
     /// Start of the period, counted from the first request.
     pub after: Duration,
 }
@@ -81,9 +81,9 @@ pub enum FaultsError {
     )]
     UnknownKey(String),
     #[error("the fault {0} is specified more than once")]
-    Twice(String),
+    Duplicate(String),
     #[error("invalid fault {key}={value}: expected the form {form}")]
-    BadValue {
+    InvalidValue {
         key: String,
         value: String,
         form: &'static str,
@@ -99,65 +99,70 @@ impl FromStr for Faults {
         for term in text.split(',').map(str::trim).filter(|t| !t.is_empty()) {
             let (key, value) = term.split_once('=').unwrap_or((term, ""));
             if seen.contains(&key) {
-                return Err(FaultsError::Twice(key.to_owned()));
+                return Err(FaultsError::Duplicate(key.to_owned()));
             }
             seen.push(key);
-            let bad = |form| FaultsError::BadValue {
+            let invalid = |form| FaultsError::InvalidValue {
                 key: key.to_owned(),
                 value: value.to_owned(),
                 form,
             };
             match key {
-                "latency" => faults.latency = duration(value).ok_or_else(|| bad("latency=5ms"))?,
-                "jitter" => faults.jitter = duration(value).ok_or_else(|| bad("jitter=2ms"))?,
+                "latency" => {
+                    faults.latency = parse_duration(value).ok_or_else(|| invalid("latency=5ms"))?
+                }
+                "jitter" => {
+                    faults.jitter = parse_duration(value).ok_or_else(|| invalid("jitter=2ms"))?
+                }
                 "capacity" => {
                     let (rate, noise) = value.split_once(':').unwrap_or((value, "0"));
                     let rate = rate.parse().ok();
                     let rate = rate.filter(|rate: &f64| rate.is_finite() && *rate > 0.0);
-                    let capacity = rate.zip(share(noise));
+                    let capacity = rate.zip(parse_ratio(noise));
                     let form =
                         "capacity=2000:0.1 with requests per second and a fraction from 0 to 1";
-                    let (per_second, noise_share) = capacity.ok_or_else(|| bad(form))?;
+                    let (per_second, noise_ratio) = capacity.ok_or_else(|| invalid(form))?;
                     faults.capacity = Some(Capacity {
                         per_second,
-                        noise_share,
+                        noise_ratio,
                     });
                 }
                 "stall" => {
-                    let stall = value.split_once('@').and_then(|(length, after)| {
+                    let stall = value.split_once('@').and_then(|(duration, after)| {
                         Some(Stall {
-                            length: duration(length)?,
-                            after: duration(after)?,
+                            duration: parse_duration(duration)?,
+                            after: parse_duration(after)?,
                         })
                     });
-                    faults.stall = Some(stall.ok_or_else(|| bad("stall=1s@3s"))?);
+                    faults.stall = Some(stall.ok_or_else(|| invalid("stall=1s@3s"))?);
                 }
                 "429" => {
-                    let (part, wait) = value.split_once(':').unwrap_or((value, "1s"));
+                    let (ratio, retry_after) = value.split_once(':').unwrap_or((value, "1s"));
                     let form = "429=0.1:1s with a fraction from 0 to 1";
-                    faults.too_many_requests_share = share(part).ok_or_else(|| bad(form))?;
-                    faults.retry_after = duration(wait).ok_or_else(|| bad(form))?;
+                    faults.too_many_requests_ratio =
+                        parse_ratio(ratio).ok_or_else(|| invalid(form))?;
+                    faults.retry_after =
+                        parse_duration(retry_after).ok_or_else(|| invalid(form))?;
                 }
                 "5xx" => {
-                    faults.server_error_share =
-                        share(value).ok_or_else(|| bad("5xx=0.01 with a fraction from 0 to 1"))?;
+                    faults.server_error_ratio = parse_ratio(value)
+                        .ok_or_else(|| invalid("5xx=0.01 with a fraction from 0 to 1"))?;
                 }
                 "reset" => {
-                    faults.reset_share = share(value)
-                        .ok_or_else(|| bad("reset=0.001 with a fraction from 0 to 1"))?;
+                    faults.reset_ratio = parse_ratio(value)
+                        .ok_or_else(|| invalid("reset=0.001 with a fraction from 0 to 1"))?;
                 }
                 "goaway" => {
-                    faults.goaway_every = value
-                        .parse()
-                        .ok()
-                        .filter(|n| *n > 0)
-                        .ok_or_else(|| bad("goaway=50 with a request count of at least 1"))?;
+                    faults.goaway_every =
+                        value.parse().ok().filter(|n| *n > 0).ok_or_else(|| {
+                            invalid("goaway=50 with a request count of at least 1")
+                        })?;
                 }
                 "truncate" => {
-                    faults.truncate_share = share(value)
-                        .ok_or_else(|| bad("truncate=0.01 with a fraction from 0 to 1"))?;
+                    faults.truncate_ratio = parse_ratio(value)
+                        .ok_or_else(|| invalid("truncate=0.01 with a fraction from 0 to 1"))?;
                 }
-                "seed" => faults.seed = value.parse().map_err(|_| bad("seed=7"))?,
+                "seed" => faults.seed = value.parse().map_err(|_| invalid("seed=7"))?,
                 other => return Err(FaultsError::UnknownKey(other.to_owned())),
             }
         }
@@ -165,13 +170,13 @@ impl FromStr for Faults {
     }
 }
 
-fn share(text: &str) -> Option<f64> {
+fn parse_ratio(text: &str) -> Option<f64> {
     text.parse()
         .ok()
-        .filter(|share: &f64| (0.0..=1.0).contains(share))
+        .filter(|ratio: &f64| (0.0..=1.0).contains(ratio))
 }
 
-fn duration(text: &str) -> Option<Duration> {
+fn parse_duration(text: &str) -> Option<Duration> {
     let term = go_duration::single_term(text)
         .filter(|term| matches!(term.unit, "ns" | "us" | "ms" | "s" | "m"))?;
     Duration::try_from_secs_f64(term.seconds()?).ok()
@@ -192,8 +197,8 @@ impl FaultControl {
     }
 
     /// Stalls all responses for `duration`, starting now.
-    pub fn stall(&self, length: Duration) {
-        let until = self.0.nanos(Instant::now() + length);
+    pub fn stall(&self, duration: Duration) {
+        let until = self.0.nanos_since_epoch(Instant::now() + duration);
         self.0.stalled_until_ns.fetch_max(until, Ordering::SeqCst);
         self.0.active.store(true, Ordering::SeqCst);
     }
@@ -208,14 +213,14 @@ pub(crate) struct FaultState {
     faults: RwLock<Faults>,
     requests: AtomicU64,
     /// Start and end of the configured stall; set by the first request.
-    window: RwLock<OnceLock<(Instant, Instant)>>,
+    stall_window: RwLock<OnceLock<(Instant, Instant)>>,
     stalled_until_ns: AtomicU64,
     /// When a server with limited capacity will have served all queued requests.
     free_at_ns: AtomicU64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Verdict {
+pub(crate) struct InjectedFaults {
     pub(crate) delay: Duration,
     pub(crate) fault: Option<Fault>,
 }
@@ -235,7 +240,7 @@ impl FaultState {
             active: AtomicBool::new(false),
             faults: RwLock::default(),
             requests: AtomicU64::new(0),
-            window: RwLock::default(),
+            stall_window: RwLock::default(),
             stalled_until_ns: AtomicU64::new(0),
             free_at_ns: AtomicU64::new(0),
         };
@@ -245,51 +250,51 @@ impl FaultState {
 
     fn set(&self, faults: Faults) {
         *self.faults.write() = faults;
-        *self.window.write() = OnceLock::new();
-        let quiet = Faults {
+        *self.stall_window.write() = OnceLock::new();
+        let no_faults = Faults {
             seed: faults.seed,
             retry_after: faults.retry_after,
             ..Faults::default()
         };
-        self.active.store(faults != quiet, Ordering::SeqCst);
+        self.active.store(faults != no_faults, Ordering::SeqCst);
     }
 
-    fn nanos(&self, at: Instant) -> u64 {
-        u64::try_from(at.saturating_duration_since(self.epoch).as_nanos()).unwrap_or(u64::MAX)
+    fn nanos_since_epoch(&self, instant: Instant) -> u64 {
+        u64::try_from(instant.saturating_duration_since(self.epoch).as_nanos()).unwrap_or(u64::MAX)
     }
 
     /// Selects the faults of the next request; `None` if no faults are configured.
-    pub(crate) fn next(&self) -> Option<Verdict> {
+    pub(crate) fn next(&self) -> Option<InjectedFaults> {
         if !self.active.load(Ordering::Relaxed) {
             return None;
         }
         let faults = *self.faults.read();
         if let Some(stall) = faults.stall {
-            self.window.read().get_or_init(|| {
+            self.stall_window.read().get_or_init(|| {
                 let start = Instant::now() + stall.after;
-                (start, start + stall.length)
+                (start, start + stall.duration)
             });
         }
         let index = self.requests.fetch_add(1, Ordering::Relaxed);
-        let mut verdict = verdict(&faults, index);
+        let mut injected = select_faults(&faults, index);
         if let Some(capacity) = faults.capacity {
-            verdict.delay += self.queue(capacity, faults.seed, index);
+            injected.delay += self.queue(capacity, faults.seed, index);
         }
-        Some(verdict)
+        Some(injected)
     }
 
     /// Queues a request behind all others, and returns the delay of its response.
     fn queue(&self, capacity: Capacity, seed: u64, index: u64) -> Duration {
-        let noise = capacity.noise_share * (2.0 * unit(mix(!seed ^ mix(index))) - 1.0);
+        let noise = capacity.noise_ratio * (2.0 * to_unit_interval(mix(!seed ^ mix(index))) - 1.0);
         let service_ns = (1e9 / capacity.per_second * (1.0 + noise)) as u64;
-        let now_ns = self.nanos(Instant::now());
-        let done = |free_at_ns: u64| free_at_ns.max(now_ns).saturating_add(service_ns);
+        let now_ns = self.nanos_since_epoch(Instant::now());
+        let finish_ns = |free_at_ns: u64| free_at_ns.max(now_ns).saturating_add(service_ns);
         let order = Ordering::Relaxed;
-        let before = self
+        let previous_free_at_ns = self
             .free_at_ns
-            .fetch_update(order, order, |free_at_ns| Some(done(free_at_ns)))
+            .fetch_update(order, order, |free_at_ns| Some(finish_ns(free_at_ns)))
             .unwrap_or(now_ns);
-        Duration::from_nanos(done(before) - now_ns)
+        Duration::from_nanos(finish_ns(previous_free_at_ns) - now_ns)
     }
 
     /// End of the current stall; `None` if the server is not stalled.
@@ -298,11 +303,11 @@ impl FaultState {
             return None;
         }
         let now = Instant::now();
-        let by_control = self.stalled_until_ns.load(Ordering::SeqCst);
-        if by_control > self.nanos(now) {
-            return Some(self.epoch + Duration::from_nanos(by_control));
+        let manual_stall_end_ns = self.stalled_until_ns.load(Ordering::SeqCst);
+        if manual_stall_end_ns > self.nanos_since_epoch(now) {
+            return Some(self.epoch + Duration::from_nanos(manual_stall_end_ns));
         }
-        self.window
+        self.stall_window
             .read()
             .get()
             .filter(|(start, end)| *start <= now && now < *end)
@@ -319,38 +324,38 @@ impl FaultState {
     }
 }
 
-fn verdict(faults: &Faults, index: u64) -> Verdict {
+fn select_faults(faults: &Faults, index: u64) -> InjectedFaults {
     let mut state = mix(faults.seed ^ mix(index));
-    let mut draw = || {
+    let mut next_random = || {
         state = mix(state);
-        unit(state)
+        to_unit_interval(state)
     };
-    let delay = faults.latency + faults.jitter.mul_f64(draw());
-    let fault = if draw() < faults.reset_share {
+    let delay = faults.latency + faults.jitter.mul_f64(next_random());
+    let fault = if next_random() < faults.reset_ratio {
         Some(Fault::Reset {
-            mid_body: draw() < 0.5,
+            mid_body: next_random() < 0.5,
         })
-    } else if draw() < faults.too_many_requests_share {
+    } else if next_random() < faults.too_many_requests_ratio {
         let wait = faults.retry_after;
         Some(Fault::TooManyRequests {
             retry_after_secs: wait.as_secs() + u64::from(wait.subsec_nanos() > 0),
         })
-    } else if draw() < faults.server_error_share {
-        Some(Fault::ServerError(match draw() {
+    } else if next_random() < faults.server_error_ratio {
+        Some(Fault::ServerError(match next_random() {
             u if u < 1.0 / 3.0 => 500,
             u if u < 2.0 / 3.0 => 503,
             _ => 504,
         }))
-    } else if draw() < faults.truncate_share {
+    } else if next_random() < faults.truncate_ratio {
         Some(Fault::Truncate)
     } else {
         None
     };
-    Verdict { delay, fault }
+    InjectedFaults { delay, fault }
 }
 
 /// Converts random bits to a number in [0, 1).
-fn unit(random: u64) -> f64 {
+fn to_unit_interval(random: u64) -> f64 {
     // An f64 has 53 significant bits, so all results are equally likely.
     #[allow(clippy::cast_precision_loss, reason = "53 bits are exact")]
     let unit = (random >> 11) as f64 / (1u64 << 53) as f64;

@@ -14,17 +14,17 @@ use http_body_util::{BodyExt, LengthLimitError, Limited};
 use hyper::body::Incoming;
 
 use crate::{
-    answer::{Accept, Answer},
     audit_log::AuditLog,
     auth::{Credentials, Identity},
-    body::{Body, BrokenEnd},
+    body::{AbortMode, Body},
     container_log::ContainerLog,
     discovery,
     faults::{Fault, FaultState},
     gzip::Gzip,
-    metrics::{Metrics, Sample},
+    metrics::{Metrics, RequestLabels},
     names::new_uid,
     registry::Resource,
+    response::{Accept, ApiResponse},
     route::{Params, ResourcePath, Route, route},
     server::ConnectionState,
     status::Status,
@@ -37,7 +37,7 @@ const MAX_BODY_BYTES: usize = 3 * 1024 * 1024;
 
 /// State shared by all requests.
 #[derive(Debug)]
-pub(crate) struct Shared {
+pub(crate) struct SharedState {
     pub(crate) store: Arc<Store>,
     pub(crate) faults: Arc<FaultState>,
     pub(crate) credentials: Credentials,
@@ -52,8 +52,8 @@ pub(crate) struct Shared {
 }
 
 /// A parsed request for a resource.
-pub(crate) struct Call<'a> {
-    pub(crate) shared: &'a Arc<Shared>,
+pub(crate) struct ApiCall<'a> {
+    pub(crate) shared: &'a Arc<SharedState>,
     pub(crate) resource: Arc<Resource>,
     /// Empty for cluster-scoped resources and lists of all namespaces.
     pub(crate) namespace: &'a str,
@@ -65,79 +65,88 @@ pub(crate) struct Call<'a> {
 }
 
 pub(crate) async fn handle(
-    shared: &Arc<Shared>,
+    shared: &Arc<SharedState>,
     connection: &Arc<ConnectionState>,
     request: Request<Incoming>,
 ) -> Response<Body> {
     let (head, body) = request.into_parts();
     let path = head.uri.path();
-    if let Some(answer) = discovery::health(path, head.uri.query().unwrap_or_default()) {
-        return respond(answer);
+    if let Some(response) = discovery::health(path, head.uri.query().unwrap_or_default()) {
+        return into_http_response(response);
     }
-    connection.count(shared.faults.goaway_every());
-    let verdict = shared.faults.next();
+    connection.record_request(shared.faults.goaway_every());
+    let injected = shared.faults.next();
     let started = Instant::now();
-    let mut sample = Sample::default();
-    let mut sent = Bytes::new();
-    let served = match verdict.and_then(|v| v.fault) {
+    let mut labels = RequestLabels::default();
+    let mut request_body = Bytes::new();
+    let result = match injected.and_then(|injected| injected.fault) {
         Some(Fault::Reset { mid_body: false }) => {
             connection.reset();
             // Wait forever: the reset closes the connection, which drops this future.
             std::future::pending().await
         }
         Some(Fault::TooManyRequests { retry_after_secs }) => {
-            shared.metrics.reject();
+            shared.metrics.record_rejection();
             Err(Status::too_many_requests(retry_after_secs))
         }
         Some(Fault::ServerError(code)) => Err(Status::injected(code)),
         Some(Fault::Reset { mid_body: true } | Fault::Truncate) | None => {
-            serve(shared, connection, &head, body, &mut sample, &mut sent).await
+            serve(
+                shared,
+                connection,
+                &head,
+                body,
+                &mut labels,
+                &mut request_body,
+            )
+            .await
         }
     };
-    let answer = served.unwrap_or_else(|status| Answer::refusal(&status, &head.headers));
-    let mut answer = shared.gzip.compress(&head.headers, answer).await;
-    if let Some(verdict) = verdict {
-        if !verdict.delay.is_zero() {
-            tokio::time::sleep(verdict.delay).await;
+    let api_response =
+        result.unwrap_or_else(|status| ApiResponse::from_status(&status, &head.headers));
+    let mut api_response = shared.gzip.compress(&head.headers, api_response).await;
+    if let Some(injected) = injected {
+        if !injected.delay.is_zero() {
+            tokio::time::sleep(injected.delay).await;
         }
         while let Some(until) = shared.faults.stalled_until() {
             tokio::time::sleep_until(until.into()).await;
         }
     }
     if let Some(log) = &shared.audit_log {
-        log.add(&head, &sent, started, &mut answer);
+        log.record(&head, &request_body, started, &mut api_response);
     }
     shared
         .metrics
-        .count(sample, answer.code.as_u16(), started.elapsed());
-    let mut response = respond(answer);
-    let end = match verdict.and_then(|v| v.fault) {
-        Some(Fault::Reset { mid_body: true }) => BrokenEnd::Reset(Arc::clone(connection)),
-        Some(Fault::Truncate) => BrokenEnd::Truncate,
+        .record_request(labels, api_response.code.as_u16(), started.elapsed());
+    let mut response = into_http_response(api_response);
+    let abort_mode = match injected.and_then(|injected| injected.fault) {
+        Some(Fault::Reset { mid_body: true }) => AbortMode::Reset(Arc::clone(connection)),
+        Some(Fault::Truncate) => AbortMode::Truncate,
         _ => return response,
     };
-    let whole = std::mem::replace(response.body_mut(), Body::Whole(Bytes::new()));
-    *response.body_mut() = whole.broken(end);
+    let full_body = std::mem::replace(response.body_mut(), Body::Whole(Bytes::new()));
+    *response.body_mut() = full_body.abort_halfway(abort_mode);
     response
 }
 
 async fn serve(
-    shared: &Arc<Shared>,
+    shared: &Arc<SharedState>,
     connection: &ConnectionState,
     head: &http::request::Parts,
     body: Incoming,
-    sample: &mut Sample,
-    sent: &mut Bytes,
-) -> Result<Answer, Status> {
+    labels: &mut RequestLabels,
+    request_body: &mut Bytes,
+) -> Result<ApiResponse, Status> {
     let path = head.uri.path();
-    let identity = shared.credentials.identify(
+    let identity = shared.credentials.authenticate(
         &head.headers,
-        connection.client_certificate.load(Ordering::Relaxed),
+        connection.has_client_certificate.load(Ordering::Relaxed),
     );
     let allowed = shared.open || identity.ok_or_else(Status::unauthorized)? == Identity::Admin;
     let params = Params::parse(head.uri.query().unwrap_or_default())?;
-    let asked = match route(path) {
-        Route::Resource(asked) => asked,
+    let resource_path = match route(path) {
+        Route::Resource(resource_path) => resource_path,
         Route::Other(_) if !allowed && path != "/version" && path != "/version/" => {
             return Err(Status::forbidden_path(
                 path,
@@ -147,38 +156,40 @@ async fn serve(
         }
         Route::Other(_) => {
             if head.method != Method::GET {
-                return Ok(Answer::page_not_found());
+                return Ok(ApiResponse::page_not_found());
             }
             return discovery::serve(shared, path, &head.headers);
         }
     };
-    let Some(resource) = shared
-        .store
-        .resource(&asked.group, &asked.version, &asked.resource)
-    else {
-        return discovery::nothing_at(shared, path);
+    let Some(resource) = shared.store.resource(
+        &resource_path.group,
+        &resource_path.version,
+        &resource_path.resource,
+    ) else {
+        return discovery::not_found(shared, path);
     };
-    let verb = verb_of(&head.method, &asked, &params).ok_or_else(Status::method_not_allowed)?;
-    *sample = Sample::of(verb, &resource, &asked, &head.headers);
+    let verb = request_verb(&head.method, &resource_path, &params)
+        .ok_or_else(Status::method_not_allowed)?;
+    *labels = RequestLabels::new(verb, &resource, &resource_path, &head.headers);
     if !allowed {
-        return Err(verbs::forbidden_anonymous(verb, &resource, &asked));
+        return Err(verbs::forbidden_anonymous(verb, &resource, &resource_path));
     }
-    if resource.namespaced != asked.namespace.is_some()
-        && (asked.namespace.is_some()
-            || asked.name.is_some()
+    if resource.namespaced != resource_path.namespace.is_some()
+        && (resource_path.namespace.is_some()
+            || resource_path.name.is_some()
             || !matches!(verb, "list" | "watch" | "create"))
     {
-        return discovery::nothing_at(shared, path);
+        return discovery::not_found(shared, path);
     }
     let has_protobuf = resource.has_protobuf();
-    let call = Call {
+    let call = ApiCall {
         shared,
         resource,
-        namespace: asked.namespace.as_deref().unwrap_or_default(),
-        name: asked.name.as_deref().unwrap_or_default(),
-        subresource: asked.subresource.as_deref().unwrap_or_default(),
+        namespace: resource_path.namespace.as_deref().unwrap_or_default(),
+        name: resource_path.name.as_deref().unwrap_or_default(),
+        subresource: resource_path.subresource.as_deref().unwrap_or_default(),
         params,
-        accept: if asked.subresource.as_deref() == Some("log") {
+        accept: if resource_path.subresource.as_deref() == Some("log") {
             Accept::default()
         } else {
             Accept::from_headers(&head.headers, has_protobuf)?
@@ -189,24 +200,24 @@ async fn serve(
         "get" | "list" | "watch" => Bytes::new(),
         _ => read_body(body).await?,
     };
-    sent.clone_from(&body);
+    request_body.clone_from(&body);
     verbs::run(verb, &call, &body)
 }
 
-pub(crate) fn verb_of(
+pub(crate) fn request_verb(
     method: &Method,
-    asked: &ResourcePath<'_>,
+    resource_path: &ResourcePath<'_>,
     params: &Params,
 ) -> Option<&'static str> {
-    let named = asked.name.is_some();
+    let named = resource_path.name.is_some();
     Some(match *method {
         Method::GET | Method::HEAD if named => "get",
         Method::GET | Method::HEAD if params.watch => "watch",
         Method::GET | Method::HEAD => "list",
-        Method::POST if !named || asked.subresource.is_some() => "create",
+        Method::POST if !named || resource_path.subresource.is_some() => "create",
         Method::PUT if named => "update",
         Method::PATCH if named => "patch",
-        Method::DELETE if named && asked.subresource.is_none() => "delete",
+        Method::DELETE if named && resource_path.subresource.is_none() => "delete",
         Method::DELETE if !named => "deletecollection",
         _ => return None,
     })
@@ -222,27 +233,32 @@ async fn read_body(body: Incoming) -> Result<Bytes, Status> {
     }
 }
 
-fn respond(answer: Answer) -> Response<Body> {
-    let length = answer.body.len();
-    let mut response = Response::new(answer.body);
-    *response.status_mut() = answer.code;
+fn into_http_response(api_response: ApiResponse) -> Response<Body> {
+    let length = api_response.body.len();
+    let mut response = Response::new(api_response.body);
+    *response.status_mut() = api_response.code;
     let headers = response.headers_mut();
     headers.reserve(8);
     if let Ok(id) = HeaderValue::from_str(&new_uid()) {
         headers.insert("audit-id", id);
     }
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-cache, private"));
-    if !answer.content_type.is_empty() {
-        headers.insert(CONTENT_TYPE, HeaderValue::from_static(answer.content_type));
+    if !api_response.content_type.is_empty() {
+        headers.insert(
+            CONTENT_TYPE,
+            HeaderValue::from_static(api_response.content_type),
+        );
     }
-    if answer.code == StatusCode::NOT_FOUND && answer.content_type == crate::answer::TEXT {
+    if api_response.code == StatusCode::NOT_FOUND
+        && api_response.content_type == crate::response::TEXT
+    {
         let nosniff = HeaderValue::from_static("nosniff");
         headers.insert("x-content-type-options", nosniff);
     }
-    if let Some(seconds) = answer.retry_after_secs {
+    if let Some(seconds) = api_response.retry_after_secs {
         headers.insert(RETRY_AFTER, HeaderValue::from(seconds));
     }
-    if answer.is_gzip {
+    if api_response.is_gzip {
         headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
         headers.insert(VARY, HeaderValue::from_static("Accept-Encoding"));
     }

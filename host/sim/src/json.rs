@@ -3,29 +3,29 @@
 
 use serde_json::{Map, Value, json};
 
-pub(crate) fn text_of(value: &Value) -> &str {
+pub(crate) fn str_or_empty(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-pub(crate) fn items_of(value: &Value) -> impl Iterator<Item = &Value> {
+pub(crate) fn array_items(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
 }
 
-pub(crate) fn entries_of(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
+pub(crate) fn object_entries(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
     value.as_object().into_iter().flatten()
 }
 
 pub(crate) fn has_items(value: &Value) -> bool {
-    items_of(value).next().is_some()
+    array_items(value).next().is_some()
 }
 
 /// The object under `key`; created if it is missing.
-pub(crate) fn object<'a>(value: &'a mut Value, key: &str) -> &'a mut Map<String, Value> {
-    let parent = as_object(value);
-    as_object(parent.entry(key).or_insert(Value::Null))
+pub(crate) fn object_field_mut<'a>(value: &'a mut Value, key: &str) -> &'a mut Map<String, Value> {
+    let parent = ensure_object(value);
+    ensure_object(parent.entry(key).or_insert(Value::Null))
 }
 
-pub(crate) fn as_object(value: &mut Value) -> &mut Map<String, Value> {
+pub(crate) fn ensure_object(value: &mut Value) -> &mut Map<String, Value> {
     if !value.is_object() {
         *value = json!({});
     }
@@ -36,7 +36,10 @@ pub(crate) fn as_object(value: &mut Value) -> &mut Map<String, Value> {
 }
 
 /// The array under `key`; created if it is missing.
-pub(crate) fn list<'a>(map: &'a mut Map<String, Value>, key: &str) -> &'a mut Vec<Value> {
+pub(crate) fn array_field_mut<'a>(
+    map: &'a mut Map<String, Value>,
+    key: &str,
+) -> &'a mut Vec<Value> {
     let list = map.entry(key).or_insert(Value::Null);
     if !list.is_array() {
         *list = json!([]);
@@ -50,6 +53,6 @@ pub(crate) fn list<'a>(map: &'a mut Map<String, Value>, key: &str) -> &'a mut Ve
 /// Sets fields of an object.
 pub(crate) fn assign(value: &mut Value, fields: Value) {
     if let Value::Object(fields) = fields {
-        as_object(value).extend(fields);
+        ensure_object(value).extend(fields);
     }
 }

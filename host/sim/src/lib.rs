@@ -12,7 +12,6 @@
 //! # Ok::<(), kperf_sim::SimError>(())
 //! ```
 
-mod answer;
 mod audit_log;
 mod auth;
 mod body;
@@ -26,13 +25,14 @@ mod gzip;
 mod handle;
 mod json;
 mod lifecycle;
-pub mod limit;
+pub mod limitations;
 mod metrics;
 mod names;
 mod patch;
 mod pod_security;
 mod protobuf;
 mod registry;
+mod response;
 mod route;
 mod schema;
 mod seed;
@@ -65,7 +65,7 @@ pub use version::{Version, VersionError};
 
 use crate::{
     audit_log::AuditLog, auth::Credentials, container_log::ContainerLog, faults::FaultState,
-    gzip::Gzip, handle::Shared, lifecycle::Played, metrics::Metrics, store::Store,
+    gzip::Gzip, handle::SharedState, lifecycle::ControllerConfig, metrics::Metrics, store::Store,
 };
 
 #[derive(Debug, thiserror::Error)]
@@ -97,7 +97,7 @@ pub struct Sim {
     address: SocketAddr,
     url: String,
     tls: bool,
-    shared: Arc<Shared>,
+    shared: Arc<SharedState>,
     stop: watch::Sender<bool>,
     threads: Vec<JoinHandle<()>>,
 }
@@ -113,27 +113,27 @@ impl fmt::Debug for Sim {
 impl Sim {
     /// Starts the server on its own threads. Returns once it is listening and all seed objects have been created.
     pub fn start(config: SimConfig) -> Result<Self, SimError> {
-        let listen = |source| SimError::Listen {
+        let listen_error = |source| SimError::Listen {
             address: config.listen,
             source,
         };
-        let listener = TcpListener::bind(config.listen).map_err(listen)?;
+        let listener = TcpListener::bind(config.listen).map_err(listen_error)?;
         let audit_log = config.audit_log.map(|path| match AuditLog::open(&path) {
             Ok(log) => Ok(Arc::new(log)),
             Err(source) => Err(SimError::AuditLog { path, source }),
         });
-        listener.set_nonblocking(true).map_err(listen)?;
-        let address = listener.local_addr().map_err(listen)?;
+        listener.set_nonblocking(true).map_err(listen_error)?;
+        let address = listener.local_addr().map_err(listen_error)?;
         let (credentials, tls_config) = Credentials::generate(address.ip())?;
         let scheme = if config.tls { "https" } else { "http" };
-        let url = format!("{scheme}://{}", reachable(address));
+        let url = format!("{scheme}://{}", connect_address(address));
         let threads = config.threads.max(1);
 
         let store = Arc::new(Store::new(config.history_events.max(1), config.version));
         seed::seed(&store, &config.seed_objects);
-        let (changes, changed) = mpsc::unbounded_channel();
-        store.follow(changes);
-        let shared = Arc::new(Shared {
+        let (change_sender, change_receiver) = mpsc::unbounded_channel();
+        store.subscribe(change_sender);
+        let shared = Arc::new(SharedState {
             store: Arc::clone(&store),
             faults: Arc::new(FaultState::new(config.faults)),
             credentials,
@@ -160,7 +160,7 @@ impl Sim {
         for i in 1..threads {
             let (sender, connections) = mpsc::unbounded_channel();
             workers.push(sender);
-            let work = server::work(
+            let work = server::run_worker(
                 connections,
                 Arc::clone(&shared),
                 acceptor.clone(),
@@ -170,20 +170,20 @@ impl Sim {
         }
         let (sender, connections) = mpsc::unbounded_channel();
         workers.push(sender);
-        let work = server::work(connections, Arc::clone(&shared), acceptor, stopped.clone());
+        let work = server::run_worker(connections, Arc::clone(&shared), acceptor, stopped.clone());
         let accept = server::accept(listener, workers, stopped.clone());
         // The first thread also accepts connections.
         sim.spawn("sim-0", async move {
             tokio::join!(work, accept);
         })?;
-        let played = Played {
+        let controller_config = ControllerConfig {
             delays: config.lifecycle,
             controllers: config.controllers,
             kubevirt: config.seed_objects.kubevirt,
         };
         sim.spawn(
             "sim-lifecycle",
-            lifecycle::run(store, played, changed, stopped),
+            lifecycle::run(store, controller_config, change_receiver, stopped),
         )?;
         Ok(sim)
     }
@@ -200,7 +200,7 @@ impl Sim {
         let thread = std::thread::Builder::new()
             .name(name.to_owned())
             .spawn(move || {
-                shared.metrics.join_thread();
+                shared.metrics.register_thread();
                 runtime.block_on(work);
                 // Stops without waiting for open connections.
                 runtime.shutdown_background();
@@ -268,10 +268,10 @@ impl Sim {
 
     /// Stops the server and waits for its threads.
     pub fn stop(mut self) {
-        self.halt();
+        self.shut_down();
     }
 
-    fn halt(&mut self) {
+    fn shut_down(&mut self) {
         self.stop.send_replace(true);
         for thread in self.threads.drain(..) {
             // If the thread has panicked, the panic was already printed.
@@ -282,12 +282,12 @@ impl Sim {
 
 impl Drop for Sim {
     fn drop(&mut self) {
-        self.halt();
+        self.shut_down();
     }
 }
 
 /// An address to which clients can connect: loopback if the server listens on all addresses.
-fn reachable(address: SocketAddr) -> SocketAddr {
+fn connect_address(address: SocketAddr) -> SocketAddr {
     if !address.ip().is_unspecified() {
         return address;
     }

@@ -7,14 +7,13 @@
 //! ([`members`]) and the free capacity of nodes ([`capacity`]).
 
 mod capacity;
-mod child;
-mod claim;
+mod client;
 mod condition;
+mod constraints;
 mod daemon_set;
 mod deployment;
 mod event;
-mod fit;
-mod garbage;
+mod garbage_collector;
 mod job;
 mod kind;
 mod kubelet;
@@ -25,6 +24,7 @@ mod queue;
 mod replica_set;
 mod scheduler;
 mod stateful_set;
+mod volume_claim;
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -39,7 +39,7 @@ use tokio::{
 };
 
 use self::{
-    capacity::{Amount, Nodes},
+    capacity::{Nodes, ResourceAmounts},
     event::EventLog,
     members::{Member, Members},
     queue::{Queue, Step, Task},
@@ -48,21 +48,21 @@ use self::{
 use crate::{
     config::Lifecycle,
     faults::mix,
-    json::text_of,
+    json::str_or_empty,
     names::hash,
-    store::{Changed, EventKind, Object, Store},
+    store::{ChangeNotification, EventKind, Object, Store},
 };
 
 pub(crate) use self::{
     kind::Kind,
-    kubelet::{bind, run_pod},
+    kubelet::{bind, mark_running},
 };
 
 /// Delay between a change and the controller's reaction, so that one step covers many changes.
 const SYNC_DELAY: Duration = Duration::from_millis(5);
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Played {
+pub(crate) struct ControllerConfig {
     pub(crate) delays: Lifecycle,
     /// True if the controllers of Deployments, Jobs and other workloads run.
     pub(crate) controllers: bool,
@@ -72,31 +72,31 @@ pub(crate) struct Played {
 /// Runs until `stop` is signalled.
 pub(crate) async fn run(
     store: Arc<Store>,
-    played: Played,
-    mut changes: mpsc::UnboundedReceiver<Changed>,
+    config: ControllerConfig,
+    mut changes: mpsc::UnboundedReceiver<ChangeNotification>,
     mut stop: watch::Receiver<bool>,
 ) {
-    let mut worker = Worker::new(store, played);
+    let mut worker = Worker::new(store, config);
     while !*stop.borrow() {
         while let Ok(change) = changes.try_recv() {
-            worker.follow(&change);
+            worker.on_change(&change);
         }
         if let Some(task) = worker.queue.pop(Instant::now()) {
-            worker.act(&task);
+            worker.run_task(&task);
             continue;
         }
-        let next = worker.queue.next();
+        let next_deadline = worker.queue.next_deadline();
         tokio::select! {
             _ = stop.changed() => return,
             () = async {
-                match next {
+                match next_deadline {
                     Some(at) => tokio::time::sleep_until(at).await,
                     None => std::future::pending().await,
                 }
             } => {}
             change = changes.recv() => {
                 let Some(change) = change else { return };
-                worker.follow(&change);
+                worker.on_change(&change);
             }
         }
     }
@@ -104,41 +104,41 @@ pub(crate) async fn run(
 
 /// The node that a pod is bound to, and the resources that the pod uses there.
 #[derive(Debug)]
-struct Place {
+struct Placement {
     node: String,
-    amount: Amount,
+    requests: ResourceAmounts,
 }
 
 struct Worker {
     store: Arc<Store>,
-    played: Played,
+    config: ControllerConfig,
     queue: Queue,
     members: Members,
     nodes: Nodes,
     /// All pods that use resources, by namespace and name.
-    places: HashMap<(String, String), Place>,
+    placements: HashMap<(String, String), Placement>,
     /// The same pods, by node.
-    pods_on: HashMap<String, BTreeSet<(String, String)>>,
+    pods_by_node: HashMap<String, BTreeSet<(String, String)>>,
     unscheduled: Unscheduled,
     daemon_sets: BTreeSet<(String, String)>,
     events: EventLog,
     /// State of the random generator for names.
-    random: u64,
+    rng_state: u64,
     /// True once the objects that existed before the first change have been indexed.
     primed: bool,
 }
 
 impl Worker {
-    fn new(store: Arc<Store>, played: Played) -> Self {
+    fn new(store: Arc<Store>, config: ControllerConfig) -> Self {
         Self {
             store,
-            random: mix(played.delays.seed),
-            played,
+            rng_state: mix(config.delays.seed),
+            config,
             queue: Queue::default(),
             members: Members::default(),
             nodes: Nodes::default(),
-            places: HashMap::new(),
-            pods_on: HashMap::new(),
+            placements: HashMap::new(),
+            pods_by_node: HashMap::new(),
             unscheduled: Unscheduled::default(),
             daemon_sets: BTreeSet::new(),
             events: EventLog::default(),
@@ -157,33 +157,37 @@ impl Worker {
                 continue;
             };
             let revision = || self.store.revision();
-            for object in resource.collection.now(&revision, None, &|_| true).items {
+            for object in resource
+                .collection
+                .list_current(&revision, None, &|_| true)
+                .items
+            {
                 self.observe(kind, object.namespace(), object.name());
             }
         }
     }
 
     /// Handles a change: updates the indexes and schedules the necessary steps.
-    fn follow(&mut self, change: &Changed) {
+    fn on_change(&mut self, change: &ChangeNotification) {
         self.prime();
         for dependent in &change.dependents {
-            self.collect(dependent, change.object.uid());
+            self.collect_dependent(dependent, change.object.uid());
         }
-        let Some(kind) = Kind::of(&change.resource) else {
+        let Some(kind) = Kind::from_resource(&change.resource) else {
             return;
         };
         let object = &change.object;
         let (namespace, name) = (object.namespace(), object.name());
         self.observe(kind, namespace, name);
-        let leaving = object.is_leaving();
+        let terminating = object.is_terminating();
         match kind {
             Kind::Pod => {
-                self.follow_pod(change, leaving);
-                self.sync_owner(object);
+                self.on_pod_change(change, terminating);
+                self.enqueue_owner_sync(object);
             }
             Kind::Namespace => {
-                if leaving && change.kind != EventKind::Deleted {
-                    self.after(self.played.delays.terminate, Step::EmptyNamespace, object);
+                if terminating && change.kind != EventKind::Deleted {
+                    self.enqueue_after(self.config.delays.terminate, Step::EmptyNamespace, object);
                 }
             }
             Kind::Node => {
@@ -192,44 +196,46 @@ impl Worker {
                 }
             }
             _ => {
-                self.sync(kind, namespace, name);
-                self.sync_owner(object);
+                self.enqueue_sync(kind, namespace, name);
+                self.enqueue_owner_sync(object);
             }
         }
     }
 
-    fn follow_pod(&mut self, change: &Changed, leaving: bool) {
+    fn on_pod_change(&mut self, change: &ChangeNotification, terminating: bool) {
         if change.kind == EventKind::Deleted {
             return;
         }
         let pod = &change.object;
-        let delays = self.played.delays;
+        let delays = self.config.delays;
         let bound = is_bound(&pod.value);
         match pod.value["status"]["phase"].as_str() {
-            _ if leaving => self.after(delays.terminate, Step::Terminate, pod),
-            _ if !bound => self.after(delays.schedule, Step::Schedule, pod),
+            _ if terminating => self.enqueue_after(delays.terminate, Step::Terminate, pod),
+            _ if !bound => self.enqueue_after(delays.schedule, Step::Schedule, pod),
             Some("Pending") => {
                 let delay = delays.start + self.jitter(pod);
-                self.after(delay, Step::Start, pod);
+                self.enqueue_after(delay, Step::Start, pod);
             }
-            Some("Running") if controller_of(&pod.value).is_some_and(|o| o["kind"] == "Job") => {
-                self.after(delays.complete, Step::Complete, pod);
+            Some("Running")
+                if controller_ref(&pod.value).is_some_and(|owner| owner["kind"] == "Job") =>
+            {
+                self.enqueue_after(delays.complete, Step::Complete, pod);
             }
             _ => {}
         }
     }
 
-    fn act(&mut self, task: &Task) {
+    fn run_task(&mut self, task: &Task) {
         let (namespace, name) = (task.namespace.as_str(), task.name.as_str());
         match task.step {
             Step::Schedule => self.schedule(namespace, name),
-            Step::Start => self.start(task),
-            Step::Complete => self.complete(task),
-            Step::Terminate => self.terminate(task),
+            Step::Start => self.start_pod(task),
+            Step::Complete => self.complete_pod(task),
+            Step::Terminate => self.terminate_pod(task),
             Step::Reschedule => self.reschedule(),
             Step::Evict => self.evict(name),
             Step::EmptyNamespace => self.empty_namespace(task),
-            Step::Boot => self.boot(task),
+            Step::Boot => self.boot_vmi(task),
             Step::Expire => self.delete(Kind::Job, namespace, name, &task.uid),
             Step::Sync(kind) => match kind {
                 Kind::Namespace | Kind::Node | Kind::Pod => {}
@@ -244,8 +250,8 @@ impl Worker {
                 Kind::StatefulSet => self.sync_stateful_set(namespace, name),
                 Kind::DaemonSet => self.sync_daemon_set(namespace, name),
                 Kind::Job => self.sync_job(namespace, name),
-                Kind::VirtualMachine => self.sync_machine(namespace, name),
-                Kind::VirtualMachineInstance => self.sync_instance(namespace, name),
+                Kind::VirtualMachine => self.sync_vm(namespace, name),
+                Kind::VirtualMachineInstance => self.sync_vmi(namespace, name),
             },
         }
     }
@@ -256,7 +262,7 @@ impl Worker {
         let value = object.as_ref().map(|object| &object.value);
         match kind {
             Kind::Pod => {
-                self.observe_place(namespace, name, value);
+                self.observe_placement(namespace, name, value);
                 self.observe_member(kind, namespace, name, value);
             }
             Kind::VirtualMachineInstance => self.observe_member(kind, namespace, name, value),
@@ -277,105 +283,107 @@ impl Worker {
         if !self.nodes.set(name, value) {
             return;
         }
-        self.at_once(Step::Evict, "", name);
+        self.enqueue_now(Step::Evict, "", name);
         self.reschedule_soon();
         for (namespace, name) in self.daemon_sets.clone() {
-            self.sync(Kind::DaemonSet, &namespace, &name);
+            self.enqueue_sync(Kind::DaemonSet, &namespace, &name);
         }
     }
 
     fn observe_member(&mut self, kind: Kind, namespace: &str, name: &str, value: Option<&Value>) {
         let member = value.and_then(|value| {
-            let owner = controller_of(value)?["uid"].as_str()?.to_owned();
-            Some((owner, Member::read(value)))
+            let owner = controller_ref(value)?["uid"].as_str()?.to_owned();
+            Some((owner, Member::from_object(value)))
         });
         self.members.set(kind, namespace, name, member);
     }
 
     /// Updates the resources that a pod uses on its node. A finished pod uses none.
-    fn observe_place(&mut self, namespace: &str, name: &str, value: Option<&Value>) {
+    fn observe_placement(&mut self, namespace: &str, name: &str, value: Option<&Value>) {
         let key = (namespace.to_owned(), name.to_owned());
-        let place = value.and_then(|pod| {
+        let placement = value.and_then(|pod| {
             let finished = matches!(
                 pod["status"]["phase"].as_str(),
                 Some("Succeeded" | "Failed")
             );
             let node = pod["spec"]["nodeName"].as_str().filter(|n| !n.is_empty());
-            node.filter(|_| !finished).map(|node| Place {
+            node.filter(|_| !finished).map(|node| Placement {
                 node: node.to_owned(),
-                amount: Amount::requested(&pod["spec"]),
+                requests: ResourceAmounts::requested(&pod["spec"]),
             })
         });
-        let before = self.places.remove(&key);
-        if let Some(before) = &before {
-            self.nodes.vacate(&before.node, before.amount);
-            if let Some(pods) = self.pods_on.get_mut(&before.node) {
+        let previous = self.placements.remove(&key);
+        if let Some(previous) = &previous {
+            self.nodes.release(&previous.node, previous.requests);
+            if let Some(pods) = self.pods_by_node.get_mut(&previous.node) {
                 pods.remove(&key);
                 if pods.is_empty() {
-                    self.pods_on.remove(&before.node);
+                    self.pods_by_node.remove(&previous.node);
                 }
             }
         }
-        match place {
-            Some(place) => {
-                self.nodes.occupy(&place.node, place.amount);
-                let pods = self.pods_on.entry(place.node.clone()).or_default();
+        match placement {
+            Some(placement) => {
+                self.nodes.reserve(&placement.node, placement.requests);
+                let pods = self.pods_by_node.entry(placement.node.clone()).or_default();
                 pods.insert(key.clone());
-                self.places.insert(key, place);
+                self.placements.insert(key, placement);
             }
-            None if before.is_some() => self.reschedule_soon(),
+            None if previous.is_some() => self.reschedule_soon(),
             None => {}
         }
     }
 
     /// Schedules a sync of an object by its controller.
-    fn sync(&mut self, kind: Kind, namespace: &str, name: &str) {
-        if !self.played.controllers || (kind.is_kubevirt() && !self.played.kubevirt) {
+    fn enqueue_sync(&mut self, kind: Kind, namespace: &str, name: &str) {
+        if !self.config.controllers || (kind.is_kubevirt() && !self.config.kubevirt) {
             return;
         }
-        let task = Task::named(Step::Sync(kind), namespace, name);
+        let task = Task::for_name(Step::Sync(kind), namespace, name);
         self.queue.push(Instant::now() + SYNC_DELAY, task);
     }
 
     /// Schedules a sync of an object's controlling owner.
-    fn sync_owner(&mut self, object: &Object) {
-        let Some(owner) = controller_of(&object.value) else {
+    fn enqueue_owner_sync(&mut self, object: &Object) {
+        let Some(owner) = controller_ref(&object.value) else {
             return;
         };
-        if let (Some(kind), Some(name)) = (Kind::of_reference(owner), owner["name"].as_str()) {
-            self.sync(kind, object.namespace(), name);
+        if let (Some(kind), Some(name)) =
+            (Kind::from_owner_reference(owner), owner["name"].as_str())
+        {
+            self.enqueue_sync(kind, object.namespace(), name);
         }
     }
 
-    fn after(&mut self, delay: Duration, step: Step, object: &Object) {
+    fn enqueue_after(&mut self, delay: Duration, step: Step, object: &Object) {
         self.queue
-            .push(Instant::now() + delay, Task::of(step, object));
+            .push(Instant::now() + delay, Task::for_object(step, object));
     }
 
-    fn at_once(&mut self, step: Step, namespace: &str, name: &str) {
+    fn enqueue_now(&mut self, step: Step, namespace: &str, name: &str) {
         self.queue
-            .push(Instant::now(), Task::named(step, namespace, name));
+            .push(Instant::now(), Task::for_name(step, namespace, name));
     }
 
     /// The random part of an object's delay. It depends only on the seed and the object's name, so it is the same in
     /// every run.
     fn jitter(&self, object: &Object) -> Duration {
-        let most = u64::try_from(self.played.delays.jitter.as_nanos()).unwrap_or(u64::MAX);
-        if most == 0 {
+        let max_ns = u64::try_from(self.config.delays.jitter.as_nanos()).unwrap_or(u64::MAX);
+        if max_ns == 0 {
             return Duration::ZERO;
         }
         let name = format!("{}/{}", object.namespace(), object.name());
-        Duration::from_nanos(hash(&name, mix(self.played.delays.seed)) % most)
+        Duration::from_nanos(hash(&name, mix(self.config.delays.seed)) % max_ns)
     }
 
-    fn random(&mut self) -> u64 {
-        self.random = self.random.wrapping_add(1);
-        mix(self.random)
+    fn next_random(&mut self) -> u64 {
+        self.rng_state = self.rng_state.wrapping_add(1);
+        mix(self.rng_state)
     }
 }
 
 /// The owner reference with `controller: true`.
-fn controller_of(value: &Value) -> Option<&Value> {
+fn controller_ref(value: &Value) -> Option<&Value> {
     value["metadata"]["ownerReferences"]
         .as_array()?
         .iter()
@@ -383,7 +391,7 @@ fn controller_of(value: &Value) -> Option<&Value> {
 }
 
 fn is_bound(pod: &Value) -> bool {
-    !text_of(&pod["spec"]["nodeName"]).is_empty()
+    !str_or_empty(&pod["spec"]["nodeName"]).is_empty()
 }
 
 #[cfg(test)]

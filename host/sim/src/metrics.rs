@@ -26,30 +26,30 @@ const BUCKETS: [f64; 23] = [
 
 /// The labels under which a request is counted.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Sample {
+pub(crate) struct RequestLabels {
     verb: &'static str,
     resource: Option<Arc<Resource>>,
     subresource: &'static str,
     scope: &'static str,
 }
 
-impl Sample {
-    pub(crate) fn of(
+impl RequestLabels {
+    pub(crate) fn new(
         verb: &'static str,
         resource: &Arc<Resource>,
-        asked: &ResourcePath<'_>,
+        resource_path: &ResourcePath<'_>,
         headers: &HeaderMap,
     ) -> Self {
         let subresource = ["binding", "eviction", "finalize", "log", "scale", "status"]
             .into_iter()
-            .find(|s| Some(*s) == asked.subresource.as_deref())
+            .find(|s| Some(*s) == resource_path.subresource.as_deref())
             .unwrap_or_default();
         let is_apply = headers
             .get(CONTENT_TYPE)
             .is_some_and(|value| value == "application/apply-patch+yaml");
         let scope = match (
-            asked.name.is_some() || verb == "create",
-            asked.namespace.is_some(),
+            resource_path.name.is_some() || verb == "create",
+            resource_path.namespace.is_some(),
         ) {
             (true, _) => "resource",
             (false, true) => "namespace",
@@ -78,7 +78,7 @@ impl Sample {
 
 /// Address of the resource, verb, subresource and scope. This is cheap to hash; the label strings are only built when
 /// the metrics are scraped.
-type Key = (usize, &'static str, &'static str, &'static str);
+type SeriesKey = (usize, &'static str, &'static str, &'static str);
 
 #[derive(Debug, Default)]
 struct Series {
@@ -91,7 +91,7 @@ struct Series {
 
 #[derive(Debug)]
 pub(crate) struct Metrics {
-    requests: Mutex<HashMap<Key, Series>>,
+    requests: Mutex<HashMap<SeriesKey, Series>>,
     /// Number of requests rejected with 429 by fault injection.
     rejected: AtomicU64,
     process: Process,
@@ -107,29 +107,29 @@ impl Metrics {
     }
 
     /// Registers the calling thread as one of the server's, so that its CPU time is counted.
-    pub(crate) fn join_thread(&self) {
-        self.process.join();
+    pub(crate) fn register_thread(&self) {
+        self.process.register_thread();
     }
 
     /// Counts a request that was rejected with 429 by fault injection.
-    pub(crate) fn reject(&self) {
+    pub(crate) fn record_rejection(&self) {
         self.rejected.fetch_add(1, Ordering::Relaxed);
     }
 
-    pub(crate) fn count(&self, sample: Sample, code: u16, took: Duration) {
-        let id = sample
+    pub(crate) fn record_request(&self, labels: RequestLabels, code: u16, elapsed: Duration) {
+        let id = labels
             .resource
             .as_ref()
             .map_or(0, |r| Arc::as_ptr(r).addr());
-        let key = (id, sample.verb, sample.subresource, sample.scope);
-        let mut all = self.requests.lock();
-        let series = all.entry(key).or_default();
+        let key = (id, labels.verb, labels.subresource, labels.scope);
+        let mut requests = self.requests.lock();
+        let series = requests.entry(key).or_default();
         if series.resource.is_none() {
-            series.resource = sample.resource;
+            series.resource = labels.resource;
         }
         series.count += 1;
         *series.by_code.entry(code).or_default() += 1;
-        let seconds = took.as_secs_f64();
+        let seconds = elapsed.as_secs_f64();
         series.seconds += seconds;
         if let Some(bucket) = BUCKETS
             .iter()
@@ -177,7 +177,7 @@ impl Metrics {
             let _ = writeln!(
                 objects,
                 "apiserver_storage_objects{{resource=\"{}\"}} {}",
-                resource.qualified(),
+                resource.qualified_name(),
                 resource.collection.len()
             );
         }

@@ -12,9 +12,9 @@ const MAX_PREFIX: usize = 58;
 /// Converts a random number to letters for a name.
 pub(crate) fn letters(mut random: u64) -> impl Iterator<Item = char> {
     std::iter::repeat_with(move || {
-        let at = usize::try_from(random % ALPHABET.len() as u64).unwrap_or(0);
+        let index = usize::try_from(random % ALPHABET.len() as u64).unwrap_or(0);
         random /= ALPHABET.len() as u64;
-        ALPHABET.get(at).copied().map_or('x', char::from)
+        ALPHABET.get(index).copied().map_or('x', char::from)
     })
 }
 
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn uids_are_distinct_version_4() {
+    fn uids_are_unique_v4_uuids() {
         let (a, b) = (new_uid(), new_uid());
         assert_ne!(a, b);
         assert_eq!(a.len(), 36);

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::{
     status::Status,
-    types::{GoText, Misfit},
+    types::{GoDisplay, TypeMismatch},
 };
 
 /// Patches that describe changes. Server-side apply ([`apply`]) describes the desired state instead.
@@ -23,7 +23,7 @@ pub(crate) enum Patch {
 }
 
 impl Patch {
-    pub(crate) fn of(media_type: &str) -> Option<Self> {
+    pub(crate) fn from_media_type(media_type: &str) -> Option<Self> {
         match media_type {
             "application/json-patch+json" => Some(Self::Json),
             "application/merge-patch+json" => Some(Self::Merge),
@@ -36,21 +36,21 @@ impl Patch {
         self,
         object: &Value,
         patch: &[u8],
-        check: impl Fn(&Value) -> Result<(), Box<Misfit>>,
+        check: impl Fn(&Value) -> Result<(), Box<TypeMismatch>>,
     ) -> Result<Value, Status> {
-        let no_patch = |why: &dyn std::fmt::Display| {
-            Status::bad_request(format!("error decoding patch: {why}"))
+        let decode_error = |reason: &dyn std::fmt::Display| {
+            Status::bad_request(format!("error decoding patch: {reason}"))
         };
         let mut object = object.clone();
-        let shown = if self == Self::Json {
+        let strategic_patch = if self == Self::Json {
             let patch: json_patch::Patch =
-                serde_json::from_slice(patch).map_err(|e| no_patch(&e))?;
+                serde_json::from_slice(patch).map_err(|e| decode_error(&e))?;
             json_patch::patch(&mut object, &patch).map_err(|_| Status::rejected_patch())?;
             None
         } else {
-            let patch: Value = serde_json::from_slice(patch).map_err(|e| no_patch(&e))?;
+            let patch: Value = serde_json::from_slice(patch).map_err(|e| decode_error(&e))?;
             let Value::Object(changes) = &patch else {
-                return Err(no_patch(&"json: cannot unmarshal into a map"));
+                return Err(decode_error(&"json: cannot unmarshal into a map"));
             };
             if self == Self::Strategic {
                 strategic::apply(&mut object, changes.clone())?;
@@ -60,15 +60,18 @@ impl Patch {
                 None
             }
         };
-        match (check(&object), shown) {
+        match (check(&object), strategic_patch) {
             (Ok(()), _) => Ok(object),
-            (Err(misfit), Some(patch)) => {
-                let shown = GoText(&patch).to_string();
-                Err(Status::invalid_patch(shown, &misfit.conversion()))
+            (Err(mismatch), Some(patch)) => {
+                let patch_text = GoDisplay(&patch).to_string();
+                Err(Status::invalid_patch(
+                    patch_text,
+                    &mismatch.conversion_message(),
+                ))
             }
-            (Err(misfit), None) => Err(Status::invalid_patch(
+            (Err(mismatch), None) => Err(Status::invalid_patch(
                 object.to_string(),
-                &misfit.decoding(),
+                &mismatch.decode_message(),
             )),
         }
     }

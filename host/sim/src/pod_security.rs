@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::{json::text_of, registry::Resource, status::Status, store::Store};
+use crate::{json::str_or_empty, registry::Resource, status::Status, store::Store};
 
 const ENFORCE: &str = "pod-security.kubernetes.io/enforce";
 
@@ -17,7 +17,9 @@ pub(crate) fn admit(
         return Ok(());
     }
     let namespaces = store.resource("", "v1", "namespaces");
-    let Some(namespace) = namespaces.and_then(|all| all.collection.get("", namespace)) else {
+    let Some(namespace) =
+        namespaces.and_then(|namespaces| namespaces.collection.get("", namespace))
+    else {
         return Ok(());
     };
     let level = namespace.value["metadata"]["labels"][ENFORCE].as_str();
@@ -28,10 +30,10 @@ pub(crate) fn admit(
     if violations.is_empty() {
         return Ok(());
     }
-    let name = text_of(&pod["metadata"]["name"]);
+    let name = str_or_empty(&pod["metadata"]["name"]);
     let violations = violations.join(", ");
-    let why = format!("violates PodSecurity \"{level}:latest\": {violations}");
-    Err(Status::forbidden(resource, name, &why))
+    let reason = format!("violates PodSecurity \"{level}:latest\": {violations}");
+    Err(Status::forbidden(resource, name, &reason))
 }
 
 /// The violations of the `baseline` level that would give a pod access to its node.
@@ -44,21 +46,22 @@ fn violations(spec: &Value) -> Vec<String> {
             .collect();
         names.join(", ")
     };
-    let many = |word: &str, count: usize| format!("{word}{}", if count == 1 { "" } else { "s" });
+    let pluralise =
+        |word: &str, count: usize| format!("{word}{}", if count == 1 { "" } else { "s" });
     let mut violations = Vec::new();
 
-    let shared: Vec<String> = ["hostIPC", "hostNetwork", "hostPID"]
+    let host_namespaces: Vec<String> = ["hostIPC", "hostNetwork", "hostPID"]
         .into_iter()
         .filter(|field| spec[*field] == true)
         .map(|field| format!("{field}=true"))
         .collect();
-    if !shared.is_empty() {
-        violations.push(format!("host namespaces ({})", shared.join(", ")));
+    if !host_namespaces.is_empty() {
+        violations.push(format!("host namespaces ({})", host_namespaces.join(", ")));
     }
     let mut volumes = list(&spec["volumes"]);
     volumes.retain(|volume| !volume["hostPath"].is_null());
     if !volumes.is_empty() {
-        let volumes = format!("{} {}", many("volume", volumes.len()), names(&volumes));
+        let volumes = format!("{} {}", pluralise("volume", volumes.len()), names(&volumes));
         violations.push(format!("hostPath volumes ({volumes})"));
     }
     let mut containers = list(&spec["initContainers"]);
@@ -67,20 +70,20 @@ fn violations(spec: &Value) -> Vec<String> {
     let mut with_ports = containers.clone();
     with_ports.retain(|container| {
         let before = ports.len();
-        let of_host = list(&container["ports"])
+        let host_ports = list(&container["ports"])
             .into_iter()
             .map(|port| port["hostPort"].clone());
-        ports.extend(of_host.filter(|port| port.as_u64().is_some_and(|port| port > 0)));
+        ports.extend(host_ports.filter(|port| port.as_u64().is_some_and(|port| port > 0)));
         ports.len() > before
     });
     if !with_ports.is_empty() {
         let ports: Vec<String> = ports.iter().map(Value::to_string).collect();
         violations.push(format!(
             "hostPort ({} {} {} {} {})",
-            many("container", with_ports.len()),
+            pluralise("container", with_ports.len()),
             names(&with_ports),
             if with_ports.len() == 1 { "uses" } else { "use" },
-            many("hostPort", ports.len()),
+            pluralise("hostPort", ports.len()),
             ports.join(", ")
         ));
     }
@@ -88,7 +91,7 @@ fn violations(spec: &Value) -> Vec<String> {
     if !containers.is_empty() {
         violations.push(format!(
             "privileged ({} {} must not set securityContext.privileged=true)",
-            many("container", containers.len()),
+            pluralise("container", containers.len()),
             names(&containers)
         ));
     }

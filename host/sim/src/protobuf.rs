@@ -34,23 +34,23 @@ pub(crate) fn decode(body: &[u8]) -> Result<Value, DecodeError> {
     let version = api_version
         .split_once('/')
         .map_or(api_version.as_str(), |(_, version)| version);
-    let of = GoType::named(&format!("{version}.{kind}")).ok_or(DecodeError::Unsupported)?;
-    let Shape::Struct(fields) = of.shape() else {
+    let go_type = GoType::by_name(&format!("{version}.{kind}")).ok_or(DecodeError::Unsupported)?;
+    let Shape::Struct(fields) = go_type.shape() else {
         return Err(DecodeError::Unsupported);
     };
-    let mut value = message(bytes_at(unknown, 2)?, fields, 0)?;
+    let mut value = decode_message(bytes_at(unknown, 2)?, fields, 0)?;
     value.insert("apiVersion".to_owned(), json!(api_version));
     value.insert("kind".to_owned(), json!(kind));
     Ok(Value::Object(value))
 }
 
 #[derive(Clone, Copy)]
-enum Wire<'a> {
+enum WireValue<'a> {
     Number(u64),
     Bytes(&'a [u8]),
 }
 
-fn varint(input: &mut &[u8]) -> Result<u64, DecodeError> {
+fn read_varint(input: &mut &[u8]) -> Result<u64, DecodeError> {
     let mut value = 0;
     for shift in (0..64).step_by(7) {
         let (byte, rest) = input.split_first().ok_or(DecodeError::Malformed)?;
@@ -63,20 +63,20 @@ fn varint(input: &mut &[u8]) -> Result<u64, DecodeError> {
     Err(DecodeError::Malformed)
 }
 
-fn next_field<'a>(input: &mut &'a [u8]) -> Result<(u64, Wire<'a>), DecodeError> {
-    let tag = varint(input)?;
+fn next_field<'a>(input: &mut &'a [u8]) -> Result<(u64, WireValue<'a>), DecodeError> {
+    let tag = read_varint(input)?;
     let wire = match tag & 7 {
-        0 => Wire::Number(varint(input)?),
+        0 => WireValue::Number(read_varint(input)?),
         1 => {
             let (number, rest) = input.split_first_chunk().ok_or(DecodeError::Malformed)?;
             *input = rest;
-            Wire::Number(u64::from_le_bytes(*number))
+            WireValue::Number(u64::from_le_bytes(*number))
         }
         2 => {
-            let len = usize::try_from(varint(input)?).map_err(|_| DecodeError::Malformed)?;
+            let len = usize::try_from(read_varint(input)?).map_err(|_| DecodeError::Malformed)?;
             let (bytes, rest) = input.split_at_checked(len).ok_or(DecodeError::Malformed)?;
             *input = rest;
-            Wire::Bytes(bytes)
+            WireValue::Bytes(bytes)
         }
         // Kubernetes uses neither groups nor fixed 32-bit numbers.
         _ => return Err(DecodeError::Unsupported),
@@ -85,11 +85,11 @@ fn next_field<'a>(input: &mut &'a [u8]) -> Result<(u64, Wire<'a>), DecodeError> 
 }
 
 /// Finds a field in a message. If the field occurs several times, the last value wins.
-fn value_at(mut input: &[u8], number: u64) -> Result<Option<Wire<'_>>, DecodeError> {
+fn value_at(mut input: &[u8], number: u64) -> Result<Option<WireValue<'_>>, DecodeError> {
     let mut found = None;
     while !input.is_empty() {
-        let (at, wire) = next_field(&mut input)?;
-        if at == number {
+        let (field_number, wire) = next_field(&mut input)?;
+        if field_number == number {
             found = Some(wire);
         }
     }
@@ -98,17 +98,17 @@ fn value_at(mut input: &[u8], number: u64) -> Result<Option<Wire<'_>>, DecodeErr
 
 fn bytes_at(input: &[u8], number: u64) -> Result<&[u8], DecodeError> {
     match value_at(input, number)? {
-        Some(Wire::Bytes(bytes)) => Ok(bytes),
+        Some(WireValue::Bytes(bytes)) => Ok(bytes),
         None => Ok(&[]),
-        Some(Wire::Number(_)) => Err(DecodeError::Malformed),
+        Some(WireValue::Number(_)) => Err(DecodeError::Malformed),
     }
 }
 
 fn number_at(input: &[u8], number: u64) -> Result<i64, DecodeError> {
     match value_at(input, number)? {
-        Some(Wire::Number(number)) => Ok(number.cast_signed()),
+        Some(WireValue::Number(number)) => Ok(number.cast_signed()),
         None => Ok(0),
-        Some(Wire::Bytes(_)) => Err(DecodeError::Malformed),
+        Some(WireValue::Bytes(_)) => Err(DecodeError::Malformed),
     }
 }
 
@@ -116,7 +116,7 @@ fn utf8(bytes: &[u8]) -> Result<String, DecodeError> {
     String::from_utf8(bytes.to_vec()).map_err(|_| DecodeError::Malformed)
 }
 
-fn message(
+fn decode_message(
     mut input: &[u8],
     fields: &[Field],
     depth: usize,
@@ -130,21 +130,26 @@ fn message(
         let Some(field) = fields.iter().find(|field| field.number == number) else {
             // Go writes fields even if they are not set, so an unknown field may be ignored if it is empty.
             match wire {
-                Wire::Number(0) | Wire::Bytes([]) => continue,
+                WireValue::Number(0) | WireValue::Bytes([]) => continue,
                 _ => return Err(DecodeError::Unsupported),
             }
         };
-        match (field.of.shape(), wire) {
-            (Shape::Map(of), Wire::Bytes(entry)) => {
+        match (field.go_type.shape(), wire) {
+            (Shape::Map(value_type), WireValue::Bytes(entry)) => {
                 let key = utf8(bytes_at(entry, 1)?)?;
-                let value = single(value_at(entry, 2)?.unwrap_or(Wire::Bytes(&[])), *of, depth)?;
+                let value = decode_value(
+                    value_at(entry, 2)?.unwrap_or(WireValue::Bytes(&[])),
+                    *value_type,
+                    depth,
+                )?;
                 out.entry(field.name).or_insert_with(|| json!({}))[key] = value;
             }
-            (Shape::List(of), _) => {
-                crate::json::list(&mut out, field.name).push(single(wire, *of, depth)?);
+            (Shape::List(item_type), _) => {
+                crate::json::array_field_mut(&mut out, field.name)
+                    .push(decode_value(wire, *item_type, depth)?);
             }
             _ => {
-                let value = single(wire, field.of, depth)?;
+                let value = decode_value(wire, field.go_type, depth)?;
                 match value {
                     Value::Object(embedded) if field.name.is_empty() => out.extend(embedded),
                     value if field.is_pointer || !is_zero(&value) => {
@@ -170,32 +175,32 @@ fn is_zero(value: &Value) -> bool {
     }
 }
 
-fn single(wire: Wire<'_>, of: GoType, depth: usize) -> Result<Value, DecodeError> {
-    Ok(match (of.shape(), wire) {
-        (Shape::Text, Wire::Bytes(bytes)) => Value::String(utf8(bytes)?),
-        (Shape::Bytes, Wire::Bytes(bytes)) => {
+fn decode_value(wire: WireValue<'_>, go_type: GoType, depth: usize) -> Result<Value, DecodeError> {
+    Ok(match (go_type.shape(), wire) {
+        (Shape::String, WireValue::Bytes(bytes)) => Value::String(utf8(bytes)?),
+        (Shape::Bytes, WireValue::Bytes(bytes)) => {
             json!(base64::engine::general_purpose::STANDARD.encode(bytes))
         }
-        (Shape::Int32 | Shape::Int64, Wire::Number(number)) => json!(number.cast_signed()),
-        (Shape::Bool, Wire::Number(number)) => json!(number != 0),
-        (Shape::Float, Wire::Number(number)) => json!(f64::from_bits(number)),
-        (Shape::Quantity, Wire::Bytes(bytes)) => json!(utf8(bytes_at(bytes, 1)?)?),
-        (Shape::IntOrText, Wire::Bytes(bytes)) => match number_at(bytes, 1)? {
+        (Shape::Int32 | Shape::Int64, WireValue::Number(number)) => json!(number.cast_signed()),
+        (Shape::Bool, WireValue::Number(number)) => json!(number != 0),
+        (Shape::Float, WireValue::Number(number)) => json!(f64::from_bits(number)),
+        (Shape::Quantity, WireValue::Bytes(bytes)) => json!(utf8(bytes_at(bytes, 1)?)?),
+        (Shape::IntOrString, WireValue::Bytes(bytes)) => match number_at(bytes, 1)? {
             0 => json!(number_at(bytes, 2)?),
             _ => json!(utf8(bytes_at(bytes, 3)?)?),
         },
-        (Shape::Time, Wire::Bytes([])) => Value::Null,
-        (Shape::Time, Wire::Bytes(bytes)) => {
+        (Shape::Time, WireValue::Bytes([])) => Value::Null,
+        (Shape::Time, WireValue::Bytes(bytes)) => {
             let nanoseconds = i32::try_from(number_at(bytes, 2)?).unwrap_or(0);
-            let at = jiff::Timestamp::new(number_at(bytes, 1)?, nanoseconds);
-            json!(at.map_err(|_| DecodeError::Malformed)?.to_string())
+            let timestamp = jiff::Timestamp::new(number_at(bytes, 1)?, nanoseconds);
+            json!(timestamp.map_err(|_| DecodeError::Malformed)?.to_string())
         }
         // Embedded JSON. Other types with their own encoding are not supported.
-        (Shape::Raw, Wire::Bytes(bytes)) => {
+        (Shape::Raw, WireValue::Bytes(bytes)) => {
             serde_json::from_slice(bytes_at(bytes, 1)?).map_err(|_| DecodeError::Unsupported)?
         }
-        (Shape::Struct(fields), Wire::Bytes(bytes)) => {
-            Value::Object(message(bytes, fields, depth + 1)?)
+        (Shape::Struct(fields), WireValue::Bytes(bytes)) => {
+            Value::Object(decode_message(bytes, fields, depth + 1)?)
         }
         _ => return Err(DecodeError::Malformed),
     })

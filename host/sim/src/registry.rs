@@ -5,10 +5,10 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use crate::{
-    json::{entries_of, items_of, text_of},
-    status::qualified,
+    json::{array_items, object_entries, str_or_empty},
+    status::qualified_name,
     store::Collection,
-    types::{GoType, Misfit},
+    types::{GoType, TypeMismatch},
 };
 
 /// A resource as listed by discovery, with its objects.
@@ -36,8 +36,8 @@ pub(crate) struct Resource {
 
 impl Resource {
     /// The name in messages, such as `pods` or `deployments.apps`.
-    pub(crate) fn qualified(&self) -> String {
-        qualified(&self.plural, &self.group)
+    pub(crate) fn qualified_name(&self) -> String {
+        qualified_name(&self.plural, &self.group)
     }
 
     /// Group and version, such as `v1` or `apps/v1`.
@@ -49,13 +49,13 @@ impl Resource {
     }
 
     /// Fails if a value in the object does not have the type that the resource requires.
-    pub(crate) fn check_types(&self, object: &Value) -> Result<(), Box<Misfit>> {
+    pub(crate) fn check_types(&self, object: &Value) -> Result<(), Box<TypeMismatch>> {
         let typed = if self.custom {
             &object["metadata"]
         } else {
             object
         };
-        self.go_type.map_or(Ok(()), |of| of.check(typed))
+        self.go_type.map_or(Ok(()), |go_type| go_type.check(typed))
     }
 
     /// True if objects can be encoded as protobuf.
@@ -94,7 +94,7 @@ type Row = (
 );
 
 const ALL: &[&str] = &["all"];
-const EXT: &[&str] = &["api-extensions"];
+const API_EXT: &[&str] = &["api-extensions"];
 const STATUS: &[&str] = &["status"];
 const SCALE: &[&str] = &["scale", "status"];
 const NONE: &[&str] = &[];
@@ -137,7 +137,7 @@ const BUILTIN: &[Row] = &[
     ("scheduling.k8s.io", "v1", "priorityclasses", "priorityclass", "PriorityClass", false, &["pc"], NONE, NONE),
     ("coordination.k8s.io", "v1", "leases", "lease", "Lease", true, NONE, NONE, NONE),
     ("discovery.k8s.io", "v1", "endpointslices", "endpointslice", "EndpointSlice", true, NONE, NONE, NONE),
-    ("apiextensions.k8s.io", "v1", "customresourcedefinitions", "customresourcedefinition", "CustomResourceDefinition", false, &["crd", "crds"], EXT, STATUS),
+    ("apiextensions.k8s.io", "v1", "customresourcedefinitions", "customresourcedefinition", "CustomResourceDefinition", false, &["crd", "crds"], API_EXT, STATUS),
 ];
 
 impl Registry {
@@ -147,7 +147,17 @@ impl Registry {
         let resources = BUILTIN
             .iter()
             .map(
-                |&(group, version, plural, singular, kind, namespaced, short, categories, subs)| {
+                |&(
+                    group,
+                    version,
+                    plural,
+                    singular,
+                    kind,
+                    namespaced,
+                    short_names,
+                    categories,
+                    subresources,
+                )| {
                     Arc::new(Resource {
                         group: group.into(),
                         version: version.into(),
@@ -156,11 +166,11 @@ impl Registry {
                         kind: kind.into(),
                         list_kind: format!("{kind}List"),
                         namespaced,
-                        short_names: owned(short),
+                        short_names: owned(short_names),
                         categories: owned(categories),
-                        subresources: owned(subs),
+                        subresources: owned(subresources),
                         custom: false,
-                        go_type: GoType::named(&format!("{version}.{kind}")),
+                        go_type: GoType::by_name(&format!("{version}.{kind}")),
                         schema: Value::Null,
                         collection: Arc::default(),
                     })
@@ -180,7 +190,7 @@ impl Registry {
     }
 
     /// All resources in one version of an API group.
-    pub(crate) fn of_version<'a>(
+    pub(crate) fn in_group_version<'a>(
         &'a self,
         group: &'a str,
         version: &'a str,
@@ -198,35 +208,35 @@ impl Registry {
     pub(crate) fn with_custom(&self, definition: &Value) -> Self {
         let spec = &definition["spec"];
         let names = &spec["names"];
-        let text = |value: &Value| text_of(value).to_owned();
-        let texts = |value: &Value| -> Vec<String> { items_of(value).map(text).collect() };
-        let or = |value: &Value, default: String| match text_of(value) {
+        let text = |value: &Value| str_or_empty(value).to_owned();
+        let texts = |value: &Value| -> Vec<String> { array_items(value).map(text).collect() };
+        let text_or = |value: &Value, default: String| match str_or_empty(value) {
             "" => default,
-            given => given.to_owned(),
+            value => value.to_owned(),
         };
         let (group, plural) = (text(&spec["group"]), text(&names["plural"]));
         let kind = text(&names["kind"]);
-        let before = self.resources.iter().find(|r| r.is(&group, &plural));
-        let collection = before
+        let existing = self.resources.iter().find(|r| r.is(&group, &plural));
+        let collection = existing
             .map(|r| Arc::clone(&r.collection))
             .unwrap_or_default();
         let mut next = self.without_custom(&group, &plural);
-        for version in items_of(&spec["versions"]).filter(|version| version["served"] != false) {
+        for version in array_items(&spec["versions"]).filter(|version| version["served"] != false) {
             next.resources.push(Arc::new(Resource {
                 group: group.clone(),
                 version: text(&version["name"]),
                 plural: plural.clone(),
-                singular: or(&names["singular"], kind.to_lowercase()),
+                singular: text_or(&names["singular"], kind.to_lowercase()),
                 kind: kind.clone(),
-                list_kind: or(&names["listKind"], format!("{kind}List")),
+                list_kind: text_or(&names["listKind"], format!("{kind}List")),
                 namespaced: spec["scope"] == "Namespaced",
                 short_names: texts(&names["shortNames"]),
                 categories: texts(&names["categories"]),
-                subresources: entries_of(&version["subresources"])
+                subresources: object_entries(&version["subresources"])
                     .map(|(name, _)| name.clone())
                     .collect(),
                 custom: true,
-                go_type: GoType::named("v1.ObjectMeta"),
+                go_type: GoType::by_name("v1.ObjectMeta"),
                 schema: version["schema"]["openAPIV3Schema"].clone(),
                 collection: Arc::clone(&collection),
             }));

@@ -48,10 +48,10 @@ pub(crate) fn route(path: &str) -> Route<'_> {
         (None, segments.next(), segments.next(), segments.next());
     let mut rest = segments.next();
     if resource == Some("namespaces")
-        && let (Some(in_namespace), Some(inner)) = (name, subresource)
+        && let (Some(namespace_name), Some(inner)) = (name, subresource)
         && !matches!(inner, "status" | "finalize")
     {
-        namespace = Some(in_namespace);
+        namespace = Some(namespace_name);
         resource = Some(inner);
         name = rest;
         subresource = segments.next();
@@ -85,7 +85,7 @@ pub(crate) struct Params {
     pub(crate) timeout_seconds: Option<u64>,
     pub(crate) dry_run: bool,
     /// An invalid value of `dryRun`.
-    pub(crate) bad_dry_run: Option<String>,
+    pub(crate) invalid_dry_run: Option<String>,
     pub(crate) field_manager: String,
     pub(crate) force: Option<bool>,
     pub(crate) include_object: String,
@@ -104,17 +104,18 @@ impl Params {
         for (key, value) in form_urlencoded::parse(query.as_bytes()) {
             let text = || value.clone().into_owned();
             match key.as_ref() {
-                "watch" => params.watch = flag(&value),
-                "limit" => params.limit = usize::try_from(integer(&value)?).unwrap_or(0),
+                "watch" => params.watch = parse_bool(&value),
+                "limit" => params.limit = usize::try_from(parse_int(&value)?).unwrap_or(0),
                 "continue" => params.continue_token = text(),
                 "resourceVersion" => params.resource_version = text(),
                 "resourceVersionMatch" => params.resource_version_match = text(),
                 "labelSelector" => params.label_selector = text(),
                 "fieldSelector" => params.field_selector = text(),
-                "sendInitialEvents" => params.send_initial_events = Some(flag(&value)),
-                "allowWatchBookmarks" => params.allow_watch_bookmarks = flag(&value),
+                "sendInitialEvents" => params.send_initial_events = Some(parse_bool(&value)),
+                "allowWatchBookmarks" => params.allow_watch_bookmarks = parse_bool(&value),
                 "timeoutSeconds" => {
-                    params.timeout_seconds = u64::try_from(integer(&value)?).ok().filter(|n| *n > 0)
+                    params.timeout_seconds =
+                        u64::try_from(parse_int(&value)?).ok().filter(|n| *n > 0)
                 }
                 "timeout" => {
                     go_duration(&value).map_err(|e| {
@@ -125,20 +126,20 @@ impl Params {
                 }
                 "dryRun" => {
                     if value != "All" {
-                        params.bad_dry_run = Some(text());
+                        params.invalid_dry_run = Some(text());
                     }
                     params.dry_run = true;
                 }
                 "fieldManager" => params.field_manager = text(),
-                "force" => params.force = Some(flag(&value)),
+                "force" => params.force = Some(parse_bool(&value)),
                 "includeObject" => params.include_object = text(),
-                "gracePeriodSeconds" => params.grace_period_seconds = Some(integer(&value)?),
+                "gracePeriodSeconds" => params.grace_period_seconds = Some(parse_int(&value)?),
                 "propagationPolicy" => params.propagation_policy = text(),
                 "container" => params.container = text(),
-                "tailLines" => params.tail_lines = Some(integer(&value)?),
-                "limitBytes" => params.limit_bytes = Some(integer(&value)?),
-                "previous" => params.previous = flag(&value),
-                "timestamps" => params.timestamps = flag(&value),
+                "tailLines" => params.tail_lines = Some(parse_int(&value)?),
+                "limitBytes" => params.limit_bytes = Some(parse_int(&value)?),
+                "previous" => params.previous = parse_bool(&value),
+                "timestamps" => params.timestamps = parse_bool(&value),
                 _ => {}
             }
         }
@@ -147,11 +148,11 @@ impl Params {
 }
 
 /// As in Kubernetes, every value except `false` and `0` means true.
-fn flag(value: &str) -> bool {
+fn parse_bool(value: &str) -> bool {
     !matches!(value, "false" | "0" | "False" | "FALSE" | "f" | "F")
 }
 
-fn integer(value: &str) -> Result<i64, Status> {
+fn parse_int(value: &str) -> Result<i64, Status> {
     value.parse().map_err(|_| {
         Status::bad_request(format!(
             "strconv.ParseInt: parsing {value:?}: invalid syntax"

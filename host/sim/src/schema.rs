@@ -3,12 +3,12 @@
 use serde_json::Value;
 
 use crate::{
-    json::{entries_of, items_of, text_of},
+    json::{array_items, object_entries, str_or_empty},
     status::FieldError,
 };
 
 pub(crate) fn check(schema: &Value, path: &str, value: &Value, errors: &mut Vec<FieldError>) {
-    let found = match value {
+    let actual = match value {
         // Null counts as a missing value.
         Value::Null => return,
         Value::Bool(_) => "boolean",
@@ -21,25 +21,25 @@ pub(crate) fn check(schema: &Value, path: &str, value: &Value, errors: &mut Vec<
     let expected = if schema["x-kubernetes-int-or-string"] == true {
         "integer,string"
     } else {
-        text_of(&schema["type"])
+        str_or_empty(&schema["type"])
     };
-    let fits = expected.is_empty()
-        || expected.split(',').any(|expected| expected == found)
-        || (expected, found) == ("number", "integer");
-    if !fits {
-        errors.push(FieldError::wrong_type(path, expected, found));
+    let type_matches = expected.is_empty()
+        || expected.split(',').any(|expected| expected == actual)
+        || (expected, actual) == ("number", "integer");
+    if !type_matches {
+        errors.push(FieldError::wrong_type(path, expected, actual));
         return;
     }
-    let field = |name: &str| match path {
+    let child_path = |name: &str| match path {
         "" => name.to_owned(),
         path => format!("{path}.{name}"),
     };
-    for name in items_of(&schema["required"]).map(text_of) {
+    for name in array_items(&schema["required"]).map(str_or_empty) {
         if value[name].is_null() {
-            errors.push(FieldError::required(&field(name), ""));
+            errors.push(FieldError::required(&child_path(name), ""));
         }
     }
-    for (name, value) in entries_of(value) {
+    for (name, value) in object_entries(value) {
         // The metadata is defined by Kubernetes, even if the schema describes it.
         if path.is_empty() && name == "metadata" {
             continue;
@@ -47,9 +47,9 @@ pub(crate) fn check(schema: &Value, path: &str, value: &Value, errors: &mut Vec<
         let schema = schema["properties"]
             .get(name)
             .unwrap_or(&schema["additionalProperties"]);
-        check(schema, &field(name), value, errors);
+        check(schema, &child_path(name), value, errors);
     }
-    for (i, item) in items_of(value).enumerate() {
+    for (i, item) in array_items(value).enumerate() {
         check(&schema["items"], &format!("{path}[{i}]"), item, errors);
     }
 }

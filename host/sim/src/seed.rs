@@ -6,7 +6,7 @@
 use serde_json::{Value, json};
 
 use crate::{
-    config::Seed, defaults, json::text_of, lifecycle, names::new_uid, store::Store,
+    config::Seed, defaults, json::str_or_empty, lifecycle, names::new_uid, store::Store,
     time::now_rfc3339, verbs, version::Version,
 };
 
@@ -15,7 +15,7 @@ const MAX_PODS: u32 = 110;
 
 pub(crate) fn seed(store: &Store, seed: &Seed) {
     let now = now_rfc3339();
-    let add_of = |group: &str, plural: &str, namespace: &str, mut value: Value| {
+    let add_in_group = |group: &str, plural: &str, namespace: &str, mut value: Value| {
         let Some(resource) = store.resource(group, "v1", plural) else {
             return;
         };
@@ -26,11 +26,12 @@ pub(crate) fn seed(store: &Store, seed: &Seed) {
             metadata["namespace"] = json!(namespace);
         }
         defaults::apply(&resource, &mut value);
-        let name = text_of(&value["metadata"]["name"]).to_owned();
+        let name = str_or_empty(&value["metadata"]["name"]).to_owned();
         // This cannot fail, because all names are unique.
         let _ = store.create(&resource, namespace, &name, value);
     };
-    let add = |plural: &str, namespace: &str, value: Value| add_of("", plural, namespace, value);
+    let add =
+        |plural: &str, namespace: &str, value: Value| add_in_group("", plural, namespace, value);
     for name in ["default", "kube-system", "kube-public", "kube-node-lease"] {
         add("namespaces", "", json!({"metadata": {"name": name}}));
     }
@@ -45,10 +46,10 @@ pub(crate) fn seed(store: &Store, seed: &Seed) {
     if seed.kubevirt {
         for definition in lifecycle::kubevirt::definitions() {
             let group = "apiextensions.k8s.io";
-            add_of(group, "customresourcedefinitions", "", definition);
+            add_in_group(group, "customresourcedefinitions", "", definition);
         }
-        for definition in verbs::machine::definitions() {
-            store.change_registry(|registry| registry.with_custom(&definition));
+        for definition in verbs::kubevirt::definitions() {
+            store.update_registry(|registry| registry.with_custom(&definition));
         }
     }
     for i in 0..seed.nodes {
@@ -156,10 +157,10 @@ fn node(i: u32, seed: &Seed, version: Version, now: &str) -> Value {
     let name = format!("node-{i}");
     // Capacity scales with the number of seeded pods, so that benchmarks can schedule pods even with few nodes.
     let seeded = (seed.pods * seed.namespaces).div_ceil(seed.nodes.max(1));
-    let size = 1 + seeded / MAX_PODS;
+    let scale = 1 + seeded / MAX_PODS;
     let resources = json!({
-        "cpu": (32 * size).to_string(), "ephemeral-storage": "100Gi", "hugepages-1Gi": "0", "hugepages-2Mi": "0",
-        "memory": format!("{}Gi", 256 * size), "pods": (seeded + MAX_PODS).to_string(),
+        "cpu": (32 * scale).to_string(), "ephemeral-storage": "100Gi", "hugepages-1Gi": "0", "hugepages-2Mi": "0",
+        "memory": format!("{}Gi", 256 * scale), "pods": (seeded + MAX_PODS).to_string(),
     });
     json!({
         "metadata": {
@@ -238,7 +239,7 @@ fn pod(namespace: &str, namespace_index: u32, i: u32, nodes: u32, now: &str) -> 
         let node = i % nodes;
         lifecycle::bind(&mut value, &format!("node-{node}"), now);
         let host = namespace_index.wrapping_mul(65_536).wrapping_add(i);
-        lifecycle::run_pod(&mut value, &node_ip(node), &pod_ip(host), now);
+        lifecycle::mark_running(&mut value, &node_ip(node), &pod_ip(host), now);
     }
     value
 }

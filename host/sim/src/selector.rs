@@ -11,15 +11,15 @@ pub(crate) struct LabelSelector(Vec<LabelRequirement>);
 #[derive(Clone, Debug, PartialEq)]
 struct LabelRequirement {
     key: String,
-    test: LabelTest,
+    operator: LabelOperator,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-enum LabelTest {
+enum LabelOperator {
     In(Vec<String>),
     NotIn(Vec<String>),
     Exists,
-    Missing,
+    DoesNotExist,
     GreaterThan(i64),
     LessThan(i64),
 }
@@ -57,7 +57,7 @@ impl Token {
     }
 }
 
-fn tokens(text: &str) -> Vec<Token> {
+fn tokenize(text: &str) -> Vec<Token> {
     let mut out = Vec::new();
     let mut chars = text.chars().peekable();
     while let Some(c) = chars.next() {
@@ -97,7 +97,7 @@ impl Parser {
         self.tokens.peek().cloned().unwrap_or(Token::End)
     }
 
-    fn requirement(&mut self) -> Result<LabelRequirement, String> {
+    fn parse_requirement(&mut self) -> Result<LabelRequirement, String> {
         let negated = self.peek() == Token::Not;
         if negated {
             self.take();
@@ -110,38 +110,38 @@ impl Parser {
         if negated {
             return Ok(LabelRequirement {
                 key,
-                test: LabelTest::Missing,
+                operator: LabelOperator::DoesNotExist,
             });
         }
-        let test = match self.peek() {
-            Token::End | Token::Comma => LabelTest::Exists,
+        let operator = match self.peek() {
+            Token::End | Token::Comma => LabelOperator::Exists,
             Token::Equals | Token::DoubleEquals => {
                 self.take();
-                LabelTest::In(vec![self.value()?])
+                LabelOperator::In(vec![self.parse_value()?])
             }
             Token::NotEquals => {
                 self.take();
-                LabelTest::NotIn(vec![self.value()?])
+                LabelOperator::NotIn(vec![self.parse_value()?])
             }
             token @ (Token::Greater | Token::Less) => {
                 self.take();
-                let text = self.value()?;
+                let text = self.parse_value()?;
                 let number = text
                     .parse()
                     .map_err(|_| format!("values[0]: Invalid value: {text:?}: for 'Gt', 'Lt' operators, the value must be an integer"))?;
                 if token == Token::Greater {
-                    LabelTest::GreaterThan(number)
+                    LabelOperator::GreaterThan(number)
                 } else {
-                    LabelTest::LessThan(number)
+                    LabelOperator::LessThan(number)
                 }
             }
             Token::Word(word) if word == "in" || word == "notin" => {
                 self.take();
-                let values = self.set()?;
+                let values = self.parse_value_set()?;
                 if word == "in" {
-                    LabelTest::In(values)
+                    LabelOperator::In(values)
                 } else {
-                    LabelTest::NotIn(values)
+                    LabelOperator::NotIn(values)
                 }
             }
             other => {
@@ -151,10 +151,10 @@ impl Parser {
                 ));
             }
         };
-        Ok(LabelRequirement { key, test })
+        Ok(LabelRequirement { key, operator })
     }
 
-    fn value(&mut self) -> Result<String, String> {
+    fn parse_value(&mut self) -> Result<String, String> {
         match self.peek() {
             // `key=` selects objects whose label is empty.
             Token::End | Token::Comma => Ok(String::new()),
@@ -167,7 +167,7 @@ impl Parser {
         }
     }
 
-    fn set(&mut self) -> Result<Vec<String>, String> {
+    fn parse_value_set(&mut self) -> Result<Vec<String>, String> {
         match self.take() {
             Token::Open => {}
             other => return Err(format!("found '{}' expected: '('", other.text())),
@@ -203,10 +203,10 @@ impl Parser {
 }
 
 fn is_name(text: &str) -> bool {
-    let edge = |c: Option<char>| c.is_some_and(|c| c.is_ascii_alphanumeric());
+    let is_alphanumeric = |c: Option<char>| c.is_some_and(|c| c.is_ascii_alphanumeric());
     text.len() <= 63
-        && edge(text.chars().next())
-        && edge(text.chars().next_back())
+        && is_alphanumeric(text.chars().next())
+        && is_alphanumeric(text.chars().next_back())
         && text
             .chars()
             .all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c))
@@ -237,13 +237,14 @@ impl LabelSelector {
     /// Parses all operators: `=`, `==`, `!=`, `in`, `notin`, existence, `!`, `>`, `<`.
     pub(crate) fn parse(text: &str) -> Result<Self, Status> {
         let mut parser = Parser {
-            tokens: tokens(text).into_iter().peekable(),
+            tokens: tokenize(text).into_iter().peekable(),
         };
         let mut requirements = Vec::new();
         if parser.peek() == Token::End {
             return Ok(Self(requirements));
         }
-        let bad = |e: String| Status::bad_request(format!("unable to parse requirement: {e}"));
+        let parse_error =
+            |e: String| Status::bad_request(format!("unable to parse requirement: {e}"));
         let mut expected = "!, identifier, or 'end of string'";
         loop {
             let next = parser.peek();
@@ -254,7 +255,7 @@ impl LabelSelector {
                 )));
             }
             expected = "identifier after ','";
-            requirements.push(parser.requirement().map_err(bad)?);
+            requirements.push(parser.parse_requirement().map_err(parse_error)?);
             match parser.take() {
                 Token::End => return Ok(Self(requirements)),
                 Token::Comma => {}
@@ -276,19 +277,24 @@ impl LabelSelector {
         let labels = &object["metadata"]["labels"];
         self.0.iter().all(|requirement| {
             let value = labels.get(&requirement.key).and_then(Value::as_str);
-            match (&requirement.test, value) {
-                (LabelTest::In(values), Some(value)) => values.iter().any(|v| v == value),
-                (LabelTest::NotIn(values), Some(value)) => values.iter().all(|v| v != value),
-                (LabelTest::Exists, value) => value.is_some(),
-                (LabelTest::Missing, value) => value.is_none(),
-                (LabelTest::NotIn(_), None) => true,
-                (LabelTest::GreaterThan(n), Some(value)) => {
+            match (&requirement.operator, value) {
+                (LabelOperator::In(values), Some(value)) => values.iter().any(|v| v == value),
+                (LabelOperator::NotIn(values), Some(value)) => values.iter().all(|v| v != value),
+                (LabelOperator::Exists, value) => value.is_some(),
+                (LabelOperator::DoesNotExist, value) => value.is_none(),
+                (LabelOperator::NotIn(_), None) => true,
+                (LabelOperator::GreaterThan(n), Some(value)) => {
                     value.parse().is_ok_and(|v: i64| v > *n)
                 }
-                (LabelTest::LessThan(n), Some(value)) => value.parse().is_ok_and(|v: i64| v < *n),
-                (LabelTest::In(_) | LabelTest::GreaterThan(_) | LabelTest::LessThan(_), None) => {
-                    false
+                (LabelOperator::LessThan(n), Some(value)) => {
+                    value.parse().is_ok_and(|v: i64| v < *n)
                 }
+                (
+                    LabelOperator::In(_)
+                    | LabelOperator::GreaterThan(_)
+                    | LabelOperator::LessThan(_),
+                    None,
+                ) => false,
             }
         })
     }
@@ -306,7 +312,7 @@ struct FieldRequirement {
 }
 
 /// Fields by which objects of a kind can be selected, in addition to `metadata.name` and `metadata.namespace`.
-fn fields_of(resource: &Resource) -> &'static [&'static str] {
+fn selectable_fields(resource: &Resource) -> &'static [&'static str] {
     match (resource.group.as_str(), resource.plural.as_str()) {
         ("", "pods") => &[
             "spec.nodeName",
@@ -358,15 +364,20 @@ impl FieldSelector {
                     "invalid selector: '{text}'; can't understand '{term}'"
                 )));
             };
-            let own = fields_of(resource);
-            if path != "metadata.name" && path != "metadata.namespace" && !own.contains(&path) {
-                return Err(Status::bad_request(if own.is_empty() && !resource.custom {
-                    format!(
-                        "{path:?} is not a known field selector: only \"metadata.name\", \"metadata.namespace\""
-                    )
-                } else {
-                    format!("field label not supported: {path}")
-                }));
+            let selectable = selectable_fields(resource);
+            if path != "metadata.name"
+                && path != "metadata.namespace"
+                && !selectable.contains(&path)
+            {
+                return Err(Status::bad_request(
+                    if selectable.is_empty() && !resource.custom {
+                        format!(
+                            "{path:?} is not a known field selector: only \"metadata.name\", \"metadata.namespace\""
+                        )
+                    } else {
+                        format!("field label not supported: {path}")
+                    },
+                ));
             }
             requirements.push(FieldRequirement {
                 path: path.to_owned(),
@@ -383,13 +394,13 @@ impl FieldSelector {
 
     pub(crate) fn matches(&self, object: &Value) -> bool {
         self.0.iter().all(|requirement| {
-            let found = field(object, &requirement.path);
-            (found.as_ref() == requirement.value.as_str()) == requirement.equal
+            let actual = field_value(object, &requirement.path);
+            (actual.as_ref() == requirement.value.as_str()) == requirement.equal
         })
     }
 }
 
-fn field<'a>(object: &'a Value, path: &str) -> std::borrow::Cow<'a, str> {
+fn field_value<'a>(object: &'a Value, path: &str) -> std::borrow::Cow<'a, str> {
     let path = match path {
         "source" => "source.component",
         "status.successful" => "status.succeeded",

@@ -23,7 +23,7 @@ use tokio::{
 };
 use tokio_rustls::TlsAcceptor;
 
-use crate::handle::{Shared, handle};
+use crate::handle::{SharedState, handle};
 
 /// State shared by a connection and its requests.
 #[derive(Debug, Default)]
@@ -33,12 +33,12 @@ pub(crate) struct ConnectionState {
     reset: AtomicBool,
     reset_now: Notify,
     /// True if the client has presented a certificate signed by the simulator's CA.
-    pub(crate) client_certificate: AtomicBool,
+    pub(crate) has_client_certificate: AtomicBool,
 }
 
 impl ConnectionState {
     /// Counts a request. After `goaway_every` requests, the connection sends a GOAWAY.
-    pub(crate) fn count(&self, goaway_every: u64) {
+    pub(crate) fn record_request(&self, goaway_every: u64) {
         let count = self.requests.fetch_add(1, Ordering::Relaxed) + 1;
         if goaway_every > 0 && count == goaway_every {
             self.goaway.notify_one();
@@ -116,7 +116,7 @@ pub(crate) async fn accept(
     let Ok(listener) = tokio::net::TcpListener::from_std(listener) else {
         return;
     };
-    let mut turn = 0;
+    let mut next_worker = 0;
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
@@ -124,10 +124,10 @@ pub(crate) async fn accept(
         };
         match accepted.and_then(|(tcp, _)| tcp.into_std()) {
             Ok(tcp) => {
-                if let Some(worker) = workers.get(turn % workers.len().max(1)) {
+                if let Some(worker) = workers.get(next_worker % workers.len().max(1)) {
                     let _ = worker.send(tcp);
                 }
-                turn = turn.wrapping_add(1);
+                next_worker = next_worker.wrapping_add(1);
             }
             Err(error) => {
                 // Usually there are too many open files, so wait until some connections have ended.
@@ -139,9 +139,9 @@ pub(crate) async fn accept(
 }
 
 /// Serves the connections of one thread until `stop` is signalled.
-pub(crate) async fn work(
+pub(crate) async fn run_worker(
     mut connections: mpsc::UnboundedReceiver<std::net::TcpStream>,
-    shared: Arc<Shared>,
+    shared: Arc<SharedState>,
     tls: Option<TlsAcceptor>,
     mut stop: watch::Receiver<bool>,
 ) {
@@ -154,16 +154,16 @@ pub(crate) async fn work(
         let shared = Arc::clone(&shared);
         let tls = tls.clone();
         tokio::spawn(async move {
-            if let Err(error) = connection(tcp, shared, tls).await {
+            if let Err(error) = handle_connection(tcp, shared, tls).await {
                 tracing::debug!(error, "a connection to the simulator ended");
             }
         });
     }
 }
 
-async fn connection(
+async fn handle_connection(
     tcp: std::net::TcpStream,
-    shared: Arc<Shared>,
+    shared: Arc<SharedState>,
     tls: Option<TlsAcceptor>,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let tcp = TcpStream::from_std(tcp)?;
@@ -176,12 +176,14 @@ async fn connection(
     match tls {
         Some(tls) => {
             let stream = tls.accept(socket).await?;
-            let certified = stream
+            let has_certificate = stream
                 .get_ref()
                 .1
                 .peer_certificates()
                 .is_some_and(|chain| !chain.is_empty());
-            state.client_certificate.store(certified, Ordering::Relaxed);
+            state
+                .has_client_certificate
+                .store(has_certificate, Ordering::Relaxed);
             serve(stream, shared, state).await
         }
         None => serve(socket, shared, state).await,
@@ -190,7 +192,7 @@ async fn connection(
 
 async fn serve<S>(
     stream: S,
-    shared: Arc<Shared>,
+    shared: Arc<SharedState>,
     state: Arc<ConnectionState>,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>>
 where
@@ -217,13 +219,13 @@ where
         })
     };
     let mut connection = std::pin::pin!(builder.serve_connection(TokioIo::new(stream), service));
-    let mut leaving = false;
+    let mut draining = false;
     loop {
         tokio::select! {
             result = connection.as_mut() => return result,
             () = state.reset_now.notified() => return Ok(()),
-            () = state.goaway.notified(), if !leaving => {
-                leaving = true;
+            () = state.goaway.notified(), if !draining => {
+                draining = true;
                 connection.as_mut().graceful_shutdown();
             }
         }

@@ -77,7 +77,7 @@ impl fmt::Display for FieldError {
 }
 
 impl Status {
-    fn plain(code: u16, reason: &'static str, message: impl Into<String>) -> Self {
+    fn new(code: u16, reason: &'static str, message: impl Into<String>) -> Self {
         Self {
             code,
             reason,
@@ -88,41 +88,50 @@ impl Status {
         }
     }
 
-    fn detailed(mut self, details: Value) -> Self {
+    fn with_details(mut self, details: Value) -> Self {
         self.details = details;
         self
     }
 
-    fn about(self, resource: &Resource, name: &str) -> Self {
-        self.detailed(object_details(name, &resource.group, &resource.plural))
+    fn with_object_details(self, resource: &Resource, name: &str) -> Self {
+        self.with_details(object_details(name, &resource.group, &resource.plural))
     }
 
     pub(crate) fn not_found(resource: &Resource, name: &str) -> Self {
-        let message = format!("{} {name:?} not found", resource.qualified());
-        Self::plain(404, "NotFound", message).about(resource, name)
+        let message = format!("{} {name:?} not found", resource.qualified_name());
+        Self::new(404, "NotFound", message).with_object_details(resource, name)
     }
 
     pub(crate) fn already_exists(resource: &Resource, name: &str) -> Self {
-        let message = format!("{} {name:?} already exists", resource.qualified());
-        Self::plain(409, "AlreadyExists", message).about(resource, name)
+        let message = format!("{} {name:?} already exists", resource.qualified_name());
+        Self::new(409, "AlreadyExists", message).with_object_details(resource, name)
     }
 
-    pub(crate) fn conflict(resource: &Resource, name: &str, why: &str) -> Self {
-        Self::conflict_about(&resource.group, &resource.plural, name, why)
+    pub(crate) fn conflict(resource: &Resource, name: &str, cause: &str) -> Self {
+        Self::conflict_on(&resource.group, &resource.plural, name, cause)
     }
 
     /// A precondition of a deletion failed. The message names the kind instead of the resource.
-    pub(crate) fn precondition(resource: &Resource, name: &str, why: &str) -> Self {
-        Self::conflict_about(&resource.group, &resource.kind, name, why)
+    pub(crate) fn precondition_failed(resource: &Resource, name: &str, cause: &str) -> Self {
+        Self::conflict_on(&resource.group, &resource.kind, name, cause)
     }
 
-    pub(crate) fn conflict_about(group: &str, what: &str, name: &str, why: &str) -> Self {
-        let what_of = qualified(what, group);
-        let message = format!("Operation cannot be fulfilled on {what_of} {name:?}: {why}");
-        Self::plain(409, "Conflict", message).detailed(object_details(name, group, what))
+    pub(crate) fn conflict_on(
+        group: &str,
+        kind_or_resource: &str,
+        name: &str,
+        cause: &str,
+    ) -> Self {
+        let subject = qualified_name(kind_or_resource, group);
+        let message = format!("Operation cannot be fulfilled on {subject} {name:?}: {cause}");
+        Self::new(409, "Conflict", message).with_details(object_details(
+            name,
+            group,
+            kind_or_resource,
+        ))
     }
 
-    pub(crate) fn stale(resource: &Resource, name: &str) -> Self {
+    pub(crate) fn stale_resource_version(resource: &Resource, name: &str) -> Self {
         Self::conflict(
             resource,
             name,
@@ -142,8 +151,8 @@ impl Status {
         let text: Vec<String> = by_manager
             .iter()
             .map(|(manager, fields)| match fields.as_slice() {
-                [one] => format!("conflict with {manager:?}: {one}"),
-                many => format!("conflicts with {manager:?}:\n- {}", many.join("\n- ")),
+                [field] => format!("conflict with {manager:?}: {field}"),
+                fields => format!("conflicts with {manager:?}:\n- {}", fields.join("\n- ")),
             })
             .collect();
         let (count, text) = (conflicts.len(), text.join("\n"));
@@ -156,14 +165,14 @@ impl Status {
             })
             .collect();
         let message = format!("Apply failed with {count} conflict{plural}: {text}");
-        Self::plain(409, "Conflict", message).detailed(json!({ "causes": causes }))
+        Self::new(409, "Conflict", message).with_details(json!({ "causes": causes }))
     }
 
     pub(crate) fn invalid(group: &str, kind: &str, name: &str, errors: &[FieldError]) -> Self {
         let text = match errors {
-            [one] => one.to_string(),
-            many => {
-                let texts: Vec<String> = many.iter().map(ToString::to_string).collect();
+            [error] => error.to_string(),
+            errors => {
+                let texts: Vec<String> = errors.iter().map(ToString::to_string).collect();
                 format!("[{}]", texts.join(", "))
             }
         };
@@ -173,8 +182,11 @@ impl Status {
             .collect();
         let mut details = object_details(name, group, kind);
         details["causes"] = Value::Array(causes);
-        let message = format!("{} {name:?} is invalid: {text}", qualified(kind, group));
-        Self::plain(422, "Invalid", message).detailed(details)
+        let message = format!(
+            "{} {name:?} is invalid: {text}",
+            qualified_name(kind, group)
+        );
+        Self::new(422, "Invalid", message).with_details(details)
     }
 
     /// Options of a request that contradict each other.
@@ -183,95 +195,99 @@ impl Status {
     }
 
     /// The patched object is invalid. `value` is the text that the message quotes as the invalid value.
-    pub(crate) fn invalid_patch(shown: String, why: &str) -> Self {
-        Self::invalid("", "", "", &[FieldError::invalid("patch", shown, why)])
+    pub(crate) fn invalid_patch(value: String, cause: &str) -> Self {
+        Self::invalid("", "", "", &[FieldError::invalid("patch", value, cause)])
     }
 
     /// A patch cannot be applied to its object.
     pub(crate) fn rejected_patch() -> Self {
         let message = "the server rejected our request due to an error in our request";
-        Self::plain(422, "Invalid", message).detailed(json!({}))
+        Self::new(422, "Invalid", message).with_details(json!({}))
     }
 
     pub(crate) fn bad_request(message: impl Into<String>) -> Self {
-        Self::plain(400, "BadRequest", message)
+        Self::new(400, "BadRequest", message)
     }
 
     pub(crate) fn unauthorized() -> Self {
-        Self::plain(401, "Unauthorized", "Unauthorized")
+        Self::new(401, "Unauthorized", "Unauthorized")
     }
 
     /// A request is forbidden. `cause` completes the sentence "`pods "a"` is forbidden: …".
-    pub(crate) fn forbidden(resource: &Resource, name: &str, why: &str) -> Self {
+    pub(crate) fn forbidden(resource: &Resource, name: &str, cause: &str) -> Self {
         let quoted = match name {
             "" => String::new(),
             name => format!(" {name:?}"),
         };
-        let message = format!("{}{quoted} is forbidden: {why}", resource.qualified());
-        Self::plain(403, "Forbidden", message).about(resource, name)
+        let message = format!(
+            "{}{quoted} is forbidden: {cause}",
+            resource.qualified_name()
+        );
+        Self::new(403, "Forbidden", message).with_object_details(resource, name)
     }
 
     pub(crate) fn forbidden_path(path: &str, user: &str, verb: &str) -> Self {
         let message = format!("forbidden: User {user:?} cannot {verb} path {path:?}");
-        Self::plain(403, "Forbidden", message).detailed(json!({}))
+        Self::new(403, "Forbidden", message).with_details(json!({}))
     }
 
     pub(crate) fn method_not_allowed() -> Self {
         let message = "the server does not allow this method on the requested resource";
-        Self::plain(405, "MethodNotAllowed", message).detailed(json!({}))
+        Self::new(405, "MethodNotAllowed", message).with_details(json!({}))
     }
 
     /// An unknown path within a known API group.
-    pub(crate) fn nothing_there() -> Self {
+    pub(crate) fn path_not_found() -> Self {
         let message = "the server could not find the requested resource";
-        Self::plain(404, "NotFound", message).detailed(json!({}))
+        Self::new(404, "NotFound", message).with_details(json!({}))
     }
 
     /// No media type in `Accept` is supported. kube-apiserver's router checks this first, and ignores media type
     /// parameters.
-    pub(crate) fn no_such_representation() -> Self {
+    pub(crate) fn no_acceptable_representation() -> Self {
         let message =
             "406: Not Acceptable\n\nAvailable representations: application/json, application/yaml";
-        Self::plain(406, "NotAcceptable", message).detailed(json!({}))
+        Self::new(406, "NotAcceptable", message).with_details(json!({}))
     }
 
     /// The patch type is not supported.
-    pub(crate) fn no_such_patch() -> Self {
+    pub(crate) fn unsupported_patch_type() -> Self {
         let message = "415: Unsupported Media Type";
-        Self::plain(415, "UnsupportedMediaType", message).detailed(json!({}))
+        Self::new(415, "UnsupportedMediaType", message).with_details(json!({}))
     }
 
     pub(crate) fn not_acceptable(accepted: &str) -> Self {
         let message = format!("only the following media types are accepted: {accepted}");
-        Self::plain(406, "NotAcceptable", message)
+        Self::new(406, "NotAcceptable", message)
     }
 
     pub(crate) fn unsupported_media_type(accepted: &str) -> Self {
         let message = format!(
             "the body of the request was in an unknown format - accepted media types include: {accepted}"
         );
-        Self::plain(415, "UnsupportedMediaType", message)
+        Self::new(415, "UnsupportedMediaType", message)
     }
 
     pub(crate) fn too_large(limit_bytes: usize) -> Self {
         let message = format!("Request entity too large: limit is {limit_bytes}");
-        Self::plain(413, "RequestEntityTooLarge", message)
+        Self::new(413, "RequestEntityTooLarge", message)
     }
 
     /// The resourceVersion of a watch, or of an exact or continued list, is older than the retained history.
     pub(crate) fn expired(message: impl Into<String>) -> Self {
-        Self::plain(410, "Expired", message)
+        Self::new(410, "Expired", message)
     }
 
-    pub(crate) fn too_large_revision(asked: u64, current: u64) -> Self {
-        let message = format!("Timeout: Too large resource version: {asked}, current: {current}");
+    pub(crate) fn too_large_revision(requested: u64, current: u64) -> Self {
+        let message =
+            format!("Timeout: Too large resource version: {requested}, current: {current}");
         let details = json!({
             "causes": [{"reason": "ResourceVersionTooLarge", "message": "Too large resource version"}],
             "retryAfterSeconds": 1,
         });
         Self {
             retry_after_secs: Some(1),
-            ..Self::plain(504, "Timeout", message).detailed(details)
+            ..Self::new(504, "Timeout", message).with_details(details)
         }
     }
 
@@ -280,28 +296,28 @@ impl Status {
         let details = json!({"retryAfterSeconds": retry_after_secs});
         Self {
             retry_after_secs: Some(retry_after_secs),
-            ..Self::plain(429, "TooManyRequests", message).detailed(details)
+            ..Self::new(429, "TooManyRequests", message).with_details(details)
         }
     }
 
     /// An injected server error. Any code other than 500 and 503 becomes a 504 timeout.
     pub(crate) fn injected(code: u16) -> Self {
-        let why = "injected by the simulator's faults";
+        let cause = "injected by the simulator's faults";
         match code {
-            500 => Self::plain(
+            500 => Self::new(
                 500,
                 "InternalError",
-                format!("Internal error occurred: {why}"),
+                format!("Internal error occurred: {cause}"),
             )
-            .detailed(json!({"causes": [{"message": why}]})),
-            503 => Self::plain(503, "ServiceUnavailable", why),
-            _ => Self::plain(504, "Timeout", format!("Timeout: {why}")),
+            .with_details(json!({"causes": [{"message": cause}]})),
+            503 => Self::new(503, "ServiceUnavailable", cause),
+            _ => Self::new(504, "Timeout", format!("Timeout: {cause}")),
         }
     }
 
     /// An error for which kube-apiserver has no reason, only the code 500.
     pub(crate) fn unclassified(message: impl Into<String>) -> Self {
-        Self::plain(500, "", message)
+        Self::new(500, "", message)
     }
 
     pub(crate) fn with_cause(mut self, reason: &str, message: &str, field: &str) -> Self {
@@ -335,17 +351,17 @@ pub(crate) fn deleted(resource: &Resource, name: &str, uid: &str) -> Value {
 }
 
 /// The group-qualified name used in messages, such as `pods` or `deployments.apps`.
-pub(crate) fn qualified(what: &str, group: &str) -> String {
+pub(crate) fn qualified_name(name: &str, group: &str) -> String {
     match group {
-        "" => what.to_owned(),
-        group => format!("{what}.{group}"),
+        "" => name.to_owned(),
+        group => format!("{name}.{group}"),
     }
 }
 
 fn object_details(name: &str, group: &str, kind: &str) -> Value {
     let parts = [("name", name), ("group", group), ("kind", kind)];
-    let given = parts.into_iter().filter(|(_, value)| !value.is_empty());
-    given
+    let present = parts.into_iter().filter(|(_, value)| !value.is_empty());
+    present
         .map(|(key, value)| (key.to_owned(), json!(value)))
         .collect()
 }

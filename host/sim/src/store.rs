@@ -21,14 +21,14 @@ use std::{
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::mpsc;
 
-pub(crate) use collection::{Change, Collection, Event, EventKind, Outcome, Page, Query};
+pub(crate) use collection::{Change, Collection, Event, EventKind, Page, Query, UpdateOutcome};
 pub(crate) use continue_token::ContinueToken;
 pub(crate) use dependents::Dependent;
 pub(crate) use object::Object;
 
 use self::dependents::Dependents;
 use crate::{
-    json::text_of,
+    json::str_or_empty,
     lifecycle::Kind,
     registry::{Registry, Resource},
     version::Version,
@@ -36,7 +36,7 @@ use crate::{
 
 /// A change that controllers may have to react to.
 #[derive(Clone, Debug)]
-pub(crate) struct Changed {
+pub(crate) struct ChangeNotification {
     pub(crate) resource: Arc<Resource>,
     pub(crate) object: Arc<Object>,
     pub(crate) kind: EventKind,
@@ -55,7 +55,7 @@ pub(crate) struct Store {
     history_events: usize,
     dependents: Mutex<Dependents>,
     /// Receives changes of the kinds in [`Kind`], and deletions of owners.
-    follower: Mutex<Option<mpsc::UnboundedSender<Changed>>>,
+    subscriber: Mutex<Option<mpsc::UnboundedSender<ChangeNotification>>>,
 }
 
 impl Store {
@@ -66,7 +66,7 @@ impl Store {
             registry: RwLock::new(Arc::new(Registry::builtin())),
             history_events,
             dependents: Mutex::default(),
-            follower: Mutex::new(None),
+            subscriber: Mutex::new(None),
         }
     }
 
@@ -78,7 +78,7 @@ impl Store {
         Arc::clone(&self.registry.read())
     }
 
-    pub(crate) fn change_registry(&self, change: impl FnOnce(&Registry) -> Registry) {
+    pub(crate) fn update_registry(&self, change: impl FnOnce(&Registry) -> Registry) {
         let mut registry = self.registry.write();
         *registry = Arc::new(change(&registry));
     }
@@ -93,8 +93,8 @@ impl Store {
     }
 
     /// Subscribes to all changes that controllers may have to react to.
-    pub(crate) fn follow(&self, sender: mpsc::UnboundedSender<Changed>) {
-        *self.follower.lock() = Some(sender);
+    pub(crate) fn subscribe(&self, sender: mpsc::UnboundedSender<ChangeNotification>) {
+        *self.subscriber.lock() = Some(sender);
     }
 
     /// Deletes the history. Older watches and continue tokens then get 410.
@@ -115,7 +115,7 @@ impl Store {
         let object = resource
             .collection
             .create(self.writer(resource), namespace, name, value)?;
-        self.tell(resource, &object, EventKind::Added);
+        self.notify(resource, &object, EventKind::Added);
         Ok(object)
     }
 
@@ -127,26 +127,30 @@ impl Store {
         namespace: &str,
         name: &str,
         change: impl FnMut(&Arc<Object>) -> Result<Change, E>,
-    ) -> Result<Option<Outcome>, E> {
+    ) -> Result<Option<UpdateOutcome>, E> {
         let outcome = resource
             .collection
             .update(self.writer(resource), namespace, name, change)?;
         match &outcome {
-            Some(Outcome::Replaced(object)) => self.tell(resource, object, EventKind::Modified),
-            Some(Outcome::Removed(object)) => self.tell(resource, object, EventKind::Deleted),
-            Some(Outcome::Kept(_)) | None => {}
+            Some(UpdateOutcome::Replaced(object)) => {
+                self.notify(resource, object, EventKind::Modified)
+            }
+            Some(UpdateOutcome::Removed(object)) => {
+                self.notify(resource, object, EventKind::Deleted)
+            }
+            Some(UpdateOutcome::Unchanged(_)) | None => {}
         }
         Ok(outcome)
     }
 
     /// Like [`Self::update`], for a function that cannot fail.
-    pub(crate) fn rewrite(
+    pub(crate) fn update_infallible(
         &self,
         resource: &Arc<Resource>,
         namespace: &str,
         name: &str,
         mut change: impl FnMut(&Object) -> Change,
-    ) -> Option<Outcome> {
+    ) -> Option<UpdateOutcome> {
         let Ok::<_, Infallible>(outcome) =
             self.update(resource, namespace, name, |object| Ok(change(object)));
         outcome
@@ -162,7 +166,7 @@ impl Store {
 
     /// All objects with a reference to this owner.
     pub(crate) fn dependents(&self, uid: &str) -> Vec<Dependent> {
-        self.dependents.lock().of(uid)
+        self.dependents.lock().get(uid)
     }
 
     /// Orphans the dependents of an object, so that they are not deleted with it.
@@ -170,34 +174,37 @@ impl Store {
         let _ = self.dependents.lock().take(uid);
     }
 
-    fn tell(&self, resource: &Arc<Resource>, object: &Arc<Object>, kind: EventKind) {
+    fn notify(&self, resource: &Arc<Resource>, object: &Arc<Object>, kind: EventKind) {
         if resource.is("apiextensions.k8s.io", "customresourcedefinitions") {
             let spec = &object.value["spec"];
-            let (group, plural) = (text_of(&spec["group"]), text_of(&spec["names"]["plural"]));
-            self.change_registry(|registry| match kind {
+            let (group, plural) = (
+                str_or_empty(&spec["group"]),
+                str_or_empty(&spec["names"]["plural"]),
+            );
+            self.update_registry(|registry| match kind {
                 EventKind::Deleted => registry.without_custom(group, plural),
                 EventKind::Added | EventKind::Modified => registry.with_custom(&object.value),
             });
         }
         let dependents = {
-            let mut all = self.dependents.lock();
+            let mut index = self.dependents.lock();
             match kind {
                 EventKind::Added | EventKind::Modified => {
-                    all.add(resource, object);
+                    index.add(resource, object);
                     Vec::new()
                 }
                 EventKind::Deleted => {
-                    all.remove(resource, object);
-                    all.take(object.uid())
+                    index.remove(resource, object);
+                    index.take(object.uid())
                 }
             }
         };
-        let followed = Kind::of(resource).is_some();
-        if (followed || !dependents.is_empty())
-            && let Some(follower) = self.follower.lock().as_ref()
+        let has_controller = Kind::from_resource(resource).is_some();
+        if (has_controller || !dependents.is_empty())
+            && let Some(subscriber) = self.subscriber.lock().as_ref()
         {
             // Sending fails only when the server is stopping.
-            let _ = follower.send(Changed {
+            let _ = subscriber.send(ChangeNotification {
                 resource: Arc::clone(resource),
                 object: Arc::clone(object),
                 kind,

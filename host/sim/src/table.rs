@@ -3,10 +3,10 @@
 use serde_json::{Value, json};
 
 use crate::{
-    json::{entries_of, items_of, text_of},
+    json::{array_items, object_entries, str_or_empty},
     registry::Resource,
     store::Object,
-    verbs::{list_metadata, scale::selector_text},
+    verbs::{list_metadata, scale::format_selector},
 };
 
 /// A column with its cell for one object.
@@ -35,11 +35,11 @@ impl Column {
 pub(crate) fn render<'a>(
     resource: &Resource,
     objects: impl Iterator<Item = &'a Object>,
-    columns: bool,
+    with_definitions: bool,
     include_object: &str,
 ) -> Value {
-    let definitions: Vec<Value> = if columns {
-        columns_of(resource, &Value::Null)
+    let definitions: Vec<Value> = if with_definitions {
+        columns_for(resource, &Value::Null)
             .iter()
             .map(|column| {
                 let Column { name, kind, priority, .. } = column;
@@ -52,7 +52,7 @@ pub(crate) fn render<'a>(
     };
     let rows: Vec<Value> = objects
         .map(|object| {
-            let columns = columns_of(resource, &object.value).into_iter();
+            let columns = columns_for(resource, &object.value).into_iter();
             let cells: Vec<Value> = columns.map(|column| column.cell).collect();
             let object = match include_object {
                 "None" => Value::Null,
@@ -74,10 +74,10 @@ pub(crate) fn render<'a>(
 pub(crate) fn with_metadata(
     mut table: Value,
     revision: u64,
-    next: Option<String>,
+    continue_token: Option<String>,
     remaining: Option<usize>,
 ) -> Value {
-    table["metadata"] = list_metadata(revision, next, remaining);
+    table["metadata"] = list_metadata(revision, continue_token, remaining);
     table
 }
 
@@ -98,21 +98,21 @@ fn number(value: &Value) -> i64 {
 }
 
 fn selector(spec: &Value) -> Column {
-    wide("Selector", or_none(selector_text(&spec["selector"])))
+    wide("Selector", or_none(format_selector(&spec["selector"])))
 }
 
-fn columns_of(resource: &Resource, value: &Value) -> Vec<Column> {
+fn columns_for(resource: &Resource, value: &Value) -> Vec<Column> {
     let (metadata, spec) = (&value["metadata"], &value["spec"]);
-    let name = text("Name", text_of(&metadata["name"]));
-    let kind = text("Type", text_of(&value["type"]));
+    let name = text("Name", str_or_empty(&metadata["name"]));
+    let kind = text("Type", str_or_empty(&value["type"]));
     let age = text("Age", age(&metadata["creationTimestamp"]));
-    let entries = |field: &str| entries_of(&value[field]).count();
+    let entries = |field: &str| object_entries(&value[field]).count();
     match (resource.group.as_str(), resource.plural.as_str()) {
         ("", "pods") => pod_columns(value, name, age),
         ("", "nodes") => node_columns(value, name, age),
         ("", "namespaces") => vec![
             name,
-            text("Status", text_of(&value["status"]["phase"])),
+            text("Status", str_or_empty(&value["status"]["phase"])),
             age,
         ],
         ("", "configmaps") => vec![
@@ -123,34 +123,41 @@ fn columns_of(resource: &Resource, value: &Value) -> Vec<Column> {
         ("", "secrets") => vec![name, kind, text("Data", entries("data")), age],
         ("", "services") => vec![
             name,
-            text("Type", text_of(&spec["type"])),
-            text("Cluster-IP", or_none(text_of(&spec["clusterIP"]))),
+            text("Type", str_or_empty(&spec["type"])),
+            text("Cluster-IP", or_none(str_or_empty(&spec["clusterIP"]))),
             text("External-IP", or_none("")),
             text("Port(s)", or_none(ports(&spec["ports"]))),
             age,
             selector(spec),
         ],
         ("", "events") => {
-            let about = &value["involvedObject"];
-            let object = text_of(&about["kind"]).to_lowercase();
+            let involved = &value["involvedObject"];
+            let object = str_or_empty(&involved["kind"]).to_lowercase();
             vec![
                 text("Last Seen", self::age(&value["lastTimestamp"])),
                 kind,
-                text("Reason", text_of(&value["reason"])),
-                text("Object", format!("{object}/{}", text_of(&about["name"]))),
-                text("Message", text_of(&value["message"])),
-                wide("Name", text_of(&metadata["name"])),
+                text("Reason", str_or_empty(&value["reason"])),
+                text(
+                    "Object",
+                    format!("{object}/{}", str_or_empty(&involved["name"])),
+                ),
+                text("Message", str_or_empty(&value["message"])),
+                wide("Name", str_or_empty(&metadata["name"])),
             ]
         }
         ("coordination.k8s.io", "leases") => {
-            vec![name, text("Holder", text_of(&spec["holderIdentity"])), age]
+            vec![
+                name,
+                text("Holder", str_or_empty(&spec["holderIdentity"])),
+                age,
+            ]
         }
         ("", "serviceaccounts") => {
-            let secrets = items_of(&value["secrets"]).count();
+            let secrets = array_items(&value["secrets"]).count();
             vec![name, Column::new("Secrets", "integer", 0, secrets), age]
         }
         ("apiextensions.k8s.io", _) => {
-            let created = text_of(&metadata["creationTimestamp"]);
+            let created = str_or_empty(&metadata["creationTimestamp"]);
             vec![name, Column::new("Created At", "date", 0, created)]
         }
         ("apps" | "batch" | "", plural) => workload_columns(plural, value, name, age),
@@ -162,8 +169,8 @@ fn columns_of(resource: &Resource, value: &Value) -> Vec<Column> {
 fn workload_columns(plural: &str, value: &Value, name: Column, age: Column) -> Vec<Column> {
     let (spec, status) = (&value["spec"], &value["status"]);
     let pod = &spec["template"]["spec"];
-    let share = |name, part: &Value, whole| text(name, format!("{}/{whole}", number(part)));
-    let ready = || share("Ready", &status["readyReplicas"], number(&spec["replicas"]));
+    let ratio = |name, part: &Value, total| text(name, format!("{}/{total}", number(part)));
+    let ready = || ratio("Ready", &status["readyReplicas"], number(&spec["replicas"]));
     let mut columns = vec![name];
     columns.extend(match plural {
         "deployments" => vec![
@@ -185,7 +192,7 @@ fn workload_columns(plural: &str, value: &Value, name: Column, age: Column) -> V
             count("Available", &status["numberAvailable"]),
             text(
                 "Node Selector",
-                or_none(selector_text(&pod["nodeSelector"])),
+                or_none(format_selector(&pod["nodeSelector"])),
             ),
         ],
         "jobs" => {
@@ -195,10 +202,10 @@ fn workload_columns(plural: &str, value: &Value, name: Column, age: Column) -> V
             } else {
                 self::age(started)
             };
-            let wanted = spec["completions"].as_i64().unwrap_or(1);
+            let completions = spec["completions"].as_i64().unwrap_or(1);
             vec![
                 text("Status", job_status(status)),
-                share("Completions", &status["succeeded"], wanted),
+                ratio("Completions", &status["succeeded"], completions),
                 text("Duration", duration),
             ]
         }
@@ -209,8 +216,8 @@ fn workload_columns(plural: &str, value: &Value, name: Column, age: Column) -> V
     });
     columns.extend([
         age,
-        wide("Containers", joined(&pod["containers"], "name")),
-        wide("Images", joined(&pod["containers"], "image")),
+        wide("Containers", join_field(&pod["containers"], "name")),
+        wide("Images", join_field(&pod["containers"], "image")),
     ]);
     if plural != "statefulsets" {
         columns.push(selector(spec));
@@ -220,13 +227,13 @@ fn workload_columns(plural: &str, value: &Value, name: Column, age: Column) -> V
 
 fn pod_columns(value: &Value, name: Column, age: Column) -> Vec<Column> {
     let (spec, status) = (&value["spec"], &value["status"]);
-    let all = items_of(&spec["containers"]).count();
-    let statuses = || items_of(&status["containerStatuses"]);
+    let total = array_items(&spec["containers"]).count();
+    let statuses = || array_items(&status["containerStatuses"]);
     let ready = statuses().filter(|c| c["ready"] == true).count();
     let restarts: i64 = statuses().filter_map(|c| c["restartCount"].as_i64()).sum();
     let waiting = statuses().find_map(|c| c["state"]["waiting"]["reason"].as_str());
-    let phase = text_of(&status["phase"]);
-    let shown = if !value["metadata"]["deletionTimestamp"].is_null() {
+    let phase = str_or_empty(&status["phase"]);
+    let display_status = if !value["metadata"]["deletionTimestamp"].is_null() {
         "Terminating"
     } else if let Some(reason) = waiting.or(status["reason"].as_str()) {
         reason
@@ -239,15 +246,15 @@ fn pod_columns(value: &Value, name: Column, age: Column) -> Vec<Column> {
     };
     vec![
         name,
-        text("Ready", format!("{ready}/{all}")),
-        text("Status", shown),
+        text("Ready", format!("{ready}/{total}")),
+        text("Status", display_status),
         text("Restarts", restarts.to_string()),
         age,
-        wide("IP", or_none(text_of(&status["podIP"]))),
-        wide("Node", or_none(text_of(&spec["nodeName"]))),
+        wide("IP", or_none(str_or_empty(&status["podIP"]))),
+        wide("Node", or_none(str_or_empty(&spec["nodeName"]))),
         wide(
             "Nominated Node",
-            or_none(text_of(&status["nominatedNodeName"])),
+            or_none(str_or_empty(&status["nominatedNodeName"])),
         ),
         wide("Readiness Gates", or_none("")),
     ]
@@ -255,7 +262,7 @@ fn pod_columns(value: &Value, name: Column, age: Column) -> Vec<Column> {
 
 fn node_columns(value: &Value, name: Column, age: Column) -> Vec<Column> {
     let status = &value["status"];
-    let ready = items_of(&status["conditions"]).find(|c| c["type"] == "Ready");
+    let ready = array_items(&status["conditions"]).find(|c| c["type"] == "Ready");
     let mut state = match ready.map(|c| c["status"] == "True") {
         Some(true) => "Ready".to_owned(),
         Some(false) => "NotReady".to_owned(),
@@ -264,14 +271,14 @@ fn node_columns(value: &Value, name: Column, age: Column) -> Vec<Column> {
     if value["spec"]["unschedulable"] == true {
         state.push_str(",SchedulingDisabled");
     }
-    let roles: Vec<&str> = entries_of(&value["metadata"]["labels"])
+    let roles: Vec<&str> = object_entries(&value["metadata"]["labels"])
         .filter_map(|(key, _)| key.strip_prefix("node-role.kubernetes.io/"))
         .collect();
     let address = |kind: &str| {
-        let address = items_of(&status["addresses"]).find(|a| a["type"] == kind);
-        or_none(address.map_or("", |a| text_of(&a["address"])))
+        let address = array_items(&status["addresses"]).find(|address| address["type"] == kind);
+        or_none(address.map_or("", |address| str_or_empty(&address["address"])))
     };
-    let info = |field: &str| match text_of(&status["nodeInfo"][field]) {
+    let info = |field: &str| match str_or_empty(&status["nodeInfo"][field]) {
         "" => "<unknown>",
         text => text,
     };
@@ -280,7 +287,10 @@ fn node_columns(value: &Value, name: Column, age: Column) -> Vec<Column> {
         text("Status", state),
         text("Roles", or_none(roles.join(","))),
         age,
-        text("Version", text_of(&status["nodeInfo"]["kubeletVersion"])),
+        text(
+            "Version",
+            str_or_empty(&status["nodeInfo"]["kubeletVersion"]),
+        ),
         wide("Internal-IP", address("InternalIP")),
         wide("External-IP", address("ExternalIP")),
         wide("OS-Image", info("osImage")),
@@ -290,11 +300,14 @@ fn node_columns(value: &Value, name: Column, age: Column) -> Vec<Column> {
 }
 
 fn job_status(status: &Value) -> &'static str {
-    let is = |kind: &&str| {
-        items_of(&status["conditions"]).any(|c| c["type"] == *kind && c["status"] == "True")
+    let is_true = |kind: &&str| {
+        array_items(&status["conditions"]).any(|c| c["type"] == *kind && c["status"] == "True")
     };
-    let ends = ["Complete", "Failed", "Suspended"];
-    ends.into_iter().find(is).unwrap_or("Running")
+    let condition_types = ["Complete", "Failed", "Suspended"];
+    condition_types
+        .into_iter()
+        .find(is_true)
+        .unwrap_or("Running")
 }
 
 fn or_none(text: impl Into<String>) -> String {
@@ -306,8 +319,10 @@ fn or_none(text: impl Into<String>) -> String {
     }
 }
 
-fn joined(list: &Value, field: &str) -> String {
-    let parts: Vec<&str> = items_of(list).map(|item| text_of(&item[field])).collect();
+fn join_field(list: &Value, field: &str) -> String {
+    let parts: Vec<&str> = array_items(list)
+        .map(|item| str_or_empty(&item[field]))
+        .collect();
     parts.join(",")
 }
 
@@ -318,21 +333,21 @@ fn ports(list: &Value) -> String {
         let protocol = port["protocol"].as_str().unwrap_or("TCP");
         format!("{}{node}/{protocol}", port["port"])
     };
-    let parts: Vec<String> = items_of(list).map(port).collect();
+    let parts: Vec<String> = array_items(list).map(port).collect();
     parts.join(",")
 }
 
 /// Time since a timestamp in kubectl's format: `5s`, `3m20s`, `2d4h`.
 fn age(timestamp: &Value) -> String {
-    match text_of(timestamp).parse::<jiff::Timestamp>() {
-        Ok(then) => human(jiff::Timestamp::now().as_second() - then.as_second()),
+    match str_or_empty(timestamp).parse::<jiff::Timestamp>() {
+        Ok(timestamp) => human_duration(jiff::Timestamp::now().as_second() - timestamp.as_second()),
         Err(_) => "<unknown>".to_owned(),
     }
 }
 
-fn human(seconds: i64) -> String {
+fn human_duration(seconds: i64) -> String {
     let s = seconds.max(0);
-    let two = |big: i64, unit: &str, small: i64, small_unit: &str| {
+    let two_units = |big: i64, unit: &str, small: i64, small_unit: &str| {
         if small == 0 {
             format!("{big}{unit}")
         } else {
@@ -342,13 +357,13 @@ fn human(seconds: i64) -> String {
     let (minutes, hours, days) = (s / 60, s / 3600, s / 86_400);
     match s {
         _ if s < 120 => format!("{s}s"),
-        _ if minutes < 10 => two(minutes, "m", s % 60, "s"),
+        _ if minutes < 10 => two_units(minutes, "m", s % 60, "s"),
         _ if minutes < 180 => format!("{minutes}m"),
-        _ if hours < 8 => two(hours, "h", minutes % 60, "m"),
+        _ if hours < 8 => two_units(hours, "h", minutes % 60, "m"),
         _ if hours < 48 => format!("{hours}h"),
-        _ if days < 8 => two(days, "d", hours % 24, "h"),
+        _ if days < 8 => two_units(days, "d", hours % 24, "h"),
         _ if days < 730 => format!("{days}d"),
-        _ => two(days / 365, "y", days % 365, "d"),
+        _ => two_units(days / 365, "y", days % 365, "d"),
     }
 }
 

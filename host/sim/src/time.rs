@@ -6,6 +6,6 @@ pub(crate) fn now_rfc3339() -> String {
     rfc3339(Timestamp::now())
 }
 
-pub(crate) fn rfc3339(at: Timestamp) -> String {
-    at.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
+pub(crate) fn rfc3339(timestamp: Timestamp) -> String {
+    timestamp.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
 }

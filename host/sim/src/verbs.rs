@@ -3,9 +3,9 @@
 mod create;
 mod delete;
 mod get;
+pub(crate) mod kubevirt;
 mod list;
 mod log;
-pub(crate) mod machine;
 mod patch;
 pub(crate) mod scale;
 mod update;
@@ -17,37 +17,37 @@ use http::{StatusCode, header::CONTENT_TYPE};
 use serde_json::{Value, json};
 
 use crate::{
-    answer::{Answer, Format, JSON, OBJECT_TYPES, Shape, YAML},
     body::Body,
     cbor,
-    handle::Call,
-    json::{object, text_of},
+    handle::ApiCall,
+    json::{object_field_mut, str_or_empty},
     protobuf,
     registry::Resource,
+    response::{ApiResponse, Format, JSON, OBJECT_TYPES, Shape, YAML},
     route::ResourcePath,
     status::{FieldError, Status},
     store::Object,
     table,
-    types::{GoType, Misfit, json_kind},
+    types::{GoType, TypeMismatch, json_kind},
 };
 
 pub(crate) use create::prepare;
-pub(crate) use delete::{delete_now_or_gracefully, remove_now};
+pub(crate) use delete::{delete_immediately, delete_with_defaults};
 pub(crate) use list::list_metadata;
 
-pub(crate) fn run(verb: &str, call: &Call<'_>, body: &Bytes) -> Result<Answer, Status> {
+pub(crate) fn run(verb: &str, call: &ApiCall<'_>, body: &Bytes) -> Result<ApiResponse, Status> {
     check_params(verb, call)?;
-    if call.resource.group == machine::GROUP {
-        return machine::run(call, verb, body);
+    if call.resource.group == kubevirt::GROUP {
+        return kubevirt::run(call, verb, body);
     }
     if !call.subresource.is_empty() {
         if !call.resource.has_subresource(call.subresource) {
-            return Err(Status::nothing_there());
+            return Err(Status::path_not_found());
         }
         match (call.subresource, verb) {
             ("log", "get") => return log::run(call),
             ("scale", "get") => return scale::get(call),
-            ("scale", "update" | "patch") => return scale::change(call, verb, body),
+            ("scale", "update" | "patch") => return scale::update(call, verb, body),
             ("binding", "create") => return create::binding(call, body),
             ("eviction", "create") => return create::eviction(call, body),
             ("finalize", "update") => return update::finalize(call, body),
@@ -68,13 +68,13 @@ pub(crate) fn run(verb: &str, call: &Call<'_>, body: &Bytes) -> Result<Answer, S
         "update" => update::run(call, body),
         "patch" => patch::run(call, body),
         "delete" => delete::run(call, body),
-        "deletecollection" => delete::collection(call, body),
+        "deletecollection" => delete::delete_collection(call, body),
         _ => Err(Status::method_not_allowed()),
     }
 }
 
 /// Rejects invalid query parameters that are common to all verbs.
-fn check_params(verb: &str, call: &Call<'_>) -> Result<(), Status> {
+fn check_params(verb: &str, call: &ApiCall<'_>) -> Result<(), Status> {
     let include = call.params.include_object.as_str();
     if call.accept.shape == Shape::Table && !matches!(include, "" | "None" | "Metadata" | "Object")
     {
@@ -89,7 +89,7 @@ fn check_params(verb: &str, call: &Call<'_>) -> Result<(), Status> {
         "delete" | "deletecollection" => "DeleteOptions",
         _ => return Ok(()),
     };
-    match &call.params.bad_dry_run {
+    match &call.params.invalid_dry_run {
         Some(value) => {
             let error = FieldError::unsupported("dryRun", value, &["All"]);
             Err(Status::invalid_options(options, error))
@@ -102,63 +102,72 @@ fn check_params(verb: &str, call: &Call<'_>) -> Result<(), Status> {
 pub(crate) fn forbidden_anonymous(
     verb: &str,
     resource: &Resource,
-    asked: &ResourcePath<'_>,
+    resource_path: &ResourcePath<'_>,
 ) -> Status {
-    let place = match &asked.namespace {
+    let scope = match &resource_path.namespace {
         Some(namespace) => format!("in the namespace {namespace:?}"),
         None => "at the cluster scope".to_owned(),
     };
     let (plural, group) = (&resource.plural, &resource.group);
-    let what = match &asked.subresource {
+    let resource_name = match &resource_path.subresource {
         Some(subresource) => format!("{plural}/{subresource}"),
         None => plural.clone(),
     };
-    let why = format!(
-        "User \"system:anonymous\" cannot {verb} resource \"{what}\" in API group {group:?} {place}"
+    let reason = format!(
+        "User \"system:anonymous\" cannot {verb} resource \"{resource_name}\" in API group {group:?} {scope}"
     );
-    Status::forbidden(resource, asked.name.as_deref().unwrap_or_default(), &why)
+    Status::forbidden(
+        resource,
+        resource_path.name.as_deref().unwrap_or_default(),
+        &reason,
+    )
 }
 
 /// Responds with an object, in the negotiated format.
-fn answer_object(code: StatusCode, call: &Call<'_>, object: &Object) -> Answer {
+fn object_response(code: StatusCode, call: &ApiCall<'_>, object: &Object) -> ApiResponse {
     let accept = &call.accept;
     match accept.shape {
         Shape::Object if accept.format == Format::Json => {
             let text = [object.json(), &b"\n"[..]].concat();
-            Answer::new(code, JSON, Body::Whole(text.into()))
+            ApiResponse::new(code, JSON, Body::Whole(text.into()))
         }
-        Shape::Object => Answer::value(code, &object.value, accept),
+        Shape::Object => ApiResponse::value(code, &object.value, accept),
         Shape::Table => {
             let objects = std::iter::once(object);
             let table = table::render(&call.resource, objects, true, &call.params.include_object);
             let table = table::with_metadata(table, object.revision, None, None);
-            Answer::value(code, &table, accept)
+            ApiResponse::value(code, &table, accept)
         }
-        Shape::Metadata => Answer::value(code, &partial(object), accept),
+        Shape::Metadata => ApiResponse::value(code, &partial_metadata(object), accept),
     }
 }
 
 /// `meta.k8s.io/v1` PartialObjectMetadata.
-fn partial(object: &Object) -> Value {
+fn partial_metadata(object: &Object) -> Value {
     json!({"kind": "PartialObjectMetadata", "apiVersion": "meta.k8s.io/v1", "metadata": object.value["metadata"]})
 }
 
 /// Responds with an object that was not stored because of a dry run, in the negotiated format.
-fn answer_unstored(code: StatusCode, call: &Call<'_>, value: Value, revision: u64) -> Answer {
+fn dry_run_response(
+    code: StatusCode,
+    call: &ApiCall<'_>,
+    value: Value,
+    revision: u64,
+) -> ApiResponse {
     let object = Object::unstored(&call.resource, revision, value);
-    answer_object(code, call, &object)
+    object_response(code, call, &object)
 }
 
 /// Parses the body according to its content type. Without a content type, the body must be JSON.
-fn decode(call: &Call<'_>, body: &Bytes) -> Result<Value, Status> {
+fn decode(call: &ApiCall<'_>, body: &Bytes) -> Result<Value, Status> {
     match media_type(call).as_str() {
         "" | "*/*" | JSON => decode_as(call, body, parse_json),
         YAML => decode_as(call, body, parse_yaml),
         cbor::MEDIA_TYPE => decode_as(call, body, cbor::decode),
         protobuf::MEDIA_TYPE => protobuf::decode(body).map_err(|e| match e {
             protobuf::DecodeError::Malformed => {
-                let why = "provided data does not appear to be a protobuf message";
-                unrecognized(call, body, why)
+                let reason = "provided data does not appear to be a protobuf message";
+                unrecognized(call, body, reason)
             }
             protobuf::DecodeError::Unsupported => Status::unsupported_media_type(OBJECT_TYPES),
         }),
@@ -167,10 +176,14 @@ fn decode(call: &Call<'_>, body: &Bytes) -> Result<Value, Status> {
 }
 
 /// Parses the body of a subresource that has its own kind.
-fn decode_kind(call: &Call<'_>, body: &Bytes, kind: &str) -> Result<Value, Status> {
+fn decode_kind(call: &ApiCall<'_>, body: &Bytes, kind: &str) -> Result<Value, Status> {
     let value = decode(call, body)?;
-    let of = GoType::named(&format!("v1.{kind}"));
-    check_types(kind, "v1", of.map_or(Ok(()), |of| of.check(&value)))?;
+    let go_type = GoType::by_name(&format!("v1.{kind}"));
+    check_types(
+        kind,
+        "v1",
+        go_type.map_or(Ok(()), |go_type| go_type.check(&value)),
+    )?;
     Ok(value)
 }
 
@@ -183,35 +196,35 @@ fn parse_yaml(body: &[u8]) -> Result<Value, String> {
 }
 
 fn decode_as(
-    call: &Call<'_>,
+    call: &ApiCall<'_>,
     body: &Bytes,
     parse: impl FnOnce(&[u8]) -> Result<Value, String>,
 ) -> Result<Value, Status> {
-    let no_json = |why: String| {
-        let why = format!("couldn't get version/kind; json parse error: {why}");
-        unrecognized(call, body, &why)
+    let parse_error = |reason: String| {
+        let reason = format!("couldn't get version/kind; json parse error: {reason}");
+        unrecognized(call, body, &reason)
     };
-    let value = parse(body).map_err(no_json)?;
-    let mismatch = |found: &Value, place: &str| {
+    let value = parse(body).map_err(parse_error)?;
+    let mismatch = |found: &Value, target: &str| {
         let found = json_kind(found);
-        no_json(format!("json: cannot unmarshal {found} into Go {place}"))
+        parse_error(format!("json: cannot unmarshal {found} into Go {target}"))
     };
     if !value.is_object() {
-        let place = r#"value of type struct { APIVersion string "json:\"apiVersion,omitempty\""; Kind string "json:\"kind,omitempty\"" }"#;
-        return Err(mismatch(&value, place));
+        let target = r#"value of type struct { APIVersion string "json:\"apiVersion,omitempty\""; Kind string "json:\"kind,omitempty\"" }"#;
+        return Err(mismatch(&value, target));
     }
     for field in ["apiVersion", "kind"] {
         if !matches!(value[field], Value::Null | Value::String(_)) {
-            let place = format!("struct field .{field} of type string");
-            return Err(mismatch(&value[field], &place));
+            let target = format!("struct field .{field} of type string");
+            return Err(mismatch(&value[field], &target));
         }
     }
     Ok(value)
 }
 
-fn unrecognized(call: &Call<'_>, body: &[u8], why: &str) -> Status {
+fn unrecognized(call: &ApiCall<'_>, body: &[u8], reason: &str) -> Status {
     let kind = &call.resource.kind;
-    let (start, more) = match body.split_at_checked(30) {
+    let (start, ellipsis) = match body.split_at_checked(30) {
         Some((start, [_, ..])) => (start, " ..."),
         _ => (body, ""),
     };
@@ -222,31 +235,38 @@ fn unrecognized(call: &Call<'_>, body: &[u8], why: &str) -> Status {
         _ => start.iter().map(|byte| format!("{byte:02x}")).collect(),
     };
     Status::bad_request(format!(
-        "the object provided is unrecognized (must be of type {kind}): {why} ({start}{more})"
+        "the object provided is unrecognized (must be of type {kind}): {reason} ({start}{ellipsis})"
     ))
 }
 
 /// The content type in lower case, without parameters; empty if there is none.
-fn media_type(call: &Call<'_>) -> String {
+fn media_type(call: &ApiCall<'_>) -> String {
     let value = call.headers.get(CONTENT_TYPE);
     let text = value.and_then(|v| v.to_str().ok()).unwrap_or_default();
     let media_type = text.split(';').next().unwrap_or_default();
     media_type.trim().to_lowercase()
 }
 
-fn check_types(kind: &str, version: &str, checked: Result<(), Box<Misfit>>) -> Result<(), Status> {
-    checked.map_err(|misfit| {
-        let why = misfit.decoding();
+fn check_types(
+    kind: &str,
+    version: &str,
+    checked: Result<(), Box<TypeMismatch>>,
+) -> Result<(), Status> {
+    checked.map_err(|mismatch| {
+        let reason = mismatch.decode_message();
         Status::bad_request(format!(
-            "{kind} in version {version:?} cannot be handled as a {kind}: {why}"
+            "{kind} in version {version:?} cannot be handled as a {kind}: {reason}"
         ))
     })
 }
 
 /// Rejects a body whose kind, version, name or namespace differs from the URL, and values of the wrong type.
-fn check_identity(call: &Call<'_>, value: &mut Value) -> Result<(), Status> {
+fn check_identity(call: &ApiCall<'_>, value: &mut Value) -> Result<(), Status> {
     let resource = &call.resource;
-    let (kind, version) = (text_of(&value["kind"]), text_of(&value["apiVersion"]));
+    let (kind, version) = (
+        str_or_empty(&value["kind"]),
+        str_or_empty(&value["apiVersion"]),
+    );
     let expected = resource.api_version();
     if !version.is_empty() && version != expected {
         return Err(Status::bad_request(format!(
@@ -265,15 +285,18 @@ fn check_identity(call: &Call<'_>, value: &mut Value) -> Result<(), Status> {
         resource.check_types(value),
     )?;
     if !resource.namespaced {
-        object(value, "metadata").remove("namespace");
+        object_field_mut(value, "metadata").remove("namespace");
     }
-    let asked = [("namespace", call.namespace), ("name", call.name)];
-    for (field, asked) in asked.into_iter().filter(|(_, asked)| !asked.is_empty()) {
-        let given = &mut value["metadata"][field];
-        match text_of(given) {
-            "" => *given = json!(asked),
-            given if given == asked => {}
-            name if field == "name" => return Err(wrong_name(call, name)),
+    let from_url = [("namespace", call.namespace), ("name", call.name)];
+    for (field, from_url) in from_url
+        .into_iter()
+        .filter(|(_, from_url)| !from_url.is_empty())
+    {
+        let from_body = &mut value["metadata"][field];
+        match str_or_empty(from_body) {
+            "" => *from_body = json!(from_url),
+            from_body if from_body == from_url => {}
+            name if field == "name" => return Err(name_mismatch(call, name)),
             _ => {
                 return Err(Status::bad_request(
                     "the namespace of the provided object does not match the namespace sent on the request",
@@ -284,7 +307,7 @@ fn check_identity(call: &Call<'_>, value: &mut Value) -> Result<(), Status> {
     Ok(())
 }
 
-fn wrong_name(call: &Call<'_>, name: &str) -> Status {
+fn name_mismatch(call: &ApiCall<'_>, name: &str) -> Status {
     Status::bad_request(format!(
         "the name of the object ({name}) does not match the name on the URL ({})",
         call.name

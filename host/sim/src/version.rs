@@ -10,10 +10,10 @@ pub struct Version {
 }
 
 /// The first minor version that supports `sendInitialEvents`.
-const OLDEST_MINOR: u32 = 27;
+const MIN_MINOR: u32 = 27;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("must be Kubernetes 1.{OLDEST_MINOR} or later, such as 1.36 or 1.36.3")]
+#[error("must be Kubernetes 1.{MIN_MINOR} or later, such as 1.36 or 1.36.3")]
 pub struct VersionError;
 
 impl Version {
@@ -56,7 +56,7 @@ impl FromStr for Version {
             minor: number(minor)?,
             patch: number(patch)?,
         };
-        if version.minor < OLDEST_MINOR {
+        if version.minor < MIN_MINOR {
             return Err(VersionError);
         }
         Ok(version)
@@ -68,8 +68,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn releases_are_read_as_people_write_them() {
-        for (text, shown) in [
+    fn parses_versions_and_rejects_unsupported() {
+        for (text, expected) in [
             ("1.33", Some("v1.33.0")),
             ("v1.34.3", Some("v1.34.3")),
             ("1.26.9", None),
@@ -79,7 +79,7 @@ mod tests {
         ] {
             let version: Option<Version> = text.parse().ok();
             let version = version.map(|version| version.to_string());
-            assert_eq!(version.as_deref(), shown, "{text}");
+            assert_eq!(version.as_deref(), expected, "{text}");
         }
     }
 }

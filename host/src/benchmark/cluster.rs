@@ -2,13 +2,13 @@
 
 mod bulk;
 pub(super) mod call;
-mod dry_bulk;
+mod dry_run_bulk;
 pub(super) mod webhook;
 
 use std::{sync::Arc, time::Duration};
 
 use kperf_cluster::{
-    Change, Operation, RawRequest,
+    Operation, OperationType, RawRequest,
     access::grant::Verb,
     api::{ApiFailure, Command, PatchType, Scope as ApiScope},
 };
@@ -20,38 +20,44 @@ use kperf_runtime::{
 };
 use serde_json::Value;
 
-use self::dry_bulk::DryBulk;
-use super::host::{Host, of_api};
+use self::dry_run_bulk::DryRunBulk;
+use super::host::{Host, to_plugin_failure};
 
-fn as_text(object: Result<Value, ApiFailure>) -> Result<String, Failure> {
-    object.map(|object| object.to_string()).map_err(of_api)
+fn to_json_string(object: Result<Value, ApiFailure>) -> Result<String, Failure> {
+    object
+        .map(|object| object.to_string())
+        .map_err(to_plugin_failure)
 }
 
-fn scope(within: Scope) -> ApiScope {
+fn to_api_scope(scope: Scope) -> ApiScope {
     ApiScope {
-        namespace: within.namespace,
-        label_selector: within.label_selector,
-        field_selector: within.field_selector,
+        namespace: scope.namespace,
+        label_selector: scope.label_selector,
+        field_selector: scope.field_selector,
     }
 }
 
-fn patch_type(text: &str) -> Result<PatchType, Failure> {
-    text.parse().map_err(of_api)
+fn parse_patch_type(text: &str) -> Result<PatchType, Failure> {
+    text.parse().map_err(to_plugin_failure)
 }
 
 #[async_trait]
 impl ClusterHost for Host {
     async fn create_namespace(&self, name: String, labels: Vec<Label>) -> Result<(), Failure> {
-        self.may_perform(|| Operation::of_object(Change::Create, "v1", "Namespace", "", &name))?;
+        self.check_can_perform(|| {
+            Operation::for_object(OperationType::Create, "v1", "Namespace", "", &name)
+        })?;
         let labels: Vec<(String, String)> = labels.into_iter().map(Into::into).collect();
         let created = self.session.create_namespace(&name, &labels).await;
-        created.map_err(of_api)
+        created.map_err(to_plugin_failure)
     }
 
     async fn delete_namespace(&self, name: String) -> Result<(), Failure> {
-        self.may_perform(|| Operation::of_object(Change::Delete, "v1", "Namespace", "", &name))?;
+        self.check_can_perform(|| {
+            Operation::for_object(OperationType::Delete, "v1", "Namespace", "", &name)
+        })?;
         let deleted = self.session.delete_namespace(&name).await;
-        deleted.map_err(of_api)
+        deleted.map_err(to_plugin_failure)
     }
 
     async fn wait_namespaces_gone(
@@ -60,86 +66,92 @@ impl ClusterHost for Host {
         timeout_ms: u64,
     ) -> Result<(), Failure> {
         let timeout = Duration::from_millis(timeout_ms);
-        let gone = self.session.namespaces_gone(&names, timeout).await;
-        gone.map_err(of_api)
+        let gone = self
+            .session
+            .wait_for_namespace_deletion(&names, timeout)
+            .await;
+        gone.map_err(to_plugin_failure)
     }
 
     async fn create(&self, manifest: String) -> Result<String, Failure> {
-        self.may_perform(|| Operation::of_manifest(Change::Create, &manifest))?;
-        as_text(self.session.create(&manifest).await)
+        self.check_can_perform(|| Operation::from_manifest(OperationType::Create, &manifest))?;
+        to_json_string(self.session.create(&manifest).await)
     }
 
     async fn apply(&self, manifest: String) -> Result<String, Failure> {
-        self.may_perform(|| Operation::of_manifest(Change::Apply, &manifest))?;
-        as_text(self.session.apply(&manifest).await)
+        self.check_can_perform(|| Operation::from_manifest(OperationType::Apply, &manifest))?;
+        to_json_string(self.session.apply(&manifest).await)
     }
 
-    async fn get(&self, of: Kind, namespace: String, name: String) -> Result<String, Failure> {
-        let (version, kind) = (&of.api_version, &of.kind);
-        as_text(self.session.get(version, kind, &namespace, &name).await)
+    async fn get(&self, gvk: Kind, namespace: String, name: String) -> Result<String, Failure> {
+        let (version, kind) = (&gvk.api_version, &gvk.kind);
+        to_json_string(self.session.get(version, kind, &namespace, &name).await)
     }
 
-    async fn list(&self, of: Kind, within: Scope) -> Result<Vec<String>, Failure> {
-        self.declare_access(&[Verb::List], &of, &within.namespace);
-        let (version, kind) = (&of.api_version, &of.kind);
-        let listed = self.session.list(version, kind, &scope(within)).await;
-        let objects = listed.map_err(of_api)?;
+    async fn list(&self, gvk: Kind, scope: Scope) -> Result<Vec<String>, Failure> {
+        self.declare_access(&[Verb::List], &gvk, &scope.namespace);
+        let (version, kind) = (&gvk.api_version, &gvk.kind);
+        let listed = self.session.list(version, kind, &to_api_scope(scope)).await;
+        let objects = listed.map_err(to_plugin_failure)?;
         Ok(objects.iter().map(Value::to_string).collect())
     }
 
     async fn patch(
         &self,
-        of: Kind,
+        gvk: Kind,
         namespace: String,
         name: String,
         patch_type: String,
         subresource: String,
         body: String,
     ) -> Result<String, Failure> {
-        self.may_perform(|| {
+        self.check_can_perform(|| {
             // The preview does not distinguish patch types.
-            let change = Change::Patch(PatchType::Merge);
+            let change = OperationType::Patch(PatchType::Merge);
             Operation {
                 subresource: subresource.clone(),
-                ..Operation::of_object(change, &of.api_version, &of.kind, &namespace, &name)
+                ..Operation::for_object(change, &gvk.api_version, &gvk.kind, &namespace, &name)
             }
         })?;
         let patched = self.session.patch(
-            &of.api_version,
-            &of.kind,
+            &gvk.api_version,
+            &gvk.kind,
             &namespace,
             &name,
             &subresource,
-            self::patch_type(&patch_type)?,
+            self::parse_patch_type(&patch_type)?,
             &body,
         );
-        as_text(patched.await)
+        to_json_string(patched.await)
     }
 
-    async fn delete(&self, of: Kind, namespace: String, name: String) -> Result<(), Failure> {
-        let (version, kind) = (&of.api_version, &of.kind);
-        self.may_perform(|| {
-            Operation::of_object(Change::Delete, version, kind, &namespace, &name)
+    async fn delete(&self, gvk: Kind, namespace: String, name: String) -> Result<(), Failure> {
+        let (version, kind) = (&gvk.api_version, &gvk.kind);
+        self.check_can_perform(|| {
+            Operation::for_object(OperationType::Delete, version, kind, &namespace, &name)
         })?;
         let deleted = self.session.delete(version, kind, &namespace, &name).await;
-        deleted.map_err(of_api)
+        deleted.map_err(to_plugin_failure)
     }
 
-    async fn delete_all(&self, of: Kind, within: Scope) -> Result<(), Failure> {
+    async fn delete_all(&self, gvk: Kind, scope: Scope) -> Result<(), Failure> {
         // Only objects of the run are deleted, so the preview needs only the permission.
-        self.declare_access(&[Verb::DeleteCollection], &of, &within.namespace);
-        self.may_change()?;
-        let (version, kind) = (&of.api_version, &of.kind);
-        let deleted = self.session.delete_all(version, kind, &scope(within)).await;
-        deleted.map_err(of_api)
+        self.declare_access(&[Verb::DeleteCollection], &gvk, &scope.namespace);
+        self.check_can_modify()?;
+        let (version, kind) = (&gvk.api_version, &gvk.kind);
+        let deleted = self
+            .session
+            .delete_all(version, kind, &to_api_scope(scope))
+            .await;
+        deleted.map_err(to_plugin_failure)
     }
 
     async fn bulk(&self, options: BulkOptions) -> Result<Box<dyn BulkHandle>, Failure> {
-        if let Err(denial) = self.may_change() {
+        if let Err(denial) = self.check_can_modify() {
             let declared = Arc::clone(&self.declared);
-            return Ok(Box::new(DryBulk { declared, denial }));
+            return Ok(Box::new(DryRunBulk { declared, denial }));
         }
-        Ok(Box::new(bulk::Changing::start(self, options)?))
+        Ok(Box::new(bulk::RunningBulk::start(self, options)?))
     }
 
     async fn webhook(&self, address: String) -> Result<Box<dyn WebhookHandle>, Failure> {
@@ -155,15 +167,15 @@ impl ClusterHost for Host {
         namespace: String,
         pod: String,
         container: String,
-        words: Vec<String>,
+        argv: Vec<String>,
         times: CallTimes,
     ) -> Result<OpenCall, Failure> {
-        self.may_change()?;
+        self.check_can_modify()?;
         let command = Command {
             namespace,
             pod,
             container,
-            words,
+            argv,
         };
         call::start(self, RawRequest::Exec(command), times)
     }

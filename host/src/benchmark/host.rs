@@ -13,31 +13,31 @@ use anyhow::{Context as _, anyhow};
 use kperf_cluster::{
     RunId, Session,
     access::gate::Access,
-    api::{ApiFailure, Cluster, RetryLimits},
+    api::{ApiFailure, Cluster, RetryPolicy},
 };
-use kperf_load::{Stop, plan::Target};
-use kperf_runtime::{Failure, benchmark::Refuse, failure};
+use kperf_load::{StopSignal, config::Target};
+use kperf_runtime::{Failure, benchmark::UnsupportedCalls, failure};
 use parking_lot::Mutex;
 
 use super::{
     Benchmark,
-    board::Board,
-    cluster::{call::Calls, webhook::Webhooks},
+    background_load::BackgroundLoads,
+    cluster::{call::CallLimits, webhook::WebhookLimits},
     is_own_simulator,
-    load::Loads,
-    nodes::Pools,
-    preview::Declared,
-    reported::Reported,
+    nodes::AddedPools,
+    preview::Declarations,
+    progress::ProgressDisplay,
+    recorder::Recorder,
     run::programs::Programs,
     server_version,
     servers::{Servers, probe::Probes},
 };
 use crate::{
-    output::live::Live,
+    output::live::LiveView,
     plugins::Plugins,
     process::{
-        exit::{Exit, Failed, OrExit as _},
-        waiter::Waiter,
+        blocking_runtime::BlockingRuntime,
+        exit::{Exit, ExitError, OrExit as _},
     },
     run::Run,
     servers::prometheus::{Client, ClientError},
@@ -46,8 +46,8 @@ use crate::{
 pub(super) struct Host {
     pub(super) benchmark: Benchmark,
     pub(super) session: Arc<Session>,
-    pub(super) reported: Arc<Reported>,
-    pub(super) board: Arc<Board>,
+    pub(super) recorder: Arc<Recorder>,
+    pub(super) progress: Arc<ProgressDisplay>,
     pub(super) target: Target,
     /// Whether the target is a simulator that was started for this run.
     pub(super) targets_simulator: bool,
@@ -55,13 +55,13 @@ pub(super) struct Host {
     pub(super) epoch: Instant,
     pub(super) server_version: Option<(String, String)>,
     /// Set once the benchmark has modified the cluster or sent a load.
-    pub(super) has_begun: AtomicBool,
-    pub(super) webhooks: Webhooks,
+    pub(super) has_started: AtomicBool,
+    pub(super) webhook_limits: WebhookLimits,
     /// Empty unless this is a dry run.
-    pub(super) declared: Arc<Mutex<Declared>>,
-    pub(super) calls: Calls,
-    pub(super) loads: Loads,
-    pub(super) pools: Pools,
+    pub(super) declared: Arc<Mutex<Declarations>>,
+    pub(super) call_limits: CallLimits,
+    pub(super) loads: BackgroundLoads,
+    pub(super) pools: AddedPools,
     pub(super) programs: Programs,
     pub(super) servers: Arc<Servers>,
     pub(super) probes: Probes,
@@ -69,57 +69,57 @@ pub(super) struct Host {
 }
 
 // Provides the defaults for functions that this host does not implement.
-impl Refuse for Host {}
+impl UnsupportedCalls for Host {}
 
 impl Host {
-    pub(super) fn begin(
+    pub(super) fn new(
         run: &Run,
         benchmark: Benchmark,
         plugins: Plugins,
-        waiter: &Waiter,
-        (epoch, stop): (Instant, &Stop),
-        live: &Live,
-    ) -> Result<Self, Failed> {
+        waiter: &BlockingRuntime,
+        (epoch, stop): (Instant, &StopSignal),
+        live: &LiveView,
+    ) -> Result<Self, ExitError> {
         let prometheus = run.job.prometheus.as_ref();
         let prometheus = prometheus
-            .map(|source| Client::new(&source.access))
+            .map(|source| Client::new(&source.client_config))
             .transpose()
             .map_err(ClientError::into_failed)?;
-        let cluster = reachable(run, waiter)?;
+        let cluster = connect_to_cluster(run, waiter)?;
         let id: RunId = run.id.parse().or_exit(Exit::Failure)?;
         let grants = run.job.access.policy.grants.clone();
         let targets_simulator = is_own_simulator(run, &benchmark);
         let access = Access {
-            is_harmless: targets_simulator,
-            ..Access::of_benchmark(grants, &id, benchmark.is_bundled)
+            targets_simulator,
+            ..Access::for_benchmark(grants, &id, benchmark.is_builtin)
         };
         let target = run.target.server.clone();
-        let reported = Arc::new(Reported::default());
-        let server_version = waiter.wait(server_version::fact(&cluster));
-        let allowed = benchmark.programs.clone();
+        let recorder = Arc::new(Recorder::default());
+        let server_version = waiter.block_on(server_version::fetch_fact(&cluster));
+        let allowed = benchmark.allowed_programs.clone();
         let programs = Programs::new(allowed, &run.target.config, stop.clone())
             .context("cannot write a kubeconfig for the programs of --allow")
             .or_exit(Exit::Failure)?;
-        let servers = Servers::new(target.clone(), stop.clone(), Arc::clone(&reported));
+        let servers = Servers::new(target.clone(), stop.clone(), Arc::clone(&recorder));
         let probes = Probes::new(cluster.client().clone());
         // Pass no grants here: `with_access` sets the gate.
         let session = Session::new(cluster, id, Vec::new(), epoch, stop.clone())
-            .with_limits(RetryLimits::for_benchmarks());
+            .with_retry_policy(RetryPolicy::for_benchmarks());
         Ok(Self {
             benchmark,
-            session: Arc::new(session.guarded_by(access)),
-            reported,
-            board: Arc::new(Board::new(live.is_plain())),
+            session: Arc::new(session.with_access(access)),
+            recorder,
+            progress: Arc::new(ProgressDisplay::new(live.is_plain())),
             target,
             targets_simulator,
             epoch,
             server_version,
-            has_begun: AtomicBool::new(false),
-            webhooks: Webhooks::default(),
+            has_started: AtomicBool::new(false),
+            webhook_limits: WebhookLimits::default(),
             declared: Arc::default(),
-            calls: Calls::default(),
-            loads: Loads::new(run, plugins),
-            pools: Pools::default(),
+            call_limits: CallLimits::default(),
+            loads: BackgroundLoads::new(run, plugins),
+            pools: AddedPools::default(),
             programs,
             servers: Arc::new(servers),
             probes,
@@ -127,11 +127,11 @@ impl Host {
         })
     }
 
-    pub(super) fn may_change(&self) -> Result<(), Failure> {
+    pub(super) fn check_can_modify(&self) -> Result<(), Failure> {
         if self.benchmark.dry_run {
             return Err(failure("denied", "cannot modify the cluster in a dry run"));
         }
-        self.has_begun.store(true, Relaxed);
+        self.has_started.store(true, Relaxed);
         Ok(())
     }
 
@@ -144,23 +144,23 @@ impl Host {
     }
 }
 
-fn reachable(run: &Run, waiter: &Waiter) -> Result<Cluster, Failed> {
+fn connect_to_cluster(run: &Run, waiter: &BlockingRuntime) -> Result<Cluster, ExitError> {
     let cluster = run.target.cluster(waiter).or_exit(Exit::Target)?;
     waiter
-        .wait(cluster.kind("v1", "Namespace"))
+        .block_on(cluster.resolve_kind("v1", "Namespace"))
         .map_err(|error| anyhow!("cannot use {}: {error}", run.target.description))
         .or_exit(Exit::Target)?;
     Ok(cluster)
 }
 
 pub(super) async fn unless_stopped<T>(
-    stop: &Stop,
+    stop: &StopSignal,
     work: impl Future<Output = Result<T, Failure>>,
 ) -> Result<T, Failure> {
     tokio::select! {
         biased;
         () = stop.stopped() => Err(interrupted()),
-        done = work => done,
+        result = work => result,
     }
 }
 
@@ -168,6 +168,6 @@ pub(super) fn interrupted() -> Failure {
     failure("interrupted", "the run is being stopped")
 }
 
-pub(super) fn of_api(error: ApiFailure) -> Failure {
+pub(super) fn to_plugin_failure(error: ApiFailure) -> Failure {
     failure(error.code.as_str(), error.to_string())
 }

@@ -12,7 +12,7 @@ use kperf_cluster::{
     access::grant::{Request, Verb},
     virtual_nodes::nodepool::{self, KWOK_IMAGE, PoolError, PoolEvent, PoolOptions, PoolSpec},
 };
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 use kperf_report::Severity;
 use kperf_runtime::{
     Failure, async_trait,
@@ -21,8 +21,8 @@ use kperf_runtime::{
 };
 use parking_lot::Mutex;
 
-use super::host::{Host, interrupted, of_api};
-use crate::output::live::Live;
+use super::host::{Host, interrupted, to_plugin_failure};
+use crate::output::live::LiveView;
 
 /// The user's settings for node pools. The plugin does not see them.
 #[derive(Clone, Debug)]
@@ -49,16 +49,16 @@ impl Default for PoolPlacement {
 
 /// Names of the pools that the run added.
 #[derive(Default)]
-pub(super) struct Pools(Mutex<Vec<String>>);
+pub(super) struct AddedPools(Mutex<Vec<String>>);
 
-fn of_pool(error: PoolError) -> Failure {
+fn pool_error_to_failure(error: PoolError) -> Failure {
     match &error {
         _ if error.is_interrupted() => interrupted(),
         PoolError::Invalid(_) => failure("invalid", error.to_string()),
-        PoolError::Exists { .. } | PoolError::Taken { .. } | PoolError::Foreign { .. } => {
-            failure("already-exists", error.to_string())
-        }
-        PoolError::NotReady { .. } | PoolError::Left { .. } => {
+        PoolError::SpecMismatch { .. }
+        | PoolError::AlreadyExists { .. }
+        | PoolError::NotOwned { .. } => failure("already-exists", error.to_string()),
+        PoolError::NotReady { .. } | PoolError::DeletionTimeout { .. } => {
             failure("timeout", error.to_string())
         }
         PoolError::Api { source, .. } => failure(source.code.as_str(), error.to_string()),
@@ -69,7 +69,7 @@ fn of_pool(error: PoolError) -> Failure {
 #[async_trait]
 impl NodesHost for Host {
     async fn add_pool(&self, pool: NodePool) -> Result<(), Failure> {
-        self.may_change()?;
+        self.check_can_modify()?;
         let request = Request {
             verb: Verb::Create,
             group: "",
@@ -78,7 +78,9 @@ impl NodesHost for Host {
             namespace: None,
             name: None,
         };
-        self.session.decide(&request).map_err(of_api)?;
+        self.session
+            .authorize(&request)
+            .map_err(to_plugin_failure)?;
         let (cluster, placement) = (self.session.cluster(), &self.benchmark.pools);
         let spec = PoolSpec {
             nodes: pool.nodes,
@@ -91,7 +93,7 @@ impl NodesHost for Host {
             shared_provider_id: self.provider_id().await?,
             ..PoolSpec::new(pool.name)
         };
-        spec.validate().map_err(of_pool)?;
+        spec.validate().map_err(pool_error_to_failure)?;
         if !self.targets_simulator {
             let warning = nodepool::side_effects_warning(spec.nodes.into());
             tracing::warn!("node pool {}: {warning}", spec.name);
@@ -104,16 +106,16 @@ impl NodesHost for Host {
         // Claim the name first. `add` would adopt an existing pool of the same name and size, which may belong to
         // another user, and the cleanup would delete it.
         let claimed = nodepool::claim(cluster, &spec, run, &options, stop).await;
-        claimed.map_err(of_pool)?;
+        claimed.map_err(pool_error_to_failure)?;
         // Record the pool before it is complete, so that the nodes of a failed attempt are deleted too.
         self.pools.0.lock().push(spec.name.clone());
-        let show = |event: &PoolEvent| self.show(&spec.name, event);
-        let added = nodepool::add(cluster, &spec, &options, stop, &show).await;
-        added.map(drop).map_err(of_pool)
+        let on_event = |event: &PoolEvent| self.show_pool_progress(&spec.name, event);
+        let added = nodepool::add(cluster, &spec, &options, stop, &on_event).await;
+        added.map(drop).map_err(pool_error_to_failure)
     }
 
     async fn delete_pool(&self, name: String) -> Result<(), Failure> {
-        self.may_change()?;
+        self.check_can_modify()?;
         if !self.pools.0.lock().contains(&name) {
             return Err(failure(
                 "denied",
@@ -121,29 +123,31 @@ impl NodesHost for Host {
             ));
         }
         let (cluster, stop) = (self.session.cluster(), self.session.stop());
-        let show = |event: &PoolEvent| self.show(&name, event);
-        let deleted = nodepool::delete(cluster, &name, &PoolOptions::default(), stop, &show).await;
-        deleted.map_err(of_pool)?;
-        self.pools.0.lock().retain(|added| *added != name);
+        let on_event = |event: &PoolEvent| self.show_pool_progress(&name, event);
+        let deleted =
+            nodepool::delete(cluster, &name, &PoolOptions::default(), stop, &on_event).await;
+        deleted.map_err(pool_error_to_failure)?;
+        self.pools.0.lock().retain(|pool| *pool != name);
         Ok(())
     }
 }
 
 impl Host {
     /// Deletes the run's node pools. Returns whether there are unintended leftovers.
-    pub(super) async fn delete_pools(&self, live: &Live) -> bool {
+    pub(super) async fn delete_pools(&self, live: &LiveView) -> bool {
         let added = std::mem::take(&mut *self.pools.0.lock());
-        let mut left = false;
+        let mut has_leftovers = false;
         for name in added {
-            let by_hand = format!(
+            let delete_command = format!(
                 "`kperf-host vc nodepool delete {}`",
-                kperf_text::word(&name)
+                kperf_text::shell_quote(&name)
             );
             if self.benchmark.keep {
-                let message =
-                    format!("cleanup of node pool {name} skipped; run {by_hand} to delete it");
-                self.reported
-                    .conclusion(Severity::Info, "cleanup/kept", message);
+                let message = format!(
+                    "cleanup of node pool {name} skipped; run {delete_command} to delete it"
+                );
+                self.recorder
+                    .add_final_finding(Severity::Info, "cleanup/kept", message);
                 continue;
             }
             let options = PoolOptions {
@@ -151,34 +155,34 @@ impl Host {
                 ..PoolOptions::default()
             };
             // Use a new stop signal: the cleanup must also work after the run was stopped.
-            let stop = Stop::new();
+            let stop = StopSignal::new();
             let cluster = self.session.cluster();
             match nodepool::delete(cluster, &name, &options, &stop, &|_: &PoolEvent| {}).await {
-                Ok(_) => live.say(&format!("deleted node pool {name}")),
+                Ok(_) => live.print_message(&format!("deleted node pool {name}")),
                 Err(error) => {
-                    let message = format!("{error}; run {by_hand} to retry");
-                    live.say(&message);
-                    self.reported
-                        .conclusion(Severity::Error, "cleanup/left", message);
-                    left = true;
+                    let message = format!("{error}; run {delete_command} to retry");
+                    live.print_message(&message);
+                    self.recorder
+                        .add_final_finding(Severity::Error, "cleanup/left", message);
+                    has_leftovers = true;
                 }
             }
         }
-        left
+        has_leftovers
     }
 
     async fn provider_id(&self) -> Result<String, Failure> {
         if !self.benchmark.pools.eks {
             return Ok(String::new());
         }
-        let found = eks::provider_id(self.session.cluster()).await;
-        found
-            .map_err(of_api)?
-            .ok_or_else(|| failure("not-found", eks::no_provider_id()))
+        let provider_id = eks::provider_id(self.session.cluster()).await;
+        provider_id
+            .map_err(to_plugin_failure)?
+            .ok_or_else(|| failure("not-found", eks::missing_provider_id_message()))
     }
 
-    fn show(&self, name: &str, event: &PoolEvent) {
-        let (what, done, total) = match event {
+    fn show_pool_progress(&self, name: &str, event: &PoolEvent) {
+        let (step, done, total) = match event {
             PoolEvent::Controllers { count } => (
                 format!("node pool {name}: start kwok"),
                 0,
@@ -192,17 +196,17 @@ impl Host {
                 u64::from(*ready),
                 u64::from(*total),
             ),
-            PoolEvent::Trouble { why } => (
+            PoolEvent::Stalled { reason: why } => (
                 format!("node pool {name}: no node is becoming ready; {why}"),
                 0,
                 0,
             ),
-            PoolEvent::Deleting { left } => (
+            PoolEvent::Deleting { remaining: left } => (
                 format!("node pool {name}: deleting, {left} remaining"),
                 0,
                 0,
             ),
         };
-        self.board.step(&what, done, total);
+        self.progress.set_step(&step, done, total);
     }
 }

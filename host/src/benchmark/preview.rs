@@ -13,7 +13,7 @@ use kperf_cluster::{
     access::grant::{Grant, Verb},
     preview::Intents,
 };
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 use kperf_runtime::{
     Failure,
     benchmark::{BenchmarkHost, Kind},
@@ -23,58 +23,61 @@ use tracing::subscriber::NoSubscriber;
 
 use super::{
     Benchmark,
-    end::{self, End},
+    execution::{self, PluginOutcome},
     host::Host,
 };
 use crate::{
-    load::{
-        phases::PhaseSpec,
+    driver::{
+        phases::PreparedPhase,
         preview::{self, Coverage, Preview, countdown},
         target::{self, RunTarget, TargetChoice},
     },
-    output::live::Live,
+    output::live::LiveView,
     plugins::Plugins,
     process::{
-        exit::{Exit, Failed, OrExit as _},
-        waiter::Waiter,
+        blocking_runtime::BlockingRuntime,
+        exit::{Exit, ExitError, OrExit as _},
     },
     run::{Run, job::Job},
 };
 
 /// Timeout for the plugin's dry run when the user did not request the preview.
-const REHEARSAL_TIMEOUT: Duration = Duration::from_secs(60);
+const SILENT_DRY_RUN_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_LOADS: usize = 32;
 /// The finding code with which a plugin reports that it could not declare all of its changes.
-pub(super) const INCOMPLETE: &str = "preview-incomplete";
+pub(super) const INCOMPLETE_PREVIEW_CODE: &str = "preview-incomplete";
 /// Bounds the memory that such findings use.
 const MAX_FAILURES: usize = 20;
 
 /// The changes and loads that a plugin has declared in a dry run.
 #[derive(Default)]
-pub(super) struct Declared {
+pub(super) struct Declarations {
     pub(super) intents: Intents,
-    loads: Vec<(String, Vec<PhaseSpec>)>,
+    loads: Vec<(String, Vec<PreparedPhase>)>,
 }
 
 impl Host {
     /// Like [`Host::check_can_modify`], but also records the operation in a dry run.
-    pub(super) fn may_perform(&self, operation: impl FnOnce() -> Operation) -> Result<(), Failure> {
+    pub(super) fn check_can_perform(
+        &self,
+        operation: impl FnOnce() -> Operation,
+    ) -> Result<(), Failure> {
         if self.benchmark.dry_run {
             self.declared.lock().intents.add_operation(&operation());
         }
-        self.may_change()
+        self.check_can_modify()
     }
 
-    pub(super) fn declare_access(&self, verbs: &[Verb], of: &Kind, namespace: &str) {
+    pub(super) fn declare_access(&self, verbs: &[Verb], gvk: &Kind, namespace: &str) {
         if self.benchmark.dry_run {
             let intents = &mut self.declared.lock().intents;
             for &verb in verbs {
-                intents.add_access(verb, &of.api_version, &of.kind, namespace);
+                intents.add_access(verb, &gvk.api_version, &gvk.kind, namespace);
             }
         }
     }
 
-    pub(super) fn declare_load(&self, name: String, specs: Vec<PhaseSpec>) {
+    pub(super) fn declare_load(&self, name: String, specs: Vec<PreparedPhase>) {
         if !self.benchmark.dry_run {
             return;
         }
@@ -94,7 +97,7 @@ impl Host {
         }
     }
 
-    fn take_declared(&self) -> Declared {
+    fn take_declared(&self) -> Declarations {
         std::mem::take(&mut *self.declared.lock())
     }
 }
@@ -103,19 +106,19 @@ impl Host {
 pub(super) fn prepare(
     job: &mut Job,
     benchmark: &Benchmark,
-    stop: &Stop,
-    live: &Live,
-) -> Result<(RunTarget, Option<DryRun>), Failed> {
+    stop: &StopSignal,
+    live: &LiveView,
+) -> Result<(RunTarget, Option<DryRun>), ExitError> {
     if benchmark.dry_run {
         let (target, dry_run) = DryRun::prepare(job, benchmark, stop, live)?;
         return Ok((target, (!benchmark.validate_only).then_some(dry_run)));
     }
     let target = target::resolve(&job.target)?;
     if countdown::is_required(&job.target) {
-        let declared = rehearse(job, benchmark, &target, stop, live)?;
+        let declared = silent_dry_run(job, benchmark, &target, stop, live)?;
         let mut intents = declared.intents;
         for (_, specs) in &declared.loads {
-            intents.merge(&preview::intents_of(specs, Coverage::Writers));
+            intents.merge(&preview::sample_intents(specs, Coverage::Writers));
         }
         countdown::confirm(&target, &intents, stop)?;
     }
@@ -126,7 +129,7 @@ pub(super) fn prepare(
 pub(super) struct DryRun {
     cluster: Option<RunTarget>,
     /// The declarations for `cluster`, if the dry run itself uses a different target.
-    rehearsed: Option<Declared>,
+    cluster_declarations: Option<Declarations>,
     grants: Vec<Grant>,
 }
 
@@ -136,12 +139,12 @@ impl DryRun {
     fn prepare(
         job: &mut Job,
         benchmark: &Benchmark,
-        stop: &Stop,
-        live: &Live,
-    ) -> Result<(RunTarget, Self), Failed> {
+        stop: &StopSignal,
+        live: &LiveView,
+    ) -> Result<(RunTarget, Self), ExitError> {
         let mut dry_run = Self {
             cluster: None,
-            rehearsed: None,
+            cluster_declarations: None,
             grants: job.access.policy.grants.clone(),
         };
         if !matches!(&job.target, TargetChoice::Cluster(cluster) if cluster.is_implicit) {
@@ -150,10 +153,11 @@ impl DryRun {
             return Ok((target, dry_run));
         }
         if let Some(cluster) = preview::dry_run_cluster(&job.target)? {
-            match rehearse(job, benchmark, &cluster, stop, live) {
+            match silent_dry_run(job, benchmark, &cluster, stop, live) {
                 Ok(declared) => {
-                    live.say("dry run: the plan is computed on the simulator; the preview queries the target");
-                    (dry_run.cluster, dry_run.rehearsed) = (Some(cluster), Some(declared));
+                    live.print_message("dry run: the plan is computed on the simulator; the preview queries the target");
+                    (dry_run.cluster, dry_run.cluster_declarations) =
+                        (Some(cluster), Some(declared));
                 }
                 Err(failed) if failed.exit == Exit::Target => live.warn(failed),
                 Err(failed) => return Err(failed),
@@ -166,9 +170,10 @@ impl DryRun {
     }
 
     /// Prints the plans of the declared loads, the affected objects and the missing permissions.
-    pub(super) fn report(self, host: &Host, stop: &Stop) -> Result<(), Failed> {
-        let Declared { mut intents, loads } =
-            self.rehearsed.unwrap_or_else(|| host.take_declared());
+    pub(super) fn report(self, host: &Host, stop: &StopSignal) -> Result<(), ExitError> {
+        let Declarations { mut intents, loads } = self
+            .cluster_declarations
+            .unwrap_or_else(|| host.take_declared());
         for (name, specs) in &loads {
             let heading = format!("plan of load {name}:");
             intents.merge(&preview::print_plan(
@@ -207,63 +212,65 @@ fn add_grants(intents: &mut Intents, grants: &[Grant]) {
 }
 
 /// Runs a silent dry run in a separate plugin instance, with its own run ID and no outputs.
-fn rehearse(
+fn silent_dry_run(
     job: &Job,
     benchmark: &Benchmark,
     target: &RunTarget,
-    stop: &Stop,
-    live: &Live,
-) -> Result<Declared, Failed> {
+    stop: &StopSignal,
+    live: &LiveView,
+) -> Result<Declarations, ExitError> {
     let (access, load) = (job.access.clone(), job.load.clone());
     let job = Job {
         labels: job.labels.clone(),
         ..Job::new(job.target.clone(), access, load, job.seed)
     };
     let (plugin, config) = (Arc::clone(&benchmark.plugin), benchmark.config.clone());
-    let rehearsal = Benchmark {
+    let dry_run_benchmark = Benchmark {
         dry_run: true,
-        programs: benchmark.programs.clone(),
+        allowed_programs: benchmark.allowed_programs.clone(),
         runners: benchmark.runners.clone(),
         ..Benchmark::new(
             plugin,
             config,
             benchmark.files.clone(),
-            benchmark.is_bundled,
+            benchmark.is_builtin,
         )
     };
     let mut target = target.clone();
     target.warnings.clear();
-    let run = Run::begin(job, target, None, live)?;
+    let run = Run::start(job, target, None, live)?;
     let plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let waiter = Waiter::with_threads(2).or_exit(Exit::Failure)?;
-    let _within = waiter.enter();
-    let host = Host::begin(
+    let waiter = BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?;
+    let _runtime_guard = waiter.enter();
+    let host = Host::new(
         &run,
-        rehearsal,
+        dry_run_benchmark,
         plugins,
         &waiter,
         (Instant::now(), stop),
         live,
     )?;
     let host = Arc::new(host);
-    let played = benchmark.plugin.run_benchmark(
-        end::context(&run, true),
+    let plugin_run = benchmark.plugin.run_benchmark(
+        execution::run_context(&run, true),
         &benchmark.config,
         Arc::clone(&host) as Arc<dyn BenchmarkHost>,
     );
-    let end = tracing::subscriber::with_default(NoSubscriber::new(), || {
-        waiter.wait(async {
+    let outcome = tracing::subscriber::with_default(NoSubscriber::new(), || {
+        waiter.block_on(async {
             tokio::select! {
-                result = played => result.map_or_else(End::Failed, End::Verdict),
-                () = stop.stopped() => End::Interrupted,
-                () = tokio::time::sleep(REHEARSAL_TIMEOUT) => End::TimedOut(REHEARSAL_TIMEOUT),
+                result = plugin_run => result.map_or_else(PluginOutcome::Failed, PluginOutcome::Returned),
+                () = stop.stopped() => PluginOutcome::Interrupted,
+                () = tokio::time::sleep(SILENT_DRY_RUN_TIMEOUT) => PluginOutcome::TimedOut(SILENT_DRY_RUN_TIMEOUT),
             }
         })
     });
-    let reason = match &end {
+    let reason = match &outcome {
         // The run itself reports an invalid configuration.
-        End::Failed(error) if !end.is_bad_config() => Some(error.to_string()),
-        End::TimedOut(timeout) => Some(format!("timed out after {} s", timeout.as_secs())),
+        PluginOutcome::Failed(error) if !outcome.is_invalid_config() => Some(error.to_string()),
+        PluginOutcome::TimedOut(timeout) => {
+            Some(format!("timed out after {} s", timeout.as_secs()))
+        }
         _ => None,
     };
     let mut declared = host.take_declared();

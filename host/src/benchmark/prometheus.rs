@@ -15,7 +15,7 @@ use crate::servers::prometheus::{ClientError, Window};
 /// Maximum number of samples in one query result.
 const MAX_SAMPLES: usize = 100_000;
 
-fn of_client(error: ClientError) -> Failure {
+fn client_error_to_failure(error: ClientError) -> Failure {
     let code = if error.is_usage() {
         "invalid"
     } else {
@@ -31,18 +31,21 @@ impl PrometheusHost for Host {
             let message = "no Prometheus server is configured; set --prometheus URL";
             return Err(failure("not-found", message));
         };
-        let asked = async {
-            let samples = prometheus.now(&expression).await.map_err(of_client)?;
+        let query = async {
+            let samples = prometheus
+                .current_values(&expression)
+                .await
+                .map_err(client_error_to_failure)?;
             let now = SystemTime::now();
-            let run = Window::new(now.checked_sub(self.epoch.elapsed()).unwrap_or(now), now);
-            for warning in prometheus.spelling_warnings(&expression, &run).await {
+            let window = Window::new(now.checked_sub(self.epoch.elapsed()).unwrap_or(now), now);
+            for warning in prometheus.spelling_warnings(&expression, &window).await {
                 let message = format!("query {expression}: {warning}");
-                self.reported
-                    .finding(Severity::Warning, "prometheus/warning", message);
+                self.recorder
+                    .add_finding(Severity::Warning, "prometheus/warning", message);
             }
             Ok(samples)
         };
-        let samples = self.unless_stopped(asked).await?;
+        let samples = self.unless_stopped(query).await?;
         if samples.len() > MAX_SAMPLES {
             let message = format!("the query result exceeds the limit of {MAX_SAMPLES} samples");
             return Err(failure("too-large", message));

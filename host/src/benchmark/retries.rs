@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use kperf_report as report;
-use kperf_results::measured::Results;
+use kperf_results::report_builder::ExtraResults;
 
 /// Adds the metric `api_retries` for each error class, and a warning with the total.
-pub(super) fn report(by_class: &BTreeMap<String, u64>, results: &mut Results) {
+pub(super) fn report(by_class: &BTreeMap<String, u64>, results: &mut ExtraResults) {
     if by_class.is_empty() {
         return;
     }

@@ -23,7 +23,7 @@ impl RunHost for Host {
         command: Vec<String>,
         expand: bool,
     ) -> Result<Box<dyn ProgramHandle>, Failure> {
-        self.may_change()?;
+        self.check_can_modify()?;
         Ok(Box::new(self.programs.start(&command, expand)?))
     }
 
@@ -36,63 +36,67 @@ impl RunHost for Host {
     }
 
     async fn sleep(&self, ms: u64) -> Result<(), Failure> {
-        let slept = async {
+        let sleep = async {
             tokio::time::sleep(Duration::from_millis(ms)).await;
             Ok(())
         };
-        self.unless_stopped(slept).await
+        self.unless_stopped(sleep).await
     }
 
-    async fn progress(&self, what: String, done: u64, total: u64) {
-        self.board.step(&what, done, total);
+    async fn progress(&self, step: String, done: u64, total: u64) {
+        self.progress.set_step(&step, done, total);
     }
 
     async fn describe(&self, text: String) {
-        self.reported.describe(text);
+        self.recorder.set_description(text);
     }
 
     async fn report_fact(&self, name: String, value: String) {
-        self.reported.fact(name, value);
+        self.recorder.set_fact(name, value);
     }
 
     async fn report_metric(&self, name: String, value: f64, unit: String, labels: Vec<Label>) {
         let labels = labels.into_iter().map(Into::into);
-        self.reported.metric(name, value, unit, labels);
+        self.recorder.add_metric(name, value, unit, labels);
     }
 
     async fn report_distribution(&self, name: String, labels: Vec<Label>, values_ns: Vec<u64>) {
         let labels: Vec<(String, String)> = labels.into_iter().map(Into::into).collect();
-        let missing = self.reported.without_times(&name, &labels);
-        self.reported.distribution(name, labels, values_ns, missing);
+        let missing = self.recorder.missing_samples(&name, &labels);
+        self.recorder
+            .add_distribution(name, labels, values_ns, missing);
     }
 
-    async fn judge(&self, part: String, limits: Vec<String>) -> Result<Vec<Judged>, Failure> {
-        self.reported.judge(&part, &limits, Vec::new())
+    async fn judge(&self, part: String, thresholds: Vec<String>) -> Result<Vec<Judged>, Failure> {
+        self.recorder
+            .evaluate_thresholds(&part, &thresholds, Vec::new())
     }
 
     async fn seconds(&self, part: String) -> Vec<Second> {
-        self.reported.seconds(&part)
+        self.recorder.seconds(&part)
     }
 
     async fn conclude_from(&self, part: String) {
-        self.reported.conclude_from(part);
+        self.recorder.set_deciding_part(part);
     }
 
     async fn report_document(&self, name: String, labels: Vec<Label>, text: String) {
         let labels = labels.into_iter().map(Into::into);
-        self.reported.document(name, labels, text);
+        self.recorder.add_document(name, labels, text);
     }
 
     async fn report_finding(&self, severity: String, code: String, message: String) {
-        if self.benchmark.dry_run && code == preview::INCOMPLETE {
+        if self.benchmark.dry_run && code == preview::INCOMPLETE_PREVIEW_CODE {
             return self.declare_incomplete(&message);
         }
         let severity = Severity::parse(&severity).unwrap_or(Severity::Info);
         // Print the warning now, so that the user can still stop the run. The summary is only printed afterwards.
-        if severity == Severity::Warning && !self.has_begun.load(Relaxed) && !self.benchmark.dry_run
+        if severity == Severity::Warning
+            && !self.has_started.load(Relaxed)
+            && !self.benchmark.dry_run
         {
-            self.board.warn(&message);
+            self.progress.warn(&message);
         }
-        self.reported.finding(severity, &code, message);
+        self.recorder.add_finding(severity, &code, message);
     }
 }

@@ -5,11 +5,14 @@ use std::time::Duration;
 use kperf_cluster::api::Cluster;
 
 /// Some proxies forward only resource requests, and respond to other requests late or never.
-const LONGEST_WAIT: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Returns the version, such as `v1.34.1`, as a fact for the report. `None` if the server does not report it.
-pub(super) async fn fact(cluster: &Cluster) -> Option<(String, String)> {
-    let asked = cluster.client().apiserver_version();
-    let version = tokio::time::timeout(LONGEST_WAIT, asked).await.ok()?.ok()?;
+pub(super) async fn fetch_fact(cluster: &Cluster) -> Option<(String, String)> {
+    let request = cluster.client().apiserver_version();
+    let version = tokio::time::timeout(REQUEST_TIMEOUT, request)
+        .await
+        .ok()?
+        .ok()?;
     Some(("k8sVersion".to_owned(), version.git_version))
 }

@@ -4,8 +4,8 @@ pub(super) mod probe;
 
 use std::sync::Arc;
 
-use kperf_cluster::server_metrics::{Changes, Scrape, ScrapeError, Scraper};
-use kperf_load::{Stop, plan::Target};
+use kperf_cluster::server_metrics::{Scrape, ScrapeDelta, ScrapeError, Scraper};
+use kperf_load::{StopSignal, config::Target};
 use kperf_report::Severity;
 use kperf_runtime::{
     Failure, async_trait,
@@ -16,7 +16,7 @@ use tokio::sync::{OnceCell, OwnedSemaphorePermit, Semaphore};
 
 use super::{
     host::{Host, unless_stopped},
-    reported::Reported,
+    recorder::Recorder,
 };
 use crate::servers;
 
@@ -26,11 +26,11 @@ const MAX_READINGS: usize = 16;
 #[async_trait]
 impl ServersHost for Host {
     async fn read_servers(&self) -> Result<Box<dyn ReadingHandle>, Failure> {
-        let room = room(&self.servers.readings, MAX_READINGS, "readings")?;
+        let permit = acquire_handle_permit(&self.servers.readings, MAX_READINGS, "readings")?;
         Ok(Box::new(Reading {
             servers: Arc::clone(&self.servers),
             before: self.servers.scrape().await?,
-            _room: room,
+            _permit: permit,
         }))
     }
 
@@ -40,33 +40,33 @@ impl ServersHost for Host {
 }
 
 /// Acquires a permit for one of `max` handles. Fails if all permits are in use.
-pub(super) fn room(
-    free: &Arc<Semaphore>,
-    most: usize,
+pub(super) fn acquire_handle_permit(
+    permits: &Arc<Semaphore>,
+    max: usize,
     handles: &str,
 ) -> Result<OwnedSemaphorePermit, Failure> {
-    let room = Arc::clone(free).try_acquire_owned();
-    room.map_err(|_| {
-        let message = format!("too many open {handles}: the limit is {most}");
+    let permit = Arc::clone(permits).try_acquire_owned();
+    permit.map_err(|_| {
+        let message = format!("too many open {handles}: the limit is {max}");
         failure("too-many", message)
     })
 }
 
 pub(super) struct Servers {
     target: Target,
-    stop: Stop,
-    reported: Arc<Reported>,
+    stop: StopSignal,
+    recorder: Arc<Recorder>,
     /// Empty until the first reading.
     scraper: OnceCell<Scraper>,
     readings: Arc<Semaphore>,
 }
 
 impl Servers {
-    pub(super) fn new(target: Target, stop: Stop, reported: Arc<Reported>) -> Self {
+    pub(super) fn new(target: Target, stop: StopSignal, recorder: Arc<Recorder>) -> Self {
         Self {
             target,
             stop,
-            reported,
+            recorder,
             scraper: OnceCell::new(),
             readings: Arc::new(Semaphore::new(MAX_READINGS)),
         }
@@ -74,17 +74,20 @@ impl Servers {
 
     async fn scrape(&self) -> Result<Scrape, Failure> {
         let scrape = async {
-            let scraper = self.scraper.get_or_init(|| Scraper::find(&self.target));
+            let scraper = self.scraper.get_or_init(|| Scraper::discover(&self.target));
             Ok(scraper.await.scrape().await)
         };
         let scrape = unless_stopped(&self.stop, scrape).await?;
         match scrape.failures.first() {
-            Some(why) if scrape.samples.is_empty() => {
-                let code = match why.error {
+            Some(failed) if scrape.samples.is_empty() => {
+                let code = match failed.error {
                     ScrapeError::Forbidden { .. } => "forbidden",
                     _ => "unreachable",
                 };
-                Err(failure(code, format!("{}: {}", why.instance, why.error)))
+                Err(failure(
+                    code,
+                    format!("{}: {}", failed.instance, failed.error),
+                ))
             }
             _ => Ok(scrape),
         }
@@ -95,13 +98,13 @@ impl Servers {
 struct Reading {
     servers: Arc<Servers>,
     before: Scrape,
-    _room: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl Reading {
-    async fn changes(&self) -> Result<Changes, Failure> {
+    async fn changes(&self) -> Result<ScrapeDelta, Failure> {
         let after = self.servers.scrape().await?;
-        let changes = Changes::between(&self.before, &after);
+        let changes = ScrapeDelta::between(&self.before, &after);
         if changes.instances.is_empty() {
             let message = "no API server instance was scraped at both the start and the end; behind a load balancer, each scrape may \
                            have reached a different instance";
@@ -113,13 +116,15 @@ impl Reading {
 
 #[async_trait]
 impl ReadingHandle for Reading {
-    async fn judge(&self, part: String, limits: Vec<String>) -> Result<Vec<Judged>, Failure> {
-        let metrics = servers::metrics(self.changes().await?);
-        self.servers.reported.judge(&part, &limits, metrics)
+    async fn judge(&self, part: String, thresholds: Vec<String>) -> Result<Vec<Judged>, Failure> {
+        let metrics = servers::metrics_from_changes(self.changes().await?);
+        self.servers
+            .recorder
+            .evaluate_thresholds(&part, &thresholds, metrics)
     }
 
     async fn measures(&self) -> Result<Vec<Measure>, Failure> {
-        let metrics = servers::metrics(self.changes().await?);
+        let metrics = servers::metrics_from_changes(self.changes().await?);
         let measures = metrics.into_iter().map(|metric| Measure {
             name: metric.name,
             labels: metric.labels.into_iter().map(Into::into).collect(),
@@ -131,20 +136,20 @@ impl ReadingHandle for Reading {
 
     async fn answered(&self) -> Result<Vec<Answered>, Failure> {
         let changes = self.changes().await?;
-        if !changes.is_whole() {
+        if !changes.is_complete() {
             let message = "server-side request counts are incomplete: API server instances were added, removed, restarted or \
                            unreachable during the measurement";
-            let reported = &self.servers.reported;
-            reported.finding(Severity::Warning, "servers-incomplete", message.to_owned());
+            let recorder = &self.servers.recorder;
+            recorder.add_finding(Severity::Warning, "servers-incomplete", message.to_owned());
         }
-        Ok(rows(&changes))
+        Ok(latency_rows(&changes))
     }
 }
 
-fn rows(changes: &Changes) -> Vec<Answered> {
+fn latency_rows(changes: &ScrapeDelta) -> Vec<Answered> {
     let mut rows = Vec::new();
     for (key, requests) in changes.counters().requests {
-        for (scope, times) in requests.times {
+        for (scope, times) in requests.latencies {
             if times.count() <= 0.0 {
                 continue;
             }

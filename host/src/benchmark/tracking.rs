@@ -25,25 +25,25 @@ use kperf_runtime::{
 };
 
 use super::{
-    board::Board,
-    host::{Host, of_api, unless_stopped},
-    reported::Reported,
+    host::{Host, to_plugin_failure, unless_stopped},
+    progress::ProgressDisplay,
+    recorder::Recorder,
 };
 
 /// The number of objects that one call returns, and that are read under one lock.
-const PAGE: usize = 1000;
+const PAGE_SIZE: usize = 1000;
 /// How long pods may be unschedulable before the reason is shown to the user.
-const EXPLAIN_AFTER: Duration = Duration::from_secs(10);
+const UNSCHEDULABLE_WARNING_DELAY: Duration = Duration::from_secs(10);
 /// Longer timeouts are clamped to this value, because adding them to an `Instant` could overflow.
-const LONGEST_WAIT: Duration = Duration::from_secs(30 * 86_400);
+const MAX_TIMEOUT: Duration = Duration::from_secs(30 * 86_400);
 
 #[async_trait]
 impl TrackingHost for Host {
     async fn track(&self, options: TrackerOptions) -> Result<Box<dyn TrackerHandle>, Failure> {
         let namespace = &options.within.namespace;
         self.declare_access(&[Verb::List, Verb::Watch], &options.of, namespace);
-        let resource = self.watchable(&options).await?;
-        let spec = spec::of(&options, &resource)?;
+        let resource = self.authorize_watch(&options).await?;
+        let spec = spec::from_options(&options, &resource)?;
         let track_options = TrackOptions::default();
         let started = Tracker::start(self.target.clone(), &spec, &track_options, self.epoch);
         let started = async { started.await.map_err(to_failure) };
@@ -51,48 +51,54 @@ impl TrackingHost for Host {
         self.session
             .retries()
             .add("list-watch", tracker.counts().failures);
-        let followed = Arc::new(NamedTracker {
+        let named = Arc::new(NamedTracker {
             tracker,
-            milestones: spec.milestones.into_iter().map(|one| one.name).collect(),
+            milestones: spec
+                .milestones
+                .into_iter()
+                .map(|milestone| milestone.name)
+                .collect(),
             name: spec.name,
         });
-        self.board.follow(&followed);
+        self.progress.add_tracker(&named);
         Ok(Box::new(PluginTracker {
-            followed,
+            named,
             resource,
             session: Arc::clone(&self.session),
-            reported: Arc::clone(&self.reported),
-            board: Arc::clone(&self.board),
+            recorder: Arc::clone(&self.recorder),
+            progress: Arc::clone(&self.progress),
         }))
     }
 }
 
 impl Host {
     /// Resolves the resource and checks the permissions here, because a tracker lists and watches outside the session.
-    async fn watchable(&self, options: &TrackerOptions) -> Result<Arc<Resource>, Failure> {
+    async fn authorize_watch(&self, options: &TrackerOptions) -> Result<Arc<Resource>, Failure> {
         let (version, kind) = (&options.of.api_version, &options.of.kind);
-        let found = self.session.resource(version, kind).await;
-        let resource = found.map_err(of_api)?;
+        let discovered = self.session.resource(version, kind).await;
+        let resource = discovered.map_err(to_plugin_failure)?;
         for verb in [Verb::List, Verb::Watch] {
             let namespace = &options.within.namespace;
-            let allowed = self.session.allow(verb, &resource, "", namespace, "");
-            allowed.map_err(of_api)?;
+            let allowed = self
+                .session
+                .authorize_resource(verb, &resource, "", namespace, "");
+            allowed.map_err(to_plugin_failure)?;
         }
         Ok(resource)
     }
 
     /// Warns once about unschedulable pods, regardless of how the benchmark waits for them. Never returns.
-    pub(super) async fn explain_waits(&self) {
+    pub(super) async fn warn_if_unschedulable(&self) {
         let mut since = Instant::now();
         loop {
             tokio::time::sleep(Duration::from_secs(1)).await;
-            match self.board.without_node() {
+            match self.progress.unschedulable_reason() {
                 None => since = Instant::now(),
-                Some(_) if since.elapsed() < EXPLAIN_AFTER => {}
-                Some(why) => {
-                    self.board.warn(&why);
-                    self.reported
-                        .finding(Severity::Warning, "benchmark/no-node", why);
+                Some(_) if since.elapsed() < UNSCHEDULABLE_WARNING_DELAY => {}
+                Some(reason) => {
+                    self.progress.warn(&reason);
+                    self.recorder
+                        .add_finding(Severity::Warning, "benchmark/no-node", reason);
                     return std::future::pending().await;
                 }
             }
@@ -123,13 +129,13 @@ impl NamedTracker {
         (counts.seen, reached.join(", "))
     }
 
-    pub(super) fn without_node(&self) -> Option<String> {
-        self.tracker.counts().without_node()
+    pub(super) fn unschedulable_reason(&self) -> Option<String> {
+        self.tracker.counts().unschedulable_summary()
     }
 
-    fn index(&self, milestone: &str) -> Result<usize, Failure> {
-        let found = self.milestones.iter().position(|name| name == milestone);
-        found.ok_or_else(|| {
+    fn milestone_index(&self, milestone: &str) -> Result<usize, Failure> {
+        let index = self.milestones.iter().position(|name| name == milestone);
+        index.ok_or_else(|| {
             let message = format!(
                 "tracker `{}` has no milestone `{milestone}`; its milestones are {}",
                 self.name,
@@ -140,35 +146,39 @@ impl NamedTracker {
     }
 
     /// Calls `visit` for every object, one page at a time.
-    fn for_each(&self, mut look: impl FnMut(&ObjectRecord)) {
-        for first in (0..).step_by(PAGE) {
-            let page = self.tracker.objects(first..first + PAGE);
-            page.iter().for_each(&mut look);
-            if page.len() < PAGE {
+    fn for_each(&self, mut visit: impl FnMut(&ObjectRecord)) {
+        for first in (0..).step_by(PAGE_SIZE) {
+            let page = self.tracker.objects(first..first + PAGE_SIZE);
+            page.iter().for_each(&mut visit);
+            if page.len() < PAGE_SIZE {
                 return;
             }
         }
     }
 
     async fn wait(&self, milestone: &str, count: u64, timeout: Duration) -> Result<(), Failure> {
-        let deadline = Instant::now() + timeout.min(LONGEST_WAIT);
+        let deadline = Instant::now() + timeout.min(MAX_TIMEOUT);
         let tracker = &self.tracker;
-        let waited = match milestone {
+        let result = match milestone {
             "present" => {
-                let few_are_left = |counts: &track::Counts| counts.alive <= count;
-                tracker.wait_for(deadline, few_are_left).await
+                let at_most_present = |counts: &track::Counts| counts.alive <= count;
+                tracker.wait_for(deadline, at_most_present).await
             }
             "gone" => {
-                let enough_are_gone = |counts: &track::Counts| counts.seen - counts.alive >= count;
-                tracker.wait_for(deadline, enough_are_gone).await
+                let at_least_gone = |counts: &track::Counts| counts.seen - counts.alive >= count;
+                tracker.wait_for(deadline, at_least_gone).await
             }
-            name => tracker.wait(self.index(name)?, count, deadline).await,
+            name => {
+                tracker
+                    .wait(self.milestone_index(name)?, count, deadline)
+                    .await
+            }
         }
         .map_err(to_failure)?;
-        if waited.reached {
+        if result.reached {
             return Ok(());
         }
-        let counts = waited.counts;
+        let counts = result.counts;
         let mut message = format!(
             "tracker `{}`: timed out after {:.1} s waiting for count {count} at `{milestone}`: {} seen, {} present",
             self.name,
@@ -179,8 +189,8 @@ impl NamedTracker {
         for (name, reached) in self.milestones.iter().zip(&counts.reached) {
             message.push_str(&format!(", {name} {reached}"));
         }
-        if let Some(why) = counts.without_node() {
-            message.push_str(&format!("; {why}"));
+        if let Some(reason) = counts.unschedulable_summary() {
+            message.push_str(&format!("; {reason}"));
         }
         if let Some(last) = &counts.last_failure {
             message.push_str(&format!("; last watch error: {last}"));
@@ -191,10 +201,10 @@ impl NamedTracker {
 
 fn to_failure(error: TrackError) -> Failure {
     let code = match error {
-        TrackError::Spec { .. } | TrackError::NoMilestone { .. } => "invalid",
-        TrackError::Refused { status: 401, .. } => "unauthorized",
-        TrackError::Refused { status: 403, .. } => "forbidden",
-        TrackError::Refused { status: 404, .. } => "not-found",
+        TrackError::InvalidSpec { .. } | TrackError::UnknownMilestone { .. } => "invalid",
+        TrackError::Rejected { status: 401, .. } => "unauthorized",
+        TrackError::Rejected { status: 403, .. } => "forbidden",
+        TrackError::Rejected { status: 404, .. } => "not-found",
         TrackError::Unavailable { .. } => "unreachable",
         TrackError::TooManyObjects { .. } => "too-large",
         TrackError::Stopped => "interrupted",
@@ -205,32 +215,32 @@ fn to_failure(error: TrackError) -> Failure {
 
 /// A tracker owned by the plugin. Its progress is shown until the plugin stops or drops it.
 struct PluginTracker {
-    followed: Arc<NamedTracker>,
+    named: Arc<NamedTracker>,
     resource: Arc<Resource>,
     session: Arc<Session>,
-    reported: Arc<Reported>,
-    board: Arc<Board>,
+    recorder: Arc<Recorder>,
+    progress: Arc<ProgressDisplay>,
 }
 
 impl PluginTracker {
     /// Returns the timestamps of the request that created an object, or `None` if the run did not create it.
-    fn created(&self, object: &ObjectRecord) -> Option<kperf_cluster::Stamp> {
-        let stamps = self.session.stamps();
+    fn creation_timestamps(&self, object: &ObjectRecord) -> Option<kperf_cluster::RequestTiming> {
+        let stamps = self.session.timings();
         stamps.get(&self.resource, &object.namespace, &object.name, &object.uid)
     }
 }
 
 impl Drop for PluginTracker {
     fn drop(&mut self) {
-        self.board.unfollow(&self.followed);
+        self.progress.remove_tracker(&self.named);
     }
 }
 
 #[async_trait]
 impl TrackerHandle for PluginTracker {
     fn counts(&self) -> TrackerCounts {
-        let counts = self.followed.tracker.counts();
-        let milestones = self.followed.milestones.iter().zip(&counts.reached);
+        let counts = self.named.tracker.counts();
+        let milestones = self.named.milestones.iter().zip(&counts.reached);
         TrackerCounts {
             seen: counts.seen,
             present: counts.alive,
@@ -248,28 +258,28 @@ impl TrackerHandle for PluginTracker {
 
     async fn wait(&self, milestone: String, count: u64, timeout_ms: u64) -> Result<(), Failure> {
         let timeout = Duration::from_millis(timeout_ms);
-        let waited = self.followed.wait(&milestone, count, timeout);
-        unless_stopped(self.session.stop(), waited).await
+        let wait = self.named.wait(&milestone, count, timeout);
+        unless_stopped(self.session.stop(), wait).await
     }
 
     fn objects(&self, offset: u64) -> Vec<Tracked> {
         let first = usize::try_from(offset).unwrap_or(usize::MAX);
-        let page = first..first.saturating_add(PAGE);
-        let objects = self.followed.tracker.objects(page);
+        let page = first..first.saturating_add(PAGE_SIZE);
+        let objects = self.named.tracker.objects(page);
         let tracked = objects.iter().map(|object| {
-            let created = self.created(object);
+            let created = self.creation_timestamps(object);
             let captures = object.captures.iter();
             Tracked {
                 namespace: object.namespace.to_string(),
                 name: object.name.clone(),
                 uid: object.uid.clone(),
                 sent_ns: created.map_or(0, |stamp| stamp.sent_ns),
-                answered_ns: created.map_or(0, |stamp| stamp.answered_ns),
+                answered_ns: created.map_or(0, |stamp| stamp.response_ns),
                 stamps: object
-                    .stamps
+                    .timestamps
                     .iter()
                     .map(Option::as_ref)
-                    .map(stamp)
+                    .map(to_plugin_stamp)
                     .collect(),
                 captures: captures
                     .map(|value| value.as_deref().unwrap_or_default().to_owned())
@@ -289,17 +299,19 @@ impl TrackerHandle for PluginTracker {
     ) -> Result<Latency, Failure> {
         let (values_ns, missing) = self.latencies(from, to, clock)?;
         let labels = labels.into_iter().map(Into::into);
-        let distribution = self.reported.distribution(name, labels, values_ns, missing);
+        let distribution = self
+            .recorder
+            .add_distribution(name, labels, values_ns, missing);
         let times = distribution.times;
-        let at = |q| times.quantile_ns(q).unwrap_or(0);
+        let quantile = |q| times.quantile_ns(q).unwrap_or(0);
         Ok(Latency {
             count: times.count,
             missing,
             min_ns: times.min_ns,
-            p50_ns: at(0.5),
-            p90_ns: at(0.9),
-            p95_ns: at(0.95),
-            p99_ns: at(0.99),
+            p50_ns: quantile(0.5),
+            p90_ns: quantile(0.9),
+            p95_ns: quantile(0.95),
+            p99_ns: quantile(0.99),
             max_ns: times.max_ns,
             mean_ns: times.mean_ns,
         })
@@ -311,38 +323,38 @@ impl TrackerHandle for PluginTracker {
             ..report::Milestone::default()
         };
         let mut table = report::ObjectTable {
-            name: self.followed.name.clone(),
+            name: self.named.name.clone(),
             api_version: self.resource.api_version(),
             kind: self.resource.kind.clone(),
-            milestones: self.followed.milestones.iter().map(milestone).collect(),
+            milestones: self.named.milestones.iter().map(milestone).collect(),
             ..report::ObjectTable::default()
         };
-        self.followed.for_each(|object| {
+        self.named.for_each(|object| {
             table.namespaces.push(object.namespace.to_string());
             table.names.push(object.name.clone());
-            for (at, milestone) in table.milestones.iter_mut().enumerate() {
-                let stamp = stamp(object.stamps.get(at).and_then(Option::as_ref));
+            for (index, milestone) in table.milestones.iter_mut().enumerate() {
+                let stamp = to_plugin_stamp(object.timestamps.get(index).and_then(Option::as_ref));
                 milestone.received_ns.push(stamp.received_ns);
                 milestone.api_unix_us.push(stamp.api_unix_us);
             }
         });
-        self.reported.objects(table);
+        self.recorder.add_object_table(table);
     }
 
     fn stop(&self) {
-        self.followed.tracker.stop_soon();
-        self.board.unfollow(&self.followed);
+        self.named.tracker.request_stop();
+        self.progress.remove_tracker(&self.named);
     }
 }
 
-fn stamp(reached: Option<&track::Stamp>) -> Stamp {
+fn to_plugin_stamp(reached: Option<&track::MilestoneTimestamp>) -> Stamp {
     let api_unix_us = reached.and_then(|stamp| stamp.api_unix_us);
     Stamp {
         // For the plugin, 0 means that the milestone was not reached.
         received_ns: reached.map_or(0, |stamp| stamp.received_ns.max(1)),
         api_unix_us: api_unix_us
-            .and_then(|at| u64::try_from(at).ok())
+            .and_then(|micros| u64::try_from(micros).ok())
             .unwrap_or(0),
-        exact: reached.is_some_and(track::Stamp::exact),
+        exact: reached.is_some_and(track::MilestoneTimestamp::is_exact),
     }
 }

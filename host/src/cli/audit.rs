@@ -6,66 +6,77 @@ use anyhow::{Context as _, ensure};
 use clap::Args;
 use kperf_report::Report;
 use kperf_results::{
-    answer::Circumstances,
-    measured::{self, Results, RunFacts},
+    conclusion::ConclusionInputs,
+    report_builder::{self, ExtraResults, RunMetadata},
 };
 
 use super::{
-    config::labels,
+    config::parse_labels,
     output::{self, OutputArgs},
     prometheus::PrometheusArgs,
 };
 use crate::{
-    load::run_id,
-    output::export::Exports,
+    driver::run_id,
+    output::export::Exporters,
     plugins::Plugins,
-    process::exit::{Exit, Failed, OrExit as _},
+    process::exit::{Exit, ExitError, OrExit as _},
     run,
-    servers::prometheus::{Answers, ClientError, Window},
+    servers::prometheus::{ClientError, QueryResults, Window},
 };
 
-pub fn run(args: &AuditArgs) -> Result<Exit, Failed> {
+pub fn run(args: &AuditArgs) -> Result<Exit, ExitError> {
     let source = args.prometheus.source()?;
     let source = source
         .filter(|source| !source.queries.queries.is_empty())
-        .context("give --prometheus and --queries")
+        .context("audit requires --prometheus and --queries")
         .or_exit(Exit::Usage)?;
     let window = args.window().or_exit(Exit::Usage)?;
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let facts = RunFacts {
-        run_id: run_id::new(window.start, run_id::drawn_seed()),
-        description: "audit of a window of time by Prometheus".to_owned(),
-        labels: labels(&args.labels)?,
-        server: source.access.url.clone(),
-        environment: run::environment(&format!("Prometheus at {}", source.access.url)),
+    let facts = RunMetadata {
+        run_id: run_id::new(window.start, run_id::random_seed()),
+        description: "Prometheus audit of a time window".to_owned(),
+        labels: parse_labels(&args.labels)?,
+        server: source.client_config.url.clone(),
+        environment: run::environment(&format!("Prometheus at {}", source.client_config.url)),
         plugins: Vec::new(),
         start: window.start,
     };
     let outputs = output::prepare(&args.output, &mut plugins)?;
-    let answers = source.about(&window).map_err(ClientError::into_failed)?;
-    let exports = Exports::begin(outputs, &facts.run_id)?;
-    let on_stderr = exports.are_on_stdout();
-    let (report, circumstances) = judge(&facts, &window, answers);
-    Ok(run::deliver(report, &circumstances, exports, on_stderr))
+    let query_results = source
+        .query_window(&window)
+        .map_err(ClientError::into_failed)?;
+    let exports = Exporters::start(outputs, &facts.run_id)?;
+    let on_stderr = exports.uses_stdout();
+    let (report, inputs) = evaluate(&facts, &window, query_results);
+    Ok(run::conclude_and_export(
+        report, &inputs, exports, on_stderr,
+    ))
 }
 
-fn judge(facts: &RunFacts, window: &Window, answers: Answers) -> (Report, Circumstances) {
-    let is_away = answers.failures.iter().any(ClientError::is_unreachable);
-    let is_incomplete = !answers.failures.is_empty();
-    let results = Results {
+fn evaluate(
+    facts: &RunMetadata,
+    window: &Window,
+    query_results: QueryResults,
+) -> (Report, ConclusionInputs) {
+    let is_unreachable = query_results
+        .failures
+        .iter()
+        .any(ClientError::is_unreachable);
+    let is_incomplete = !query_results.failures.is_empty();
+    let results = ExtraResults {
         length: Some(window.length()),
-        ..Results::default()
+        ..ExtraResults::default()
     };
-    let mut report = measured::report(facts, &[], results);
-    let query_thresholds = answers.add_to_report(&mut report);
+    let mut report = report_builder::build(facts, &[], results);
+    let query_thresholds = query_results.add_to_report(&mut report);
     run::evaluate_thresholds(&mut report, &[], query_thresholds);
     // In the report, a threshold on a failed query counts as failed. The exit code must reflect why the query failed.
-    let circumstances = Circumstances {
-        unreachable: is_away.then(|| "Prometheus could not be reached".to_owned()),
-        missing: is_incomplete.then(|| "Prometheus did not answer all queries".to_owned()),
-        ..Circumstances::default()
+    let inputs = ConclusionInputs {
+        unreachable: is_unreachable.then(|| "Prometheus is unreachable".to_owned()),
+        missing: is_incomplete.then(|| "some Prometheus queries failed".to_owned()),
+        ..ConclusionInputs::default()
     };
-    (report, circumstances)
+    (report, inputs)
 }
 
 #[derive(Debug, Args)]
@@ -74,17 +85,17 @@ fn judge(facts: &RunFacts, window: &Window, answers: Answers) -> (Report, Circum
   kperf-host audit --prometheus https://prometheus --prometheus-token-file token --queries perf-audit-input.json \\
       --start 2026-11-28T19:00:00Z --end 2026-11-28T19:10:00Z --output junit=audit.xml
 
-A missed limit, or a limit on a query without values, ends with exit code 3; a query that Prometheus does not
-understand with 2, a Prometheus that is away, or goes away, with 4.")]
+The exit code is 3 if a threshold fails or its query returns no samples, 2 if Prometheus rejects a query,
+and 4 if Prometheus is or becomes unreachable.")]
 pub struct AuditArgs {
     /// Start of the time window (RFC 3339).
-    #[arg(long, value_name = "TIME", required_unless_present = "last", conflicts_with = "last", value_parser = time)]
+    #[arg(long, value_name = "TIME", required_unless_present = "last", conflicts_with = "last", value_parser = parse_timestamp)]
     pub start: Option<SystemTime>,
     /// End of the time window (RFC 3339) [default: now].
-    #[arg(long, value_name = "TIME", value_parser = time)]
+    #[arg(long, value_name = "TIME", value_parser = parse_timestamp)]
     pub end: Option<SystemTime>,
     /// Length of the time window, counted back from --end, for example 1h.
-    #[arg(long, value_name = "TIME", value_parser = super::seconds_or_duration)]
+    #[arg(long, value_name = "TIME", value_parser = super::parse_seconds_or_duration)]
     pub last: Option<Duration>,
     #[command(flatten)]
     pub prometheus: PrometheusArgs,
@@ -104,15 +115,17 @@ impl AuditArgs {
         };
         let start = start
             .filter(|start| *start >= SystemTime::UNIX_EPOCH)
-            .with_context(|| format!("{flag}: the window would begin before 1970"))?;
-        ensure!(start < end, "the window ends before it begins");
+            .with_context(|| format!("{flag}: the time window must not start before 1970"))?;
+        ensure!(start < end, "the time window must start before it ends");
         Ok(Window::new(start, end))
     }
 }
 
 /// Parses an RFC 3339 timestamp.
-fn time(text: &str) -> Result<SystemTime, String> {
+fn parse_timestamp(text: &str) -> Result<SystemTime, String> {
     text.parse::<jiff::Timestamp>()
         .map(SystemTime::from)
-        .map_err(|error| format!("{error}; write for example 2026-11-28T19:00:00Z"))
+        .map_err(|error| {
+            format!("{error}; expected an RFC 3339 timestamp such as 2026-11-28T19:00:00Z")
+        })
 }

@@ -20,81 +20,82 @@ use crate::{
     benchmark::{self, Benchmark, KperfResult, PoolPlacement},
     cli::{
         EngineArgs, TargetArgs, affinity,
-        benchmark::BenchmarkArgs,
+        benchmark_flags::BenchmarkArgs,
         config,
         grants::GrantArgs,
         output::{self, OutputArgs},
         prometheus::PrometheusArgs,
-        runners::{self, RunnersArgs},
-        server::ServerArgs,
+        runner_placement::{self, RunnersArgs},
+        server_flags::ServerArgs,
     },
-    output::{export::ExportTarget, live::Live, sink::Destination},
+    output::{export::ExportTarget, live::LiveView, sink::Destination},
     plugins::Plugins,
-    process::exit::{Exit, Failed, OrExit as _, bail_usage},
+    process::exit::{Exit, ExitError, OrExit as _, bail_usage},
     run::job::Job,
 };
 
-pub fn run(args: &BenchArgs, live: &Live) -> Result<Exit, Failed> {
+pub fn run(args: &BenchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let name = &args.scenario;
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let plugin = plugins.load_argument(name).or_exit(Exit::Plugin)?;
     if plugin.world() != World::Benchmark {
         bail_usage!(
             "`{name}` is {}, not a benchmark; available scenarios: {}",
-            plugin.world().in_words(),
+            plugin.world().with_article(),
             SCENARIOS.join(", ")
         );
     }
     let info = plugin.info();
-    let words = std::iter::once("bench".into()).chain(args.flags.iter().cloned());
+    let argv = std::iter::once("bench".into()).chain(args.flags.iter().cloned());
     let command = command(name, &info.summary, &info.config_schema);
-    let matches = match command.try_get_matches_from(words) {
+    let matches = match command.try_get_matches_from(argv) {
         Ok(matches) => matches,
         Err(error) => return Ok(super::usage::print(&error)),
     };
-    for flag in flags::without_effect(&matches) {
+    for flag in flags::ignored_flags(&matches) {
         live.warn(format_args!("--{flag} has no effect on {name}"));
     }
-    scenario(&plugin, &matches, plugins, live)
+    run_scenario(&plugin, &matches, plugins, live)
 }
 
-fn scenario(
+fn run_scenario(
     plugin: &Arc<Plugin>,
     matches: &ArgMatches,
     mut plugins: Plugins,
-    live: &Live,
-) -> Result<Exit, Failed> {
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
     let mut common = BenchFlags::from_arg_matches(matches).or_exit(Exit::Usage)?;
-    common.target.empty_kubeconfig_is_in_cluster();
+    common.target.treat_empty_kubeconfig_as_in_cluster();
     let file = common.config.as_deref();
     let (config, keys) = config::benchmark_config(plugin, file, &common.sets, |config| {
-        flags::on_top(plugin, config, matches)
+        flags::apply_overrides(plugin, config, matches)
     })?;
-    let is_bundled = plugins.is_bundled(plugin);
-    let access = config::benchmark_access(plugin, is_bundled, &keys, &common.grants.grants)?;
+    let is_builtin = plugins.is_builtin(plugin);
+    let access = config::benchmark_access(plugin, is_builtin, &keys, &common.grants.grants)?;
     let outputs = output::prepare(&common.output, &mut plugins)?;
-    let kperf = kperf_result(&common, &outputs, &mut plugins)?;
+    let kperf = prepare_kperf_result(&common, &outputs, &mut plugins)?;
     let runners = common.runners.placement(&common.target)?;
-    let engine = engine(common.seed)?;
-    let mut load = engine.settings(None)?;
+    let engine = default_engine_args(common.seed)?;
+    let mut load = engine.to_engine_config(None)?;
     // kperf's result format lists every error.
     load.failures = true;
     load.raw = common.output.raw_data;
-    let target = runners::target(runners.as_ref(), &common.target, common.benchmark.dry_run)?;
-    let limits = config::thresholds("--threshold", &common.thresholds)?;
+    let target =
+        runner_placement::target(runners.as_ref(), &common.target, common.benchmark.dry_run)?;
+    let flag_thresholds = config::parse_thresholds("--threshold", &common.thresholds)?;
     let job = Job {
-        labels: config::labels(&common.labels)?,
-        server: common.server.when()?,
+        labels: config::parse_labels(&common.labels)?,
+        server: common.server.scrape_schedule()?,
         prometheus: common.prometheus.source()?,
         timeout: common.benchmark.timeout,
-        thresholds: [keys.thresholds, limits].concat(),
+        thresholds: [keys.thresholds, flag_thresholds].concat(),
         summary_on_stderr: kperf.destination.is_stdout(),
         outputs,
         ..Job::new(target, access, load, engine.seed()?)
     };
     let benchmark = Benchmark {
         pools: PoolPlacement {
-            affinity: affinity::of(&common.vc_affinity),
+            affinity: affinity::to_map(&common.vc_affinity),
             kwok_image: common.kwok_image.clone(),
             timeout: common.nodes_timeout,
             eks: common.eks,
@@ -103,7 +104,7 @@ fn scenario(
         kperf: Some(kperf),
         ..common
             .benchmark
-            .describe(Arc::clone(plugin), config, file, is_bundled)
+            .to_benchmark(Arc::clone(plugin), config, file, is_builtin)
     };
     benchmark::run(job, benchmark, plugins, live).map(|finished| finished.exit)
 }
@@ -129,13 +130,13 @@ pub struct BenchFlags {
     pub result: Option<PathBuf>,
     /// Node affinity for kwok, which simulates the virtual nodes: run it on nodes with one of these labels. Unlike in
     /// kperf, there is no default. Repeatable.
-    #[arg(long, value_name = "KEY=VALUE[,VALUE]", value_parser = affinity::key_values)]
+    #[arg(long, value_name = "KEY=VALUE[,VALUE]", value_parser = affinity::parse_key_values)]
     pub vc_affinity: Vec<(String, Vec<String>)>,
     /// Container image for kwok.
     #[arg(long, value_name = "IMAGE", default_value = KWOK_IMAGE)]
     pub kwok_image: String,
     /// Maximum time to wait for the virtual nodes to become ready.
-    #[arg(long, value_name = "TIME", default_value = "30m", value_parser = super::seconds_or_duration)]
+    #[arg(long, value_name = "TIME", default_value = "30m", value_parser = super::parse_seconds_or_duration)]
     pub nodes_timeout: Duration,
     #[command(flatten)]
     pub runners: RunnersArgs,
@@ -172,11 +173,11 @@ pub struct BenchFlags {
     pub output: OutputArgs,
 }
 
-fn kperf_result(
+fn prepare_kperf_result(
     common: &BenchFlags,
     outputs: &[ExportTarget],
     plugins: &mut Plugins,
-) -> Result<KperfResult, Failed> {
+) -> Result<KperfResult, ExitError> {
     let destination = common
         .result
         .clone()
@@ -196,13 +197,13 @@ fn kperf_result(
     Ok(KperfResult {
         exporter: plugins.load("kperf_json").or_exit(Exit::Plugin)?,
         destination,
-        node_affinity: affinity::of(&common.runners.rg_affinity),
+        node_affinity: affinity::to_map(&common.runners.rg_affinity),
         raw_data: common.output.raw_data,
     })
 }
 
 /// Returns the default engine flags. `bench` does not expose them, because the scenario controls the load.
-fn engine(seed: Option<u64>) -> Result<EngineArgs, Failed> {
+fn default_engine_args(seed: Option<u64>) -> Result<EngineArgs, ExitError> {
     let matches = EngineArgs::augment_args(Command::new("engine"))
         .try_get_matches_from(["engine"])
         .or_exit(Exit::Failure)?;

@@ -7,46 +7,46 @@ use kperf_cluster::{
     RunId,
     api::{ApiFailure, Cluster, Code},
     session::cleanup,
-    virtual_nodes::nodepool::{self, Claimed, PoolEvent, PoolOptions},
+    virtual_nodes::nodepool::{self, ClaimedPool, PoolEvent, PoolOptions},
 };
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 use kperf_pods::group::delete_namespace;
 
 use crate::{
-    benchmark::say_clean,
+    benchmark::print_cleanup_report,
     cli::{
         TargetArgs,
-        cluster::{Connected, connect},
+        cluster::{ClusterConnection, connect},
         node_pool,
     },
-    output::live::Live,
+    output::live::LiveView,
     process::{
-        exit::{Exit, Failed, OrExit as _},
-        waiter::Waiter,
+        blocking_runtime::BlockingRuntime,
+        exit::{Exit, ExitError, OrExit as _},
     },
 };
 
 mod list;
 
-pub fn run(args: &CleanupArgs, live: &Live) -> Result<Exit, Failed> {
+pub fn run(args: &CleanupArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let id = args.run.as_deref().map(str::parse::<RunId>);
     let id = id.transpose().or_exit(Exit::Usage)?;
-    let Connected {
+    let ClusterConnection {
         cluster, waiter, ..
-    } = &connect(&args.target, Waiter::new().or_exit(Exit::Failure)?)?;
+    } = &connect(&args.target, BlockingRuntime::new().or_exit(Exit::Failure)?)?;
     let Some(id) = id else {
-        return waiter.wait(list::run(cluster, args.timeout, live));
+        return waiter.block_on(list::run(cluster, args.timeout, live));
     };
     // Delete runner groups first, because they generate load, and node pools last, because pods run on them.
-    let groups = waiter.wait(delete_groups(cluster, &id, args.timeout, live));
-    let report = waiter.wait(cleanup::clean(cluster, &id, None, args.timeout, |_| {}));
-    say_clean(&report, &id, live);
-    let pools = waiter.wait(delete_pools(cluster, &id, args.timeout, live));
-    if !report.is_complete() || groups.are_left || pools.are_left {
-        return Ok(Exit::LeftBehind);
+    let groups = waiter.block_on(delete_groups(cluster, &id, args.timeout, live));
+    let report = waiter.block_on(cleanup::clean_up(cluster, &id, None, args.timeout, |_| {}));
+    print_cleanup_report(&report, &id, live);
+    let pools = waiter.block_on(delete_pools(cluster, &id, args.timeout, live));
+    if !report.is_complete() || groups.has_leftovers || pools.has_leftovers {
+        return Ok(Exit::Leftovers);
     }
-    if report.deleted.is_empty() && !groups.were_there && !pools.were_there {
-        live.say(&format!("run {id}: no leftover objects found"));
+    if report.deleted.is_empty() && !groups.found_any && !pools.found_any {
+        live.print_message(&format!("run {id}: no leftover objects found"));
     }
     Ok(Exit::Success)
 }
@@ -67,7 +67,7 @@ pub struct CleanupArgs {
     #[arg(long, conflicts_with = "run")]
     pub list: bool,
     /// Maximum time for deleting or listing.
-    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = super::seconds_or_duration)]
+    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = super::parse_seconds_or_duration)]
     pub timeout: Duration,
     #[command(flatten)]
     pub target: TargetArgs,
@@ -75,72 +75,83 @@ pub struct CleanupArgs {
 
 /// Outcome of deleting a run's runner groups or node pools.
 #[derive(Default)]
-struct Became {
-    were_there: bool,
-    are_left: bool,
+struct DeletionOutcome {
+    found_any: bool,
+    has_leftovers: bool,
 }
 
-impl Became {
+impl DeletionOutcome {
     /// Reports a failed list request. A user who is forbidden to list runner groups or pools cannot have created any.
-    fn unknown(run: &RunId, what: &str, failure: &ApiFailure, live: &Live) -> Self {
-        live.say(&format!("run {run}: cannot list {what}: {failure}"));
+    fn list_failed(run: &RunId, kind: &str, failure: &ApiFailure, live: &LiveView) -> Self {
+        live.print_message(&format!("run {run}: cannot list {kind}: {failure}"));
         Self {
-            were_there: false,
-            are_left: failure.code != Code::Forbidden,
+            found_any: false,
+            has_leftovers: failure.code != Code::Forbidden,
         }
     }
 }
 
 /// Deletes the runner groups that a run started. Their namespace is deleted with the last group.
-async fn delete_groups(cluster: &Cluster, run: &RunId, timeout: Duration, live: &Live) -> Became {
+async fn delete_groups(
+    cluster: &Cluster,
+    run: &RunId,
+    timeout: Duration,
+    live: &LiveView,
+) -> DeletionOutcome {
     let groups = match cleanup::started_groups(cluster, Some(run)).await {
         Ok(groups) => groups,
-        Err(failure) => return Became::unknown(run, "runner groups", &failure, live),
+        Err(failure) => return DeletionOutcome::list_failed(run, "runner groups", &failure, live),
     };
-    let mut became = Became::default();
+    let mut outcome = DeletionOutcome::default();
     for group in groups {
-        became.were_there = true;
-        let report = cleanup::clean(cluster, &group.run, None, timeout, |_| {}).await;
-        say_clean(&report, &group.run, live);
-        became.are_left |= !report.is_complete();
+        outcome.found_any = true;
+        let report = cleanup::clean_up(cluster, &group.run, None, timeout, |_| {}).await;
+        print_cleanup_report(&report, &group.run, live);
+        outcome.has_leftovers |= !report.is_complete();
         if let Err(error) = delete_namespace(cluster, &group.namespace, timeout).await {
-            live.say(&format!("run {run}: {error}"));
-            became.are_left = true;
+            live.print_message(&format!("run {run}: {error}"));
+            outcome.has_leftovers = true;
         }
     }
-    became
+    outcome
 }
 
 /// Deletes the node pools that a run claimed. Call this after deleting the run's namespaces, whose pods run on the
 /// pools.
-async fn delete_pools(cluster: &Cluster, run: &RunId, timeout: Duration, live: &Live) -> Became {
-    let stop = Stop::new();
-    let claimed = match nodepool::claimed(cluster, Some(run), &stop).await {
+async fn delete_pools(
+    cluster: &Cluster,
+    run: &RunId,
+    timeout: Duration,
+    live: &LiveView,
+) -> DeletionOutcome {
+    let stop = StopSignal::new();
+    let claimed = match nodepool::list_claimed(cluster, Some(run), &stop).await {
         Ok(claimed) => claimed,
-        Err(failure) => return Became::unknown(run, "node pools", &failure, live),
+        Err(failure) => return DeletionOutcome::list_failed(run, "node pools", &failure, live),
     };
-    let mut became = Became::default();
-    for Claimed { pool, .. } in claimed {
-        became.were_there = true;
+    let mut outcome = DeletionOutcome::default();
+    for ClaimedPool { pool, .. } in claimed {
+        outcome.found_any = true;
         let options = PoolOptions {
             timeout,
             ..PoolOptions::default()
         };
         let deleted = {
-            let steps = live.steps();
-            let news = |event: &PoolEvent| steps.now(node_pool::describe(&pool, event));
-            nodepool::delete(cluster, &pool, &options, &stop, &news).await
+            let steps = live.step_progress();
+            let on_event =
+                |event: &PoolEvent| steps.set_status(node_pool::format_event(&pool, event));
+            nodepool::delete(cluster, &pool, &options, &stop, &on_event).await
         };
         match deleted {
-            Ok(deleted) => live.say(&format!(
+            Ok(deleted) => live.print_message(&format!(
                 "run {run}: deleted node pool {pool} with {}",
                 kperf_text::count(deleted.nodes, "node")
             )),
             Err(error) => {
-                live.say(&format!("run {run}: {error}"));
-                became.are_left = true;
+                live.print_message(&format!("run {run}: {error}"));
+                outcome.has_leftovers = true;
             }
         }
     }
-    became
+    outcome
 }

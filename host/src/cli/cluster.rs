@@ -1,32 +1,32 @@
 //! Cluster access for commands that manage objects and generate no load.
 
 use kperf_cluster::api::Cluster;
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 
 use crate::{
     cli::TargetArgs,
-    load::target::{self, RunTarget},
+    driver::target::{self, RunTarget},
     process::{
-        exit::{Exit, Failed, OrExit as _},
-        waiter::Waiter,
+        blocking_runtime::BlockingRuntime,
+        exit::{Exit, ExitError, OrExit as _},
     },
     run::signals,
 };
 
-pub struct Connected {
+pub struct ClusterConnection {
     /// Calls on the cluster must run in `waiter`.
     pub cluster: Cluster,
-    pub waiter: Waiter,
+    pub waiter: BlockingRuntime,
     /// Keeps the simulator alive if it is the target.
     pub resolved: RunTarget,
 }
 
 /// Resolves the target and creates a client. Sends no requests.
-pub fn connect(args: &TargetArgs, waiter: Waiter) -> Result<Connected, Failed> {
+pub fn connect(args: &TargetArgs, waiter: BlockingRuntime) -> Result<ClusterConnection, ExitError> {
     let choice = args.choice().or_exit(Exit::Usage)?;
     let resolved = target::resolve(&choice)?;
     let cluster = resolved.cluster(&waiter).or_exit(Exit::Target)?;
-    Ok(Connected {
+    Ok(ClusterConnection {
         cluster,
         waiter,
         resolved,
@@ -34,11 +34,13 @@ pub fn connect(args: &TargetArgs, waiter: Waiter) -> Result<Connected, Failed> {
 }
 
 /// Like [`connect`], but also returns a stop signal that Ctrl-C triggers.
-pub fn open(args: &TargetArgs) -> Result<(Connected, Stop), Failed> {
-    let connected = connect(args, Waiter::new().or_exit(Exit::Failure)?)?;
-    for warning in &connected.resolved.warnings {
+pub fn connect_interruptible(
+    args: &TargetArgs,
+) -> Result<(ClusterConnection, StopSignal), ExitError> {
+    let connection = connect(args, BlockingRuntime::new().or_exit(Exit::Failure)?)?;
+    for warning in &connection.resolved.warnings {
         tracing::warn!("{warning}");
     }
-    let stop = signals::stop();
-    Ok((connected, stop))
+    let stop = signals::new_stop();
+    Ok((connection, stop))
 }

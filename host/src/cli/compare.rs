@@ -8,42 +8,42 @@ use clap::Args;
 use kperf_report::{Finding, Outcome, Report, SIMULATOR_KEY};
 use kperf_results::{
     compare::{Tolerance, compare, history},
-    terminal::SIMULATED,
+    terminal::SIMULATOR_NOTICE,
 };
 
 use crate::{
     cli::output::{self, OutputArgs},
-    load::run_id,
+    driver::run_id,
     output::{
-        export::{ExportTarget, Exports},
-        live::Live,
+        export::{ExportTarget, Exporters},
+        live::LiveView,
     },
     plugins::Plugins,
-    process::exit::{Exit, Failed, OrExit as _},
+    process::exit::{Exit, ExitError, OrExit as _},
     terminal,
 };
 
-mod series;
-mod sides;
-mod text;
+mod comparison_table;
+mod history_table;
+mod inputs;
 
-pub fn run(args: &CompareArgs, live: &Live) -> Result<Exit, Failed> {
+pub fn run(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
     if args.history {
-        return of_history(args, live);
+        return run_history(args, live);
     }
-    let (before, after) = args.sides().or_exit(Exit::Usage)?;
-    let outputs = args.outputs()?;
-    let (before, after) = sides::read(before, after)?;
+    let (before, after) = args.report_paths().or_exit(Exit::Usage)?;
+    let outputs = args.prepare_outputs()?;
+    let (before, after) = inputs::read_sides(before, after)?;
     let comparison = compare(&before, &after, &args.tolerances);
-    say(&comparison.findings, live);
+    print_findings(&comparison.findings, live);
     let (runs_before, runs_after) = comparison.runs;
     if comparison.rows.is_empty() && runs_before > 0 && runs_after > 0 {
-        return Err(nothing()).or_exit(Exit::Usage);
+        return Err(no_metrics_error()).or_exit(Exit::Usage);
     }
     let text = if args.markdown {
-        text::markdown(&comparison)
+        comparison_table::render_markdown(&comparison)
     } else {
-        text::plain(&comparison)
+        comparison_table::render_plain(&comparison)
     };
     let (outcome, runs) = (comparison.outcome(), [before, after].concat());
     let is_simulated = runs.iter().all(Report::is_simulated);
@@ -51,19 +51,19 @@ pub fn run(args: &CompareArgs, live: &Live) -> Result<Exit, Failed> {
     finish(text, is_simulated, outcome, outputs, report)
 }
 
-fn of_history(args: &CompareArgs, live: &Live) -> Result<Exit, Failed> {
-    let outputs = args.outputs()?;
-    let runs = sides::read_all(&args.before)?;
+fn run_history(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
+    let outputs = args.prepare_outputs()?;
+    let runs = inputs::read_history(&args.before)?;
     let history = history(&runs, &args.tolerances);
-    say(&history.findings, live);
+    print_findings(&history.findings, live);
     let outcome = history.outcome();
-    if history.courses.is_empty() && outcome != Outcome::Inconclusive {
-        return Err(nothing()).or_exit(Exit::Usage);
+    if history.trends.is_empty() && outcome != Outcome::Inconclusive {
+        return Err(no_metrics_error()).or_exit(Exit::Usage);
     }
     let text = if args.markdown {
-        series::markdown(&history)
+        history_table::render_markdown(&history)
     } else {
-        series::plain(&history)
+        history_table::render_plain(&history)
     };
     let is_simulated = runs.iter().all(Report::is_simulated);
     let report = |run_id, now| {
@@ -82,14 +82,14 @@ fn of_history(args: &CompareArgs, live: &Live) -> Result<Exit, Failed> {
     finish(text, is_simulated, outcome, outputs, report)
 }
 
-fn say(findings: &[Finding], live: &Live) {
+fn print_findings(findings: &[Finding], live: &LiveView) {
     for finding in findings {
-        live.say(&format!("{}: {}", finding.severity, finding.message));
+        live.print_message(&format!("{}: {}", finding.severity, finding.message));
     }
 }
 
-fn nothing() -> anyhow::Error {
-    anyhow!("there is nothing that could be compared")
+fn no_metrics_error() -> anyhow::Error {
+    anyhow!("the reports have no comparable metrics")
 }
 
 /// Prints the result, then passes the comparison report and the compared runs to the exporters.
@@ -98,18 +98,18 @@ fn finish(
     is_simulated: bool,
     outcome: Outcome,
     outputs: Vec<ExportTarget>,
-    report: impl FnOnce(String, SystemTime) -> (Report, Vec<Report>),
-) -> Result<Exit, Failed> {
+    build_report: impl FnOnce(String, SystemTime) -> (Report, Vec<Report>),
+) -> Result<Exit, ExitError> {
     let now = SystemTime::now();
-    let run_id = run_id::new(now, run_id::drawn_seed());
-    let exports = Exports::begin(outputs, &run_id)?;
+    let run_id = run_id::new(now, run_id::random_seed());
+    let exports = Exporters::start(outputs, &run_id)?;
     if is_simulated {
-        text.insert_str(0, &format!("{SIMULATED}\n\n"));
+        text.insert_str(0, &format!("{SIMULATOR_NOTICE}\n\n"));
     }
-    let is_printed = terminal::summary(&text, exports.are_on_stdout());
-    let (report, runs) = report(run_id, now);
-    let is_delivered = exports.finish_comparison(report, runs).say_failures();
-    Ok(Exit::of_measurement(
+    let is_printed = terminal::print_summary(&text, exports.uses_stdout());
+    let (report, runs) = build_report(run_id, now);
+    let is_delivered = exports.finish_comparison(report, runs).print_failures();
+    Ok(Exit::for_measurement(
         outcome.into(),
         is_printed && is_delivered,
         false,
@@ -125,9 +125,9 @@ fn finish(
   kperf-host compare before.json after.json
   kperf-host compare --history nightly/
 
-Each run counts as one value: make five on each side, in turns. The exit code is 3 when something is worse by more than chance
-and by more than its tolerance, and when there is no answer: with fewer than two runs of use on a side, or with fewer than half of
-those given. With --history it is 3 when a number is still worse than before one of its changes, or gone.
+Each run is one sample: use five runs per side, interleaved. The exit code is 3 if a metric has a significant regression that
+exceeds its tolerance, or if the result is inconclusive: a side has fewer than two valid runs, or fewer than half of the runs
+are valid. With --history, the exit code is 3 if a metric has not recovered from a regression or is no longer reported.
 "
 )]
 pub struct CompareArgs {
@@ -145,7 +145,7 @@ pub struct CompareArgs {
     /// Tolerated regression: `5%` for all measures, or `'p99 10%'` for one of together (overall latency), p50, p99,
     /// mean, failed, rate, cpu and memory. For `failed` the tolerance is absolute: 1% allows one more failure per 100
     /// requests. Repeatable.
-    #[arg(long = "tolerance", value_name = "[MEASURE] PERCENT", value_parser = tolerance)]
+    #[arg(long = "tolerance", value_name = "[MEASURE] PERCENT", value_parser = parse_tolerance)]
     pub tolerances: Vec<Tolerance>,
     /// Print the table as Markdown, for example for a pull request.
     #[arg(long)]
@@ -155,24 +155,26 @@ pub struct CompareArgs {
 }
 
 impl CompareArgs {
-    fn outputs(&self) -> Result<Vec<ExportTarget>, Failed> {
+    fn prepare_outputs(&self) -> Result<Vec<ExportTarget>, ExitError> {
         let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
         output::prepare(&self.output, &mut plugins)
     }
 
     /// Returns the report paths of the runs before and after the change.
-    fn sides(&self) -> anyhow::Result<(&[PathBuf], &[PathBuf])> {
+    fn report_paths(&self) -> anyhow::Result<(&[PathBuf], &[PathBuf])> {
         let (before, after) = match (self.before.as_slice(), self.after.as_slice()) {
             ([before, after], []) => (slice::from_ref(before), slice::from_ref(after)),
             (_, []) => {
-                bail!("where do the runs after the change begin? Write `compare BEFORE… -- AFTER…`")
+                bail!(
+                    "cannot separate the runs before and after the change; use `compare BEFORE… -- AFTER…`"
+                )
             }
             sides => sides,
         };
         let is_flag = |path: &&PathBuf| path.as_os_str().as_encoded_bytes().starts_with(b"-");
         if let Some(flag) = after.iter().find(is_flag) {
             bail!(
-                "{}: all behind `--` are files; write flags before it",
+                "{}: all arguments after `--` are treated as files; put flags before `--`",
                 flag.display()
             );
         }
@@ -180,19 +182,19 @@ impl CompareArgs {
     }
 }
 
-fn tolerance(text: &str) -> Result<Tolerance, String> {
+fn parse_tolerance(text: &str) -> Result<Tolerance, String> {
     let (measure, percent) = match text.split_whitespace().collect::<Vec<_>>().as_slice() {
         [percent] => (None, (*percent).to_owned()),
         [measure, percent] => (Some(measure.parse()?), (*percent).to_owned()),
-        _ => return Err("give `10%` or `p99 10%`".to_owned()),
+        _ => return Err("expected a tolerance such as `10%` or `p99 10%`".to_owned()),
     };
     let number = percent.strip_suffix('%').unwrap_or(&percent);
     match number.parse::<f64>() {
         Ok(number) if number.is_finite() && number >= 0.0 => Ok(Tolerance {
             measure,
-            part: number / 100.0,
+            fraction: number / 100.0,
         }),
-        _ => Err(format!("`{percent}` is no percentage from 0 up")),
+        _ => Err(format!("`{percent}` is not a non-negative percentage")),
     }
 }
 
@@ -203,12 +205,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tolerances_are_for_all_or_for_one() {
-        let of = |text| tolerance(text).map(|tolerance| (tolerance.measure, tolerance.part));
-        assert_eq!(of("5%"), Ok((None, 0.05)));
-        assert_eq!(of("p99 10%"), Ok((Some(Measure::P99), 0.1)));
-        for bad in ["", "p98 1%", "-1%", "p99 x", "a b c"] {
-            assert!(of(bad).is_err(), "{bad}");
+    fn parses_global_and_per_measure_tolerances() {
+        let parse =
+            |text| parse_tolerance(text).map(|tolerance| (tolerance.measure, tolerance.fraction));
+        assert_eq!(parse("5%"), Ok((None, 0.05)));
+        assert_eq!(parse("p99 10%"), Ok((Some(Measure::P99), 0.1)));
+        for invalid in ["", "p98 1%", "-1%", "p99 x", "a b c"] {
+            assert!(parse(invalid).is_err(), "{invalid}");
         }
     }
 }

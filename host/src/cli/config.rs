@@ -10,9 +10,9 @@ use kperf_text::file::{self, Kind};
 use serde_json::{Map, Value};
 
 use crate::{
-    cli::{output, run::read_by},
-    input::{profile, recognise::is_read_as_by_kubernetes},
-    process::exit::{Exit, Failed, OrExit as _, bail_usage},
+    cli::{output, run::read_yaml},
+    input::{file_kind::uses_kubernetes_yaml_rules, profile},
+    process::exit::{Exit, ExitError, OrExit as _, bail_usage},
 };
 
 /// Keys in a benchmark's configuration file that the host reads instead of the plugin.
@@ -28,27 +28,27 @@ pub(super) fn benchmark_config(
     plugin: &Plugin,
     file: Option<&Path>,
     sets: &[String],
-    flags: impl FnOnce(Value) -> Value,
-) -> Result<(Value, HostKeys), Failed> {
+    apply_flags: impl FnOnce(Value) -> Value,
+) -> Result<(Value, HostKeys), ExitError> {
     let (config, keys) = match file {
-        Some(file) => with_host_keys(plugin, file)?,
+        Some(file) => read_with_host_keys(plugin, file)?,
         None => (plugin.default_config(), HostKeys::default()),
     };
-    let config = flags(set_keys(config, sets)?);
+    let config = apply_flags(apply_sets(config, sets)?);
     let config = plugin
         .resolve_config(Some(config))
-        .map_err(|error| placed(error, file, sets))
+        .map_err(|error| add_error_locations(error, file, sets))
         .or_exit(Exit::Usage)?;
     Ok((config, keys))
 }
 
-fn with_host_keys(plugin: &Plugin, file: &Path) -> Result<(Value, HostKeys), Failed> {
-    let mut config = if is_read_as_by_kubernetes(plugin) {
-        read_by(file, yaml::Rules::Kubernetes).or_exit(Exit::Usage)?
+fn read_with_host_keys(plugin: &Plugin, file: &Path) -> Result<(Value, HostKeys), ExitError> {
+    let mut config = if uses_kubernetes_yaml_rules(plugin) {
+        read_yaml(file, yaml::Rules::Kubernetes).or_exit(Exit::Usage)?
     } else {
         read_config(file)?
     };
-    let mut texts = |key: &str| -> Result<Vec<String>, Failed> {
+    let mut take_strings = |key: &str| -> Result<Vec<String>, ExitError> {
         let Some(value) = config.as_object_mut().and_then(|keys| keys.remove(key)) else {
             return Ok(Vec::new());
         };
@@ -56,11 +56,11 @@ fn with_host_keys(plugin: &Plugin, file: &Path) -> Result<(Value, HostKeys), Fai
             .with_context(|| format!("{}: `{key}` must be a list of strings", file.display()))
             .or_exit(Exit::Usage)
     };
-    let (limits, grants) = (texts("thresholds")?, texts("grants")?);
-    let place = |key: &str| format!("{}: {key}:", file.display());
+    let (expressions, grants) = (take_strings("thresholds")?, take_strings("grants")?);
+    let location = |key: &str| format!("{}: {key}:", file.display());
     let keys = HostKeys {
-        thresholds: thresholds(&place("thresholds"), &limits)?,
-        grants: parse_grants(&place("grants"), &grants)?,
+        thresholds: parse_thresholds(&location("thresholds"), &expressions)?,
+        grants: parse_grants(&location("grants"), &grants)?,
     };
     Ok((config, keys))
 }
@@ -69,42 +69,48 @@ fn with_host_keys(plugin: &Plugin, file: &Path) -> Result<(Value, HostKeys), Fai
 /// name. Other plugins get only the user's grants.
 pub(super) fn benchmark_access(
     plugin: &Plugin,
-    is_bundled: bool,
+    is_builtin: bool,
     keys: &HostKeys,
     flags: &[Grant],
-) -> Result<Access, Failed> {
+) -> Result<Access, ExitError> {
     let info = plugin.info();
-    let mut grants = if is_bundled {
+    let mut grants = if is_builtin {
         parse_grants(&info.name, &info.wanted_grants)?
     } else {
         Vec::new()
     };
     grants.extend(keys.grants.iter().chain(flags).cloned());
-    Ok(Access::by_user(grants))
+    Ok(Access::for_user_profile(grants))
 }
 
 /// Parses each string. A parse failure is a usage error.
-pub(super) fn each<T>(
+pub(super) fn parse_each<T>(
     texts: &[String],
-    read: impl Fn(&str) -> anyhow::Result<T>,
-) -> Result<Vec<T>, Failed> {
-    let all = texts.iter().map(|text| read(text));
-    all.collect::<anyhow::Result<_>>().or_exit(Exit::Usage)
+    parse: impl Fn(&str) -> anyhow::Result<T>,
+) -> Result<Vec<T>, ExitError> {
+    let results = texts.iter().map(|text| parse(text));
+    results.collect::<anyhow::Result<_>>().or_exit(Exit::Usage)
 }
 
-fn parse_grants(place: &str, texts: &[String]) -> Result<Vec<Grant>, Failed> {
-    each(texts, |text| text.parse().with_context(|| place.to_owned()))
-}
-
-/// Parses threshold expressions. `location` names their flag or key in error messages.
-pub(super) fn thresholds(place: &str, texts: &[String]) -> Result<Vec<ThresholdSpec>, Failed> {
-    each(texts, |text| {
-        ThresholdSpec::parse(text).with_context(|| format!("{place} {}", kperf_text::word(text)))
+fn parse_grants(location: &str, texts: &[String]) -> Result<Vec<Grant>, ExitError> {
+    parse_each(texts, |text| {
+        text.parse().with_context(|| location.to_owned())
     })
 }
 
-pub(super) fn labels(texts: &[String]) -> Result<Vec<(String, String)>, Failed> {
-    each(texts, |text| {
+/// Parses threshold expressions. `location` names their flag or key in error messages.
+pub(super) fn parse_thresholds(
+    location: &str,
+    texts: &[String],
+) -> Result<Vec<ThresholdSpec>, ExitError> {
+    parse_each(texts, |text| {
+        ThresholdSpec::parse(text)
+            .with_context(|| format!("{location} {}", kperf_text::shell_quote(text)))
+    })
+}
+
+pub(super) fn parse_labels(texts: &[String]) -> Result<Vec<(String, String)>, ExitError> {
+    parse_each(texts, |text| {
         let label = text.split_once('=');
         let (key, value) = label.with_context(|| {
             format!("{}: expected KEY=VALUE", kperf_text::flag("--label", text))
@@ -113,15 +119,19 @@ pub(super) fn labels(texts: &[String]) -> Result<Vec<(String, String)>, Failed> 
     })
 }
 
-pub(super) fn read_config(path: &Path) -> Result<Value, Failed> {
+pub(super) fn read_config(path: &Path) -> Result<Value, ExitError> {
     let text = file::read(path, Kind::CONFIGURATION).or_exit(Exit::Usage)?;
-    profile::yaml_value(&text)
+    profile::yaml_to_json(&text)
         .with_context(|| path.display().to_string())
         .or_exit(Exit::Usage)
 }
 
 /// Adds the file name to validation errors, and line numbers unless `sets` changed the configuration.
-fn placed(mut error: ConfigError, path: Option<&Path>, sets: &[String]) -> anyhow::Error {
+fn add_error_locations(
+    mut error: ConfigError,
+    path: Option<&Path>,
+    sets: &[String],
+) -> anyhow::Error {
     let Some(path) = path else {
         return error.into();
     };
@@ -132,7 +142,7 @@ fn placed(mut error: ConfigError, path: Option<&Path>, sets: &[String]) -> anyho
     {
         for problem in &mut error.problems {
             let keys = problem.pointer.replace('/', ".");
-            if let Some((line, _)) = yaml::place(&text, &keys) {
+            if let Some((line, _)) = yaml::locate(&text, &keys) {
                 problem.message = format!("{} (line {line})", problem.message);
             }
         }
@@ -142,22 +152,25 @@ fn placed(mut error: ConfigError, path: Option<&Path>, sets: &[String]) -> anyho
 
 /// Returns a generator's default configuration, as the base for `sets`. If `sets` selects another resource, only
 /// `version` is retained: the default namespace for pods, for example, does not apply to nodes.
-pub(super) fn sample(plugin: &Plugin, sets: &[String]) -> Value {
-    let mut sample = plugin.default_config();
-    let own = sample
+pub(super) fn generator_defaults(plugin: &Plugin, sets: &[String]) -> Value {
+    let mut defaults = plugin.default_config();
+    let default_resource = defaults
         .get("resource")
         .and_then(Value::as_str)
         .map(str::to_owned);
-    let chosen = sets.iter().find_map(|set| set.strip_prefix("resource="));
-    if let (Some(fields), Some(own), Some(chosen)) = (sample.as_object_mut(), own, chosen)
-        && chosen.trim_matches('"') != own
+    let selected_resource = sets.iter().find_map(|set| set.strip_prefix("resource="));
+    if let (Some(fields), Some(default_resource), Some(selected_resource)) = (
+        defaults.as_object_mut(),
+        default_resource,
+        selected_resource,
+    ) && selected_resource.trim_matches('"') != default_resource
     {
         fields.retain(|key, _| key == "version");
     }
-    sample
+    defaults
 }
 
-pub(super) fn set_keys(mut config: Value, sets: &[String]) -> Result<Value, Failed> {
+pub(super) fn apply_sets(mut config: Value, sets: &[String]) -> Result<Value, ExitError> {
     // An empty file is an empty configuration.
     if config.is_null() {
         config = Value::Object(Map::new());

@@ -7,31 +7,31 @@ use kperf_cluster::virtual_nodes::dataset::{DataKind, DataSpec};
 
 use crate::{
     cli::{TargetArgs, table::ListFormat},
-    output::live::Live,
-    process::exit::{Exit, Failed},
+    output::live::LiveView,
+    process::exit::{Exit, ExitError},
 };
 
-mod sets;
+mod datasets;
 
-pub fn run(command: DataCommand, live: &Live) -> Result<Exit, Failed> {
+pub fn run(command: DataCommand, live: &LiveView) -> Result<Exit, ExitError> {
     match command {
-        DataCommand::Configmap(args) => of_kind(DataKind::ConfigMap, args, live),
-        DataCommand::Daemonset(args) => of_kind(DataKind::DaemonSet, args, live),
-        DataCommand::Secret(args) => of_kind(DataKind::Secret, args, live),
-        DataCommand::Pod(args) => of_kind(DataKind::Pod, args, live),
-        DataCommand::Event(args) => of_kind(DataKind::Event, args, live),
+        DataCommand::Configmap(args) => run_for_kind(DataKind::ConfigMap, args, live),
+        DataCommand::Daemonset(args) => run_for_kind(DataKind::DaemonSet, args, live),
+        DataCommand::Secret(args) => run_for_kind(DataKind::Secret, args, live),
+        DataCommand::Pod(args) => run_for_kind(DataKind::Pod, args, live),
+        DataCommand::Event(args) => run_for_kind(DataKind::Event, args, live),
     }
 }
 
-fn of_kind<A: Args + Shape>(
+fn run_for_kind<A: Args + KindFlags>(
     kind: DataKind,
     args: KindArgs<A>,
-    live: &Live,
-) -> Result<Exit, Failed> {
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
     let (kubeconfig, namespace) = (args.kubeconfig, args.namespace);
     match args.command {
         SetCommand::Add(mut args) => {
-            args.target.default_kubeconfig(kubeconfig);
+            args.target.set_default_kubeconfig(kubeconfig);
             let mut spec = DataSpec {
                 namespace,
                 ..DataSpec::new(kind, args.name)
@@ -41,16 +41,16 @@ fn of_kind<A: Args + Shape>(
                 DataKind::Event => (100.0, 200),
                 _ => (30.0, 10),
             };
-            let pace = (args.qps.unwrap_or(qps), args.burst.unwrap_or(burst));
-            sets::add(&spec, pace, &args.target, live)
+            let rate_limit = (args.qps.unwrap_or(qps), args.burst.unwrap_or(burst));
+            datasets::add(&spec, rate_limit, &args.target, live)
         }
         SetCommand::Delete(mut args) => {
-            args.target.default_kubeconfig(kubeconfig);
-            sets::delete(kind, &namespace, &args, live)
+            args.target.set_default_kubeconfig(kubeconfig);
+            datasets::delete(kind, &namespace, &args, live)
         }
         SetCommand::List(mut args) => {
-            args.target.default_kubeconfig(kubeconfig);
-            sets::list(kind, &namespace, &args)
+            args.target.set_default_kubeconfig(kubeconfig);
+            datasets::list(kind, &namespace, &args)
         }
     }
 }
@@ -108,7 +108,7 @@ pub struct AddArgs<A: Args> {
     #[command(flatten)]
     pub set: A,
     /// Objects to create per second, 0 = unlimited [default: 30; 100 for events].
-    #[arg(long, value_name = "PER_SECOND", allow_negative_numbers = true, value_parser = super::rate)]
+    #[arg(long, value_name = "PER_SECOND", allow_negative_numbers = true, value_parser = super::parse_rate)]
     pub qps: Option<f64>,
     /// Burst size: objects that may be created at once at the start [default: 10; 200 for events].
     #[arg(long, value_name = "N")]
@@ -168,7 +168,7 @@ pub struct EventArgs {
     #[arg(long = "type", value_name = "TYPE", default_value = "Normal")]
     pub event_type: String,
     /// Object that the events refer to, in the same namespace.
-    #[arg(long, value_name = "KIND/NAME", default_value = "Pod/fake-pod", value_parser = kind_and_name)]
+    #[arg(long, value_name = "KIND/NAME", default_value = "Pod/fake-pod", value_parser = parse_kind_and_name)]
     pub involved_object: (String, String),
 }
 
@@ -178,7 +178,7 @@ pub struct DeleteArgs {
     #[arg(required = true, value_name = "NAME")]
     pub names: Vec<String>,
     /// Objects to delete per second, 0 = unlimited.
-    #[arg(long, value_name = "PER_SECOND", default_value_t = 0.0, allow_negative_numbers = true, value_parser = super::rate)]
+    #[arg(long, value_name = "PER_SECOND", default_value_t = 0.0, allow_negative_numbers = true, value_parser = super::parse_rate)]
     pub qps: f64,
     /// Burst size: objects that may be deleted at once at the start.
     #[arg(long, value_name = "N", default_value_t = 50)]
@@ -200,11 +200,11 @@ pub struct ListArgs {
 }
 
 /// Kind-specific flags that fill in a [`DataSpec`].
-trait Shape {
+trait KindFlags {
     fn apply(self, spec: &mut DataSpec);
 }
 
-impl Shape for PayloadArgs {
+impl KindFlags for PayloadArgs {
     fn apply(self, spec: &mut DataSpec) {
         spec.size = self.size;
         spec.group_size = self.group_size;
@@ -212,31 +212,31 @@ impl Shape for PayloadArgs {
     }
 }
 
-impl Shape for PodArgs {
+impl KindFlags for PodArgs {
     fn apply(self, spec: &mut DataSpec) {
         self.payload.apply(spec);
         spec.is_unscheduled = self.unscheduled;
     }
 }
 
-impl Shape for CountArgs {
+impl KindFlags for CountArgs {
     fn apply(self, spec: &mut DataSpec) {
         spec.total = self.count;
     }
 }
 
-impl Shape for EventArgs {
+impl KindFlags for EventArgs {
     fn apply(self, spec: &mut DataSpec) {
         spec.size = self.size;
         spec.group_size = self.group_size;
         spec.total = self.total;
         spec.reason = self.reason;
         spec.event_type = self.event_type;
-        spec.involved = self.involved_object;
+        spec.involved_object = self.involved_object;
     }
 }
 
-fn kind_and_name(text: &str) -> Result<(String, String), String> {
+fn parse_kind_and_name(text: &str) -> Result<(String, String), String> {
     match text.split_once('/') {
         Some((kind, name)) if !kind.is_empty() && !name.is_empty() => {
             Ok((kind.to_owned(), name.to_owned()))

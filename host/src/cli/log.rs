@@ -18,19 +18,18 @@ use tracing_subscriber::{
 use crate::terminal::{self, has_colours};
 
 /// Initialises logging. `RUST_LOG` overrides `-v`. Field values are sanitised, because they may contain untrusted text.
-pub(super) fn start(verbose: u8, plain: bool) {
+pub(super) fn init(verbose: u8, plain: bool) {
     // Plugins log under the target `plugin`.
-    let of_ours = |others: Targets, level: LevelFilter| {
-        others
-            .with_target("kperf_", level)
+    let with_own_targets = |base: Targets, level: LevelFilter| {
+        base.with_target("kperf_", level)
             .with_target("plugin", level)
     };
     let warnings = Targets::new().with_default(LevelFilter::WARN);
     let from_flag = match verbose {
         0 => warnings,
-        1 => of_ours(warnings, LevelFilter::DEBUG),
-        2 => of_ours(warnings, LevelFilter::TRACE),
-        _ => of_ours(
+        1 => with_own_targets(warnings, LevelFilter::DEBUG),
+        2 => with_own_targets(warnings, LevelFilter::TRACE),
+        _ => with_own_targets(
             Targets::new().with_default(LevelFilter::DEBUG),
             LevelFilter::TRACE,
         ),
@@ -46,7 +45,7 @@ pub(super) fn start(verbose: u8, plain: bool) {
     });
     let builder = tracing_subscriber::fmt()
         .with_max_level(LevelFilter::TRACE)
-        .with_writer(|| terminal::Log)
+        .with_writer(|| terminal::LogWriter)
         .with_ansi(has_colours(plain))
         .fmt_fields(fields.delimited(" "))
         .with_target(verbose > 0)

@@ -13,31 +13,33 @@ use kperf_results::merge::{self, Merged, Options, merge_all};
 
 use crate::{
     cli::{
-        config::thresholds,
+        config::parse_thresholds,
         output::{self, OutputArgs},
-        reports::documents,
+        report_files::expand_paths,
     },
-    output::{export::Exports, live::Live},
+    output::{export::Exporters, live::LiveView},
     plugins::Plugins,
-    process::exit::{Exit, Failed, OrExit as _},
+    process::exit::{Exit, ExitError, OrExit as _},
     run,
 };
 
-pub fn run(args: &MergeArgs, live: &Live) -> Result<Exit, Failed> {
-    let limits = thresholds("--threshold", &args.thresholds)?;
+pub fn run(args: &MergeArgs, live: &LiveView) -> Result<Exit, ExitError> {
+    let extra_thresholds = parse_thresholds("--threshold", &args.thresholds)?;
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let outputs = output::prepare(&args.output, &mut plugins)?;
     let merged = merge_files(args, live)?;
-    let circumstances = merged.circumstances.clone();
-    let report = merged.judge(&limits, args.runner_lines).report;
-    let exports = Exports::begin(outputs, &report.run_id)?;
-    let on_stderr = exports.are_on_stdout();
-    Ok(run::deliver(report, &circumstances, exports, on_stderr))
+    let inputs = merged.conclusion_inputs.clone();
+    let report = merged.evaluate(&extra_thresholds, args.runner_lines).report;
+    let exports = Exporters::start(outputs, &report.run_id)?;
+    let on_stderr = exports.uses_stdout();
+    Ok(run::conclude_and_export(
+        report, &inputs, exports, on_stderr,
+    ))
 }
 
 /// Merges the files and prints those that cannot be merged. Such files are an error unless `--skip-bad` is set.
-fn merge_files(args: &MergeArgs, live: &Live) -> Result<Merged, Failed> {
-    let files = documents(&args.files)?;
+fn merge_files(args: &MergeArgs, live: &LiveView) -> Result<Merged, ExitError> {
+    let files = expand_paths(&args.files)?;
     let options = Options {
         mixed: args.mixed,
         raw_data: args.output.raw_data,
@@ -46,21 +48,24 @@ fn merge_files(args: &MergeArgs, live: &Live) -> Result<Merged, Failed> {
     let threads = std::thread::available_parallelism().map_or(1, NonZero::get);
     let name = |path: &PathBuf| path.display().to_string();
     let outcome = merge_all(options, &files, threads, name, |path, buffer| {
-        read(path, buffer)
+        read_input(path, buffer)
     });
-    let (all, bad) = (files.len(), outcome.refused.len());
-    for refused in outcome.refused.iter().take(NAMED) {
-        live.say(&format!("not merged: {refused}"));
+    let (total, rejected) = (files.len(), outcome.rejected.len());
+    for rejection in outcome.rejected.iter().take(MAX_LISTED_REJECTIONS) {
+        live.print_message(&format!("not merged: {rejection}"));
     }
-    if bad > NAMED {
-        live.say(&format!("not merged: {} more", bad - NAMED));
+    if rejected > MAX_LISTED_REJECTIONS {
+        live.print_message(&format!(
+            "not merged: {} more",
+            rejected - MAX_LISTED_REJECTIONS
+        ));
     }
     let merged = outcome
         .merged
-        .with_context(|| format!("no report can be merged ({all} rejected)"));
-    if merged.is_ok() && bad > 0 && !args.skip_bad {
+        .with_context(|| format!("no report can be merged ({total} rejected)"));
+    if merged.is_ok() && rejected > 0 && !args.skip_bad {
         return Err(anyhow!(
-            "{bad} of {all} reports cannot be merged; use --skip-bad to merge the rest"
+            "{rejected} of {total} reports cannot be merged; use --skip-bad to merge the rest"
         ))
         .or_exit(Exit::Failure);
     }
@@ -68,7 +73,7 @@ fn merge_files(args: &MergeArgs, live: &Live) -> Result<Merged, Failed> {
 }
 
 /// Maximum number of rejected reports that are listed individually.
-const NAMED: usize = 10;
+const MAX_LISTED_REJECTIONS: usize = 10;
 
 #[derive(Debug, Args)]
 #[command(after_long_help = "Examples:
@@ -91,7 +96,7 @@ pub struct MergeArgs {
     #[arg(long)]
     pub mixed: bool,
     /// Maximum number of runners whose individual results are included in the report.
-    #[arg(long, value_name = "N", default_value_t = merge::LINES)]
+    #[arg(long, value_name = "N", default_value_t = merge::DEFAULT_MAX_RUNNERS)]
     pub runner_lines: usize,
     /// Additional pass/fail threshold that determines the exit code. The thresholds stored in the reports are
     /// re-evaluated too. Repeatable.
@@ -101,11 +106,11 @@ pub struct MergeArgs {
     pub output: OutputArgs,
 }
 
-fn read(path: &Path, buffer: &mut Vec<u8>) -> io::Result<()> {
-    let read = if path == Path::new("-") {
+fn read_input(path: &Path, buffer: &mut Vec<u8>) -> io::Result<()> {
+    let result = if path == Path::new("-") {
         io::stdin().lock().read_to_end(buffer)
     } else {
         File::open(path)?.read_to_end(buffer)
     };
-    read.map(drop)
+    result.map(drop)
 }

@@ -3,23 +3,23 @@
 use clap::Subcommand;
 
 use crate::{
-    output::live::Live,
-    process::exit::{Exit, Failed},
+    output::live::LiveView,
+    process::exit::{Exit, ExitError},
 };
 
-pub mod deliver;
 pub mod launch;
 pub mod local;
-pub mod measure;
+pub mod measurement_flags;
 pub mod orchestrator;
 pub mod parse;
 pub mod progress;
 pub mod report;
+pub mod reporting;
 pub mod worker;
 
-pub use parse::document;
+pub use parse::to_json;
 
-pub fn run(command: NetCommand, live: &Live) -> Result<Exit, Failed> {
+pub fn run(command: NetCommand, live: &LiveView) -> Result<Exit, ExitError> {
     match command {
         NetCommand::Run(args) => local::run(&args, live),
         NetCommand::Worker(args) => worker::run(*args),

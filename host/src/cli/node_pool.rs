@@ -2,10 +2,10 @@
 
 use kperf_cluster::virtual_nodes::nodepool::{PoolError, PoolEvent};
 
-use crate::process::exit::{self, Exit, Failed};
+use crate::process::exit::{self, Exit, ExitError};
 
 /// Formats an event as a progress line.
-pub fn describe(pool: &str, event: &PoolEvent) -> String {
+pub fn format_event(pool: &str, event: &PoolEvent) -> String {
     match event {
         PoolEvent::Controllers { count: 1 } => format!("nodepool {pool}: starting 1 controller"),
         PoolEvent::Controllers { count } => {
@@ -17,20 +17,20 @@ pub fn describe(pool: &str, event: &PoolEvent) -> String {
         PoolEvent::Waiting { ready, total } => {
             format!("nodepool {pool}: {ready} of {total} nodes ready")
         }
-        PoolEvent::Trouble { why } => {
-            format!("nodepool {pool}: nodes are not becoming ready; {why}")
+        PoolEvent::Stalled { reason } => {
+            format!("nodepool {pool}: nodes are not becoming ready; {reason}")
         }
-        PoolEvent::Deleting { left } => format!("nodepool {pool}: deleting {left}"),
+        PoolEvent::Deleting { remaining: left } => format!("nodepool {pool}: deleting {left}"),
     }
 }
 
 /// Attaches the exit code to a node pool error.
-pub fn failed(error: PoolError) -> Failed {
+pub fn with_exit_code(error: PoolError) -> ExitError {
     let exit = match &error {
         error if error.is_usage() => Exit::Usage,
         error if error.is_interrupted() => Exit::Interrupted,
-        PoolError::Api { source, .. } => exit::of_api(source),
+        PoolError::Api { source, .. } => exit::for_api_failure(source),
         _ => Exit::Failure,
     };
-    exit.because(error)
+    exit.with_error(error)
 }

@@ -12,7 +12,7 @@ use crate::{
     cli::usage::{is_url, redact_urls},
     output::{export::ExportTarget, sink::Destination},
     plugins::Plugins,
-    process::exit::{Exit, Failed, OrExit as _, bail_usage},
+    process::exit::{Exit, ExitError, OrExit as _, bail_usage},
 };
 
 /// Output destinations in addition to the terminal.
@@ -35,19 +35,19 @@ pub struct OutputArgs {
 impl OutputArgs {
     /// Returns the outputs for one of several runs. File names get the run's number and name as a suffix, and
     /// directories get a subdirectory for the run.
-    pub fn of_one(&self, number: usize, run: &str) -> Self {
+    pub fn for_run(&self, number: usize, run: &str) -> Self {
         let name: String = Path::new(run)
             .file_stem()
             .map_or(run.into(), |stem| stem.to_string_lossy())
             .replace(|c: char| !c.is_alphanumeric(), "-");
         let name = format!("{number}-{name}");
-        let of_one = |output: &String| {
+        let rewrite = |output: &String| {
             let (exporter, destination) = output.split_once('=')?;
             let path = match Destination::parse(destination).ok()? {
                 Destination::File(path) => {
                     let stem = path.file_stem()?.to_string_lossy();
                     let file = match path.extension() {
-                        Some(end) => format!("{stem}-{name}.{}", end.to_string_lossy()),
+                        Some(extension) => format!("{stem}-{name}.{}", extension.to_string_lossy()),
                         None => format!("{stem}-{name}"),
                     };
                     path.with_file_name(file).display().to_string()
@@ -60,7 +60,7 @@ impl OutputArgs {
         let outputs = self.outputs.iter();
         Self {
             outputs: outputs
-                .map(|output| of_one(output).unwrap_or_else(|| output.clone()))
+                .map(|output| rewrite(output).unwrap_or_else(|| output.clone()))
                 .collect(),
             ..self.clone()
         }
@@ -68,7 +68,7 @@ impl OutputArgs {
 }
 
 /// Loads the exporters and validates their configurations and destinations.
-pub fn prepare(args: &OutputArgs, plugins: &mut Plugins) -> Result<Vec<ExportTarget>, Failed> {
+pub fn prepare(args: &OutputArgs, plugins: &mut Plugins) -> Result<Vec<ExportTarget>, ExitError> {
     let settings = args.output_sets.iter();
     let mut settings: Vec<Setting<'_>> = settings
         .map(|text| Setting {
@@ -78,7 +78,7 @@ pub fn prepare(args: &OutputArgs, plugins: &mut Plugins) -> Result<Vec<ExportTar
         .collect();
     let mut outputs = Vec::with_capacity(args.outputs.len());
     for text in &args.outputs {
-        outputs.push(exporter(text, &mut settings, plugins)?);
+        outputs.push(load_exporter(text, &mut settings, plugins)?);
     }
     check_settings(&settings, &outputs).or_exit(Exit::Usage)?;
     check_destinations(&outputs).or_exit(Exit::Usage)?;
@@ -92,11 +92,11 @@ struct Setting<'a> {
 }
 
 /// Loads an exporter and applies the settings that start with its name.
-fn exporter(
+fn load_exporter(
     text: &str,
     settings: &mut [Setting<'_>],
     plugins: &mut Plugins,
-) -> Result<ExportTarget, Failed> {
+) -> Result<ExportTarget, ExitError> {
     let (name, destination) = text.split_once('=').unwrap_or((text, "-"));
     if is_url(name) || redact_urls(name) != name {
         bail_usage!(
@@ -131,19 +131,19 @@ fn exporter(
             _ => Map::new(),
         });
         assign(config, key)
-            .map_err(without_urls)
+            .map_err(redact_error)
             .with_context(|| flag("--output-set", redact_urls(setting.text)))
             .or_exit(Exit::Usage)?;
         setting.is_used = true;
     }
     let config = plugin
         .resolve_config(config.map(Value::Object))
-        .map_err(without_urls)
+        .map_err(redact_error)
         .with_context(|| format!("{output}: invalid configuration (--output-set)"))
         .or_exit(Exit::Usage)?;
     Ok(ExportTarget {
         name: name.to_owned(),
-        is_bundled: plugins.is_bundled(&plugin),
+        is_builtin: plugins.is_builtin(&plugin),
         plugin,
         config,
         destination,
@@ -151,7 +151,7 @@ fn exporter(
 }
 
 /// Redacts URLs in an error. Users may mistakenly pass a destination to `--output-set`, whose errors quote the value.
-fn without_urls(error: impl std::fmt::Display) -> anyhow::Error {
+fn redact_error(error: impl std::fmt::Display) -> anyhow::Error {
     anyhow::Error::msg(redact_urls(&format!("{error:#}")))
 }
 
@@ -159,7 +159,9 @@ fn check_settings(settings: &[Setting<'_>], outputs: &[ExportTarget]) -> anyhow:
     let Some(unused) = settings.iter().find(|setting| !setting.is_used) else {
         return Ok(());
     };
-    let names = outputs.iter().map(|one| one.plugin.info().name.as_str());
+    let names = outputs
+        .iter()
+        .map(|output| output.plugin.info().name.as_str());
     let mut names: Vec<&str> = names.collect();
     if names.is_empty() {
         names.push("the name of an --output");
@@ -179,46 +181,46 @@ fn check_destinations(outputs: &[ExportTarget]) -> anyhow::Result<()> {
             "{on_stdout} outputs write to stdout, but only one may; give the others a destination (NAME=FILE)"
         );
     }
-    if let Some((one, other)) = same_file(outputs) {
+    if let Some((first, second)) = find_file_conflict(outputs) {
         bail!(
             "{} and {} both write to {}; the second would overwrite the first",
-            flag("--output", &one.name),
-            flag("--output", &other.name),
-            other.destination
+            flag("--output", &first.name),
+            flag("--output", &second.name),
+            second.destination
         );
     }
     Ok(())
 }
 
-fn same_file(outputs: &[ExportTarget]) -> Option<(&ExportTarget, &ExportTarget)> {
+fn find_file_conflict(outputs: &[ExportTarget]) -> Option<(&ExportTarget, &ExportTarget)> {
     let files: Vec<_> = outputs
         .iter()
         .filter_map(|output| match &output.destination {
-            Destination::File(path) => Some((output, whole(path))),
+            Destination::File(path) => Some((output, normalise_path(path))),
             _ => None,
         })
         .collect();
     files
         .iter()
         .enumerate()
-        .find_map(|(number, (output, file))| {
+        .find_map(|(index, (output, file))| {
             files
                 .iter()
-                .take(number)
-                .find(|(_, before)| before == file)
-                .map(|(before, _)| (*before, *output))
+                .take(index)
+                .find(|(_, earlier)| earlier == file)
+                .map(|(earlier, _)| (*earlier, *output))
         })
 }
 
 /// Returns the absolute path, with symlinks resolved as far as it exists, so that `a.json` and `./b/../a.json` compare
 /// equal.
-fn whole(path: &Path) -> PathBuf {
+fn normalise_path(path: &Path) -> PathBuf {
     let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     if let Ok(real) = path.canonicalize() {
         return real;
     }
     match (path.parent(), path.file_name()) {
-        (Some(parent), Some(name)) => whole(parent).join(name),
+        (Some(parent), Some(name)) => normalise_path(parent).join(name),
         _ => path,
     }
 }
@@ -233,17 +235,20 @@ pub fn assign(object: &mut Map<String, Value>, setting: &str) -> anyhow::Result<
     let Some(last) = keys.pop().filter(|last| !last.is_empty()) else {
         bail!("`{setting}` has an empty key");
     };
-    let mut at = object;
+    let mut current = object;
     for key in keys {
         if key.is_empty() {
             bail!("`{setting}` has an empty key");
         }
-        at = match at.entry(key).or_insert_with(|| Value::Object(Map::new())) {
+        current = match current
+            .entry(key)
+            .or_insert_with(|| Value::Object(Map::new()))
+        {
             Value::Object(inner) => inner,
             _ => bail!("cannot set `{path}`: `{key}` is not an object"),
         };
     }
-    at.insert(last.to_owned(), value);
+    current.insert(last.to_owned(), value);
     Ok(())
 }
 

@@ -1,22 +1,22 @@
 //! `kperf-host plugin`: lists, searches, inspects, tests and creates plugins, and distributes them through registries.
 
 mod component;
+mod distribution;
 pub(super) mod inspect;
 mod list;
 mod new;
 mod search;
-mod share;
 mod test;
 
 use clap::{Subcommand, ValueEnum};
 use serde_json::Value;
 
 use crate::{
-    process::exit::{Exit, Failed},
+    process::exit::{Exit, ExitError},
     terminal,
 };
 
-pub fn run(command: &PluginCommand) -> Result<Exit, Failed> {
+pub fn run(command: &PluginCommand) -> Result<Exit, ExitError> {
     match command {
         PluginCommand::List(args) => list::run(args),
         PluginCommand::Search(args) => search::run(args),
@@ -24,9 +24,9 @@ pub fn run(command: &PluginCommand) -> Result<Exit, Failed> {
         PluginCommand::Test(args) => test::run(args),
         PluginCommand::New(args) => new::run(args),
         PluginCommand::Component(args) => component::run(args),
-        PluginCommand::Pull(args) => share::pull(args),
-        PluginCommand::Push(args) => share::push(args),
-        PluginCommand::Lock(args) => share::lock(args),
+        PluginCommand::Pull(args) => distribution::pull(args),
+        PluginCommand::Push(args) => distribution::push(args),
+        PluginCommand::Lock(args) => distribution::lock(args),
     }
 }
 
@@ -45,11 +45,11 @@ pub enum PluginCommand {
     /// Convert a core WebAssembly module from a C or Go compiler into a plugin component.
     Component(component::ComponentArgs),
     /// Download a plugin from a registry, for offline use or to save it as a file.
-    Pull(share::PullArgs),
+    Pull(distribution::PullArgs),
     /// Publish a plugin to a registry.
-    Push(share::PushArgs),
+    Push(distribution::PushArgs),
     /// Pin the plugins of a profile by digest; a plugin whose content has changed is then rejected.
-    Lock(share::LockArgs),
+    Lock(distribution::LockArgs),
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -61,6 +61,6 @@ pub enum Format {
     Json,
 }
 
-fn print_json(value: &Value) -> Result<(), Failed> {
+fn print_json(value: &Value) -> Result<(), ExitError> {
     terminal::write_data(format!("{value:#}\n"))
 }

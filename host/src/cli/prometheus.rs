@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use clap::Args;
 
 use crate::{
-    process::exit::{Exit, Failed, OrExit as _},
-    servers::prometheus::{Access, Queries, Source},
+    process::exit::{Exit, ExitError, OrExit as _},
+    servers::prometheus::{ClientConfig, PrometheusSource, Queries},
 };
 
 /// The Prometheus server and the queries to run.
@@ -40,8 +40,8 @@ pub struct PrometheusArgs {
 }
 
 impl PrometheusArgs {
-    pub fn access(&self) -> Option<Access> {
-        Some(Access {
+    pub fn access(&self) -> Option<ClientConfig> {
+        Some(ClientConfig {
             url: self.prometheus.clone()?,
             token_file: self.prometheus_token_file.clone(),
             basic_auth_file: self.prometheus_basic_auth_file.clone(),
@@ -51,7 +51,7 @@ impl PrometheusArgs {
     }
 
     /// Returns `None` without `--prometheus`. Without `--queries`, only benchmarks run queries.
-    pub fn source(&self) -> Result<Option<Source>, Failed> {
+    pub fn source(&self) -> Result<Option<PrometheusSource>, ExitError> {
         let Some(access) = self.access() else {
             return Ok(None);
         };
@@ -63,6 +63,9 @@ impl PrometheusArgs {
                 tracing::warn!("{flag}: {warning}");
             }
         }
-        Ok(Some(Source { access, queries }))
+        Ok(Some(PrometheusSource {
+            client_config: access,
+            queries,
+        }))
     }
 }

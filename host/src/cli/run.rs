@@ -9,33 +9,33 @@ use kperf_runtime::{Plugin, World};
 use crate::{
     cli::{
         EngineArgs, LoadArgs, TargetArgs,
-        benchmark::BenchmarkArgs,
-        config::{read_config, sample, set_keys},
+        benchmark_flags::BenchmarkArgs,
+        config::{apply_sets, generator_defaults, read_config},
         grants::GrantArgs,
         output::OutputArgs,
         prometheus::PrometheusArgs,
-        server::ServerArgs,
+        server_flags::ServerArgs,
     },
     input::profile::Profile,
-    output::live::Live,
+    output::live::LiveView,
     plugins::Plugins,
-    process::exit::{Exit, Failed, OrExit as _},
+    process::exit::{Exit, ExitError, OrExit as _},
     run::job,
 };
 
 mod benchmark;
 mod environment;
-mod file;
-mod load;
-mod several;
+mod input_file;
+mod load_command;
+mod multiple_runs;
 
-pub(super) use file::read_by;
-pub use several::dry_run;
+pub(super) use input_file::read_yaml;
+pub use multiple_runs::dry_run;
 
-pub fn run(mut args: RunArgs, live: Live) -> Result<Exit, Failed> {
+pub fn run(mut args: RunArgs, live: LiveView) -> Result<Exit, ExitError> {
     let mut plugins = Plugins::with_memory(args.plugin_memory).or_exit(Exit::Failure)?;
-    if let Some(runs) = args.several(&mut plugins)? {
-        return several::run(runs, &live);
+    if let Some(runs) = args.split_runs(&mut plugins)? {
+        return multiple_runs::run(runs, &live);
     }
     if let Some(speed) = args.speed {
         args.sets.push(format!("speed={speed}"));
@@ -44,8 +44,8 @@ pub fn run(mut args: RunArgs, live: Live) -> Result<Exit, Failed> {
         args.apply_file(file, &mut plugins).or_exit(Exit::Usage)?;
     }
     let Some(name) = &args.plugin else {
-        let profile = args.profile(&live)?;
-        return load::run(args, profile, false, plugins, live);
+        let profile = args.read_profile(&live)?;
+        return load_command::run(args, profile, false, plugins, live);
     };
     let plugin = plugins
         .load_argument(name)
@@ -54,8 +54,8 @@ pub fn run(mut args: RunArgs, live: Live) -> Result<Exit, Failed> {
     if plugin.world() == World::Benchmark {
         return benchmark::run(args, &plugin, plugins, &live);
     }
-    let profile = args.profile_of(name, &plugin)?;
-    load::run(args, profile, plugin.inspection().arrivals, plugins, live)
+    let profile = args.generator_profile(name, &plugin)?;
+    load_command::run(args, profile, plugin.inspection().arrivals, plugins, live)
 }
 
 #[derive(Clone, Debug, Args)]
@@ -142,7 +142,7 @@ pub struct RunArgs {
 }
 
 impl RunArgs {
-    fn profile(&self, live: &Live) -> Result<Profile, Failed> {
+    fn read_profile(&self, live: &LiveView) -> Result<Profile, ExitError> {
         match &self.profile {
             Some(path) => job::read_profile(path, self.lenient, live),
             None => Err(anyhow!(
@@ -153,12 +153,12 @@ impl RunArgs {
     }
 
     /// Builds a profile that runs a single generator.
-    fn profile_of(&self, name: &str, generator: &Plugin) -> Result<Profile, Failed> {
+    fn generator_profile(&self, name: &str, generator: &Plugin) -> Result<Profile, ExitError> {
         let mut config = self.config.as_deref().map(read_config).transpose()?;
         if !self.sets.is_empty() {
-            let base = config.unwrap_or_else(|| sample(generator, &self.sets));
-            config = Some(set_keys(base, &self.sets)?);
+            let base = config.unwrap_or_else(|| generator_defaults(generator, &self.sets));
+            config = Some(apply_sets(base, &self.sets)?);
         }
-        Ok(Profile::of_plugin(name, config))
+        Ok(Profile::for_plugin(name, config))
     }
 }

@@ -3,27 +3,27 @@
 use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, Subcommand};
-use kperf_pods::Place;
+use kperf_pods::StoreLocation;
 use serde_json::json;
 
 use crate::{
-    cli::{EngineArgs, LoadArgs, TargetArgs, grants::GrantArgs, server::ServerArgs},
-    output::{export::ExportTarget, live::Live, sink::Destination},
+    cli::{EngineArgs, LoadArgs, TargetArgs, grants::GrantArgs, server_flags::ServerArgs},
+    output::{export::ExportTarget, live::LiveView, sink::Destination},
     plugins::Plugins,
-    process::exit::{Exit, Failed, OrExit as _},
+    process::exit::{Exit, ExitError, OrExit as _},
     run::job,
     runner_group::pod,
 };
 
-pub fn run(command: RunnerCommand, mut live: Live) -> Result<Exit, Failed> {
+pub fn run(command: RunnerCommand, mut live: LiveView) -> Result<Exit, ExitError> {
     let mut args = match command {
         RunnerCommand::Run(args) => args,
-        RunnerCommand::Pod(args) => return pod(*args, live),
+        RunnerCommand::Pod(args) => return run_pod(*args, live),
     };
-    args.target.empty_kubeconfig_is_in_cluster();
+    args.target.treat_empty_kubeconfig_as_in_cluster();
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let mut profile = job::read_profile(&args.config, args.lenient, &live)?;
-    profile.flags = args.load.spec();
+    profile.flags = args.load.to_spec();
     let plugin = plugins.load("kperf_json").or_exit(Exit::Plugin)?;
     let config = plugin
         .resolve_config(Some(json!({
@@ -31,9 +31,10 @@ pub fn run(command: RunnerCommand, mut live: Live) -> Result<Exit, Failed> {
             "errorStats": if args.classic_error_stats { "classic" } else { "map" },
         })))
         .or_exit(Exit::Failure)?;
-    let (mut job, specs) = job::of_profile(
+    let (mut job, specs) = job::from_profile(
         &profile,
-        args.engine.settings(args.load.user_agent.as_deref())?,
+        args.engine
+            .to_engine_config(args.load.user_agent.as_deref())?,
         args.engine.seed()?,
         args.target.choice().or_exit(Exit::Usage)?,
         &mut plugins,
@@ -41,8 +42,8 @@ pub fn run(command: RunnerCommand, mut live: Live) -> Result<Exit, Failed> {
     )?;
     job.access.policy.grants.extend(args.grants.grants);
     job.load.raw = args.raw_data;
-    job.server = args.server.when()?;
-    args.load.watch(&mut live, &mut job.server);
+    job.server = args.server.scrape_schedule()?;
+    args.load.configure_dashboard(&mut live, &mut job.server);
     job.summary_on_stderr = true;
     job.timeout = args.timeout;
     job.outputs = vec![ExportTarget {
@@ -53,16 +54,16 @@ pub fn run(command: RunnerCommand, mut live: Live) -> Result<Exit, Failed> {
             .result
             .clone()
             .map_or(Destination::Stdout, Destination::File),
-        is_bundled: true,
+        is_builtin: true,
     }];
     crate::run::run_load(job, &specs, live)
 }
 
-fn pod(args: RunnerPodArgs, live: Live) -> Result<Exit, Failed> {
-    let load = args.engine.settings(None)?;
-    let runner = pod::Runner {
-        from: args.from,
-        work: args.work,
+fn run_pod(args: RunnerPodArgs, live: LiveView) -> Result<Exit, ExitError> {
+    let load = args.engine.to_engine_config(None)?;
+    let runner = pod::RunnerConfig {
+        bundle_dir: args.from,
+        work_dir: args.work,
         store: args.store,
         index: args.index,
         name: args.name,
@@ -93,7 +94,7 @@ pub struct RunnerPodArgs {
     pub work: PathBuf,
     /// Where to publish status and results: kube:NAMESPACE/GROUP or dir:PATH.
     #[arg(long, value_name = "PLACE")]
-    pub store: Place,
+    pub store: StoreLocation,
     /// Index of the runner, starting at 0.
     #[arg(long, value_name = "N", env = "JOB_COMPLETION_INDEX")]
     pub index: u32,
@@ -124,7 +125,7 @@ pub struct RunnerRunArgs {
     #[arg(long, value_name = "FILE")]
     pub result: Option<PathBuf>,
     /// Maximum duration of the load; after a timeout, partial results are reported.
-    #[arg(long, value_name = "TIME", value_parser = super::seconds_or_duration)]
+    #[arg(long, value_name = "TIME", value_parser = super::parse_seconds_or_duration)]
     pub timeout: Option<Duration>,
     /// Include every latency and every error in the result.
     #[arg(long)]

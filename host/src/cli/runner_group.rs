@@ -7,19 +7,20 @@ use kperf_pods::group::{FlowControl, NAMESPACE};
 
 use crate::{
     cli::{
-        TargetArgs, grants::GrantArgs, output::OutputArgs, server::ServerArgs, table::ListFormat,
+        TargetArgs, grants::GrantArgs, output::OutputArgs, server_flags::ServerArgs,
+        table::ListFormat,
     },
-    output::live::Live,
-    process::exit::{Exit, Failed},
+    output::live::LiveView,
+    process::exit::{Exit, ExitError},
 };
 
 mod delete;
-mod groups;
+mod lookup;
 mod results;
 mod run;
 mod status;
 
-pub fn run(args: RunnerGroupArgs, live: &Live) -> Result<Exit, Failed> {
+pub fn run(args: RunnerGroupArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let mut command = args.command;
     let target = match &mut command {
         RunnerGroupCommand::Run(args) => &mut args.place.target,
@@ -27,8 +28,8 @@ pub fn run(args: RunnerGroupArgs, live: &Live) -> Result<Exit, Failed> {
         RunnerGroupCommand::Result(args) => &mut args.place.target,
         RunnerGroupCommand::Delete(args) => &mut args.place.target,
     };
-    target.default_kubeconfig(args.kubeconfig);
-    target.empty_kubeconfig_is_in_cluster();
+    target.set_default_kubeconfig(args.kubeconfig);
+    target.treat_empty_kubeconfig_as_in_cluster();
     match command {
         RunnerGroupCommand::Run(args) => run::run(&args, live),
         RunnerGroupCommand::Status(args) => status::run(&args),
@@ -62,7 +63,7 @@ pub enum RunnerGroupCommand {
 
 /// The cluster and namespace of the runner groups.
 #[derive(Clone, Debug, Args)]
-pub struct PlaceArgs {
+pub struct LocationArgs {
     /// Namespace of the runner groups; `rg run` creates it, and `rg delete` deletes it with the last group.
     #[arg(long, value_name = "NAME", default_value = NAMESPACE)]
     pub namespace: String,
@@ -95,7 +96,7 @@ pub struct RunArgs {
     #[arg(long, value_name = "FLOW", default_value_t = FlowControl::default())]
     pub runner_flowcontrol: FlowControl,
     /// Node affinity of the runners: KEY=VALUE[,VALUE]. Overrides the group file. Repeatable.
-    #[arg(long, value_name = "KEY=VALUES", value_parser = super::affinity::key_values)]
+    #[arg(long, value_name = "KEY=VALUES", value_parser = super::affinity::parse_key_values)]
     pub affinity: Vec<(String, Vec<String>)>,
     /// Log verbosity of the runners, as a kperf log level.
     #[arg(long, value_name = "LEVEL", default_value_t = 2)]
@@ -103,7 +104,7 @@ pub struct RunArgs {
     #[command(flatten)]
     pub grants: GrantArgs,
     /// Maximum time that ready runners wait for the others [default: from the group file, or 60s].
-    #[arg(long, value_name = "TIME", value_parser = super::seconds_or_duration)]
+    #[arg(long, value_name = "TIME", value_parser = super::parse_seconds_or_duration)]
     pub ready_timeout: Option<Duration>,
     /// Random seed, from which each runner derives its own [default: random].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(..1 << 53))]
@@ -119,10 +120,10 @@ pub struct RunArgs {
     pub wait: bool,
     /// Maximum time to wait, 0 = no limit. After the timeout, groups in a cluster keep running; local runners are
     /// stopped and report partial results.
-    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = super::seconds_or_duration)]
+    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = super::parse_seconds_or_duration)]
     pub timeout: Duration,
     #[command(flatten)]
-    pub place: PlaceArgs,
+    pub place: LocationArgs,
     #[command(flatten)]
     pub server: ServerArgs,
     #[command(flatten)]
@@ -138,7 +139,7 @@ pub struct StatusArgs {
     #[arg(short, long, value_name = "FORMAT", default_value = "table")]
     pub output: ListFormat,
     #[command(flatten)]
-    pub place: PlaceArgs,
+    pub place: LocationArgs,
 }
 
 #[derive(Debug, Args)]
@@ -160,10 +161,10 @@ pub struct ResultArgs {
     #[arg(long, num_args = 0..=1, default_value_t = true, default_missing_value = "true", value_name = "BOOL", require_equals = true, action = clap::ArgAction::Set)]
     pub wait: bool,
     /// Maximum time to wait, 0 = no limit.
-    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = super::seconds_or_duration)]
+    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = super::parse_seconds_or_duration)]
     pub timeout: Duration,
     #[command(flatten)]
-    pub place: PlaceArgs,
+    pub place: LocationArgs,
     #[command(flatten)]
     pub output: OutputArgs,
 }
@@ -174,21 +175,21 @@ pub struct DeleteArgs {
     #[arg(value_name = "GROUP")]
     pub groups: Vec<String>,
     /// Maximum time for the deletion.
-    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = super::seconds_or_duration)]
+    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = super::parse_seconds_or_duration)]
     pub timeout: Duration,
     #[command(flatten)]
-    pub place: PlaceArgs,
+    pub place: LocationArgs,
 }
 
 /// Returns the outputs for one group: replaces `{group}` in destinations with its name, and defaults `kperf-json` to
 /// the flat format that kperf prints for groups.
-fn of_group(args: &OutputArgs, group: &str) -> OutputArgs {
+fn outputs_for_group(args: &OutputArgs, group: &str) -> OutputArgs {
     let mut sets = args.output_sets.clone();
     for text in &args.outputs {
         let name = text.split_once('=').map_or(text.as_str(), |(name, _)| name);
         let format = format!("{name}.format=");
-        let is_kperfs = name.trim_end_matches(".wasm").replace('-', "_") == "kperf_json";
-        if is_kperfs && !sets.iter().any(|set| set.starts_with(&format)) {
+        let is_kperf_json = name.trim_end_matches(".wasm").replace('-', "_") == "kperf_json";
+        if is_kperf_json && !sets.iter().any(|set| set.starts_with(&format)) {
             sets.push(format + "flat");
         }
     }
@@ -208,14 +209,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn kperfs_json_of_a_group_is_flat_unless_told() {
+    fn kperf_json_defaults_to_flat_format_for_groups() {
         let sets = |outputs: &[&str], sets: &[&str]| {
             let args = OutputArgs {
                 outputs: outputs.iter().map(|text| (*text).to_owned()).collect(),
                 output_sets: sets.iter().map(|text| (*text).to_owned()).collect(),
                 ..OutputArgs::default()
             };
-            of_group(&args, "g").output_sets
+            outputs_for_group(&args, "g").output_sets
         };
         assert_eq!(sets(&["kperf-json=a"], &[]), ["kperf-json.format=flat"]);
         assert_eq!(sets(&["kperf_json"], &[]), ["kperf_json.format=flat"]);

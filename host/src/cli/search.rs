@@ -15,23 +15,26 @@ use crate::{
     benchmark::{self, Benchmark},
     cli::{
         EngineArgs, LoadArgs, TargetArgs,
-        config::{HostKeys, benchmark_access, labels, read_config, sample, set_keys, thresholds},
+        config::{
+            HostKeys, apply_sets, benchmark_access, generator_defaults, parse_labels,
+            parse_thresholds, read_config,
+        },
         grants::GrantArgs,
         output::{self, OutputArgs},
-        runners::{self, RunnersArgs},
-        server::ServerArgs,
+        runner_placement::{self, RunnersArgs},
+        server_flags::ServerArgs,
     },
     input::profile::{self, Profile},
-    output::live::Live,
-    plugins::{Plugins, files::Files},
-    process::exit::{Exit, Failed, OrExit as _, bail_usage},
+    output::live::LiveView,
+    plugins::{Plugins, files::FileAccess},
+    process::exit::{Exit, ExitError, OrExit as _, bail_usage},
     run::job::{self, Job},
 };
 
-pub fn run(args: &SearchArgs, live: &Live) -> Result<Exit, Failed> {
+pub fn run(args: &SearchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let search = plugins.load("search").or_exit(Exit::Plugin)?;
-    args.check_load().or_exit(Exit::Usage)?;
+    args.check_load_flags().or_exit(Exit::Usage)?;
     let config = args.search_config(&mut plugins, live)?;
     let config = search.resolve_config(Some(config)).or_exit(Exit::Usage)?;
     let runners = args.runners_at.placement(&args.target)?;
@@ -40,21 +43,23 @@ pub fn run(args: &SearchArgs, live: &Live) -> Result<Exit, Failed> {
     }
     let access = benchmark_access(&search, true, &HostKeys::default(), &args.grants.grants)?;
     let outputs = output::prepare(&args.output, &mut plugins)?;
-    let target = runners::target(runners.as_ref(), &args.target, args.dry_run)?;
-    let load = args.engine.settings(args.load.user_agent.as_deref())?;
-    let longest_step = if args.grow.is_some() {
-        LONGEST_GROWTH
+    let target = runner_placement::target(runners.as_ref(), &args.target, args.dry_run)?;
+    let load = args
+        .engine
+        .to_engine_config(args.load.user_agent.as_deref())?;
+    let max_step_duration = if args.grow.is_some() {
+        MAX_GROWTH_STEP_DURATION
     } else {
-        LONGEST_STEP
+        MAX_STEP_DURATION
     };
     let job = Job {
-        labels: labels(&args.labels)?,
-        server: args.server.when()?,
-        timeout: args.timeout.map(|timeout| timeout + longest_step),
+        labels: parse_labels(&args.labels)?,
+        server: args.server.scrape_schedule()?,
+        timeout: args.timeout.map(|timeout| timeout + max_step_duration),
         outputs,
         ..Job::new(target, access, load, args.engine.seed()?)
     };
-    let files = Files::new(None, args.file.as_deref().or(args.config.as_deref()), true);
+    let files = FileAccess::new(None, args.file.as_deref().or(args.config.as_deref()), true);
     let benchmark = Benchmark {
         dry_run: args.dry_run,
         runners,
@@ -64,15 +69,15 @@ pub fn run(args: &SearchArgs, live: &Live) -> Result<Exit, Failed> {
 }
 
 /// Upper bound on the duration of a step, including its warm-up and cleanup.
-const LONGEST_STEP: Duration = Duration::from_secs(300);
+const MAX_STEP_DURATION: Duration = Duration::from_secs(300);
 /// The same bound with `--grow`, where virtual nodes have 30 minutes to become ready.
-const LONGEST_GROWTH: Duration = Duration::from_secs(2100);
+const MAX_GROWTH_STEP_DURATION: Duration = Duration::from_secs(2100);
 
 // Hide the load flags that `search` rejects.
 #[derive(Debug, Args)]
 #[command(mut_args(|arg| {
-    let is_refused = ["total", "duration", "live"].contains(&arg.get_id().as_str());
-    if is_refused { arg.hide(true) } else { arg }
+    let is_rejected = ["total", "duration", "live"].contains(&arg.get_id().as_str());
+    if is_rejected { arg.hide(true) } else { arg }
 }))]
 #[command(after_long_help = "Examples:
   kperf-host search examples/profiles/quick-start.yaml --sim --sim-faults capacity=2000
@@ -124,10 +129,10 @@ pub struct SearchArgs {
     #[arg(long, value_name = "PERCENT", default_value_t = 3.0)]
     pub precision: f64,
     /// Minimum duration of a step.
-    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = super::seconds_or_duration)]
+    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = super::parse_seconds_or_duration)]
     pub step: Duration,
     /// Maximum duration of the search; a step starts only if it is expected to finish in time.
-    #[arg(long, value_name = "TIME", value_parser = super::seconds_or_duration)]
+    #[arg(long, value_name = "TIME", value_parser = super::parse_seconds_or_duration)]
     pub timeout: Option<Duration>,
     /// Number of runners that share the load; requires --local or --runner-image.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=10_000))]
@@ -155,7 +160,7 @@ pub struct SearchArgs {
 }
 
 /// The workload that a search runs at increasing rates.
-enum What {
+enum SearchWorkload {
     /// A load profile as JSON.
     Requests(Value),
     /// A pod manifest.
@@ -164,7 +169,7 @@ enum What {
 
 impl SearchArgs {
     /// Rejects load flags for values that the search controls.
-    fn check_load(&self) -> anyhow::Result<()> {
+    fn check_load_flags(&self) -> anyhow::Result<()> {
         let load = &self.load;
         ensure!(
             load.rate.is_none() || self.grow.is_some(),
@@ -186,44 +191,44 @@ impl SearchArgs {
     }
 
     /// Builds the configuration of the `search` plugin.
-    fn search_config(&self, plugins: &mut Plugins, live: &Live) -> Result<Value, Failed> {
+    fn search_config(&self, plugins: &mut Plugins, live: &LiveView) -> Result<Value, ExitError> {
         // Report invalid thresholds before loading any file or plugin.
-        thresholds("--threshold", &self.thresholds)?;
-        let (what, mut limits) = if self.file.is_none() && self.plugin.is_none() {
-            if let Some(flag) = self.load.given() {
+        parse_thresholds("--threshold", &self.thresholds)?;
+        let (workload, mut expressions) = if self.file.is_none() && self.plugin.is_none() {
+            if let Some(flag) = self.load.first_set_flag() {
                 bail_usage!(
                     "{flag} requires a load: specify a load profile, or a generator with --plugin"
                 );
             }
             (None, Vec::new())
         } else {
-            let (what, limits) = self.what(plugins, live)?;
-            (Some(what), limits)
+            let (workload, expressions) = self.load_workload(plugins, live)?;
+            (Some(workload), expressions)
         };
-        limits.extend(self.thresholds.iter().cloned());
+        expressions.extend(self.thresholds.iter().cloned());
         let mut config = json!({
-            "limits": limits, "from": self.from, "to": self.to, "precision": self.precision / 100.0,
+            "limits": expressions, "from": self.from, "to": self.to, "precision": self.precision / 100.0,
             "stepSeconds": self.step.as_secs().max(1), "runners": self.runners, "clients": self.load.client,
             "connections": self.load.conns, "timeoutSeconds": self.timeout.map(|timeout| timeout.as_secs()),
         });
-        match what {
-            Some(What::Requests(profile)) => config["profile"] = profile,
-            Some(What::Pods(_)) if self.grow.is_some() => {
+        match workload {
+            Some(SearchWorkload::Requests(profile)) => config["profile"] = profile,
+            Some(SearchWorkload::Pods(_)) if self.grow.is_some() => {
                 bail_usage!(
                     "a pod manifest cannot be FILE with --grow: FILE must be the load profile that runs while the count grows"
                 );
             }
-            Some(What::Pods(pod)) => config["pod"] = pod,
+            Some(SearchWorkload::Pods(pod)) => config["pod"] = pod,
             None => {}
         }
         if let Some(grow) = &self.grow {
-            config["grow"] = self.grown(grow)?;
+            config["grow"] = self.grow_config(grow)?;
         }
         Ok(config)
     }
 
     /// Builds the plugin's `grow` configuration.
-    fn grown(&self, grow: &Path) -> Result<Value, Failed> {
+    fn grow_config(&self, grow: &Path) -> Result<Value, ExitError> {
         let is_object = !["nodes", "watchers"].map(Path::new).contains(&grow);
         if !is_object && self.condition.is_some() {
             bail_usage!("--condition requires an object manifest as the value of --grow");
@@ -237,7 +242,7 @@ impl SearchArgs {
         let text = file::read(grow, Kind::PROFILE)
             .context("--grow: expected `nodes`, `watchers` or an object manifest")
             .or_exit(Exit::Usage)?;
-        let manifest = profile::yaml_value(&text).or_exit(Exit::Usage)?;
+        let manifest = profile::yaml_to_json(&text).or_exit(Exit::Usage)?;
         if !manifest["kind"].is_string() || !manifest["apiVersion"].is_string() {
             bail_usage!(
                 "{}: expected the manifest of a single object, with `apiVersion` and `kind`",
@@ -248,7 +253,11 @@ impl SearchArgs {
     }
 
     /// Returns the workload and the thresholds of its profile.
-    fn what(&self, plugins: &mut Plugins, live: &Live) -> Result<(What, Vec<String>), Failed> {
+    fn load_workload(
+        &self,
+        plugins: &mut Plugins,
+        live: &LiveView,
+    ) -> Result<(SearchWorkload, Vec<String>), ExitError> {
         let mut profile = if let Some(name) = &self.plugin {
             let plugin = plugins
                 .load_argument(name)
@@ -256,30 +265,30 @@ impl SearchArgs {
                 .or_exit(Exit::Plugin)?;
             let base = match &self.config {
                 Some(path) => read_config(path)?,
-                None => sample(&plugin, &self.sets),
+                None => generator_defaults(&plugin, &self.sets),
             };
-            Profile::of_plugin(name, Some(set_keys(base, &self.sets)?))
+            Profile::for_plugin(name, Some(apply_sets(base, &self.sets)?))
         } else {
             let path = self.file.as_deref().unwrap_or_else(|| "".as_ref());
             let text = file::read(path, Kind::PROFILE).or_exit(Exit::Usage)?;
-            if let Ok(pod) = profile::yaml_value(&text)
+            if let Ok(pod) = profile::yaml_to_json(&text)
                 && pod["kind"] == "Pod"
             {
-                if let Some(flag) = self.load.given() {
+                if let Some(flag) = self.load.first_set_flag() {
                     bail_usage!(
                         "{flag} applies only to request loads; this file is a pod manifest, so the search varies the pod creation rate"
                     );
                 }
-                return Ok((What::Pods(pod), Vec::new()));
+                return Ok((SearchWorkload::Pods(pod), Vec::new()));
             }
             job::read_profile(path, false, live)?
         };
         // Validate the profile here, because errors from the plugin cannot include line numbers.
         job::check_profile(&profile, plugins)?;
-        profile.flags = self.load.spec();
+        profile.flags = self.load.to_spec();
         let resolved = profile.resolve().or_exit(Exit::Usage)?;
         let text = profile.to_yaml(&resolved).or_exit(Exit::Failure)?;
-        let value = profile::yaml_value(&text).or_exit(Exit::Failure)?;
-        Ok((What::Requests(value), profile.thresholds))
+        let value = profile::yaml_to_json(&text).or_exit(Exit::Failure)?;
+        Ok((SearchWorkload::Requests(value), profile.thresholds))
     }
 }

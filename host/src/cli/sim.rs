@@ -8,18 +8,18 @@ use kperf_sim::{Sim, SimConfig, Version};
 
 use crate::{
     process::{
-        exit::{Exit, Failed, OrExit as _},
-        new_file::write_private,
-        waiter::Waiter,
+        atomic_file::write_private,
+        blocking_runtime::BlockingRuntime,
+        exit::{Exit, ExitError, OrExit as _},
     },
     run::signals,
     terminal,
 };
 
 /// Serves until Ctrl-C.
-pub fn run(args: &SimArgs) -> Result<Exit, Failed> {
-    let mut config =
-        config(("--objects", &args.objects), ("--faults", &args.faults)).or_exit(Exit::Usage)?;
+pub fn run(args: &SimArgs) -> Result<Exit, ExitError> {
+    let mut config = parse_config(("--objects", &args.objects), ("--faults", &args.faults))
+        .or_exit(Exit::Usage)?;
     config.listen = args.listen;
     config.audit_log.clone_from(&args.audit_log);
     config.threads = args.threads.unwrap_or(config.threads);
@@ -36,15 +36,18 @@ pub fn run(args: &SimArgs) -> Result<Exit, Failed> {
         }
         None => "use --kubeconfig FILE to write a kubeconfig".to_owned(),
     };
-    terminal::say(format_args!("serving {}; {kubeconfig}", sim.url()));
-    let waiter = Waiter::new().or_exit(Exit::Failure)?;
-    waiter.wait(signals::wait());
+    terminal::print_message(format_args!("serving {}; {kubeconfig}", sim.url()));
+    let waiter = BlockingRuntime::new().or_exit(Exit::Failure)?;
+    waiter.block_on(signals::wait());
     sim.stop();
     Ok(Exit::Success)
 }
 
 /// Builds the simulator configuration from two `(flag name, value)` pairs. The names appear in error messages.
-pub(super) fn config(objects: (&str, &str), faults: (&str, &str)) -> anyhow::Result<SimConfig> {
+pub(super) fn parse_config(
+    objects: (&str, &str),
+    faults: (&str, &str),
+) -> anyhow::Result<SimConfig> {
     let seed_objects = objects.1.parse();
     let parsed_faults = faults.1.parse();
     Ok(SimConfig {
@@ -76,17 +79,17 @@ Faults (--faults, and --sim-faults), comma-separated:
   truncate=0.01   truncate this fraction of response bodies halfway
   seed=7          random seed";
 
-fn help() -> String {
+fn long_help() -> String {
     let mut text = format!("{HELP}\n\nDifferences from kube-apiserver:");
-    for limit in kperf_sim::limit::ALL {
+    for limitation in kperf_sim::limitations::ALL {
         text.push_str("\n  - ");
-        text.push_str(limit);
+        text.push_str(limitation);
     }
     text
 }
 
 #[derive(Debug, Args)]
-#[command(after_long_help = help())]
+#[command(after_long_help = long_help())]
 pub struct SimArgs {
     /// Address to listen on; port 0 selects a free port.
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:6443")]

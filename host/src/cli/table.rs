@@ -1,11 +1,11 @@
 //! Prints command output on stdout, as a human-readable table or as JSON or YAML.
 
 use clap::ValueEnum;
-use kperf_text::Page;
+use kperf_text::TextBuilder;
 use serde_json::Value;
 
 use crate::{
-    process::exit::{Exit, Failed, OrExit as _},
+    process::exit::{Exit, ExitError, OrExit as _},
     terminal,
 };
 
@@ -21,7 +21,7 @@ pub enum ListFormat {
 }
 
 /// Prints `text` for the table format, or `data` for JSON and YAML.
-pub fn print(format: ListFormat, data: &Value, text: &str) -> Result<(), Failed> {
+pub fn print(format: ListFormat, data: &Value, text: &str) -> Result<(), ExitError> {
     match format {
         ListFormat::Table => terminal::print(text, false),
         ListFormat::Json => terminal::write_data(format!("{data:#}\n")),
@@ -42,9 +42,9 @@ pub fn table(columns: &[&str], rows: &[Vec<String>]) -> String {
             *width = (*width).max(cell.chars().count());
         }
     }
-    let head = columns.iter().map(|column| (*column).to_owned()).collect();
-    let mut text = Page::default();
-    for row in std::iter::once(&head).chain(rows) {
+    let header = columns.iter().map(|column| (*column).to_owned()).collect();
+    let mut text = TextBuilder::default();
+    for row in std::iter::once(&header).chain(rows) {
         let cells: Vec<String> = row
             .iter()
             .zip(&widths)
@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn columns_are_as_wide_as_their_widest_cell() {
+    fn pads_columns_to_widest_cell() {
         let rows = [
             vec!["example".to_owned(), "200 / 200".to_owned()],
             vec!["b".to_owned(), "1 / 1".to_owned()],

@@ -16,17 +16,17 @@ use kperf_cluster::TargetSource;
 
 use crate::{
     cli::sim,
-    load::target::{ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
-    process::exit::{Exit, Failed, OrExit as _},
+    driver::target::{ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
+    process::exit::{Exit, ExitError, OrExit as _},
     runner_group::LocalTarget,
     terminal::warn,
 };
 
 /// Target flags that conflict with the `--server` options.
-const NOT_SERVER: [&str; 4] = ["kubeconfig", "context", "in_cluster", "sim"];
+const SERVER_CONFLICTS: [&str; 4] = ["kubeconfig", "context", "in_cluster", "sim"];
 
 /// Target flags that conflict with the `--sim` options.
-const NOT_SIM: [&str; 4] = ["kubeconfig", "context", "in_cluster", "server"];
+const SIM_CONFLICTS: [&str; 4] = ["kubeconfig", "context", "in_cluster", "server"];
 
 /// The target API server.
 #[derive(Clone, Debug, Default, Args)]
@@ -49,19 +49,19 @@ pub struct TargetArgs {
     // lists the conflicts itself, so that no flag is accepted and silently ignored.
     /// Bearer token for --server [default: $KPERF_TOKEN, unless --token-file is given].
     // Do not use clap's `env`: if the variable were set, clap would require --server and reject --token-file.
-    #[arg(long, value_name = "TOKEN", requires = "server", conflicts_with_all = NOT_SERVER)]
+    #[arg(long, value_name = "TOKEN", requires = "server", conflicts_with_all = SERVER_CONFLICTS)]
     pub token: Option<String>,
     /// File with the bearer token for --server; reloaded when it changes.
     #[arg(
         long,
         value_name = "FILE",
         requires = "server",
-        conflicts_with_all = NOT_SERVER,
+        conflicts_with_all = SERVER_CONFLICTS,
         conflicts_with = "token"
     )]
     pub token_file: Option<PathBuf>,
     /// CA certificates for --server, in PEM format.
-    #[arg(long, value_name = "FILE", requires = "server", conflicts_with_all = NOT_SERVER)]
+    #[arg(long, value_name = "FILE", requires = "server", conflicts_with_all = SERVER_CONFLICTS)]
     pub ca_file: Option<PathBuf>,
     /// Client certificate for --server, in PEM format.
     #[arg(
@@ -69,7 +69,7 @@ pub struct TargetArgs {
         value_name = "FILE",
         requires = "server",
         requires = "client_key",
-        conflicts_with_all = NOT_SERVER
+        conflicts_with_all = SERVER_CONFLICTS
     )]
     pub client_certificate: Option<PathBuf>,
     /// Private key of the client certificate, in PEM format.
@@ -78,11 +78,11 @@ pub struct TargetArgs {
         value_name = "FILE",
         requires = "server",
         requires = "client_certificate",
-        conflicts_with_all = NOT_SERVER
+        conflicts_with_all = SERVER_CONFLICTS
     )]
     pub client_key: Option<PathBuf>,
     /// Skip verification of the server's TLS certificate.
-    #[arg(long, requires = "server", conflicts_with_all = NOT_SERVER)]
+    #[arg(long, requires = "server", conflicts_with_all = SERVER_CONFLICTS)]
     pub insecure_skip_tls_verify: bool,
     /// Run against the simulator, an in-memory API server in this process. The optional value is a comma-separated list
     /// of object counts; the default is nodes=10,namespaces=4,pods=250,configmaps=100 (pods and configmaps are per
@@ -90,7 +90,7 @@ pub struct TargetArgs {
     #[arg(long, value_name = "OBJECTS", num_args = 0..=1, require_equals = true, default_missing_value = "", conflicts_with_all = ["kubeconfig", "context"])]
     pub sim: Option<String>,
     /// Faults to inject with --sim, for example latency=5ms,stall=1s@3s,429=0.1:1s,goaway=50 (see `sim --help`).
-    #[arg(long, value_name = "FAULTS", requires = "sim", conflicts_with_all = NOT_SIM)]
+    #[arg(long, value_name = "FAULTS", requires = "sim", conflicts_with_all = SIM_CONFLICTS)]
     pub sim_faults: Option<String>,
     /// Skip the countdown that is shown on a terminal before a run modifies or deletes existing objects in the current
     /// context.
@@ -106,7 +106,7 @@ pub struct TargetArgs {
 
 impl TargetArgs {
     /// Returns true if a flag selects the target explicitly.
-    pub fn is_given(&self) -> bool {
+    pub fn is_explicit(&self) -> bool {
         self.kubeconfig.is_some()
             || self.context.is_some()
             || self.in_cluster
@@ -124,12 +124,12 @@ impl TargetArgs {
                 );
             });
         }
-        self.choice_with(std::env::var("KPERF_TOKEN").ok())
+        self.choice_with_env_token(std::env::var("KPERF_TOKEN").ok())
     }
 
     /// Like [`Self::choice`], but a dry run needs no cluster and falls back to the simulator.
-    pub fn choice_for(&self, is_dry_run: bool) -> Result<TargetChoice, Failed> {
-        if !is_dry_run || self.is_given() {
+    pub fn choice_for(&self, is_dry_run: bool) -> Result<TargetChoice, ExitError> {
+        if !is_dry_run || self.is_explicit() {
             return self.choice().or_exit(Exit::Usage);
         }
         let implicit = (!self.is_offline).then(|| self.choice().ok()).flatten();
@@ -138,14 +138,14 @@ impl TargetArgs {
 
     /// Applies a `--kubeconfig` that preceded the subcommand, as kperf allows. A flag after the subcommand takes
     /// precedence.
-    pub fn default_kubeconfig(&mut self, before: Option<PathBuf>) {
+    pub fn set_default_kubeconfig(&mut self, kubeconfig: Option<PathBuf>) {
         if self.kubeconfig.is_none() && self.server.is_none() {
-            self.kubeconfig = before;
+            self.kubeconfig = kubeconfig;
         }
     }
 
     /// Treats an empty `--kubeconfig` as `--in-cluster`, as kperf's runner does.
-    pub fn empty_kubeconfig_is_in_cluster(&mut self) {
+    pub fn treat_empty_kubeconfig_as_in_cluster(&mut self) {
         if self.kubeconfig.as_deref().is_some_and(is_empty) {
             self.kubeconfig = None;
             self.in_cluster = true;
@@ -153,7 +153,7 @@ impl TargetArgs {
     }
 
     /// Returns the same target in the form that local runner processes need.
-    pub fn for_local_runners(&self) -> Result<LocalTarget, Failed> {
+    pub fn for_local_runners(&self) -> Result<LocalTarget, ExitError> {
         let choice = self.choice().or_exit(Exit::Usage)?;
         let mut arguments: Vec<OsString> = Vec::new();
         let paths = [
@@ -189,7 +189,7 @@ impl TargetArgs {
     }
 
     /// Like [`Self::choice`], with the value of `KPERF_TOKEN` as a parameter. Only `--server` uses that token.
-    fn choice_with(&self, token_of_environment: Option<String>) -> anyhow::Result<TargetChoice> {
+    fn choice_with_env_token(&self, env_token: Option<String>) -> anyhow::Result<TargetChoice> {
         if self.kubeconfig.as_deref().is_some_and(is_empty) {
             bail!(
                 "--kubeconfig is empty; specify a file, or use --in-cluster for the pod's service account"
@@ -197,24 +197,23 @@ impl TargetArgs {
         }
         if let Some(objects) = &self.sim {
             let faults = self.sim_faults.as_deref().unwrap_or_default();
-            let config = sim::config(("--sim", objects), ("--sim-faults", faults))?;
+            let config = sim::parse_config(("--sim", objects), ("--sim-faults", faults))?;
             return Ok(TargetChoice::Sim(Box::new(config)));
         }
         Ok(TargetChoice::Cluster(ClusterChoice {
-            source: self.source(token_of_environment)?,
-            is_implicit: !self.is_given(),
+            source: self.source(env_token)?,
+            is_implicit: !self.is_explicit(),
             allow_protected: self.allow_protected_context,
             assume_yes: self.yes,
         }))
     }
 
-    fn source(&self, token_of_environment: Option<String>) -> anyhow::Result<TargetSource> {
+    fn source(&self, env_token: Option<String>) -> anyhow::Result<TargetSource> {
         if let Some(url) = &self.server {
             return Ok(TargetSource::Server(ServerFlags {
                 url: url.clone(),
                 token: self.token.clone().or_else(|| {
-                    token_of_environment
-                        .filter(|token| self.token_file.is_none() && !token.is_empty())
+                    env_token.filter(|token| self.token_file.is_none() && !token.is_empty())
                 }),
                 token_file: self.token_file.clone(),
                 ca_file: self.ca_file.clone(),

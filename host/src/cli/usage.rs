@@ -5,16 +5,16 @@ use std::ffi::OsString;
 
 use clap::Parser as _;
 
-use super::{Cli, words::as_clap_reads};
+use super::{Cli, preprocess::normalise_args};
 use crate::{process::exit::Exit, terminal};
 
 /// Parses the command line. If there is nothing to run, prints the help or the usage error and returns the exit code.
 pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Cli, Exit> {
-    let arguments = as_clap_reads(arguments);
+    let arguments = normalise_args(arguments);
     if let Some(name) = exporter_with_detached_url(&arguments) {
         // The URL would be treated as an input file, whose name appears in many messages.
         let flag = kperf_text::flag("--output", format!("{}=URL", redact_urls(name)));
-        terminal::say(format_args!(
+        terminal::print_message(format_args!(
             "error: join the exporter and its URL with `=`: {flag}"
         ));
         return Err(Exit::Usage);
@@ -41,9 +41,9 @@ pub(super) fn print(error: &clap::Error) -> Exit {
 
 /// Finds `--output NAME URL` and `--output NAME= URL`, and returns the name.
 fn exporter_with_detached_url(arguments: &[OsString]) -> Option<&str> {
-    let words: Vec<&str> = arguments.iter().filter_map(|word| word.to_str()).collect();
-    words.windows(3).find_map(|words| {
-        let name = match *words {
+    let args: Vec<&str> = arguments.iter().filter_map(|word| word.to_str()).collect();
+    args.windows(3).find_map(|window| {
+        let name = match *window {
             ["--output" | "-o", name, url] if is_url(url) => name,
             [_, flag, url] if is_url(url) => flag.strip_prefix("--output=")?,
             _ => return None,
@@ -65,11 +65,11 @@ pub(super) fn redact_urls(text: &str) -> String {
             .iter()
             .filter_map(|scheme| Some(lowercase.find(scheme)? + scheme.len()))
             .min();
-        let Some((before, rest)) = start.and_then(|start| word.split_at_checked(start)) else {
+        let Some((before, tail)) = start.and_then(|start| word.split_at_checked(start)) else {
             return word.to_owned();
         };
-        let url = rest.trim_end_matches(|c: char| c.is_whitespace() || matches!(c, '\'' | '`'));
-        let after = rest.strip_prefix(url).unwrap_or_default();
+        let url = tail.trim_end_matches(|c: char| c.is_whitespace() || matches!(c, '\'' | '`'));
+        let after = tail.strip_prefix(url).unwrap_or_default();
         let authority = url.split(['/', '?', '#']).next().unwrap_or_default();
         let host = authority.rsplit('@').next().unwrap_or_default();
         format!("{before}{host}{after}")
@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn urls_are_reduced_to_their_origin() {
+    fn redacts_credentials_path_and_query_of_http_urls() {
         for (text, expected) in [
             ("a=HTTPS://me:pw@h:1/secret?x=y", "a=HTTPS://h:1"),
             ("found 'http://h?secret' here\n", "found 'http://h' here\n"),

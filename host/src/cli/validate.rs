@@ -8,32 +8,34 @@ use kperf_cluster::access::gate::Access;
 
 use crate::{
     cli::run::dry_run,
+    driver::access,
     input::{
-        profile::{self, Profile, Resolved},
-        recognise::{FileKind, recognise},
+        file_kind::{FileKind, detect_file_kind},
+        profile::{self, Profile, ResolvedProfile},
     },
-    load::access,
-    output::live::Live,
-    plugins::{Plugins, files::Files},
-    process::exit::{Exit, Failed, OrExit as _},
+    output::live::LiveView,
+    plugins::{Plugins, files::FileAccess},
+    process::exit::{Exit, ExitError, OrExit as _},
     run::job::{self, read_profile},
     runner_group::{GroupOptions, prepare},
     servers::prometheus::Queries,
     terminal,
 };
 
-pub fn run(args: &ValidateArgs, live: &Live) -> Result<Exit, Failed> {
+pub fn run(args: &ValidateArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let mut plugins = Plugins::with_memory(256).or_exit(Exit::Failure)?;
     let mut invalid = None;
     for file in &args.files {
         match validate(file, args, &mut plugins, live) {
-            Ok(what) => live.say(&format!("{}: valid, {what}", file.display())),
-            // Continue with the remaining files after an invalid file.
-            Err(failed) if args.files.len() > 1 => {
-                live.say(&format!("{}: {failed}", file.display()));
-                invalid = Some(failed.exit);
+            Ok(description) => {
+                live.print_message(&format!("{}: valid, {description}", file.display()))
             }
-            Err(failed) => return Err(failed),
+            // Continue with the remaining files after an invalid file.
+            Err(error) if args.files.len() > 1 => {
+                live.print_message(&format!("{}: {error}", file.display()));
+                invalid = Some(error.exit);
+            }
+            Err(error) => return Err(error),
         }
     }
     Ok(invalid.unwrap_or(Exit::Success))
@@ -44,9 +46,9 @@ fn validate(
     file: &Path,
     args: &ValidateArgs,
     plugins: &mut Plugins,
-    live: &Live,
-) -> Result<String, Failed> {
-    let kind = recognise(file, plugins).or_exit(Exit::Usage)?;
+    live: &LiveView,
+) -> Result<String, ExitError> {
+    let kind = detect_file_kind(file, plugins).or_exit(Exit::Usage)?;
     let has_templates = matches!(kind, FileKind::Suite(_) | FileKind::Workload(_));
     let has_variables = !args.sets.is_empty() || !args.variables.is_empty();
     if has_variables && !has_templates {
@@ -57,10 +59,10 @@ fn validate(
         .or_exit(Exit::Usage);
     }
     match kind {
-        FileKind::RunnerGroup => runner_group(file, args.lenient, plugins, live),
-        FileKind::Rules => rules(file, live),
+        FileKind::RunnerGroup => validate_runner_group(file, args.lenient, plugins, live),
+        FileKind::Rules => validate_queries(file, live),
         FileKind::Suite(tests) => {
-            try_out(file, args, "suite", live)?;
+            validate_by_dry_run(file, args, "suite", live)?;
             Ok(format!(
                 "a suite of {}",
                 kperf_text::count(tests.len(), "test")
@@ -68,19 +70,19 @@ fn validate(
         }
         FileKind::Workload(workload) => {
             let name = workload.name;
-            try_out(file, args, &name, live)?;
+            validate_by_dry_run(file, args, &name, live)?;
             Ok(format!("a {name}"))
         }
-        FileKind::Profile => load_profile(file, args, plugins, live),
+        FileKind::Profile => validate_profile(file, args, plugins, live),
     }
 }
 
-fn runner_group(
+fn validate_runner_group(
     file: &Path,
     lenient: bool,
     plugins: &mut Plugins,
-    live: &Live,
-) -> Result<String, Failed> {
+    live: &LiveView,
+) -> Result<String, ExitError> {
     let mut group = profile::read_group(file, lenient).or_exit(Exit::Usage)?;
     live.warn_all(&group.warnings);
     // `rg run` flags may supply the image and grants later; `check_profile` warns about missing grants.
@@ -91,40 +93,45 @@ fn runner_group(
     };
     prepare(group.clone(), "group", options, plugins)?.in_namespace("default")?;
     // Runners cannot access local files.
-    group.profile.files = Some(Files::none());
-    check(&group.profile, plugins, live)?;
+    group.profile.files = Some(FileAccess::none());
+    check_profile(&group.profile, plugins, live)?;
     Ok(format!(
         "a runner group with {}, for `kperf-host rg run --runnergroup`",
         kperf_text::count(group.count, "runner")
     ))
 }
 
-fn rules(file: &Path, live: &Live) -> Result<String, Failed> {
+fn validate_queries(file: &Path, live: &LiveView) -> Result<String, ExitError> {
     let queries = Queries::read(file).or_exit(Exit::Usage)?;
     live.warn_all(&queries.warnings);
     Ok("Prometheus queries, for `kperf-host audit --queries`".to_owned())
 }
 
-fn try_out(file: &Path, args: &ValidateArgs, valid: &str, live: &Live) -> Result<(), Failed> {
+fn validate_by_dry_run(
+    file: &Path,
+    args: &ValidateArgs,
+    kind: &str,
+    live: &LiveView,
+) -> Result<(), ExitError> {
     match dry_run(file, &args.variables, &args.sets, live)? {
         Exit::Success => Ok(()),
-        exit => Err(anyhow!("invalid {valid}: the dry run failed")).or_exit(exit),
+        exit => Err(anyhow!("invalid {kind}: the dry run failed")).or_exit(exit),
     }
 }
 
-fn load_profile(
+fn validate_profile(
     file: &Path,
     args: &ValidateArgs,
     plugins: &mut Plugins,
-    live: &Live,
-) -> Result<String, Failed> {
+    live: &LiveView,
+) -> Result<String, ExitError> {
     let profile = read_profile(file, args.lenient, live)?;
-    let resolved = check(&profile, plugins, live)?;
+    let resolved = check_profile(&profile, plugins, live)?;
     // Only warn, because the `run` command line may add queries.
-    if let Err(error) = job::check_measured(&job::thresholds(&profile)?) {
-        let place = profile.place("thresholds");
+    if let Err(error) = job::check_threshold_metrics(&job::parse_thresholds(&profile)?) {
+        let location = profile.location("thresholds");
         live.warn(format!(
-            "{place}: {error}; `run` rejects this threshold unless --queries provides the metric"
+            "{location}: {error}; `run` rejects this threshold unless --queries provides the metric"
         ));
     }
     if args.show {
@@ -140,11 +147,17 @@ fn load_profile(
 
 /// Runs the checks that a run performs before connecting. A missing grant is only a warning, because the `run` command
 /// line may add it.
-fn check(profile: &Profile, plugins: &mut Plugins, live: &Live) -> Result<Resolved, Failed> {
+fn check_profile(
+    profile: &Profile,
+    plugins: &mut Plugins,
+    live: &LiveView,
+) -> Result<ResolvedProfile, ExitError> {
     let (resolved, specs) = job::check_profile(profile, plugins)?;
     live.warn_all(&resolved.warnings);
-    access::try_out(&specs)?;
-    if let Err(missing) = access::check(&specs, &Access::by_user(profile.grants.clone())) {
+    access::sample_generators(&specs)?;
+    if let Err(missing) =
+        access::check_grants(&specs, &Access::for_user_profile(profile.grants.clone()))
+    {
         live.warn(missing);
     }
     Ok(resolved)

@@ -12,7 +12,7 @@ use std::{
 use anyhow::anyhow;
 use clap::Args;
 use kperf_cluster::{server_metrics::Scraper, virtual_nodes::nodepool::KWOK_IMAGE};
-use kperf_text::Page;
+use kperf_text::TextBuilder;
 use serde_json::{Value, json};
 
 use crate::{
@@ -20,59 +20,59 @@ use crate::{
     cli::{
         EngineArgs, TargetArgs, affinity,
         config::{self, HostKeys},
-        runners::RunnersArgs,
+        runner_placement::RunnersArgs,
         table::{self, ListFormat},
     },
-    load::target::{self, RunTarget},
-    output::live::Live,
-    plugins::{Plugins, files::Files},
+    driver::target::{self, RunTarget},
+    output::live::LiveView,
+    plugins::{Plugins, files::FileAccess},
     process::{
-        exit::{Exit, Failed, OrExit as _},
-        waiter::Waiter,
+        blocking_runtime::BlockingRuntime,
+        exit::{Exit, ExitError, OrExit as _},
     },
-    run::{Finished, job::Job},
+    run::{FinishedRun, job::Job},
     runner_group::Placement,
 };
 
-pub fn run(args: &WarmupArgs, live: &Live) -> Result<Exit, Failed> {
-    let began = Instant::now();
+pub fn run(args: &WarmupArgs, live: &LiveView) -> Result<Exit, ExitError> {
+    let start = Instant::now();
     let runners = args.runners_at.placement(&args.target)?;
     // Keeps a simulator alive from the first scrape to the last.
     let target = match &runners {
-        Some(Placement::Locally(local)) => Arc::clone(local),
+        Some(Placement::Local(local)) => Arc::clone(local),
         _ => Arc::new(args.target.for_local_runners()?),
     };
     let resolved = target::resolve(target.choice())?;
-    let waiter = Waiter::new().or_exit(Exit::Failure)?;
-    let cores = || waiter.wait(cores(&resolved, live));
-    let before = cores();
-    let mut warmed = Warmed {
+    let waiter = BlockingRuntime::new().or_exit(Exit::Failure)?;
+    let scrape = || waiter.block_on(scrape_cores(&resolved, live));
+    let before = scrape();
+    let mut result = WarmupResult {
         threshold: args.core_warmup_ready_threshold,
         ready: args.is_ready(&before),
         after: before.clone(),
         before,
-        ran: None,
+        run: None,
     };
-    if !warmed.ready {
+    if !result.ready {
         if args.eks {
             let cluster = resolved.cluster(&waiter).or_exit(Exit::Target)?;
             waiter
-                .wait(eks::keep_off_virtual_nodes(&cluster))
+                .block_on(eks::remove_daemon_set_tolerations(&cluster))
                 .map_err(|error| anyhow!("--eks: {error}"))
                 .or_exit(Exit::Failure)?;
         }
-        let ran = args.benchmark(target.choice().clone(), runners, live)?;
-        warmed.after = cores();
-        warmed.ready = args.is_ready(&warmed.after);
-        warmed.ran = Some(ran);
+        let finished = args.run_benchmark(target.choice().clone(), runners, live)?;
+        result.after = scrape();
+        result.ready = args.is_ready(&result.after);
+        result.run = Some(finished);
     }
-    let seconds = began.elapsed().as_secs_f64();
+    let seconds = start.elapsed().as_secs_f64();
     table::print(
         args.output,
-        &warmed.to_json(args, seconds),
-        &warmed.to_text(),
+        &result.to_json(args, seconds),
+        &result.to_text(),
     )?;
-    Ok(warmed.ran.map_or(Exit::Success, |ran| ran.exit))
+    Ok(result.run.map_or(Exit::Success, |run| run.exit))
 }
 
 #[derive(Debug, Args)]
@@ -88,7 +88,7 @@ Examples:
 )]
 pub struct WarmupArgs {
     /// Requests per second per runner, 0 = closed loop.
-    #[arg(long, value_name = "PER_SECOND", default_value_t = 20.0, allow_negative_numbers = true, value_parser = super::rate)]
+    #[arg(long, value_name = "PER_SECOND", default_value_t = 20.0, allow_negative_numbers = true, value_parser = super::parse_rate)]
     pub rate: f64,
     /// Total number of requests per runner.
     #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(1..))]
@@ -109,7 +109,7 @@ pub struct WarmupArgs {
     #[arg(long, value_name = "N", default_value_t = 8)]
     pub core_warmup_ready_threshold: u32,
     /// Node affinity of the KWOK controllers: run them on nodes with one of these labels. Repeatable.
-    #[arg(long, value_name = "KEY=V[,V]", value_parser = affinity::key_values)]
+    #[arg(long, value_name = "KEY=V[,V]", value_parser = affinity::parse_key_values)]
     pub vc_affinity: Vec<(String, Vec<String>)>,
     /// Container image of the KWOK controllers.
     #[arg(long, value_name = "IMAGE", default_value = KWOK_IMAGE)]
@@ -118,7 +118,7 @@ pub struct WarmupArgs {
     #[arg(long, hide = true)]
     pub eks: bool,
     /// Maximum time to wait for the virtual nodes to become ready, and again for their deletion.
-    #[arg(long, value_name = "TIME", default_value = "30m", value_parser = super::seconds_or_duration)]
+    #[arg(long, value_name = "TIME", default_value = "30m", value_parser = super::parse_seconds_or_duration)]
     pub timeout: Duration,
     /// Output format of the result.
     #[arg(long, short, value_name = "FORMAT", default_value = "table")]
@@ -134,8 +134,8 @@ pub struct WarmupArgs {
 /// Core count per API server instance; `None` if the instance does not report it.
 type Cores = BTreeMap<String, Option<u32>>;
 
-async fn cores(resolved: &RunTarget, live: &Live) -> Cores {
-    let scrape = Scraper::find(&resolved.server).await.scrape().await;
+async fn scrape_cores(resolved: &RunTarget, live: &LiveView) -> Cores {
+    let scrape = Scraper::discover(&resolved.server).await.scrape().await;
     for failure in &scrape.failures {
         live.warn(format_args!(
             "cannot get the core count of {}: {}",
@@ -155,12 +155,12 @@ impl WarmupArgs {
         cores.values().filter(|cores| has_enough(cores)).count() >= needed
     }
 
-    fn benchmark(
+    fn run_benchmark(
         &self,
         target: target::TargetChoice,
         runners: Option<Placement>,
-        live: &Live,
-    ) -> Result<Finished, Failed> {
+        live: &LiveView,
+    ) -> Result<FinishedRun, ExitError> {
         let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
         let plugin = plugins.load("warmup").or_exit(Exit::Plugin)?;
         let config = plugin
@@ -170,7 +170,7 @@ impl WarmupArgs {
             })))
             .or_exit(Exit::Usage)?;
         let access = config::benchmark_access(&plugin, true, &HostKeys::default(), &[])?;
-        let load = self.engine.settings(None)?;
+        let load = self.engine.to_engine_config(None)?;
         let job = Job {
             summary_on_stderr: self.output != ListFormat::Table,
             ..Job::new(target, access, load, self.engine.seed()?)
@@ -178,20 +178,20 @@ impl WarmupArgs {
         let benchmark = Benchmark {
             cleanup_timeout: self.timeout,
             pools: PoolPlacement {
-                affinity: affinity::of(&self.vc_affinity),
+                affinity: affinity::to_map(&self.vc_affinity),
                 kwok_image: self.kwok_image.clone(),
                 timeout: self.timeout,
                 eks: self.eks,
             },
             runners,
-            ..Benchmark::new(plugin, config, Files::new(None, None, true), true)
+            ..Benchmark::new(plugin, config, FileAccess::new(None, None, true), true)
         };
         benchmark::run(job, benchmark, plugins, live)
     }
 }
 
 /// The result that the command prints.
-struct Warmed {
+struct WarmupResult {
     /// Number of cores at which an instance counts as ready.
     threshold: u32,
     /// True if enough instances have that many cores now.
@@ -199,44 +199,44 @@ struct Warmed {
     before: Cores,
     after: Cores,
     /// The benchmark run; `None` if the API servers were already ready.
-    ran: Option<Finished>,
+    run: Option<FinishedRun>,
 }
 
-impl Warmed {
+impl WarmupResult {
     /// Core counts use the same layout as `info` in kperf's results.
     fn to_json(&self, args: &WarmupArgs, seconds: f64) -> Value {
-        let ran = self.ran.as_ref();
-        let mut metrics = ran.iter().flat_map(|ran| &ran.metrics);
+        let run = self.run.as_ref();
+        let mut metrics = run.iter().flat_map(|run| &run.metrics);
         let jobs = metrics.find(|metric| metric.name == "jobs_completed");
         let jobs = jobs.map_or(0, |jobs| jobs.value as u64);
         json!({
             "coreWarmupReadyThreshold": self.threshold,
             "ready": self.ready,
-            "skipped": ran.is_none(),
+            "skipped": run.is_none(),
             "apiserver": {"cores": {"before": self.before, "after": self.after}},
-            "nodes": ran.map_or(0, |_| args.nodes),
+            "nodes": run.map_or(0, |_| args.nodes),
             "jobs": jobs,
             "pods": jobs * u64::from(args.pods),
-            "requests": ran.map_or(0, |ran| ran.requests),
+            "requests": run.map_or(0, |run| run.requests),
             "seconds": seconds,
         })
     }
 
     fn to_text(&self) -> String {
-        let mut text = Page::default();
-        let is_skipped = self.ran.is_none();
-        for (when, cores) in [("before", &self.before), ("after", &self.after)] {
-            if is_skipped && when == "after" {
+        let mut text = TextBuilder::default();
+        let is_skipped = self.run.is_none();
+        for (stage, cores) in [("before", &self.before), ("after", &self.after)] {
+            if is_skipped && stage == "after" {
                 continue;
             }
-            let each: Vec<String> = cores
+            let instances: Vec<String> = cores
                 .iter()
                 .map(|(instance, cores)| match cores {
                     Some(cores) => format!("{instance} {cores}"),
                     None => format!("{instance} unknown"),
                 })
                 .collect();
-            writeln!(text, "cores {when}: {}", each.join(", "));
+            writeln!(text, "cores {stage}: {}", instances.join(", "));
         }
         let threshold = self.threshold;
         match (self.ready, is_skipped) {

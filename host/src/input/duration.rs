@@ -5,19 +5,19 @@ use std::time::Duration;
 use kperf_formats::go_duration::{self, Term};
 
 /// Parses a plain number as seconds, as kperf does, or else a duration with units.
-pub fn seconds_or_duration(text: &str) -> Result<Duration, String> {
+pub fn parse_seconds_or_duration(text: &str) -> Result<Duration, String> {
     if let Ok(seconds) = text.parse::<f64>() {
-        return bounded(text, seconds);
+        return checked_duration(text, seconds);
     }
-    duration(text)
+    parse_duration(text)
 }
 
 /// Parses a duration such as `100us`, `1.5s`, `2m`, `1h` or `1m30s`. Only `0` needs no unit.
-pub fn duration(text: &str) -> Result<Duration, String> {
+pub fn parse_duration(text: &str) -> Result<Duration, String> {
     if text == "0" {
         return Ok(Duration::ZERO);
     }
-    let mut sum = 0.0_f64;
+    let mut total_seconds = 0.0_f64;
     for (index, term) in go_duration::terms(text).enumerate() {
         let Term { number, unit } = term;
         if unit.is_empty() {
@@ -29,7 +29,7 @@ pub fn duration(text: &str) -> Result<Duration, String> {
         if number.parse::<f64>().is_err() || (index > 0 && number.starts_with('.')) {
             return Err(format!("`{number}` in `{text}` is not a number"));
         }
-        sum += term.seconds().ok_or_else(|| {
+        total_seconds += term.seconds().ok_or_else(|| {
             format!("unknown unit `{unit}` in `{text}`; use ns, us, ms, s, m or h")
         })?;
     }
@@ -38,19 +38,17 @@ pub fn duration(text: &str) -> Result<Duration, String> {
             "the duration is empty; expected a value such as 100us, 5ms, 90s or 5m".to_owned(),
         );
     }
-    bounded(text, sum)
+    checked_duration(text, total_seconds)
 }
 
 /// Upper limit of a duration, so that adding it to an instant cannot overflow.
-const LONGEST_YEARS: u64 = 100;
+const MAX_YEARS: u64 = 100;
 
-fn bounded(text: &str, seconds: f64) -> Result<Duration, String> {
-    let longest = Duration::from_secs(LONGEST_YEARS * 365 * 24 * 3600);
+fn checked_duration(text: &str, seconds: f64) -> Result<Duration, String> {
+    let max = Duration::from_secs(MAX_YEARS * 365 * 24 * 3600);
     // Also covers values that are too large for a `Duration`.
-    if seconds > longest.as_secs_f64() {
-        return Err(format!(
-            "`{text}` exceeds the limit of {LONGEST_YEARS} years"
-        ));
+    if seconds > max.as_secs_f64() {
+        return Err(format!("`{text}` exceeds the limit of {MAX_YEARS} years"));
     }
     Duration::try_from_secs_f64(seconds).map_err(|error| error.to_string())
 }

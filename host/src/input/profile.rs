@@ -9,12 +9,12 @@
 
 mod document;
 mod fields;
-mod group;
-mod kind;
-mod locate;
+mod group_file;
 mod parse;
 mod problem;
+mod request_kind;
 mod resolve;
+mod source_map;
 mod write;
 
 use std::{
@@ -23,17 +23,17 @@ use std::{
 };
 
 use document::Document;
-pub use document::{from_yaml, yaml_value};
-pub use group::{GroupFile, group, read_group};
+pub use document::{from_yaml, yaml_to_json};
+pub use group_file::{GroupFile, parse_group, read_group};
 use http::HeaderValue;
 use jiff::SignedDuration;
 use kperf_cluster::access::grant::Grant;
 use kperf_text::file::{self, Kind};
 pub use problem::{KeyError, Problem, ProfileError};
-pub use resolve::{MAX_CLIENTS, MAX_CONNS, Resolved};
+pub use resolve::{MAX_CLIENTS, MAX_CONNS, ResolvedProfile};
 use serde_json::Value;
 
-use crate::plugins::{files::Files, lock::Lock};
+use crate::plugins::{files::FileAccess, lock::Lock};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ContentType {
@@ -92,11 +92,11 @@ pub struct Profile {
     /// control windows. Not part of kperf's format.
     pub warm_up: Option<Duration>,
     /// Never empty.
-    pub specs: Vec<Spec>,
+    pub specs: Vec<LoadSpec>,
     /// Values from command-line flags. They override the spec, and are only allowed if there is a single spec.
-    pub flags: Spec,
+    pub flags: LoadSpec,
     /// The files that plugins may read. `None` means the files in the profile's directory.
-    pub files: Option<Files>,
+    pub files: Option<FileAccess>,
     /// The source positions of keys. `None` for a profile built from flags.
     document: Option<Document>,
 }
@@ -104,7 +104,7 @@ pub struct Profile {
 /// One element of a profile's `specs`, as written. Missing fields are `None`. Zeros are preserved, because kperf treats
 /// some of them as missing.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Spec {
+pub struct LoadSpec {
     /// The phase name. Defaults to `load`, with a number if there are several specs.
     pub name: Option<String>,
     /// The user to impersonate, as with `kubectl --as`.
@@ -122,13 +122,13 @@ pub struct Spec {
     /// Maximum number of retries after a 429 or 5xx response with Retry-After.
     pub max_retries: Option<i64>,
     /// The request mix. At least one entry has non-zero shares.
-    pub entries: Vec<Entry>,
+    pub entries: Vec<RequestSpec>,
     /// The key path in the profile, such as `specs[0]`.
     pub path: String,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Entry {
+pub struct RequestSpec {
     /// Weight relative to the other entries of the spec. An entry with 0 shares is never sent.
     pub shares: u32,
     /// The generator plugin that produces the requests.
@@ -140,22 +140,22 @@ pub struct Entry {
     /// The key path of the configuration, such as `specs[0].requests[2].staleList`.
     config_path: String,
     /// Configuration keys that were written with a legacy name, as pairs of current name and legacy name.
-    renamed: Vec<(&'static str, &'static str)>,
+    legacy_keys: Vec<(&'static str, &'static str)>,
     /// kperf's name for the request kind. `None` for a `plugin:` entry.
     kind: Option<&'static str>,
     /// The plugin name as written.
-    written: String,
+    written_name: String,
 }
 
-impl Entry {
+impl RequestSpec {
     /// The plugin name as written in the profile.
-    pub fn written(&self) -> &str {
-        &self.written
+    pub fn written_name(&self) -> &str {
+        &self.written_name
     }
 
     /// Returns whether a lock file can pin the plugin. Built-in plugins need no lock.
-    pub fn is_locked(&self) -> bool {
-        !matches!(self.plugin, PluginRef::Bundled(_))
+    pub fn is_lockable(&self) -> bool {
+        !matches!(self.plugin, PluginRef::Builtin(_))
     }
 }
 
@@ -163,7 +163,7 @@ impl Entry {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PluginRef {
     /// A built-in plugin, or any name from the command line.
-    Bundled(String),
+    Builtin(String),
     /// A component file. Like the path of the profile, the path is relative to the working directory. It may end in the
     /// expected digest.
     Path(PathBuf),
@@ -175,62 +175,62 @@ impl PluginRef {
     /// The name to pass to [`crate::plugins::Plugins::load`].
     pub fn name(&self) -> String {
         match self {
-            Self::Bundled(name) | Self::Reference(name) => name.clone(),
+            Self::Builtin(name) | Self::Reference(name) => name.clone(),
             Self::Path(path) => path.display().to_string(),
         }
     }
 }
 
 #[derive(Clone, Debug)]
-pub struct Read {
+pub struct ParsedProfile {
     pub profile: Profile,
     /// Unknown keys that were ignored.
     pub warnings: Vec<Problem>,
 }
 
-pub fn read(path: &Path, lenient: bool) -> Result<Read, ProfileError> {
+pub fn read(path: &Path, lenient: bool) -> Result<ParsedProfile, ProfileError> {
     parse(&file::read(path, Kind::PROFILE)?, path, lenient)
 }
 
 /// Parses a profile. `file` is used in messages and as the base of plugin paths. With `lenient`, unknown keys cause a
 /// warning instead of an error.
-pub fn parse(text: &str, file: &Path, lenient: bool) -> Result<Read, ProfileError> {
-    parse::profile(Document::parse(text, file, lenient)?, lenient)
+pub fn parse(text: &str, file: &Path, lenient: bool) -> Result<ParsedProfile, ProfileError> {
+    parse::from_document(Document::parse(text, file, lenient)?, lenient)
 }
 
 impl Profile {
     /// The profile for `--plugin NAME`: one spec with one entry. All other settings come from flags.
-    pub fn of_plugin(name: &str, config: Option<Value>) -> Self {
-        let entry = Entry {
+    pub fn for_plugin(name: &str, config: Option<Value>) -> Self {
+        let entry = RequestSpec {
             shares: 1,
-            plugin: PluginRef::Bundled(name.to_owned()),
+            plugin: PluginRef::Builtin(name.to_owned()),
             config,
             path: String::new(),
             config_path: String::new(),
-            renamed: Vec::new(),
+            legacy_keys: Vec::new(),
             kind: None,
-            written: name.to_owned(),
+            written_name: name.to_owned(),
         };
         Self {
             description: String::new(),
             thresholds: Vec::new(),
             grants: Vec::new(),
             warm_up: None,
-            specs: vec![Spec {
+            specs: vec![LoadSpec {
                 entries: vec![entry],
-                ..Spec::default()
+                ..LoadSpec::default()
             }],
-            flags: Spec::default(),
+            flags: LoadSpec::default(),
             files: None,
             document: None,
         }
     }
 
     /// Renames each plugin for which `new_name` returns a name. Affects the output of [`Profile::to_yaml`].
-    pub fn rename_plugins(&mut self, name: impl Fn(&Entry) -> Option<String>) {
+    pub fn rename_plugins(&mut self, new_name: impl Fn(&RequestSpec) -> Option<String>) {
         for entry in self.specs.iter_mut().flat_map(|spec| &mut spec.entries) {
-            if let Some(name) = name(entry) {
-                entry.written = name;
+            if let Some(name) = new_name(entry) {
+                entry.written_name = name;
                 // If a file replaces one of kperf's request kinds, the entry must name that file.
                 entry.kind = None;
             }
@@ -238,17 +238,17 @@ impl Profile {
     }
 
     /// The files that plugins may read.
-    pub fn files(&self) -> Files {
-        let beside = self.document.as_ref().map(|document| &*document.file);
-        let beside = || Files::new(None, beside, true);
-        self.files.clone().unwrap_or_else(beside)
+    pub fn files(&self) -> FileAccess {
+        let profile_path = self.document.as_ref().map(|document| &*document.file);
+        let default_files = || FileAccess::new(None, profile_path, true);
+        self.files.clone().unwrap_or_else(default_files)
     }
 
     /// Reads the lock file next to the profile, which pins its plugins. Returns an empty lock if there is no such file.
     pub fn lock(&self) -> anyhow::Result<Lock> {
         match &self.document {
             // Profiles from benchmarks and ConfigMaps have a file name, but no file on disk.
-            Some(document) if document.file.is_file() => Lock::beside(&document.file),
+            Some(document) if document.file.is_file() => Lock::next_to(&document.file),
             _ => Ok(Lock::default()),
         }
     }
@@ -264,28 +264,28 @@ impl Profile {
     }
 
     /// Formats the location of a key for messages, such as `profile.yaml:12:9: specs[0].requests[2]`.
-    pub fn place(&self, path: &str) -> String {
-        self.problem(path, "").place()
+    pub fn location(&self, path: &str) -> String {
+        self.problem(path, "").location()
     }
 
     /// Creates a problem at `path`. If the path does not exist, the position is that of its nearest existing ancestor.
     pub fn problem(&self, path: &str, message: impl Into<String>) -> Problem {
         match &self.document {
             Some(document) => document.problem(path, message),
-            None => Problem::of_flags(path, message),
+            None => Problem::without_file(path, message),
         }
     }
 
     /// Adds file, line and key to a plugin's errors about the configuration of an entry.
     pub fn key_errors(
         &self,
-        entry: &Entry,
+        entry: &RequestSpec,
         errors: impl IntoIterator<Item = KeyError>,
     ) -> ProfileError {
         let problems = errors
             .into_iter()
             .map(|error| {
-                let path = self.path_of(entry, &error.pointer);
+                let path = self.pointer_to_path(entry, &error.pointer);
                 self.problem(&path, error.message)
             })
             .collect();
@@ -293,23 +293,23 @@ impl Profile {
     }
 
     /// Converts a JSON pointer into an entry's configuration to a path in the document.
-    fn path_of(&self, entry: &Entry, pointer: &str) -> String {
+    fn pointer_to_path(&self, entry: &RequestSpec, pointer: &str) -> String {
         let mut path = entry.config_path.clone();
         for (depth, token) in pointer.split('/').skip(1).enumerate() {
             let token = token.replace("~1", "/").replace("~0", "~");
-            let written = entry
-                .renamed
+            let key = entry
+                .legacy_keys
                 .iter()
-                .find(|(now, _)| depth == 0 && *now == token)
-                .map_or(token.as_str(), |(_, then)| then);
-            let index = written.parse().ok().filter(|_| {
+                .find(|(current, _)| depth == 0 && *current == token)
+                .map_or(token.as_str(), |(_, legacy)| legacy);
+            let index = key.parse().ok().filter(|_| {
                 self.document
                     .as_ref()
                     .is_none_or(|document| document.is_list(&path))
             });
             path = match index {
-                Some(index) => locate::item(&path, index),
-                None => locate::child(&path, written),
+                Some(index) => source_map::item_path(&path, index),
+                None => source_map::key_path(&path, key),
             };
         }
         path

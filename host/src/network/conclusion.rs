@@ -2,14 +2,14 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use kperf_load::result::Ended;
+use kperf_load::result::EndReason;
 use kperf_network as net;
 use kperf_report::{self as report, Severity};
 
-use super::{Limits, table::table};
+use super::{PassCriteria, table::render_tables};
 use kperf_results::{
-    answer::{self, Circumstances},
-    measured::{self, Results, RunFacts},
+    conclusion::{self, ConclusionInputs},
+    report_builder::{self, ExtraResults, RunMetadata},
     threshold,
 };
 use kperf_text::Amount;
@@ -27,28 +27,30 @@ pub struct Conclusion {
 
 /// Evaluates a run and builds its report. Each tolerance becomes one threshold per pair, as a ratio to the reference:
 /// `pod within 10% of host` passes at 0.9 and above.
-pub fn conclude(facts: &RunFacts, run: &net::NetworkRun, limits: &Limits) -> Conclusion {
-    let mut results = results(facts, run);
-    let checks: Vec<net::Check> = limits
+pub fn conclude(facts: &RunMetadata, run: &net::NetworkRun, criteria: &PassCriteria) -> Conclusion {
+    let mut results = collect_results(facts, run);
+    let checks: Vec<net::ToleranceCheck> = criteria
         .tolerances
         .iter()
-        .flat_map(|tolerance| tolerance.judge(run))
+        .flat_map(|tolerance| tolerance.evaluate(run))
         .collect();
-    results.findings.extend(checks.iter().filter_map(finding));
-    let mut summary = measured::report(facts, &[], results);
+    results
+        .findings
+        .extend(checks.iter().filter_map(to_finding));
+    let mut summary = report_builder::build(facts, &[], results);
     let main_metric = ("main_metric".to_owned(), run.main_metric.clone());
     summary.environment.extend([main_metric]);
-    summary.thresholds = threshold::evaluate(&summary, &limits.thresholds);
-    let mut text = table(run);
+    summary.thresholds = threshold::evaluate(&summary, &criteria.thresholds);
+    let mut text = render_tables(run);
     for threshold in &summary.thresholds {
         let measured = threshold.measured.map_or_else(
             || "not measured".to_owned(),
-            |value| Amount::beside(value, threshold.limit, &threshold.unit).to_string(),
+            |value| Amount::distinct_from(value, threshold.limit, &threshold.unit).to_string(),
         );
         writeln!(
             text,
             "threshold {}  {}: {measured}",
-            kept(threshold.passed),
+            status_label(threshold.passed),
             threshold.expression
         );
     }
@@ -56,12 +58,12 @@ pub fn conclude(facts: &RunFacts, run: &net::NetworkRun, limits: &Limits) -> Con
         writeln!(
             text,
             "tolerance {}  {}: {}",
-            kept(check.passed()),
+            status_label(check.passed()),
             title(check),
-            verdict(check)
+            describe_outcome(check)
         );
     }
-    summary.thresholds.extend(checks.iter().map(threshold));
+    summary.thresholds.extend(checks.iter().map(to_threshold));
     let failed = run.tasks.is_empty()
         || run
             .tasks
@@ -71,17 +73,17 @@ pub fn conclude(facts: &RunFacts, run: &net::NetworkRun, limits: &Limits) -> Con
     let mut samples = summary
         .metrics
         .iter()
-        .filter(|one| one.name == "network_samples");
-    let missing = if run.tasks.is_empty() || samples.any(|of_pair| of_pair.value < 1.0) {
+        .filter(|metric| metric.name == "network_samples");
+    let missing = if run.tasks.is_empty() || samples.any(|metric| metric.value < 1.0) {
         "some pairs could not be measured"
     } else {
         "some samples are missing, but each pair was measured"
     };
-    let circumstances = Circumstances {
+    let inputs = ConclusionInputs {
         missing: is_incomplete.then(|| missing.to_owned()),
-        ..Circumstances::default()
+        ..ConclusionInputs::default()
     };
-    let exit = answer::give(&mut summary, &circumstances).into();
+    let exit = conclusion::conclude(&mut summary, &inputs).into();
     Conclusion {
         summary,
         text: text.into_text(),
@@ -89,12 +91,12 @@ pub fn conclude(facts: &RunFacts, run: &net::NetworkRun, limits: &Limits) -> Con
     }
 }
 
-fn kept(passed: bool) -> &'static str {
+fn status_label(passed: bool) -> &'static str {
     if passed { "PASS" } else { "FAIL" }
 }
 
 /// Names the tolerance, with the pair and the parameters for which it was evaluated.
-fn title(check: &net::Check) -> String {
+fn title(check: &net::ToleranceCheck) -> String {
     let mut title = check.tolerance.clone();
     if !check.client.is_empty() {
         title.push_str(&format!(": {} → {}", check.client, check.server));
@@ -105,26 +107,26 @@ fn title(check: &net::Check) -> String {
     title
 }
 
-fn verdict(check: &net::Check) -> String {
+fn describe_outcome(check: &net::ToleranceCheck) -> String {
     match &check.outcome {
-        net::Outcome::NotMeasured { reason } => format!("not measured: {reason}"),
-        net::Outcome::Compared {
+        net::ToleranceOutcome::NotMeasured { reason } => format!("not measured: {reason}"),
+        net::ToleranceOutcome::Compared {
             mean,
             reference,
             unit,
             difference,
             ..
         } => {
-            let change = check.measured().map_or_else(
+            let change = check.measured_ratio().map_or_else(
                 || "no ratio".to_owned(),
                 |ratio| format!("{:+.1} %", (ratio - 1.0) * 100.0),
             );
-            let certain = match difference.ci95 {
+            let confidence = match difference.ci95 {
                 None => "; no confidence interval with a single sample".to_owned(),
-                Some(half) => format!(
+                Some(half_width) => format!(
                     "; {} from the limit{}",
-                    Amount::with_interval(difference.value.abs(), Some(half), unit),
-                    if difference.is_certain() == Some(true) {
+                    Amount::with_interval(difference.value.abs(), Some(half_width), unit),
+                    if difference.is_significant() == Some(true) {
                         ""
                     } else {
                         ": uncertain, take more samples"
@@ -132,20 +134,20 @@ fn verdict(check: &net::Check) -> String {
                 ),
             };
             format!(
-                "{} of {} ({change}, limit {:+.1} %){certain}",
+                "{} of {} ({change}, limit {:+.1} %){confidence}",
                 Amount::new(*mean, unit),
                 Amount::new(*reference, unit),
-                (check.limit - 1.0) * 100.0
+                (check.threshold - 1.0) * 100.0
             )
         }
     }
 }
 
-fn threshold(check: &net::Check) -> report::Threshold {
+fn to_threshold(check: &net::ToleranceCheck) -> report::Threshold {
     report::Threshold {
         expression: title(check),
-        measured: check.measured(),
-        limit: check.limit,
+        measured: check.measured_ratio(),
+        limit: check.threshold,
         unit: "ratio".to_owned(),
         passed: check.passed(),
         reason: String::new(),
@@ -153,23 +155,27 @@ fn threshold(check: &net::Check) -> report::Threshold {
 }
 
 /// Returns a finding if a tolerance was not measured or its result is not statistically significant.
-fn finding(check: &net::Check) -> Option<report::Finding> {
+fn to_finding(check: &net::ToleranceCheck) -> Option<report::Finding> {
     let (severity, code) = match &check.outcome {
-        net::Outcome::NotMeasured { .. } => (Severity::Error, "network/tolerance-not-measured"),
-        net::Outcome::Compared { difference, .. } if difference.is_certain() == Some(false) => {
+        net::ToleranceOutcome::NotMeasured { .. } => {
+            (Severity::Error, "network/tolerance-not-measured")
+        }
+        net::ToleranceOutcome::Compared { difference, .. }
+            if difference.is_significant() == Some(false) =>
+        {
             (Severity::Warning, "network/tolerance-uncertain")
         }
-        net::Outcome::Compared { .. } => return None,
+        net::ToleranceOutcome::Compared { .. } => return None,
     };
     Some(report::Finding::with_severity(
         severity,
         code,
-        format!("{}: {}", title(check), verdict(check)),
+        format!("{}: {}", title(check), describe_outcome(check)),
     ))
 }
 
 /// The time from the start of the run to the end of its last task.
-fn length(facts: &RunFacts, run: &net::NetworkRun) -> Option<Duration> {
+fn run_duration(facts: &RunMetadata, run: &net::NetworkRun) -> Option<Duration> {
     let last = run.tasks.iter().filter_map(|task| task.ended_unix_ms).max();
     match last {
         Some(ms) => (std::time::UNIX_EPOCH + Duration::from_millis(ms))
@@ -181,17 +187,17 @@ fn length(facts: &RunFacts, run: &net::NetworkRun) -> Option<Duration> {
 
 /// Converts a run to results. Sample means become `network_…` metrics with the labels of their pair. Failures become
 /// findings and `network_error` metrics.
-fn results(facts: &RunFacts, run: &net::NetworkRun) -> Results {
-    let mut results = Results {
+fn collect_results(facts: &RunMetadata, run: &net::NetworkRun) -> ExtraResults {
+    let mut results = ExtraResults {
         ended: Some(match run.end {
-            net::RunEnd::Complete => Ended::Completed,
-            net::RunEnd::Deadline | net::RunEnd::Stopped => Ended::Interrupted,
+            net::RunEnd::Complete => EndReason::Completed,
+            net::RunEnd::Deadline | net::RunEnd::Stopped => EndReason::Interrupted,
         }),
-        length: length(facts, run),
-        metrics: means(run),
-        ..Results::default()
+        length: run_duration(facts, run),
+        metrics: mean_metrics(run),
+        ..ExtraResults::default()
     };
-    samples(run, &mut results);
+    add_sample_counts(run, &mut results);
     for worker in &run.lost {
         results.findings.push(report::Finding::error(
             "network/worker-lost",
@@ -201,11 +207,17 @@ fn results(facts: &RunFacts, run: &net::NetworkRun) -> Results {
     results
 }
 
-fn means(run: &net::NetworkRun) -> Vec<report::Metric> {
+fn mean_metrics(run: &net::NetworkRun) -> Vec<report::Metric> {
     let mut metrics = Vec::new();
-    for of in run.summaries() {
-        let mut labels = pair(run, &of.client, &of.server, &of.path, &of.variant);
-        for (key, value) in &of.labels {
+    for summary in run.summaries() {
+        let mut labels = pair_labels(
+            run,
+            &summary.client,
+            &summary.server,
+            &summary.path,
+            &summary.variant,
+        );
+        for (key, value) in &summary.labels {
             let key = if labels.contains_key(key) {
                 format!("tool_{key}")
             } else {
@@ -213,10 +225,15 @@ fn means(run: &net::NetworkRun) -> Vec<report::Metric> {
             };
             labels.insert(key, value.clone());
         }
-        let name = format!("network_{}", of.metric);
-        metrics.push(metric(&name, of.estimate.mean, &of.unit, &labels));
-        if let Some(half) = of.estimate.ci95 {
-            metrics.push(metric(&format!("{name}_ci95"), half, &of.unit, &labels));
+        let name = format!("network_{}", summary.metric);
+        metrics.push(metric(&name, summary.estimate.mean, &summary.unit, &labels));
+        if let Some(half_width) = summary.estimate.ci95 {
+            metrics.push(metric(
+                &format!("{name}_ci95"),
+                half_width,
+                &summary.unit,
+                &labels,
+            ));
         }
     }
     metrics
@@ -230,26 +247,26 @@ fn metric(name: &str, value: f64, unit: &str, labels: &report::Labels) -> report
 }
 
 /// Adds the sample count and the first error of each pair.
-fn samples(run: &net::NetworkRun, results: &mut Results) {
-    let mut pairs: BTreeMap<_, Pair<'_>> = BTreeMap::new();
+fn add_sample_counts(run: &net::NetworkRun, results: &mut ExtraResults) {
+    let mut pairs: BTreeMap<_, PairStats<'_>> = BTreeMap::new();
     for task in &run.tasks {
         let key = &task.key;
         let key = (&key.client, &key.server, &key.path, &key.variant);
-        let known = pairs.entry(key).or_default();
-        known.tasks += 1;
+        let stats = pairs.entry(key).or_default();
+        stats.tasks += 1;
         if task.state == net::TaskState::Done && task.error.is_none() {
-            known.succeeded += 1;
+            stats.succeeded += 1;
         }
-        known.error = known.error.or(task.error.as_ref());
+        stats.error = stats.error.or(task.error.as_ref());
     }
-    for ((client, server, path, variant), of) in pairs {
-        let mut labels = pair(run, client, server, path, variant);
-        let is_success = f64::from(u8::from(of.succeeded == of.tasks));
+    for ((client, server, path, variant), stats) in pairs {
+        let mut labels = pair_labels(run, client, server, path, variant);
+        let is_success = f64::from(u8::from(stats.succeeded == stats.tasks));
         results.metrics.extend([
-            metric("network_samples", of.succeeded.into(), "count", &labels),
+            metric("network_samples", stats.succeeded.into(), "count", &labels),
             metric("network_success", is_success, "", &labels),
         ]);
-        let Some(error) = of.error else { continue };
+        let Some(error) = stats.error else { continue };
         labels.insert("class".to_owned(), error.class.clone());
         results
             .metrics
@@ -258,7 +275,7 @@ fn samples(run: &net::NetworkRun, results: &mut Results) {
             &format!("network/{}", error.class),
             format!(
                 "{client} → {server}{}: {}: {}",
-                by(path, variant),
+                format_path_and_variant(path, variant),
                 error.class,
                 error.message
             ),
@@ -268,14 +285,14 @@ fn samples(run: &net::NetworkRun, results: &mut Results) {
 
 /// Counts the tasks of one pair, for one path and one set of parameters.
 #[derive(Default)]
-struct Pair<'a> {
+struct PairStats<'a> {
     tasks: u32,
     succeeded: u32,
     error: Option<&'a net::ToolError>,
 }
 
 /// Formats a path and its parameters for messages. Either may be empty.
-pub(super) fn by(path: &str, variant: &str) -> String {
+pub(super) fn format_path_and_variant(path: &str, variant: &str) -> String {
     let mut text = String::new();
     if !path.is_empty() {
         text.push_str(&format!(" by {path}"));
@@ -288,19 +305,19 @@ pub(super) fn by(path: &str, variant: &str) -> String {
 
 /// Returns the labels that the metrics of network-tools use, without the addresses. The path is called `traffic_path`,
 /// because some tools have their own `path` label.
-fn pair(
+fn pair_labels(
     run: &net::NetworkRun,
     client: &str,
     server: &str,
     path: &str,
     variant: &str,
 ) -> report::Labels {
-    let of = |name: &str| {
+    let host_and_zone = |name: &str| {
         run.worker(name)
             .map_or(("", ""), |worker| (&*worker.hostname, &*worker.zone))
     };
-    let (client_host, client_zone) = of(client);
-    let (server_host, server_zone) = of(server);
+    let (client_host, client_zone) = host_and_zone(client);
+    let (server_host, server_zone) = host_and_zone(server);
     let placement = run.placement(client, server);
     // An unknown placement has no label, rather than `false`.
     let same_node = placement.map_or("", |placement| match placement {

@@ -5,7 +5,7 @@ use std::{path::Path, sync::Arc, time::Duration};
 use anyhow::{Context as _, anyhow, bail, ensure};
 use kperf_network::{
     AllowList, Plan, Selection, Tolerance, ToolError, matrix,
-    orchestrator::{OrchestratorOptions, Variant, never},
+    orchestrator::{OrchestratorOptions, Variant, never_abort},
     variant_name,
 };
 use kperf_runtime::{Plugin, World};
@@ -22,7 +22,7 @@ use kperf_results::threshold::ThresholdSpec;
 use crate::{
     input::profile,
     plugins::Plugins,
-    process::exit::{Exit, Failed, OrExit as _, bail_usage},
+    process::exit::{Exit, ExitError, OrExit as _, bail_usage},
 };
 
 /// The configuration of a network benchmark. The file format is YAML or JSON:
@@ -48,10 +48,10 @@ pub struct Measurement {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub vary: Vec<Axis>,
     /// The number of samples for each pair, path and parameter combination.
-    #[serde(default = "one")]
+    #[serde(default = "default_samples")]
     pub samples: u32,
     /// The minimum timeout of one task. The tool may request a longer timeout.
-    #[serde(default = "ten")]
+    #[serde(default = "default_task_limit_seconds")]
     pub task_limit_seconds: u64,
     /// The pairs and paths to measure.
     #[serde(default)]
@@ -75,11 +75,11 @@ pub struct Axis {
     pub values: Vec<Value>,
 }
 
-fn one() -> u32 {
+fn default_samples() -> u32 {
     1
 }
 
-fn ten() -> u64 {
+fn default_task_limit_seconds() -> u64 {
     10
 }
 
@@ -92,14 +92,14 @@ pub struct MeasurementError {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Limits {
+pub struct PassCriteria {
     /// Thresholds on the report's metrics.
     pub thresholds: Vec<ThresholdSpec>,
     /// Tolerances between paths.
     pub tolerances: Vec<Tolerance>,
 }
 
-impl Limits {
+impl PassCriteria {
     pub fn new(thresholds: &[String], tolerances: Vec<Tolerance>) -> anyhow::Result<Self> {
         let thresholds = thresholds
             .iter()
@@ -113,7 +113,7 @@ impl Limits {
 }
 
 /// A measurement whose tool is loaded and whose settings are validated.
-pub struct Prepared {
+pub struct PreparedMeasurement {
     pub plugin: Arc<Plugin>,
     /// The tool's name in results, such as `iperf3-tcp`.
     pub benchmark: String,
@@ -129,7 +129,7 @@ pub struct Prepared {
     pub task_limit: Duration,
     /// The pairs and paths to measure.
     pub selection: Selection,
-    pub limits: Limits,
+    pub criteria: PassCriteria,
     /// Programs that workers may run.
     pub allow: AllowList,
 }
@@ -156,15 +156,15 @@ impl Measurement {
     }
 
     /// Serialises the measurement as JSON, which [`Measurement::parse`] accepts.
-    pub fn to_text(&self) -> String {
+    pub fn to_json(&self) -> String {
         // Serialising strings, numbers and lists cannot fail.
         serde_json::to_string_pretty(self).unwrap_or_default()
     }
 
     /// Loads the tool, and validates everything that does not need workers.
-    pub fn prepare(&self, plugins: &mut Plugins) -> Result<Prepared, Failed> {
+    pub fn prepare(&self, plugins: &mut Plugins) -> Result<PreparedMeasurement, ExitError> {
         let plugin = load_tool(plugins, &self.benchmark)?;
-        let refused = |error: ToolError| {
+        let with_flag = |error: ToolError| {
             let flag = flag("--benchmark", &self.benchmark);
             anyhow!("{flag}: {}", error.message)
         };
@@ -173,23 +173,23 @@ impl Measurement {
             .iter()
             .map(|variant| variant.tool.plan("127.0.0.1"))
             .collect::<Result<Vec<_>, _>>()
-            .map_err(refused)
+            .map_err(with_flag)
             .or_exit(Exit::Usage)?;
-        let allow = AllowList::with(self.allow.clone())
+        let allow = AllowList::with_extra_programs(self.allow.clone())
             .map_err(|error| anyhow!("--allow: {}", error.message))
             .or_exit(Exit::Usage)?;
         for plan in &plans {
             allow
                 .check_client(&plan.client, "127.0.0.1")
                 .and_then(|()| allow.check_server(&plan.server))
-                .map_err(refused)
+                .map_err(with_flag)
                 .or_exit(Exit::Usage)?;
         }
         self.check_tolerances().or_exit(Exit::Usage)?;
         if self.samples == 0 {
             bail_usage!("cannot measure 0 samples; samples must be at least 1");
         }
-        Ok(Prepared {
+        Ok(PreparedMeasurement {
             benchmark: result_name(&plugin),
             main_metric: plans
                 .first()
@@ -201,7 +201,8 @@ impl Measurement {
             samples: self.samples,
             task_limit: Duration::from_secs(self.task_limit_seconds),
             selection: self.pairs.clone(),
-            limits: Limits::new(&self.thresholds, self.tolerances.clone()).or_exit(Exit::Usage)?,
+            criteria: PassCriteria::new(&self.thresholds, self.tolerances.clone())
+                .or_exit(Exit::Usage)?,
             allow,
         })
     }
@@ -210,10 +211,10 @@ impl Measurement {
     fn check_tolerances(&self) -> anyhow::Result<()> {
         let paths = &self.pairs.paths;
         for tolerance in &self.tolerances {
-            let left_out = [&tolerance.path, &tolerance.reference]
+            let unmeasured = [&tolerance.path, &tolerance.reference]
                 .into_iter()
                 .find(|path| !paths.is_empty() && !paths.contains(path));
-            if let Some(path) = left_out {
+            if let Some(path) = unmeasured {
                 bail!(
                     "{}: `{path}` is not among the paths to measure ({}); add it to --path",
                     flag("--tolerance", tolerance),
@@ -229,7 +230,7 @@ impl Measurement {
         let mut axes: Vec<(String, Vec<Value>)> = Vec::new();
         for Axis { parameter, values } in &self.vary {
             let flag = flag("--vary", parameter);
-            let is_varied = axes.iter().any(|(known, _)| known == parameter);
+            let is_varied = axes.iter().any(|(name, _)| name == parameter);
             ensure!(!is_varied, "{flag}: the parameter is varied twice");
             let is_set = self.parameters.contains_key(parameter);
             ensure!(
@@ -237,11 +238,11 @@ impl Measurement {
                 "{flag}: the parameter is also set to a fixed value"
             );
             ensure!(!values.is_empty(), "{flag}: the parameter has no values");
-            if let Some(twice) = (1..values.len())
+            if let Some(duplicate) = (1..values.len())
                 .filter_map(|end| values.get(..=end)?.split_last())
                 .find_map(|(last, before)| before.contains(last).then_some(last))
             {
-                bail!("{flag}: duplicate value {twice}");
+                bail!("{flag}: duplicate value {duplicate}");
             }
             axes.push((parameter.clone(), values.clone()));
         }
@@ -268,7 +269,7 @@ impl Measurement {
     }
 }
 
-impl Prepared {
+impl PreparedMeasurement {
     /// Returns the options for a local orchestrator with its state in `directory`. Callers adjust them to run
     /// elsewhere.
     pub fn options(&self, workers: usize, directory: &Path) -> OrchestratorOptions {
@@ -280,23 +281,23 @@ impl Prepared {
             selection: self.selection.clone(),
             workers,
             samples: self.samples,
-            timeout: Duration::from_secs(30),
-            replacement: Duration::from_secs(10),
-            task_limit: self.task_limit,
-            server_limit: Duration::from_secs(10),
+            registration_timeout: Duration::from_secs(30),
+            reconnect_timeout: Duration::from_secs(10),
+            task_timeout: self.task_limit,
+            server_ready_timeout: Duration::from_secs(10),
             deadline: Duration::from_secs(30 * 60),
             directory: directory.to_owned(),
             progress: Arc::new(|_| ()),
-            abort: never(),
+            abort: never_abort(),
         }
     }
 }
 
 /// Merges objects recursively, and replaces all other values.
-fn merge(base: &mut Map<String, Value>, over: &Map<String, Value>) {
-    for (key, value) in over {
+fn merge(base: &mut Map<String, Value>, overrides: &Map<String, Value>) {
+    for (key, value) in overrides {
         match (base.get_mut(key), value) {
-            (Some(Value::Object(base)), Value::Object(over)) => merge(base, over),
+            (Some(Value::Object(base)), Value::Object(overrides)) => merge(base, overrides),
             _ => {
                 base.insert(key.clone(), value.clone());
             }
@@ -305,7 +306,7 @@ fn merge(base: &mut Map<String, Value>, over: &Map<String, Value>) {
 }
 
 /// Loads a tool plugin by name or file path.
-pub fn load_tool(plugins: &mut Plugins, name: &str) -> Result<Arc<Plugin>, Failed> {
+pub fn load_tool(plugins: &mut Plugins, name: &str) -> Result<Arc<Plugin>, ExitError> {
     let flag = flag("--benchmark", name);
     let plugin = plugins
         .load_argument(name)
@@ -314,7 +315,7 @@ pub fn load_tool(plugins: &mut Plugins, name: &str) -> Result<Arc<Plugin>, Faile
     if plugin.world() != World::Tool {
         bail_usage!(
             "{flag}: the plugin is {}, not a tool; `plugin list` shows the tools",
-            plugin.world().in_words()
+            plugin.world().with_article()
         );
     }
     Ok(plugin)

@@ -6,14 +6,14 @@ use kperf_network::orchestrator::Progress;
 pub fn progress_line(progress: Progress<'_>) -> Option<String> {
     Some(match progress {
         Progress::Registered { workers, expected } => format!("{workers} of {expected} workers"),
-        Progress::Begins { task, done, total } => format!("[{}/{total}] {task}", done + 1),
-        Progress::Ended { task, .. } => match &task.error {
+        Progress::TaskStarted { task, done, total } => format!("[{}/{total}] {task}", done + 1),
+        Progress::TaskEnded { task, .. } => match &task.error {
             None => return None,
             Some(error) => format!(
                 "{}: {}: {}: {}",
                 task.key, task.state, error.class, error.message
             ),
         },
-        Progress::Lost { worker } => format!("worker {worker} was lost"),
+        Progress::WorkerLost { worker } => format!("worker {worker} was lost"),
     })
 }

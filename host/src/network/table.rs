@@ -4,21 +4,21 @@
 use std::collections::HashMap;
 
 use kperf_network as net;
-use kperf_text::{Amount, Page};
+use kperf_text::{Amount, TextBuilder};
 
-use super::conclusion::by;
+use super::conclusion::format_path_and_variant;
 
 /// In characters. A wider matrix is shown as a list of pairs.
-const WIDEST: usize = 160;
+const MAX_WIDTH: usize = 160;
 
 /// Client, server, path and variant.
 type Key<'a> = (&'a str, &'a str, &'a str, &'a str);
 
 /// Renders the main metric as one client/server matrix per path and variant, followed by the workers' nodes if there
 /// are several.
-pub fn table(run: &net::NetworkRun) -> Page {
+pub fn render_tables(run: &net::NetworkRun) -> TextBuilder {
     let summaries = run.summaries();
-    let cells = Cells::of(run, &summaries);
+    let cells = Cells::new(run, &summaries);
     let mut groups: Vec<(&str, &str)> = Vec::new();
     for task in &run.tasks {
         let group = (task.key.path.as_str(), task.key.variant.as_str());
@@ -26,9 +26,9 @@ pub fn table(run: &net::NetworkRun) -> Page {
             groups.push(group);
         }
     }
-    let mut out = Page::default();
+    let mut out = TextBuilder::default();
     for (path, variant) in groups {
-        let samples = match cells.most_samples(path, variant) {
+        let samples = match cells.max_samples(path, variant) {
             0 | 1 => String::new(),
             samples => format!(": mean of {samples} samples ±95 % confidence interval"),
         };
@@ -37,12 +37,12 @@ pub fn table(run: &net::NetworkRun) -> Page {
             "network: {} {}{}{samples}",
             run.benchmark,
             run.main_metric,
-            by(path, variant)
+            format_path_and_variant(path, variant)
         );
-        group(&mut out, run, &cells, path, variant);
+        write_matrix(&mut out, run, &cells, path, variant);
         writeln!(out);
     }
-    places(&mut out, run);
+    write_worker_nodes(&mut out, run);
     out
 }
 
@@ -57,7 +57,7 @@ struct Cell<'a> {
 }
 
 impl<'a> Cells<'a> {
-    fn of(run: &'a net::NetworkRun, summaries: &'a [net::Summary]) -> Self {
+    fn new(run: &'a net::NetworkRun, summaries: &'a [net::Summary]) -> Self {
         let mut cells: HashMap<Key<'a>, Cell<'a>> = HashMap::new();
         for task in &run.tasks {
             let key = &task.key;
@@ -67,21 +67,31 @@ impl<'a> Cells<'a> {
             cell.failed += usize::from(task.error.is_some());
             cell.error = cell.error.or(task.error.as_ref());
         }
-        for of in summaries.iter().filter(|of| of.metric == run.main_metric) {
-            let key: Key<'a> = (&of.client, &of.server, &of.path, &of.variant);
+        for summary in summaries
+            .iter()
+            .filter(|summary| summary.metric == run.main_metric)
+        {
+            let key: Key<'a> = (
+                &summary.client,
+                &summary.server,
+                &summary.path,
+                &summary.variant,
+            );
             if let Some(cell) = cells.get_mut(&key) {
-                cell.main = cell.main.or(Some(of));
+                cell.main = cell.main.or(Some(summary));
             }
         }
         Self(cells)
     }
 
-    fn most_samples(&self, path: &str, variant: &str) -> u64 {
-        let of_group = self
+    fn max_samples(&self, path: &str, variant: &str) -> u64 {
+        let group_cells = self
             .0
             .iter()
-            .filter(|((_, _, of_path, of_variant), _)| (*of_path, *of_variant) == (path, variant));
-        of_group
+            .filter(|((_, _, cell_path, cell_variant), _)| {
+                (*cell_path, *cell_variant) == (path, variant)
+            });
+        group_cells
             .filter_map(|(_, cell)| cell.main)
             .map(|main| main.estimate.samples)
             .max()
@@ -95,8 +105,8 @@ impl<'a> Cells<'a> {
         let Some(main) = cell.main else {
             return cell.error.map_or("?", |error| &error.class).to_owned();
         };
-        let of = &main.estimate;
-        let mut text = Amount::with_interval(of.mean, of.ci95, &main.unit).to_string();
+        let estimate = &main.estimate;
+        let mut text = Amount::with_interval(estimate.mean, estimate.ci95, &main.unit).to_string();
         if cell.failed > 0 {
             text.push_str(&format!(" ({} failed)", cell.failed));
         }
@@ -104,18 +114,24 @@ impl<'a> Cells<'a> {
     }
 }
 
-fn group(out: &mut Page, run: &net::NetworkRun, cells: &Cells<'_>, path: &str, variant: &str) {
-    let has = |end: fn(&net::TaskKey) -> &String| -> Vec<&str> {
+fn write_matrix(
+    out: &mut TextBuilder,
+    run: &net::NetworkRun,
+    cells: &Cells<'_>,
+    path: &str,
+    variant: &str,
+) {
+    let workers_as = |role: fn(&net::TaskKey) -> &String| -> Vec<&str> {
         let names = run.workers.iter().map(|worker| &*worker.name);
-        let of_group = |name: &&str| {
+        let is_in_group = |name: &&str| {
             run.tasks.iter().any(|task| {
                 let key = &task.key;
-                end(key) == name && key.path == path && key.variant == variant
+                role(key) == name && key.path == path && key.variant == variant
             })
         };
-        names.filter(of_group).collect()
+        names.filter(is_in_group).collect()
     };
-    let (clients, servers) = (has(|key| &key.client), has(|key| &key.server));
+    let (clients, servers) = (workers_as(|key| &key.client), workers_as(|key| &key.server));
     let rows: Vec<(String, Vec<String>)> = clients
         .iter()
         .map(|client| {
@@ -125,16 +141,16 @@ fn group(out: &mut Page, run: &net::NetworkRun, cells: &Cells<'_>, path: &str, v
         })
         .collect();
     let corner = "client \\ server";
-    let first = width(rows.iter().map(|(name, _)| &**name).chain([corner]));
+    let name_width = max_width(rows.iter().map(|(name, _)| &**name).chain([corner]));
     let columns: Vec<usize> = servers
         .iter()
         .enumerate()
         .map(|(index, server)| {
-            let of_column = rows.iter().filter_map(|(_, row)| row.get(index));
-            width(of_column.map(String::as_str).chain([*server]))
+            let column_cells = rows.iter().filter_map(|(_, row)| row.get(index));
+            max_width(column_cells.map(String::as_str).chain([*server]))
         })
         .collect();
-    if first + columns.iter().map(|column| column + 2).sum::<usize>() > WIDEST {
+    if name_width + columns.iter().map(|column| column + 2).sum::<usize>() > MAX_WIDTH {
         for (client, row) in &rows {
             for (server, text) in servers.iter().zip(row).filter(|(_, text)| *text != "-") {
                 writeln!(out, "{client} → {server}  {text}");
@@ -146,7 +162,7 @@ fn group(out: &mut Page, run: &net::NetworkRun, cells: &Cells<'_>, path: &str, v
         let cells = row
             .zip(&columns)
             .map(|(text, column)| format!("  {text:>column$}"));
-        writeln!(out, "{name:<first$}{}", cells.collect::<String>());
+        writeln!(out, "{name:<name_width$}{}", cells.collect::<String>());
     };
     line(corner, &mut servers.iter().copied());
     for (client, row) in &rows {
@@ -154,19 +170,19 @@ fn group(out: &mut Page, run: &net::NetworkRun, cells: &Cells<'_>, path: &str, v
     }
 }
 
-fn width<'a>(texts: impl Iterator<Item = &'a str>) -> usize {
+fn max_width<'a>(texts: impl Iterator<Item = &'a str>) -> usize {
     texts.map(|text| text.chars().count()).max().unwrap_or(0)
 }
 
 /// Writes the node and zone of each worker, if there are several nodes.
-fn places(out: &mut Page, run: &net::NetworkRun) {
+fn write_worker_nodes(out: &mut TextBuilder, run: &net::NetworkRun) {
     let mut nodes: Vec<_> = run.workers.iter().map(|worker| &worker.hostname).collect();
     nodes.sort();
     nodes.dedup();
     if nodes.len() < 2 {
         return;
     }
-    let first = width(run.workers.iter().map(|worker| &*worker.name));
+    let name_width = max_width(run.workers.iter().map(|worker| &*worker.name));
     for worker in &run.workers {
         let zone = match &*worker.zone {
             "" => String::new(),
@@ -174,7 +190,7 @@ fn places(out: &mut Page, run: &net::NetworkRun) {
         };
         writeln!(
             out,
-            "  {:<first$}  on {}{zone}",
+            "  {:<name_width$}  on {}{zone}",
             worker.name, worker.hostname
         );
     }

@@ -8,16 +8,17 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 use anyhow::{Context as _, anyhow};
 use kperf_load::result::Interval;
 use kperf_report as report;
-use kperf_results::{intervals::Intervals, measured};
+use kperf_results::{intervals::Intervals, report_builder};
 use kperf_runtime::{BeginContext, Exporter, Plugin, Reports};
 use tokio::sync::mpsc;
 
 use crate::{
     output::sink::{Destination, ExporterSink},
     process::{
-        exit::{Exit, Failed, OrExit as _},
-        new_file, shutdown,
-        waiter::Waiter,
+        atomic_file,
+        blocking_runtime::BlockingRuntime,
+        exit::{Exit, ExitError, OrExit as _},
+        shutdown,
     },
     terminal,
 };
@@ -38,22 +39,22 @@ pub struct ExportTarget {
     pub plugin: Arc<Plugin>,
     pub config: serde_json::Value,
     pub destination: Destination,
-    pub is_bundled: bool,
+    pub is_builtin: bool,
 }
 
 impl ExportTarget {
     /// Returns whether the exporter can run twice without side effects, with the second result replacing the first.
-    fn takes_checkpoints(&self) -> bool {
+    fn supports_checkpoints(&self) -> bool {
         let Destination::File(path) = &self.destination else {
             return false;
         };
         // Replacing the file behind a link such as `/dev/stdout` would leave the descriptor with a deleted file.
-        self.is_bundled && path.symlink_metadata().map_or(true, |file| file.is_file())
+        self.is_builtin && path.symlink_metadata().map_or(true, |file| file.is_file())
     }
 
-    pub fn check(&self) -> Result<(), Failed> {
+    pub fn check(&self) -> Result<(), ExitError> {
         self.destination.check().map_err(|failure| {
-            Exit::Usage.because(anyhow!(
+            Exit::Usage.with_error(anyhow!(
                 "{}: {}; choose another destination",
                 kperf_text::flag("--output", &self.name),
                 failure.message
@@ -65,11 +66,11 @@ impl ExportTarget {
 /// The result of writing all outputs.
 #[derive(Default)]
 #[must_use]
-pub struct Delivered {
+pub struct ExportResult {
     /// The name and the error of each output that was not written completely.
     failures: Vec<(String, String)>,
     /// A message that names the fallback file of an undelivered report, and the command that exports it again.
-    kept: Option<String>,
+    fallback_message: Option<String>,
 }
 
 enum Message {
@@ -80,66 +81,66 @@ enum Message {
     Finish(Box<report::Report>, Vec<report::Report>),
 }
 
-pub struct Exports {
+pub struct Exporters {
     messages: mpsc::UnboundedSender<Message>,
-    thread: Option<std::thread::JoinHandle<Delivered>>,
-    are_on_stdout: bool,
-    takes_checkpoints: bool,
+    thread: Option<std::thread::JoinHandle<ExportResult>>,
+    uses_stdout: bool,
+    supports_checkpoints: bool,
 }
 
-impl Exports {
+impl Exporters {
     /// Opens every exporter, so that an invalid configuration or an unwritable destination is reported before anything
     /// is measured.
-    pub fn begin(outputs: Vec<ExportTarget>, run_id: &str) -> Result<Self, Failed> {
-        Self::begin_with_labels(outputs, run_id, &[])
+    pub fn start(outputs: Vec<ExportTarget>, run_id: &str) -> Result<Self, ExitError> {
+        Self::start_with_labels(outputs, run_id, &[])
     }
 
     /// Also passes the labels of the run to the exporters, as the facts `label/NAME`.
-    pub fn begin_with_labels(
+    pub fn start_with_labels(
         outputs: Vec<ExportTarget>,
         run_id: &str,
         labels: &[(String, String)],
-    ) -> Result<Self, Failed> {
+    ) -> Result<Self, ExitError> {
         outputs.iter().try_for_each(ExportTarget::check)?;
         let (messages, inbox) = mpsc::unbounded_channel();
-        let mut exports = Self {
+        let mut exporters = Self {
             messages,
             thread: None,
-            are_on_stdout: outputs.iter().any(|output| output.destination.is_stdout()),
-            takes_checkpoints: outputs.iter().any(ExportTarget::takes_checkpoints),
+            uses_stdout: outputs.iter().any(|output| output.destination.is_stdout()),
+            supports_checkpoints: outputs.iter().any(ExportTarget::supports_checkpoints),
         };
         if outputs.is_empty() {
-            return Ok(exports);
+            return Ok(exporters);
         }
-        let (begun, wait_begun) = std::sync::mpsc::channel();
+        let (started_sender, started_receiver) = std::sync::mpsc::channel();
         let (run_id, labels) = (run_id.to_owned(), labels.to_vec());
         let thread = std::thread::Builder::new()
             .name("exporters".to_owned())
-            .spawn(move || work(outputs, &run_id, &labels, &begun, inbox))
+            .spawn(move || run_exporter_thread(outputs, &run_id, &labels, &started_sender, inbox))
             .context("cannot start the exporter thread")
             .or_exit(Exit::Failure)?;
-        exports.thread = Some(thread);
-        wait_begun
+        exporters.thread = Some(thread);
+        started_receiver
             .recv()
             .context("the exporter thread exited during startup")
             .or_exit(Exit::Failure)?
             .or_exit(Exit::Plugin)?;
-        Ok(exports)
+        Ok(exporters)
     }
 
     /// Returns whether an exporter writes to standard output. Human-readable text then goes to standard error.
-    pub fn are_on_stdout(&self) -> bool {
-        self.are_on_stdout
+    pub fn uses_stdout(&self) -> bool {
+        self.uses_stdout
     }
 
     /// Returns a handle that passes the engine's intervals to the exporters.
-    pub fn feed(&self) -> Feed {
-        Feed(self.thread.is_some().then(|| self.messages.clone()))
+    pub fn interval_sender(&self) -> IntervalSender {
+        IntervalSender(self.thread.is_some().then(|| self.messages.clone()))
     }
 
     /// Writes a provisional report to the regular files of built-in exporters.
     pub fn checkpoint(&self, report: impl FnOnce() -> report::Report) {
-        if self.takes_checkpoints {
+        if self.supports_checkpoints {
             let (done, written) = std::sync::mpsc::channel();
             let message = Message::Checkpoint(Box::new(report()), done);
             self.messages.send(message).ok();
@@ -148,7 +149,7 @@ impl Exports {
     }
 
     /// Passes the report to every exporter and waits for them to finish.
-    pub fn finish(self, report: report::Report) -> Delivered {
+    pub fn finish(self, report: report::Report) -> ExportResult {
         self.finish_comparison(report, Vec::new())
     }
 
@@ -157,65 +158,65 @@ impl Exports {
         mut self,
         report: report::Report,
         runs: Vec<report::Report>,
-    ) -> Delivered {
+    ) -> ExportResult {
         let Some(thread) = self.thread.take() else {
-            return Delivered::default();
+            return ExportResult::default();
         };
         self.messages
             .send(Message::Finish(Box::new(report), runs))
             .ok();
-        let panicked = |_| Delivered::none("the exporter thread panicked".to_owned());
+        let panicked = |_| ExportResult::all_failed("the exporter thread panicked".to_owned());
         thread.join().unwrap_or_else(panicked)
     }
 }
 
 /// The body of the exporter thread. Reports through `started` whether all exporters could be opened.
-fn work(
+fn run_exporter_thread(
     outputs: Vec<ExportTarget>,
     run_id: &str,
     labels: &[(String, String)],
-    begun: &std::sync::mpsc::Sender<anyhow::Result<()>>,
+    started: &std::sync::mpsc::Sender<anyhow::Result<()>>,
     inbox: mpsc::UnboundedReceiver<Message>,
-) -> Delivered {
+) -> ExportResult {
     let mut checkpointed = outputs.clone();
-    checkpointed.retain(ExportTarget::takes_checkpoints);
-    let opened = Waiter::new().and_then(|waiter| {
-        let open = waiter.wait(async {
-            let mut open = Vec::with_capacity(outputs.len());
+    checkpointed.retain(ExportTarget::supports_checkpoints);
+    let opened = BlockingRuntime::new().and_then(|runtime| {
+        let exporters = runtime.block_on(async {
+            let mut exporters = Vec::with_capacity(outputs.len());
             for output in outputs {
-                open.push(Open::begin(output, run_id, labels).await?);
+                exporters.push(OpenExporter::open(output, run_id, labels).await?);
             }
-            anyhow::Ok(open)
+            anyhow::Ok(exporters)
         })?;
-        Ok((waiter, open))
+        Ok((runtime, exporters))
     });
     match opened {
-        Ok((waiter, open)) => {
-            begun.send(Ok(())).ok();
-            waiter.wait(serve(open, &checkpointed, inbox))
+        Ok((runtime, exporters)) => {
+            started.send(Ok(())).ok();
+            runtime.block_on(serve(exporters, &checkpointed, inbox))
         }
         Err(error) => {
-            begun.send(Err(error)).ok();
-            Delivered::default()
+            started.send(Err(error)).ok();
+            ExportResult::default()
         }
     }
 }
 
-impl Delivered {
-    fn none(why: String) -> Self {
+impl ExportResult {
+    fn all_failed(reason: String) -> Self {
         Self {
-            failures: vec![("all".to_owned(), why)],
-            kept: None,
+            failures: vec![("all".to_owned(), reason)],
+            fallback_message: None,
         }
     }
     /// Prints the failed outputs and the location of the fallback report. Returns true if no output failed.
     #[must_use]
-    pub fn say_failures(&self) -> bool {
-        for (name, why) in &self.failures {
-            terminal::say(format_args!("output {name}: {why}"));
+    pub fn print_failures(&self) -> bool {
+        for (name, reason) in &self.failures {
+            terminal::print_message(format_args!("output {name}: {reason}"));
         }
-        if let Some(kept) = &self.kept {
-            terminal::say(kept);
+        if let Some(message) = &self.fallback_message {
+            terminal::print_message(message);
         }
         self.failures.is_empty()
     }
@@ -223,20 +224,20 @@ impl Delivered {
 
 /// Sends intervals to the exporters, if there are any. Never blocks.
 #[derive(Clone)]
-pub struct Feed(Option<mpsc::UnboundedSender<Message>>);
+pub struct IntervalSender(Option<mpsc::UnboundedSender<Message>>);
 
-impl Feed {
-    pub fn interval(&self, measured: &Interval) {
+impl IntervalSender {
+    pub fn send(&self, measured: &Interval) {
         if let Some(messages) = &self.0 {
             // Convert first: a queued interval in the engine's format would take a hundred times as much memory.
-            let interval = Box::new(measured::interval(measured));
+            let interval = Box::new(report_builder::interval(measured));
             // A closed channel means that the thread has exited; `finish` reports that.
             messages.send(Message::Interval(interval)).ok();
         }
     }
 }
 
-struct Open {
+struct OpenExporter {
     name: String,
     exporter: Exporter,
     sinks: Arc<ExporterSink>,
@@ -247,8 +248,8 @@ struct Open {
     failure: Option<String>,
 }
 
-impl Open {
-    async fn begin(
+impl OpenExporter {
+    async fn open(
         output: ExportTarget,
         run_id: &str,
         labels: &[(String, String)],
@@ -264,10 +265,10 @@ impl Open {
         };
         let is_remote = matches!(output.destination, Destination::Http(_));
         let mut sinks = ExporterSink::new(output.destination);
-        if !output.is_bundled {
-            sinks = sinks.of_stranger(run_id);
+        if !output.is_builtin {
+            sinks = sinks.untrusted(run_id);
         }
-        if let Err(failure) = sinks.reach().await {
+        if let Err(failure) = sinks.probe().await {
             terminal::warn(format_args!(
                 "output {}: {}; if this persists, the report will be saved to a file",
                 output.name, failure.message
@@ -310,12 +311,12 @@ impl Open {
             return Err(CANCELLED.to_owned());
         }
         let finished = self.exporter.finish(reports).await;
-        let last = finished.err().map(|error| error.to_string());
-        let refused = self.sinks.refused().map(str::to_owned);
+        let finish_error = finished.err().map(|error| error.to_string());
+        let denial = self.sinks.first_denial().map(str::to_owned);
         let mut messages: Vec<String> = Vec::new();
-        for message in [self.failure, last, refused].into_iter().flatten() {
+        for message in [self.failure, finish_error, denial].into_iter().flatten() {
             // An exporter that fails because of a denial quotes the denial.
-            if !messages.iter().any(|known| known.contains(&message)) {
+            if !messages.iter().any(|earlier| earlier.contains(&message)) {
                 messages.push(message);
             }
         }
@@ -328,11 +329,11 @@ impl Open {
 }
 
 async fn serve(
-    mut open: Vec<Open>,
+    mut exporters: Vec<OpenExporter>,
     checkpointed: &[ExportTarget],
     mut inbox: mpsc::UnboundedReceiver<Message>,
-) -> Delivered {
-    let mut all = Intervals::default();
+) -> ExportResult {
+    let mut intervals = Intervals::default();
     let mut count = 0;
     while let Some(message) = inbox.recv().await {
         // Exporters that are slower than the run receive several intervals at once.
@@ -347,14 +348,16 @@ async fn serve(
             next = inbox.try_recv().ok();
         }
         if !batch.is_empty() {
-            for output in &mut open {
+            for output in &mut exporters {
                 output.send_intervals(&batch).await;
             }
         }
-        batch.into_iter().for_each(|interval| all.push(interval));
+        batch
+            .into_iter()
+            .for_each(|interval| intervals.push(interval));
         match next {
             Some(Message::Checkpoint(mut report, _done)) => {
-                report.intervals = all.clone().into_all();
+                report.intervals = intervals.clone().into_sorted();
                 if let Err(error) = write_checkpoint(checkpointed, *report).await {
                     // If the failure persists, it is reported with the final report.
                     tracing::debug!("cannot save a provisional report: {error:#}");
@@ -362,16 +365,16 @@ async fn serve(
             }
             Some(Message::Finish(mut report, runs)) => {
                 if report.intervals.is_empty() {
-                    report.intervals = all.into_all();
+                    report.intervals = intervals.into_sorted();
                 }
                 let reports = std::iter::once(*report).chain(runs);
-                return finish(open, reports.collect()).await;
+                return finish(exporters, reports.collect()).await;
             }
             Some(Message::Interval(_)) | None => {}
         }
     }
     // The run was abandoned before it finished, so there is nothing to write.
-    Delivered::default()
+    ExportResult::default()
 }
 
 /// Uses new instances of the exporters, because an instance finishes only once.
@@ -380,7 +383,7 @@ async fn write_checkpoint(outputs: &[ExportTarget], report: report::Report) -> a
     let reports = Arc::new(Reports::new(vec![report])?);
     let mut result = Ok(());
     for output in outputs {
-        let finished = Open::begin(output.clone(), &run_id, &[])
+        let finished = OpenExporter::open(output.clone(), &run_id, &[])
             .await?
             .finish(&reports);
         result = result.and(finished.await.map_err(anyhow::Error::msg));
@@ -388,19 +391,21 @@ async fn write_checkpoint(outputs: &[ExportTarget], report: report::Report) -> a
     result
 }
 
-async fn finish(open: Vec<Open>, reports: Vec<report::Report>) -> Delivered {
+async fn finish(exporters: Vec<OpenExporter>, reports: Vec<report::Report>) -> ExportResult {
     let reports = match Reports::new(reports) {
         Ok(reports) => Arc::new(reports),
         Err(error) => {
-            return Delivered::none(format!("cannot serialise the report as JSON: {error}"));
+            return ExportResult::all_failed(format!(
+                "cannot serialise the report as JSON: {error}"
+            ));
         }
     };
     // Write files first, so that an unresponsive server cannot block them.
-    let (remote, local): (Vec<Open>, Vec<Open>) =
-        open.into_iter().partition(|output| output.is_remote);
+    let (remote, local): (Vec<OpenExporter>, Vec<OpenExporter>) =
+        exporters.into_iter().partition(|output| output.is_remote);
     let grace = SHUTDOWN_GRACE / u32::try_from(remote.len().max(1)).unwrap_or(u32::MAX);
     let mut failures = Vec::new();
-    let mut is_kept = false;
+    let mut is_saved = false;
     for output in local.into_iter().chain(remote) {
         let (name, writes_whole_report) = (output.name.clone(), output.writes_whole_report);
         let finished = if output.is_remote {
@@ -410,29 +415,29 @@ async fn finish(open: Vec<Open>, reports: Vec<report::Report>) -> Delivered {
             output.finish(&reports).await
         };
         match finished {
-            Ok(()) => is_kept |= writes_whole_report,
+            Ok(()) => is_saved |= writes_whole_report,
             Err(message) => failures.push((name, message)),
         }
     }
-    let is_lost = !failures.is_empty() && !is_kept;
+    let is_lost = !failures.is_empty() && !is_saved;
     let lost = is_lost.then(|| reports.first()).flatten();
-    Delivered {
-        kept: lost.map(|report| keep(&report)),
+    ExportResult {
+        fallback_message: lost.map(|report| save_fallback_report(&report)),
         failures,
     }
 }
 
 /// Saves an undelivered report to a fallback file. Returns a message with the location.
-pub fn keep(report: &report::Report) -> String {
+pub fn save_fallback_report(report: &report::Report) -> String {
     let name = format!("kperf-host-{}.json", report.run_id);
-    let places = [PathBuf::from(&name), std::env::temp_dir().join(&name)];
+    let candidates = [PathBuf::from(&name), std::env::temp_dir().join(&name)];
     let text = serde_json::to_vec(report).unwrap_or_default();
-    let written = places
+    let written = candidates
         .iter()
-        .find(|path| new_file::replace(path, &text).is_ok());
+        .find(|path| atomic_file::replace(path, &text).is_ok());
     match written {
         Some(path) => {
-            let path = kperf_text::word(path.to_string_lossy());
+            let path = kperf_text::shell_quote(path.to_string_lossy());
             format!(
                 "the report was saved to {path}; for a load run, `merge {path} --output …` exports it again"
             )

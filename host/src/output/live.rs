@@ -3,35 +3,35 @@
 
 use std::{fmt::Display, time::Duration};
 
-use kperf_cluster::server_metrics::Side;
+use kperf_cluster::server_metrics::BoundSide;
 use kperf_load::{
+    config::PhaseConfig,
     histogram::TimeHistogram,
-    plan::PhasePlan,
     result::{Interval, counter},
 };
 use kperf_text::{seconds, time};
 
 use crate::{
     servers::Point,
-    terminal::{has_colours, say},
+    terminal::{has_colours, print_message},
 };
 
-mod bar;
-mod screen;
-mod steps;
+mod dashboard;
+mod progress_bar;
+mod step_progress;
 
-pub use bar::Bar;
-use screen::Screen;
-pub use steps::Steps;
+use dashboard::Dashboard;
+pub use progress_bar::Bar;
+pub use step_progress::StepProgress;
 
 /// Scrapes that are closer together than this give no meaningful per-second rate.
-const SHORTEST_LOOK_SECONDS: f64 = 0.1;
+const MIN_SCRAPE_GAP_SECONDS: f64 = 0.1;
 
 /// One interval, aggregated over all request kinds.
 #[derive(Debug)]
-struct Second {
+struct IntervalSummary {
     /// Time since the start of the phase.
-    at: Duration,
+    elapsed: Duration,
     /// Requests per second.
     rate: f64,
     sent: u64,
@@ -40,23 +40,23 @@ struct Second {
 
 /// Shows the progress of the current phase.
 #[derive(Debug)]
-pub struct Live {
+pub struct LiveView {
     on_terminal: bool,
-    is_watched: bool,
-    screen: Option<Screen>,
+    wants_dashboard: bool,
+    dashboard: Option<Dashboard>,
     bar: Option<Bar>,
     sent: u64,
     failed: u64,
     elapsed: Duration,
 }
 
-impl Live {
+impl LiveView {
     /// `plain` disables the progress bar.
     pub fn new(plain: bool) -> Self {
         Self {
             on_terminal: has_colours(plain),
-            is_watched: false,
-            screen: None,
+            wants_dashboard: false,
+            dashboard: None,
             bar: None,
             sent: 0,
             failed: 0,
@@ -65,8 +65,8 @@ impl Live {
     }
 
     /// Shows later phases as a full-screen dashboard, if there is a terminal.
-    pub fn watch(&mut self) {
-        self.is_watched = self.on_terminal;
+    pub fn enable_dashboard(&mut self) {
+        self.wants_dashboard = self.on_terminal;
     }
 
     /// Returns whether progress bars are disabled.
@@ -75,16 +75,16 @@ impl Live {
     }
 
     /// Prints a message, above the progress bar if there is one.
-    pub fn say(&self, text: &str) {
+    pub fn print_message(&self, text: &str) {
         match &self.bar {
-            Some(bar) => bar.say(text),
-            None => say(text),
+            Some(bar) => bar.print_message(text),
+            None => print_message(text),
         }
     }
 
     /// Prints a warning, above the progress bar if there is one.
     pub fn warn(&self, text: impl Display) {
-        self.say(&crate::terminal::format_warning(text));
+        self.print_message(&crate::terminal::format_warning(text));
     }
 
     pub fn warn_all(&self, warnings: &[impl Display]) {
@@ -93,20 +93,20 @@ impl Live {
         }
     }
 
-    pub fn begin(&mut self, plan: &PhasePlan) {
+    pub fn start_phase(&mut self, phase: &PhaseConfig) {
         self.sent = 0;
         self.failed = 0;
         self.elapsed = Duration::ZERO;
         if !self.on_terminal {
             return;
         }
-        if self.is_watched {
-            self.screen = Screen::open(plan);
-            if self.screen.is_some() {
+        if self.wants_dashboard {
+            self.dashboard = Dashboard::open(phase);
+            if self.dashboard.is_some() {
                 return;
             }
         }
-        let length = match (plan.total, plan.duration) {
+        let length = match (phase.total, phase.duration) {
             (Some(total), _) => Some(total),
             (None, Some(duration)) => u64::try_from(duration.as_millis()).ok(),
             (None, None) => None,
@@ -115,30 +115,38 @@ impl Live {
         if let Some(length) = length {
             bar.set_total(length);
         }
-        bar.set_name(&plan.name);
+        bar.set_name(&phase.name);
         self.bar = Some(bar);
     }
 
-    pub fn interval(&mut self, plan: &PhasePlan, interval: &Interval) {
-        let sent = interval.counters.get(counter::SENT).copied().unwrap_or(0);
-        let failed: u64 = interval.series.iter().map(|series| series.failed).sum();
+    pub fn show_interval(&mut self, phase: &PhaseConfig, show_interval: &Interval) {
+        let sent = show_interval
+            .counters
+            .get(counter::SENT)
+            .copied()
+            .unwrap_or(0);
+        let failed: u64 = show_interval
+            .series
+            .iter()
+            .map(|series| series.failed)
+            .sum();
         self.sent += sent;
         self.failed += failed;
-        self.elapsed += interval.length;
+        self.elapsed += show_interval.length;
         let mut response_time = TimeHistogram::default();
-        for series in &interval.series {
+        for series in &show_interval.series {
             response_time.add(&series.response_time);
         }
-        let rate = sent as f64 / interval.length.as_secs_f64().max(1e-9);
-        if let Some(screen) = &mut self.screen {
-            let second = Second {
-                at: self.elapsed,
+        let rate = sent as f64 / show_interval.length.as_secs_f64().max(1e-9);
+        if let Some(dashboard) = &mut self.dashboard {
+            let summary = IntervalSummary {
+                elapsed: self.elapsed,
                 rate,
                 sent,
                 response_time,
             };
-            screen.watched.interval(interval, &second);
-            screen.draw();
+            dashboard.state.record_interval(show_interval, &summary);
+            dashboard.draw();
             return;
         }
         let mut text = format!("{rate:>9.0}/s");
@@ -148,7 +156,7 @@ impl Live {
             }
         }
         for name in [counter::LATE, counter::DROPPED, counter::GOAWAYS] {
-            if let Some(count) = interval.counters.get(name).filter(|count| **count > 0) {
+            if let Some(count) = show_interval.counters.get(name).filter(|count| **count > 0) {
                 text.push_str(&format!("  {count} {name}"));
             }
         }
@@ -157,7 +165,7 @@ impl Live {
         }
         match &self.bar {
             Some(bar) => {
-                let done = if plan.total.is_some() {
+                let done = if phase.total.is_some() {
                     self.sent
                 } else {
                     u64::try_from(self.elapsed.as_millis()).unwrap_or(u64::MAX)
@@ -165,21 +173,21 @@ impl Live {
                 bar.set_done(done);
                 bar.set_text(&text);
             }
-            None => say(format_args!(
+            None => print_message(format_args!(
                 "{} {:>5.0}s  {text}  {} in flight",
-                plan.name,
+                phase.name,
                 self.elapsed.as_secs_f64(),
-                interval.in_flight
+                show_interval.in_flight
             )),
         }
     }
 
     /// Shows the activity of each API server instance since the previous scrape.
-    pub fn server(&self, points: &[Point]) {
+    pub fn show_server_metrics(&self, points: &[Point]) {
         for point in points {
             let elapsed = point.elapsed.as_secs_f64();
             // After a stall, a server responds to two scrapes in quick succession.
-            if elapsed < SHORTEST_LOOK_SECONDS {
+            if elapsed < MIN_SCRAPE_GAP_SECONDS {
                 continue;
             }
             let mut text = format!("{:>9.0}/s served", point.requests / elapsed);
@@ -189,29 +197,31 @@ impl Live {
             if let Some(bytes) = point.resident_bytes {
                 text.push_str(&format!("  {}", kperf_text::bytes(bytes as u64)));
             }
-            if let Some(p99) = point.times.quantile(0.99) {
-                let sign = match p99.side() {
-                    Some(Side::AtMost) => "≤ ",
-                    Some(Side::Above) => "> ",
+            if let Some(p99) = point.latency.quantile(0.99) {
+                let sign = match p99.bound_side() {
+                    Some(BoundSide::AtMost) => "≤ ",
+                    Some(BoundSide::Above) => "> ",
                     None => "",
                 };
                 text.push_str(&format!("  p99 {sign}{}", seconds(p99.value)));
             }
-            match &self.screen {
-                Some(screen) => screen.watched.server(&point.instance, text.trim_start()),
-                None => self.say(&format!(
+            match &self.dashboard {
+                Some(dashboard) => dashboard
+                    .state
+                    .set_server_status(&point.instance, text.trim_start()),
+                None => self.print_message(&format!(
                     "server {} {:>5.0}s  {text}",
                     point.instance,
-                    point.at.as_secs_f64()
+                    point.offset.as_secs_f64()
                 )),
             }
         }
     }
 
-    pub fn end(&mut self) {
-        self.screen = None;
+    pub fn end_phase(&mut self) {
+        self.dashboard = None;
         if let Some(bar) = self.bar.take() {
-            bar.end();
+            bar.finish();
         }
     }
 }

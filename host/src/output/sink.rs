@@ -13,12 +13,12 @@ use std::{path::PathBuf, sync::Arc};
 use kperf_runtime::{BoxFuture, Delivery, Failure, OpenFile, Receipt, Sinks, failure};
 use thiserror::Error;
 
-mod allowance;
 mod file;
 mod http;
 mod stdout;
+mod write_policy;
 
-use allowance::Allowance;
+use write_policy::WritePolicy;
 
 pub use http::{HttpDestination, HttpLimits};
 
@@ -103,7 +103,7 @@ impl Destination {
             Self::Directory(path) => path.join(".kperf-check"),
         };
         // Dropping an unfinished file removes it.
-        file::File::create(&file, &Arc::default()).map(drop)
+        file::OutputFile::create(&file, &Arc::default()).map(drop)
     }
 }
 
@@ -130,7 +130,7 @@ fn is_scheme(text: &str) -> bool {
 pub struct ExporterSink {
     destination: Destination,
     client: http::Client,
-    allowance: Arc<Allowance>,
+    policy: Arc<WritePolicy>,
 }
 
 impl ExporterSink {
@@ -147,31 +147,31 @@ impl ExporterSink {
         Self {
             destination,
             client: http::Client::new(limits),
-            allowance: Arc::default(),
+            policy: Arc::default(),
         }
     }
 
     /// Restricts the sink for an untrusted exporter: the names of its files in a directory contain the run ID.
-    pub fn of_stranger(mut self, run_id: &str) -> Self {
-        self.allowance = Arc::new(Allowance::of_stranger(run_id));
+    pub fn untrusted(mut self, run_id: &str) -> Self {
+        self.policy = Arc::new(WritePolicy::untrusted(run_id));
         self
     }
 
     /// Connects to the server of a URL destination, so that a wrong address is reported before the run. Nothing is
     /// sent.
-    pub async fn reach(&self) -> Result<(), Failure> {
+    pub async fn probe(&self) -> Result<(), Failure> {
         match &self.destination {
-            Destination::Http(to) => self.client.reach(to).await,
+            Destination::Http(destination) => self.client.probe(destination).await,
             Destination::Stdout | Destination::File(_) | Destination::Directory(_) => Ok(()),
         }
     }
 
     /// The message of the exporter's first denied operation.
-    pub fn refused(&self) -> Option<&str> {
-        self.allowance.refused()
+    pub fn first_denial(&self) -> Option<&str> {
+        self.policy.first_denial()
     }
 
-    fn named(&self, name: &str) -> Result<&Destination, Failure> {
+    fn destination_by_name(&self, name: &str) -> Result<&Destination, Failure> {
         if name == Self::NAME {
             return Ok(&self.destination);
         }
@@ -185,10 +185,10 @@ impl ExporterSink {
 
 impl Sinks for ExporterSink {
     fn open(&self, name: &str, file: &str) -> Result<Box<dyn OpenFile>, Failure> {
-        match (self.named(name)?, file) {
-            (Destination::Stdout, "") => Ok(Box::new(stdout::Stdout::new(&self.allowance))),
+        match (self.destination_by_name(name)?, file) {
+            (Destination::Stdout, "") => Ok(Box::new(stdout::Stdout::new(&self.policy))),
             (Destination::File(path), "") => {
-                Ok(Box::new(file::File::create(path, &self.allowance)?))
+                Ok(Box::new(file::OutputFile::create(path, &self.policy)?))
             }
             (Destination::Directory(path), "") => {
                 let message = format!(
@@ -198,8 +198,8 @@ impl Sinks for ExporterSink {
                 Err(failure("wrong-kind", message))
             }
             (Destination::Directory(path), file) => {
-                let path = self.allowance.file(path, file)?;
-                Ok(Box::new(file::File::create(&path, &self.allowance)?))
+                let path = self.policy.resolve_file(path, file)?;
+                Ok(Box::new(file::OutputFile::create(&path, &self.policy)?))
             }
             (other @ (Destination::Stdout | Destination::File(_)), file) => {
                 let message = format!("cannot create file {file:?} in {other}: not a directory");
@@ -220,12 +220,12 @@ impl Sinks for ExporterSink {
         delivery: Delivery,
     ) -> BoxFuture<'a, Result<Receipt, Failure>> {
         Box::pin(async move {
-            match self.named(name)? {
-                Destination::Http(to) => self
+            match self.destination_by_name(name)? {
+                Destination::Http(destination) => self
                     .client
-                    .send(to, delivery)
+                    .send(destination, delivery)
                     .await
-                    .map_err(|error| error.into_failure(to)),
+                    .map_err(|error| error.into_failure(destination)),
                 other => {
                     let message = format!(
                         "{other} is not a URL, but this exporter sends HTTP requests; specify an http(s) URL instead"

@@ -15,13 +15,13 @@ const WORLD_SECTION: &str = "component-type";
 
 /// Converts a core module to a component. The module's exports determine its world. The world's type is read from
 /// `project` if it is there.
-pub fn of_core_module(module: &[u8], project: &Path) -> anyhow::Result<Vec<u8>> {
+pub fn from_core_module(module: &[u8], project: &Path) -> anyhow::Result<Vec<u8>> {
     let mut module = module.to_vec();
-    let known = Known::read(&module)?;
-    if !known.has_world {
-        let name = known.world()?;
-        let kept = fs::read(project.join(kperf_plugins::world_file(name))).ok();
-        let world = kept
+    let info = ModuleInfo::read(&module)?;
+    if !info.has_world {
+        let name = info.world()?;
+        let project_world = fs::read(project.join(kperf_plugins::world_file(name))).ok();
+        let world = project_world
             .or_else(|| kperf_plugins::world(name))
             .with_context(|| format!("unknown world {name}"))?;
         let section = CustomSection {
@@ -42,14 +42,14 @@ pub fn of_core_module(module: &[u8], project: &Path) -> anyhow::Result<Vec<u8>> 
 
 /// The exports and metadata of a core module.
 #[derive(Default)]
-struct Known {
+struct ModuleInfo {
     exports: Vec<String>,
     has_world: bool,
 }
 
-impl Known {
+impl ModuleInfo {
     fn read(module: &[u8]) -> anyhow::Result<Self> {
-        let mut known = Self::default();
+        let mut info = Self::default();
         for payload in Parser::new(0).parse_all(module) {
             match payload.context("not a WebAssembly module")? {
                 Payload::Version {
@@ -58,16 +58,16 @@ impl Known {
                 } => bail!("already a component"),
                 Payload::ExportSection(section) => {
                     for export in section {
-                        known.exports.push(export?.name.to_owned());
+                        info.exports.push(export?.name.to_owned());
                     }
                 }
                 Payload::CustomSection(section) => {
-                    known.has_world |= section.name().starts_with(WORLD_SECTION);
+                    info.has_world |= section.name().starts_with(WORLD_SECTION);
                 }
                 _ => {}
             }
         }
-        Ok(known)
+        Ok(info)
     }
 
     fn exports(&self, interface: &str) -> bool {
@@ -76,10 +76,10 @@ impl Known {
     }
 
     fn world(&self) -> anyhow::Result<&'static str> {
-        let listens = self.exports("kperf:workload/feedback");
-        let has_times = self.exports("kperf:workload/arrivals");
+        let has_feedback = self.exports("kperf:workload/feedback");
+        let has_arrivals = self.exports("kperf:workload/arrivals");
         Ok(if self.exports("kperf:workload/generator") {
-            match (listens, has_times) {
+            match (has_feedback, has_arrivals) {
                 (false, false) => "generator",
                 (true, false) => "reactive-generator",
                 (false, true) => "replay-generator",

@@ -9,12 +9,12 @@ use serde::{Deserialize, Serialize};
 
 use super::registry::Reference;
 
-const OF_PROJECT: &str = include_str!("published.yaml");
+const DEFAULT_LIST: &str = include_str!("published.yaml");
 
 /// A list entry, as written by `plugin inspect --entry`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Published {
+pub struct PublishedPlugin {
     pub name: String,
     pub version: String,
     pub world: String,
@@ -28,16 +28,16 @@ pub struct Published {
 }
 
 /// Reads the list in a file, or else the project's list that was embedded at build time.
-pub fn read(list: Option<&Path>) -> anyhow::Result<Vec<Published>> {
+pub fn read(list: Option<&Path>) -> anyhow::Result<Vec<PublishedPlugin>> {
     let Some(path) = list else {
-        return parse(OF_PROJECT).context("cannot parse the built-in list of published plugins");
+        return parse(DEFAULT_LIST).context("cannot parse the built-in list of published plugins");
     };
     let text = file::read(path, Kind::CONFIGURATION)?;
     parse(&text).with_context(|| path.display().to_string())
 }
 
-fn parse(text: &str) -> anyhow::Result<Vec<Published>> {
-    let entries: Option<Vec<Published>> = yaml::from_str(text)?;
+fn parse(text: &str) -> anyhow::Result<Vec<PublishedPlugin>> {
+    let entries: Option<Vec<PublishedPlugin>> = yaml::from_str(text)?;
     let entries = entries.unwrap_or_default();
     for entry in &entries {
         let reference: Reference = entry.reference.parse().context(entry.name.clone())?;
@@ -55,10 +55,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_projects_list_is_sorted_and_has_each_name_once() {
+    fn default_list_is_sorted_with_unique_names() {
         let entries = read(None).unwrap();
         let names = entries.iter().map(|entry| entry.name.replace('-', "_"));
-        assert!(names.is_sorted_by(|one, next| one < next));
+        assert!(names.is_sorted_by(|name, next| name < next));
         for entry in entries {
             let name = entry.name;
             assert!(

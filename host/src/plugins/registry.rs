@@ -3,11 +3,11 @@
 //! `reference` parses the name. `client` sends the requests, using `credentials` and `ca_certs`. `artifact` defines the
 //! layout of a component in a registry. `cache` stores earlier downloads.
 
-mod account;
 mod artifact;
-mod authorities;
+mod ca_certs;
+mod cache;
 mod client;
-mod kept;
+mod credentials;
 mod reference;
 
 use std::{
@@ -17,43 +17,44 @@ use std::{
 };
 
 use anyhow::Context as _;
-use kperf_cluster::api::parcel::sha256;
+use kperf_cluster::api::chunked_payload::sha256;
 use kperf_runtime::{Limits, Plugin};
 use parking_lot::Mutex;
 pub(crate) use reference::{Reference, SCHEME};
 
 use self::{
-    artifact::Content,
+    artifact::ManifestTarget,
+    cache::Cache,
     client::{Client, MAX_MANIFEST_BYTES, RegistryError},
-    kept::Kept,
 };
-use crate::{process::waiter::Waiter, terminal};
+use crate::{process::blocking_runtime::BlockingRuntime, terminal};
 
 /// A component from a registry.
 #[derive(Debug)]
-pub(crate) struct Fetched {
+pub(crate) struct FetchedComponent {
     /// The digest of the manifest, as used in references: `sha256:…`.
     pub(crate) digest: String,
     pub(crate) component: Vec<u8>,
 }
 
 /// The components that this process has fetched. A tag resolves to the same bytes until the process exits.
-static FETCHED: LazyLock<Mutex<BTreeMap<Reference, Arc<Fetched>>>> = LazyLock::new(Mutex::default);
+static FETCHED: LazyLock<Mutex<BTreeMap<Reference, Arc<FetchedComponent>>>> =
+    LazyLock::new(Mutex::default);
 
 /// Fetches the component for a reference. A reference by digest is downloaded once and cached in `cache_dir`. A tag is
 /// resolved by the registry each time; if the registry is unreachable, the last known digest is used.
 pub(crate) fn fetch(
     reference: &Reference,
-    folder: Option<PathBuf>,
-) -> anyhow::Result<Arc<Fetched>> {
+    cache_dir: Option<PathBuf>,
+) -> anyhow::Result<Arc<FetchedComponent>> {
     let mut fetched = FETCHED.lock();
-    if let Some(known) = fetched.get(reference) {
-        return Ok(Arc::clone(known));
+    if let Some(component) = fetched.get(reference) {
+        return Ok(Arc::clone(component));
     }
-    let kept = Kept(folder);
-    let found = Arc::new(wait(Fetching::new(reference, kept).run())?);
-    fetched.insert(reference.clone(), Arc::clone(&found));
-    Ok(found)
+    let cache = Cache(cache_dir);
+    let component = Arc::new(block_on(Fetcher::new(reference, cache).run())?);
+    fetched.insert(reference.clone(), Arc::clone(&component));
+    Ok(component)
 }
 
 /// Pushes a plugin to a registry, and returns the reference by digest.
@@ -62,16 +63,16 @@ pub(crate) fn push(
     plugin: &Plugin,
     component: Vec<u8>,
 ) -> anyhow::Result<Reference> {
-    let (config, manifest) = artifact::describe(plugin, &component);
-    let by_digest = reference.at(&digest(&manifest));
+    let (config, manifest) = artifact::build_config_and_manifest(plugin, &component);
+    let by_digest = reference.with_digest(&digest(&manifest));
     let version = reference.tag.as_deref().unwrap_or(by_digest.version());
-    wait(async {
-        let mut registry = Client::to_push(reference)?;
+    block_on(async {
+        let mut registry = Client::for_push(reference)?;
         for bytes in [component, config] {
             registry.put_blob(&digest(&bytes), bytes.into()).await?;
         }
         registry
-            .put_manifest(version, artifact::MANIFEST, manifest.into())
+            .put_manifest(version, artifact::MANIFEST_MEDIA_TYPE, manifest.into())
             .await?;
         anyhow::Ok(())
     })?;
@@ -79,68 +80,73 @@ pub(crate) fn push(
 }
 
 /// The state of one fetch.
-struct Fetching<'a> {
+struct Fetcher<'a> {
     reference: &'a Reference,
-    kept: Kept,
+    cache: Cache,
     /// Created on the first cache miss.
     registry: Option<Client>,
 }
 
-impl<'a> Fetching<'a> {
-    fn new(reference: &'a Reference, kept: Kept) -> Self {
+impl<'a> Fetcher<'a> {
+    fn new(reference: &'a Reference, cache: Cache) -> Self {
         Self {
             reference,
-            kept,
+            cache,
             registry: None,
         }
     }
 
-    async fn run(mut self) -> anyhow::Result<Fetched> {
+    async fn run(mut self) -> anyhow::Result<FetchedComponent> {
         let (digest, mut manifest) = self.manifest(self.reference).await?;
         let component = loop {
-            let content = artifact::content(&manifest);
+            let content = artifact::parse_manifest(&manifest);
             match content.with_context(|| self.reference.to_string())? {
-                Content::Component(component) => break component,
-                Content::Manifest(of_wasm) => {
-                    (_, manifest) = self.manifest(&self.reference.at(&of_wasm)).await?;
+                ManifestTarget::Component(component) => break component,
+                ManifestTarget::Manifest(wasm_digest) => {
+                    (_, manifest) = self
+                        .manifest(&self.reference.with_digest(&wasm_digest))
+                        .await?;
                 }
             }
         };
         let max_bytes = Limits::default().component_bytes;
-        let component = match self.kept.blob(&component, max_bytes) {
-            Some(kept) => kept,
+        let component = match self.cache.blob(&component, max_bytes) {
+            Some(cached) => cached,
             None => {
                 let bytes = self.registry()?.blob(&component, max_bytes).await?;
-                self.kept.keep_blob(&component, &bytes);
+                self.cache.store_blob(&component, &bytes);
                 bytes.into()
             }
         };
-        Ok(Fetched { digest, component })
+        Ok(FetchedComponent { digest, component })
     }
 
     /// Returns the digest and the bytes of a manifest.
     async fn manifest(&mut self, reference: &Reference) -> anyhow::Result<(String, Vec<u8>)> {
-        let kept = |cache: &Kept, digest: String| {
+        let read_cached = |cache: &Cache, digest: String| {
             let manifest = cache.blob(&digest, MAX_MANIFEST_BYTES)?;
             Some((digest, manifest))
         };
         let digest = reference.digest.clone();
-        if let Some(found) = digest.and_then(|digest| kept(&self.kept, digest)) {
-            return Ok(found);
+        if let Some(entry) = digest.and_then(|digest| read_cached(&self.cache, digest)) {
+            return Ok(entry);
         }
-        let asked = self.registry()?;
-        let error = match asked.manifest(reference.version(), artifact::READ).await {
+        let client = self.registry()?;
+        let error = match client
+            .manifest(reference.version(), artifact::ACCEPTED_MEDIA_TYPES)
+            .await
+        {
             Ok((digest, manifest)) => {
-                self.kept.keep_blob(&digest, &manifest);
-                self.kept.keep_tag(reference, &digest);
+                self.cache.store_blob(&digest, &manifest);
+                self.cache.store_tag(reference, &digest);
                 return Ok((digest, manifest.into()));
             }
             Err(error) => error,
         };
-        let last = self.kept.tag(reference);
-        match last.and_then(|digest| kept(&self.kept, digest)) {
+        let last_digest = self.cache.tag(reference);
+        match last_digest.and_then(|digest| read_cached(&self.cache, digest)) {
             Some((digest, manifest)) if matches!(error, RegistryError::Unreachable { .. }) => {
-                terminal::say(format_args!(
+                terminal::print_message(format_args!(
                     "{reference}: {error}; using the cached version {digest}"
                 ));
                 Ok((digest, manifest))
@@ -159,10 +165,10 @@ impl<'a> Fetching<'a> {
 
 /// Runs a future on a separate thread, because plugins are also resolved inside async tasks, which must not start a
 /// nested runtime.
-fn wait<T: Send>(work: impl Future<Output = anyhow::Result<T>> + Send) -> anyhow::Result<T> {
-    let run = || Waiter::new()?.wait(work);
+fn block_on<T: Send>(future: impl Future<Output = anyhow::Result<T>> + Send) -> anyhow::Result<T> {
+    let run = || BlockingRuntime::new()?.block_on(future);
     std::thread::scope(|scope| match scope.spawn(run).join() {
-        Ok(done) => done,
+        Ok(result) => result,
         Err(panic) => std::panic::resume_unwind(panic),
     })
 }

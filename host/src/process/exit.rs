@@ -13,11 +13,11 @@ pub enum Exit {
     Success = 0,
     Failure = 1,
     Usage = 2,
-    Missed = 3,
+    NotPassed = 3,
     Target = 4,
     Plugin = 5,
     Output = 6,
-    LeftBehind = 7,
+    Leftovers = 7,
     NoResult = 8,
     Interrupted = 130,
 }
@@ -32,7 +32,7 @@ impl Exit {
             "invalid flags, profile or plugin configuration; nothing was run",
         ),
         (
-            Exit::Missed,
+            Exit::NotPassed,
             "a threshold failed, a benchmark did not pass, or the result is inconclusive",
         ),
         (
@@ -48,7 +48,7 @@ impl Exit {
             "the run succeeded, but an output could not be written",
         ),
         (
-            Exit::LeftBehind,
+            Exit::Leftovers,
             "leftover objects could not be deleted; retry with `cleanup --run ID`",
         ),
         (
@@ -65,17 +65,17 @@ impl Exit {
     /// interruption (`result`); leftover objects, which the user must remove; a failed threshold (`result`); unwritten
     /// outputs.
     #[must_use]
-    pub fn of_measurement(verdict: Exit, is_written: bool, is_left: bool) -> Exit {
-        match verdict {
-            Exit::Success | Exit::Missed if is_left => Exit::LeftBehind,
+    pub fn for_measurement(result: Exit, is_written: bool, has_leftovers: bool) -> Exit {
+        match result {
+            Exit::Success | Exit::NotPassed if has_leftovers => Exit::Leftovers,
             Exit::Success if !is_written => Exit::Output,
-            verdict => verdict,
+            result => result,
         }
     }
 
     /// Creates an error that ends the program with this code.
-    pub fn because(self, error: impl Into<anyhow::Error>) -> Failed {
-        Failed {
+    pub fn with_error(self, error: impl Into<anyhow::Error>) -> ExitError {
+        ExitError {
             exit: self,
             error: error.into(),
         }
@@ -97,23 +97,23 @@ impl From<Exit> for ExitCode {
 }
 
 #[derive(Debug)]
-pub struct Failed {
+pub struct ExitError {
     pub exit: Exit,
     pub error: anyhow::Error,
 }
 
-impl fmt::Display for Failed {
+impl fmt::Display for ExitError {
     /// Writes one line, followed by the causes, which are numbered if there are several. A cause that the previous line
     /// already quotes is omitted.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.error)?;
-        let mut said = self.error.to_string();
+        let mut previous = self.error.to_string();
         let mut causes = Vec::new();
         for cause in self.error.chain().skip(1) {
             let cause = cause.to_string();
-            if !said.ends_with(&cause) {
+            if !previous.ends_with(&cause) {
                 causes.push(cause.clone());
-                said = cause;
+                previous = cause;
             }
         }
         for (number, cause) in causes.iter().enumerate() {
@@ -127,45 +127,45 @@ impl fmt::Display for Failed {
     }
 }
 
-impl From<LaunchError> for Failed {
+impl From<LaunchError> for ExitError {
     fn from(error: LaunchError) -> Self {
         let exit = match &error {
             LaunchError::Group(_)
             | LaunchError::Network(_)
             | LaunchError::Bundle(_)
             | LaunchError::Nodes(_)
-            | LaunchError::NoAccount { .. }
-            | LaunchError::Exists { .. } => Exit::Usage,
-            LaunchError::Rights { .. } => Exit::Target,
+            | LaunchError::ServiceAccountNotFound { .. }
+            | LaunchError::AlreadyExists { .. } => Exit::Usage,
+            LaunchError::MissingPermissions { .. } => Exit::Target,
             LaunchError::Api { failure, .. } => match failure.code {
                 Code::Forbidden | Code::Timeout | Code::Throttled => Exit::Target,
                 _ if failure.status >= 500 => Exit::Target,
-                _ => of_api(failure),
+                _ => for_api_failure(failure),
             },
             LaunchError::Stopped => Exit::Interrupted,
             LaunchError::Pods(_) | LaunchError::Store(_) | LaunchError::TimedOut { .. } => {
                 Exit::Failure
             }
         };
-        exit.because(error)
+        exit.with_error(error)
     }
 }
 
 /// Like `anyhow::bail!`, but returns an error with [`Exit::Usage`].
 macro_rules! bail_usage {
     ($($message:tt)+) => {
-        return Err($crate::process::exit::Exit::Usage.because(anyhow::anyhow!($($message)+)))
+        return Err($crate::process::exit::Exit::Usage.with_error(anyhow::anyhow!($($message)+)))
     };
 }
 pub(crate) use bail_usage;
 
 pub trait OrExit<T> {
-    fn or_exit(self, exit: Exit) -> Result<T, Failed>;
+    fn or_exit(self, exit: Exit) -> Result<T, ExitError>;
 }
 
 impl<T, E: Into<anyhow::Error>> OrExit<T> for Result<T, E> {
-    fn or_exit(self, exit: Exit) -> Result<T, Failed> {
-        self.map_err(|error| exit.because(error))
+    fn or_exit(self, exit: Exit) -> Result<T, ExitError> {
+        self.map_err(|error| exit.with_error(error))
     }
 }
 
@@ -173,8 +173,8 @@ impl From<Outcome> for Exit {
     fn from(outcome: Outcome) -> Self {
         match outcome {
             Outcome::Completed | Outcome::Passed => Self::Success,
-            Outcome::Failed | Outcome::Inconclusive => Self::Missed,
-            Outcome::Leftovers => Self::LeftBehind,
+            Outcome::Failed | Outcome::Inconclusive => Self::NotPassed,
+            Outcome::Leftovers => Self::Leftovers,
             Outcome::Interrupted => Self::Interrupted,
             Outcome::Unreachable => Self::Target,
             Outcome::Incomplete => Self::Failure,
@@ -185,7 +185,7 @@ impl From<Outcome> for Exit {
 }
 
 #[must_use]
-pub fn of_api(failure: &ApiFailure) -> Exit {
+pub fn for_api_failure(failure: &ApiFailure) -> Exit {
     match failure.code {
         Code::Unreachable | Code::Unauthorized => Exit::Target,
         Code::Interrupted => Exit::Interrupted,

@@ -22,20 +22,20 @@ pub(crate) fn open(path: &Path) -> Result<File> {
 
 /// Reads a regular file. Fails if it is larger than `max_bytes`.
 pub(crate) fn read(path: &Path, max_bytes: u64) -> Result<Vec<u8>> {
-    content(open(path)?, max_bytes)
+    read_limited(open(path)?, max_bytes)
 }
 
-pub(crate) fn content(file: File, max_bytes: u64) -> Result<Vec<u8>> {
-    let found = file.metadata()?;
-    if found.len() > max_bytes {
+pub(crate) fn read_limited(file: File, max_bytes: u64) -> Result<Vec<u8>> {
+    let metadata = file.metadata()?;
+    if metadata.len() > max_bytes {
         let mib = max_bytes >> 20;
-        let why = format!("the file exceeds the limit of {mib} MiB");
-        return Err(Error::new(ErrorKind::FileTooLarge, why));
+        let message = format!("the file exceeds the limit of {mib} MiB");
+        return Err(Error::new(ErrorKind::FileTooLarge, message));
     }
     // Read at most the reported size: files that the kernel generates, such as those in /proc, have size 0 and may
     // never end.
     let mut bytes = Vec::new();
-    file.take(found.len()).read_to_end(&mut bytes)?;
+    file.take(metadata.len()).read_to_end(&mut bytes)?;
     Ok(bytes)
 }
 

@@ -5,9 +5,9 @@
 
 use std::{sync::LazyLock, time::Duration};
 
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 
-static SHUTDOWN: LazyLock<Stop> = LazyLock::new(Stop::new);
+static SHUTDOWN: LazyLock<StopSignal> = LazyLock::new(StopSignal::new);
 
 pub fn request() {
     SHUTDOWN.stop();
@@ -25,7 +25,7 @@ pub async fn with_grace<T>(grace: Duration, work: impl Future<Output = T>) -> Op
     };
     tokio::select! {
         biased;
-        done = work => Some(done),
+        output = work => Some(output),
         () = deadline => None,
     }
 }

@@ -1,44 +1,44 @@
 //! The dry run of a load: all checks that precede the first connection, then the plan and the preview.
 
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 
 use super::job::Job;
 use crate::{
-    load::{
+    driver::{
         access,
-        phases::{PhaseSpec, check_instances, shards},
+        phases::{PreparedPhase, check_instances, choose_shards},
         preview::{self, Preview},
     },
     output::export::ExportTarget,
-    process::exit::{Exit, Failed},
+    process::exit::{Exit, ExitError},
     terminal::warn,
 };
 
 /// Validates a load without contacting a cluster or opening an output.
-pub fn validate_load(job: &Job, specs: &[PhaseSpec]) -> Result<(), Failed> {
+pub fn validate_load(job: &Job, phases: &[PreparedPhase]) -> Result<(), ExitError> {
     job.outputs.iter().try_for_each(ExportTarget::check)?;
-    let is_simulator = job.access.is_harmless;
-    let (shards, _) = shards(job.load.shards, job.load.conns, specs, is_simulator);
-    check_instances(specs, shards)?;
-    access::try_out(specs)?;
+    let is_simulator = job.access.targets_simulator;
+    let (shards, _) = choose_shards(job.load.shards, job.load.conns, phases, is_simulator);
+    check_instances(phases, shards)?;
+    access::sample_generators(phases)?;
     if !is_simulator {
-        access::check(specs, &job.access)?;
+        access::check_grants(phases, &job.access)?;
     }
     Ok(())
 }
 
 /// Prints the plan and the preview. None of the load's requests are sent.
-pub fn preview_load(job: &Job, specs: &[PhaseSpec]) -> Result<(), Failed> {
+pub fn preview_load(job: &Job, phases: &[PreparedPhase]) -> Result<(), ExitError> {
     let cluster = match preview::dry_run_cluster(&job.target) {
         // Only warn, because scripts check a load offline with the command line of the real run.
-        Err(failed) if failed.exit == Exit::Target => {
-            warn(format_args!("the target is unreachable: {failed}"));
+        Err(error) if error.exit == Exit::Target => {
+            warn(format_args!("the target is unreachable: {error}"));
             None
         }
         cluster => cluster?,
     };
-    let intents = preview::print_plan("plan:", specs, cluster.is_some());
-    let preview = cluster.map(|cluster| Preview::query(&cluster, &intents, &Stop::new()));
+    let intents = preview::print_plan("plan:", phases, cluster.is_some());
+    let preview = cluster.map(|cluster| Preview::query(&cluster, &intents, &StopSignal::new()));
     preview::print_dry_run(preview.transpose()?.as_ref(), &intents);
     Ok(())
 }

@@ -2,20 +2,20 @@
 
 use std::time::SystemTime;
 
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 use kperf_report::{Metric, Report};
-use kperf_results::answer::{self, Circumstances};
+use kperf_results::conclusion::{self, ConclusionInputs};
 
 use super::{Run, evaluate_thresholds};
 use crate::{
-    output::{export::Exports, live::Live},
+    output::{export::Exporters, live::LiveView},
     process::exit::Exit,
     servers::prometheus::QueryThresholds,
     terminal,
 };
 
 #[derive(Debug)]
-pub struct Finished {
+pub struct FinishedRun {
     pub exit: Exit,
     /// Number of requests that the run's loads sent.
     pub requests: u64,
@@ -26,20 +26,20 @@ impl Run {
     /// Saves the measured data to the output files before a wait that a SIGKILL may cut short. The result in these files is
     /// `incomplete` until the final report replaces them.
     pub fn checkpoint(&self, report: &Report, pending: &str) {
-        self.exports.checkpoint(|| {
+        self.exporters.checkpoint(|| {
             let mut report = report.clone();
             evaluate_thresholds(
                 &mut report,
                 &self.job.thresholds,
                 QueryThresholds::default(),
             );
-            let circumstances = Circumstances {
+            let inputs = ConclusionInputs {
                 missing: Some(format!(
                     "this report was saved before {pending}, and the run has not replaced it"
                 )),
-                ..Circumstances::default()
+                ..ConclusionInputs::default()
             };
-            answer::give(&mut report, &circumstances);
+            conclusion::conclude(&mut report, &inputs);
             report
         });
     }
@@ -49,24 +49,24 @@ impl Run {
     pub fn finish(
         self,
         mut report: Report,
-        (begin, end): (SystemTime, SystemTime),
-        circumstances: &Circumstances,
-        stop: &Stop,
-        live: &Live,
-    ) -> Finished {
+        (start, end): (SystemTime, SystemTime),
+        inputs: &ConclusionInputs,
+        stop: &StopSignal,
+        live: &LiveView,
+    ) -> FinishedRun {
         let prometheus = self.job.prometheus.as_ref();
         if prometheus.is_some_and(|source| !source.queries.queries.is_empty()) {
             self.checkpoint(&report, "the Prometheus queries");
         }
-        let answers = self.job.prometheus.map_or_else(Default::default, |source| {
-            source.about_run(begin, end, stop, |text| live.say(text))
+        let query_results = self.job.prometheus.map_or_else(Default::default, |source| {
+            source.query_run(start, end, stop, |text| live.print_message(text))
         });
-        let query_thresholds = answers.add_to_report(&mut report);
+        let query_thresholds = query_results.add_to_report(&mut report);
         evaluate_thresholds(&mut report, &self.job.thresholds, query_thresholds);
         let (requests, metrics) = (report.overall.sent, report.metrics.clone());
         let on_stderr = self.job.summary_on_stderr;
-        Finished {
-            exit: deliver(report, circumstances, self.exports, on_stderr),
+        FinishedRun {
+            exit: conclude_and_export(report, inputs, self.exporters, on_stderr),
             requests,
             metrics,
         }
@@ -76,19 +76,19 @@ impl Run {
 /// Determines the result of a report whose thresholds have been evaluated, prints the summary, and passes the report to
 /// the exporters.
 #[must_use]
-pub fn deliver(
+pub fn conclude_and_export(
     mut report: Report,
-    circumstances: &Circumstances,
-    exports: Exports,
+    inputs: &ConclusionInputs,
+    exporters: Exporters,
     on_stderr: bool,
 ) -> Exit {
-    let exit = Exit::from(answer::give(&mut report, circumstances));
+    let exit = Exit::from(conclusion::conclude(&mut report, inputs));
     let text = kperf_results::terminal::render(&report);
-    let delivered = exports.finish(report);
-    let is_printed = terminal::summary(&text, on_stderr);
-    let is_delivered = delivered.say_failures();
+    let export_result = exporters.finish(report);
+    let is_printed = terminal::print_summary(&text, on_stderr);
+    let is_exported = export_result.print_failures();
     match exit {
-        Exit::Success if !is_printed || !is_delivered => Exit::Output,
+        Exit::Success if !is_printed || !is_exported => Exit::Output,
         exit => exit,
     }
 }

@@ -4,20 +4,20 @@ use std::{path::Path, time::Duration};
 
 use anyhow::{Context as _, bail};
 use kperf_cluster::access::gate::Access;
-use kperf_load::plan::EngineConfig;
-use kperf_results::threshold::{OF_LOADS, ThresholdSpec};
+use kperf_load::config::EngineConfig;
+use kperf_results::threshold::{LOAD_METRICS, ThresholdSpec};
 
 use crate::{
-    input::profile::{self, Profile, Resolved},
-    load::{
-        phases::{PhaseSpec, check_instances, shards},
-        specs::specs,
+    driver::{
+        phases::{PreparedPhase, check_instances, choose_shards},
+        prepare::prepare_phases,
         target::TargetChoice,
     },
-    output::{export::ExportTarget, live::Live},
+    input::profile::{self, Profile, ResolvedProfile},
+    output::{export::ExportTarget, live::LiveView},
     plugins::Plugins,
-    process::exit::{Exit, Failed, OrExit as _},
-    servers::{ServerMetrics, prometheus::Source},
+    process::exit::{Exit, ExitError, OrExit as _},
+    servers::{ServerMetrics, prometheus::PrometheusSource},
 };
 
 /// The settings that loads and benchmarks have in common.
@@ -32,7 +32,7 @@ pub struct Job {
     pub load: EngineConfig,
     pub server: ServerMetrics,
     /// Prometheus queries about the run.
-    pub prometheus: Option<Source>,
+    pub prometheus: Option<PrometheusSource>,
     /// Time limit of the load or the benchmark, if any.
     pub timeout: Option<Duration>,
     /// A failed threshold changes the exit code.
@@ -69,53 +69,53 @@ impl Job {
 }
 
 /// Reads a profile and prints its warnings. With `lenient`, unknown keys are warnings instead of errors.
-pub fn read_profile(path: &Path, lenient: bool, live: &Live) -> Result<Profile, Failed> {
-    let read = profile::read(path, lenient).or_exit(Exit::Usage)?;
-    live.warn_all(&read.warnings);
-    Ok(read.profile)
+pub fn read_profile(path: &Path, lenient: bool, live: &LiveView) -> Result<Profile, ExitError> {
+    let parsed = profile::read(path, lenient).or_exit(Exit::Usage)?;
+    live.warn_all(&parsed.warnings);
+    Ok(parsed.profile)
 }
 
 /// Builds the job for a profile: applies defaults, loads plugins and validates their configurations. The caller adds
 /// the settings that a profile does not have: outputs, labels, server metrics and Prometheus.
-pub fn of_profile(
+pub fn from_profile(
     profile: &Profile,
     mut config: EngineConfig,
     seed: Option<u64>,
     target: TargetChoice,
     plugins: &mut Plugins,
-    live: &Live,
-) -> Result<(Job, Vec<PhaseSpec>), Failed> {
+    live: &LiveView,
+) -> Result<(Job, Vec<PreparedPhase>), ExitError> {
     let resolved = profile.resolve().or_exit(Exit::Usage)?;
     live.warn_all(&resolved.warnings);
-    let specs = specs(profile, &resolved, plugins)?;
+    let phases = prepare_phases(profile, &resolved, plugins)?;
     resolved.configure(&mut config);
-    let access = Access::by_user(profile.grants.clone());
+    let access = Access::for_user_profile(profile.grants.clone());
     let job = Job {
         description: profile.description.clone(),
-        thresholds: thresholds(profile)?,
+        thresholds: parse_thresholds(profile)?,
         ..Job::new(target, access, config, seed)
     };
-    Ok((job, specs))
+    Ok((job, phases))
 }
 
 /// Parses the thresholds of a profile.
-pub fn thresholds(profile: &Profile) -> Result<Vec<ThresholdSpec>, Failed> {
+pub fn parse_thresholds(profile: &Profile) -> Result<Vec<ThresholdSpec>, ExitError> {
     let parsed = profile.thresholds.iter().map(|text| {
         ThresholdSpec::parse(text)
-            .with_context(|| format!("{}: {text}", profile.place("thresholds")))
+            .with_context(|| format!("{}: {text}", profile.location("thresholds")))
             .or_exit(Exit::Usage)
     });
     parsed.collect()
 }
 
 /// Rejects thresholds on metrics that no load measures. Only Prometheus queries could supply such metrics.
-pub fn check_measured(limits: &[ThresholdSpec]) -> anyhow::Result<()> {
-    for limit in limits {
-        if let Some(metric) = limit.unknown_to_loads() {
+pub fn check_threshold_metrics(thresholds: &[ThresholdSpec]) -> anyhow::Result<()> {
+    for threshold in thresholds {
+        if let Some(metric) = threshold.unknown_load_metric() {
             bail!(
                 "the threshold `{}` can never pass: a load does not measure `{metric}`; it measures response, service, errors, {}",
-                limit.expression(),
-                OF_LOADS.join(", ")
+                threshold.expression(),
+                LOAD_METRICS.join(", ")
             );
         }
     }
@@ -126,11 +126,11 @@ pub fn check_measured(limits: &[ThresholdSpec]) -> anyhow::Result<()> {
 pub fn check_profile(
     profile: &Profile,
     plugins: &mut Plugins,
-) -> Result<(Resolved, Vec<PhaseSpec>), Failed> {
+) -> Result<(ResolvedProfile, Vec<PreparedPhase>), ExitError> {
     let resolved = profile.resolve().or_exit(Exit::Usage)?;
-    let specs = specs(profile, &resolved, plugins)?;
-    thresholds(profile)?;
-    let (shards, _) = shards(None, resolved.conns, &specs, false);
-    check_instances(&specs, shards)?;
-    Ok((resolved, specs))
+    let phases = prepare_phases(profile, &resolved, plugins)?;
+    parse_thresholds(profile)?;
+    let (shards, _) = choose_shards(None, resolved.conns, &phases, false);
+    check_instances(&phases, shards)?;
+    Ok((resolved, phases))
 }

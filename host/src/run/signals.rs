@@ -12,21 +12,21 @@ use std::{
     time::Duration,
 };
 
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 use nix::libc;
 use parking_lot::Mutex;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::{
-    process::{exit::Exit, shutdown, waiter::Waiter},
-    terminal::{self, say},
+    process::{blocking_runtime::BlockingRuntime, exit::Exit, shutdown},
+    terminal::{self, print_message},
 };
 
 /// The stop handle of the current run.
-static RUN: Mutex<Option<Stop>> = Mutex::new(None);
+static CURRENT_RUN: Mutex<Option<StopSignal>> = Mutex::new(None);
 static IS_IN_SETUP: AtomicBool = AtomicBool::new(false);
 /// The ID of the run whose objects are being deleted.
-static CLEANED: Mutex<Option<String>> = Mutex::new(None);
+static CLEANUP_RUN_ID: Mutex<Option<String>> = Mutex::new(None);
 
 /// How long the setup of a run may take to stop by itself after a signal.
 const SETUP_GRACE: Duration = Duration::from_secs(3);
@@ -34,16 +34,16 @@ const SETUP_GRACE: Duration = Duration::from_secs(3);
 /// Held until a run starts to measure or to change the cluster. Until then there is nothing to save or clean up, so a
 /// signal ends the process even if the setup is waiting for a server or an exec credential plugin.
 #[derive(Debug)]
-pub struct Setup(());
+pub struct SetupGuard(());
 
-impl Setup {
+impl SetupGuard {
     pub fn start() -> Self {
         IS_IN_SETUP.store(true, Ordering::Relaxed);
         Self(())
     }
 }
 
-impl Drop for Setup {
+impl Drop for SetupGuard {
     fn drop(&mut self) {
         IS_IN_SETUP.store(false, Ordering::Relaxed);
     }
@@ -51,37 +51,37 @@ impl Drop for Setup {
 
 /// Held during cleanup. If a signal ends the process meanwhile, a message warns of leftover objects.
 #[derive(Debug)]
-pub struct CleanUp(());
+pub struct CleanupGuard(());
 
-impl CleanUp {
-    pub fn of(run: &str) -> Self {
-        *CLEANED.lock() = Some(run.to_owned());
+impl CleanupGuard {
+    pub fn for_run(run_id: &str) -> Self {
+        *CLEANUP_RUN_ID.lock() = Some(run_id.to_owned());
         Self(())
     }
 }
 
-impl Drop for CleanUp {
+impl Drop for CleanupGuard {
     fn drop(&mut self) {
-        *CLEANED.lock() = None;
+        *CLEANUP_RUN_ID.lock() = None;
     }
 }
 
-/// Creates a [`Stop`] that signals trigger from now on.
-pub fn stop() -> Stop {
-    let stop = Stop::new();
+/// Creates a [`StopSignal`] that signals trigger from now on.
+pub fn new_stop() -> StopSignal {
+    let stop = StopSignal::new();
     install(&stop);
     stop
 }
 
 /// Makes signals trigger `stop` from now on. A thread listens for signals until the process ends.
-pub fn install(stop: &Stop) {
-    static LISTENS: Once = Once::new();
-    *RUN.lock() = Some(stop.clone());
+pub fn install(stop: &StopSignal) {
+    static START_LISTENER: Once = Once::new();
+    *CURRENT_RUN.lock() = Some(stop.clone());
     // A signal also stops all later runs.
     if shutdown::is_requested() {
         stop.stop();
     }
-    LISTENS.call_once(|| {
+    START_LISTENER.call_once(|| {
         // If the thread cannot be started, a signal ends the process immediately, which is the default.
         std::thread::Builder::new()
             .name("signals".to_owned())
@@ -91,26 +91,26 @@ pub fn install(stop: &Stop) {
 }
 
 fn listen() {
-    let Ok(waiter) = Waiter::new() else {
+    let Ok(runtime) = BlockingRuntime::new() else {
         return;
     };
-    waiter.wait(async {
+    runtime.block_on(async {
         // One registration for all three waits: a signal between two registrations would be lost.
         let Ok(mut signals) = Signals::new() else {
             return std::future::pending().await;
         };
-        let run = || RUN.lock().clone().unwrap_or_default();
+        let current_run = || CURRENT_RUN.lock().clone().unwrap_or_default();
         signals.next().await;
         shutdown::request();
-        run().stop();
+        current_run().stop();
         tokio::spawn(exit_if_setup_hangs());
-        say("stopping: waiting for in-flight requests; interrupt again to abort them (results are still saved)");
+        print_message("stopping: waiting for in-flight requests; interrupt again to abort them (results are still saved)");
         signals.next().await;
-        run().abort();
-        say("aborting in-flight requests; interrupt again to exit without results");
+        current_run().abort();
+        print_message("aborting in-flight requests; interrupt again to exit without results");
         signals.next().await;
-        if let Some(run) = &*CLEANED.lock() {
-            say(format_args!(
+        if let Some(run) = &*CLEANUP_RUN_ID.lock() {
+            print_message(format_args!(
                 "run {run}: cleanup was interrupted, so leftover objects may remain; delete them with `kperf-host cleanup {}`",
                 kperf_text::flag("--run", run)
             ));
@@ -123,7 +123,7 @@ async fn exit_if_setup_hangs() {
     loop {
         tokio::time::sleep(SETUP_GRACE).await;
         if IS_IN_SETUP.load(Ordering::Relaxed) {
-            say("interrupted before the run started; nothing was measured");
+            print_message("interrupted before the run started; nothing was measured");
             exit();
         }
     }
@@ -201,7 +201,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_signal_while_nobody_waits_is_not_lost() {
+    async fn signal_received_before_waiting_is_not_lost() {
         let mut signals = Signals::new().unwrap();
         for _ in 0..3 {
             // Raise the signal before waiting, like a quick second Ctrl-C.

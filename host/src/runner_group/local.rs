@@ -13,8 +13,8 @@ use std::{
 
 use anyhow::{Context as _, anyhow};
 use kperf_cluster::TargetSource;
-use kperf_load::Stop;
-use kperf_pods::{DirectoryStore, MailState, Store, group::Plan};
+use kperf_load::StopSignal;
+use kperf_pods::{DirectoryStore, PodState, Store, group::Plan};
 use kperf_sim::Sim;
 use nix::{
     sys::signal::{Signal, kill},
@@ -22,24 +22,24 @@ use nix::{
 };
 use tempfile::TempDir;
 
-use super::{Group, Running};
+use super::{Group, RunningGroup};
 use crate::{
-    load::target::{self, ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
+    driver::target::{self, ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
     process::{
-        exit::{Exit, Failed, OrExit as _},
-        new_file::write_private,
+        atomic_file::write_private,
+        exit::{Exit, ExitError, OrExit as _},
     },
     servers::{Observer, ServerMetrics},
 };
 
 /// Prefix of a group's temporary directory.
-pub(super) const FOLDER_PREFIX: &str = "kperf-runners-";
+pub(super) const TEMP_DIR_PREFIX: &str = "kperf-runners-";
 /// Time from SIGTERM to SIGKILL, the same as for pods.
-const GRACE: Duration = Duration::from_secs(30);
+const TERMINATION_GRACE: Duration = Duration::from_secs(30);
 /// Interval for polling the runner processes.
-const POLL: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Number of bytes at the end of a log that are searched for the last line.
-const LAST_WORDS_BYTES: usize = 4096;
+const LOG_TAIL_BYTES: usize = 4096;
 
 /// The target of local runners, as flags and environment variables. The runners may share a simulator.
 pub struct LocalTarget {
@@ -58,15 +58,15 @@ impl LocalTarget {
         choice: TargetChoice,
         arguments: Vec<OsString>,
         environment: Vec<(&'static str, OsString)>,
-    ) -> Result<Self, Failed> {
+    ) -> Result<Self, ExitError> {
         if let TargetChoice::Sim(config) = &choice {
             let sim = Sim::start((**config).clone())
                 .context("cannot start the simulator")
                 .or_exit(Exit::Target)?;
-            let folder = tempfile::tempdir()
+            let directory = tempfile::tempdir()
                 .context("cannot create a directory for the simulator's kubeconfig")
                 .or_exit(Exit::Failure)?;
-            let kubeconfig = folder.path().join("kubeconfig");
+            let kubeconfig = directory.path().join("kubeconfig");
             write_private(&kubeconfig, sim.kubeconfig().as_bytes())
                 .context("cannot write the simulator's kubeconfig")
                 .or_exit(Exit::Failure)?;
@@ -87,7 +87,7 @@ impl LocalTarget {
                     allow_protected: true,
                     assume_yes: true,
                 }),
-                sim: Some((sim, folder)),
+                sim: Some((sim, directory)),
             });
         }
         Ok(Self {
@@ -99,13 +99,13 @@ impl LocalTarget {
     }
 
     /// Starts scraping the metrics of the runners' target.
-    pub fn observe(&self, when: ServerMetrics) -> Result<Option<Observer>, Failed> {
-        if when == ServerMetrics::Off {
+    pub fn observe(&self, mode: ServerMetrics) -> Result<Option<Observer>, ExitError> {
+        if mode == ServerMetrics::Off {
             return Ok(None);
         }
         let resolved = target::resolve(&self.choice)?;
         let in_process = self.sim.is_some();
-        Ok(Observer::begin(&resolved.server, in_process, when))
+        Ok(Observer::start(&resolved.server, in_process, mode))
     }
 
     pub fn is_simulator(&self) -> bool {
@@ -118,63 +118,67 @@ impl LocalTarget {
 }
 
 /// A group of local processes. Dropping it kills the processes and removes their files.
-pub struct Locally {
+pub struct LocalGroup {
     plan: Plan,
     store: DirectoryStore,
-    runners: Vec<Process>,
-    folder: TempDir,
+    runners: Vec<RunnerProcess>,
+    directory: TempDir,
 }
 
-struct Process {
+struct RunnerProcess {
     child: Child,
     log: PathBuf,
-    ended: Option<ExitStatus>,
+    exit_status: Option<ExitStatus>,
 }
 
 /// Starts a group as local processes. If one process cannot be started, the others are killed.
-pub fn start_locally(group: &Group, target: &LocalTarget) -> Result<Running, Failed> {
+pub fn start_locally(group: &Group, target: &LocalTarget) -> Result<RunningGroup, ExitError> {
     let plan = group.bundle.plan.clone();
     let started = start(group, target, &plan)
         .with_context(|| format!("runner group {}", group.name))
         .or_exit(Exit::Failure)?;
-    Ok(Running::Local(Box::new(started)))
+    Ok(RunningGroup::Local(Box::new(started)))
 }
 
-fn start(group: &Group, target: &LocalTarget, plan: &Plan) -> anyhow::Result<Locally> {
-    let folder = tempfile::Builder::new()
-        .prefix(FOLDER_PREFIX)
+fn start(group: &Group, target: &LocalTarget, plan: &Plan) -> anyhow::Result<LocalGroup> {
+    let directory = tempfile::Builder::new()
+        .prefix(TEMP_DIR_PREFIX)
         .tempdir()
         .context("cannot create a directory for the runners")?;
-    let of = |name: &str| -> anyhow::Result<PathBuf> {
-        let path = folder.path().join(name);
+    let create_subdir = |name: &str| -> anyhow::Result<PathBuf> {
+        let path = directory.path().join(name);
         std::fs::create_dir(&path).with_context(|| format!("cannot create {}", path.display()))?;
         Ok(path)
     };
-    let (given, left, logs) = (of("group")?, of("store")?, of("logs")?);
-    group.bundle.write(&given)?;
+    let (group_dir, store_dir, log_dir) = (
+        create_subdir("group")?,
+        create_subdir("store")?,
+        create_subdir("logs")?,
+    );
+    group.bundle.write(&group_dir)?;
     let program =
         std::env::current_exe().context("cannot determine the path of this executable")?;
     // All runners share the cores of this machine.
     let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
     let shards = (cores / plan.count.max(1) as usize).max(1);
     let node = kperf_network::machine::hostname();
-    let mut local = Locally {
+    let mut local = LocalGroup {
         plan: plan.clone(),
-        store: DirectoryStore::new(&left),
+        store: DirectoryStore::new(&store_dir),
         runners: Vec::new(),
-        folder,
+        directory,
     };
     for index in 0..plan.count {
-        let log = logs.join(format!("{index}.log"));
+        let log = log_dir.join(format!("{index}.log"));
         let output = File::create(&log).with_context(|| log.display().to_string())?;
         let mut command = Command::new(&program);
         command
             .args(["runner", "pod", "--from"])
-            .arg(&given)
+            .arg(&group_dir)
             .arg("--work")
-            .arg(local.folder.path().join(format!("runner-{index}")))
+            .arg(local.directory.path().join(format!("runner-{index}")))
             .arg("--store")
-            .arg(format!("dir:{}", left.display()))
+            .arg(format!("dir:{}", store_dir.display()))
             .args(["--index", &index.to_string()])
             .args(["--name", &format!("{}-{index}", plan.name)])
             .args(["--node", &node])
@@ -196,16 +200,16 @@ fn start(group: &Group, target: &LocalTarget, plan: &Plan) -> anyhow::Result<Loc
         let child = command
             .spawn()
             .with_context(|| format!("cannot start runner {index}"))?;
-        local.runners.push(Process {
+        local.runners.push(RunnerProcess {
             child,
             log,
-            ended: None,
+            exit_status: None,
         });
     }
     Ok(local)
 }
 
-impl Locally {
+impl LocalGroup {
     pub(super) fn name(&self) -> &str {
         &self.plan.name
     }
@@ -220,93 +224,99 @@ impl Locally {
 
     /// Waits until all runners have exited. After `timeout`, or on `stop`, the runners are terminated and report their
     /// results so far.
-    pub(super) async fn until_over(
+    pub(super) async fn wait(
         &mut self,
-        within: Option<Duration>,
-        stop: &Stop,
-        say: &(dyn Fn(&str) + Sync),
-    ) -> Result<(), Failed> {
-        let deadline = within.map(|within| Instant::now() + within);
-        let (mut told_to_stop, mut told_to_abort) = (None, false);
-        let mut said = (usize::MAX, usize::MAX);
+        timeout: Option<Duration>,
+        stop: &StopSignal,
+        log: &(dyn Fn(&str) + Sync),
+    ) -> Result<(), ExitError> {
+        let deadline = timeout.map(|timeout| Instant::now() + timeout);
+        let (mut stop_sent_at, mut is_abort_sent) = (None, false);
+        let mut last_logged = (usize::MAX, usize::MAX);
         let store = self.store();
         loop {
-            self.look().await?;
-            let over = self
+            self.reap_exited().await?;
+            let finished = self
                 .runners
                 .iter()
-                .filter(|runner| runner.ended.is_some())
+                .filter(|runner| runner.exit_status.is_some())
                 .count();
             let mut ready = 0;
             for index in 0..self.plan.count {
-                let mail = self.mail(&store, index).await?;
-                ready += usize::from(mail.is_some_and(|state| state != MailState::Failed));
+                let state = self.runner_state(&store, index).await?;
+                ready += usize::from(state.is_some_and(|state| state != PodState::Failed));
             }
-            let all = self.runners.len();
-            if (ready, over) != said && (ready == all || over == all) {
-                say(&format!(
-                    "{}: {ready} of {} runners ready, {over} finished",
+            let total = self.runners.len();
+            if (ready, finished) != last_logged && (ready == total || finished == total) {
+                log(&format!(
+                    "{}: {ready} of {} runners ready, {finished} finished",
                     self.plan.name,
                     self.runners.len()
                 ));
-                said = (ready, over);
+                last_logged = (ready, finished);
             }
-            if over == self.runners.len() {
+            if finished == self.runners.len() {
                 return Ok(());
             }
-            let is_late = deadline.is_some_and(|deadline| Instant::now() >= deadline);
-            match told_to_stop {
-                None if stop.is_stopped() || is_late => {
-                    if is_late {
-                        say(&format!(
+            let has_timed_out = deadline.is_some_and(|deadline| Instant::now() >= deadline);
+            match stop_sent_at {
+                None if stop.is_stopped() || has_timed_out => {
+                    if has_timed_out {
+                        log(&format!(
                             "{}: timed out after {} s; stopping the runners, which will report their results so far",
                             self.plan.name,
-                            within.unwrap_or_default().as_secs()
+                            timeout.unwrap_or_default().as_secs()
                         ));
                     }
-                    told_to_stop = Some(Instant::now());
+                    stop_sent_at = Some(Instant::now());
                     self.signal(Signal::SIGTERM);
                 }
-                Some(told) if told.elapsed() >= GRACE => self.signal(Signal::SIGKILL),
+                Some(sent_at) if sent_at.elapsed() >= TERMINATION_GRACE => {
+                    self.signal(Signal::SIGKILL)
+                }
                 _ => {}
             }
-            if stop.is_aborted() && !told_to_abort {
-                told_to_abort = true;
+            if stop.is_aborted() && !is_abort_sent {
+                is_abort_sent = true;
                 self.signal(Signal::SIGTERM);
             }
-            tokio::time::sleep(POLL).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
-    async fn mail(&self, store: &Store, index: u32) -> Result<Option<MailState>, Failed> {
-        match store.mail(index).await {
-            Ok(mail) => Ok(mail.map(|mail| mail.state)),
+    async fn runner_state(&self, store: &Store, index: u32) -> Result<Option<PodState>, ExitError> {
+        match store.read_status(index).await {
+            Ok(message) => Ok(message.map(|message| message.state)),
             // This runner will be missing from the report; the others continue.
-            Err(error) if error.is_of_one => Ok(None),
+            Err(error) if error.is_entry_error => Ok(None),
             Err(error) => Err(error).or_exit(Exit::Failure),
         }
     }
 
     /// Records which processes have exited, so that the other runners do not wait for them.
-    async fn look(&mut self) -> Result<(), Failed> {
+    async fn reap_exited(&mut self) -> Result<(), ExitError> {
         for (index, runner) in (0..).zip(&mut self.runners) {
-            if runner.ended.is_some() {
+            if runner.exit_status.is_some() {
                 continue;
             }
-            runner.ended = runner
+            runner.exit_status = runner
                 .child
                 .try_wait()
                 .map_err(|error| anyhow!("cannot wait for runner {index}: {error}"))
                 .or_exit(Exit::Failure)?;
-            if runner.ended.is_some() {
-                self.store.note_dead(index).or_exit(Exit::Failure)?;
+            if runner.exit_status.is_some() {
+                self.store.mark_dead(index).or_exit(Exit::Failure)?;
             }
         }
         Ok(())
     }
 
     fn signal(&self, signal: Signal) {
-        for runner in self.runners.iter().filter(|runner| runner.ended.is_none()) {
+        for runner in self
+            .runners
+            .iter()
+            .filter(|runner| runner.exit_status.is_none())
+        {
             if let Ok(id) = i32::try_from(runner.child.id()) {
                 // The process has not been reaped, so its PID cannot have been reused.
                 kill(Pid::from_raw(id), signal).ok();
@@ -314,32 +324,32 @@ impl Locally {
         }
     }
 
-    pub(super) fn why(&self) -> BTreeMap<u32, super::outcome::MissingRunner> {
+    pub(super) fn exit_reasons(&self) -> BTreeMap<u32, super::result::MissingRunner> {
         let node = kperf_network::machine::hostname();
         (0..)
             .zip(&self.runners)
             .map(|(index, runner)| {
                 let status = runner
-                    .ended
+                    .exit_status
                     .map_or_else(String::new, |status| status.to_string());
-                let words = last_words(&runner.log);
-                let why = if words.is_empty() {
+                let last_line = last_log_line(&runner.log);
+                let reason = if last_line.is_empty() {
                     status
                 } else {
-                    format!("{status}: {words}")
+                    format!("{status}: {last_line}")
                 };
                 let name = format!("{}-{index}", self.plan.name);
                 let node = node.clone();
-                (index, super::outcome::MissingRunner { name, node, why })
+                (index, super::result::MissingRunner { name, node, reason })
             })
             .collect()
     }
 }
 
-impl Drop for Locally {
+impl Drop for LocalGroup {
     fn drop(&mut self) {
         for runner in &mut self.runners {
-            if runner.ended.is_none() {
+            if runner.exit_status.is_none() {
                 runner.child.kill().ok();
                 runner.child.wait().ok();
             }
@@ -347,12 +357,12 @@ impl Drop for Locally {
     }
 }
 
-fn last_words(log: &Path) -> String {
+fn last_log_line(log: &Path) -> String {
     let bytes = std::fs::read(log).unwrap_or_default();
-    let end = bytes
-        .get(bytes.len().saturating_sub(LAST_WORDS_BYTES)..)
+    let tail = bytes
+        .get(bytes.len().saturating_sub(LOG_TAIL_BYTES)..)
         .unwrap_or_default();
-    let text = String::from_utf8_lossy(end);
+    let text = String::from_utf8_lossy(tail);
     text.lines()
         .rev()
         .find(|line| !line.trim().is_empty())

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use kperf_cluster::api::Cluster;
-use kperf_load::Stop;
-use kperf_pods::group::{FlowControl, check_rights};
+use kperf_load::StopSignal;
+use kperf_pods::group::{FlowControl, check_permissions};
 
-use super::{Group, GroupOptions, LocalTarget, Running, start_in_cluster, start_locally};
-use crate::process::exit::Failed;
+use super::{Group, GroupOptions, LocalTarget, RunningGroup, start_in_cluster, start_locally};
+use crate::process::exit::ExitError;
 
 #[derive(Clone)]
 pub enum Placement {
     /// Local processes.
-    Locally(Arc<LocalTarget>),
+    Local(Arc<LocalTarget>),
     /// Pods in the target cluster.
     Cluster {
         /// Must contain `kperf-host`.
@@ -29,7 +29,7 @@ pub enum Placement {
 impl Placement {
     pub fn options(&self) -> GroupOptions {
         match self {
-            Self::Locally(_) => GroupOptions::default(),
+            Self::Local(_) => GroupOptions::default(),
             Self::Cluster {
                 image,
                 flow,
@@ -48,13 +48,13 @@ impl Placement {
 
     /// Returns whether the runners target a simulator that was started for them.
     pub fn is_simulator(&self) -> bool {
-        matches!(self, Self::Locally(target) if target.is_simulator())
+        matches!(self, Self::Local(target) if target.is_simulator())
     }
 
     /// The value that appears in reports.
     pub fn as_str(&self) -> &'static str {
         match self {
-            Self::Locally(_) => "local",
+            Self::Local(_) => "local",
             Self::Cluster { .. } => "cluster",
         }
     }
@@ -64,14 +64,14 @@ impl Placement {
         &self,
         group: &Group,
         cluster: &Cluster,
-        stop: &Stop,
-    ) -> Result<Running, Failed> {
+        stop: &StopSignal,
+    ) -> Result<RunningGroup, ExitError> {
         let namespace = match self {
-            Self::Locally(target) => return start_locally(group, target),
+            Self::Local(target) => return start_locally(group, target),
             Self::Cluster { namespace, .. } => namespace,
         };
-        let everywhere = group.grants.iter().any(|grant| grant.namespace().is_none());
-        check_rights(cluster, namespace, everywhere).await?;
+        let is_cluster_wide = group.grants.iter().any(|grant| grant.namespace().is_none());
+        check_permissions(cluster, namespace, is_cluster_wide).await?;
         start_in_cluster(group, cluster, namespace, stop).await
     }
 }

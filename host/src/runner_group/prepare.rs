@@ -13,19 +13,19 @@ use kperf_cluster::{
 };
 use kperf_pods::group::{Bundle, Component, FlowControl, GroupSpec, Plan};
 
-use super::needs;
+use super::permissions;
 use kperf_results::threshold::ThresholdSpec;
 
 use crate::{
+    driver::{access, phases::PreparedPhase, prepare::prepare_phases, run_id},
     input::profile::{GroupFile, Profile},
-    load::{access, phases::PhaseSpec, run_id, specs::specs},
-    plugins::{self, Plugins, files::Files},
-    process::exit::{Exit, Failed, OrExit as _},
+    plugins::{self, Plugins, files::FileAccess},
+    process::exit::{Exit, ExitError, OrExit as _},
 };
 
 /// Default number of 700 KiB parts for a runner's report: without and with raw per-request data.
-const REPORT_PARTS: (u32, u32) = (1, 16);
-const READY_TIMEOUT: Duration = Duration::from_secs(60);
+const DEFAULT_REPORT_PARTS: (u32, u32) = (1, 16);
+const DEFAULT_READY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Settings that override or extend the group's file.
 #[derive(Clone, Debug, Default)]
@@ -76,19 +76,19 @@ pub fn prepare(
     default_name: &str,
     options: GroupOptions,
     plugins: &mut Plugins,
-) -> Result<Group, Failed> {
+) -> Result<Group, ExitError> {
     let name = file.name.clone().unwrap_or_else(|| default_name.to_owned());
     let resolved = file.profile.resolve().or_exit(Exit::Usage)?;
     let warnings = file.warnings.iter().chain(&resolved.warnings);
     let warnings: Vec<String> = warnings.map(ToString::to_string).collect();
     for text in &file.profile.thresholds {
         ThresholdSpec::parse(text)
-            .with_context(|| format!("{}: {text}", file.profile.place("thresholds")))
+            .with_context(|| format!("{}: {text}", file.profile.location("thresholds")))
             .or_exit(Exit::Usage)?;
     }
     // Check the cheap settings first: opening thousands of generators takes long.
     let mut profile = file.profile.clone();
-    let components = components(&mut profile, plugins)?;
+    let components = collect_components(&mut profile, plugins)?;
     // Thresholds and grants are for the whole group, not for each runner.
     profile.thresholds.clear();
     profile.grants.clear();
@@ -97,20 +97,20 @@ pub fn prepare(
         .context("cannot write the load profile for the runners")
         .or_exit(Exit::Failure)?;
     Bundle::check_profile(&profile)
-        .with_context(|| file.place("loadProfile"))
+        .with_context(|| file.location("loadProfile"))
         .or_exit(Exit::Usage)?;
-    file.profile.files = Some(Files::none());
-    let loads = specs(&file.profile, &resolved, plugins)?;
+    file.profile.files = Some(FileAccess::none());
+    let phases = prepare_phases(&file.profile, &resolved, plugins)?;
     let access = options.access.clone().unwrap_or_else(|| Access {
-        is_harmless: options.is_simulator,
-        ..Access::by_user(given(&file, &options))
+        targets_simulator: options.is_simulator,
+        ..Access::for_user_profile(user_grants(&file, &options))
     });
-    if options.access.is_none() && !access.is_harmless {
-        access::check(&loads, &access)?;
+    if options.access.is_none() && !access.targets_simulator {
+        access::check_grants(&phases, &access)?;
     }
-    let grants = account_grants(&file, &options, &loads)?;
+    let grants = service_account_grants(&file, &options, &phases)?;
 
-    let seed = options.seed.unwrap_or_else(run_id::drawn_seed);
+    let seed = options.seed.unwrap_or_else(run_id::random_seed);
     let run: RunId = run_id::new(SystemTime::now(), seed)
         .parse()
         .or_exit(Exit::Failure)?;
@@ -121,14 +121,14 @@ pub fn prepare(
     plan.access = access;
     plan.raw_data = options.raw_data;
     plan.report_parts = file.report_parts.unwrap_or(if options.raw_data {
-        REPORT_PARTS.1
+        DEFAULT_REPORT_PARTS.1
     } else {
-        REPORT_PARTS.0
+        DEFAULT_REPORT_PARTS.0
     });
     let ready_timeout = options
         .ready_timeout
         .or(file.ready_timeout)
-        .unwrap_or(READY_TIMEOUT);
+        .unwrap_or(DEFAULT_READY_TIMEOUT);
     plan.ready_timeout_ms = u64::try_from(ready_timeout.as_millis()).unwrap_or(u64::MAX);
     Ok(Group {
         name,
@@ -142,7 +142,10 @@ pub fn prepare(
 }
 
 /// Collects each third-party component once, and rewrites the profile to refer to the bundled file.
-fn components(profile: &mut Profile, plugins: &mut Plugins) -> Result<Vec<Component>, Failed> {
+fn collect_components(
+    profile: &mut Profile,
+    plugins: &mut Plugins,
+) -> Result<Vec<Component>, ExitError> {
     // File names by plugin name; `None` for built-in plugins.
     let mut files: BTreeMap<String, Option<String>> = BTreeMap::new();
     let mut components: Vec<Component> = Vec::new();
@@ -152,28 +155,28 @@ fn components(profile: &mut Profile, plugins: &mut Plugins) -> Result<Vec<Compon
         if files.contains_key(&name) {
             continue;
         }
-        let place = || profile.place(&entry.path);
-        let found = plugins::find(&name)
-            .with_context(place)
+        let location = || profile.location(&entry.path);
+        let resolved = plugins::resolve(&name)
+            .with_context(location)
             .or_exit(Exit::Plugin)?;
-        if found.bundled {
+        if resolved.is_builtin {
             files.insert(name, None);
             continue;
         }
         let plugin = plugins
             .load(&name)
-            .with_context(place)
+            .with_context(location)
             .or_exit(Exit::Plugin)?;
         let digest = plugin.sha256();
         let file = format!(
             "{}-{}.wasm",
-            plain(&plugin.info().name),
+            sanitise_key(&plugin.info().name),
             digest.get(..12).unwrap_or(digest)
         );
-        if components.iter().all(|known| known.file != file) {
+        if components.iter().all(|component| component.file != file) {
             components.push(Component {
                 file: file.clone(),
-                bytes: found.bytes,
+                bytes: resolved.bytes,
             });
         }
         files.insert(name, Some(file));
@@ -186,7 +189,7 @@ fn components(profile: &mut Profile, plugins: &mut Plugins) -> Result<Vec<Compon
 }
 
 /// Replaces characters that are not valid in a ConfigMap key.
-fn plain(name: &str) -> String {
+fn sanitise_key(name: &str) -> String {
     name.chars()
         .map(|c| {
             if c.is_ascii_alphanumeric() || c == '-' {
@@ -200,54 +203,54 @@ fn plain(name: &str) -> String {
 }
 
 /// The user's grants from the group's file, its profile and the flags.
-fn given(file: &GroupFile, options: &GroupOptions) -> Vec<Grant> {
-    let written = file.grants.iter().chain(&file.profile.grants);
-    let mut given: Vec<Grant> = written.chain(&options.grants).cloned().collect();
-    given.sort();
-    given.dedup();
-    given
+fn user_grants(file: &GroupFile, options: &GroupOptions) -> Vec<Grant> {
+    let from_file = file.grants.iter().chain(&file.profile.grants);
+    let mut grants: Vec<Grant> = from_file.chain(&options.grants).cloned().collect();
+    grants.sort();
+    grants.dedup();
+    grants
 }
 
 /// The permissions for the runners' service account: the user's grants, plus those that built-in generators need.
 /// Third-party plugins only get the user's grants.
-fn account_grants(
+fn service_account_grants(
     file: &GroupFile,
     options: &GroupOptions,
-    loads: &[PhaseSpec],
-) -> Result<Vec<Grant>, Failed> {
-    let mut account = given(file, options);
+    phases: &[PreparedPhase],
+) -> Result<Vec<Grant>, ExitError> {
+    let mut grants = user_grants(file, options);
     // A service account that the user names already has its permissions.
     if file.service_account.is_some() {
-        return Ok(account);
+        return Ok(grants);
     }
     let mut others = Vec::new();
-    let entries = loads.iter().flat_map(|load| &load.entries);
+    let entries = phases.iter().flat_map(|phase| &phase.generators);
     if entries.clone().any(|entry| entry.user.is_some()) {
-        account.push("impersonate:users".parse().or_exit(Exit::Usage)?);
+        grants.push("impersonate:users".parse().or_exit(Exit::Usage)?);
     }
-    for entry in entries.filter(|entry| entry.is_bundled) {
-        match needs::of_kperf(&entry.plugin.info().name, &entry.config) {
-            Some(grant) => account.push(
+    for entry in entries.filter(|entry| entry.is_builtin) {
+        match permissions::required_grant(&entry.plugin.info().name, &entry.config) {
+            Some(grant) => grants.push(
                 grant
-                    .with_context(|| entry.place.clone())
+                    .with_context(|| entry.location.clone())
                     .or_exit(Exit::Usage)?,
             ),
             None => others.push(entry),
         }
     }
     for entry in others {
-        let so_far = Access {
+        let current_access = Access {
             policy: Policy {
-                grants: account.clone(),
+                grants: grants.clone(),
                 ..Policy::default()
             },
             ..Access::default()
         };
-        account.extend(access::not_granted(entry, &so_far)?.grants);
+        grants.extend(access::missing_grants(entry, &current_access)?.grants);
     }
-    account.sort();
-    account.dedup();
-    Ok(account)
+    grants.sort();
+    grants.dedup();
+    Ok(grants)
 }
 
 impl Group {
@@ -257,9 +260,9 @@ impl Group {
     }
 
     /// The load of one runner.
-    pub fn phases(&self, plugins: &mut Plugins) -> Result<Vec<PhaseSpec>, Failed> {
+    pub fn phases(&self, plugins: &mut Plugins) -> Result<Vec<PreparedPhase>, ExitError> {
         let resolved = self.file.profile.resolve().or_exit(Exit::Usage)?;
-        specs(&self.file.profile, &resolved, plugins)
+        prepare_phases(&self.file.profile, &resolved, plugins)
     }
 
     pub(super) fn verbosity(&self) -> u32 {
@@ -267,7 +270,7 @@ impl Group {
     }
 
     /// Builds the spec for creating the group in a cluster.
-    pub fn in_namespace(&self, namespace: &str) -> Result<GroupSpec, Failed> {
+    pub fn in_namespace(&self, namespace: &str) -> Result<GroupSpec, ExitError> {
         let (file, options) = (&self.file, &self.options);
         let image = options.image.clone().or_else(|| file.image.clone());
         let spec = GroupSpec {
@@ -291,7 +294,7 @@ impl Group {
                 .as_deref()
                 .map(|text| {
                     text.parse()
-                        .map_err(|error| anyhow!("{}: {error}", file.place("ownerReference")))
+                        .map_err(|error| anyhow!("{}: {error}", file.location("ownerReference")))
                 })
                 .transpose()
                 .or_exit(Exit::Usage)?,
@@ -306,7 +309,7 @@ impl Group {
             flow: options.flow.clone(),
             verbosity: options.verbosity,
         };
-        spec.check().or_exit(Exit::Usage)?;
+        spec.validate().or_exit(Exit::Usage)?;
         Ok(spec)
     }
 }

@@ -8,82 +8,92 @@ use std::{
 use anyhow::anyhow;
 use kperf_cluster::{
     api::{Cluster, DeleteOptions, Scope},
-    session::cleanup::CleanReport,
+    session::cleanup::CleanupReport,
 };
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 use kperf_pods::{
     ClusterStore, LaunchError, Store,
-    group::{self, End, Found, GROUP_LABEL, Plan, create, delete, finished, why_missing},
+    group::{
+        self, GROUP_LABEL, GroupRef, Plan, RunnerOutcome, create, delete, diagnose_missing_runners,
+        wait_until_finished,
+    },
 };
 
-use super::{Group, Outcome, local::Locally, outcome::MissingRunner};
+use super::{Group, GroupResult, local::LocalGroup, result::MissingRunner};
 use crate::{
-    process::exit::{Exit, Failed},
+    process::exit::{Exit, ExitError},
     terminal::warn,
 };
 
 /// Long enough to pull images and to add nodes.
-const BEGINS_WITHIN: Duration = Duration::from_secs(15 * 60);
+const START_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 /// The termination grace period of pods, plus some time to collect reports.
-const REPORTS_WITHIN: Duration = Duration::from_secs(45);
+const REPORT_TIMEOUT: Duration = Duration::from_secs(45);
 /// Intervals for polling the agreed start time, in a cluster and locally. The runners agree on a time that is several
 /// polls ahead.
-const LOOK: Duration = Duration::from_millis(250);
-const LOOK_LOCALLY: Duration = Duration::from_millis(25);
+const CLUSTER_POLL_INTERVAL: Duration = Duration::from_millis(250);
+const LOCAL_POLL_INTERVAL: Duration = Duration::from_millis(25);
 
 /// The first Kubernetes version that does not restart a failed runner (the Job field `backoffLimitPerIndex`).
-const WITHOUT_RESTARTS: (u32, u32) = (1, 29);
+const MIN_VERSION_WITHOUT_RESTARTS: (u32, u32) = (1, 29);
 
-pub enum Running {
+pub enum RunningGroup {
     /// Keeps running even if this process exits.
-    Cluster { cluster: Cluster, group: Found },
+    Cluster { cluster: Cluster, group: GroupRef },
     /// Ends with this process.
-    Local(Box<Locally>),
+    Local(Box<LocalGroup>),
 }
 
-impl Running {
+impl RunningGroup {
     /// Waits until all runners have finished. After `timeout`, a group in a cluster keeps running and the result is
     /// false; local runners are stopped. `stop` also stops local runners, but for a group in a cluster it only ends the
     /// wait. Failed runners are not an error.
-    pub async fn until_over(
+    pub async fn wait(
         &mut self,
-        within: Option<Duration>,
-        stop: &Stop,
-        say: &(dyn Fn(&str) + Sync),
-    ) -> Result<bool, Failed> {
+        timeout: Option<Duration>,
+        stop: &StopSignal,
+        log: &(dyn Fn(&str) + Sync),
+    ) -> Result<bool, ExitError> {
         match self {
             // The caller only wants the reports that exist now.
-            Self::Cluster { .. } if within == Some(Duration::ZERO) => Ok(false),
+            Self::Cluster { .. } if timeout == Some(Duration::ZERO) => Ok(false),
             Self::Cluster { cluster, group } => {
                 let (namespace, name) = (&group.namespace, &group.name);
-                match finished(cluster, namespace, name, within, stop, say).await {
+                match wait_until_finished(cluster, namespace, name, timeout, stop, log).await {
                     Ok(_) => Ok(true),
-                    Err(late @ LaunchError::TimedOut { .. }) => {
-                        say(&format!("{late}; merging the reports received so far"));
+                    Err(error @ LaunchError::TimedOut { .. }) => {
+                        log(&format!("{error}; merging the reports received so far"));
                         Ok(false)
                     }
                     Err(error) => Err(error.into()),
                 }
             }
-            Self::Local(local) => local.until_over(within, stop, say).await.map(|()| true),
+            Self::Local(local) => local.wait(timeout, stop, log).await.map(|()| true),
         }
     }
 
     /// Merges the reports. Unless `is_finished` is set, missing reports may still arrive.
-    pub async fn merged(&mut self, is_over: bool, stop: &Stop) -> Result<Outcome, Failed> {
+    pub async fn merge_reports(
+        &mut self,
+        is_finished: bool,
+        stop: &StopSignal,
+    ) -> Result<GroupResult, ExitError> {
         match self {
             Self::Cluster { cluster, group } => {
                 let plan = group.plan(cluster).await?;
                 let (namespace, name) = (&group.namespace, &group.name);
                 let store = ClusterStore::new(cluster.clone(), namespace, name, stop.clone());
-                let why = || why_missing(cluster, namespace, name);
-                gather(&Store::Cluster(store), plan, is_over, why).await
+                let reasons = || diagnose_missing_runners(cluster, namespace, name);
+                collect_reports(&Store::Cluster(store), plan, is_finished, reasons).await
             }
             Self::Local(local) => {
-                let why = local.why();
-                gather(&local.store(), local.plan().clone(), is_over, || async {
-                    Ok(why)
-                })
+                let reasons = local.exit_reasons();
+                collect_reports(
+                    &local.store(),
+                    local.plan().clone(),
+                    is_finished,
+                    || async { Ok(reasons) },
+                )
                 .await
             }
         }
@@ -91,76 +101,80 @@ impl Running {
 
     /// Waits without a time limit until all runners have finished, and merges their reports. Calls `on_start` once they
     /// send requests. On `stop`, the runners end early and report their results so far.
-    pub async fn to_the_end(
+    pub async fn run_to_completion(
         &mut self,
-        stop: &Stop,
-        begun: &mut (dyn FnMut() + Send),
-        say: &(dyn Fn(&str) + Sync),
-    ) -> Result<Outcome, Failed> {
+        stop: &StopSignal,
+        on_start: &mut (dyn FnMut() + Send),
+        log: &(dyn Fn(&str) + Sync),
+    ) -> Result<GroupResult, ExitError> {
         let name = self.name().to_owned();
-        let agreed = self.agreed();
-        let has_begun = async {
-            let ahead = agreed.await.duration_since(SystemTime::now());
-            tokio::time::sleep(ahead.unwrap_or_default()).await;
+        let start_time = self.start_time();
+        let started = async {
+            let delay = start_time.await.duration_since(SystemTime::now());
+            tokio::time::sleep(delay.unwrap_or_default()).await;
         };
-        let over = self.over(stop, say);
-        tokio::pin!(has_begun, over);
+        let completion = self.wait_and_merge(stop, log);
+        tokio::pin!(started, completion);
         tokio::select! {
             biased;
-            outcome = &mut over => {
+            result = &mut completion => {
                 // The load was shorter than the poll interval.
-                if outcome.as_ref().is_ok_and(|outcome| outcome.start.is_some()) {
-                    begun();
+                if result.as_ref().is_ok_and(|result| result.start.is_some()) {
+                    on_start();
                 }
-                return outcome;
+                return result;
             }
-            () = &mut has_begun => begun(),
-            () = tokio::time::sleep(BEGINS_WITHIN) => {
-                return Err(Exit::Failure.because(anyhow!(
+            () = &mut started => on_start(),
+            () = tokio::time::sleep(START_TIMEOUT) => {
+                return Err(Exit::Failure.with_error(anyhow!(
                         "runner group {name} did not start within {} minutes",
-                        BEGINS_WITHIN.as_secs() / 60
+                        START_TIMEOUT.as_secs() / 60
                     )));
             }
         }
-        over.await
+        completion.await
     }
 
-    async fn over(&mut self, stop: &Stop, say: &(dyn Fn(&str) + Sync)) -> Result<Outcome, Failed> {
+    async fn wait_and_merge(
+        &mut self,
+        stop: &StopSignal,
+        log: &(dyn Fn(&str) + Sync),
+    ) -> Result<GroupResult, ExitError> {
         // `stop` ends the runners, but their reports must still be collected.
-        let patient = Stop::new();
+        let never_stop = StopSignal::new();
         if let Self::Local(_) = self {
-            self.until_over(None, stop, say).await?;
-            return self.merged(true, &patient).await;
+            self.wait(None, stop, log).await?;
+            return self.merge_reports(true, &never_stop).await;
         }
-        let is_over = tokio::select! {
-            over = self.until_over(None, &patient, say) => over?,
+        let is_finished = tokio::select! {
+            finished = self.wait(None, &never_stop, log) => finished?,
             () = stop.stopped() => false,
         };
-        if !is_over && let Self::Cluster { cluster, group } = self {
-            end_pods(cluster, group).await?;
+        if !is_finished && let Self::Cluster { cluster, group } = self {
+            delete_pods(cluster, group).await?;
             tokio::select! {
                 // Runners that have not reported by then count as missing.
-                _ = self.until_over(Some(REPORTS_WITHIN), &patient, say) => {}
+                _ = self.wait(Some(REPORT_TIMEOUT), &never_stop, log) => {}
                 () = stop.aborted() => {}
             }
         }
-        self.merged(is_over, &patient).await
+        self.merge_reports(is_finished, &never_stop).await
     }
 
     /// Waits for the start time that the runners agree on. It may be in the future or in the past.
-    pub fn agreed(&self) -> impl Future<Output = SystemTime> + Send + use<> {
+    pub fn start_time(&self) -> impl Future<Output = SystemTime> + Send + use<> {
         let store = self.store();
-        let pause = match self {
-            Self::Cluster { .. } => LOOK,
-            Self::Local(_) => LOOK_LOCALLY,
+        let poll_interval = match self {
+            Self::Cluster { .. } => CLUSTER_POLL_INTERVAL,
+            Self::Local(_) => LOCAL_POLL_INTERVAL,
         };
         async move {
             loop {
                 // If the store cannot be read, the task that waits for completion reports the error.
-                if let Ok(Some(start)) = store.start().await {
+                if let Ok(Some(start)) = store.read_start().await {
                     return UNIX_EPOCH + Duration::from_micros(start.start_unix_us);
                 }
-                tokio::time::sleep(pause).await;
+                tokio::time::sleep(poll_interval).await;
             }
         }
     }
@@ -178,36 +192,36 @@ impl Running {
                 cluster.clone(),
                 &group.namespace,
                 &group.name,
-                Stop::new(),
+                StopSignal::new(),
             )),
             Self::Local(local) => local.store(),
         }
     }
 
     /// Deletes all objects of the group.
-    pub async fn delete(self, within: Duration) -> CleanReport {
+    pub async fn delete(self, timeout: Duration) -> CleanupReport {
         match self {
-            Self::Cluster { cluster, group } => delete(&cluster, &group, within).await,
+            Self::Cluster { cluster, group } => delete(&cluster, &group, timeout).await,
             // Dropping a local group kills its processes and removes its files.
-            Self::Local(_) => CleanReport::default(),
+            Self::Local(_) => CleanupReport::default(),
         }
     }
 }
 
 /// Stops the runners of a group. A deleted pod reports its results so far, and the Job does not replace it.
-async fn end_pods(cluster: &Cluster, group: &Found) -> Result<(), Failed> {
-    let what = || format!("stopping the runners of group {}", group.name);
-    let ended = async {
-        let pods = cluster.kind("v1", "Pod").await?;
+async fn delete_pods(cluster: &Cluster, group: &GroupRef) -> Result<(), ExitError> {
+    let action = || format!("stopping the runners of group {}", group.name);
+    let deleted = async {
+        let pods = cluster.resolve_kind("v1", "Pod").await?;
         let scope =
             Scope::namespace(&group.namespace).labels(format!("{GROUP_LABEL}={}", group.name));
         cluster
             .delete_collection(&pods, &scope, &DeleteOptions::default())
             .await
     };
-    ended.await.map_err(|failure| {
-        Failed::from(LaunchError::Api {
-            what: what(),
+    deleted.await.map_err(|failure| {
+        ExitError::from(LaunchError::Api {
+            context: action(),
             failure,
         })
     })
@@ -218,11 +232,11 @@ pub async fn start_in_cluster(
     group: &Group,
     cluster: &Cluster,
     namespace: &str,
-    stop: &Stop,
-) -> Result<Running, Failed> {
+    stop: &StopSignal,
+) -> Result<RunningGroup, ExitError> {
     let spec = group.in_namespace(namespace)?;
     if let Ok(Some((major, minor))) = cluster.version().await
-        && (major, minor) < WITHOUT_RESTARTS
+        && (major, minor) < MIN_VERSION_WITHOUT_RESTARTS
     {
         warn(format_args!(
             "runner group {}: this cluster runs Kubernetes {major}.{minor}; before 1.29, a failed runner is restarted but \
@@ -231,24 +245,24 @@ pub async fn start_in_cluster(
         ));
     }
     match create(cluster, &spec, stop).await {
-        Ok(()) => Ok(Running::Cluster {
+        Ok(()) => Ok(RunningGroup::Cluster {
             cluster: cluster.clone(),
-            group: Found {
+            group: GroupRef {
                 name: spec.name,
                 namespace: spec.namespace,
                 run: spec.run,
             },
         }),
-        Err((error, clean)) if clean.is_complete() => Err(error.into()),
-        Err((error, clean)) => Err(Exit::LeftBehind.because(anyhow!(
+        Err((error, cleanup)) if cleanup.is_complete() => Err(error.into()),
+        Err((error, cleanup)) => Err(Exit::Leftovers.with_error(anyhow!(
             "{error}; run {} has {}: {}",
             spec.run,
-            kperf_text::count(clean.left_count, "leftover object"),
-            clean
-                .left
+            kperf_text::count(cleanup.leftover_count, "leftover object"),
+            cleanup
+                .leftovers
                 .iter()
                 .map(ToString::to_string)
-                .chain(clean.errors.iter().cloned())
+                .chain(cleanup.errors.iter().cloned())
                 .collect::<Vec<_>>()
                 .join("; ")
         ))),
@@ -257,32 +271,32 @@ pub async fn start_in_cluster(
 
 /// Merges the available reports. `missing_reasons` is only called if reports are missing. Unless `is_finished` is set,
 /// missing reports may still arrive.
-async fn gather<F>(
+async fn collect_reports<F>(
     store: &Store,
     plan: Plan,
-    is_over: bool,
-    why: impl FnOnce() -> F,
-) -> Result<Outcome, Failed>
+    is_finished: bool,
+    missing_reasons: impl FnOnce() -> F,
+) -> Result<GroupResult, ExitError>
 where
     F: Future<Output = Result<BTreeMap<u32, MissingRunner>, LaunchError>>,
 {
-    let start = store.start().await.map_err(LaunchError::from)?;
-    let mut outcome = super::outcome::Gathering::new(&plan);
+    let start = store.read_start().await.map_err(LaunchError::from)?;
+    let mut collector = super::result::ReportCollector::new(&plan);
     let mut silent = Vec::new();
     group::collect(store, &plan, &mut |runner| {
-        if let End::Silent { .. } = runner.end {
+        if let RunnerOutcome::NoReport { .. } = runner.outcome {
             silent.push(runner);
         } else {
-            outcome.take(runner);
+            collector.add(runner);
         }
     })
     .await?;
     if !silent.is_empty() {
-        let why = why().await?;
+        let reasons = missing_reasons().await?;
         for runner in silent {
-            let of_runner = why.get(&runner.index);
-            outcome.miss(runner, of_runner, is_over);
+            let details = reasons.get(&runner.index);
+            collector.add_missing(runner, details, is_finished);
         }
     }
-    Ok(outcome.finish(plan, start))
+    Ok(collector.finish(plan, start))
 }

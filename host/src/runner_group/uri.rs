@@ -11,7 +11,7 @@ use kperf_cluster::api::Cluster;
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
-use super::as_name;
+use super::to_name_prefix;
 use crate::input::profile::{self, GroupFile};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -101,7 +101,7 @@ impl SpecUri {
             Self::File(path) => path.file_stem().unwrap_or_default().to_string_lossy(),
             Self::ConfigMap { name, .. } => name.into(),
         };
-        let name = as_name(&stem, 40, "group");
+        let name = to_name_prefix(&stem, 40, "group");
         name.trim_end_matches('-').to_owned()
     }
 
@@ -119,35 +119,37 @@ impl SpecUri {
                 key,
             } => (name, namespace, key),
         };
-        let place = format!("ConfigMap {name} in {namespace}");
-        let cluster = cluster
-            .with_context(|| format!("cannot read {place} without a cluster; use --kubeconfig"))?;
+        let location = format!("ConfigMap {name} in {namespace}");
+        let cluster = cluster.with_context(|| {
+            format!("cannot read {location} without a cluster; use --kubeconfig")
+        })?;
         let object = async {
-            let config_maps = cluster.kind("v1", "ConfigMap").await?;
+            let config_maps = cluster.resolve_kind("v1", "ConfigMap").await?;
             cluster.get(&config_maps, namespace, name).await
         };
         let object = object
             .await
-            .map_err(|failure| anyhow!("{place}: {failure}"))?;
-        let bytes = in_config_map(&object, key).with_context(|| {
+            .map_err(|failure| anyhow!("{location}: {failure}"))?;
+        let bytes = config_map_value(&object, key).with_context(|| {
             let keys: Vec<&str> = ["data", "binaryData"]
                 .iter()
                 .filter_map(|field| object[field].as_object())
                 .flat_map(|data| data.keys().map(String::as_str))
                 .collect();
             format!(
-                "{place} has no key {key:?} (specName); available keys: {}",
+                "{location} has no key {key:?} (specName); available keys: {}",
                 keys.join(", ")
             )
         })?;
-        let text = kperf_text::decode(&bytes).map_err(|why| anyhow!("{place}: {key} {why}"))?;
+        let text =
+            kperf_text::decode(&bytes).map_err(|error| anyhow!("{location}: {key} {error}"))?;
         let file = PathBuf::from(format!("{name}:{key}"));
-        Ok(profile::group(&text, &file, lenient)?)
+        Ok(profile::parse_group(&text, &file, lenient)?)
     }
 }
 
 /// Reads a key from `data` or `binaryData`. `kubectl create configmap` stores UTF-16 files as binary data.
-fn in_config_map(object: &Value, key: &str) -> Option<Vec<u8>> {
+fn config_map_value(object: &Value, key: &str) -> Option<Vec<u8>> {
     if let Some(text) = object["data"][key].as_str() {
         return Some(text.as_bytes().to_vec());
     }

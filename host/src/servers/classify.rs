@@ -8,109 +8,109 @@ use kperf_load::request::{Batch, Outcomes, Source, SourceError, SourceFactory, T
 use parking_lot::Mutex;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Class {
+pub(crate) enum SeriesClass {
     /// All requests of the series have this key.
-    One(RequestKey),
+    Uniform(RequestKey),
     /// The requests have different keys, or the server does not count them by resource.
-    Several,
+    Mixed,
 }
 
 /// The class of each series of a run.
 #[derive(Debug, Default)]
-pub struct Classes(Mutex<BTreeMap<String, Class>>);
+pub struct SeriesClasses(Mutex<BTreeMap<String, SeriesClass>>);
 
-impl Classes {
-    fn learn(&self, series: &str, key: Option<&RequestKey>) {
-        let class = key.map_or(Class::Several, |key| Class::One(key.clone()));
-        let mut all = self.0.lock();
-        match all.get_mut(series) {
+impl SeriesClasses {
+    fn record(&self, series: &str, key: Option<&RequestKey>) {
+        let class = key.map_or(SeriesClass::Mixed, |key| SeriesClass::Uniform(key.clone()));
+        let mut classes = self.0.lock();
+        match classes.get_mut(series) {
             None => {
-                all.insert(series.to_owned(), class);
+                classes.insert(series.to_owned(), class);
             }
-            Some(known) if *known != class => *known = Class::Several,
+            Some(existing) if *existing != class => *existing = SeriesClass::Mixed,
             Some(_) => {}
         }
     }
 
     /// Returns `None` if no request of the series was sent.
-    pub(crate) fn of(&self, series: &str) -> Option<Class> {
+    pub(crate) fn get(&self, series: &str) -> Option<SeriesClass> {
         self.0.lock().get(series).cloned()
     }
 }
 
 /// Wraps a source factory so that its requests are classified. Only one request per series is inspected in each batch.
-pub fn classified(inner: SourceFactory, classes: Arc<Classes>) -> SourceFactory {
+pub fn with_classification(inner: SourceFactory, classes: Arc<SeriesClasses>) -> SourceFactory {
     Arc::new(move |shard| {
         let source = inner(shard)?;
-        let known: Vec<_> = source.templates().iter().map(|_| None).collect();
-        Ok(Box::new(Classified {
+        let keys: Vec<_> = source.templates().iter().map(|_| None).collect();
+        Ok(Box::new(ClassifyingSource {
             source,
             classes: Arc::clone(&classes),
-            looked: vec![false; known.len()],
-            known,
+            inspected: vec![false; keys.len()],
+            keys,
         }) as Box<dyn Source>)
     })
 }
 
-struct Classified {
+struct ClassifyingSource {
     source: Box<dyn Source>,
-    classes: Arc<Classes>,
+    classes: Arc<SeriesClasses>,
     /// The last key of each template. The outer `None` means that the template has not been classified yet.
-    known: Vec<Option<Option<RequestKey>>>,
+    keys: Vec<Option<Option<RequestKey>>>,
     /// Whether each template has been inspected in the current batch.
-    looked: Vec<bool>,
+    inspected: Vec<bool>,
 }
 
-impl Classified {
-    fn look(&mut self, batch: &Batch) {
+impl ClassifyingSource {
+    fn inspect(&mut self, batch: &Batch) {
         let templates = self.source.templates();
         // If the batch has no paths, classified templates keep their class.
-        if batch.path_len.is_empty() && self.known.iter().all(Option::is_some) {
+        if batch.path_len.is_empty() && self.keys.iter().all(Option::is_some) {
             return;
         }
-        self.looked.fill(false);
-        let mut left = self.looked.len();
+        self.inspected.fill(false);
+        let mut remaining = self.inspected.len();
         for row in batch.rows() {
-            let template = row.template as usize;
+            let index = row.template as usize;
             let path = batch.bytes(&row.path);
-            let (Some(shape), Some(known), Some(looked)) = (
-                templates.get(template),
-                self.known.get_mut(template),
-                self.looked.get_mut(template),
+            let (Some(template), Some(last_key), Some(inspected)) = (
+                templates.get(index),
+                self.keys.get_mut(index),
+                self.inspected.get_mut(index),
             ) else {
                 continue;
             };
             // A template's own path never changes. Per-request paths are inspected once per batch.
-            if *looked || (path.is_empty() && known.is_some()) {
+            if *inspected || (path.is_empty() && last_key.is_some()) {
                 continue;
             }
-            *looked = true;
-            left -= 1;
+            *inspected = true;
+            remaining -= 1;
             let path = if path.is_empty() {
-                shape.path.as_str()
+                template.path.as_str()
             } else {
                 std::str::from_utf8(path).unwrap_or_default()
             };
-            let key = classify(shape, path);
-            if known.as_ref() != Some(&key) {
-                self.classes.learn(&shape.series, key.as_ref());
-                *known = Some(key);
+            let key = classify(template, path);
+            if last_key.as_ref() != Some(&key) {
+                self.classes.record(&template.series, key.as_ref());
+                *last_key = Some(key);
             }
-            if left == 0 {
+            if remaining == 0 {
                 break;
             }
         }
     }
 }
 
-impl Source for Classified {
+impl Source for ClassifyingSource {
     fn templates(&self) -> &[Template] {
         self.source.templates()
     }
 
     fn next(&mut self, limit: u32) -> Result<Batch, SourceError> {
         let batch = self.source.next(limit)?;
-        self.look(&batch);
+        self.inspect(&batch);
         Ok(batch)
     }
 
@@ -133,11 +133,11 @@ impl Source for Classified {
 
 /// The server proxies requests for these subresources. It counts them as `CONNECT`; older versions count them by
 /// method.
-const PASSED_ON: [&str; 5] = ["attach", "exec", "log", "portforward", "proxy"];
+const PROXIED_SUBRESOURCES: [&str; 5] = ["attach", "exec", "log", "portforward", "proxy"];
 
 /// Classifies a series by its name, if the name has kperf's form: `LIST /api/v1/pods?limit=500`. Returns `None` for a
 /// PATCH, which may also be an apply.
-pub(super) fn of_name(series: &str) -> Option<RequestKey> {
+pub(super) fn classify_by_name(series: &str) -> Option<RequestKey> {
     let (verb, path) = series.split_once(' ')?;
     let method = match verb {
         "GET" | "LIST" | "WATCHLIST" => Method::GET,
@@ -146,18 +146,18 @@ pub(super) fn of_name(series: &str) -> Option<RequestKey> {
         "DELETE" => Method::DELETE,
         _ => return None,
     };
-    of_request(&method, false, path)
+    request_key(&method, false, path)
 }
 
 /// Returns the key under which kube-apiserver counts a request, or `None` for a non-resource request.
 fn classify(template: &Template, path: &str) -> Option<RequestKey> {
     let content_type = template.headers.get(http::header::CONTENT_TYPE);
-    let applies =
+    let is_apply =
         content_type.is_some_and(|value| value.as_bytes().starts_with(b"application/apply-patch"));
-    of_request(&template.method, applies, path)
+    request_key(&template.method, is_apply, path)
 }
 
-fn of_request(method: &Method, applies: bool, path: &str) -> Option<RequestKey> {
+fn request_key(method: &Method, is_apply: bool, path: &str) -> Option<RequestKey> {
     let (path, query) = path.split_once('?').unwrap_or((path, ""));
     let parts: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).collect();
     let (group, rest) = match parts.as_slice() {
@@ -178,17 +178,18 @@ fn of_request(method: &Method, applies: bool, path: &str) -> Option<RequestKey> 
         [resource, name, subresource, ..] => (*resource, *name, *subresource),
         [] => return None,
     };
-    if PASSED_ON.contains(&subresource) {
+    if PROXIED_SUBRESOURCES.contains(&subresource) {
         return None;
     }
-    let watches = form_value(query, "watch").is_some_and(|value| !matches!(value, "0" | "false"));
+    let is_watch =
+        query_parameter(query, "watch").is_some_and(|value| !matches!(value, "0" | "false"));
     let verb = match *method {
-        Method::GET | Method::HEAD if watches => "WATCH",
+        Method::GET | Method::HEAD if is_watch => "WATCH",
         Method::GET | Method::HEAD if name.is_empty() => "LIST",
         Method::GET | Method::HEAD => "GET",
         Method::POST => "POST",
         Method::PUT => "PUT",
-        Method::PATCH if applies => "APPLY",
+        Method::PATCH if is_apply => "APPLY",
         Method::PATCH => "PATCH",
         // The server also counts `deletecollection` as DELETE.
         Method::DELETE => "DELETE",
@@ -202,7 +203,7 @@ fn of_request(method: &Method, applies: bool, path: &str) -> Option<RequestKey> 
     })
 }
 
-fn form_value<'a>(query: &'a str, key: &str) -> Option<&'a str> {
+fn query_parameter<'a>(query: &'a str, key: &str) -> Option<&'a str> {
     query.split('&').find_map(|pair| {
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
         (name == key).then_some(value)

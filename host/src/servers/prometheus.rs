@@ -22,20 +22,20 @@ use std::{
 };
 
 pub use client::{Client, ClientError};
-pub use evaluate::{Answers, Window};
-pub use queries::{Aggregate, Empty, Queries, QueriesError, Query};
+pub use evaluate::{QueryResults, Window};
+pub use queries::{Aggregate, OnEmpty, Queries, QueriesError, Query};
 
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 use kperf_report::{EndState, Metric, Report};
 use kperf_results::threshold::ThresholdSpec;
 
 use crate::process::{
-    exit::{Exit, Failed},
-    waiter::Waiter,
+    blocking_runtime::BlockingRuntime,
+    exit::{Exit, ExitError},
 };
 
 #[derive(Clone, Debug, Default)]
-pub struct Access {
+pub struct ClientConfig {
     /// The base URL, which may include a path.
     pub url: String,
     /// A file with a bearer token. It is read again for each query.
@@ -49,23 +49,23 @@ pub struct Access {
 
 /// The queries for a run, and the Prometheus server that receives them.
 #[derive(Clone, Debug)]
-pub struct Source {
-    pub access: Access,
+pub struct PrometheusSource {
+    pub client_config: ClientConfig,
     /// Empty if only a benchmark sends queries.
     pub queries: Queries,
 }
 
-impl Source {
+impl PrometheusSource {
     /// Sends every query once before a run, so that a typo does not waste the run.
-    pub fn check(&self) -> Result<(), Failed> {
-        let checked = run(async {
-            let client = Client::new(&self.access)?;
+    pub fn check(&self) -> Result<(), ExitError> {
+        let checked = block_on(async {
+            let client = Client::new(&self.client_config)?;
             let now = SystemTime::now();
-            client.instant("vector(1)", "vector(1)", now).await?;
+            client.query("vector(1)", "vector(1)", now).await?;
             let window = Window::new(now - Duration::from_secs(60), now);
             for query in &self.queries.queries {
                 let expression = self.queries.expression(query, &window);
-                client.instant(&query.name, &expression, now).await?;
+                client.query(&query.name, &expression, now).await?;
             }
             Ok(())
         });
@@ -74,15 +74,15 @@ impl Source {
 
     /// Waits until Prometheus has scraped again after the run, then sends all queries. The window is extended by one
     /// scrape interval on each side, so that it includes the values before and after the run.
-    pub fn about_run(
+    pub fn query_run(
         &self,
         start: SystemTime,
         end: SystemTime,
-        stop: &Stop,
-        say: impl Fn(&str),
-    ) -> Answers {
+        stop: &StopSignal,
+        print_message: impl Fn(&str),
+    ) -> QueryResults {
         if self.queries.queries.is_empty() {
-            return Answers::default();
+            return QueryResults::default();
         }
         let settle = self.queries.settle;
         // Skip the wait if the time overflows, rather than lose the measurements.
@@ -91,7 +91,7 @@ impl Source {
             .and_then(|settled| settled.duration_since(SystemTime::now()).ok())
             .unwrap_or_default();
         if !wait.is_zero() && !stop.is_stopped() {
-            say(&format!(
+            print_message(&format!(
                 "waiting {:.0} s for Prometheus to scrape the end of the run",
                 wait.as_secs_f64().ceil()
             ));
@@ -101,47 +101,47 @@ impl Source {
             start.checked_sub(interval).unwrap_or(start),
             end.checked_add(interval.min(settle)).unwrap_or(end),
         );
-        let asked = run(async {
+        let results = block_on(async {
             tokio::select! {
                 () = tokio::time::sleep(wait) => {}
                 () = stop.stopped() => {}
             }
-            let client = Client::new(&self.access)?;
-            Ok(evaluate::ask(&client, &self.queries, &window).await)
+            let client = Client::new(&self.client_config)?;
+            Ok(evaluate::run_queries(&client, &self.queries, &window).await)
         });
-        asked.unwrap_or_else(|error: ClientError| Answers::failed(&self.queries, &error))
+        results.unwrap_or_else(|error: ClientError| QueryResults::from_error(&self.queries, &error))
     }
 
     /// Sends the queries for exactly this window. If Prometheus becomes unreachable meanwhile, the results contain the
     /// failures.
-    pub fn about(&self, window: &Window) -> Result<Answers, ClientError> {
-        run(async {
-            let client = Client::new(&self.access)?;
+    pub fn query_window(&self, window: &Window) -> Result<QueryResults, ClientError> {
+        block_on(async {
+            let client = Client::new(&self.client_config)?;
             // Fail early if Prometheus is unreachable, regardless of the queries.
-            client.instant("vector(1)", "vector(1)", window.end).await?;
-            let mut answers = evaluate::ask(&client, &self.queries, window).await;
-            match answers.failures.iter().position(ClientError::is_usage) {
-                Some(wrong) => Err(answers.failures.swap_remove(wrong)),
-                None => Ok(answers),
+            client.query("vector(1)", "vector(1)", window.end).await?;
+            let mut results = evaluate::run_queries(&client, &self.queries, window).await;
+            match results.failures.iter().position(ClientError::is_usage) {
+                Some(index) => Err(results.failures.swap_remove(index)),
+                None => Ok(results),
             }
         })
     }
 }
 
 impl ClientError {
-    pub(crate) fn into_failed(self) -> Failed {
+    pub(crate) fn into_failed(self) -> ExitError {
         if self.is_usage() {
-            Exit::Usage.because(self)
+            Exit::Usage.with_error(self)
         } else {
-            Exit::Target.because(self)
+            Exit::Target.with_error(self)
         }
     }
 }
 
-fn run<T>(work: impl Future<Output = Result<T, ClientError>>) -> Result<T, ClientError> {
-    Waiter::new()
-        .map_err(|error| ClientError::Access(format!("cannot start the async runtime: {error}")))?
-        .wait(work)
+fn block_on<T>(work: impl Future<Output = Result<T, ClientError>>) -> Result<T, ClientError> {
+    BlockingRuntime::new()
+        .map_err(|error| ClientError::Config(format!("cannot start the async runtime: {error}")))?
+        .block_on(work)
 }
 
 /// The thresholds that a queries file defines, with the metrics that only thresholds use.
@@ -155,7 +155,7 @@ pub struct QueryThresholds {
     pub unreported_metrics: Vec<Metric>,
 }
 
-impl Answers {
+impl QueryResults {
     /// Adds the metrics and findings to `report`, and marks it as interrupted if a signal cancelled queries. Returns the
     /// thresholds that remain to be evaluated.
     #[must_use]
@@ -166,9 +166,9 @@ impl Answers {
         report.metrics.extend(self.metrics);
         report.findings.extend(self.findings);
         QueryThresholds {
-            required: self.limits,
-            warn_only: self.warnings,
-            unreported_metrics: self.judged_only,
+            required: self.thresholds,
+            warn_only: self.warn_only,
+            unreported_metrics: self.unreported_metrics,
         }
     }
 }

@@ -20,13 +20,13 @@ use ratatui::{
 };
 
 /// The original terminal settings, and the messages buffered until full-screen mode ends. `None` outside of that mode.
-static HELD: Mutex<Option<Held>> = Mutex::new(None);
+static STATE: Mutex<Option<SavedState>> = Mutex::new(None);
 /// A panicking thread may hold the lock while the panic hook waits for it.
-const LONGEST_WAIT: Duration = Duration::from_millis(200);
+const LOCK_TIMEOUT: Duration = Duration::from_millis(200);
 
-struct Held {
+struct SavedState {
     settings: Termios,
-    said: String,
+    messages: String,
 }
 
 /// Keeps the terminal in full-screen mode until it is dropped.
@@ -43,19 +43,19 @@ impl FullScreen {
         }
         let screen = Terminal::new(CrosstermBackend::new(io::stderr()))?;
         let settings = termios::tcgetattr(io::stderr())?;
-        let mut own = settings.clone();
+        let mut modified = settings.clone();
         // Typed keys would be echoed onto the screen, and Ctrl-Z would leave the terminal in full-screen mode. Ctrl-C
         // still works.
-        own.local_flags.remove(LocalFlags::ECHO);
-        own.control_chars[SpecialCharacterIndices::VSUSP as usize] = libc::_POSIX_VDISABLE;
-        termios::tcsetattr(io::stderr(), SetArg::TCSANOW, &own)?;
-        let said = String::new();
-        *HELD.lock() = Some(Held { settings, said });
+        modified.local_flags.remove(LocalFlags::ECHO);
+        modified.control_chars[SpecialCharacterIndices::VSUSP as usize] = libc::_POSIX_VDISABLE;
+        termios::tcsetattr(io::stderr(), SetArg::TCSANOW, &modified)?;
+        let messages = String::new();
+        *STATE.lock() = Some(SavedState { settings, messages });
         HOOK.call_once(|| {
-            let tell = panic::take_hook();
+            let previous_hook = panic::take_hook();
             panic::set_hook(Box::new(move |panic| {
                 leave();
-                tell(panic);
+                previous_hook(panic);
             }));
         });
         let screen = Self(screen);
@@ -63,9 +63,9 @@ impl FullScreen {
         Ok(screen)
     }
 
-    pub fn draw(&mut self, picture: impl FnOnce(&mut Frame<'_>)) {
+    pub fn draw(&mut self, render: impl FnOnce(&mut Frame<'_>)) {
         // The run continues even if its terminal is gone.
-        self.0.draw(picture).ok();
+        self.0.draw(render).ok();
     }
 }
 
@@ -77,29 +77,34 @@ impl Drop for FullScreen {
 
 /// Restores the terminal and prints the buffered messages. Does nothing outside of full-screen mode.
 pub fn leave() {
-    let held = HELD.try_lock_for(LONGEST_WAIT);
-    let Some(held) = held.and_then(|mut held| held.take()) else {
+    let state = STATE.try_lock_for(LOCK_TIMEOUT);
+    let Some(state) = state.and_then(|mut state| state.take()) else {
         return;
     };
     execute!(io::stderr(), terminal::LeaveAlternateScreen, cursor::Show).ok();
-    termios::tcsetattr(io::stderr(), SetArg::TCSANOW, &held.settings).ok();
-    io::stderr().write_all(held.said.as_bytes()).ok();
+    termios::tcsetattr(io::stderr(), SetArg::TCSANOW, &state.settings).ok();
+    io::stderr().write_all(state.messages.as_bytes()).ok();
 }
 
 /// Buffers lines until full-screen mode ends. Returns false outside of that mode, where the caller must print them.
-pub(super) fn keep(lines: &str) -> bool {
-    let mut held = HELD.lock();
-    if let Some(held) = &mut *held {
-        held.said.push_str(lines);
+pub(super) fn try_buffer(lines: &str) -> bool {
+    let mut state = STATE.lock();
+    if let Some(state) = &mut *state {
+        state.messages.push_str(lines);
     }
-    held.is_some()
+    state.is_some()
 }
 
 /// The last `count` buffered lines.
-pub fn last_said(count: usize) -> Vec<String> {
-    let held = HELD.lock();
-    let said = held.as_ref().map_or("", |held| &held.said);
-    let mut last: Vec<String> = said.lines().rev().take(count).map(str::to_owned).collect();
+pub fn recent_lines(count: usize) -> Vec<String> {
+    let state = STATE.lock();
+    let messages = state.as_ref().map_or("", |state| &state.messages);
+    let mut last: Vec<String> = messages
+        .lines()
+        .rev()
+        .take(count)
+        .map(str::to_owned)
+        .collect();
     last.reverse();
     last
 }

@@ -12,7 +12,7 @@ use flate2::read::DeflateDecoder;
 pub use project::{Template, templates, world, world_file};
 
 #[derive(Clone, Copy)]
-pub struct Bundled {
+pub struct BuiltinPlugin {
     /// The name in snake case, for example `quorum_list`.
     pub name: &'static str,
     /// The plugin's one-sentence summary.
@@ -21,11 +21,11 @@ pub struct Bundled {
     pub aliases: &'static [&'static str],
     pub size_bytes: usize,
     /// The offset of the name and summary in the component, if several plugins share the component.
-    text_at: Option<usize>,
+    name_offset: Option<usize>,
     deflated: &'static [u8],
 }
 
-impl Bundled {
+impl BuiltinPlugin {
     #[must_use]
     pub fn wasm(&self) -> Vec<u8> {
         let mut wasm = Vec::with_capacity(self.size_bytes);
@@ -34,34 +34,35 @@ impl Bundled {
         DeflateDecoder::new(self.deflated)
             .read_to_end(&mut wasm)
             .ok();
-        if let Some(room) = self.text_at.and_then(|at| wasm.get_mut(at..)) {
+        if let Some(slot) = self.name_offset.and_then(|offset| wasm.get_mut(offset..)) {
             let text = format!("{}\n{}", self.name, self.summary);
-            for (byte, letter) in room.iter_mut().zip(text.bytes()) {
-                *byte = letter;
+            for (byte, text_byte) in slot.iter_mut().zip(text.bytes()) {
+                *byte = text_byte;
             }
         }
         wasm
     }
 }
 
-impl std::fmt::Debug for Bundled {
+impl std::fmt::Debug for BuiltinPlugin {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "BuiltinPlugin({}, {} bytes)", self.name, self.size_bytes)
     }
 }
 
-static ALL: &[Bundled] = include!(concat!(env!("OUT_DIR"), "/bundled.rs"));
+static PLUGINS: &[BuiltinPlugin] = include!(concat!(env!("OUT_DIR"), "/bundled.rs"));
 
-pub fn all() -> &'static [Bundled] {
-    ALL
+pub fn all() -> &'static [BuiltinPlugin] {
+    PLUGINS
 }
 
 /// Finds a plugin by name or alias. `quorum_list`, `quorum-list`, `quorum_list.wasm` and `quorum-list.wasm` are
 /// equivalent.
-pub fn find(name: &str) -> Option<&'static Bundled> {
+pub fn find(name: &str) -> Option<&'static BuiltinPlugin> {
     let name = name.strip_suffix(".wasm").unwrap_or(name).replace('-', "_");
-    let is_meant = |bundled: &&Bundled| bundled.name == name || bundled.aliases.contains(&&*name);
-    ALL.iter().find(is_meant)
+    let is_match =
+        |plugin: &&BuiltinPlugin| plugin.name == name || plugin.aliases.contains(&&*name);
+    PLUGINS.iter().find(is_match)
 }
 
 #[cfg(test)]
@@ -69,38 +70,38 @@ mod tests {
     use super::*;
 
     /// Preamble of a component: `\0asm`, version 13, layer 1.
-    const COMPONENT: [u8; 8] = [0, b'a', b's', b'm', 13, 0, 1, 0];
+    const COMPONENT_PREAMBLE: [u8; 8] = [0, b'a', b's', b'm', 13, 0, 1, 0];
 
     #[test]
-    fn every_plugin_is_a_component_and_small() {
+    fn builtin_plugins_are_components_under_2_mib() {
         assert!(!all().is_empty());
-        for bundled in all() {
-            let wasm = bundled.wasm();
-            assert_eq!(wasm[..8], COMPONENT, "{}", bundled.name);
-            assert_eq!(wasm.len(), bundled.size_bytes, "{}", bundled.name);
+        for plugin in all() {
+            let wasm = plugin.wasm();
+            assert_eq!(wasm[..8], COMPONENT_PREAMBLE, "{}", plugin.name);
+            assert_eq!(wasm.len(), plugin.size_bytes, "{}", plugin.name);
             // Benchmarks that read templates include a template engine, a YAML parser and schemas.
-            assert!(wasm.len() < 2 << 20, "{bundled:?}");
+            assert!(wasm.len() < 2 << 20, "{plugin:?}");
         }
         // Names are sorted and unique.
-        let is_before = |pair: &[Bundled]| matches!(pair, [a, b] if a.name < b.name);
+        let is_before = |pair: &[BuiltinPlugin]| matches!(pair, [a, b] if a.name < b.name);
         assert!(all().windows(2).all(is_before));
     }
 
     #[test]
-    fn an_alias_is_another_name() {
+    fn aliases_resolve_and_do_not_shadow_plugin_names() {
         let plugin = find("clusterloader2").unwrap();
         assert_eq!(plugin.name, "pod_startup_latency");
-        let names = all().iter().map(|bundled| bundled.name);
-        for alias in all().iter().flat_map(|bundled| bundled.aliases) {
+        let names = all().iter().map(|plugin| plugin.name);
+        for alias in all().iter().flat_map(|plugin| plugin.aliases) {
             assert!(!names.clone().any(|name| name == *alias), "{alias}");
         }
     }
 
     #[test]
-    fn the_readme_has_every_plugin() {
+    fn readme_lists_every_builtin_plugin() {
         let readme = include_str!("../../README.md");
-        for bundled in all() {
-            let entry = format!("- [`{}`](", bundled.name);
+        for plugin in all() {
+            let entry = format!("- [`{}`](", plugin.name);
             assert!(readme.contains(&entry), "no {entry} in plugins/README.md");
         }
         let entries = readme.lines().filter(|line| line.starts_with("- [`"));
@@ -108,35 +109,32 @@ mod tests {
     }
 
     #[test]
-    fn few_generators_listen_to_what_came_back() {
-        for bundled in all() {
-            let wasm = bundled.wasm();
-            let names = |interface: &str| {
+    fn plugins_use_only_expected_wit_interfaces() {
+        for plugin in all() {
+            let wasm = plugin.wasm();
+            let uses = |interface: &str| {
                 let bytes = interface.as_bytes();
                 wasm.windows(bytes.len()).any(|window| window == bytes)
             };
-            let reactive = ["kubelets", "post_del", "replay"].contains(&bundled.name);
-            assert_eq!(names("kperf:workload/feedback@"), reactive, "{bundled:?}");
+            let reactive = ["kubelets", "post_del", "replay"].contains(&plugin.name);
+            assert_eq!(uses("kperf:workload/feedback@"), reactive, "{plugin:?}");
             let worlds = [
                 "kperf:workload/generator@",
                 "kperf:report/exporter@",
                 "kperf:benchmark/benchmark@",
                 "kperf:tool/tool@",
             ];
-            let [_, exporter, benchmark, _] = worlds.map(names);
-            assert_eq!(worlds.into_iter().filter(|world| names(world)).count(), 1);
+            let [_, exporter, benchmark, _] = worlds.map(uses);
+            assert_eq!(worlds.into_iter().filter(|world| uses(world)).count(), 1);
             // Plugins of each world can reach only what their world allows.
-            assert_eq!(names("kperf:report/sink@"), exporter, "{bundled:?}");
+            assert_eq!(uses("kperf:report/sink@"), exporter, "{plugin:?}");
             // Some benchmarks only drive load.
-            assert!(
-                benchmark || !names("kperf:benchmark/cluster@"),
-                "{bundled:?}"
-            );
+            assert!(benchmark || !uses("kperf:benchmark/cluster@"), "{plugin:?}");
         }
     }
 
     #[test]
-    fn kperf_request_kinds_are_bundled() {
+    fn kperf_request_kinds_are_built_in() {
         for name in [
             "stale_list",
             "quorum_list",
@@ -153,14 +151,14 @@ mod tests {
     }
 
     #[test]
-    fn a_name_is_found_in_all_its_spellings() {
+    fn find_accepts_dashes_and_wasm_suffix() {
         for name in [
             "quorum_list",
             "quorum-list",
             "quorum_list.wasm",
             "quorum-list.wasm",
         ] {
-            assert_eq!(find(name).map(|bundled| bundled.name), Some("quorum_list"));
+            assert_eq!(find(name).map(|plugin| plugin.name), Some("quorum_list"));
         }
         for name in ["", "quorum", "./quorum_list.wasm", "quorum_list.wasm.wasm"] {
             assert!(find(name).is_none(), "{name}");

@@ -16,13 +16,13 @@ type Files = BTreeMap<String, Value>;
 
 /// The file sets by name: `sdk`, `wit`, and `LANGUAGE-WORLD` for each template. Empty if the embedded data cannot be
 /// read, which a test rules out.
-static FOLDERS: LazyLock<BTreeMap<String, Files>> = LazyLock::new(|| {
+static FILE_SETS: LazyLock<BTreeMap<String, Files>> = LazyLock::new(|| {
     let deflated: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/projects.json.z"));
     serde_json::from_reader(DeflateDecoder::new(deflated)).unwrap_or_default()
 });
 
 /// The plugin name used in the templates, which is replaced by the name of the project.
-const NAME: &str = "hot-pods";
+const PLACEHOLDER_NAME: &str = "hot-pods";
 /// The suffix of the templates' manifests. Without it, cargo would treat them as packages of this repository.
 const MANIFEST_SUFFIX: &str = ".template";
 
@@ -39,7 +39,7 @@ pub struct Template {
 /// All templates, by language and world.
 #[must_use]
 pub fn templates() -> Vec<Template> {
-    let named = FOLDERS.iter().filter_map(|(name, files)| {
+    let templates = FILE_SETS.iter().filter_map(|(name, files)| {
         let (language, world) = name.split_once('-')?;
         Some(Template {
             language,
@@ -47,7 +47,7 @@ pub fn templates() -> Vec<Template> {
             files,
         })
     });
-    named.collect()
+    templates.collect()
 }
 
 /// Returns the path at which C and Go projects store the encoded type of their world.
@@ -59,7 +59,7 @@ pub fn world_file(name: &str) -> PathBuf {
 /// Returns the encoded type of a world, such as `generator`, as compilers embed it in core modules.
 #[must_use]
 pub fn world(name: &str) -> Option<Vec<u8>> {
-    let sdk = FOLDERS.get("sdk")?;
+    let sdk = FILE_SETS.get("sdk")?;
     sdk.get(&format!("src/bindings/{name}.world")).map(bytes)
 }
 
@@ -93,16 +93,22 @@ impl Template {
         let mut written = Vec::new();
         for (path, content) in self.files {
             let path = path.strip_suffix(MANIFEST_SUFFIX).unwrap_or(path);
-            let text = content.as_str().unwrap_or_default().replace(NAME, name);
-            let text = text.replace(&identifier(NAME), &identifier(name));
+            let text = content
+                .as_str()
+                .unwrap_or_default()
+                .replace(PLACEHOLDER_NAME, name);
+            let text = text.replace(&identifier(PLACEHOLDER_NAME), &identifier(name));
             written.push(write(&dir.join(path), text.as_bytes())?);
         }
-        let (beside, folder) = match self.language {
+        let (dependency_dir, file_set) = match self.language {
             "rust" => ("kperf-sdk", "sdk"),
             _ => ("wit", "wit"),
         };
-        for (path, content) in FOLDERS.get(folder).into_iter().flatten() {
-            written.push(write(&dir.join(beside).join(path), &bytes(content))?);
+        for (path, content) in FILE_SETS.get(file_set).into_iter().flatten() {
+            written.push(write(
+                &dir.join(dependency_dir).join(path),
+                &bytes(content),
+            )?);
         }
         if matches!(self.language, "c" | "go")
             && let Some(world) = world(self.world)
@@ -123,17 +129,17 @@ fn write(path: &Path, bytes: &[u8]) -> io::Result<PathBuf> {
 }
 
 fn check_name(name: &str) -> io::Result<()> {
-    let word = |word: &str| {
-        !word.is_empty()
-            && word
+    let is_valid_word = |is_valid_word: &str| {
+        !is_valid_word.is_empty()
+            && is_valid_word
                 .bytes()
                 .all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit())
     };
-    let starts_well = name
+    let starts_with_letter = name
         .bytes()
         .next()
         .is_some_and(|byte| byte.is_ascii_lowercase());
-    if starts_well && name.len() <= 64 && name.split(['-', '_']).all(word) {
+    if starts_with_letter && name.len() <= 64 && name.split(['-', '_']).all(is_valid_word) {
         return Ok(());
     }
     let message = format!(

@@ -19,8 +19,8 @@ pub const TARGET: &str = "wasm32-wasip2";
 /// Returns true if `crate_dir` is in `plugins/` of the repository rather than an unpacked package. Packages ship
 /// precompiled plugins, so they do not need [`TARGET`].
 #[must_use]
-pub fn is_in_repository(folder: &Path) -> bool {
-    folder.join("../bundle/build/projects.rs").is_file()
+pub fn is_in_repository(crate_dir: &Path) -> bool {
+    crate_dir.join("../bundle/build/projects.rs").is_file()
 }
 
 /// Installs the standard library for [`TARGET`] into the active toolchain if it is missing.
@@ -28,25 +28,25 @@ pub fn is_in_repository(folder: &Path) -> bool {
 /// # Errors
 /// Returns a message with instructions if the library is missing and cannot be installed.
 pub fn ensure() -> Result<(), String> {
-    installed().map_err(|why| {
+    install_if_missing().map_err(|reason| {
         format!(
             "The plugins of kperf-host are WebAssembly components. Building them requires the Rust standard library for the \
-             target {TARGET}, which is missing: {why}\n\
+             target {TARGET}, which is missing: {reason}\n\
              Install it with `rustup target add {TARGET}`. Without rustup, install the system package that provides it, or \
              get rustup from https://rustup.rs"
         )
     })
 }
 
-fn installed() -> Result<(), String> {
-    let library = standard_library()?;
+fn install_if_missing() -> Result<(), String> {
+    let library = target_libdir()?;
     // Lock the toolchain directory, so that only one of several concurrent builds installs the target.
     let toolchain = library
         .ancestors()
         .nth(2)
-        .and_then(|folder| File::open(folder).ok());
-    if let Some(folder) = &toolchain {
-        folder.lock().ok();
+        .and_then(|dir| File::open(dir).ok());
+    if let Some(dir) = &toolchain {
+        dir.lock().ok();
     }
     if library.is_dir() {
         return Ok(());
@@ -70,7 +70,7 @@ fn installed() -> Result<(), String> {
 }
 
 /// Returns the directory of the target's standard library in the active toolchain. The directory may not exist.
-fn standard_library() -> Result<PathBuf, String> {
+fn target_libdir() -> Result<PathBuf, String> {
     let rustc = env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
     let output = Command::new(&rustc)
         .args(["--print", "target-libdir", "--target", TARGET])

@@ -110,15 +110,15 @@ fn fraction_ns(fraction: &str, unit_ns: u64) -> u64 {
 }
 
 /// Formats nanoseconds as Go's `time.Duration.String` does: `1m40.072897445s`, `367.139837ms`, `0s`.
-pub fn text(ns: u64) -> String {
+pub fn format(ns: u64) -> String {
     match ns {
         0 => "0s".to_owned(),
         1..1_000 => format!("{ns}ns"),
-        1_000..1_000_000 => format!("{}µs", decimal(ns, 3)),
-        1_000_000..1_000_000_000 => format!("{}ms", decimal(ns, 6)),
+        1_000..1_000_000 => format!("{}µs", format_decimal(ns, 3)),
+        1_000_000..1_000_000_000 => format!("{}ms", format_decimal(ns, 6)),
         _ => {
             let minutes = ns / 60_000_000_000;
-            let seconds = decimal(ns % 60_000_000_000, 9);
+            let seconds = format_decimal(ns % 60_000_000_000, 9);
             match (minutes / 60, minutes % 60) {
                 (0, 0) => format!("{seconds}s"),
                 (0, minutes) => format!("{minutes}m{seconds}s"),
@@ -129,13 +129,13 @@ pub fn text(ns: u64) -> String {
 }
 
 /// Formats `value` / 10^`places` without trailing zeros.
-fn decimal(value: u64, places: u32) -> String {
+fn format_decimal(value: u64, places: u32) -> String {
     let unit = 10_u64.pow(places);
-    let (whole, rest) = (value / unit, value % unit);
-    if rest == 0 {
+    let (whole, fraction) = (value / unit, value % unit);
+    if fraction == 0 {
         return whole.to_string();
     }
-    let digits = format!("{rest:0width$}", width = places as usize);
+    let digits = format!("{fraction:0width$}", width = places as usize);
     format!("{whole}.{}", digits.trim_end_matches('0'))
 }
 

@@ -10,37 +10,37 @@ use serde::Serialize;
 use serde_json::ser::{CharEscape, CompactFormatter, Formatter, PrettyFormatter, Serializer};
 
 /// Writes `value` as indented JSON, followed by a line feed.
-pub fn write<W: io::Write, T: Serialize>(mut to: W, value: &T) -> io::Result<()> {
+pub fn write<W: io::Write, T: Serialize>(mut writer: W, value: &T) -> io::Result<()> {
     let pretty = PrettyFormatter::with_indent(b"  ");
     value.serialize(&mut Serializer::with_formatter(
-        &mut to,
+        &mut writer,
         GoFormatter(pretty, true),
     ))?;
-    to.write_all(b"\n")
+    writer.write_all(b"\n")
 }
 
 /// The layout of the JSON output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Style {
     /// One line, like `json.Marshal`.
-    OneLine,
+    Compact,
     /// One line, without escaping `&`, `<` and `>`.
-    Raw,
+    CompactUnescaped,
     /// Like `json.MarshalIndent` with two spaces.
     Indented,
 }
 
 /// Serialises `value` as JSON, without a trailing line feed.
-pub fn text<T: Serialize>(value: &T, style: Style) -> String {
+pub fn to_string<T: Serialize>(value: &T, style: Style) -> String {
     let mut bytes = Vec::new();
-    let escapes = style != Style::Raw;
+    let escape_html = style != Style::CompactUnescaped;
     // Cannot fail: all keys are strings, and writing to memory always succeeds.
     let _ = match style {
         Style::Indented => write(&mut bytes, value),
         _ => value
             .serialize(&mut Serializer::with_formatter(
                 &mut bytes,
-                GoFormatter(CompactFormatter, escapes),
+                GoFormatter(CompactFormatter, escape_html),
             ))
             .map_err(io::Error::from),
     };
@@ -67,7 +67,7 @@ macro_rules! as_pretty {
 
 impl<F: Formatter> Formatter for GoFormatter<F> {
     fn write_f64<W: io::Write + ?Sized>(&mut self, writer: &mut W, value: f64) -> io::Result<()> {
-        writer.write_all(float(value).as_bytes())
+        writer.write_all(format_float(value).as_bytes())
     }
 
     fn write_string_fragment<W: io::Write + ?Sized>(
@@ -77,14 +77,14 @@ impl<F: Formatter> Formatter for GoFormatter<F> {
     ) -> io::Result<()> {
         let mut rest = fragment;
         while self.1
-            && let Some((at, found)) = rest
+            && let Some((index, escape)) = rest
                 .char_indices()
-                .find_map(|(at, c)| html_escape(c).map(|text| (at, (c, text))))
+                .find_map(|(index, c)| html_escape(c).map(|text| (index, (c, text))))
         {
-            let (plain, tail) = rest.split_at(at);
+            let (plain, tail) = rest.split_at(index);
             writer.write_all(plain.as_bytes())?;
-            writer.write_all(found.1.as_bytes())?;
-            rest = tail.strip_prefix(found.0).unwrap_or_default();
+            writer.write_all(escape.1.as_bytes())?;
+            rest = tail.strip_prefix(escape.0).unwrap_or_default();
         }
         writer.write_all(rest.as_bytes())
     }
@@ -116,9 +116,9 @@ fn html_escape(c: char) -> Option<&'static str> {
 }
 
 /// Formats `value` with the shortest digits that round-trip, using an exponent where Go does.
-fn float(value: f64) -> String {
-    let size = value.abs();
-    if size == 0.0 || (1e-6..1e21).contains(&size) {
+fn format_float(value: f64) -> String {
+    let magnitude = value.abs();
+    if magnitude == 0.0 || (1e-6..1e21).contains(&magnitude) {
         return format!("{value}");
     }
     let text = format!("{value:e}");

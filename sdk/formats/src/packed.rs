@@ -11,7 +11,7 @@ pub const LABEL: &str = "encoding";
 pub const ENCODING: &str = "gzip+base64";
 
 /// Limits the unpacked size, because a few megabytes of gzip can expand to gigabytes.
-const MOST_BYTES: u64 = 512 << 20;
+const MAX_UNPACKED_BYTES: u64 = 512 << 20;
 
 /// Compresses and encodes the bytes that `write` produces.
 pub fn pack(write: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> io::Result<String> {
@@ -21,10 +21,10 @@ pub fn pack(write: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> io::Result<
     Ok(gzip.into_inner()?.finish()?.into_inner())
 }
 
-pub fn unpack(text: &str, to: &mut impl Write) -> io::Result<()> {
+pub fn unpack(text: &str, writer: &mut impl Write) -> io::Result<()> {
     let gzip = GzDecoder::new(DecoderReader::new(text.as_bytes(), &STANDARD));
-    match io::copy(&mut gzip.take(MOST_BYTES), to)? {
-        MOST_BYTES => Err(io::Error::other(
+    match io::copy(&mut gzip.take(MAX_UNPACKED_BYTES), writer)? {
+        MAX_UNPACKED_BYTES => Err(io::Error::other(
             "a packed document must be smaller than 512 MiB when unpacked",
         )),
         _ => Ok(()),

@@ -43,9 +43,9 @@ impl Histogram {
     /// Reports contain the quantiles 0, 0.5, 0.75, 0.9, 0.95, 0.99, 0.999, 0.9999 and 1.
     #[must_use]
     pub fn quantile_ns(&self, q: f64) -> Option<u64> {
-        let found = self.percentiles_ns.0.iter();
-        let mut found = found.filter(|quantile| (quantile.q - q).abs() < 1e-9);
-        found.next().map(|quantile| quantile.value_ns)
+        let quantiles = self.percentiles_ns.0.iter();
+        let mut matching = quantiles.filter(|quantile| (quantile.q - q).abs() < 1e-9);
+        matching.next().map(|quantile| quantile.value_ns)
     }
 }
 
@@ -86,14 +86,18 @@ impl Quantile {
 
 impl Serialize for Quantiles {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_map(self.0.iter().map(|one| (one.name(), one.value_ns)))
+        serializer.collect_map(
+            self.0
+                .iter()
+                .map(|quantile| (quantile.name(), quantile.value_ns)),
+        )
     }
 }
 
 impl<'de> Deserialize<'de> for Quantiles {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct ByName;
-        impl<'de> Visitor<'de> for ByName {
+        struct QuantilesVisitor;
+        impl<'de> Visitor<'de> for QuantilesVisitor {
             type Value = Quantiles;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -116,7 +120,7 @@ impl<'de> Deserialize<'de> for Quantiles {
                 Ok(Quantiles(quantiles))
             }
         }
-        deserializer.deserialize_map(ByName)
+        deserializer.deserialize_map(QuantilesVisitor)
     }
 }
 

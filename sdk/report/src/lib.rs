@@ -37,7 +37,7 @@ pub type Counts = BTreeMap<String, u64>;
 pub fn labels<K: Into<String>, V: Into<String>>(pairs: impl IntoIterator<Item = (K, V)>) -> Labels {
     let pairs = pairs.into_iter();
     pairs
-        .map(|(name, text)| (name.into(), text.into()))
+        .map(|(name, value)| (name.into(), value.into()))
         .collect()
 }
 
@@ -197,6 +197,6 @@ impl Phase {
     /// Returns the value of a metric, such as `achieved_rate`.
     #[must_use]
     pub fn metric(&self, name: &str) -> Option<f64> {
-        run::value(&self.metrics, name)
+        run::metric_value(&self.metrics, name)
     }
 }

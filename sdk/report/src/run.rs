@@ -355,21 +355,21 @@ impl Report {
     /// succeed. The reported latencies are then too low, but the load generator was not the bottleneck.
     #[must_use]
     pub fn is_server_behind(&self) -> bool {
-        let errors = self.findings.iter().filter(|one| one.is_error());
-        let codes = errors.map(|one| one.code.as_str());
+        let errors = self.findings.iter().filter(|finding| finding.is_error());
+        let codes = errors.map(|finding| finding.code.as_str());
         let codes: Vec<&str> = codes
             .filter(|code| code.starts_with("self-check/"))
             .collect();
-        let is_of_server =
+        let is_caused_by_server =
             |code: &&str| matches!(*code, "self-check/dropped" | "self-check/no-success");
-        !codes.is_empty() && codes.iter().all(is_of_server)
+        !codes.is_empty() && codes.iter().all(is_caused_by_server)
     }
 
     /// Returns the value of a run-level metric, such as `achieved_rate`. If several metrics have this name, returns the
     /// first.
     #[must_use]
     pub fn metric(&self, name: &str) -> Option<f64> {
-        value(&self.metrics, name)
+        metric_value(&self.metrics, name)
     }
 }
 
@@ -380,7 +380,7 @@ pub fn more_is_better(unit: &str) -> bool {
     !matches!(unit, "seconds" | "count" | "ratio" | "percent")
 }
 
-pub(crate) fn value(metrics: &[Metric], name: &str) -> Option<f64> {
+pub(crate) fn metric_value(metrics: &[Metric], name: &str) -> Option<f64> {
     let metric = metrics.iter().find(|metric| metric.name == name)?;
     Some(metric.value)
 }

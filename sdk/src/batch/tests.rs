@@ -1,24 +1,27 @@
 use super::*;
 use crate::random::Random;
 
-fn text(part: impl Part) -> String {
+fn render(part: impl Part) -> String {
     let mut bytes = Vec::new();
     part.write(&mut bytes);
     String::from_utf8(bytes).unwrap()
 }
 
 #[test]
-fn parts_are_written_as_they_read() {
+fn parts_render_as_text() {
     for number in [0, 1, 9, 10, 99, 100, u64::from(u32::MAX), u64::MAX] {
-        assert_eq!(text(number), number.to_string());
+        assert_eq!(render(number), number.to_string());
     }
-    assert_eq!(text(("a", 7_u64, &"b".to_owned(), 3_u32, 5_usize)), "a7b35");
-    assert_eq!(text((format_args!("{:03}", 5), &b"x"[..])), "005x");
-    assert_eq!(text(Random::new(1).alphanumeric(12)).len(), 12);
+    assert_eq!(
+        render(("a", 7_u64, &"b".to_owned(), 3_u32, 5_usize)),
+        "a7b35"
+    );
+    assert_eq!(render((format_args!("{:03}", 5), &b"x"[..])), "005x");
+    assert_eq!(render(Random::new(1).alphanumeric(12)).len(), 12);
 }
 
 #[test]
-fn columns_of_zeros_stay_empty() {
+fn all_zero_columns_stay_empty() {
     let mut batch = Batch::new(4, 0);
     batch.fill(TemplateId(0));
     let batch = batch.into_wit().unwrap();
@@ -30,7 +33,7 @@ fn columns_of_zeros_stay_empty() {
 }
 
 #[test]
-fn a_column_is_whole_as_soon_as_one_value_is_not_zero() {
+fn non_zero_value_fills_whole_column() {
     let mut batch = Batch::new(8, 0);
     batch.request(TemplateId(0));
     batch.request(TemplateId(2)).tag(9);
@@ -50,7 +53,7 @@ fn a_column_is_whole_as_soon_as_one_value_is_not_zero() {
 }
 
 #[test]
-fn large_bodies_make_small_batches() {
+fn batch_is_full_at_body_size_limit() {
     let mut batch = Batch::new(64, 0);
     while batch.has_room() {
         batch
@@ -62,7 +65,7 @@ fn large_bodies_make_small_batches() {
 }
 
 #[test]
-fn path_comes_first_whichever_is_given_first() {
+fn arena_stores_path_before_body_in_any_call_order() {
     let mut batch = Batch::new(2, 0);
     batch
         .request(TemplateId(0))
@@ -78,7 +81,7 @@ fn path_comes_first_whichever_is_given_first() {
 }
 
 #[test]
-fn headers_and_deadlines_are_columns_where_there_are_some() {
+fn headers_and_deadlines_become_extra_columns() {
     let mut batch = Batch::new(4, 0);
     batch.request(TemplateId(0)).header("x-none", "");
     batch
@@ -103,14 +106,14 @@ fn headers_and_deadlines_are_columns_where_there_are_some() {
 }
 
 #[test]
-fn a_tag_can_be_taken_back() {
+fn tag_can_be_reset_to_zero() {
     let mut batch = Batch::new(2, 0);
     batch.request(TemplateId(0)).tag(3).tag(0);
     assert_eq!(batch.into_wit().unwrap().tag, [0]);
 }
 
 #[test]
-fn more_than_asked_for_is_a_failure() {
+fn exceeding_batch_limit_fails_with_overflow() {
     let mut batch = Batch::new(1, 0);
     assert_eq!(batch.room(), 1);
     batch.fill(TemplateId(0));

@@ -19,7 +19,7 @@ struct Nested {
 }
 
 #[test]
-fn schema_carries_rules_descriptions_and_default() {
+fn schema_includes_constraints_descriptions_and_default() {
     let schema = schema::<Sample>(Some(json!({"keySpaceSize": 3})));
     assert_eq!(
         schema["$schema"],
@@ -36,7 +36,7 @@ fn schema_carries_rules_descriptions_and_default() {
 }
 
 #[test]
-fn errors_name_the_key() {
+fn config_errors_name_the_invalid_key() {
     let key = |json: &str| {
         let failure = parse::<Sample>(json).unwrap_err();
         assert_eq!(failure.code, "invalid-config");
@@ -62,7 +62,7 @@ fn errors_name_the_key() {
 }
 
 #[test]
-fn no_config_takes_nothing() {
+fn no_config_accepts_only_empty_object() {
     assert_eq!(parse::<NoConfig>(""), Ok(NoConfig {}));
     assert_eq!(parse::<NoConfig>("{}"), Ok(NoConfig {}));
     assert!(parse::<NoConfig>(r#"{"a": 1}"#).is_err());

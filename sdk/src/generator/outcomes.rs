@@ -42,9 +42,9 @@ impl Outcome<'_> {
     }
 
     /// Returns the value of the template's capture at the zero-based `index`, or null if the response lacked the field.
-    pub fn value(&self, number: usize) -> Value {
+    pub fn value(&self, index: usize) -> Value {
         let mut values: Vec<Value> = serde_json::from_slice(self.captured).unwrap_or_default();
-        values.get_mut(number).map(Value::take).unwrap_or_default()
+        values.get_mut(index).map(Value::take).unwrap_or_default()
     }
 }
 
@@ -67,26 +67,26 @@ impl Outcomes {
     pub fn iter(&self) -> impl Iterator<Item = Outcome<'_>> {
         // A column is empty if its value is zero for every request. No host sends a truncated column, but its missing
         // values would also read as zero.
-        let at = |column: &[u32], index: usize| column.get(index).copied().unwrap_or(0);
-        let wide = |column: &[u64], index: usize| column.get(index).copied().unwrap_or(0);
+        let u32_at = |column: &[u32], index: usize| column.get(index).copied().unwrap_or(0);
+        let u64_at = |column: &[u64], index: usize| column.get(index).copied().unwrap_or(0);
         let columns = &self.0;
         let mut rest: &[u8] = &columns.arena;
         let failures = columns.extra.iter().find(|column| column.name == "failure");
         let mut classes = failures.map_or(&[][..], |column| &column.text);
         (0..self.len()).map(move |index| {
-            let captured = cut(&mut rest, at(&columns.capture_len, index) as usize);
-            let length = failures.map_or(0, |column| wide(&column.numbers, index));
-            let class = cut(&mut classes, length as usize);
-            let status = at(&columns.status, index);
+            let captured = take_front(&mut rest, u32_at(&columns.capture_len, index) as usize);
+            let length = failures.map_or(0, |column| u64_at(&column.numbers, index));
+            let class = take_front(&mut classes, length as usize);
+            let status = u32_at(&columns.status, index);
             Outcome {
-                tag: wide(&columns.tag, index),
-                template: TemplateId(at(&columns.template, index)),
+                tag: u64_at(&columns.tag, index),
+                template: TemplateId(u32_at(&columns.template, index)),
                 status: (status != 0).then_some(status),
                 failure: std::str::from_utf8(class)
                     .ok()
                     .filter(|class| !class.is_empty()),
-                service: Duration::from_nanos(wide(&columns.service_ns, index)),
-                size: wide(&columns.size, index),
+                service: Duration::from_nanos(u64_at(&columns.service_ns, index)),
+                size: u64_at(&columns.size, index),
                 captured,
             }
         })
@@ -94,10 +94,10 @@ impl Outcomes {
 }
 
 /// Removes and returns up to `length` bytes from the front of `bytes`.
-fn cut<'a>(from: &mut &'a [u8], length: usize) -> &'a [u8] {
-    let (part, after) = from.split_at(length.min(from.len()));
-    *from = after;
-    part
+fn take_front<'a>(bytes: &mut &'a [u8], length: usize) -> &'a [u8] {
+    let (front, rest) = bytes.split_at(length.min(bytes.len()));
+    *bytes = rest;
+    front
 }
 
 #[cfg(test)]

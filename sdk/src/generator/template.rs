@@ -6,7 +6,7 @@ use super::{Template, TemplateId};
 use crate::failure::{Failure, Label};
 
 /// Maximum number of templates that a generator may declare.
-const MOST: usize = 10_000;
+const MAX_TEMPLATES: usize = 10_000;
 
 /// The request templates of a generator. [`add`](Templates::add) returns the ID that requests refer to.
 #[derive(Debug, Default)]
@@ -22,11 +22,11 @@ impl Templates {
 
     pub(crate) fn into_wit(self) -> Result<Vec<Template>, Failure> {
         match self.0.len() {
-            1..=MOST => Ok(self.0),
+            1..=MAX_TEMPLATES => Ok(self.0),
             n => Err(Failure::new(
                 "bad-templates",
                 format!(
-                    "a generator must declare 1 to {MOST} templates in `open`, but this one declared {n}"
+                    "a generator must declare 1 to {MAX_TEMPLATES} templates in `open`, but this one declared {n}"
                 ),
             )),
         }
@@ -99,8 +99,8 @@ impl Template {
     /// `selector` is a JSON pointer (RFC 6901) into the body, such as `/metadata/continue`, or a header name with a
     /// prefix, such as `header:retry-after`.
     #[must_use]
-    pub fn capture(mut self, wanted: impl Into<String>) -> Self {
-        self.capture.push(wanted.into());
+    pub fn capture(mut self, selector: impl Into<String>) -> Self {
+        self.capture.push(selector.into());
         self
     }
 
@@ -120,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ids_count_up_and_none_is_a_failure() {
+    fn template_ids_are_sequential_and_one_is_required() {
         let mut templates = Templates::default();
         assert_eq!(templates.add(Template::get("a", "/a")).index(), 0);
         let watch = Template::watch("b", "/b", Duration::from_secs(2));

@@ -3,9 +3,9 @@ use std::time::Duration;
 use super::prelude::*;
 use crate::testing;
 
-struct Two(TemplateId);
+struct TwoRequests(TemplateId);
 
-impl Generator for Two {
+impl Generator for TwoRequests {
     type Config = NoConfig;
 
     fn open(_: &OpenContext, _: NoConfig, templates: &mut Templates) -> Result<Self, Failure> {
@@ -24,25 +24,25 @@ impl Generator for Two {
 }
 
 #[test]
-fn what_a_request_does_not_bring_is_its_templates() {
-    let opened = testing::open::<Two>(json!({})).unwrap();
+fn requests_inherit_unset_fields_from_template() {
+    let opened = testing::open::<TwoRequests>(json!({})).unwrap();
     let (requests, done) = opened.next(5).unwrap();
     assert!(done);
-    let seen: Vec<_> = requests
+    let actual: Vec<_> = requests
         .iter()
         .map(|r| (r.method.as_str(), r.path.as_str(), r.body.as_str()))
         .collect();
-    assert_eq!(seen, [("POST", "/b", "{}"), ("POST", "/c", "[]")]);
+    assert_eq!(actual, [("POST", "/b", "{}"), ("POST", "/c", "[]")]);
     assert_eq!(opened.next(1).unwrap_err().code, "batch-overflow");
 }
 
 /// Retries a request half a second after it timed out, or after a response with the header `x-again: yes`.
-struct Again {
+struct RetryGenerator {
     get: TemplateId,
     next_ns: Option<u64>,
 }
 
-impl Generator for Again {
+impl Generator for RetryGenerator {
     type Config = NoConfig;
 
     fn open(_: &OpenContext, _: NoConfig, templates: &mut Templates) -> Result<Self, Failure> {
@@ -62,29 +62,29 @@ impl Generator for Again {
     }
 }
 
-impl ReactiveGenerator for Again {
+impl ReactiveGenerator for RetryGenerator {
     fn observe(&mut self, outcomes: &Outcomes) -> Result<(), Failure> {
         for outcome in outcomes.iter() {
-            let is_wanted = outcome.failure == Some("timeout") || outcome.value(0) == "yes";
+            let should_retry = outcome.failure == Some("timeout") || outcome.value(0) == "yes";
             let ended = Duration::from_nanos(outcome.tag) + outcome.service;
             let next_ns = ended.as_nanos() as u64 + 500_000_000;
-            self.next_ns = is_wanted.then_some(next_ns);
+            self.next_ns = should_retry.then_some(next_ns);
         }
         Ok(())
     }
 }
 
-impl ReplayGenerator for Again {
+impl ReplayGenerator for RetryGenerator {
     fn schedule(&mut self, _: u32) -> Result<Vec<u64>, Failure> {
         Ok(self.next_ns.into_iter().collect())
     }
 }
 
-crate::export_generator!(Again: ReactiveGenerator + ReplayGenerator);
+crate::export_generator!(RetryGenerator: ReactiveGenerator + ReplayGenerator);
 
 #[test]
-fn what_comes_back_may_decide_about_the_next_request_and_its_time() {
-    let opened = testing::open::<Again>(json!({})).unwrap();
+fn outcomes_can_drive_next_request_and_schedule() {
+    let opened = testing::open::<RetryGenerator>(json!({})).unwrap();
     let next = || opened.next(1).unwrap().0.pop();
     let first = next().unwrap();
     assert_eq!(first.headers, [("x-try".to_owned(), "0".to_owned())]);
@@ -103,14 +103,14 @@ fn what_comes_back_may_decide_about_the_next_request_and_its_time() {
 }
 
 #[test]
-fn unknown_keys_are_refused() {
-    let failure = testing::open::<Two>(json!({"a": 1})).err().unwrap();
+fn rejects_unknown_config_keys() {
+    let failure = testing::open::<TwoRequests>(json!({"a": 1})).err().unwrap();
     assert_eq!(failure.code, "invalid-config");
 }
 
 #[test]
-fn shards_entries_and_phases_choose_differently() {
-    let draw = |shard, pairs: &[(&str, &str)]| {
+fn random_stream_differs_by_shard_entry_and_phase() {
+    let first_value = |shard, pairs: &[(&str, &str)]| {
         let context = OpenContext {
             shard,
             labels: pairs.iter().map(|pair| (*pair).into()).collect(),
@@ -118,13 +118,13 @@ fn shards_entries_and_phases_choose_differently() {
         };
         context.random().next_u64()
     };
-    let all = [
-        draw(0, &[]),
-        draw(1, &[]),
-        draw(0, &[("entry", "1")]),
-        draw(0, &[("phase", "1")]),
+    let values = [
+        first_value(0, &[]),
+        first_value(1, &[]),
+        first_value(0, &[("entry", "1")]),
+        first_value(0, &[("phase", "1")]),
     ];
-    let distinct: std::collections::BTreeSet<_> = all.iter().collect();
-    assert_eq!(distinct.len(), all.len());
-    assert_eq!(draw(1, &[("run-id", "x")]), all[1]);
+    let distinct: std::collections::BTreeSet<_> = values.iter().collect();
+    assert_eq!(distinct.len(), values.len());
+    assert_eq!(first_value(1, &[("run-id", "x")]), values[1]);
 }

@@ -9,7 +9,7 @@ impl Identity for Sample {
 }
 
 #[test]
-fn what_the_macro_is_given_wins_over_the_manifest() {
+fn macro_arguments_override_cargo_manifest() {
     let info = describe::<Sample>(serde_json::json!({"type": "object"}));
     assert_eq!((info.name.as_str(), info.summary.as_str()), ("n", "s"));
     assert_eq!(info.version, "1.2.3");

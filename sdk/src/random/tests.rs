@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn reference_vectors() {
+fn matches_xoshiro_and_fnv_reference_vectors() {
     // xoshiro256** from state {1, 2, 3, 4}: the reference code's output.
     let mut random = Random {
         state: [1, 2, 3, 4],
@@ -12,19 +12,19 @@ fn reference_vectors() {
 }
 
 #[test]
-fn streams_repeat_and_differ() {
-    let draw = |words: &[u64]| {
+fn streams_are_deterministic_and_differ_by_seed() {
+    let sequence = |words: &[u64]| {
         let mut random = Random::of(words);
         (0..8).map(|_| random.next_u64()).collect::<Vec<_>>()
     };
-    assert_eq!(draw(&[7, 0]), draw(&[7, 0]));
-    assert_ne!(draw(&[7, 0]), draw(&[7, 1]));
-    assert_ne!(draw(&[7, 0]), draw(&[0, 7]));
-    assert_ne!(draw(&[0]), draw(&[0, 0]));
+    assert_eq!(sequence(&[7, 0]), sequence(&[7, 0]));
+    assert_ne!(sequence(&[7, 0]), sequence(&[7, 1]));
+    assert_ne!(sequence(&[7, 0]), sequence(&[0, 7]));
+    assert_ne!(sequence(&[0]), sequence(&[0, 0]));
 }
 
 #[test]
-fn below_is_even_and_in_range() {
+fn below_is_uniform_and_in_range() {
     let mut random = Random::new(1);
     let mut counts = [0_u32; 7];
     for _ in 0..70_000 {
@@ -46,18 +46,18 @@ fn below_is_even_and_in_range() {
 }
 
 #[test]
-fn unit_stays_below_one() {
+fn unit_is_uniform_between_zero_and_one() {
     let mut random = Random::new(3);
-    let draws: Vec<f64> = (0..10_000).map(|_| random.unit()).collect();
-    assert!(draws.iter().all(|x| (0.0..1.0).contains(x)));
-    let mean = draws.iter().sum::<f64>() / draws.len() as f64;
+    let samples: Vec<f64> = (0..10_000).map(|_| random.unit()).collect();
+    assert!(samples.iter().all(|x| (0.0..1.0).contains(x)));
+    let mean = samples.iter().sum::<f64>() / samples.len() as f64;
     assert!((0.48..0.52).contains(&mean), "{mean}");
     assert!(!random.chance(0.0));
     assert!(random.chance(1.0));
 }
 
 #[test]
-fn alphanumeric_is_exact_and_uses_all_letters() {
+fn alphanumeric_has_exact_length_and_uniform_characters() {
     let mut random = Random::new(9);
     for length in [0, 1, 9, 10, 11, 1024] {
         let mut text = Vec::new();

@@ -3,7 +3,7 @@ use crate::testing;
 use std::io::Write;
 
 #[test]
-fn a_file_appears_whole_or_not_at_all() {
+fn output_is_discarded_unless_finished() {
     testing::reset();
     let mut output = Output::open("report").unwrap();
     write!(output, "half").unwrap();
@@ -15,7 +15,7 @@ fn a_file_appears_whole_or_not_at_all() {
 }
 
 #[test]
-fn receipts_other_than_2xx_are_failures() {
+fn non_2xx_receipts_become_failures() {
     testing::reset();
     testing::answer(202, b"");
     testing::answer(400, b"bad metric line");

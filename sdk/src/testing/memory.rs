@@ -11,7 +11,7 @@ struct Memory {
     files: BTreeMap<String, Vec<u8>>,
     data: BTreeMap<String, Vec<u8>>,
     deliveries: Vec<(String, Delivery)>,
-    answers: VecDeque<Receipt>,
+    responses: VecDeque<Receipt>,
     logs: Vec<(Level, String)>,
 }
 
@@ -38,8 +38,11 @@ pub fn file(name: &str, bytes: impl Into<Vec<u8>>) {
 /// Returns the requests that were sent to a destination, in order.
 pub fn deliveries(name: &str) -> Vec<Delivery> {
     MEMORY.with_borrow(|memory| {
-        let of_name = memory.deliveries.iter().filter(|(to, _)| to == name);
-        of_name.map(|(_, delivery)| delivery.clone()).collect()
+        let matching = memory
+            .deliveries
+            .iter()
+            .filter(|(destination, _)| destination == name);
+        matching.map(|(_, delivery)| delivery.clone()).collect()
     })
 }
 
@@ -50,7 +53,7 @@ pub fn answer(status: u32, body: &[u8]) {
         headers: Vec::new(),
         body: body.to_vec(),
     };
-    MEMORY.with_borrow_mut(|memory| memory.answers.push_back(receipt));
+    MEMORY.with_borrow_mut(|memory| memory.responses.push_back(receipt));
 }
 
 /// Returns the logged messages, in order.
@@ -58,7 +61,7 @@ pub fn logs() -> Vec<(Level, String)> {
     MEMORY.with_borrow(|memory| memory.logs.clone())
 }
 
-pub(crate) fn keep_log(level: Level, message: &str) {
+pub(crate) fn record_log(level: Level, message: &str) {
     MEMORY.with_borrow_mut(|memory| memory.logs.push((level, message.to_owned())));
 }
 
@@ -78,7 +81,9 @@ pub(crate) mod host_data {
                     format!("data file `{file}` not found"),
                 ));
             };
-            let rest = usize::try_from(offset).ok().and_then(|at| bytes.get(at..));
+            let rest = usize::try_from(offset)
+                .ok()
+                .and_then(|start| bytes.get(start..));
             let page = rest.unwrap_or_default().iter().take(PAGE_BYTES);
             Ok(page.copied().collect())
         })
@@ -143,12 +148,12 @@ pub(crate) mod host_sink {
     pub(crate) fn send(name: &str, request: &Delivery) -> Result<Receipt, Failure> {
         MEMORY.with_borrow_mut(|memory| {
             memory.deliveries.push((name.to_owned(), request.clone()));
-            let empty = Receipt {
+            let default_receipt = Receipt {
                 status: 200,
                 headers: Vec::new(),
                 body: Vec::new(),
             };
-            Ok(memory.answers.pop_front().unwrap_or(empty))
+            Ok(memory.responses.pop_front().unwrap_or(default_receipt))
         })
     }
 }

@@ -124,21 +124,21 @@ impl Answer {
     }
 
     /// Returns the values that the host would capture from this response.
-    fn captured(&self, wanted: &[String]) -> Vec<u8> {
-        if self.status == 0 || wanted.is_empty() {
+    fn captured(&self, selectors: &[String]) -> Vec<u8> {
+        if self.status == 0 || selectors.is_empty() {
             return Vec::new();
         }
-        let value = |wanted: &String| match wanted.strip_prefix("header:") {
-            None => self.body.pointer(wanted).cloned(),
+        let value = |selector: &String| match selector.strip_prefix("header:") {
+            None => self.body.pointer(selector).cloned(),
             Some(name) => {
                 let mut headers = self.headers.iter();
-                let found = headers.find(|(known, _)| known == name);
-                found.map(|(_, value)| Value::from(value.as_str()))
+                let header = headers.find(|(header_name, _)| header_name == name);
+                header.map(|(_, value)| Value::from(value.as_str()))
             }
         };
-        let values: Vec<Value> = wanted
+        let values: Vec<Value> = selectors
             .iter()
-            .map(|wanted| value(wanted).unwrap_or_default())
+            .map(|selector| value(selector).unwrap_or_default())
             .collect();
         Value::from(values).to_string().into_bytes()
     }
@@ -149,10 +149,10 @@ impl<G: Generator> Opened<G> {
     pub fn next(&self, limit: u32) -> Result<(Vec<Request>, bool), Failure> {
         let batch = self.source.next_batch(limit)?;
         let mut rest = batch.arena.as_slice();
-        let mut cut = |column: &[u32], index: usize| {
+        let mut take = |column: &[u32], index: usize| {
             let length = column.get(index).map_or(0, |&length| length as usize);
-            let (part, after) = rest.split_at_checked(length)?;
-            rest = after;
+            let (part, tail) = rest.split_at_checked(length)?;
+            rest = tail;
             Some(part)
         };
         let mut texts: Vec<&[u8]> = batch.extra.iter().map(|column| &column.text[..]).collect();
@@ -160,11 +160,11 @@ impl<G: Generator> Opened<G> {
         for index in 0..batch.count as usize {
             let template = batch.template.get(index).copied().unwrap_or(0);
             let parts = (|| {
-                let path = cut(&batch.path_len, index)?;
-                let body = cut(&batch.body_len, index)?;
+                let path = take(&batch.path_len, index)?;
+                let body = take(&batch.body_len, index)?;
                 Some((self.templates.get(template as usize)?, path, body))
             })();
-            let Some((shape, path, body)) = parts else {
+            let Some((defaults, path, body)) = parts else {
                 return Err(Failure::new(
                     "bad-batch",
                     format!(
@@ -172,8 +172,8 @@ impl<G: Generator> Opened<G> {
                     ),
                 ));
             };
-            let or = |own: &[u8], shared: &[u8]| {
-                let bytes = if own.is_empty() { shared } else { own };
+            let or_template = |own: &[u8], fallback: &[u8]| {
+                let bytes = if own.is_empty() { fallback } else { own };
                 String::from_utf8_lossy(bytes).into_owned()
             };
             let (mut headers, mut deadline, mut hold) = (Vec::new(), None, None);
@@ -184,8 +184,8 @@ impl<G: Generator> Opened<G> {
                     None if column.name == "hold-ms" => hold = Some(Duration::from_millis(number)),
                     None => deadline = Some(Duration::from_millis(number)),
                     Some(name) => {
-                        let (value, after) = text.split_at((number as usize).min(text.len()));
-                        *text = after;
+                        let (value, tail) = text.split_at((number as usize).min(text.len()));
+                        *text = tail;
                         let value = String::from_utf8_lossy(value).into_owned();
                         headers.push((name.to_owned(), value));
                     }
@@ -193,10 +193,10 @@ impl<G: Generator> Opened<G> {
             }
             requests.push(Request {
                 template: TemplateId(template),
-                series: shape.series.clone(),
-                method: shape.method.clone(),
-                path: or(path, shape.path.as_bytes()),
-                body: or(body, &shape.body),
+                series: defaults.series.clone(),
+                method: defaults.method.clone(),
+                path: or_template(path, defaults.path.as_bytes()),
+                body: or_template(body, &defaults.body),
                 headers,
                 deadline,
                 hold,
@@ -219,20 +219,23 @@ impl<G: Generator> Opened<G> {
 impl<G: ReactiveGenerator> Opened<G> {
     /// Passes outcomes to the generator: `opened.observe(&[requests[0].answered(201)])`. As in the host, the values
     /// that templates [capture](Template::capture) are extracted from the headers and bodies.
-    pub fn observe(&self, answers: &[Answer]) -> Result<(), Failure> {
-        let captured = |answer: &Answer| {
-            let template = self.templates.get(answer.template.0 as usize);
-            answer.captured(template.map_or(&[], |template| &template.capture))
+    pub fn observe(&self, responses: &[Answer]) -> Result<(), Failure> {
+        let captured = |response: &Answer| {
+            let template = self.templates.get(response.template.0 as usize);
+            response.captured(template.map_or(&[], |template| &template.capture))
         };
-        let captured: Vec<Vec<u8>> = answers.iter().map(captured).collect();
-        let failures: Vec<&str> = answers.iter().map(|answer| answer.failure).collect();
+        let captured: Vec<Vec<u8>> = responses.iter().map(captured).collect();
+        let failures: Vec<&str> = responses.iter().map(|response| response.failure).collect();
         let lengths = captured.iter().map(Vec::len);
         self.source.observe_outcomes(wit::Outcomes {
-            count: u32::try_from(answers.len()).unwrap_or(u32::MAX),
-            tag: answers.iter().map(|answer| answer.tag).collect(),
-            template: answers.iter().map(|answer| answer.template.0).collect(),
-            status: answers.iter().map(|answer| answer.status).collect(),
-            service_ns: vec![1_000_000; answers.len()],
+            count: u32::try_from(responses.len()).unwrap_or(u32::MAX),
+            tag: responses.iter().map(|response| response.tag).collect(),
+            template: responses
+                .iter()
+                .map(|response| response.template.0)
+                .collect(),
+            status: responses.iter().map(|response| response.status).collect(),
+            service_ns: vec![1_000_000; responses.len()],
             size: Vec::new(),
             capture_len: lengths.map(|length| length as u32).collect(),
             arena: captured.concat(),

@@ -7,12 +7,12 @@ const SCALED_DIGITS: i32 = 3;
 /// The significant digits of other values. They get more digits because they are compared with thresholds.
 const PLAIN_DIGITS: i32 = 4;
 /// The maximum number of extra digits used to distinguish a value from its threshold.
-const MOST_MORE: usize = 6;
+const MAX_EXTRA_DIGITS: usize = 6;
 
 /// The units of a quantity, largest first, each with its size in the base unit.
 type Scale = &'static [(f64, &'static str)];
 
-const TIMES: Scale = &[(1.0, "s"), (1e-3, "ms"), (1e-6, "us"), (1e-9, "ns")];
+const DURATIONS: Scale = &[(1.0, "s"), (1e-3, "ms"), (1e-6, "us"), (1e-9, "ns")];
 const BYTES: Scale = &[
     (1_073_741_824.0, "GiB"),
     (1_048_576.0, "MiB"),
@@ -50,43 +50,53 @@ impl Amount {
 
     /// Formats `value` with enough digits to distinguish it from `other`, because a threshold may fail by a tiny
     /// margin.
-    pub fn beside(value: f64, other: f64, unit: &str) -> Self {
-        let shown = |value, more| Self::rounded(value, None, unit, more);
-        let more = (0..=MOST_MORE).find(|more| shown(value, *more) != shown(other, *more));
-        shown(value, more.unwrap_or(0))
+    pub fn distinct_from(value: f64, other: f64, unit: &str) -> Self {
+        let with_digits = |value, extra_digits| Self::rounded(value, None, unit, extra_digits);
+        let extra_digits = (0..=MAX_EXTRA_DIGITS).find(|extra_digits| {
+            with_digits(value, *extra_digits) != with_digits(other, *extra_digits)
+        });
+        with_digits(value, extra_digits.unwrap_or(0))
     }
 
     /// Formats a value with the half-width of its confidence interval, such as `10.5 ±0.4 Gbit/s`. The larger of the
     /// two determines the unit, and at least one significant digit of the half-width is shown.
-    pub fn with_interval(value: f64, half: Option<f64>, unit: &str) -> Self {
-        Self::rounded(value, half, unit, 0)
+    pub fn with_interval(value: f64, half_width: Option<f64>, unit: &str) -> Self {
+        Self::rounded(value, half_width, unit, 0)
     }
 
-    fn rounded(value: f64, half: Option<f64>, unit: &str, more: usize) -> Self {
-        let larger = half.map_or(value, |half| value.abs().max(half));
-        let (by, word, digits_behind) = match unit {
+    fn rounded(value: f64, half_width: Option<f64>, unit: &str, extra_digits: usize) -> Self {
+        let larger = half_width.map_or(value, |half_width| value.abs().max(half_width));
+        let (divisor, symbol, value_decimals) = match unit {
             _ if !value.is_finite() => (1.0, "", 0),
-            "seconds" => scaled(larger, TIMES),
-            "bytes" => scaled(larger, BYTES),
-            "bytes-per-second" => scaled(larger, BYTES_PER_SECOND),
-            "bits-per-second" => scaled(larger, BITS_PER_SECOND),
-            "ratio" => (0.01, "%", behind(larger * 100.0, SCALED_DIGITS)),
-            "percent" => (1.0, "%", behind(larger, SCALED_DIGITS)),
-            "per-second" => (1.0, "/s", behind(larger, PLAIN_DIGITS)),
-            "" | "count" => (1.0, "", behind(larger, PLAIN_DIGITS)),
-            unit => (1.0, unit, behind(larger, PLAIN_DIGITS)),
+            "seconds" => select_unit(larger, DURATIONS),
+            "bytes" => select_unit(larger, BYTES),
+            "bytes-per-second" => select_unit(larger, BYTES_PER_SECOND),
+            "bits-per-second" => select_unit(larger, BITS_PER_SECOND),
+            "ratio" => (0.01, "%", decimal_places(larger * 100.0, SCALED_DIGITS)),
+            "percent" => (1.0, "%", decimal_places(larger, SCALED_DIGITS)),
+            "per-second" => (1.0, "/s", decimal_places(larger, PLAIN_DIGITS)),
+            "" | "count" => (1.0, "", decimal_places(larger, PLAIN_DIGITS)),
+            unit => (1.0, unit, decimal_places(larger, PLAIN_DIGITS)),
         };
-        let of_half = half.map_or(0, |half| behind(half / by, 1));
+        let interval_decimals =
+            half_width.map_or(0, |half_width| decimal_places(half_width / divisor, 1));
         // Identical samples give a tiny interval through rounding errors, which must not add digits.
-        let of_half = if of_half > MOST_MORE { 0 } else { of_half };
-        let behind = digits_behind.max(of_half) + more;
-        let mut digits = written(value / by, behind);
+        let interval_decimals = if interval_decimals > MAX_EXTRA_DIGITS {
+            0
+        } else {
+            interval_decimals
+        };
+        let decimals = value_decimals.max(interval_decimals) + extra_digits;
+        let mut digits = format_fixed(value / divisor, decimals);
         let has_scale = matches!(
             unit,
             "seconds" | "bytes" | "bytes-per-second" | "bits-per-second"
         );
-        if let Some(half) = half {
-            digits.push_str(&format!(" ±{}", written(half / by, behind)));
+        if let Some(half_width) = half_width {
+            digits.push_str(&format!(
+                " ±{}",
+                format_fixed(half_width / divisor, decimals)
+            ));
         } else if !has_scale && digits.contains('.') {
             // Keep trailing zeros in scaled units such as durations, so that columns align. Remove them from other
             // numbers.
@@ -94,7 +104,7 @@ impl Amount {
         }
         Self {
             digits,
-            unit: word.to_owned(),
+            unit: symbol.to_owned(),
         }
     }
 }
@@ -102,10 +112,10 @@ impl Amount {
 impl fmt::Display for Amount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { digits, unit } = self;
-        let is_close = |(_, word): &(f64, &str)| word == unit;
+        let is_this_unit = |(_, symbol): &(f64, &str)| symbol == unit;
         match &**unit {
             "" | "%" | "/s" => write!(f, "{digits}{unit}"),
-            _ if TIMES.iter().chain(BYTES).any(is_close) => write!(f, "{digits}{unit}"),
+            _ if DURATIONS.iter().chain(BYTES).any(is_this_unit) => write!(f, "{digits}{unit}"),
             _ => write!(f, "{digits} {unit}"),
         }
     }
@@ -127,51 +137,55 @@ pub fn bytes(bytes: u64) -> String {
 }
 
 /// Selects the unit for `value`. Returns the unit's size, its symbol, and the number of decimal places.
-fn scaled(value: f64, scale: Scale) -> (f64, &'static str, usize) {
-    let (smallest, word) = scale.last().copied().unwrap_or((1.0, ""));
+fn select_unit(value: f64, scale: Scale) -> (f64, &'static str, usize) {
+    let (smallest, symbol) = scale.last().copied().unwrap_or((1.0, ""));
     // If a value is rounded up to the next unit, use that unit: 999.9 ms becomes 1 s.
-    let found = scale
+    let unit = scale
         .iter()
-        .find(|(by, _)| power(value / by, SCALED_DIGITS) >= 0);
-    match found {
+        .find(|(divisor, _)| decimal_exponent(value / divisor, SCALED_DIGITS) >= 0);
+    match unit {
         // Zero is shown as `0s` for times, but as `0B` for bytes.
-        Some(_) if value == 0.0 && smallest >= 1.0 => (smallest, word, 0),
-        Some((by, word)) if *by > smallest => (*by, word, behind(value / by, SCALED_DIGITS)),
+        Some(_) if value == 0.0 && smallest >= 1.0 => (smallest, symbol, 0),
+        Some((divisor, symbol)) if *divisor > smallest => (
+            *divisor,
+            symbol,
+            decimal_places(value / divisor, SCALED_DIGITS),
+        ),
         // The smallest unit has no decimal places.
-        _ => (smallest, word, 0),
+        _ => (smallest, symbol, 0),
     }
 }
 
 /// Returns the number of decimal places that shows `digits` significant digits of `value`.
-fn behind(value: f64, digits: i32) -> usize {
-    usize::try_from(digits - 1 - power(value, digits)).unwrap_or(0)
+fn decimal_places(value: f64, digits: i32) -> usize {
+    usize::try_from(digits - 1 - decimal_exponent(value, digits)).unwrap_or(0)
 }
 
 /// Returns the decimal exponent of `value` after rounding to `digits` significant digits: 9.999 becomes 10, so its
 /// exponent is 1.
-fn power(value: f64, digits: i32) -> i32 {
-    let behind = usize::try_from(digits - 1).unwrap_or(0);
-    let text = format!("{:.behind$e}", nudged(value));
-    let power = text
+fn decimal_exponent(value: f64, digits: i32) -> i32 {
+    let decimals = usize::try_from(digits - 1).unwrap_or(0);
+    let text = format!("{:.decimals$e}", bias_for_rounding(value));
+    let exponent = text
         .split_once('e')
-        .and_then(|(_, power)| power.parse().ok());
+        .and_then(|(_, exponent)| exponent.parse().ok());
     // Very small numbers get no more decimal places than 1e-9.
-    power.filter(|_| value != 0.0).unwrap_or(0).max(-9)
+    exponent.filter(|_| value != 0.0).unwrap_or(0).max(-9)
 }
 
-fn written(value: f64, behind: usize) -> String {
+fn format_fixed(value: f64, decimals: usize) -> String {
     match value {
         _ if value == f64::INFINITY => "+Inf".to_owned(),
         _ if value == f64::NEG_INFINITY => "-Inf".to_owned(),
         // Also matches -0, which is the sum of an empty sequence.
         0.0 => "0".to_owned(),
-        _ => format!("{:.behind$}", nudged(value)),
+        _ => format!("{:.decimals$}", bias_for_rounding(value)),
     }
 }
 
 /// Compensates for binary representation before rounding: 2.645 should round to 2.65, although its binary value is
 /// slightly smaller.
-fn nudged(value: f64) -> f64 {
+fn bias_for_rounding(value: f64) -> f64 {
     value * (1.0 + 1e-12)
 }
 

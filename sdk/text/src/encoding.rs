@@ -9,12 +9,12 @@ use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
 use encoding_rs_io::DecodeReaderBytesBuilder;
 
 /// The number of leading bytes that are inspected to detect UTF-16.
-const BEGINNING_BYTES: usize = 256;
+const SNIFF_BYTES: usize = 256;
 /// Byte-order mark.
 const BOM: char = '\u{feff}';
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum NotText {
+pub enum EncodingError {
     /// Probably a single-byte encoding.
     #[error(
         "is not UTF-8: byte {byte:#04x} in line {line} looks like Latin-1; save the file as UTF-8"
@@ -32,7 +32,7 @@ pub enum NotText {
         line: usize,
     },
     #[error("is truncated: it ends in the middle of a character")]
-    Cut,
+    Truncated,
     #[error("is UTF-16, but truncated or corrupt; save the file as UTF-8")]
     Utf16,
     /// The file contains control characters. This includes files that are partly UTF-16, which has many NUL bytes.
@@ -44,49 +44,51 @@ pub enum NotText {
 
 /// Decodes UTF-8, or UTF-16 that has a byte-order mark or can be detected reliably. Normalises line endings to `\n`.
 /// The error message is meant to follow the name of the file.
-pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, NotText> {
-    let text = match utf16_of(bytes) {
+pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, EncodingError> {
+    let text = match detect_utf16(bytes) {
         Some(encoding) => encoding
             .decode_without_bom_handling_and_without_replacement(bytes)
-            .ok_or(NotText::Utf16)?,
+            .ok_or(EncodingError::Utf16)?,
         None => Cow::Borrowed(std::str::from_utf8(bytes).map_err(|error| {
             let length = error.error_len();
-            not_utf8(bytes, error.valid_up_to(), length.is_none())
+            diagnose_invalid_utf8(bytes, error.valid_up_to(), length.is_none())
         })?),
     };
-    if let Some(at) = text.find('\0') {
-        let line = line_of(text.as_bytes(), at);
-        return Err(NotText::Binary { byte: 0, line });
+    if let Some(offset) = text.find('\0') {
+        let line = line_number(text.as_bytes(), offset);
+        return Err(EncodingError::Binary { byte: 0, line });
     }
-    let is_marked = text.starts_with(BOM);
+    let has_bom = text.starts_with(BOM);
     Ok(match text {
         text if text.contains('\r') => {
             let text = text.trim_start_matches(BOM);
             let text = text.replace("\r\n", "\n");
             // Classic Mac OS and some spreadsheets end lines with a single `\r`.
-            let is_old = !text.contains('\n');
-            Cow::Owned(if is_old {
+            let is_cr_only = !text.contains('\n');
+            Cow::Owned(if is_cr_only {
                 text.replace('\r', "\n")
             } else {
                 text
             })
         }
         Cow::Borrowed(text) => Cow::Borrowed(text.trim_start_matches(BOM)),
-        Cow::Owned(text) if is_marked => Cow::Owned(text.trim_start_matches(BOM).to_owned()),
+        Cow::Owned(text) if has_bom => Cow::Owned(text.trim_start_matches(BOM).to_owned()),
         text => text,
     })
 }
 
 /// Wraps a reader of any length to decode it to UTF-8. Line endings and invalid bytes are left unchanged.
-pub(crate) fn decoded<'r>(mut bytes: impl Read + Send + 'r) -> IoResult<Box<dyn Read + Send + 'r>> {
-    let mut beginning = Vec::with_capacity(BEGINNING_BYTES);
-    let mut first = bytes.by_ref().take(BEGINNING_BYTES as u64);
-    first.read_to_end(&mut beginning)?;
-    let encoding = utf16_of(&beginning);
-    let mark = beginning.starts_with(b"\xef\xbb\xbf");
-    let mut beginning = Cursor::new(beginning);
-    beginning.set_position(if mark { 3 } else { 0 });
-    let bytes = beginning.chain(bytes);
+pub(crate) fn decoding_reader<'r>(
+    mut bytes: impl Read + Send + 'r,
+) -> IoResult<Box<dyn Read + Send + 'r>> {
+    let mut prefix = Vec::with_capacity(SNIFF_BYTES);
+    let mut prefix_reader = bytes.by_ref().take(SNIFF_BYTES as u64);
+    prefix_reader.read_to_end(&mut prefix)?;
+    let encoding = detect_utf16(&prefix);
+    let has_utf8_bom = prefix.starts_with(b"\xef\xbb\xbf");
+    let mut prefix = Cursor::new(prefix);
+    prefix.set_position(if has_utf8_bom { 3 } else { 0 });
+    let bytes = prefix.chain(bytes);
     if encoding.is_none() {
         return Ok(Box::new(bytes));
     }
@@ -98,19 +100,19 @@ pub(crate) fn decoded<'r>(mut bytes: impl Read + Send + 'r) -> IoResult<Box<dyn 
 
 /// Detects UTF-16. The text must start with a byte-order mark or with two ASCII characters, as all supported file
 /// formats do. Unlike binary data, it must not contain control characters.
-fn utf16_of(bytes: &[u8]) -> Option<&'static Encoding> {
-    let beginning = bytes.get(..BEGINNING_BYTES).unwrap_or(bytes);
-    let (units, _) = beginning.as_chunks::<2>();
+fn detect_utf16(bytes: &[u8]) -> Option<&'static Encoding> {
+    let prefix = bytes.get(..SNIFF_BYTES).unwrap_or(bytes);
+    let (units, _) = prefix.as_chunks::<2>();
     let is_readable = |unit: u16| unit >= 0x20 || matches!(unit, 0x09 | 0x0a | 0x0d);
     let is_ascii = |unit: u16| unit < 0x7f && is_readable(unit);
     let is_text = |unit: fn([u8; 2]) -> u16| {
         let mut units = units.iter().map(|&bytes| unit(bytes));
-        let begins = match units.next() {
+        let has_valid_start = match units.next() {
             Some(first) if first == BOM as u16 => true,
             Some(first) => is_ascii(first) && units.next().is_some_and(is_ascii),
             None => false,
         };
-        begins && units.all(is_readable)
+        has_valid_start && units.all(is_readable)
     };
     if is_text(u16::from_le_bytes) {
         return Some(UTF_16LE);
@@ -119,28 +121,28 @@ fn utf16_of(bytes: &[u8]) -> Option<&'static Encoding> {
 }
 
 /// Diagnoses the likely cause of invalid UTF-8 at `offset`.
-fn not_utf8(bytes: &[u8], at: usize, is_cut: bool) -> NotText {
+fn diagnose_invalid_utf8(bytes: &[u8], offset: usize, is_truncated: bool) -> EncodingError {
     let is_control = |byte: &u8| *byte < 0x20 && !byte.is_ascii_whitespace();
-    if let Some(at) = bytes.iter().position(is_control) {
-        let byte = bytes.get(at).copied().unwrap_or_default();
-        let line = line_of(bytes, at);
-        return NotText::Binary { byte, line };
+    if let Some(control_offset) = bytes.iter().position(is_control) {
+        let byte = bytes.get(control_offset).copied().unwrap_or_default();
+        let line = line_number(bytes, control_offset);
+        return EncodingError::Binary { byte, line };
     }
-    if is_cut {
-        return NotText::Cut;
+    if is_truncated {
+        return EncodingError::Truncated;
     }
-    let line = line_of(bytes, at);
-    let mut rest = bytes.iter().skip(at).copied();
+    let line = line_number(bytes, offset);
+    let mut rest = bytes.iter().skip(offset).copied();
     let byte = rest.next().unwrap_or_default();
     // Two consecutive non-ASCII bytes may belong to a double-byte encoding.
     match rest.next() {
-        Some(next) if !next.is_ascii() => NotText::Other { byte, line },
-        _ => NotText::Latin1 { byte, line },
+        Some(next) if !next.is_ascii() => EncodingError::Other { byte, line },
+        _ => EncodingError::Latin1 { byte, line },
     }
 }
 
-fn line_of(bytes: &[u8], at: usize) -> usize {
-    let before = bytes.iter().take(at);
+fn line_number(bytes: &[u8], offset: usize) -> usize {
+    let before = bytes.iter().take(offset);
     1 + before.filter(|&&byte| byte == b'\n').count()
 }
 

@@ -9,7 +9,7 @@ use std::{
 
 use flate2::bufread::MultiGzDecoder;
 
-use crate::encoding::{NotText, decode, decoded};
+use crate::encoding::{EncodingError, decode, decoding_reader};
 
 /// The purpose of a file, and its size limit. Audit logs and traces have no limit; see [`stream`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,9 +28,9 @@ impl Kind {
     /// Used by `rg run`.
     pub const RUNNER_GROUP: Self = Self::new("a runner group", 64);
     /// Used for `--config`.
-    pub const CONFIGURATION: Self = Self::new("a configuration", 64).or_empty();
+    pub const CONFIGURATION: Self = Self::new("a configuration", 64).allow_empty();
     /// Files of ClusterLoader2, kube-burner and perfscale-load-generator, with their templates and variables.
-    pub const WORKLOAD: Self = Self::new("a workload file", 4).or_empty();
+    pub const WORKLOAD: Self = Self::new("a workload file", 4).allow_empty();
     /// Used for `--queries`.
     pub const QUERIES: Self = Self::new("a query file", 16);
     /// Used by `merge` and `compare`.
@@ -40,11 +40,11 @@ impl Kind {
     /// Used by `net report`.
     pub const NETWORK_RESULTS: Self = Self::new("a network results file", 1024);
     /// Used by `net parse`.
-    pub const OUTPUT: Self = Self::new("the output of a program", 256).or_empty();
+    pub const OUTPUT: Self = Self::new("the output of a program", 256).allow_empty();
     /// The file `kperf-plugins.lock`.
-    pub const LOCK: Self = Self::new("a lock file", 16).or_empty();
+    pub const LOCK: Self = Self::new("a lock file", 16).allow_empty();
     /// A file with a token, or with a user name and a password.
-    pub const SECRET: Self = Self::new("a credentials file", 1).or_empty();
+    pub const SECRET: Self = Self::new("a credentials file", 1).allow_empty();
 
     const fn new(name: &'static str, max_mib: u64) -> Self {
         Self {
@@ -54,7 +54,7 @@ impl Kind {
         }
     }
 
-    const fn or_empty(mut self) -> Self {
+    const fn allow_empty(mut self) -> Self {
         self.may_be_empty = true;
         self
     }
@@ -66,24 +66,24 @@ impl Kind {
 
 /// The reason why a file could not be read. The message is meant to follow the name of the file.
 #[derive(Debug, thiserror::Error)]
-pub enum Problem {
+pub enum FileErrorKind {
     #[error("cannot be read: {0}")]
     Unreadable(IoError),
     #[error("is a directory, not a file")]
-    Folder,
+    Directory,
     /// The file contains only whitespace.
     #[error("is empty")]
     Empty,
     #[error("exceeds the limit of {} MiB for {}", .0.max_mib, .0.name)]
     TooLarge(Kind),
     #[error(transparent)]
-    NotText(#[from] NotText),
+    Encoding(#[from] EncodingError),
 }
 
-impl From<IoError> for Problem {
+impl From<IoError> for FileErrorKind {
     fn from(error: IoError) -> Self {
         match error.kind() {
-            ErrorKind::IsADirectory => Self::Folder,
+            ErrorKind::IsADirectory => Self::Directory,
             _ => Self::Unreadable(error),
         }
     }
@@ -94,12 +94,12 @@ impl From<IoError> for Problem {
 pub struct FileError {
     /// The path as given by the user.
     pub path: PathBuf,
-    pub problem: Problem,
+    pub problem: FileErrorKind,
 }
 
 pub fn read(path: &Path, kind: Kind) -> Result<String, FileError> {
     let text = File::open(path)
-        .map_err(Problem::from)
+        .map_err(FileErrorKind::from)
         .and_then(|file| read_from(file, kind));
     text.map_err(|problem| FileError {
         path: path.to_owned(),
@@ -108,39 +108,41 @@ pub fn read(path: &Path, kind: Kind) -> Result<String, FileError> {
 }
 
 /// Reads the text of an open file, or of standard input.
-pub fn read_from(file: impl Read + Send, kind: Kind) -> Result<String, Problem> {
+pub fn read_from(file: impl Read + Send, kind: Kind) -> Result<String, FileErrorKind> {
     let text = decode(&bytes(file, kind)?)?.into_owned();
     if text.trim_ascii().is_empty() && !kind.may_be_empty {
-        return Err(Problem::Empty);
+        return Err(FileErrorKind::Empty);
     }
     Ok(text)
 }
 
-pub fn bytes(file: impl Read + Send, kind: Kind) -> Result<Vec<u8>, Problem> {
+pub fn bytes(file: impl Read + Send, kind: Kind) -> Result<Vec<u8>, FileErrorKind> {
     let mut bytes = Vec::new();
-    let mut most = unpacked(file)?.take(kind.max_bytes() + 1);
-    most.read_to_end(&mut bytes)?;
+    let mut limited = decompressing_reader(file)?.take(kind.max_bytes() + 1);
+    limited.read_to_end(&mut bytes)?;
     if bytes.len() as u64 > kind.max_bytes() {
-        return Err(Problem::TooLarge(kind));
+        return Err(FileErrorKind::TooLarge(kind));
     }
     Ok(bytes)
 }
 
 /// Returns a reader that converts a file of any length to UTF-8. Line endings are left unchanged.
 pub fn stream<'r>(file: impl Read + Send + 'r) -> IoResult<Box<dyn Read + Send + 'r>> {
-    decoded(unpacked(file)?)
+    decoding_reader(decompressing_reader(file)?)
 }
 
 /// Returns a reader that decompresses the file if it is compressed with gzip.
-pub fn unpacked<'r>(file: impl Read + Send + 'r) -> IoResult<Box<dyn Read + Send + 'r>> {
+pub fn decompressing_reader<'r>(
+    file: impl Read + Send + 'r,
+) -> IoResult<Box<dyn Read + Send + 'r>> {
     let mut file = BufReader::with_capacity(256 << 10, file);
-    if file.fill_buf()?.starts_with(GZIP) {
+    if file.fill_buf()?.starts_with(GZIP_MAGIC) {
         return Ok(Box::new(MultiGzDecoder::new(file)));
     }
     Ok(Box::new(file))
 }
 
-const GZIP: &[u8] = &[0x1f, 0x8b];
+const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
 
 #[cfg(test)]
 mod tests;

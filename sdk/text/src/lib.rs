@@ -16,10 +16,10 @@ use std::{error::Error, fmt};
 use serde_json::Value;
 
 pub use amount::{Amount, bytes, seconds, time};
-pub use encoding::{NotText, decode};
+pub use encoding::{EncodingError, decode};
 pub use markdown::markdown;
 pub use plural::{count, count_as};
-pub use shell::{flag, word};
+pub use shell::{flag, shell_quote};
 
 /// Replaces invisible characters, and control characters except for newlines and tabs.
 pub fn printable(text: &str) -> String {
@@ -50,10 +50,10 @@ pub fn line(text: &str) -> String {
 pub fn one_line(text: &str, max_bytes: usize) -> String {
     let text = text.trim();
     // Truncate before sanitising, because a plugin may send megabytes.
-    let start = text.get(..text.floor_char_boundary(max_bytes));
-    let start = start.unwrap_or_default();
-    let mut line = line(start);
-    if start.len() < text.len() || line.len() > max_bytes {
+    let prefix = text.get(..text.floor_char_boundary(max_bytes));
+    let prefix = prefix.unwrap_or_default();
+    let mut line = line(prefix);
+    if prefix.len() < text.len() || line.len() > max_bytes {
         line.truncate(line.floor_char_boundary(max_bytes));
         line.push('…');
     }
@@ -61,13 +61,13 @@ pub fn one_line(text: &str, max_bytes: usize) -> String {
 }
 
 /// Applies [`line()`] to all strings and keys in a JSON value, such as a plugin's schema.
-pub fn value(value: &Value) -> Value {
+pub fn sanitise_json(value: &Value) -> Value {
     match value {
         Value::String(text) => line(text).into(),
-        Value::Array(items) => items.iter().map(self::value).collect(),
+        Value::Array(items) => items.iter().map(self::sanitise_json).collect(),
         Value::Object(object) => object
             .iter()
-            .map(|(key, inner)| (line(key), self::value(inner)))
+            .map(|(key, inner)| (line(key), self::sanitise_json(inner)))
             .collect(),
         other => other.clone(),
     }
@@ -79,9 +79,9 @@ pub fn with_causes(error: &dyn Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
     while let Some(error) = cause {
-        let more = error.to_string();
-        if !text.contains(&more) {
-            text = format!("{text}: {more}");
+        let message = error.to_string();
+        if !text.contains(&message) {
+            text = format!("{text}: {message}");
         }
         cause = error.source();
     }
@@ -106,9 +106,9 @@ fn is_unprintable(c: char) -> bool {
 /// Builds sanitised, human-readable text with `writeln!`. Each call writes exactly one line, even if a value contains
 /// newlines.
 #[derive(Clone, Debug, Default)]
-pub struct Page(String);
+pub struct TextBuilder(String);
 
-impl Page {
+impl TextBuilder {
     /// Called by `writeln!`.
     pub fn write_fmt(&mut self, line: fmt::Arguments<'_>) {
         let line = line.to_string();

@@ -4,12 +4,12 @@
 /// recognises mentions, issue references, emoji and URLs even if their characters are escaped.
 pub fn markdown(text: &str) -> String {
     // A code span may contain backticks if its fence is longer than any run of backticks inside it.
-    let longest = text
+    let max_backtick_run = text
         .split(|c| c != '`')
         .map(str::len)
         .max()
         .unwrap_or_default();
-    let fence = "`".repeat(longest + 1);
+    let fence = "`".repeat(max_backtick_run + 1);
     let words = super::line(text);
     let words = words.split(' ').map(|word| {
         if is_plain(word) {

@@ -9,12 +9,12 @@ use super::is_unprintable;
 pub fn flag(name: &str, value: impl fmt::Display) -> String {
     let value = value.to_string();
     // After a space, a value that starts with `-` would be parsed as another flag.
-    let between = if value.starts_with('-') { '=' } else { ' ' };
-    format!("{name}{between}{}", word(value))
+    let separator = if value.starts_with('-') { '=' } else { ' ' };
+    format!("{name}{separator}{}", shell_quote(value))
 }
 
 /// Formats `text` as a single shell word, quoting it if necessary.
-pub fn word(text: impl fmt::Display) -> String {
+pub fn shell_quote(text: impl fmt::Display) -> String {
     // Terminals interpret control characters even in quotes: a pasted Ctrl-C would end the quoted text.
     let text = text.to_string().replace(is_unprintable, "\u{fffd}");
     let is_plain = !text.is_empty()

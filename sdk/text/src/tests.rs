@@ -3,14 +3,14 @@ use super::*;
 const FORGED: &str = "x\r\nverdict        certified\n  caused by: y\rz\x1b[2K\n";
 
 #[test]
-fn nothing_in_a_line_ends_it() {
-    let mut page = Page::default();
-    writeln!(page, "request {FORGED}");
-    writeln!(page);
-    writeln!(page, "{:<8} {}", "a", 1);
-    write!(page, "{FORGED}");
+fn text_builder_prevents_line_injection() {
+    let mut builder = TextBuilder::default();
+    writeln!(builder, "request {FORGED}");
+    writeln!(builder);
+    writeln!(builder, "{:<8} {}", "a", 1);
+    write!(builder, "{FORGED}");
     assert_eq!(
-        page.into_text(),
+        builder.into_text(),
         "request x verdict        certified caused by: y\u{fffd}z\u{fffd}[2K\n\n\
          a        1\n\
          x verdict        certified caused by: y\u{fffd}z\u{fffd}[2K\n"
@@ -18,16 +18,16 @@ fn nothing_in_a_line_ends_it() {
 }
 
 #[test]
-fn nothing_in_a_text_does_anything() {
+fn replaces_terminal_escapes_and_bidi_controls() {
     let hostile = "a\x1b]52;c;cm0=\x07b\rc\x08\u{9b}2J\u{202e}d\u{2028}e";
-    let shown = "a\u{fffd}]52;c;cm0=\u{fffd}b\u{fffd}c\u{fffd}\u{fffd}2J\u{fffd}d\u{fffd}e";
-    assert_eq!(printable(hostile), shown);
-    assert_eq!(line(hostile), shown);
-    assert_eq!(one_line(hostile, 100), shown);
+    let expected = "a\u{fffd}]52;c;cm0=\u{fffd}b\u{fffd}c\u{fffd}\u{fffd}2J\u{fffd}d\u{fffd}e";
+    assert_eq!(printable(hostile), expected);
+    assert_eq!(line(hostile), expected);
+    assert_eq!(one_line(hostile, 100), expected);
 }
 
 #[test]
-fn line_ends_stay_or_become_spaces() {
+fn printable_keeps_newlines_and_line_joins_them() {
     let text = "a\r\n  b\tc\n\nd\n";
     assert_eq!(printable(text), "a\n  b\tc\n\nd\n");
     assert_eq!(line(text), "a b c d");
@@ -36,14 +36,14 @@ fn line_ends_stay_or_become_spaces() {
 }
 
 #[test]
-fn keys_and_texts_of_a_value_are_lines() {
+fn sanitises_json_keys_and_strings() {
     let hostile = serde_json::json!({"a\n": ["b\r\nc", {"d": "\u{1b}"}, 1, null]});
-    let shown = serde_json::json!({"a": ["b c", {"d": "\u{fffd}"}, 1, null]});
-    assert_eq!(value(&hostile), shown);
+    let expected = serde_json::json!({"a": ["b c", {"d": "\u{fffd}"}, 1, null]});
+    assert_eq!(sanitise_json(&hostile), expected);
 }
 
 #[test]
-fn long_text_is_cut_between_characters() {
+fn truncates_at_character_boundary() {
     assert_eq!(one_line("ééé", 5), "éé…");
     assert_eq!(one_line("abc", 3), "abc");
     assert_eq!(one_line("\x07\x07", 3), "\u{fffd}…");

@@ -12,25 +12,28 @@ use serde::{
 };
 
 use crate::{
-    Malformed,
+    YamlError,
     node::{Content, Entry, Node},
-    scalar::{Meaning, truth},
+    scalar::{ScalarValue, parse_yaml11_bool},
 };
 
-impl Error for Malformed {
+impl Error for YamlError {
     fn custom<T: fmt::Display>(message: T) -> Self {
         Self {
-            at: None,
-            why: message.to_string(),
+            position: None,
+            message: message.to_string(),
         }
     }
 }
 
 impl Node {
     /// Deserialises this node with `seed`, and adds the node's position to errors that have none.
-    fn seeded<'de, S: DeserializeSeed<'de>>(&'de self, seed: S) -> Result<S::Value, Malformed> {
-        seed.deserialize(self).map_err(|error| Malformed {
-            at: error.at.or(Some(self.at)),
+    fn deserialize_seed<'de, S: DeserializeSeed<'de>>(
+        &'de self,
+        seed: S,
+    ) -> Result<S::Value, YamlError> {
+        seed.deserialize(self).map_err(|error| YamlError {
+            position: error.position.or(Some(self.position)),
             ..error
         })
     }
@@ -40,9 +43,9 @@ impl Node {
 macro_rules! whole_numbers {
     ($($method:ident)*) => {$(
         #[expect(clippy::cast_possible_truncation, reason = "only whole numbers are converted")]
-        fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Malformed> {
+        fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, YamlError> {
             if let Content::Scalar(scalar) = &self.content
-                && let Meaning::Number(number) = &scalar.meaning
+                && let ScalarValue::Number(number) = &scalar.resolved
                 && let Some(float) = number.as_f64().filter(|_| number.is_f64())
                 && float.fract() == 0.0
                 && float.abs() < i64::MAX as f64
@@ -56,9 +59,9 @@ macro_rules! whole_numbers {
 
 macro_rules! texts {
     ($($method:ident)*) => {$(
-        fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Malformed> {
+        fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, YamlError> {
             match &self.content {
-                Content::Scalar(scalar) if scalar.meaning != Meaning::Null => {
+                Content::Scalar(scalar) if scalar.resolved != ScalarValue::Null => {
                     visitor.visit_borrowed_str(&scalar.text)
                 }
                 _ => self.deserialize_any(visitor),
@@ -68,14 +71,14 @@ macro_rules! texts {
 }
 
 impl<'de> Deserializer<'de> for &'de Node {
-    type Error = Malformed;
+    type Error = YamlError;
 
-    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Malformed> {
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, YamlError> {
         match &self.content {
-            Content::Scalar(scalar) => match &scalar.meaning {
-                Meaning::Null => visitor.visit_unit(),
-                Meaning::Bool(value) => visitor.visit_bool(*value),
-                Meaning::Number(number) => {
+            Content::Scalar(scalar) => match &scalar.resolved {
+                ScalarValue::Null => visitor.visit_unit(),
+                ScalarValue::Bool(value) => visitor.visit_bool(*value),
+                ScalarValue::Number(number) => {
                     if let Some(number) = number.as_u64() {
                         visitor.visit_u64(number)
                     } else if let Some(number) = number.as_i64() {
@@ -84,24 +87,24 @@ impl<'de> Deserializer<'de> for &'de Node {
                         visitor.visit_f64(number.as_f64().unwrap_or_default())
                     }
                 }
-                Meaning::Endless(number) => visitor.visit_f64(*number),
-                Meaning::Text => visitor.visit_borrowed_str(&scalar.text),
+                ScalarValue::NonFinite(number) => visitor.visit_f64(*number),
+                ScalarValue::String => visitor.visit_borrowed_str(&scalar.text),
             },
             Content::List(items) => visitor.visit_seq(Items(items.iter())),
             Content::Map(entries) => visitor.visit_map(Entries::new(entries)),
         }
     }
 
-    fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Malformed> {
+    fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, YamlError> {
         if let Content::Scalar(scalar) = &self.content
-            && let Some(value) = truth(&scalar.text)
+            && let Some(value) = parse_yaml11_bool(&scalar.text)
         {
             return visitor.visit_bool(value);
         }
         self.deserialize_any(visitor)
     }
 
-    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Malformed> {
+    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, YamlError> {
         if self.is_null() {
             return visitor.visit_none();
         }
@@ -112,7 +115,7 @@ impl<'de> Deserializer<'de> for &'de Node {
         self,
         _: &'static str,
         visitor: V,
-    ) -> Result<V::Value, Malformed> {
+    ) -> Result<V::Value, YamlError> {
         visitor.visit_newtype_struct(self)
     }
 
@@ -121,7 +124,7 @@ impl<'de> Deserializer<'de> for &'de Node {
         _: &'static str,
         _: &'static [&'static str],
         visitor: V,
-    ) -> Result<V::Value, Malformed> {
+    ) -> Result<V::Value, YamlError> {
         match &self.content {
             Content::Scalar(scalar) => visitor.visit_enum(scalar.text.as_str().into_deserializer()),
             Content::Map(entries) => {
@@ -146,13 +149,16 @@ impl<'de> Deserializer<'de> for &'de Node {
 struct Items<'n>(std::slice::Iter<'n, Node>);
 
 impl<'de> SeqAccess<'de> for Items<'de> {
-    type Error = Malformed;
+    type Error = YamlError;
 
     fn next_element_seed<S: DeserializeSeed<'de>>(
         &mut self,
         seed: S,
-    ) -> Result<Option<S::Value>, Malformed> {
-        self.0.next().map(|item| item.seeded(seed)).transpose()
+    ) -> Result<Option<S::Value>, YamlError> {
+        self.0
+            .next()
+            .map(|item| item.deserialize_seed(seed))
+            .transpose()
     }
 
     fn size_hint(&self) -> Option<usize> {
@@ -161,7 +167,7 @@ impl<'de> SeqAccess<'de> for Items<'de> {
 }
 
 struct Entries<'n> {
-    left: std::slice::Iter<'n, Entry>,
+    remaining: std::slice::Iter<'n, Entry>,
     /// The value of the most recently returned key.
     value: Option<&'n Node>,
 }
@@ -169,35 +175,35 @@ struct Entries<'n> {
 impl<'n> Entries<'n> {
     fn new(entries: &'n [Entry]) -> Self {
         Self {
-            left: entries.iter(),
+            remaining: entries.iter(),
             value: None,
         }
     }
 }
 
 impl<'de> MapAccess<'de> for Entries<'de> {
-    type Error = Malformed;
+    type Error = YamlError;
 
     fn next_key_seed<S: DeserializeSeed<'de>>(
         &mut self,
         seed: S,
-    ) -> Result<Option<S::Value>, Malformed> {
-        let Some(entry) = self.left.next() else {
+    ) -> Result<Option<S::Value>, YamlError> {
+        let Some(entry) = self.remaining.next() else {
             return Ok(None);
         };
         self.value = Some(&entry.value);
         seed.deserialize(entry.key.as_str().into_deserializer())
             .map(Some)
-            .map_err(|error: Malformed| Malformed {
-                at: error.at.or(Some(entry.value.at)),
+            .map_err(|error: YamlError| YamlError {
+                position: error.position.or(Some(entry.value.position)),
                 ..error
             })
     }
 
-    fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, Malformed> {
+    fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, YamlError> {
         let value = self.value.take();
         value
-            .ok_or_else(|| Malformed::custom("a value without a key"))?
-            .seeded(seed)
+            .ok_or_else(|| YamlError::custom("a value without a key"))?
+            .deserialize_seed(seed)
     }
 }

@@ -3,18 +3,18 @@
 use serde_json::{Map, Value};
 
 use crate::{
-    Malformed,
-    load::{Loader, Rules},
-    scalar::{Meaning, Scalar},
+    YamlError,
+    loader::{Loader, Rules},
+    scalar::{Scalar, ScalarValue},
 };
 
 /// A line and column, both 1-based.
-pub(crate) type Place = (usize, usize);
+pub(crate) type Position = (usize, usize);
 
 /// A value in a document. It deserialises as in Go's decoders, which accept a number where a string is expected.
 #[derive(Clone, Debug, Default)]
 pub struct Node {
-    pub(crate) at: Place,
+    pub(crate) position: Position,
     pub(crate) content: Content,
 }
 
@@ -39,55 +39,55 @@ pub(crate) struct Entry {
 
 impl Node {
     /// Parses the first document of a text. Returns null if there is none.
-    pub fn first(text: &str, rules: Rules) -> Result<Self, Malformed> {
+    pub fn parse_first(text: &str, rules: Rules) -> Result<Self, YamlError> {
         Ok(Loader::new(text, rules)
             .next()
             .transpose()?
             .unwrap_or_default())
     }
 
-    pub(crate) fn refuse(&self, why: &str) -> Malformed {
-        Malformed {
-            at: Some(self.at),
-            why: why.to_owned(),
+    pub(crate) fn error(&self, message: &str) -> YamlError {
+        YamlError {
+            position: Some(self.position),
+            message: message.to_owned(),
         }
     }
 
-    pub fn value(&self) -> Result<Value, Malformed> {
+    pub fn to_json(&self) -> Result<Value, YamlError> {
         Ok(match &self.content {
-            Content::Scalar(scalar) => match &scalar.meaning {
-                Meaning::Null => Value::Null,
-                Meaning::Bool(value) => Value::Bool(*value),
-                Meaning::Number(number) => Value::Number(number.clone()),
-                Meaning::Endless(_) => return Err(self.refuse("expected a finite number")),
-                Meaning::Text => Value::from(scalar.text.as_str()),
+            Content::Scalar(scalar) => match &scalar.resolved {
+                ScalarValue::Null => Value::Null,
+                ScalarValue::Bool(value) => Value::Bool(*value),
+                ScalarValue::Number(number) => Value::Number(number.clone()),
+                ScalarValue::NonFinite(_) => return Err(self.error("expected a finite number")),
+                ScalarValue::String => Value::from(scalar.text.as_str()),
             },
-            Content::List(items) => items.iter().map(Self::value).collect::<Result<_, _>>()?,
+            Content::List(items) => items.iter().map(Self::to_json).collect::<Result<_, _>>()?,
             Content::Map(entries) => {
                 let entries = entries.iter();
-                let values = entries.map(|entry| Ok((entry.key.clone(), entry.value.value()?)));
+                let values = entries.map(|entry| Ok((entry.key.clone(), entry.value.to_json()?)));
                 Value::Object(values.collect::<Result<Map<_, _>, _>>()?)
             }
         })
     }
 
     /// Converts this node to a JSON object key.
-    pub(crate) fn key(&self, rules: Rules) -> Result<String, Malformed> {
+    pub(crate) fn to_key(&self, rules: Rules) -> Result<String, YamlError> {
         match &self.content {
-            Content::Scalar(scalar) => match (&scalar.meaning, rules) {
-                (Meaning::Bool(value), Rules::Kubernetes) => Ok(value.to_string()),
-                (Meaning::Number(number), Rules::Kubernetes) => Ok(number.to_string()),
-                (Meaning::Null, Rules::Kubernetes) => Err(self.refuse("null cannot be a key")),
+            Content::Scalar(scalar) => match (&scalar.resolved, rules) {
+                (ScalarValue::Bool(value), Rules::Kubernetes) => Ok(value.to_string()),
+                (ScalarValue::Number(number), Rules::Kubernetes) => Ok(number.to_string()),
+                (ScalarValue::Null, Rules::Kubernetes) => Err(self.error("null cannot be a key")),
                 _ => Ok(scalar.text.clone()),
             },
-            _ => Err(self.refuse("a list or mapping cannot be a key")),
+            _ => Err(self.error("a list or mapping cannot be a key")),
         }
     }
 
     /// Returns the entries that a merge key (`<<`) with this value adds. If several mappings have the same key, the
     /// first one wins.
-    pub(crate) fn merged(self) -> Result<Vec<Entry>, Malformed> {
-        let refused = self.refuse("the value of `<<` must be a mapping or a list of mappings");
+    pub(crate) fn into_merge_entries(self) -> Result<Vec<Entry>, YamlError> {
+        let error = self.error("the value of `<<` must be a mapping or a list of mappings");
         match self.content {
             Content::Map(entries) => Ok(entries),
             Content::List(maps) => {
@@ -95,12 +95,12 @@ impl Node {
                 for map in maps.into_iter().rev() {
                     match map.content {
                         Content::Map(entries) => merged.extend(entries),
-                        _ => return Err(refused),
+                        _ => return Err(error),
                     }
                 }
                 Ok(merged)
             }
-            Content::Scalar(_) => Err(refused),
+            Content::Scalar(_) => Err(error),
         }
     }
 
@@ -114,59 +114,65 @@ impl Node {
     }
 
     /// Returns the position of the value at `path`, or of its closest existing ancestor.
-    pub(crate) fn nearest(&self, path: &str) -> Place {
+    pub(crate) fn nearest_position(&self, path: &str) -> Position {
         let mut node = self;
-        for step in path.split(['.', '[', ']']).filter(|step| !step.is_empty()) {
+        for segment in path
+            .split(['.', '[', ']'])
+            .filter(|segment| !segment.is_empty())
+        {
             let next = match &node.content {
-                Content::List(items) => step.parse().ok().and_then(|at: usize| items.get(at)),
+                Content::List(items) => segment
+                    .parse()
+                    .ok()
+                    .and_then(|index: usize| items.get(index)),
                 Content::Map(entries) => {
-                    let found = entries.iter().find(|entry| entry.key == step);
-                    found.map(|entry| &entry.value)
+                    let matching = entries.iter().find(|entry| entry.key == segment);
+                    matching.map(|entry| &entry.value)
                 }
                 Content::Scalar(_) => None,
             };
             let Some(next) = next else { break };
             node = next;
         }
-        node.at
+        node.position
     }
 
     /// Removes keys with null values, because Go keeps the defaults for them. In mappings named in `string_maps`, all
     /// values become strings. Mappings named in `verbatim_maps` are left unchanged.
-    pub fn without_nulls(&mut self, texts: &[&str], whole: &[&str]) {
+    pub fn remove_nulls(&mut self, string_maps: &[&str], verbatim_maps: &[&str]) {
         match &mut self.content {
             Content::Scalar(_) => {}
             Content::List(items) => items
                 .iter_mut()
-                .for_each(|item| item.without_nulls(texts, whole)),
+                .for_each(|item| item.remove_nulls(string_maps, verbatim_maps)),
             Content::Map(entries) => {
                 entries.retain(|entry| !entry.value.is_null());
                 for Entry { key, value } in entries {
                     match &mut value.content {
-                        Content::Map(labels) if texts.contains(&key.as_str()) => {
+                        Content::Map(labels) if string_maps.contains(&key.as_str()) => {
                             for label in labels {
-                                label.value.make_text();
+                                label.value.coerce_to_string();
                             }
                         }
-                        Content::Map(_) if whole.contains(&key.as_str()) => {}
-                        _ => value.without_nulls(texts, whole),
+                        Content::Map(_) if verbatim_maps.contains(&key.as_str()) => {}
+                        _ => value.remove_nulls(string_maps, verbatim_maps),
                     }
                 }
             }
         }
     }
 
-    fn make_text(&mut self) {
+    fn coerce_to_string(&mut self) {
         if let Content::Scalar(scalar) = &mut self.content {
-            if scalar.meaning == Meaning::Null {
+            if scalar.resolved == ScalarValue::Null {
                 scalar.text.clear();
             }
-            scalar.meaning = Meaning::Text;
+            scalar.resolved = ScalarValue::String;
         }
     }
 
     pub(crate) fn is_null(&self) -> bool {
-        matches!(&self.content, Content::Scalar(scalar) if scalar.meaning == Meaning::Null)
+        matches!(&self.content, Content::Scalar(scalar) if scalar.resolved == ScalarValue::Null)
     }
 }
 
@@ -184,7 +190,7 @@ impl From<&Value> for Node {
             scalar => Content::Scalar(Scalar::from(scalar)),
         };
         Self {
-            at: (1, 1),
+            position: (1, 1),
             content,
         }
     }

@@ -4,27 +4,27 @@ use data_encoding::BASE64;
 use granit_parser::{ScalarStyle, Tag};
 use serde_json::{Number, Value};
 
-use crate::load::Rules;
+use crate::loader::Rules;
 
 /// The tag prefix that `!!` abbreviates.
-const YAML: &str = "tag:yaml.org,2002:";
+const CORE_TAG_PREFIX: &str = "tag:yaml.org,2002:";
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Scalar {
     /// The text without quotes and escapes.
     pub(crate) text: String,
-    pub(crate) meaning: Meaning,
+    pub(crate) resolved: ScalarValue,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) enum Meaning {
+pub(crate) enum ScalarValue {
     #[default]
     Null,
     Bool(bool),
     Number(Number),
     /// Infinity or NaN, which JSON cannot represent.
-    Endless(f64),
-    Text,
+    NonFinite(f64),
+    String,
 }
 
 impl Scalar {
@@ -34,28 +34,28 @@ impl Scalar {
         tag: Option<&Tag>,
         rules: Rules,
     ) -> Result<Self, String> {
-        let tag = tag.map(|tag| tag.suffix_in_namespace(YAML).unwrap_or_default());
-        let is_text = match tag.as_deref() {
+        let tag = tag.map(|tag| tag.suffix_in_namespace(CORE_TAG_PREFIX).unwrap_or_default());
+        let is_string = match tag.as_deref() {
             Some("binary") => {
-                let letters: String = text.split_ascii_whitespace().collect();
-                let bytes = BASE64.decode(letters.as_bytes());
+                let encoded: String = text.split_ascii_whitespace().collect();
+                let bytes = BASE64.decode(encoded.as_bytes());
                 let bytes =
                     bytes.map_err(|_| "the !!binary value is not valid base64".to_owned())?;
                 return Ok(Self {
                     text: String::from_utf8_lossy(&bytes).into_owned(),
-                    meaning: Meaning::Text,
+                    resolved: ScalarValue::String,
                 });
             }
             Some("int" | "float" | "bool" | "null") => false,
             Some(_) => true,
             None => style != ScalarStyle::Plain,
         };
-        let meaning = if is_text {
-            Meaning::Text
+        let resolved = if is_string {
+            ScalarValue::String
         } else {
-            meaning(text, rules)
+            resolve(text, rules)
         };
-        if !is_text && tag.is_some() && meaning == Meaning::Text {
+        if !is_string && tag.is_some() && resolved == ScalarValue::String {
             return Err(format!(
                 "{text:?} is not a valid {}",
                 tag.unwrap_or_default()
@@ -63,45 +63,45 @@ impl Scalar {
         }
         Ok(Self {
             text: text.to_owned(),
-            meaning,
+            resolved,
         })
     }
 }
 
 impl From<&Value> for Scalar {
     fn from(value: &Value) -> Self {
-        let (text, meaning) = match value {
-            Value::String(text) => (text.clone(), Meaning::Text),
-            Value::Bool(is_so) => (value.to_string(), Meaning::Bool(*is_so)),
-            Value::Number(number) => (value.to_string(), Meaning::Number(number.clone())),
-            _ => (String::new(), Meaning::Null),
+        let (text, resolved) = match value {
+            Value::String(text) => (text.clone(), ScalarValue::String),
+            Value::Bool(flag) => (value.to_string(), ScalarValue::Bool(*flag)),
+            Value::Number(number) => (value.to_string(), ScalarValue::Number(number.clone())),
+            _ => (String::new(), ScalarValue::Null),
         };
-        Self { text, meaning }
+        Self { text, resolved }
     }
 }
 
-fn meaning(text: &str, rules: Rules) -> Meaning {
+fn resolve(text: &str, rules: Rules) -> ScalarValue {
     match text {
-        "" | "~" | "null" | "Null" | "NULL" => return Meaning::Null,
-        "true" | "True" | "TRUE" => return Meaning::Bool(true),
-        "false" | "False" | "FALSE" => return Meaning::Bool(false),
+        "" | "~" | "null" | "Null" | "NULL" => return ScalarValue::Null,
+        "true" | "True" | "TRUE" => return ScalarValue::Bool(true),
+        "false" | "False" | "FALSE" => return ScalarValue::Bool(false),
         ".inf" | ".Inf" | ".INF" | "+.inf" | "+.Inf" | "+.INF" => {
-            return Meaning::Endless(f64::INFINITY);
+            return ScalarValue::NonFinite(f64::INFINITY);
         }
-        "-.inf" | "-.Inf" | "-.INF" => return Meaning::Endless(f64::NEG_INFINITY),
-        ".nan" | ".NaN" | ".NAN" => return Meaning::Endless(f64::NAN),
+        "-.inf" | "-.Inf" | "-.INF" => return ScalarValue::NonFinite(f64::NEG_INFINITY),
+        ".nan" | ".NaN" | ".NAN" => return ScalarValue::NonFinite(f64::NAN),
         _ => {}
     }
     if rules == Rules::Kubernetes
-        && let Some(value) = truth(text)
+        && let Some(value) = parse_yaml11_bool(text)
     {
-        return Meaning::Bool(value);
+        return ScalarValue::Bool(value);
     }
-    number(text, rules).map_or(Meaning::Text, Meaning::Number)
+    parse_number(text, rules).map_or(ScalarValue::String, ScalarValue::Number)
 }
 
 /// Parses the additional boolean literals of YAML 1.1.
-pub(crate) fn truth(text: &str) -> Option<bool> {
+pub(crate) fn parse_yaml11_bool(text: &str) -> Option<bool> {
     match text {
         "y" | "Y" | "yes" | "Yes" | "YES" | "on" | "On" | "ON" => Some(true),
         "n" | "N" | "no" | "No" | "NO" | "off" | "Off" | "OFF" => Some(false),
@@ -113,17 +113,17 @@ pub(crate) fn truth(text: &str) -> Option<bool> {
     clippy::cast_possible_truncation,
     reason = "only whole numbers that fit are converted"
 )]
-fn number(text: &str, rules: Rules) -> Option<Number> {
+fn parse_number(text: &str, rules: Rules) -> Option<Number> {
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
     let first = unsigned.chars().next()?;
     if !first.is_ascii_digit() && first != '.' {
         return None;
     }
     if rules == Rules::Core {
-        let has_zero_before = unsigned.len() > 1
+        let has_leading_zero = unsigned.len() > 1
             && unsigned.starts_with('0')
             && unsigned.bytes().all(|digit| digit.is_ascii_digit());
-        if has_zero_before || text.contains('_') {
+        if has_leading_zero || text.contains('_') {
             return None;
         }
     }
@@ -132,14 +132,14 @@ fn number(text: &str, rules: Rules) -> Option<Number> {
         '.' => unsigned.to_owned(),
         _ => unsigned.replace('_', ""),
     };
-    if let Some(magnitude) = integer(&plain) {
+    if let Some(magnitude) = parse_integer(&plain) {
         return match 0_i64.checked_sub_unsigned(magnitude) {
             Some(negative) if is_negative => Some(negative.into()),
             _ if !is_negative => Some(magnitude.into()),
             _ => Number::from_f64(-(magnitude as f64)),
         };
     }
-    let is_decimal = |letter: u8| letter.is_ascii_digit() || b".eE+-".contains(&letter);
+    let is_decimal = |byte: u8| byte.is_ascii_digit() || b".eE+-".contains(&byte);
     let float: f64 = plain
         .bytes()
         .all(is_decimal)
@@ -153,7 +153,7 @@ fn number(text: &str, rules: Rules) -> Option<Number> {
 }
 
 /// Parses an unsigned integer. A leading zero without a radix letter means octal.
-fn integer(digits: &str) -> Option<u64> {
+fn parse_integer(digits: &str) -> Option<u64> {
     let (radix, digits) = match digits.get(..2).unwrap_or_default() {
         "0x" | "0X" => (16, digits.get(2..)?),
         "0o" | "0O" => (8, digits.get(2..)?),

@@ -4,7 +4,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn json_is_read_as_programs_write_it() {
+fn parses_json_surrogate_pair_escapes() {
     let text = r#"{"a\ud83d\ude00": "\\ud83d\\ude00 \ud83d\ude00\u00fc", "b": 1}"#;
     let value: Value = serde_json::from_str(text).unwrap();
     assert_eq!(value["a\u{1f600}"], "\\ud83d\\ude00 \u{1f600}ü");
@@ -17,8 +17,8 @@ fn json_is_read_as_programs_write_it() {
 }
 
 #[test]
-fn blanks_that_are_none_are_named_with_their_place() {
-    for (text, place) in [
+fn reports_invalid_whitespace_with_position() {
+    for (text, expected) in [
         (
             "# Load\nversion:\u{a0} 1\nspecs:\n  - rate: 2\n",
             "line 2, column 9: a no-break space (U+00A0)",
@@ -37,7 +37,7 @@ fn blanks_that_are_none_are_named_with_their_place() {
         ),
     ] {
         let error = documents(text).unwrap_err().to_string();
-        assert!(error.starts_with(place), "{text:?}: {error}");
+        assert!(error.starts_with(expected), "{text:?}: {error}");
     }
     let error = documents("a:\n\tb: 1\n").unwrap_err().to_string();
     assert_eq!(
@@ -48,11 +48,11 @@ fn blanks_that_are_none_are_named_with_their_place() {
     let text = "a: 5\u{a0}€ {\n";
     assert_eq!(documents(text).unwrap(), [json!({"a": "5\u{a0}€ {"})]);
     let error = documents("a: 5\u{a0}€\nb: [").unwrap_err();
-    assert!(!error.why.contains("U+00A0"), "{error}");
+    assert!(!error.message.contains("U+00A0"), "{error}");
 }
 
 #[test]
-fn what_nests_too_deeply_is_refused_at_once() {
+fn rejects_excessive_nesting_depth() {
     for (open, close) in [("[", "]"), ("{a: ", "}")] {
         let deep = |levels: usize| {
             let text = format!("b: {}{}", open.repeat(levels), close.repeat(levels));
@@ -64,32 +64,32 @@ fn what_nests_too_deeply_is_refused_at_once() {
         assert!(error.starts_with("line 1, column "), "{error}");
     }
     // Brackets inside a block scalar do not count.
-    let art = format!("a: |\n  {}\n", "[{".repeat(500));
-    let read = documents(&art).unwrap();
-    assert_eq!(read[0]["a"].as_str().unwrap().len(), 1001);
+    let block_scalar = format!("a: |\n  {}\n", "[{".repeat(500));
+    let parsed = documents(&block_scalar).unwrap();
+    assert_eq!(parsed[0]["a"].as_str().unwrap().len(), 1001);
 }
 
 #[test]
-fn aliases_do_not_grow_without_end() {
+fn rejects_exponential_and_recursive_aliases() {
     let mut text = String::from("a0: &a0 [x]\n");
     for level in 1..60 {
         text += &format!("a{level}: &a{level} [*a{0}, *a{0}]\n", level - 1);
     }
     let error = documents(&text).unwrap_err();
-    assert!(error.why.contains("too large"), "{error}");
+    assert!(error.message.contains("too large"), "{error}");
     assert!(documents("a: &a [*a]").is_err());
 }
 
 #[test]
-fn errors_have_one_place() {
+fn error_position_is_not_repeated_in_message() {
     let error = documents("a: 1\nb: c: d\n").unwrap_err();
-    assert_eq!(error.at.unwrap().0, 2);
-    assert!(!error.why.contains("line"), "{error}");
+    assert_eq!(error.position.unwrap().0, 2);
+    assert!(!error.message.contains("line"), "{error}");
     assert_eq!(documents("---\n---\na: 1\n").unwrap().len(), 1);
 }
 
 #[test]
-fn documents_of_a_manifest_are_read_each() {
+fn parses_multi_document_manifests() {
     let text = "# first\n---\n# nothing\n---   # second\na: 0600\n...\n---\nb: yes\n---\n";
     assert_eq!(
         documents(text).unwrap(),
@@ -102,7 +102,7 @@ fn documents_of_a_manifest_are_read_each() {
 }
 
 #[test]
-fn values_are_found_by_their_paths() {
+fn locates_values_by_path() {
     let text = "a: 1\njobs:\n  - name: x\n    objects: [{replicas: \"1\"}, {}]\n  -\n";
     for (path, expected) in [
         ("a", Some((1, 4))),
@@ -115,12 +115,12 @@ fn values_are_found_by_their_paths() {
         ("jobs.x", Some((3, 3))),
         ("b", Some((1, 1))),
     ] {
-        assert_eq!(place(text, path), expected, "{path}");
+        assert_eq!(locate(text, path), expected, "{path}");
     }
 }
 
 #[test]
-fn the_second_of_two_equal_keys_is_found() {
+fn detects_duplicate_keys() {
     for (text, expected) in [
         (
             "a: 1\nb: 2\na: 3\n",
@@ -135,10 +135,14 @@ fn the_second_of_two_equal_keys_is_found() {
             "line 3, column 8: duplicate key \"b\"",
         ),
     ] {
-        assert_eq!(key_twice(text).unwrap().to_string(), expected, "{text}");
+        assert_eq!(
+            find_duplicate_key(text).unwrap().to_string(),
+            expected,
+            "{text}"
+        );
     }
     for text in ["", "a: 1\n---\na: 2\n", "- a: 1\n- a: 1\n", "a: ["] {
-        assert_eq!(key_twice(text), None, "{text}");
+        assert_eq!(find_duplicate_key(text), None, "{text}");
     }
 }
 
@@ -171,10 +175,10 @@ impl Default for Job {
 }
 
 #[test]
-fn words_mean_what_is_asked_for() {
+fn target_type_determines_scalar_interpretation() {
     let text = "{name: 007, count: 1e1, wait: no, labels: {version: 1.10, empty: }, mode: fast}";
-    let mut node = Node::first(text, Rules::Go).unwrap();
-    node.without_nulls(&["labels"], &[]);
+    let mut node = Node::parse_first(text, Rules::Go).unwrap();
+    node.remove_nulls(&["labels"], &[]);
     let labels = [("version", "1.10"), ("empty", "")];
     let expected = Job {
         name: "007".to_owned(),
@@ -186,10 +190,11 @@ fn words_mean_what_is_asked_for() {
         mode: Some(Mode::Fast),
     };
     assert_eq!(Job::deserialize(&node).unwrap(), expected);
-    let mut node = Node::first("{name: , count: ~, wait: null, labels: }", Rules::Go).unwrap();
-    node.without_nulls(&[], &[]);
+    let mut node =
+        Node::parse_first("{name: , count: ~, wait: null, labels: }", Rules::Go).unwrap();
+    node.remove_nulls(&[], &[]);
     assert_eq!(Job::deserialize(&node).unwrap(), Job::default());
     let error = from_str::<Job>("name: a\ncount: many\n").unwrap_err();
-    assert_eq!(error.at, Some((2, 8)));
-    assert!(error.why.contains("expected u32"), "{error}");
+    assert_eq!(error.position, Some((2, 8)));
+    assert!(error.message.contains("expected u32"), "{error}");
 }

@@ -9,69 +9,69 @@ use kperf_control_plane::{ControlPlane, Options};
 use kperf_tests::{eventually, kperf};
 use serde_json::{Value, json};
 
-use super::{arguments, counter, errors, text};
+use super::{counter, error_counts, path_str, run_args};
 
-fn number(report: &Value, name: &str) -> u64 {
+fn overall_count(report: &Value, name: &str) -> u64 {
     report["overall"][name].as_u64().expect("a number")
 }
 
 /// Asserts that every scheduled arrival was sent or dropped, and that every sent request succeeded or failed.
 #[track_caller]
-fn nothing_is_lost(report: &Value, arrivals: u64) {
-    let (sent, dropped) = (number(report, "sent"), counter(report, "dropped"));
+fn assert_all_arrivals_counted(report: &Value, arrivals: u64) {
+    let (sent, dropped) = (overall_count(report, "sent"), counter(report, "dropped"));
     assert_eq!(counter(report, "intended"), arrivals, "{report:#}");
     assert_eq!(sent + dropped, arrivals, "{report:#}");
-    let ended = number(report, "succeeded") + number(report, "failed");
-    assert_eq!(ended, sent, "{report:#}");
+    let completed = overall_count(report, "succeeded") + overall_count(report, "failed");
+    assert_eq!(completed, sent, "{report:#}");
     assert!(counter(report, "late") <= sent, "{report:#}");
 }
 
 #[test]
-fn a_restart_in_the_middle_loses_no_measurement() {
+fn api_server_restart_loses_no_samples() {
     const RATE: u64 = 50;
     const DURATION: Duration = Duration::from_secs(25);
     let kperf = kperf!();
-    let options = Options::api_server().own();
+    let options = Options::api_server().dedicated();
     let Some(mut plane) = ControlPlane::start_or_skip(options).unwrap() else {
         return;
     };
     let kubeconfig = plane.kubeconfig();
-    let load = format!("--rate {RATE} --duration {DURATION:?} --conns 2 --client 8");
-    let mut load = kperf.start_load(&arguments(
+    let flags = format!("--rate {RATE} --duration {DURATION:?} --conns 2 --client 8");
+    let mut load = kperf.start_load(&run_args(
         "quorum_list version=v1 resource=namespaces",
-        &["--kubeconfig", text(&kubeconfig)],
-        &load,
+        &["--kubeconfig", path_str(&kubeconfig)],
+        &flags,
     ));
-    let killed = Instant::now();
+    let killed_at = Instant::now();
     plane.kill_api_server().unwrap();
     thread::sleep(Duration::from_secs(1));
     plane.start_api_server().unwrap();
-    let away = killed.elapsed();
-    let _ = load.end().expect(0);
+    let downtime = killed_at.elapsed();
+    let _ = load.wait().assert_exit_code(0);
     let report = kperf.json("r.json");
-    nothing_is_lost(&report, RATE * DURATION.as_secs());
-    assert!(number(&report, "failed") > 0, "{report:#}");
+    assert_all_arrivals_counted(&report, RATE * DURATION.as_secs());
+    assert!(overall_count(&report, "failed") > 0, "{report:#}");
     // The load runs before and after the outage. At least half of the requests scheduled while the server was up must
     // succeed.
-    let served = DURATION.saturating_sub(away);
+    let uptime = DURATION.saturating_sub(downtime);
     assert!(
-        number(&report, "succeeded") >= RATE * served.as_secs() / 2,
-        "down for {away:?}: {report:#}"
+        overall_count(&report, "succeeded") >= RATE * uptime.as_secs() / 2,
+        "down for {downtime:?}: {report:#}"
     );
-    for (key, _) in errors(&report) {
+    for (key, _) in error_counts(&report) {
         // A server that is starting may also reject requests or not yet recognise the user.
-        let is_known = ["connection/", "http/"]
+        let is_expected = ["connection/", "http/"]
             .iter()
             .any(|class| key.starts_with(class));
-        assert!(is_known, "{key}");
+        assert!(is_expected, "{key}");
     }
     assert!(counter(&report, "redials") >= 2, "{report:#}");
 }
 
 #[test]
-fn a_paused_etcd_shows_in_the_latency() {
+fn paused_etcd_increases_max_latency() {
     let kperf = kperf!();
-    let options = Options::api_server().own();
+    let options = Options::api_server().dedicated();
     let Some(plane) = ControlPlane::start_or_skip(options).unwrap() else {
         return;
     };
@@ -80,25 +80,25 @@ fn a_paused_etcd_shows_in_the_latency() {
     let client = plane.client().unwrap();
     // The server creates the `default` namespace shortly after it becomes ready.
     eventually("the ConfigMap is created", || {
-        let answer = client.post(configmaps, &object).unwrap();
-        (answer.status == 201).then_some(()).ok_or(answer.text)
+        let response = client.post(configmaps, &object).unwrap();
+        (response.status == 201).then_some(()).ok_or(response.text)
     });
     let kubeconfig = plane.kubeconfig();
-    let mut load = kperf.start_load(&arguments(
+    let mut load = kperf.start_load(&run_args(
         "put version=v1 resource=configmaps namespace=default name=cm keySpaceSize=1 payloadSize=16",
-        &["--kubeconfig", text(&kubeconfig)],
+        &["--kubeconfig", path_str(&kubeconfig)],
         "--rate 20 --duration 8s --conns 1 --client 64",
     ));
     plane.pause_etcd().unwrap();
     thread::sleep(Duration::from_secs(2));
     plane.resume_etcd().unwrap();
-    let _ = load.end().expect(0);
+    let _ = load.wait().assert_exit_code(0);
     let report = kperf.json("r.json");
-    nothing_is_lost(&report, 160);
+    assert_all_arrivals_counted(&report, 160);
     // There are enough clients for all requests that were scheduled during the pause.
-    assert_eq!(number(&report, "sent"), 160, "{report:#}");
-    let slowest = report["overall"]["service_time"]["percentiles_ns"]["p100"]
+    assert_eq!(overall_count(&report, "sent"), 160, "{report:#}");
+    let max_ns = report["overall"]["service_time"]["percentiles_ns"]["p100"]
         .as_u64()
         .unwrap();
-    assert!(slowest > 1_500_000_000, "{report:#}");
+    assert!(max_ns > 1_500_000_000, "{report:#}");
 }

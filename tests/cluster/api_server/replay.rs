@@ -3,10 +3,10 @@
 use std::{collections::BTreeMap, fs};
 
 use kperf_control_plane::{ControlPlane, Options, Seed};
-use kperf_tests::{kperf, repository};
+use kperf_tests::{kperf, repo_root};
 use serde_json::Value;
 
-use super::{run, text};
+use super::{path_str, run};
 
 const POLICY: &str = "
 apiVersion: audit.k8s.io/v1
@@ -17,7 +17,7 @@ rules:
 ";
 
 /// Returns the audit events of completed load requests.
-fn of_loads(log: &str) -> impl Iterator<Item = &str> {
+fn load_events(log: &str) -> impl Iterator<Item = &str> {
     let is_load = |line: &&str| {
         line.contains(r#""userAgent":"kperf-host/"#)
             && !line.contains("(server-metrics)")
@@ -27,31 +27,31 @@ fn of_loads(log: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Counts the requests by verb, resource and subresource.
-fn counts(log: &str) -> BTreeMap<String, u64> {
+fn request_counts(log: &str) -> BTreeMap<String, u64> {
     let mut counts = BTreeMap::new();
-    for line in of_loads(log) {
+    for line in load_events(log) {
         let event: Value = serde_json::from_str(line).unwrap();
         let object = &event["objectRef"];
-        let what = format!(
+        let key = format!(
             "{} {} {}",
             event["verb"], object["resource"], object["subresource"]
         );
         // Exclude the one request that the replay sends on its own behalf.
-        let is_own = event["requestURI"] == "/api/v1/namespaces?limit=1";
-        *counts.entry(what).or_default() += u64::from(!is_own);
+        let is_internal = event["requestURI"] == "/api/v1/namespaces?limit=1";
+        *counts.entry(key).or_default() += u64::from(!is_internal);
     }
     counts.retain(|_, count| *count > 0);
     counts
 }
 
 #[test]
-fn a_recorded_run_is_sent_again() {
+fn replays_requests_from_audit_log() {
     let kperf = kperf!();
     let policy = kperf.write("policy.yaml", POLICY);
     let log = kperf.path("audit.log");
     let options = Options::api_server()
-        .api_server_flag(format!("--audit-policy-file={}", text(&policy)))
-        .api_server_flag(format!("--audit-log-path={}", text(&log)))
+        .api_server_flag(format!("--audit-policy-file={}", path_str(&policy)))
+        .api_server_flag(format!("--audit-log-path={}", path_str(&log)))
         .seed(Seed {
             namespaces: 2,
             pods: 5,
@@ -61,58 +61,63 @@ fn a_recorded_run_is_sent_again() {
         return;
     };
     let kubeconfig = plane.kubeconfig();
-    let target = ["--kubeconfig", text(&kubeconfig)];
-    let profile = repository().join("examples/profiles/nine-kinds.yaml");
-    let profile = [&["run", text(&profile), "--total", "600"], &target[..]].concat();
-    kperf.run(&profile).expect(0);
-    let whole = fs::read_to_string(&log).unwrap();
-    let recorded: String = of_loads(&whole).flat_map(|line| [line, "\n"]).collect();
+    let target = ["--kubeconfig", path_str(&kubeconfig)];
+    let profile = repo_root().join("examples/profiles/nine-kinds.yaml");
+    let profile = [&["run", path_str(&profile), "--total", "600"], &target[..]].concat();
+    kperf.run(&profile).assert_exit_code(0);
+    let full_log = fs::read_to_string(&log).unwrap();
+    let recorded: String = load_events(&full_log)
+        .flat_map(|line| [line, "\n"])
+        .collect();
     let recorded_file = kperf.write("recorded.log", &recorded);
 
-    let setting = format!("replay log={} writes=true", "recorded.log");
-    let folder = recorded_file.parent().unwrap();
-    let files = ["--files", text(folder)];
+    let generator = format!("replay log={} writes=true", "recorded.log");
+    let directory = recorded_file.parent().unwrap();
+    let files = ["--files", path_str(directory)];
     let report = run(
         &kperf,
-        &setting,
+        &generator,
         &[&target[..], &files].concat(),
         "--total 600 --client 200 --conns 4",
     );
     assert_eq!(report["overall"]["sent"], 600, "{report:#}");
-    let again = fs::read_to_string(&log).unwrap();
-    let again = again
-        .strip_prefix(&whole)
+    let replayed = fs::read_to_string(&log).unwrap();
+    let replayed = replayed
+        .strip_prefix(&full_log)
         .expect("the audit log is append-only");
-    let (recorded, again) = (counts(&recorded), counts(again));
+    let (recorded, replayed) = (request_counts(&recorded), request_counts(replayed));
     assert!(recorded.len() >= 8, "{recorded:?}");
-    assert_eq!(again, recorded);
+    assert_eq!(replayed, recorded);
 
     // Impersonate the original senders. Here, the original sender is the replaying user.
-    let words = ["run", "recorded.log", "--set", "impersonate=true"];
-    let words = [&words[..], &target].concat();
+    let args = ["run", "recorded.log", "--set", "impersonate=true"];
+    let args = [&args[..], &target].concat();
     kperf
-        .run(&words)
-        .expect(2)
-        .says(&["add --grant 'impersonate:users'"]);
+        .run(&args)
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["add --grant 'impersonate:users'"]);
     let before = fs::read_to_string(&log).unwrap();
     let _ = kperf
-        .run(&[&words[..], &["--grant", "impersonate:users"]].concat())
-        .expect(0);
-    let whole = fs::read_to_string(&log).unwrap();
-    let named = of_loads(
-        whole
+        .run(&[&args[..], &["--grant", "impersonate:users"]].concat())
+        .assert_exit_code(0);
+    let full_log = fs::read_to_string(&log).unwrap();
+    let impersonated_count = load_events(
+        full_log
             .strip_prefix(&before)
             .expect("the audit log is append-only"),
     )
     .map(|line| serde_json::from_str::<Value>(line).unwrap())
     .filter(|event| event["requestURI"] != "/api/v1/namespaces?limit=1")
     .inspect(|event| {
-        let (of, by) = (
+        let (impersonated, authenticated) = (
             &event["impersonatedUser"]["username"],
             &event["user"]["username"],
         );
-        assert!(of == by && of.is_string(), "{event:#}");
+        assert!(
+            impersonated == authenticated && impersonated.is_string(),
+            "{event:#}"
+        );
     })
     .count();
-    assert!(named > 100, "{named}");
+    assert!(impersonated_count > 100, "{impersonated_count}");
 }

@@ -4,32 +4,32 @@
 use std::{path::Path, process::Command};
 
 use kperf_control_plane::ControlPlane;
-use kperf_tests::{Kperf, Program, Ran, eventually, kperf, repository, skip_without};
+use kperf_tests::{ChildProcess, Kperf, ProcessOutput, eventually, kperf, repo_root, skip_without};
 use serde_json::Value;
 
-use super::assert_nothing_labelled;
-use crate::played;
+use super::assert_no_leftovers;
+use crate::kwok_cluster;
 
 const NAMESPACE: &str = "kperf-host";
 
-fn kubectl(plane: &ControlPlane, arguments: &[&str]) -> Ran {
+fn kubectl(plane: &ControlPlane, arguments: &[&str]) -> ProcessOutput {
     let mut command = Command::new("kubectl");
     command
         .arg("--kubeconfig")
         .arg(plane.kubeconfig())
         .args(arguments);
-    Program::start(command).end()
+    ChildProcess::start(command).wait()
 }
 
-fn object(plane: &ControlPlane, path: &str) -> Value {
+fn get_object(plane: &ControlPlane, path: &str) -> Value {
     let client = plane.client().unwrap();
-    client.get(path).unwrap().success().unwrap().json()
+    client.get(path).unwrap().error_for_status().unwrap().json()
 }
 
 /// Runs the command of a Job's container locally, as the Job's service account, because there is no kubelet.
-fn as_job(kperf: &Kperf, plane: &ControlPlane, job: &str) -> Ran {
+fn run_job_locally(kperf: &Kperf, plane: &ControlPlane, job: &str) -> ProcessOutput {
     let path = format!("/apis/batch/v1/namespaces/{NAMESPACE}/jobs/{job}");
-    let pod = &object(plane, &path)["spec"]["template"]["spec"];
+    let pod = &get_object(plane, &path)["spec"]["template"]["spec"];
     let container = &pod["containers"][0];
     assert_eq!(container["command"], serde_json::json!(["kperf-host"]));
     let mut arguments: Vec<String> = container["args"]
@@ -43,7 +43,7 @@ fn as_job(kperf: &Kperf, plane: &ControlPlane, job: &str) -> Ran {
             continue;
         };
         let path = format!("/api/v1/namespaces/{NAMESPACE}/configmaps/{name}");
-        let data = object(plane, &path)["data"].clone();
+        let data = get_object(plane, &path)["data"].clone();
         let mount = container["volumeMounts"]
             .as_array()
             .unwrap()
@@ -58,9 +58,10 @@ fn as_job(kperf: &Kperf, plane: &ControlPlane, job: &str) -> Ran {
                 .as_str()
                 .unwrap()
                 .replace("duration: 60", "duration: 2");
-            let here = kperf.write(file, &text);
+            let local_path = kperf.write(file, &text);
             for argument in &mut arguments {
-                *argument = argument.replace(&format!("{mount}/{file}"), here.to_str().unwrap());
+                *argument =
+                    argument.replace(&format!("{mount}/{file}"), local_path.to_str().unwrap());
             }
         }
     }
@@ -69,47 +70,47 @@ fn as_job(kperf: &Kperf, plane: &ControlPlane, job: &str) -> Ran {
     let kubeconfig = plane.kubeconfig_for_user(&user, &[]).unwrap();
     let mut command = kperf.command(&[]);
     command.args(&arguments).env("KUBECONFIG", kubeconfig);
-    Program::start(command).end()
+    ChildProcess::start(command).wait()
 }
 
-fn apply(plane: &ControlPlane, folder: &Path) {
-    let folder = folder.to_str().unwrap();
-    kubectl(plane, &["apply", "-k", folder]).expect(0);
+fn apply(plane: &ControlPlane, directory: &Path) {
+    let directory = directory.to_str().unwrap();
+    kubectl(plane, &["apply", "-k", directory]).assert_exit_code(0);
 }
 
 #[test]
-fn manifests_for_running_inside_a_cluster() {
+fn in_cluster_example_jobs_are_admitted_and_have_permissions() {
     if skip_without(&["kubectl"]) {
         return;
     }
-    let Some(plane) = played::alone() else {
+    let Some(plane) = kwok_cluster::lock_exclusive() else {
         return;
     };
     let kperf = kperf!();
     for job in ["load", "benchmark"] {
-        let folder = repository().join("examples/in-cluster").join(job);
-        apply(&plane, &folder);
+        let directory = repo_root().join("examples/in-cluster").join(job);
+        apply(&plane, &directory);
         let job = format!("kperf-{job}");
         // The namespace enforces the `restricted` Pod Security level, so a pod with too many privileges would never be
         // created.
         let pods = format!("/api/v1/namespaces/{NAMESPACE}/pods?labelSelector=job-name%3D{job}");
         eventually(&format!("job {job} has a pod"), || {
-            let pods = object(&plane, &pods);
-            let is_made = pods["items"]
+            let pods = get_object(&plane, &pods);
+            let has_pod = pods["items"]
                 .as_array()
                 .is_some_and(|pods| !pods.is_empty());
-            is_made.then_some(()).ok_or(pods.to_string())
+            has_pod.then_some(()).ok_or(pods.to_string())
         });
 
-        let ran = as_job(&kperf, &plane, &job).expect(0);
-        let report: Value = serde_json::from_str(&ran.stdout).unwrap();
+        let output = run_job_locally(&kperf, &plane, &job).assert_exit_code(0);
+        let report: Value = serde_json::from_str(&output.stdout).unwrap();
         assert!(report["verdict"].is_string(), "{report:#}");
         if job == "kperf-load" {
             let overall = &report["overall"];
             assert_eq!(overall["failed"], 0, "{overall:#}");
             assert!(overall["succeeded"].as_u64().unwrap() > 50, "{overall:#}");
         }
-        kubectl(&plane, &["delete", "-k", folder.to_str().unwrap()]).expect(0);
+        kubectl(&plane, &["delete", "-k", directory.to_str().unwrap()]).assert_exit_code(0);
     }
-    assert_nothing_labelled(&plane);
+    assert_no_leftovers(&plane);
 }

@@ -9,46 +9,46 @@ use std::{
 use kperf_tests::{Pushgateway, kperf, report::metrics, skip_without};
 use serde_json::Value;
 
-use super::{net_run, net_run_with};
+use super::{net_run, net_run_with_bin_dir};
 
 /// Returns the maximum number of concurrently busy workers in the orchestrator's journal.
-fn most_busy(journal: &Path) -> usize {
+fn max_busy_workers(journal: &Path) -> usize {
     let mut busy = BTreeSet::new();
-    let mut most = 0;
+    let mut max_busy = 0;
     for line in std::fs::read_to_string(journal).unwrap().lines() {
         let line: Value = serde_json::from_str(line).unwrap();
-        let ends =
-            |key: &Value| ["client", "server"].map(|end| key[end].as_str().unwrap().to_owned());
+        let task_workers =
+            |key: &Value| ["client", "server"].map(|role| key[role].as_str().unwrap().to_owned());
         if let Some(state) = line.get("state") {
-            busy.extend(ends(&state["key"]));
+            busy.extend(task_workers(&state["key"]));
         } else if let Some(ended) = line.get("ended") {
-            for end in ends(&ended["key"]) {
+            for worker in task_workers(&ended["key"]) {
                 assert!(
-                    busy.remove(&end),
-                    "{end} finished a task that it did not start"
+                    busy.remove(&worker),
+                    "{worker} finished a task that it did not start"
                 );
             }
         }
-        most = most.max(busy.len());
+        max_busy = max_busy.max(busy.len());
     }
     assert!(busy.is_empty());
-    most
+    max_busy
 }
 
 /// A sample stored in a Pushgateway.
 #[derive(Debug)]
-struct Exposed {
+struct PushedSample {
     name: String,
     labels: BTreeMap<String, String>,
     value: f64,
 }
 
 /// Reads the pushed samples from the Pushgateway's API.
-fn exposed(gateway: &Pushgateway) -> Vec<Exposed> {
-    let reply = gateway.get("/api/v1/metrics");
-    let body = &reply[reply.find('{').unwrap()..=reply.rfind('}').unwrap()];
+fn pushed_samples(gateway: &Pushgateway) -> Vec<PushedSample> {
+    let response = gateway.get("/api/v1/metrics");
+    let body = &response[response.find('{').unwrap()..=response.rfind('}').unwrap()];
     let body: Value = serde_json::from_str(body).unwrap();
-    let mut all = Vec::new();
+    let mut pushed = Vec::new();
     for group in body["data"].as_array().unwrap() {
         for (name, family) in group.as_object().unwrap() {
             let samples = family["metrics"].as_array();
@@ -56,7 +56,7 @@ fn exposed(gateway: &Pushgateway) -> Vec<Exposed> {
                 let Some(value) = sample["value"].as_str() else {
                     continue;
                 };
-                all.push(Exposed {
+                pushed.push(PushedSample {
                     name: name.clone(),
                     labels: serde_json::from_value(sample["labels"].clone()).unwrap(),
                     value: value.parse().unwrap(),
@@ -64,13 +64,13 @@ fn exposed(gateway: &Pushgateway) -> Vec<Exposed> {
             }
         }
     }
-    all
+    pushed
 }
 
 /// Three worker processes measure six pairs with the real iperf3. At most two workers are busy at a time. Checks every
 /// output format.
 #[test]
-fn pairs_on_this_machine() {
+fn measures_local_pairs_sequentially_and_exports_results() {
     if skip_without(&["iperf3", "prometheus-pushgateway"]) {
         return;
     }
@@ -90,23 +90,29 @@ fn pairs_on_this_machine() {
         "--threshold",
         "network_bandwidth_bits_per_second >= 1",
     ];
-    let push = gateway.output();
+    let push = gateway.output_arg();
     arguments.extend(["--output", &push]);
-    let ran = net_run(&kperf, "iperf3-tcp", &arguments).expect(0);
+    let output = net_run(&kperf, "iperf3-tcp", &arguments).assert_exit_code(0);
     // The matrix has a row for each client.
     assert!(
-        ran.stdout.contains("bandwidth_bits_per_second by loopback"),
+        output
+            .stdout
+            .contains("bandwidth_bits_per_second by loopback"),
         "{}",
-        ran.stdout
+        output.stdout
     );
-    assert!(ran.stdout.contains("threshold PASS"), "{}", ran.stdout);
-    ran.says(&["3 of 3 workers", "[6/6] "]);
-    assert_eq!(most_busy(&kperf.path("state/journal.jsonl")), 2);
+    assert!(
+        output.stdout.contains("threshold PASS"),
+        "{}",
+        output.stdout
+    );
+    output.assert_stderr_contains(&["3 of 3 workers", "[6/6] "]);
+    assert_eq!(max_busy_workers(&kperf.path("state/journal.jsonl")), 2);
     // A different port makes this a different run, so the existing journal is rejected.
-    let again = ["--workers", "3", "--state", "state"];
-    net_run(&kperf, "iperf3-tcp", &again)
-        .expect(1)
-        .says(&["another run", "journal.jsonl"]);
+    let rerun_args = ["--workers", "3", "--state", "state"];
+    net_run(&kperf, "iperf3-tcp", &rerun_args)
+        .assert_exit_code(1)
+        .assert_stderr_contains(&["another run", "journal.jsonl"]);
 
     let results = kperf.json("results.json");
     let results = results["results"].as_array().unwrap();
@@ -138,10 +144,10 @@ fn pairs_on_this_machine() {
     assert_eq!(report["thresholds"][0]["passed"], true);
 
     // The Pushgateway has the measured values, under the names and labels that dashboards query.
-    let pushed = exposed(&gateway);
+    let pushed = pushed_samples(&gateway);
     for metric in metrics(&report, "network_bandwidth_bits_per_second") {
         let labels = &metric["labels"];
-        let found: Vec<_> = pushed
+        let matching: Vec<_> = pushed
             .iter()
             .filter(|sample| {
                 sample.name == "kperf_network_bandwidth_bits_per_second"
@@ -150,8 +156,8 @@ fn pairs_on_this_machine() {
                         .all(|key| sample.labels[*key] == labels[key].as_str().unwrap())
             })
             .collect();
-        assert_eq!(found.len(), 1, "{labels}");
-        let (sample, value) = (found[0], metric["value"].as_f64().unwrap());
+        assert_eq!(matching.len(), 1, "{labels}");
+        let (sample, value) = (matching[0], metric["value"].as_f64().unwrap());
         assert!((sample.value - value).abs() <= value * 1e-12, "{sample:?}");
         assert_eq!(sample.labels["benchmark"], "iperf3-tcp");
         assert_eq!(sample.labels["same_node"], "true");
@@ -159,8 +165,8 @@ fn pairs_on_this_machine() {
         assert_eq!(sample.labels["traffic_path"], "loopback");
         let host = &sample.labels["client_host"];
         assert!(!host.is_empty() && *host == sample.labels["server_host"]);
-        let foreign = sample.labels.keys().find(|key| key.starts_with("label_"));
-        assert_eq!(foreign, None, "{sample:?}");
+        let unexpected_label = sample.labels.keys().find(|key| key.starts_with("label_"));
+        assert_eq!(unexpected_label, None, "{sample:?}");
     }
     for name in [
         "sent_bytes",
@@ -170,19 +176,28 @@ fn pairs_on_this_machine() {
     ] {
         let name = format!("kperf_network_{name}");
         assert_eq!(
-            pushed.iter().filter(|s| s.name == name).count(),
+            pushed.iter().filter(|sample| sample.name == name).count(),
             6,
             "{name}"
         );
     }
-    let success = pushed.iter().filter(|s| s.name == "kperf_network_success");
-    assert_eq!(success.map(|s| s.value).collect::<Vec<_>>(), [1.0; 6]);
-    assert!(!pushed.iter().any(|s| s.name == "kperf_network_error"));
+    let success = pushed
+        .iter()
+        .filter(|sample| sample.name == "kperf_network_success");
+    assert_eq!(
+        success.map(|sample| sample.value).collect::<Vec<_>>(),
+        [1.0; 6]
+    );
+    assert!(
+        !pushed
+            .iter()
+            .any(|sample| sample.name == "kperf_network_error")
+    );
 }
 
 /// One server is unreachable. Its pairs fail with an error class, and the other pairs are still measured.
 #[test]
-fn failing_pairs_beside_others() {
+fn failed_pair_does_not_affect_other_pairs() {
     if skip_without(&["iperf3", "prometheus-pushgateway"]) {
         return;
     }
@@ -205,44 +220,54 @@ fn failing_pairs_beside_others() {
         "--output",
         "json=r.json",
     ];
-    let push = gateway.output();
+    let push = gateway.output_arg();
     arguments.extend(["--output", &push]);
-    let before = Some(&*kperf.path("bin"));
-    let ran = net_run_with(&kperf, "iperf3-tcp", &arguments, before).expect(1);
-    assert!(ran.stdout.contains("connection_refused"), "{}", ran.stdout);
-    assert_eq!(ran.stdout.matches("bit/s").count(), 1, "{}", ran.stdout);
+    let bin_dir = Some(&*kperf.path("bin"));
+    let output =
+        net_run_with_bin_dir(&kperf, "iperf3-tcp", &arguments, bin_dir).assert_exit_code(1);
+    assert!(
+        output.stdout.contains("connection_refused"),
+        "{}",
+        output.stdout
+    );
+    assert_eq!(
+        output.stdout.matches("bit/s").count(),
+        1,
+        "{}",
+        output.stdout
+    );
     let report = kperf.json("r.json");
     let errors = metrics(&report, "network_error");
     assert_eq!(errors.len(), 1);
     assert_eq!(errors[0]["labels"]["class"], "connection_refused");
-    let found = &report["findings"][0];
-    assert_eq!(found["code"], "network/connection_refused");
+    let finding = &report["findings"][0];
+    assert_eq!(finding["code"], "network/connection_refused");
     assert!(
-        found["message"]
+        finding["message"]
             .as_str()
             .unwrap()
             .contains("worker-1 → worker-3")
     );
 
-    let pushed = exposed(&gateway);
+    let pushed = pushed_samples(&gateway);
     let errors: Vec<_> = pushed
         .iter()
-        .filter(|s| s.name == "kperf_network_error")
+        .filter(|sample| sample.name == "kperf_network_error")
         .collect();
     assert_eq!(errors.len(), 1, "{errors:?}");
     assert_eq!(errors[0].value, 1.0);
     assert_eq!(errors[0].labels["class"], "connection_refused");
     assert_eq!(errors[0].labels["server_worker"], "worker-3");
     let success = |server: &str| {
-        let mut of = pushed
-            .iter()
-            .filter(|s| s.name == "kperf_network_success" && s.labels["server_worker"] == server);
-        of.next().unwrap().value
+        let mut samples = pushed.iter().filter(|sample| {
+            sample.name == "kperf_network_success" && sample.labels["server_worker"] == server
+        });
+        samples.next().unwrap().value
     };
     assert_eq!((success("worker-2"), success("worker-3")), (1.0, 0.0));
     // A pair that was not measured has no sample, rather than a zero.
     let bandwidths = pushed
         .iter()
-        .filter(|s| s.name == "kperf_network_bandwidth_bits_per_second");
+        .filter(|sample| sample.name == "kperf_network_bandwidth_bits_per_second");
     assert_eq!(bandwidths.count(), 1);
 }

@@ -7,7 +7,7 @@ use super::net_run;
 
 /// Compares two paths. Then evaluates the saved results file again, both unchanged and in the format of other programs.
 #[test]
-fn paths_are_compared_now_and_later() {
+fn evaluates_path_tolerances_in_run_and_report() {
     if skip_without(&["iperf3"]) {
         return;
     }
@@ -26,30 +26,31 @@ fn paths_are_compared_now_and_later() {
         "--tolerance",
         "loopback6 within 99.9% of loopback",
     ];
-    let ran = net_run(&kperf, "iperf3-tcp", &arguments).expect(0);
+    let output = net_run(&kperf, "iperf3-tcp", &arguments).assert_exit_code(0);
     for path in ["loopback", "loopback6"] {
         let title =
             format!("bits_per_second by {path}: mean of 2 samples ±95 % confidence interval");
-        assert!(ran.stdout.contains(&title), "{}", ran.stdout);
+        assert!(output.stdout.contains(&title), "{}", output.stdout);
     }
     assert!(
-        ran.stdout
+        output
+            .stdout
             .contains("tolerance PASS  loopback6 within 99.9% of loopback: worker-2 → worker-1: "),
         "{}",
-        ran.stdout
+        output.stdout
     );
     let report = kperf.json("r.json");
     let threshold = &report["thresholds"][0];
     assert_eq!(threshold["passed"], true, "{threshold}");
     assert_eq!(threshold["unit"], "ratio");
     let means = metrics(&report, "network_bandwidth_bits_per_second");
-    let of = |path: &str| {
-        let mut of = means
+    let mean_on_path = |path: &str| {
+        let mut matching = means
             .iter()
             .filter(|metric| metric["labels"]["traffic_path"] == path);
-        of.next().unwrap()["value"].as_f64().unwrap()
+        matching.next().unwrap()["value"].as_f64().unwrap()
     };
-    let ratio = of("loopback6") / of("loopback");
+    let ratio = mean_on_path("loopback6") / mean_on_path("loopback");
     assert!((threshold["measured"].as_f64().unwrap() - ratio).abs() < 1e-9);
     assert_eq!(
         metrics(&report, "network_bandwidth_bits_per_second_ci95").len(),
@@ -57,7 +58,7 @@ fn paths_are_compared_now_and_later() {
     );
 
     // One of the two paths is slower, so exactly one of the 0% tolerances fails.
-    let slower = kperf
+    let report_output = kperf
         .run(&[
             "net",
             "report",
@@ -71,42 +72,42 @@ fn paths_are_compared_now_and_later() {
             "--tolerance",
             "pod within 10% of loopback",
         ])
-        .expect(3);
+        .assert_exit_code(3);
     assert_eq!(
-        slower.stdout.matches("tolerance PASS").count(),
+        report_output.stdout.matches("tolerance PASS").count(),
         1,
         "{}",
-        slower.stdout
+        report_output.stdout
     );
     assert_eq!(
-        slower.stdout.matches("tolerance FAIL").count(),
+        report_output.stdout.matches("tolerance FAIL").count(),
         2,
         "{}",
-        slower.stdout
+        report_output.stdout
     );
     assert!(
-        slower
+        report_output
             .stdout
             .contains("not measured: nothing was measured on path pod"),
         "{}",
-        slower.stdout
+        report_output.stdout
     );
-    let later = kperf.json("later.json");
-    assert_eq!(later["metrics"], report["metrics"]);
-    let unmeasured = &later["thresholds"][2];
+    let later_report = kperf.json("later.json");
+    assert_eq!(later_report["metrics"], report["metrics"]);
+    let unmeasured = &later_report["thresholds"][2];
     assert_eq!(
         (&unmeasured["passed"], &unmeasured["measured"]),
         (&Value::Bool(false), &Value::Null)
     );
 
     // Results files of other programs have no parsed metrics, so the raw tool output is parsed.
-    let mut theirs = kperf.json("results.json");
-    let tasks = theirs["results"].take();
+    let mut external_results = kperf.json("results.json");
+    let tasks = external_results["results"].take();
     let tasks: Vec<Value> = tasks
         .as_array()
         .unwrap()
         .iter()
-        .map(|one| serde_json::json!({"output": one["output"], "task": one["task"]}))
+        .map(|result| serde_json::json!({"output": result["output"], "task": result["task"]}))
         .collect();
     kperf.write(
         "external.json",
@@ -114,32 +115,38 @@ fn paths_are_compared_now_and_later() {
     );
     kperf
         .run(&["net", "report", "external.json"])
-        .expect(2)
-        .says(&["external.json", "--benchmark"]);
-    let report = ["net", "report", "external.json", "--benchmark"];
-    let ran = kperf
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["external.json", "--benchmark"]);
+    let report_args = ["net", "report", "external.json", "--benchmark"];
+    let output = kperf
         .run(
             &[
-                &report[..],
+                &report_args[..],
                 &["iperf3-tcp", "--output", "json=external-report.json"],
             ]
             .concat(),
         )
-        .expect(0);
-    assert!(ran.stdout.contains("mean of 4 samples"), "{}", ran.stdout);
-    let read = kperf.json("external-report.json");
-    let read = metrics(&read, "network_bandwidth_bits_per_second");
-    let mean = (of("loopback") + of("loopback6")) / 2.0;
-    assert_eq!(read.len(), 1);
-    assert!((read[0]["value"].as_f64().unwrap() / mean - 1.0).abs() < 1e-9);
+        .assert_exit_code(0);
+    assert!(
+        output.stdout.contains("mean of 4 samples"),
+        "{}",
+        output.stdout
+    );
+    let external_report = kperf.json("external-report.json");
+    let bandwidths = metrics(&external_report, "network_bandwidth_bits_per_second");
+    let mean = (mean_on_path("loopback") + mean_on_path("loopback6")) / 2.0;
+    assert_eq!(bandwidths.len(), 1);
+    assert!((bandwidths[0]["value"].as_f64().unwrap() / mean - 1.0).abs() < 1e-9);
     // Output of a different tool produces errors, never metrics.
-    let ran = kperf.run(&[&report[..], &["qperf-tcp"]].concat()).expect(1);
-    assert!(ran.stdout.contains("malformed"), "{}", ran.stdout);
+    let output = kperf
+        .run(&[&report_args[..], &["qperf-tcp"]].concat())
+        .assert_exit_code(1);
+    assert!(output.stdout.contains("malformed"), "{}", output.stdout);
 }
 
 /// Varies the parallel streams and the write size of the real iperf3 for one selected pair.
 #[test]
-fn a_matrix_of_streams_and_sizes() {
+fn vary_runs_every_parameter_combination() {
     if skip_without(&["iperf3"]) {
         return;
     }
@@ -154,19 +161,19 @@ fn a_matrix_of_streams_and_sizes() {
         "--results",
         "results.json",
     ];
-    let ran = net_run(&kperf, "iperf3-tcp", &arguments).expect(0);
+    let output = net_run(&kperf, "iperf3-tcp", &arguments).assert_exit_code(0);
     let results = kperf.json("results.json");
-    let mut seen = Vec::new();
+    let mut actual = Vec::new();
     for result in results["results"].as_array().unwrap() {
-        let output: Value = serde_json::from_str(result["output"].as_str().unwrap()).unwrap();
-        let test = &output["start"]["test_start"];
-        seen.push((
+        let iperf_output: Value = serde_json::from_str(result["output"].as_str().unwrap()).unwrap();
+        let test = &iperf_output["start"]["test_start"];
+        actual.push((
             result["variant"].as_str().unwrap().to_owned(),
             test["num_streams"].as_u64().unwrap(),
             test["blksize"].as_u64().unwrap(),
         ));
     }
-    seen.sort();
+    actual.sort();
     let expected = [(1, 1_024), (1, 65_536), (3, 1_024), (3, 65_536)];
     let expected = expected.map(|(streams, size)| {
         (
@@ -175,12 +182,12 @@ fn a_matrix_of_streams_and_sizes() {
             size,
         )
     });
-    assert_eq!(seen, expected);
+    assert_eq!(actual, expected);
     for (variant, ..) in &expected {
         assert!(
-            ran.stdout.contains(&format!("by loopback, {variant}\n")),
+            output.stdout.contains(&format!("by loopback, {variant}\n")),
             "{}",
-            ran.stdout
+            output.stdout
         );
     }
 }

@@ -3,48 +3,49 @@
 use std::sync::{Mutex, PoisonError};
 
 use kperf_control_plane::GoModule;
-use kperf_tests::{kperf, plugin, report::metrics, repository, skip_without};
+use kperf_tests::{kperf, plugin, repo_root, report::metrics, skip_without};
 
-use super::net_run_with;
+use super::net_run_with_bin_dir;
 
 /// Serialises the tests that run nuttcp, because the example plugin uses fixed ports.
-pub(crate) static NUTTCP: Mutex<()> = Mutex::new(());
+pub(crate) static NUTTCP_LOCK: Mutex<()> = Mutex::new(());
 
 /// The real fortio over TCP and HTTP, built from its Go module.
 #[test]
-fn fortio_itself() {
+fn fortio_measures_tcp_and_http() {
     if skip_without(&["go"]) {
         return;
     }
-    let module = GoModule::at(&repository().join("tests/tools/go"), "tools").unwrap();
+    let module = GoModule::from_directory(&repo_root().join("tests/tools/go"), "tools").unwrap();
     let programs = module.programs(&[("fortio", "fortio.org/fortio")]);
     let program = programs.unwrap().remove(0);
     let kperf = kperf!();
     for benchmark in ["fortio-tcp", "fortio-http"] {
         let file = format!("{benchmark}.json");
-        let more = [
+        let extra_args = [
             "--set",
             "requestsPerSecond=200",
             "--output",
             &format!("json={file}"),
         ];
-        let ran = net_run_with(&kperf, benchmark, &more, program.parent()).expect(0);
+        let output = net_run_with_bin_dir(&kperf, benchmark, &extra_args, program.parent())
+            .assert_exit_code(0);
         assert!(
-            ran.stdout.contains("requests_per_second by loopback"),
+            output.stdout.contains("requests_per_second by loopback"),
             "{}",
-            ran.stdout
+            output.stdout
         );
         let report = kperf.json(&file);
-        for (name, least) in [
+        for (name, min_value) in [
             ("network_requests_per_second", 1.0),
             ("network_successful_requests_per_second", 1.0),
             ("network_latency_p99_seconds", 1e-9),
             ("network_requests", 1.0),
         ] {
-            let found = metrics(&report, name);
-            assert_eq!(found.len(), 2, "{benchmark}: {name}");
-            for metric in found {
-                assert!(metric["value"].as_f64().unwrap() >= least, "{metric}");
+            let matching = metrics(&report, name);
+            assert_eq!(matching.len(), 2, "{benchmark}: {name}");
+            for metric in matching {
+                assert!(metric["value"].as_f64().unwrap() >= min_value, "{metric}");
             }
         }
         for metric in metrics(&report, "network_errors") {
@@ -56,15 +57,15 @@ fn fortio_itself() {
 /// A third-party tool plugin whose program is not on the built-in allow list. It runs between two workers, with
 /// `--vary`.
 #[test]
-fn a_third_partys_tool_between_workers() {
+fn third_party_tool_runs_only_with_allow_flag() {
     if skip_without(&["nuttcp"]) {
         return;
     }
     let kperf = kperf!();
-    let _alone = NUTTCP.lock().unwrap_or_else(PoisonError::into_inner);
+    let _guard = NUTTCP_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
     let component = plugin::nuttcp();
     let component = component.to_str().unwrap();
-    let run = |more: &[&str]| {
+    let run = |extra_args: &[&str]| {
         let mut arguments = vec![
             "net",
             "run",
@@ -73,13 +74,20 @@ fn a_third_partys_tool_between_workers() {
             "--set",
             "durationSeconds=1",
         ];
-        arguments.extend(more);
+        arguments.extend(extra_args);
         kperf.run(&arguments)
     };
     // A program that is not on the allow list is rejected.
-    run(&[]).expect(2).says(&["nuttcp", "allow"]);
-    let ran = run(&["--allow", "nuttcp", "--vary", "streams=1,2"]).expect(0);
-    assert!(ran.stdout.contains("streams=1"), "{}", ran.stdout);
-    assert!(ran.stdout.contains("streams=2"), "{}", ran.stdout);
-    assert_eq!(ran.stdout.matches("bit/s").count(), 4, "{}", ran.stdout);
+    run(&[])
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["nuttcp", "allow"]);
+    let output = run(&["--allow", "nuttcp", "--vary", "streams=1,2"]).assert_exit_code(0);
+    assert!(output.stdout.contains("streams=1"), "{}", output.stdout);
+    assert!(output.stdout.contains("streams=2"), "{}", output.stdout);
+    assert_eq!(
+        output.stdout.matches("bit/s").count(),
+        4,
+        "{}",
+        output.stdout
+    );
 }

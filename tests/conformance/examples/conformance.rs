@@ -2,6 +2,6 @@
 //! simulator.
 
 fn main() -> anyhow::Result<()> {
-    kperf_conformance::on_simulator(&mut std::io::stdout())?;
-    kperf_conformance::on_real_server(&mut std::io::stdout())
+    kperf_conformance::run_on_simulator(&mut std::io::stdout())?;
+    kperf_conformance::run_on_real_server(&mut std::io::stdout())
 }

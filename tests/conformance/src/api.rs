@@ -6,17 +6,17 @@ use std::{
 };
 
 use anyhow::{Context as _, bail, ensure};
-use kperf_control_plane::{Client, Opened};
+use kperf_control_plane::{Client, StreamingResponse};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 
-use crate::{cleanup::CleanUp, namespace::Namespace, stream::Stream};
+use crate::{cleanup::CleanupLog, namespace::Namespace, watch_stream::WatchStream};
 
 const JSON: &str = "application/json";
 /// Timeout for a response, or for an entire watch.
-const LIMIT: Duration = Duration::from_secs(60);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// Timeout for work that the server does in the background.
-const PATIENCE: Duration = Duration::from_secs(120);
+const BACKGROUND_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A server under test.
 pub(crate) struct Api {
@@ -24,8 +24,8 @@ pub(crate) struct Api {
     /// Compacts old revisions immediately; `None` if the server only compacts on its own schedule.
     compact: Option<Box<dyn Fn() + Send + Sync>>,
     /// Whether controllers are running. They must initialise a namespace before pods are admitted to it.
-    controlled: bool,
-    clean_up: CleanUp,
+    has_controllers: bool,
+    cleanup_log: CleanupLog,
 }
 
 impl Api {
@@ -33,22 +33,22 @@ impl Api {
         Self {
             client,
             compact,
-            controlled: false,
-            clean_up: CleanUp::default(),
+            has_controllers: false,
+            cleanup_log: CleanupLog::default(),
         }
     }
 
-    pub(crate) fn controlled(mut self, controlled: bool) -> Self {
-        self.controlled = controlled;
+    pub(crate) fn with_controllers(mut self, with_controllers: bool) -> Self {
+        self.has_controllers = with_controllers;
         self
     }
 
-    pub(crate) fn is_controlled(&self) -> bool {
-        self.controlled
+    pub(crate) fn has_controllers(&self) -> bool {
+        self.has_controllers
     }
 
-    pub(crate) fn clean_up(&self) -> &CleanUp {
-        &self.clean_up
+    pub(crate) fn cleanup_log(&self) -> &CleanupLog {
+        &self.cleanup_log
     }
 
     /// Creates a namespace for a case.
@@ -63,82 +63,92 @@ impl Api {
         labels: &Value,
     ) -> anyhow::Result<Namespace<'_>> {
         let namespace = Namespace::create(self, prefix, labels)?;
-        let account = namespace.core("serviceaccounts/default");
-        let end = Instant::now() + PATIENCE;
-        while self.controlled && self.get(account.clone()).send()?.status != 200 {
+        let service_account = namespace.core("serviceaccounts/default");
+        let deadline = Instant::now() + BACKGROUND_TIMEOUT;
+        while self.has_controllers && self.get(service_account.clone()).send()?.status != 200 {
             ensure!(
-                Instant::now() < end,
-                "timed out after {PATIENCE:?} waiting for {account} to be created"
+                Instant::now() < deadline,
+                "timed out after {BACKGROUND_TIMEOUT:?} waiting for {service_account} to be created"
             );
             std::thread::sleep(Duration::from_millis(20));
         }
         Ok(namespace)
     }
 
-    pub(crate) fn get(&self, path: impl Into<String>) -> Call<'_> {
-        self.call("GET", path.into())
+    pub(crate) fn get(&self, path: impl Into<String>) -> RequestBuilder<'_> {
+        self.request("GET", path.into())
     }
 
-    pub(crate) fn post(&self, path: impl Into<String>, body: &Value) -> Call<'_> {
-        self.call("POST", path.into()).json(body)
+    pub(crate) fn post(&self, path: impl Into<String>, body: &Value) -> RequestBuilder<'_> {
+        self.request("POST", path.into()).json(body)
     }
 
-    pub(crate) fn put(&self, path: impl Into<String>, body: &Value) -> Call<'_> {
-        self.call("PUT", path.into()).json(body)
+    pub(crate) fn put(&self, path: impl Into<String>, body: &Value) -> RequestBuilder<'_> {
+        self.request("PUT", path.into()).json(body)
     }
 
     /// `kind` is `json`, `merge` or `strategic-merge`.
-    pub(crate) fn patch(&self, kind: &str, path: impl Into<String>, body: &Value) -> Call<'_> {
-        self.call("PATCH", path.into())
+    pub(crate) fn patch(
+        &self,
+        kind: &str,
+        path: impl Into<String>,
+        body: &Value,
+    ) -> RequestBuilder<'_> {
+        self.request("PATCH", path.into())
             .json(body)
             .content_type(&format!("application/{kind}-patch+json"))
     }
 
-    pub(crate) fn apply(&self, path: impl Into<String>, manager: &str, body: &Value) -> Call<'_> {
-        self.call("PATCH", path.into())
+    pub(crate) fn apply(
+        &self,
+        path: impl Into<String>,
+        manager: &str,
+        body: &Value,
+    ) -> RequestBuilder<'_> {
+        self.request("PATCH", path.into())
             .json(body)
             .content_type("application/apply-patch+yaml")
             .query("fieldManager", manager)
     }
 
-    pub(crate) fn delete(&self, path: impl Into<String>) -> Call<'_> {
-        self.call("DELETE", path.into())
+    pub(crate) fn delete(&self, path: impl Into<String>) -> RequestBuilder<'_> {
+        self.request("DELETE", path.into())
     }
 
-    pub(crate) fn call(&self, method: &'static str, path: String) -> Call<'_> {
-        Call {
+    pub(crate) fn request(&self, method: &'static str, path: String) -> RequestBuilder<'_> {
+        RequestBuilder {
             api: self,
             method,
             path,
             accept: JSON.to_owned(),
             content_type: None,
-            takes_gzip: false,
+            accepts_gzip: false,
             body: None,
         }
     }
 
-    pub(crate) fn forgets_when_told(&self) -> bool {
+    pub(crate) fn can_compact(&self) -> bool {
         self.compact.is_some()
     }
 
     /// Compacts old revisions now, if the server supports compaction on demand.
-    pub(crate) fn forget(&self) {
+    pub(crate) fn compact(&self) {
         if let Some(compact) = &self.compact {
             compact();
         }
     }
 
     /// Requests a compaction and polls until `is_compacted` returns true.
-    pub(crate) fn until_compacted(
+    pub(crate) fn wait_until_compacted(
         &self,
-        mut fits: impl FnMut() -> anyhow::Result<bool>,
+        mut is_compacted: impl FnMut() -> anyhow::Result<bool>,
     ) -> anyhow::Result<()> {
-        self.forget();
-        let end = Instant::now() + PATIENCE;
-        while !fits()? {
+        self.compact();
+        let deadline = Instant::now() + BACKGROUND_TIMEOUT;
+        while !is_compacted()? {
             ensure!(
-                Instant::now() < end,
-                "timed out after {PATIENCE:?} waiting for old revisions to be compacted"
+                Instant::now() < deadline,
+                "timed out after {BACKGROUND_TIMEOUT:?} waiting for old revisions to be compacted"
             );
             std::thread::sleep(Duration::from_millis(500));
         }
@@ -146,17 +156,17 @@ impl Api {
     }
 }
 
-pub(crate) struct Call<'a> {
+pub(crate) struct RequestBuilder<'a> {
     api: &'a Api,
     method: &'static str,
     path: String,
     accept: String,
     content_type: Option<String>,
-    takes_gzip: bool,
+    accepts_gzip: bool,
     body: Option<Vec<u8>>,
 }
 
-impl<'a> Call<'a> {
+impl<'a> RequestBuilder<'a> {
     pub(crate) fn query(mut self, key: &str, value: &str) -> Self {
         self.path
             .push(if self.path.contains('?') { '&' } else { '?' });
@@ -178,8 +188,8 @@ impl<'a> Call<'a> {
     }
 
     /// Accepts a gzip-compressed response. The body is not decompressed.
-    pub(crate) fn gzip(mut self) -> Self {
-        self.takes_gzip = true;
+    pub(crate) fn accept_gzip(mut self) -> Self {
+        self.accepts_gzip = true;
         self
     }
 
@@ -192,12 +202,12 @@ impl<'a> Call<'a> {
         self.content_type(content_type)
     }
 
-    fn open(&self) -> anyhow::Result<Opened> {
+    fn open(&self) -> anyhow::Result<StreamingResponse> {
         let mut headers = vec![("accept", self.accept.as_str())];
         if let Some(content_type) = &self.content_type {
             headers.push(("content-type", content_type));
         }
-        if self.takes_gzip {
+        if self.accepts_gzip {
             headers.push(("accept-encoding", "gzip"));
         }
         self.api.client.open(
@@ -205,93 +215,97 @@ impl<'a> Call<'a> {
             &self.path,
             &headers,
             self.body.as_deref(),
-            LIMIT,
+            REQUEST_TIMEOUT,
         )
     }
 
     /// Formats the request for a failure message.
-    fn shown(&self) -> String {
+    fn describe(&self) -> String {
         let mut text = format!("{} {}", self.method, self.path);
         if self.accept != JSON {
             text.push_str(&format!("\n  accept {}", self.accept));
         }
-        if let Some(content_type) = self.content_type.as_ref().filter(|t| *t != JSON) {
+        if let Some(content_type) = self
+            .content_type
+            .as_ref()
+            .filter(|media_type| *media_type != JSON)
+        {
             text.push_str(&format!("\n  content-type {content_type}"));
         }
-        if self.takes_gzip {
+        if self.accepts_gzip {
             text.push_str("\n  accept-encoding gzip");
         }
         if let Some(body) = &self.body {
             text.push_str(&format!(
                 "\n  body {}",
-                short(&String::from_utf8_lossy(body))
+                truncate(&String::from_utf8_lossy(body))
             ));
         }
         text
     }
 
     /// Sends the request and returns the response, whatever its status.
-    pub(crate) fn send(self) -> anyhow::Result<Reply> {
-        let mut opened = self.open()?;
+    pub(crate) fn send(self) -> anyhow::Result<Response> {
+        let mut response = self.open()?;
         let mut body = Vec::new();
-        opened
+        response
             .body
             .read_to_end(&mut body)
-            .with_context(|| format!("cannot read the response body of {}", self.shown()))?;
-        Ok(Reply {
-            asked: self.shown(),
-            status: opened.status,
-            headers: opened.headers,
+            .with_context(|| format!("cannot read the response body of {}", self.describe()))?;
+        Ok(Response {
+            request: self.describe(),
+            status: response.status,
+            headers: response.headers,
             value: serde_json::from_slice(&body).unwrap_or_default(),
             body,
         })
     }
 
     /// Sends the request and checks the response's status code.
-    pub(crate) fn ok(self, status: u16) -> anyhow::Result<Reply> {
-        let reply = self.send()?;
-        if reply.status != status {
-            return Err(reply.differs(&format!("status {status}"), reply.status));
+    pub(crate) fn expect_status(self, status: u16) -> anyhow::Result<Response> {
+        let response = self.send()?;
+        if response.status != status {
+            return Err(response.mismatch(&format!("status {status}"), response.status));
         }
-        Ok(reply)
+        Ok(response)
     }
 
     /// Sends the request and checks that the response is a failure `Status` with this code and reason.
-    pub(crate) fn refused(self, code: u16, reason: &str) -> anyhow::Result<Reply> {
-        let reply = self
-            .ok(code)?
-            .is("/kind", "Status")?
-            .is("/apiVersion", "v1")?
-            .is("/status", "Failure")?
-            .is("/code", code)?;
+    pub(crate) fn expect_error(self, code: u16, reason: &str) -> anyhow::Result<Response> {
+        let response = self
+            .expect_status(code)?
+            .expect_field("/kind", "Status")?
+            .expect_field("/apiVersion", "v1")?
+            .expect_field("/status", "Failure")?
+            .expect_field("/code", code)?;
         if reason.is_empty() {
-            reply.lacks("/reason")
+            response.expect_absent("/reason")
         } else {
-            reply.is("/reason", reason)
+            response.expect_field("/reason", reason)
         }
     }
 
     /// Starts a watch and returns its event stream.
-    pub(crate) fn watch(self) -> anyhow::Result<Stream> {
-        let call = self.query("watch", "true");
-        let asked = call.shown();
-        let opened = call.open()?;
-        if opened.status != 200 {
+    pub(crate) fn watch(self) -> anyhow::Result<WatchStream> {
+        let builder = self.query("watch", "true");
+        let request = builder.describe();
+        let response = builder.open()?;
+        if response.status != 200 {
             let mut body = String::new();
-            let mut opened = opened;
-            opened.body.read_to_string(&mut body)?;
+            let mut response = response;
+            response.body.read_to_string(&mut body)?;
             bail!(
-                "{asked}\n  expected a watch\n  got {}: {body}",
-                opened.status
+                "{request}\n  expected a watch\n  got {}: {body}",
+                response.status
             );
         }
-        Ok(Stream::new(asked, opened.body))
+        Ok(WatchStream::new(request, response.body))
     }
 }
 
 #[derive(Debug)]
-pub(crate) struct Reply {
-    asked: String,
+pub(crate) struct Response {
+    request: String,
     pub(crate) status: u16,
     headers: Vec<(String, String)>,
     pub(crate) body: Vec<u8>,
@@ -299,23 +313,23 @@ pub(crate) struct Reply {
     pub(crate) value: Value,
 }
 
-impl Reply {
+impl Response {
     /// Builds the error for a response that does not match the expectation.
-    pub(crate) fn differs(&self, expected: &str, got: impl std::fmt::Display) -> anyhow::Error {
+    pub(crate) fn mismatch(&self, expected: &str, actual: impl std::fmt::Display) -> anyhow::Error {
         anyhow::anyhow!(
-            "{}\n  expected {expected}\n  got {got}\n  in {} {}",
-            self.asked,
+            "{}\n  expected {expected}\n  got {actual}\n  in {} {}",
+            self.request,
             self.status,
-            self.quoted()
+            self.body_excerpt()
         )
     }
 
     /// The body for a failure message. For an existing cluster only its size is shown, because it may contain secrets.
-    fn quoted(&self) -> String {
+    fn body_excerpt(&self) -> String {
         if on_existing_cluster() {
             format!("{} bytes", self.body.len())
         } else {
-            short(&self.text())
+            truncate(&self.text())
         }
     }
 
@@ -332,7 +346,7 @@ impl Reply {
     pub(crate) fn str(&self, pointer: &str) -> anyhow::Result<String> {
         match self.at(pointer).as_str() {
             Some(text) if !text.is_empty() => Ok(text.to_owned()),
-            _ => Err(self.differs(
+            _ => Err(self.mismatch(
                 &format!("a non-empty string at {pointer}"),
                 self.at(pointer),
             )),
@@ -343,118 +357,131 @@ impl Reply {
     pub(crate) fn revision(&self) -> anyhow::Result<u64> {
         let text = self.str("/metadata/resourceVersion")?;
         text.parse()
-            .map_err(|_| self.differs("a numeric resourceVersion", text))
+            .map_err(|_| self.mismatch("a numeric resourceVersion", text))
     }
 
     /// Checks the value at a JSON pointer.
-    pub(crate) fn is(self, pointer: &str, expected: impl Into<Value>) -> anyhow::Result<Self> {
+    pub(crate) fn expect_field(
+        self,
+        pointer: &str,
+        expected: impl Into<Value>,
+    ) -> anyhow::Result<Self> {
         let expected = expected.into();
         match self.value.pointer(pointer) {
-            Some(got) if *got == expected => Ok(self),
-            Some(got) => Err(self.differs(&format!("{expected} at {pointer}"), got)),
-            None => Err(self.differs(&format!("{expected} at {pointer}"), "no value")),
+            Some(actual) if *actual == expected => Ok(self),
+            Some(actual) => Err(self.mismatch(&format!("{expected} at {pointer}"), actual)),
+            None => Err(self.mismatch(&format!("{expected} at {pointer}"), "no value")),
         }
     }
 
     /// Checks that there is no value at a JSON pointer.
-    pub(crate) fn lacks(self, pointer: &str) -> anyhow::Result<Self> {
+    pub(crate) fn expect_absent(self, pointer: &str) -> anyhow::Result<Self> {
         match self.value.pointer(pointer) {
             None => Ok(self),
-            Some(got) => Err(self.differs(&format!("no value at {pointer}"), got)),
+            Some(actual) => Err(self.mismatch(&format!("no value at {pointer}"), actual)),
         }
     }
 
     /// Checks that there is a non-null value at a JSON pointer.
-    pub(crate) fn has(self, pointer: &str) -> anyhow::Result<Self> {
+    pub(crate) fn expect_present(self, pointer: &str) -> anyhow::Result<Self> {
         match self.at(pointer) {
-            Value::Null => Err(self.differs(&format!("a value at {pointer}"), "no value")),
+            Value::Null => Err(self.mismatch(&format!("a value at {pointer}"), "no value")),
             _ => Ok(self),
         }
     }
 
     /// Checks the message of a `Status`.
-    pub(crate) fn says(self, message: &str) -> anyhow::Result<Self> {
-        self.is("/message", message)
+    pub(crate) fn expect_message(self, message: &str) -> anyhow::Result<Self> {
+        self.expect_field("/message", message)
     }
 
     /// Checks that the message of a `Status` contains a substring.
-    pub(crate) fn mentions(self, part: &str) -> anyhow::Result<Self> {
+    pub(crate) fn expect_message_contains(self, substring: &str) -> anyhow::Result<Self> {
         match self.at("/message").as_str() {
-            Some(message) if message.contains(part) => Ok(self),
-            _ => Err(self.differs(&format!("{part:?} in the message"), self.at("/message"))),
+            Some(message) if message.contains(substring) => Ok(self),
+            _ => Err(self.mismatch(
+                &format!("{substring:?} in the message"),
+                self.at("/message"),
+            )),
         }
     }
 
     /// Checks the group, kind and name in the details of a `Status`. An empty group or name must be absent.
-    pub(crate) fn about(self, group: &str, kind: &str, name: &str) -> anyhow::Result<Self> {
-        let mut reply = self.is("/details/kind", kind)?;
+    pub(crate) fn expect_details(
+        self,
+        group: &str,
+        kind: &str,
+        name: &str,
+    ) -> anyhow::Result<Self> {
+        let mut response = self.expect_field("/details/kind", kind)?;
         for (pointer, value) in [("/details/group", group), ("/details/name", name)] {
-            reply = if value.is_empty() {
-                reply.lacks(pointer)?
+            response = if value.is_empty() {
+                response.expect_absent(pointer)?
             } else {
-                reply.is(pointer, value)?
+                response.expect_field(pointer, value)?
             };
         }
-        Ok(reply)
+        Ok(response)
     }
 
     /// Checks the reason and field of each cause of a `Status`, in order.
-    pub(crate) fn causes(self, expected: &[(&str, &str)]) -> anyhow::Result<Self> {
-        let part = |cause: &Value, key: &str| cause[key].as_str().unwrap_or_default().to_owned();
-        let got: Vec<(String, String)> = items(self.at("/details/causes"))
-            .map(|cause| (part(cause, "reason"), part(cause, "field")))
+    pub(crate) fn expect_causes(self, expected: &[(&str, &str)]) -> anyhow::Result<Self> {
+        let string_field =
+            |cause: &Value, key: &str| cause[key].as_str().unwrap_or_default().to_owned();
+        let actual: Vec<(String, String)> = items(self.at("/details/causes"))
+            .map(|cause| (string_field(cause, "reason"), string_field(cause, "field")))
             .collect();
-        let same = got.len() == expected.len()
-            && got
+        let same = actual.len() == expected.len()
+            && actual
                 .iter()
                 .zip(expected)
-                .all(|(got, expected)| (got.0.as_str(), got.1.as_str()) == *expected);
+                .all(|(actual, expected)| (actual.0.as_str(), actual.1.as_str()) == *expected);
         if same {
             Ok(self)
         } else {
-            Err(self.differs(&format!("causes {expected:?}"), format!("{got:?}")))
+            Err(self.mismatch(&format!("causes {expected:?}"), format!("{actual:?}")))
         }
     }
 
     /// Checks the names of a list's items, in order.
-    pub(crate) fn names(self, expected: &[&str]) -> anyhow::Result<Self> {
-        let got: Vec<&str> = items(self.at("/items"))
+    pub(crate) fn expect_names(self, expected: &[&str]) -> anyhow::Result<Self> {
+        let actual: Vec<&str> = items(self.at("/items"))
             .map(|item| item["metadata"]["name"].as_str().unwrap_or_default())
             .collect();
-        if got == expected {
+        if actual == expected {
             Ok(self)
         } else {
-            let got = format!("{got:?}");
-            Err(self.differs(&format!("the items {expected:?}"), got))
+            let actual = format!("{actual:?}");
+            Err(self.mismatch(&format!("the items {expected:?}"), actual))
         }
     }
 
     /// Checks a header's exact value, including media type parameters.
-    pub(crate) fn header(self, name: &str, expected: &str) -> anyhow::Result<Self> {
-        let got = self.headers.iter().find(|(key, _)| key == name);
-        match got.map(|(_, value)| value.as_str()) {
+    pub(crate) fn expect_header(self, name: &str, expected: &str) -> anyhow::Result<Self> {
+        let actual = self.headers.iter().find(|(key, _)| key == name);
+        match actual.map(|(_, value)| value.as_str()) {
             Some(value) if value == expected => Ok(self),
-            got => {
-                let got = got.unwrap_or("none").to_owned();
-                Err(self.differs(&format!("header {name}: {expected}"), got))
+            actual => {
+                let actual = actual.unwrap_or("none").to_owned();
+                Err(self.mismatch(&format!("header {name}: {expected}"), actual))
             }
         }
     }
 
     /// Checks the content encoding; `none` means uncompressed.
-    pub(crate) fn encoded(self, expected: &str) -> anyhow::Result<Self> {
+    pub(crate) fn expect_encoding(self, expected: &str) -> anyhow::Result<Self> {
         let mut headers = self.headers.iter();
-        let got = headers.find(|(key, _)| key == "content-encoding");
-        let fits = got.map_or("none", |(_, value)| value.as_str()) == expected;
-        self.check(&format!("content-encoding {expected}"), fits)
+        let header = headers.find(|(key, _)| key == "content-encoding");
+        let matches = header.map_or("none", |(_, value)| value.as_str()) == expected;
+        self.check(&format!("content-encoding {expected}"), matches)
     }
 
     /// Fails unless `condition` is true. `expected` describes the condition.
-    pub(crate) fn check(self, expected: &str, fits: bool) -> anyhow::Result<Self> {
-        if fits {
+    pub(crate) fn check(self, expected: &str, condition: bool) -> anyhow::Result<Self> {
+        if condition {
             Ok(self)
         } else {
-            Err(self.differs(expected, "a different response"))
+            Err(self.mismatch(expected, "a different response"))
         }
     }
 }
@@ -469,7 +496,7 @@ pub(crate) fn configmap(name: &str, data: Value) -> Value {
 }
 
 /// A pod that no scheduler handles, so that only its case modifies it.
-pub(crate) fn idle_pod(name: &str) -> Value {
+pub(crate) fn unscheduled_pod(name: &str) -> Value {
     json!({
         "apiVersion": "v1", "kind": "Pod", "metadata": {"name": name},
         "spec": {"schedulerName": "nobody", "containers": [{"name": "app", "image": "one"}]},
@@ -492,10 +519,10 @@ pub(crate) fn deployment(name: &str) -> Value {
 }
 
 /// Truncates text for a failure message.
-fn short(text: &str) -> String {
-    const MOST: usize = 1500;
+fn truncate(text: &str) -> String {
+    const MAX_CHARS: usize = 1500;
     let text = text.trim_end();
-    match text.char_indices().nth(MOST) {
+    match text.char_indices().nth(MAX_CHARS) {
         Some((end, _)) => format!("{}…", text.get(..end).unwrap_or_default()),
         None => text.to_owned(),
     }

@@ -8,11 +8,11 @@ pub(crate) struct Case {
     pub(crate) name: &'static str,
     pub(crate) run: fn(&Api) -> anyhow::Result<()>,
     /// The known limitation that makes the simulator fail this case.
-    pub(crate) limit: Option<Limit>,
+    pub(crate) limitation: Option<Limitation>,
     /// Whether the case needs old revisions to be compacted, which no test may do to an existing cluster.
     pub(crate) compacts: bool,
     /// Whether the case needs [`FEATURE_GATES`], which an existing cluster may not have enabled.
-    pub(crate) is_gated: bool,
+    pub(crate) needs_feature_gates: bool,
 }
 
 /// Enables CBOR requests and responses on the real server.
@@ -20,9 +20,9 @@ pub(crate) const FEATURE_GATES: &str = "--feature-gates=CBORServingAndStorage=tr
 
 /// A known limitation of the simulator, and the failure that it causes in a case.
 #[derive(Clone, Copy)]
-pub(crate) struct Limit {
-    pub(crate) why: &'static str,
-    pub(crate) fails_with: &'static str,
+pub(crate) struct Limitation {
+    pub(crate) description: &'static str,
+    pub(crate) expected_error: &'static str,
 }
 
 impl Case {
@@ -30,16 +30,23 @@ impl Case {
         Self {
             name,
             run,
-            limit: None,
+            limitation: None,
             compacts: false,
-            is_gated: false,
+            needs_feature_gates: false,
         }
     }
 
     /// Marks the case as an expected failure on the simulator. `description` is one of [`kperf_sim::limit::ALL`], and
     /// `expected_error` is a substring of the resulting error.
-    pub(crate) const fn limit(mut self, why: &'static str, fails_with: &'static str) -> Self {
-        self.limit = Some(Limit { why, fails_with });
+    pub(crate) const fn known_limitation(
+        mut self,
+        description: &'static str,
+        expected_error: &'static str,
+    ) -> Self {
+        self.limitation = Some(Limitation {
+            description,
+            expected_error,
+        });
         self
     }
 
@@ -48,8 +55,8 @@ impl Case {
         self
     }
 
-    pub(crate) const fn gated(mut self) -> Self {
-        self.is_gated = true;
+    pub(crate) const fn feature_gated(mut self) -> Self {
+        self.needs_feature_gates = true;
         self
     }
 }

@@ -13,6 +13,6 @@ mod cases;
 mod cleanup;
 mod namespace;
 mod run;
-mod stream;
+mod watch_stream;
 
-pub use run::{on_real_server, on_simulator};
+pub use run::{run_on_real_server, run_on_simulator};

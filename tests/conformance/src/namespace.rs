@@ -20,7 +20,7 @@ impl<'a> Namespace<'a> {
                     "metadata": {"generateName": format!("conformance-{prefix}-"), "labels": labels},
                 }),
             )
-            .ok(201)?
+            .expect_status(201)?
             .str("/metadata/name")?;
         Ok(Self { api, name })
     }
@@ -36,8 +36,8 @@ impl<'a> Namespace<'a> {
     }
 
     /// Returns a guard that force-deletes a core group object, such as `pods/a`. Call it before creating the object.
-    pub(crate) fn holds(&self, object: &str) -> Held<'a> {
-        Held {
+    pub(crate) fn force_delete_on_drop(&self, object: &str) -> ForceDeleteGuard<'a> {
+        ForceDeleteGuard {
             api: self.api,
             path: self.core(object),
         }
@@ -57,13 +57,13 @@ impl Drop for Namespace<'_> {
 
 /// Force-deletes an object when dropped. For objects that would block the deletion of their namespace, because they
 /// have a finalizer or are bound to a node that does not exist.
-pub(crate) struct Held<'a> {
+pub(crate) struct ForceDeleteGuard<'a> {
     api: &'a Api,
     path: String,
 }
 
-impl Drop for Held<'_> {
+impl Drop for ForceDeleteGuard<'_> {
     fn drop(&mut self) {
-        self.api.remove_now(&self.path);
+        self.api.force_delete(&self.path);
     }
 }

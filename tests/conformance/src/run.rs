@@ -23,54 +23,61 @@ use crate::{
 const THREADS: usize = 4;
 /// The real server compacts a revision one to two intervals after it is superseded. The interval is long enough for
 /// every case that reads an old revision, and short enough to wait for.
-const COMPACTION: &str = "--etcd-compaction-interval=10s";
+const COMPACTION_FLAG: &str = "--etcd-compaction-interval=10s";
 
 /// Runs every case against the simulator. Writes a summary line, then a line for each known limitation and each
 /// failure.
-pub fn on_simulator(out: &mut dyn Write) -> anyhow::Result<()> {
-    let done = run_table(&simulator()?, &cases::table());
-    let (expected, limits): (Vec<Ran>, Vec<Ran>) = done
-        .ran
+pub fn run_on_simulator(out: &mut dyn Write) -> anyhow::Result<()> {
+    let outcome = run_cases(&start_simulator()?, &cases::all());
+    let (regular, limited): (Vec<CaseResult>, Vec<CaseResult>) = outcome
+        .results
         .into_iter()
-        .partition(|ran| ran.case.limit.is_none());
-    writeln!(out, "conformance: simulator {}", score(&expected))?;
-    for ran in &limits {
-        let why = ran.case.limit.map_or("", |limit| limit.why);
-        writeln!(out, "known limitation: {}: {why}", ran.case.name)?;
+        .partition(|result| result.case.limitation.is_none());
+    writeln!(out, "conformance: simulator {}", pass_ratio(&regular))?;
+    for result in &limited {
+        let description = result
+            .case
+            .limitation
+            .map_or("", |limitation| limitation.description);
+        writeln!(out, "known limitation: {}: {description}", result.case.name)?;
     }
-    let mut failures: Vec<String> = failed(&expected).collect();
-    failures.extend(limits.iter().filter_map(beside_its_limit));
-    conclude(out, failures, &done.left_behind)
+    let mut failures: Vec<String> = failure_messages(&regular).collect();
+    failures.extend(limited.iter().filter_map(check_expected_failure));
+    report_failures(out, failures, &outcome.leftovers)
 }
 
 /// Runs every case against a real API server. Writes a summary line, then a line for each failure.
-pub fn on_real_server(out: &mut dyn Write) -> anyhow::Result<()> {
-    let mut table = cases::table();
+pub fn run_on_real_server(out: &mut dyn Write) -> anyhow::Result<()> {
+    let mut selected = cases::all();
     let options = if on_existing_cluster() {
-        table.retain(|case| !case.compacts && !case.is_gated);
+        selected.retain(|case| !case.compacts && !case.needs_feature_gates);
         Options::api_server()
     } else {
         Options::api_server()
-            .api_server_flag(COMPACTION)
+            .api_server_flag(COMPACTION_FLAG)
             .api_server_flag(FEATURE_GATES)
     };
     let plane = ControlPlane::start(options)?;
     let client = Client::from_kubeconfig(&plane.kubeconfig())?;
-    let api = Api::new(client, None).controlled(plane.is_external());
-    let done = run_table(&api, &table);
-    writeln!(out, "conformance: real {}", score(&done.ran))?;
-    conclude(out, failed(&done.ran).collect(), &done.left_behind)
+    let api = Api::new(client, None).with_controllers(plane.is_external());
+    let outcome = run_cases(&api, &selected);
+    writeln!(out, "conformance: real {}", pass_ratio(&outcome.results))?;
+    report_failures(
+        out,
+        failure_messages(&outcome.results).collect(),
+        &outcome.leftovers,
+    )
 }
 
-fn conclude(
+fn report_failures(
     out: &mut dyn Write,
     mut failures: Vec<String>,
-    left_behind: &[String],
+    leftovers: &[String],
 ) -> anyhow::Result<()> {
     failures.extend(
-        left_behind
+        leftovers
             .iter()
-            .map(|what| format!("leftover object: {what}")),
+            .map(|leftover| format!("leftover object: {leftover}")),
     );
     for failure in &failures {
         writeln!(out, "failed: {failure}")?;
@@ -83,46 +90,49 @@ fn conclude(
     Ok(())
 }
 
-struct Ran {
+struct CaseResult {
     case: Case,
     error: Option<anyhow::Error>,
 }
 
 /// The results of all cases.
-struct Done {
-    ran: Vec<Ran>,
+struct Outcome {
+    results: Vec<CaseResult>,
     /// Objects that cleanup failed to delete.
-    left_behind: Vec<String>,
+    leftovers: Vec<String>,
 }
 
-fn score(ran: &[Ran]) -> String {
-    let passed = ran.iter().filter(|ran| ran.error.is_none()).count();
-    format!("{passed}/{}", ran.len())
+fn pass_ratio(results: &[CaseResult]) -> String {
+    let passed = results
+        .iter()
+        .filter(|result| result.error.is_none())
+        .count();
+    format!("{passed}/{}", results.len())
 }
 
-fn failed(ran: &[Ran]) -> impl Iterator<Item = String> {
-    ran.iter().filter_map(|ran| {
-        let error = ran.error.as_ref()?;
-        Some(format!("{}: {error:#}", ran.case.name))
+fn failure_messages(results: &[CaseResult]) -> impl Iterator<Item = String> {
+    results.iter().filter_map(|result| {
+        let error = result.error.as_ref()?;
+        Some(format!("{}: {error:#}", result.case.name))
     })
 }
 
 /// Returns a failure message if a case with a known limitation passes, or fails with a different error.
-fn beside_its_limit(ran: &Ran) -> Option<String> {
-    let limit = ran.case.limit?;
-    let name = ran.case.name;
-    let why = limit.why;
-    match &ran.error {
+fn check_expected_failure(result: &CaseResult) -> Option<String> {
+    let limitation = result.case.limitation?;
+    let name = result.case.name;
+    let description = limitation.description;
+    match &result.error {
         None => Some(format!(
-            "{name}: passed unexpectedly; remove its known limitation: {why}"
+            "{name}: passed unexpectedly; remove its known limitation: {description}"
         )),
         Some(error) => {
             let error = format!("{error:#}");
-            let fits = error.contains(limit.fails_with);
-            (!fits).then(|| {
+            let is_expected = error.contains(limitation.expected_error);
+            (!is_expected).then(|| {
                 format!(
-                    "{name}: expected an error containing {:?} (known limitation: {why}), got: {error}",
-                    limit.fails_with
+                    "{name}: expected an error containing {:?} (known limitation: {description}), got: {error}",
+                    limitation.expected_error
                 )
             })
         }
@@ -130,7 +140,7 @@ fn beside_its_limit(ran: &Ran) -> Option<String> {
 }
 
 /// Starts a dedicated simulator, which stops when the `Api` is dropped.
-pub(crate) fn simulator() -> anyhow::Result<Api> {
+pub(crate) fn start_simulator() -> anyhow::Result<Api> {
     let sim = Sim::start(SimConfig {
         seed_objects: Seed {
             nodes: 2,
@@ -146,50 +156,57 @@ pub(crate) fn simulator() -> anyhow::Result<Api> {
         controllers: false,
         ..SimConfig::default()
     })?;
-    let folder = tempfile::tempdir()?;
-    let kubeconfig = folder.path().join("kubeconfig");
+    let directory = tempfile::tempdir()?;
+    let kubeconfig = directory.path().join("kubeconfig");
     std::fs::write(&kubeconfig, sim.kubeconfig())?;
     let client = Client::from_kubeconfig(&kubeconfig)?;
     let compact = move || sim.compact();
     Ok(Api::new(client, Some(Box::new(compact))))
 }
 
-fn run_table(api: &Api, table: &[Case]) -> Done {
+fn run_cases(api: &Api, table: &[Case]) -> Outcome {
     let (compacting, others): (Vec<usize>, Vec<usize>) =
         (0..table.len()).partition(|i| table.get(*i).is_some_and(|case| case.compacts));
-    let mut done = if api.forgets_when_told() {
+    let mut results = if api.can_compact() {
         // Compaction affects all cases, so the compacting cases run last, one at a time.
-        let mut done = run_at_once(api, table, &others, THREADS);
-        done.extend(run_at_once(api, table, &compacting, 1));
-        done
+        let mut results = run_concurrently(api, table, &others, THREADS);
+        results.extend(run_concurrently(api, table, &compacting, 1));
+        results
     } else {
         // Start the cases that wait for the server's periodic compaction first.
-        run_at_once(api, table, &[compacting, others].concat(), THREADS)
+        run_concurrently(api, table, &[compacting, others].concat(), THREADS)
     };
-    done.sort_by_key(|(at, _)| *at);
-    Done {
-        ran: done.into_iter().map(|(_, ran)| ran).collect(),
-        left_behind: api.left_behind(),
+    results.sort_by_key(|(index, _)| *index);
+    Outcome {
+        results: results.into_iter().map(|(_, result)| result).collect(),
+        leftovers: api.take_leftovers(),
     }
 }
 
-fn run_at_once(api: &Api, table: &[Case], order: &[usize], threads: usize) -> Vec<(usize, Ran)> {
+fn run_concurrently(
+    api: &Api,
+    table: &[Case],
+    order: &[usize],
+    threads: usize,
+) -> Vec<(usize, CaseResult)> {
     let next = AtomicUsize::new(0);
-    let done = Mutex::new(Vec::new());
+    let results = Mutex::new(Vec::new());
     thread::scope(|scope| {
         for _ in 0..threads {
             scope.spawn(|| {
-                while let Some(at) = order.get(next.fetch_add(1, Ordering::Relaxed)) {
-                    let Some(case) = table.get(*at) else { continue };
+                while let Some(index) = order.get(next.fetch_add(1, Ordering::Relaxed)) {
+                    let Some(case) = table.get(*index) else {
+                        continue;
+                    };
                     let error = (case.run)(api).err();
-                    if let Ok(mut done) = done.lock() {
-                        done.push((*at, Ran { case: *case, error }));
+                    if let Ok(mut results) = results.lock() {
+                        results.push((*index, CaseResult { case: *case, error }));
                     }
                 }
             });
         }
     });
-    done.into_inner().unwrap_or_default()
+    results.into_inner().unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -199,39 +216,39 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cases_have_names_of_their_own_and_limits_that_the_simulator_documents() {
+    fn case_names_are_unique_and_limitations_documented() {
         let mut names = BTreeSet::new();
-        for case in cases::table() {
+        for case in cases::all() {
             assert!(
                 names.insert(case.name),
                 "duplicate case name: {}",
                 case.name
             );
-            if let Some(limit) = case.limit {
+            if let Some(limitation) = case.limitation {
                 assert!(
-                    kperf_sim::limit::ALL.contains(&limit.why),
+                    kperf_sim::limitations::ALL.contains(&limitation.description),
                     "{}: the simulator does not document this limitation: {}",
                     case.name,
-                    limit.why
+                    limitation.description
                 );
             }
         }
     }
 
     #[test]
-    fn a_limit_explains_the_failure_that_it_names_and_no_other() {
-        let told = |error: Option<&'static str>| {
-            beside_its_limit(&Ran {
-                case: Case::new("case", |_| Ok(())).limit("description", "got 201"),
+    fn known_limitation_accepts_only_its_expected_error() {
+        let check = |error: Option<&'static str>| {
+            check_expected_failure(&CaseResult {
+                case: Case::new("case", |_| Ok(())).known_limitation("description", "got 201"),
                 error: error.map(anyhow::Error::msg),
             })
         };
-        assert_eq!(told(Some("expected status 400\n  got 201")), None);
-        let other = told(Some("no response")).unwrap();
+        assert_eq!(check(Some("expected status 400\n  got 201")), None);
+        let other = check(Some("no response")).unwrap();
         assert!(
             other.contains("got 201") && other.contains("no response"),
             "{other}"
         );
-        assert!(told(None).unwrap().contains("passed unexpectedly"));
+        assert!(check(None).unwrap().contains("passed unexpectedly"));
     }
 }

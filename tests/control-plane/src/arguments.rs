@@ -62,7 +62,7 @@ pub(crate) fn api_server(
 }
 
 pub(crate) fn controller_manager(files: &Files) -> Vec<String> {
-    let mut arguments = client_of(files, CONTROLLER_MANAGER_USER);
+    let mut arguments = client_arguments(files, CONTROLLER_MANAGER_USER);
     arguments.extend([
         format!(
             "--service-account-private-key-file={}",
@@ -75,7 +75,7 @@ pub(crate) fn controller_manager(files: &Files) -> Vec<String> {
 }
 
 pub(crate) fn scheduler(files: &Files) -> Vec<String> {
-    client_of(files, SCHEDULER_USER)
+    client_arguments(files, SCHEDULER_USER)
 }
 
 /// `port` is the kubelet port of every node, on which kwok serves pod logs.
@@ -97,7 +97,7 @@ pub(crate) fn kwok(files: &Files, port: u16) -> Vec<String> {
 
 /// Arguments shared by the controller manager and the scheduler: no leader election, no serving port, and higher client
 /// rate limits. The default limits are meant for production clusters and would dominate a test's waiting time.
-fn client_of(files: &Files, user: &str) -> Vec<String> {
+fn client_arguments(files: &Files, user: &str) -> Vec<String> {
     vec![
         format!("--kubeconfig={}", files.kubeconfig(user).display()),
         "--leader-elect=false".to_owned(),

@@ -38,12 +38,12 @@ enum Command {
         #[arg(long, value_name = "FILE")]
         kubeconfig: PathBuf,
         #[command(flatten)]
-        what: What,
+        start: StartArguments,
     },
     /// Start a control plane, run a command with KUBECONFIG pointing to it, then stop it.
     With {
         #[command(flatten)]
-        what: What,
+        start: StartArguments,
         /// The command and its arguments, after `--`.
         #[arg(last = true, required = true, value_name = "COMMAND")]
         command: Vec<String>,
@@ -54,7 +54,7 @@ enum Command {
 
 /// The components to start and the objects to create.
 #[derive(clap::Args)]
-struct What {
+struct StartArguments {
     /// Number of virtual nodes to create, named `node-<i>`.
     #[arg(long, value_name = "N", default_value_t = 0)]
     kwok_nodes: u32,
@@ -81,15 +81,15 @@ struct What {
     api_server_only: bool,
 }
 
-impl What {
-    fn options(self) -> Options {
+impl StartArguments {
+    fn into_options(self) -> Options {
         let options = if self.api_server_only {
             Options::api_server()
         } else {
             Options::full()
         };
         let options = if self.commands {
-            options.commands()
+            options.local_exec()
         } else {
             options
         };
@@ -124,15 +124,17 @@ pub fn main() -> ExitCode {
 
 fn run(command: Command) -> anyhow::Result<ExitCode> {
     match command {
-        Command::Up { kubeconfig, what } => up(&kubeconfig, what.options())?,
-        Command::With { what, command } => return with(what.options(), &command),
+        Command::Up { kubeconfig, start } => up(&kubeconfig, start.into_options())?,
+        Command::With { start, command } => {
+            return run_with_control_plane(start.into_options(), &command);
+        }
         Command::Build => build()?,
     }
     Ok(ExitCode::SUCCESS)
 }
 
 /// Runs a command against a new control plane and returns the command's exit code.
-fn with(options: Options, command: &[String]) -> anyhow::Result<ExitCode> {
+fn run_with_control_plane(options: Options, command: &[String]) -> anyhow::Result<ExitCode> {
     let plane = ControlPlane::start(options)?;
     if plane.is_external() {
         bail!(
@@ -150,7 +152,7 @@ fn with(options: Options, command: &[String]) -> anyhow::Result<ExitCode> {
 }
 
 fn up(kubeconfig: &PathBuf, options: Options) -> anyhow::Result<()> {
-    refuse_to_overwrite(kubeconfig)?;
+    ensure_safe_to_overwrite(kubeconfig)?;
     println!("starting a control plane");
     let start = Instant::now();
     let mut plane = ControlPlane::start(options)?;
@@ -165,22 +167,24 @@ fn up(kubeconfig: &PathBuf, options: Options) -> anyhow::Result<()> {
         .into_iter()
         .collect();
     signals.thread_block()?;
-    let (ended, end) = mpsc::channel();
-    thread::spawn(move || ended.send(signals.wait()));
+    let (signal_sender, signal_receiver) = mpsc::channel();
+    thread::spawn(move || signal_sender.send(signals.wait()));
 
     fs::copy(plane.kubeconfig(), kubeconfig).with_context(|| kubeconfig.display().to_string())?;
     println!("ready after {:.1} s", start.elapsed().as_secs_f64());
     println!("server      {}", plane.url());
     println!("kubeconfig  {}", kubeconfig.display());
-    if let Some(folder) = plane.folder() {
-        println!("logs        {}", folder.join("*.log").display());
+    if let Some(directory) = plane.directory() {
+        println!("logs        {}", directory.join("*.log").display());
     }
     println!("press Ctrl-C to stop");
-    while let Err(RecvTimeoutError::Timeout) = end.recv_timeout(Duration::from_millis(500)) {
+    while let Err(RecvTimeoutError::Timeout) =
+        signal_receiver.recv_timeout(Duration::from_millis(500))
+    {
         if let Some(component) = plane.exited() {
             let log = plane.logs(component).unwrap_or_default();
-            let from = log.lines().count().saturating_sub(20);
-            let tail: Vec<&str> = log.lines().skip(from).collect();
+            let skipped = log.lines().count().saturating_sub(20);
+            let tail: Vec<&str> = log.lines().skip(skipped).collect();
             bail!("{component} exited:\n{}", tail.join("\n"));
         }
     }
@@ -189,7 +193,7 @@ fn up(kubeconfig: &PathBuf, options: Options) -> anyhow::Result<()> {
 }
 
 /// Fails if the file exists and was not written by this command, because it may be the user's own kubeconfig.
-fn refuse_to_overwrite(path: &PathBuf) -> anyhow::Result<()> {
+fn ensure_safe_to_overwrite(path: &PathBuf) -> anyhow::Result<()> {
     match fs::read_to_string(path) {
         Ok(text) if !text.contains(kubeconfig::NAME) => {
             bail!(

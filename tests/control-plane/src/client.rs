@@ -10,7 +10,7 @@ use ureq::{
     tls::{Certificate, ClientCert, PrivateKey, RootCerts, TlsConfig, TlsProvider},
 };
 
-use crate::kubeconfig::{Access, Target};
+use crate::kubeconfig::{Credentials, Target};
 
 /// An API server client with the credentials of one user.
 pub struct Client {
@@ -21,19 +21,19 @@ pub struct Client {
 
 /// A response with its complete body.
 #[derive(Clone, Debug)]
-pub struct Answer {
+pub struct ApiResponse {
     pub status: u16,
     pub text: String,
 }
 
-impl Answer {
+impl ApiResponse {
     /// The body parsed as JSON; null if the body is not JSON.
     pub fn json(&self) -> Value {
         serde_json::from_str(&self.text).unwrap_or_default()
     }
 
     /// Returns the response if its status is 2xx, and an error otherwise.
-    pub fn success(self) -> anyhow::Result<Self> {
+    pub fn error_for_status(self) -> anyhow::Result<Self> {
         anyhow::ensure!(
             (200..300).contains(&self.status),
             "{}: {}",
@@ -45,14 +45,14 @@ impl Answer {
 }
 
 /// A response whose body has not been read yet, such as a watch.
-pub struct Opened {
+pub struct StreamingResponse {
     pub status: u16,
     /// Header names (in lower case) and values.
     pub headers: Vec<(String, String)>,
     pub body: Box<dyn Read + Send>,
 }
 
-impl fmt::Debug for Opened {
+impl fmt::Debug for StreamingResponse {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("StreamingResponse")
             .field("status", &self.status)
@@ -74,9 +74,9 @@ impl Client {
             .unversioned_rustls_crypto_provider(Arc::new(rustls::crypto::ring::default_provider()))
             .root_certs(RootCerts::new_with_certs(&roots));
         let mut token = None;
-        match &target.access {
-            Access::Token(secret) => token = Some(format!("Bearer {secret}")),
-            Access::Certificate(identity) => {
+        match &target.credentials {
+            Credentials::Token(secret) => token = Some(format!("Bearer {secret}")),
+            Credentials::Certificate(identity) => {
                 let chain = [Certificate::from_pem(identity.certificate_pem.as_bytes())?];
                 let key = PrivateKey::from_pem(identity.key_pem.as_bytes())?;
                 tls = tls.client_cert(Some(ClientCert::new_with_certs(&chain, key)));
@@ -97,22 +97,22 @@ impl Client {
     }
 
     /// Sends a GET request for a path such as `/api/v1/nodes`.
-    pub fn get(&self, path: &str) -> anyhow::Result<Answer> {
+    pub fn get(&self, path: &str) -> anyhow::Result<ApiResponse> {
         self.send(Method::GET, path, None)
     }
 
     /// Sends a POST request with a JSON body.
-    pub fn post(&self, path: &str, object: &Value) -> anyhow::Result<Answer> {
+    pub fn post(&self, path: &str, object: &Value) -> anyhow::Result<ApiResponse> {
         self.send(Method::POST, path, Some(object))
     }
 
     /// Sends a JSON merge patch.
-    pub fn merge(&self, path: &str, patch: &Value) -> anyhow::Result<Answer> {
+    pub fn merge_patch(&self, path: &str, patch: &Value) -> anyhow::Result<ApiResponse> {
         self.send(Method::PATCH, path, Some(patch))
     }
 
     /// Sends a DELETE request.
-    pub fn delete(&self, path: &str) -> anyhow::Result<Answer> {
+    pub fn delete(&self, path: &str) -> anyhow::Result<ApiResponse> {
         self.send(Method::DELETE, path, None)
     }
 
@@ -124,8 +124,8 @@ impl Client {
         path: &str,
         headers: &[(&str, &str)],
         body: Option<&[u8]>,
-        limit: Duration,
-    ) -> anyhow::Result<Opened> {
+        timeout: Duration,
+    ) -> anyhow::Result<StreamingResponse> {
         let mut request = Request::builder()
             .method(method)
             .uri(format!("{}{path}", self.url));
@@ -135,22 +135,22 @@ impl Client {
         if let Some(token) = &self.token {
             request = request.header("authorization", token);
         }
-        let limit = Some(limit);
+        let timeout = Some(timeout);
         let agent = &self.agent;
         let response = match body {
             Some(body) => {
                 let request = agent.configure_request(request.body(body)?);
-                agent.run(request.timeout_global(limit).build())
+                agent.run(request.timeout_global(timeout).build())
             }
             None => {
                 let request = agent.configure_request(request.body(())?);
-                agent.run(request.timeout_global(limit).build())
+                agent.run(request.timeout_global(timeout).build())
             }
         }
         .with_context(|| format!("{method} {path}"))?;
         let (head, body) = response.into_parts();
         let text = |value: &HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();
-        Ok(Opened {
+        Ok(StreamingResponse {
             status: head.status.as_u16(),
             headers: head
                 .headers
@@ -161,7 +161,12 @@ impl Client {
         })
     }
 
-    fn send(&self, method: Method, path: &str, body: Option<&Value>) -> anyhow::Result<Answer> {
+    fn send(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<&Value>,
+    ) -> anyhow::Result<ApiResponse> {
         let mut request = Request::builder()
             .method(&method)
             .uri(format!("{}{path}", self.url))
@@ -169,22 +174,25 @@ impl Client {
         if let Some(token) = &self.token {
             request = request.header("authorization", token);
         }
-        let media = match method {
+        let content_type = match method {
             Method::PATCH => "application/merge-patch+json",
             _ => "application/json",
         };
-        let what = || format!("{method} {path}");
+        let describe = || format!("{method} {path}");
         let mut response = match body {
             Some(body) => {
-                let request = request.header("content-type", media);
+                let request = request.header("content-type", content_type);
                 self.agent.run(request.body(body.to_string())?)
             }
             None => self.agent.run(request.body(())?),
         }
-        .with_context(what)?;
-        Ok(Answer {
+        .with_context(describe)?;
+        Ok(ApiResponse {
             status: response.status().as_u16(),
-            text: response.body_mut().read_to_string().with_context(what)?,
+            text: response
+                .body_mut()
+                .read_to_string()
+                .with_context(describe)?,
         })
     }
 }

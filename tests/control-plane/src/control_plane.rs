@@ -11,8 +11,8 @@ use nix::sys::signal::Signal;
 use crate::{
     Client, Component, Options, Source,
     kubeconfig::Target,
+    local::{LocalControlPlane, admin_kubeconfig},
     process::log_file,
-    running::{Running, admin_kubeconfig},
 };
 
 /// A Kubernetes control plane to test against. Its child processes are killed when it is dropped or when this process
@@ -21,7 +21,7 @@ pub struct ControlPlane(Kind);
 
 enum Kind {
     Existing { kubeconfig: PathBuf, url: String },
-    Own(Box<Running>),
+    Local(Box<LocalControlPlane>),
 }
 
 impl ControlPlane {
@@ -29,14 +29,14 @@ impl ControlPlane {
     pub fn start(options: Options) -> anyhow::Result<Self> {
         match Source::find(&options.components).map_err(anyhow::Error::msg)? {
             Source::Existing(kubeconfig) => {
-                if let Some(why) = options.beyond_existing() {
-                    bail!(why);
+                if let Some(reason) = options.unsupported_on_existing_cluster() {
+                    bail!(reason);
                 }
                 Self::existing(kubeconfig)
             }
-            Source::Programs(programs) => Ok(Self(Kind::Own(Box::new(Running::start(
-                programs, options,
-            )?)))),
+            Source::Programs(programs) => Ok(Self(Kind::Local(Box::new(
+                LocalControlPlane::start(programs, options)?,
+            )))),
         }
     }
 
@@ -50,22 +50,22 @@ impl ControlPlane {
     }
 
     fn existing(kubeconfig: PathBuf) -> anyhow::Result<Self> {
-        let url = Target::url_of(&kubeconfig)?;
+        let url = Target::read_url(&kubeconfig)?;
         Ok(Self(Kind::Existing { kubeconfig, url }))
     }
 
-    fn own(&self) -> anyhow::Result<&Running> {
+    fn local(&self) -> anyhow::Result<&LocalControlPlane> {
         match &self.0 {
-            Kind::Own(running) => Ok(running),
+            Kind::Local(local) => Ok(local),
             Kind::Existing { .. } => {
                 bail!("this operation is not supported on an existing cluster")
             }
         }
     }
 
-    fn own_mut(&mut self) -> anyhow::Result<&mut Running> {
+    fn local_mut(&mut self) -> anyhow::Result<&mut LocalControlPlane> {
         match &mut self.0 {
-            Kind::Own(running) => Ok(running),
+            Kind::Local(local) => Ok(local),
             Kind::Existing { .. } => {
                 bail!("this operation is not supported on an existing cluster")
             }
@@ -80,7 +80,7 @@ impl ControlPlane {
     /// The admin kubeconfig. For a local control plane it has a client certificate.
     pub fn kubeconfig(&self) -> PathBuf {
         match &self.0 {
-            Kind::Own(running) => admin_kubeconfig(&running.files),
+            Kind::Local(local) => admin_kubeconfig(&local.files),
             Kind::Existing { kubeconfig, .. } => kubeconfig.clone(),
         }
     }
@@ -88,85 +88,87 @@ impl ControlPlane {
     /// Writes a kubeconfig with a new certificate for a user in at most two groups. Without a role binding, RBAC allows
     /// the user only discovery. A second call for the same user overwrites the file.
     pub fn kubeconfig_for_user(&self, user: &str, groups: &[&str]) -> anyhow::Result<PathBuf> {
-        let running = self.own()?;
-        running.files.write_kubeconfig(&running.url, user, groups)
+        let local = self.local()?;
+        local.files.write_kubeconfig(&local.url, user, groups)
     }
 
     /// Writes an admin kubeconfig that uses [`Self::token`] instead of a certificate.
     pub fn kubeconfig_with_token(&self) -> anyhow::Result<PathBuf> {
-        let running = self.own()?;
-        let path = running.files.kubeconfig("token");
-        running.files.token_target(&running.url).write(&path)?;
+        let local = self.local()?;
+        let path = local.files.kubeconfig("token");
+        local.files.token_target(&local.url).write(&path)?;
         Ok(path)
     }
 
     /// An admin bearer token; `None` for an existing cluster.
     pub fn token(&self) -> Option<&str> {
-        self.own().ok().map(|running| running.files.token())
+        self.local().ok().map(|local| local.files.token())
     }
 
     /// The URL of the API server.
     pub fn url(&self) -> &str {
         match &self.0 {
-            Kind::Own(running) => &running.url,
+            Kind::Local(local) => &local.url,
             Kind::Existing { url, .. } => url,
         }
     }
 
     /// The certificate of the CA that signed the API server's certificate; `None` for an existing cluster.
     pub fn ca_file(&self) -> Option<PathBuf> {
-        self.own().ok().map(|running| running.files.ca())
+        self.local().ok().map(|local| local.files.ca())
     }
 
     /// The directory with the control plane's logs and other files; `None` for an existing cluster.
-    pub fn folder(&self) -> Option<&Path> {
-        self.own().ok().map(|running| running.files.folder())
+    pub fn directory(&self) -> Option<&Path> {
+        self.local().ok().map(|local| local.files.directory())
     }
 
     /// A client with admin permissions.
     pub fn client(&self) -> anyhow::Result<&Client> {
-        Ok(&self.own()?.client)
+        Ok(&self.local()?.client)
     }
 
     /// A component's log so far, across restarts.
     pub fn logs(&self, component: Component) -> anyhow::Result<String> {
-        let path = log_file(self.own()?.files.folder(), component);
+        let path = log_file(self.local()?.files.directory(), component);
         let bytes = fs::read(&path).with_context(|| format!("{component} has no log"))?;
         Ok(String::from_utf8_lossy(&bytes).into_owned())
     }
 
     /// Freezes etcd with SIGSTOP: connections stay open but get no response.
     pub fn pause_etcd(&self) -> anyhow::Result<()> {
-        self.own()?.pause(Component::Etcd)
+        self.local()?.pause(Component::Etcd)
     }
 
     /// Resumes etcd with SIGCONT.
     pub fn resume_etcd(&self) -> anyhow::Result<()> {
-        self.own()?.signal(Component::Etcd, Signal::SIGCONT)
+        self.local()?.signal(Component::Etcd, Signal::SIGCONT)
     }
 
     /// Stops the API server gracefully, as an upgrade would, and waits for it to exit.
     pub fn stop_api_server(&mut self) -> anyhow::Result<()> {
-        self.own_mut()?.stop_api_server()
+        self.local_mut()?.stop_api_server()
     }
 
     /// Kills the API server, as a crash would, and waits for it to exit.
     pub fn kill_api_server(&mut self) -> anyhow::Result<()> {
-        self.own_mut()?.kill_api_server()
+        self.local_mut()?.kill_api_server()
     }
 
     /// Restarts the API server on the same port and waits until it is ready.
     pub fn start_api_server(&mut self) -> anyhow::Result<()> {
-        self.own_mut()?.start_api_server()
+        self.local_mut()?.start_api_server()
     }
 
     /// The PIDs of the started components, all of which must be gone after the control plane is dropped.
     pub fn process_ids(&self) -> Vec<u32> {
-        self.own().map(Running::ids).unwrap_or_default()
+        self.local()
+            .map(LocalControlPlane::process_ids)
+            .unwrap_or_default()
     }
 
     /// Returns a component that has exited unexpectedly, if any.
     pub fn exited(&mut self) -> Option<Component> {
-        self.own_mut().ok().and_then(Running::exited)
+        self.local_mut().ok().and_then(LocalControlPlane::exited)
     }
 }

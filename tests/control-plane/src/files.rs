@@ -9,35 +9,38 @@ use anyhow::Context as _;
 use tempfile::TempDir;
 
 use crate::{
-    authority::{Authority, signing_key_pem},
-    kubeconfig::{Access, Target, write_private},
+    certificates::{CertificateAuthority, signing_key_pem},
+    kubeconfig::{Credentials, Target, write_private},
     kubevirt,
 };
 
 /// The files that the components use. They are deleted on drop.
 pub(crate) struct Files {
-    folder: TempDir,
-    authority: Authority,
+    directory: TempDir,
+    ca: CertificateAuthority,
     token: String,
 }
 
 impl Files {
     /// Creates the directory and all files that do not depend on a port.
     pub(crate) fn create(options: &crate::Options) -> anyhow::Result<Self> {
-        let folder = tempfile::Builder::new()
+        let directory = tempfile::Builder::new()
             .prefix("kperf-control-plane-")
             .tempdir()
             .context("cannot create a temporary directory")?;
         let files = Self {
-            folder,
-            authority: Authority::new()?,
-            token: secret(),
+            directory,
+            ca: CertificateAuthority::new()?,
+            token: random_token(),
         };
-        let server = files.authority.server()?;
+        let server = files.ca.issue_server()?;
         let mut stages = include_str!("stages.yaml")
             .replace("POD_LOG", &files.pod_log().display().to_string())
-            .replace("POD_START_MS", &options.pod_start.as_millis().to_string());
-        if options.commands {
+            .replace(
+                "POD_START_MS",
+                &options.pod_start_delay.as_millis().to_string(),
+            );
+        if options.local_exec {
             stages.push_str(
                 "---\n{apiVersion: kwok.x-k8s.io/v1alpha1, kind: ClusterExec, metadata: {name: all}, spec: {execs: [local: {}]}}\n",
             );
@@ -53,7 +56,7 @@ impl Files {
             .collect();
         let (service_account_key, service_account_public_key) = signing_key_pem()?;
         for (path, text) in [
-            (files.ca(), files.authority.certificate_pem()),
+            (files.ca(), files.ca.certificate_pem()),
             (files.server_certificate(), &server.certificate_pem),
             (files.server_key(), &server.key_pem),
             (files.service_account_key(), &service_account_key),
@@ -73,12 +76,12 @@ impl Files {
         Ok(files)
     }
 
-    pub(crate) fn folder(&self) -> &Path {
-        self.folder.path()
+    pub(crate) fn directory(&self) -> &Path {
+        self.directory.path()
     }
 
     fn file(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.directory.path().join(name)
     }
 
     pub(crate) fn ca(&self) -> PathBuf {
@@ -128,8 +131,8 @@ impl Files {
     pub(crate) fn target(&self, url: &str, user: &str, groups: &[&str]) -> anyhow::Result<Target> {
         Ok(Target {
             url: url.to_owned(),
-            ca_pem: self.authority.certificate_pem().to_owned(),
-            access: Access::Certificate(self.authority.client(user, groups)?),
+            ca_pem: self.ca.certificate_pem().to_owned(),
+            credentials: Credentials::Certificate(self.ca.issue_client(user, groups)?),
         })
     }
 
@@ -137,8 +140,8 @@ impl Files {
     pub(crate) fn token_target(&self, url: &str) -> Target {
         Target {
             url: url.to_owned(),
-            ca_pem: self.authority.certificate_pem().to_owned(),
-            access: Access::Token(self.token.clone()),
+            ca_pem: self.ca.certificate_pem().to_owned(),
+            credentials: Credentials::Token(self.token.clone()),
         }
     }
 
@@ -156,7 +159,7 @@ impl Files {
 }
 
 /// Generates a token that is random enough for a server that listens only on loopback.
-fn secret() -> String {
+fn random_token() -> String {
     let random = RandomState::new();
     format!("{:016x}{:016x}", random.hash_one(0), random.hash_one(1))
 }

@@ -17,7 +17,7 @@ use crate::{Component, Programs, cache::Cache};
 /// A Go module whose binaries are built once and cached.
 #[derive(Debug)]
 pub struct GoModule {
-    folder: PathBuf,
+    directory: PathBuf,
     linker_flags: String,
     cache: Cache,
 }
@@ -25,49 +25,49 @@ pub struct GoModule {
 impl GoModule {
     /// Opens the control plane's module. The error is a one-line reason why it cannot be built on this host.
     pub(crate) fn open() -> Result<Self, String> {
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("go");
-        let module = read(&folder.join("go.mod"))?;
-        let release = release(&module, "k8s.io/kubernetes")
+        let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("go");
+        let module = read(&directory.join("go.mod"))?;
+        let release = required_version(&module, "k8s.io/kubernetes")
             .ok_or("go.mod does not require k8s.io/kubernetes")?;
-        Self::with_flags(&folder, release, linker_flags(release))
+        Self::with_flags(&directory, release, linker_flags(release))
     }
 
     /// Opens the module in a directory. Its binaries are cached under `name`.
-    pub fn at(folder: &Path, name: &str) -> Result<Self, String> {
-        Self::with_flags(folder, name, "-s -w".to_owned())
+    pub fn from_directory(directory: &Path, name: &str) -> Result<Self, String> {
+        Self::with_flags(directory, name, "-s -w".to_owned())
     }
 
     /// Downloads a published module at an exact version. Its binaries are built with the dependencies in its own
     /// `go.mod`.
-    pub fn published(path: &str, version: &str, name: &str) -> Result<Self, String> {
+    pub fn download(path: &str, version: &str, name: &str) -> Result<Self, String> {
         let module = format!("{path}@{version}");
-        let output = go(&std::env::temp_dir())
+        let output = go_command(&std::env::temp_dir())
             .args(["mod", "download", "-json", &module])
             .output()
             .map_err(|error| format!("cannot run `go mod download`: {error}"))?;
-        let answer: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
-        let folder = answer["Dir"].as_str().ok_or_else(|| {
-            let said = String::from_utf8_lossy(&output.stderr);
+        let download: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+        let directory = download["Dir"].as_str().ok_or_else(|| {
+            let stderr = String::from_utf8_lossy(&output.stderr);
             format!(
                 "`go mod download {module}` failed: {} {}",
-                answer["Error"],
-                last_lines(&said)
+                download["Error"],
+                last_lines(&stderr)
             )
         })?;
-        Self::at(Path::new(folder), &format!("{name}-{version}"))
+        Self::from_directory(Path::new(directory), &format!("{name}-{version}"))
     }
 
-    fn with_flags(folder: &Path, name: &str, linker_flags: String) -> Result<Self, String> {
-        let module = read(&folder.join("go.mod"))?;
-        let sums = read(&folder.join("go.sum"))?;
-        let toolchain = toolchain(folder)?;
+    fn with_flags(directory: &Path, name: &str, linker_flags: String) -> Result<Self, String> {
+        let module = read(&directory.join("go.mod"))?;
+        let sums = read(&directory.join("go.sum"))?;
+        let toolchain = toolchain_version(directory)?;
 
         let mut digest = Sha256::new();
         for part in [
             &module,
             &sums,
             &toolchain,
-            &arguments(&linker_flags).join(" "),
+            &build_arguments(&linker_flags).join(" "),
         ] {
             digest.update(part);
             digest.update([0]);
@@ -79,7 +79,7 @@ impl GoModule {
         let cache = Cache::open(&format!("{name}-{key}"))
             .map_err(|error| format!("cannot open the build cache: {error:#}"))?;
         Ok(Self {
-            folder: folder.to_owned(),
+            directory: directory.to_owned(),
             linker_flags,
             cache,
         })
@@ -96,10 +96,10 @@ impl GoModule {
     pub fn programs(&self, packages: &[(&str, &str)]) -> anyhow::Result<Vec<PathBuf>> {
         let names: Vec<&str> = packages.iter().map(|(name, _)| *name).collect();
         self.cache
-            .get_or_make(&names, |folder| self.build(packages, folder))
+            .get_or_build(&names, |directory| self.build(packages, directory))
     }
 
-    fn build(&self, packages: &[(&str, &str)], folder: &Path) -> anyhow::Result<()> {
+    fn build(&self, packages: &[(&str, &str)], directory: &Path) -> anyhow::Result<()> {
         // Write to stderr directly: tests capture `eprintln!`, and a wait of several minutes needs an explanation.
         let mut stderr = io::stderr();
         let names: Vec<&str> = packages.iter().map(|(name, _)| *name).collect();
@@ -110,10 +110,10 @@ impl GoModule {
         )
         .ok();
         let start = Instant::now();
-        let output = go(&self.folder)
-            .args(arguments(&self.linker_flags))
+        let output = go_command(&self.directory)
+            .args(build_arguments(&self.linker_flags))
             .arg("-o")
-            .arg(folder)
+            .arg(directory)
             .args(packages.iter().map(|(_, package)| package))
             .output()
             .context("cannot run `go build`")?;
@@ -125,7 +125,7 @@ impl GoModule {
             );
         }
         for (name, package) in packages {
-            fs::rename(folder.join(built_name(package)), folder.join(name))
+            fs::rename(directory.join(binary_name(package)), directory.join(name))
                 .with_context(|| format!("`go build` did not produce {name}"))?;
         }
         writeln!(stderr, "built in {:.0} s", start.elapsed().as_secs_f64()).ok();
@@ -134,7 +134,7 @@ impl GoModule {
 }
 
 /// The name that Go gives a package's binary: the last path segment that is not a major version suffix.
-fn built_name(package: &str) -> &str {
+fn binary_name(package: &str) -> &str {
     let is_version = |part: &&str| {
         part.strip_prefix('v')
             .is_some_and(|number| number.parse::<u32>().is_ok())
@@ -149,19 +149,20 @@ fn read(path: &Path) -> Result<String, String> {
 
 /// A `go` command that runs in `directory` and builds for this host, ignoring Go workspaces and cross-compilation
 /// settings.
-fn go(folder: &Path) -> Command {
-    let mut go = Command::new("go");
-    go.current_dir(folder)
+fn go_command(directory: &Path) -> Command {
+    let mut command = Command::new("go");
+    command
+        .current_dir(directory)
         .stdin(Stdio::null())
         .env("CGO_ENABLED", "0")
         .env("GOWORK", "off")
         .env_remove("GOOS")
         .env_remove("GOARCH");
-    go
+    command
 }
 
-fn toolchain(folder: &Path) -> Result<String, String> {
-    let output = match go(folder).arg("version").output() {
+fn toolchain_version(directory: &Path) -> Result<String, String> {
+    let output = match go_command(directory).arg("version").output() {
         Ok(output) => output,
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             return Err("`go` is not installed".to_owned());
@@ -178,7 +179,7 @@ fn toolchain(folder: &Path) -> Result<String, String> {
     }
 }
 
-fn arguments(linker_flags: &str) -> Vec<String> {
+fn build_arguments(linker_flags: &str) -> Vec<String> {
     [
         "build",
         "-mod=readonly",
@@ -216,8 +217,8 @@ fn linker_flags(release: &str) -> String {
 }
 
 /// The version of a module that a `go.mod` file requires.
-fn release<'a>(module: &'a str, path: &str) -> Option<&'a str> {
-    module.lines().find_map(|line| {
+fn required_version<'a>(go_mod: &'a str, path: &str) -> Option<&'a str> {
+    go_mod.lines().find_map(|line| {
         let mut words = line.split_whitespace();
         (words.next() == Some(path)).then(|| words.next()).flatten()
     })
@@ -234,9 +235,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_release_comes_from_the_module() {
+    fn reads_kubernetes_version_from_go_mod() {
         let module = include_str!("../go/go.mod");
-        let release = release(module, "k8s.io/kubernetes").unwrap();
+        let release = required_version(module, "k8s.io/kubernetes").unwrap();
         assert!(release.starts_with("v1."), "{release}");
         // Staging modules have the same minor and patch version.
         let staging = release.replacen("v1.", "v0.", 1);
@@ -247,13 +248,13 @@ mod tests {
     }
 
     #[test]
-    fn programs_have_the_names_that_go_gives_them() {
-        assert_eq!(built_name("go.etcd.io/etcd/server/v3"), "server");
-        assert_eq!(built_name("sigs.k8s.io/kwok/cmd/kwok"), "kwok");
+    fn binary_name_skips_major_version_suffix() {
+        assert_eq!(binary_name("go.etcd.io/etcd/server/v3"), "server");
+        assert_eq!(binary_name("sigs.k8s.io/kwok/cmd/kwok"), "kwok");
     }
 
     #[test]
-    fn every_component_is_a_tool_of_the_module() {
+    fn go_mod_lists_every_component_as_tool() {
         let module = include_str!("../go/go.mod");
         for component in Component::ALL {
             assert!(

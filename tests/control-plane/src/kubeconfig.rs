@@ -11,14 +11,14 @@ use anyhow::{Context as _, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::{Value, json};
 
-use crate::authority::Identity;
+use crate::certificates::Identity;
 
 /// The name of the cluster, user and context in every generated kubeconfig.
 pub(crate) const NAME: &str = "kperf-control-plane";
 
 /// The credentials of a client.
 #[derive(Clone)]
-pub(crate) enum Access {
+pub(crate) enum Credentials {
     Certificate(Identity),
     Token(String),
 }
@@ -28,18 +28,18 @@ pub(crate) enum Access {
 pub(crate) struct Target {
     pub(crate) url: String,
     pub(crate) ca_pem: String,
-    pub(crate) access: Access,
+    pub(crate) credentials: Credentials,
 }
 
 impl Target {
     /// Writes a self-contained kubeconfig that only its owner can read. The format is JSON, which is valid YAML.
     pub(crate) fn write(&self, path: &Path) -> anyhow::Result<()> {
-        let user = match &self.access {
-            Access::Certificate(identity) => json!({
+        let user = match &self.credentials {
+            Credentials::Certificate(identity) => json!({
                 "client-certificate-data": STANDARD.encode(&identity.certificate_pem),
                 "client-key-data": STANDARD.encode(&identity.key_pem),
             }),
-            Access::Token(token) => json!({ "token": token }),
+            Credentials::Token(token) => json!({ "token": token }),
         };
         let document = json!({
             "apiVersion": "v1",
@@ -59,7 +59,7 @@ impl Target {
     }
 
     /// Reads the server URL of a kubeconfig's current context, whatever its credentials.
-    pub(crate) fn url_of(path: &Path) -> anyhow::Result<String> {
+    pub(crate) fn read_url(path: &Path) -> anyhow::Result<String> {
         let document = parse(path)?;
         let context = entry(&document, "context", &document["current-context"])?;
         let cluster = entry(&document, "cluster", &context["cluster"])?;
@@ -75,16 +75,16 @@ impl Target {
         let context = entry(&document, "context", &document["current-context"])?;
         let cluster = entry(&document, "cluster", &context["cluster"])?;
         let user = entry(&document, "user", &context["user"])?;
-        let folder = path.parent().unwrap_or(Path::new("."));
+        let directory = path.parent().unwrap_or(Path::new("."));
         let url = cluster["server"]
             .as_str()
             .context("the kubeconfig's cluster has no server")?;
-        let access = if let Some(token) = user["token"].as_str() {
-            Access::Token(token.to_owned())
-        } else if let Some(certificate_pem) = pem(user, "client-certificate", folder)? {
-            Access::Certificate(Identity {
+        let credentials = if let Some(token) = user["token"].as_str() {
+            Credentials::Token(token.to_owned())
+        } else if let Some(certificate_pem) = read_pem(user, "client-certificate", directory)? {
+            Credentials::Certificate(Identity {
                 certificate_pem,
-                key_pem: pem(user, "client-key", folder)?.context("client-key")?,
+                key_pem: read_pem(user, "client-key", directory)?.context("client-key")?,
             })
         } else {
             bail!(
@@ -92,7 +92,7 @@ impl Target {
                 path.display()
             );
         };
-        let Some(ca_pem) = pem(cluster, "certificate-authority", folder)? else {
+        let Some(ca_pem) = read_pem(cluster, "certificate-authority", directory)? else {
             bail!(
                 "{} has no certificate-authority (system CAs are not supported)",
                 path.display()
@@ -101,7 +101,7 @@ impl Target {
         Ok(Self {
             url: url.to_owned(),
             ca_pem,
-            access,
+            credentials,
         })
     }
 }
@@ -133,15 +133,15 @@ fn entry<'a>(document: &'a Value, kind: &str, name: &Value) -> anyhow::Result<&'
 }
 
 /// Reads PEM text from the base64 field `KEY-data`, or else from the file that `KEY` refers to.
-fn pem(from: &Value, key: &str, folder: &Path) -> anyhow::Result<Option<String>> {
-    if let Some(data) = from[format!("{key}-data")].as_str() {
+fn read_pem(section: &Value, key: &str, directory: &Path) -> anyhow::Result<Option<String>> {
+    if let Some(data) = section[format!("{key}-data")].as_str() {
         let bytes = STANDARD.decode(data).context(key.to_owned())?;
         return Ok(Some(String::from_utf8(bytes)?));
     }
-    from[key]
+    section[key]
         .as_str()
         .map(|file| {
-            let path = folder.join(file);
+            let path = directory.join(file);
             fs::read_to_string(&path).with_context(|| format!("{key}: {}", path.display()))
         })
         .transpose()
@@ -152,9 +152,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_can_be_read() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("config");
+    fn kubeconfig_round_trips() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("config");
         let identity = Identity {
             certificate_pem: "certificate".into(),
             key_pem: "key".into(),
@@ -162,19 +162,21 @@ mod tests {
         let target = Target {
             url: "https://127.0.0.1:1".into(),
             ca_pem: "ca".into(),
-            access: Access::Certificate(identity),
+            credentials: Credentials::Certificate(identity),
         };
         target.write(&path).unwrap();
         let read = Target::read(&path).unwrap();
         assert_eq!((read.url, read.ca_pem), (target.url, target.ca_pem));
-        assert!(matches!(read.access, Access::Certificate(it) if it.key_pem == "key"));
+        assert!(
+            matches!(read.credentials, Credentials::Certificate(identity) if identity.key_pem == "key")
+        );
     }
 
     #[test]
-    fn files_are_found_beside_the_kubeconfig() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("config");
-        fs::write(folder.path().join("ca.pem"), "ca").unwrap();
+    fn resolves_paths_relative_to_kubeconfig() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("config");
+        fs::write(directory.path().join("ca.pem"), "ca").unwrap();
         fs::write(
             &path,
             "current-context: here\n\
@@ -185,14 +187,14 @@ mod tests {
         .unwrap();
         let read = Target::read(&path).unwrap();
         assert_eq!(read.ca_pem, "ca");
-        assert!(matches!(read.access, Access::Token(token) if token == "secret"));
+        assert!(matches!(read.credentials, Credentials::Token(token) if token == "secret"));
     }
 
     #[test]
-    fn what_cannot_be_used_is_said() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("config");
-        let why = |cluster: &str, user: &str| {
+    fn rejects_exec_plugins_system_cas_and_missing_files() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("config");
+        let read_error = |cluster: &str, user: &str| {
             let text = format!(
                 "current-context: here\n\
                  contexts: [{{name: here, context: {{cluster: one, user: me}}}}]\n\
@@ -202,17 +204,20 @@ mod tests {
             fs::write(&path, text).unwrap();
             Target::read(&path).map(|_| ()).unwrap_err()
         };
-        let exec = why(
+        let exec = read_error(
             "{server: 'https://[::1]:1', certificate-authority-data: YQ==}",
             "{exec: {command: login}}",
         );
         assert!(exec.to_string().contains("exec plugins"));
-        let system = why("{server: 'https://example.com'}", "{token: secret}");
+        let system = read_error("{server: 'https://example.com'}", "{token: secret}");
         assert!(system.to_string().contains("system CAs"));
-        let gone = why(
+        let missing_file = read_error(
             "{server: 'https://[::1]:1', certificate-authority: none.pem}",
             "{token: secret}",
         );
-        assert!(format!("{gone:#}").contains("none.pem"), "{gone:#}");
+        assert!(
+            format!("{missing_file:#}").contains("none.pem"),
+            "{missing_file:#}"
+        );
     }
 }

@@ -19,7 +19,7 @@ pub(crate) fn create(client: &Client) -> anyhow::Result<()> {
                 "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
                 &definition,
             )?
-            .success()
+            .error_for_status()
             .with_context(|| format!("cannot create the CRD {}", definition["metadata"]["name"]))?;
     }
     Ok(())
@@ -28,10 +28,10 @@ pub(crate) fn create(client: &Client) -> anyhow::Result<()> {
 /// Whether the kinds appear in discovery and OpenAPI. kwok looks them up only at startup.
 pub(crate) fn is_served(client: &Client) -> anyhow::Result<bool> {
     let kinds = client.get("/apis/kubevirt.io/v1")?.json();
-    let described = client.get("/openapi/v3/apis/kubevirt.io/v1")?.json();
+    let openapi = client.get("/openapi/v3/apis/kubevirt.io/v1")?.json();
     let is_described = |plural: &str| {
         let path = format!("/apis/kubevirt.io/v1/namespaces/{{namespace}}/{plural}/{{name}}");
-        described["paths"][path].is_object()
+        openapi["paths"][path].is_object()
     };
     let mut plurals = kinds["resources"]
         .as_array()

@@ -18,29 +18,29 @@
 //! A value in a `static` is never dropped, but the child processes still exit with the test process.
 
 mod arguments;
-mod authority;
 mod cache;
+mod certificates;
 pub mod cli;
 mod client;
 mod component;
 mod control_plane;
 mod files;
 mod go_module;
-mod group;
 mod kubeconfig;
 mod kubevirt;
+mod local;
 mod nodes;
 mod options;
 mod process;
-mod running;
+mod process_group;
 mod seed;
 mod source;
 
-pub use client::{Answer, Client, Opened};
+pub use client::{ApiResponse, Client, StreamingResponse};
 pub use component::Component;
 pub use control_plane::ControlPlane;
 pub use go_module::GoModule;
-pub use group::ProcessGroup;
 pub use options::Options;
+pub use process_group::ProcessGroup;
 pub use seed::Seed;
 pub use source::{ASSETS_VARIABLE, KUBECONFIG_VARIABLE, Programs, Source};

@@ -15,14 +15,14 @@ pub(crate) fn create(client: &Client, count: u32) -> anyhow::Result<()> {
     for index in 0..count {
         client
             .post("/api/v1/nodes", &node(&name(index)))?
-            .success()
+            .error_for_status()
             .with_context(|| format!("cannot create the virtual node {}", name(index)))?;
     }
     Ok(())
 }
 
-pub(crate) fn ready(client: &Client) -> anyhow::Result<usize> {
-    let nodes = client.get("/api/v1/nodes")?.success()?.json();
+pub(crate) fn count_ready(client: &Client) -> anyhow::Result<usize> {
+    let nodes = client.get("/api/v1/nodes")?.error_for_status()?.json();
     let items = nodes["items"].as_array().into_iter().flatten();
     Ok(items.filter(|node| is_ready(node)).count())
 }

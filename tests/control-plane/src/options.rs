@@ -11,11 +11,11 @@ pub struct Options {
     pub(crate) api_server_flags: Vec<String>,
     pub(crate) nodes: u32,
     pub(crate) seed: Seed,
-    pub(crate) deadline: Duration,
+    pub(crate) startup_timeout: Duration,
     pub(crate) kubevirt: bool,
-    pub(crate) commands: bool,
-    pub(crate) pod_start: Duration,
-    pub(crate) own: bool,
+    pub(crate) local_exec: bool,
+    pub(crate) pod_start_delay: Duration,
+    pub(crate) dedicated: bool,
 }
 
 impl Options {
@@ -26,11 +26,11 @@ impl Options {
             api_server_flags: Vec::new(),
             nodes: 0,
             seed: Seed::default(),
-            deadline: Duration::from_secs(180),
+            startup_timeout: Duration::from_secs(180),
             kubevirt: false,
-            commands: false,
-            pod_start: Duration::ZERO,
-            own: false,
+            local_exec: false,
+            pod_start_delay: Duration::ZERO,
+            dedicated: false,
         }
     }
 
@@ -73,14 +73,14 @@ impl Options {
     }
 
     /// Supports exec in virtual pods by running the commands on this host.
-    pub fn commands(mut self) -> Self {
-        self.commands = true;
-        self.own().with(Component::Kwok)
+    pub fn local_exec(mut self) -> Self {
+        self.local_exec = true;
+        self.dedicated().with(Component::Kwok)
     }
 
     /// Sets how long pods take to start after they are scheduled. The default is zero.
-    pub fn pods_start_after(mut self, time: Duration) -> Self {
-        self.pod_start = time;
+    pub fn pod_start_delay(mut self, delay: Duration) -> Self {
+        self.pod_start_delay = delay;
         self
     }
 
@@ -91,14 +91,14 @@ impl Options {
     }
 
     /// Sets how long the control plane may take to become ready. The default is three minutes.
-    pub fn deadline(mut self, deadline: Duration) -> Self {
-        self.deadline = deadline;
+    pub fn startup_timeout(mut self, startup_timeout: Duration) -> Self {
+        self.startup_timeout = startup_timeout;
         self
     }
 
     /// Requires a control plane that no other test uses, so that the test can stop it, pause it or issue certificates.
-    pub fn own(mut self) -> Self {
-        self.own = true;
+    pub fn dedicated(mut self) -> Self {
+        self.dedicated = true;
         self
     }
 
@@ -107,14 +107,14 @@ impl Options {
     }
 
     /// Returns the reason why an existing cluster cannot satisfy these options, if any.
-    pub(crate) fn beyond_existing(&self) -> Option<&'static str> {
-        if self.own {
+    pub(crate) fn unsupported_on_existing_cluster(&self) -> Option<&'static str> {
+        if self.dedicated {
             Some("the test needs a dedicated control plane and cannot use an existing cluster")
         } else if !self.api_server_flags.is_empty() {
             Some("cannot set API server flags on an existing cluster")
         } else if self.nodes > 0 {
             Some("cannot create virtual nodes in an existing cluster")
-        } else if self.pod_start > Duration::ZERO {
+        } else if self.pod_start_delay > Duration::ZERO {
             Some("cannot set a pod start delay on an existing cluster")
         } else if self.kubevirt {
             Some("cannot install the KubeVirt CRDs in an existing cluster")
@@ -131,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nodes_bring_kwok() {
+    fn virtual_nodes_enable_kwok() {
         assert!(!Options::api_server().nodes(0).has(Component::Kwok));
         let options = Options::api_server().nodes(2);
         assert!(options.has(Component::Kwok) && !options.has(Component::Scheduler));
@@ -139,15 +139,30 @@ mod tests {
     }
 
     #[test]
-    fn an_existing_cluster_is_left_as_it_is() {
-        assert!(Options::full().beyond_existing().is_none());
-        assert!(Options::full().own().beyond_existing().is_some());
-        assert!(Options::full().nodes(1).beyond_existing().is_some());
-        assert!(Options::full().kubevirt().beyond_existing().is_some());
+    fn rejects_options_that_would_modify_existing_cluster() {
+        assert!(Options::full().unsupported_on_existing_cluster().is_none());
+        assert!(
+            Options::full()
+                .dedicated()
+                .unsupported_on_existing_cluster()
+                .is_some()
+        );
+        assert!(
+            Options::full()
+                .nodes(1)
+                .unsupported_on_existing_cluster()
+                .is_some()
+        );
+        assert!(
+            Options::full()
+                .kubevirt()
+                .unsupported_on_existing_cluster()
+                .is_some()
+        );
         assert!(
             Options::api_server()
                 .api_server_flag("--goaway-chance=0.02")
-                .beyond_existing()
+                .unsupported_on_existing_cluster()
                 .is_some()
         );
     }

@@ -18,7 +18,7 @@ use nix::{
     unistd::Pid,
 };
 
-use crate::{Component, group::ProcessGroup};
+use crate::{Component, process_group::ProcessGroup};
 
 /// A component's process. It is killed and reaped on drop.
 #[derive(Debug)]
@@ -26,7 +26,7 @@ pub(crate) struct Process {
     component: Component,
     child: Child,
     /// Whether the process has been reaped, after which its PID may be reused.
-    ended: bool,
+    reaped: bool,
     log: PathBuf,
 }
 
@@ -36,10 +36,10 @@ impl Process {
         component: Component,
         program: &Path,
         arguments: &[impl AsRef<OsStr>],
-        folder: &Path,
+        directory: &Path,
         group: &ProcessGroup,
     ) -> anyhow::Result<Self> {
-        let log = log_file(folder, component);
+        let log = log_file(directory, component);
         let output = File::options()
             .create(true)
             .append(true)
@@ -50,9 +50,9 @@ impl Process {
             .args(arguments)
             // Isolate the component from the developer's settings: ETCD_*, proxies, KUBECONFIG and ~/.kwok.
             .env_clear()
-            .env("HOME", folder)
+            .env("HOME", directory)
             .env("PATH", "/usr/bin:/bin")
-            .current_dir(folder)
+            .current_dir(directory)
             .stdin(Stdio::null())
             .stdout(output.try_clone()?)
             .stderr(output);
@@ -62,7 +62,7 @@ impl Process {
         Ok(Self {
             component,
             child,
-            ended: false,
+            reaped: false,
             log,
         })
     }
@@ -76,14 +76,14 @@ impl Process {
     }
 
     /// The exit status, if the process has exited.
-    pub(crate) fn exited(&mut self) -> Option<ExitStatus> {
+    pub(crate) fn exit_status(&mut self) -> Option<ExitStatus> {
         let status = self.child.try_wait().ok().flatten();
-        self.ended |= status.is_some();
+        self.reaped |= status.is_some();
         status
     }
 
     pub(crate) fn signal(&self, signal: Signal) -> anyhow::Result<()> {
-        ensure!(!self.ended, "{} has exited", self.component);
+        ensure!(!self.reaped, "{} has exited", self.component);
         kill(self.pid()?, signal)
             .with_context(|| format!("cannot send {signal} to {}", self.component))
     }
@@ -93,8 +93,8 @@ impl Process {
         self.signal(Signal::SIGSTOP)?;
         // The kernel reports the stop once the last thread has stopped. WNOWAIT does not consume the status, because
         // `Child` must still reap the process.
-        let news = WaitPidFlag::WSTOPPED | WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT;
-        let status = waitid(Id::Pid(self.pid()?), news)
+        let flags = WaitPidFlag::WSTOPPED | WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT;
+        let status = waitid(Id::Pid(self.pid()?), flags)
             .with_context(|| format!("cannot wait for {} to stop", self.component))?;
         ensure!(
             matches!(status, WaitStatus::Stopped(..)),
@@ -111,15 +111,15 @@ impl Process {
     /// Sends SIGTERM, and kills the process if it has not exited after `grace`.
     pub(crate) fn stop(mut self, grace: Duration) -> anyhow::Result<()> {
         self.signal(Signal::SIGTERM)?;
-        let end = Instant::now() + grace;
-        while self.exited().is_none() && Instant::now() < end {
+        let deadline = Instant::now() + grace;
+        while self.exit_status().is_none() && Instant::now() < deadline {
             thread::sleep(Duration::from_millis(20));
         }
         Ok(())
     }
 
     /// The last lines of the log, for error messages.
-    pub(crate) fn tail(&self) -> String {
+    pub(crate) fn log_tail(&self) -> String {
         let bytes = fs::read(&self.log).unwrap_or_default();
         let text = String::from_utf8_lossy(&bytes);
         let lines: Vec<&str> = text.lines().collect();
@@ -127,8 +127,8 @@ impl Process {
     }
 
     /// Whether the process exited because its port was already in use.
-    pub(crate) fn lost_its_port(&mut self) -> bool {
-        self.exited().is_some() && self.tail().contains("address already in use")
+    pub(crate) fn exited_on_port_conflict(&mut self) -> bool {
+        self.exit_status().is_some() && self.log_tail().contains("address already in use")
     }
 }
 
@@ -140,6 +140,6 @@ impl Drop for Process {
 }
 
 /// The path of a component's log in a control plane's directory.
-pub(crate) fn log_file(folder: &Path, component: Component) -> PathBuf {
-    folder.join(format!("{component}.log"))
+pub(crate) fn log_file(directory: &Path, component: Component) -> PathBuf {
+    directory.join(format!("{component}.log"))
 }

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::{Client, nodes};
 
 /// Number of concurrent requests.
-const CLIENTS: usize = 8;
+const CONCURRENCY: usize = 8;
 
 /// The number of objects of each kind. Pod and ConfigMap counts are per namespace.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -33,24 +33,24 @@ impl Seed {
         post_all(client, &namespaces)?;
         let mut objects = Vec::new();
         for i in 0..self.namespaces {
-            let at = |plural: &str| format!("/api/v1/namespaces/ns-{i}/{plural}");
+            let path = |plural: &str| format!("/api/v1/namespaces/ns-{i}/{plural}");
             // Create the pods last: they need the service account, which the controller manager creates shortly after
             // the namespace.
-            objects.extend((0..self.configmaps).map(|j| (at("configmaps"), configmap(j))));
-            objects.extend((0..self.pods).map(|j| (at("pods"), pod(j, nodes))));
+            objects.extend((0..self.configmaps).map(|j| (path("configmaps"), configmap(j))));
+            objects.extend((0..self.pods).map(|j| (path("pods"), pod(j, nodes))));
         }
         post_all(client, &objects)
     }
 
     /// Whether all seeded pods are running.
-    pub(crate) fn is_running(self, client: &Client) -> anyhow::Result<bool> {
-        let wanted = u64::from(self.namespaces) * u64::from(self.pods);
-        if wanted == 0 {
+    pub(crate) fn pods_are_running(self, client: &Client) -> anyhow::Result<bool> {
+        let expected = u64::from(self.namespaces) * u64::from(self.pods);
+        if expected == 0 {
             return Ok(true);
         }
         let path = "/api/v1/pods?labelSelector=app%3Dsim&fieldSelector=status.phase%3DRunning";
-        let list = client.get(path)?.success()?.json();
-        Ok(list["items"].as_array().map_or(0, Vec::len) as u64 >= wanted)
+        let list = client.get(path)?.error_for_status()?.json();
+        Ok(list["items"].as_array().map_or(0, Vec::len) as u64 >= expected)
     }
 }
 
@@ -58,7 +58,7 @@ impl Seed {
 fn post_all(client: &Client, objects: &[(String, Value)]) -> anyhow::Result<()> {
     let next = AtomicUsize::new(0);
     thread::scope(|scope| {
-        let workers: Vec<_> = (0..CLIENTS)
+        let workers: Vec<_> = (0..CONCURRENCY)
             .map(|_| {
                 scope.spawn(|| {
                     while let Some((path, object)) =
@@ -81,17 +81,17 @@ fn post_all(client: &Client, objects: &[(String, Value)]) -> anyhow::Result<()> 
 
 /// Creates an object, retrying while its namespace has no service account.
 fn post(client: &Client, path: &str, object: &Value) -> anyhow::Result<()> {
-    let mut tries = 0;
+    let mut attempts = 0;
     loop {
-        let answer = client.post(path, object)?;
-        tries += 1;
-        if answer.status == 403 && answer.text.contains("serviceaccount") && tries < 200 {
+        let response = client.post(path, object)?;
+        attempts += 1;
+        if response.status == 403 && response.text.contains("serviceaccount") && attempts < 200 {
             thread::sleep(std::time::Duration::from_millis(50));
             continue;
         }
         let name = object["metadata"]["name"].as_str().unwrap_or_default();
-        answer
-            .success()
+        response
+            .error_for_status()
             .with_context(|| format!("cannot create {name} at {path}"))?;
         return Ok(());
     }

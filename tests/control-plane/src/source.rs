@@ -43,14 +43,14 @@ impl FromIterator<(Component, PathBuf)> for Programs {
 impl Source {
     /// Finds a source that provides the `needed` components, building them if necessary.
     pub fn find(needed: &[Component]) -> Result<Self, String> {
-        if let Some(kubeconfig) = variable(KUBECONFIG_VARIABLE) {
-            return existing(located(Path::new(&kubeconfig)));
+        if let Some(kubeconfig) = non_empty_variable(KUBECONFIG_VARIABLE) {
+            return existing(resolve_path(Path::new(&kubeconfig)));
         }
-        if let Some(folder) = variable(ASSETS_VARIABLE) {
-            return assets(&located(Path::new(&folder)), needed).map(Self::Programs);
+        if let Some(directory) = non_empty_variable(ASSETS_VARIABLE) {
+            return find_assets(&resolve_path(Path::new(&directory)), needed).map(Self::Programs);
         }
-        let module = GoModule::open().map_err(|why| {
-            format!("{why}; without Go, set {ASSETS_VARIABLE} or {KUBECONFIG_VARIABLE}")
+        let module = GoModule::open().map_err(|reason| {
+            format!("{reason}; without Go, set {ASSETS_VARIABLE} or {KUBECONFIG_VARIABLE}")
         })?;
         module
             .control_plane()
@@ -60,21 +60,21 @@ impl Source {
 }
 
 /// Treats an empty variable as unset, like the tools that define these variables.
-fn variable(name: &str) -> Option<OsString> {
+fn non_empty_variable(name: &str) -> Option<OsString> {
     env::var_os(name).filter(|value| !value.is_empty())
 }
 
 /// Makes a path absolute. A relative path is resolved against the current directory, or else against the workspace
 /// root, because cargo runs tests in their package's directory.
-fn located(path: &Path) -> PathBuf {
+fn resolve_path(path: &Path) -> PathBuf {
     let workspace = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."));
     let from_workspace = workspace.join(path);
-    let found = if !path.exists() && from_workspace.exists() {
+    let resolved = if !path.exists() && from_workspace.exists() {
         &from_workspace
     } else {
         path
     };
-    std::path::absolute(found).unwrap_or_else(|_| found.to_owned())
+    std::path::absolute(resolved).unwrap_or_else(|_| resolved.to_owned())
 }
 
 fn existing(kubeconfig: PathBuf) -> Result<Source, String> {
@@ -88,10 +88,10 @@ fn existing(kubeconfig: PathBuf) -> Result<Source, String> {
     }
 }
 
-fn assets(folder: &Path, needed: &[Component]) -> Result<Programs, String> {
+fn find_assets(directory: &Path, needed: &[Component]) -> Result<Programs, String> {
     let programs: Programs = Component::ALL
         .into_iter()
-        .map(|component| (component, folder.join(component.program())))
+        .map(|component| (component, directory.join(component.program())))
         .filter(|(_, path)| path.is_file())
         .collect();
     let missing: Vec<&str> = needed
@@ -105,7 +105,7 @@ fn assets(folder: &Path, needed: &[Component]) -> Result<Programs, String> {
         Err(format!(
             "{ASSETS_VARIABLE} has no {} in {}",
             missing.join(", "),
-            folder.display()
+            directory.display()
         ))
     }
 }
@@ -115,34 +115,35 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_folder_of_binaries_lacks_what_it_lacks() {
-        let folder = tempfile::tempdir().unwrap();
+    fn reports_binaries_missing_from_assets_directory() {
+        let directory = tempfile::tempdir().unwrap();
         for name in ["etcd", "kube-apiserver"] {
-            std::fs::write(folder.path().join(name), "").unwrap();
+            std::fs::write(directory.path().join(name), "").unwrap();
         }
-        let programs = assets(folder.path(), &[Component::Etcd, Component::ApiServer]).unwrap();
+        let programs =
+            find_assets(directory.path(), &[Component::Etcd, Component::ApiServer]).unwrap();
         assert!(programs.get(Component::ApiServer).is_some());
         assert!(programs.get(Component::Kwok).is_none());
-        let why = assets(folder.path(), &Component::ALL).unwrap_err();
+        let error = find_assets(directory.path(), &Component::ALL).unwrap_err();
         assert!(
-            why.contains("no kube-controller-manager, kube-scheduler, kwok in"),
-            "{why}"
+            error.contains("no kube-controller-manager, kube-scheduler, kwok in"),
+            "{error}"
         );
     }
 
     #[test]
-    fn a_kubeconfig_must_be_there() {
-        let why = existing(PathBuf::from("/nowhere/config")).unwrap_err();
-        assert!(why.contains(KUBECONFIG_VARIABLE), "{why}");
+    fn rejects_missing_kubeconfig() {
+        let error = existing(PathBuf::from("/nowhere/config")).unwrap_err();
+        assert!(error.contains(KUBECONFIG_VARIABLE), "{error}");
     }
 
     #[test]
-    fn relative_paths_are_those_of_the_workspace() {
+    fn resolves_relative_paths_against_package_or_workspace() {
         // Relative to this package, where its tests run, and to the workspace, where cargo was invoked.
         for path in ["src/source.rs", "tests/control-plane/src/source.rs"] {
-            let located = located(Path::new(path));
-            assert!(located.is_absolute() && located.is_file(), "{located:?}");
+            let resolved = resolve_path(Path::new(path));
+            assert!(resolved.is_absolute() && resolved.is_file(), "{resolved:?}");
         }
-        assert!(located(Path::new("no/such/file")).is_absolute());
+        assert!(resolve_path(Path::new("no/such/file")).is_absolute());
     }
 }

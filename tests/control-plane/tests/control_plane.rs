@@ -14,22 +14,24 @@ use nix::{errno::Errno, sys::signal::kill, unistd::Pid};
 use serde_json::{Value, json};
 
 /// Starts a dedicated control plane; `None` if the test is skipped.
-fn own(options: Options) -> Option<ControlPlane> {
-    ControlPlane::start_or_skip(options.own()).unwrap()
+fn start_dedicated(options: Options) -> Option<ControlPlane> {
+    ControlPlane::start_or_skip(options.dedicated()).unwrap()
 }
 
 fn status(client: &Client, path: &str) -> u16 {
     client.get(path).unwrap().status
 }
 
-fn until(what: &str, mut fits: impl FnMut() -> bool) {
-    kperf_test_support::eventually(what, || fits().then_some(()).ok_or_else(String::new));
+fn wait_until(description: &str, mut condition: impl FnMut() -> bool) {
+    kperf_test_support::eventually(description, || {
+        condition().then_some(()).ok_or_else(String::new)
+    });
 }
 
 #[test]
-fn an_api_server_with_its_etcd() {
+fn api_server_supports_rbac_etcd_pause_and_restart() {
     let options = Options::api_server().api_server_flag("--goaway-chance=0.01");
-    let Some(mut plane) = own(options) else {
+    let Some(mut plane) = start_dedicated(options) else {
         return;
     };
     let admin = plane.client().unwrap();
@@ -40,10 +42,10 @@ fn an_api_server_with_its_etcd() {
         "{version}"
     );
 
-    kubectl_lists_namespaces(&plane);
-    rights_are_checked(&plane);
-    pods_are_admitted(&plane);
-    etcd_pauses(&plane);
+    assert_kubectl_lists_namespaces(&plane);
+    assert_rbac_is_enforced(&plane);
+    assert_pods_are_admitted(&plane);
+    assert_etcd_pauses_and_resumes(&plane);
 
     // The URL and the objects survive a restart, both after a graceful stop and after a crash.
     for stop in [ControlPlane::stop_api_server, ControlPlane::kill_api_server] {
@@ -67,34 +69,34 @@ fn an_api_server_with_its_etcd() {
         .logs(Component::Kwok)
         .expect_err("kwok was never started");
 
-    nothing_is_left_after(plane);
+    assert_drop_cleans_up(plane);
 }
 
-fn kubectl_lists_namespaces(plane: &ControlPlane) {
+fn assert_kubectl_lists_namespaces(plane: &ControlPlane) {
     let kubectl = Command::new("kubectl")
         .arg("--kubeconfig")
         .arg(plane.kubeconfig())
         .args(["get", "ns", "-o", "name"])
-        .env("HOME", plane.folder().unwrap())
+        .env("HOME", plane.directory().unwrap())
         .stdin(Stdio::null())
         .output()
         .expect("kubectl is installed");
-    let printed = String::from_utf8_lossy(&kubectl.stdout);
-    assert!(printed.contains("namespace/kube-system"), "{kubectl:?}");
+    let stdout = String::from_utf8_lossy(&kubectl.stdout);
+    assert!(stdout.contains("namespace/kube-system"), "{kubectl:?}");
 }
 
-fn rights_are_checked(plane: &ControlPlane) {
+fn assert_rbac_is_enforced(plane: &ControlPlane) {
     let pods = "/api/v1/namespaces/default/pods";
     let kubeconfig = plane
         .kubeconfig_for_user("visitor", &["people", "readers"])
         .unwrap();
     let visitor = Client::from_kubeconfig(&kubeconfig).unwrap();
-    let refusal = visitor.get(pods).unwrap();
-    assert_eq!(refusal.status, 403);
+    let denied = visitor.get(pods).unwrap();
+    assert_eq!(denied.status, 403);
     assert!(
-        refusal.text.contains(r#"User \"visitor\""#),
+        denied.text.contains(r#"User \"visitor\""#),
         "{}",
-        refusal.text
+        denied.text
     );
 
     // A user has the permissions of their groups. The test creates its own role, because the built-in aggregated roles
@@ -116,9 +118,13 @@ fn rights_are_checked(plane: &ControlPlane) {
     let admin = plane.client().unwrap();
     for (resource, object) in [("clusterroles", role), ("clusterrolebindings", binding)] {
         let path = format!("/apis/{rbac}/v1/{resource}");
-        admin.post(&path, &object).unwrap().success().unwrap();
+        admin
+            .post(&path, &object)
+            .unwrap()
+            .error_for_status()
+            .unwrap();
     }
-    until("the role binding takes effect", || {
+    wait_until("the role binding takes effect", || {
         status(&visitor, pods) == 200
     });
 
@@ -131,46 +137,46 @@ fn rights_are_checked(plane: &ControlPlane) {
     assert!(plane.token().is_some() && plane.ca_file().unwrap().is_file());
 }
 
-fn pods_are_admitted(plane: &ControlPlane) {
+fn assert_pods_are_admitted(plane: &ControlPlane) {
     plane
         .client()
         .unwrap()
         .post("/api/v1/namespaces/default/pods", &pod("unscheduled"))
         .unwrap()
-        .success()
+        .error_for_status()
         .unwrap();
 }
 
-fn etcd_pauses(plane: &ControlPlane) {
+fn assert_etcd_pauses_and_resumes(plane: &ControlPlane) {
     // This request is served from etcd, not from a cache. The server gives up after 1 s, with an error response or by
     // closing the connection, which keeps the test short.
     let namespace = "/api/v1/namespaces/default?timeout=1s";
-    let reads = |plane: &ControlPlane| {
-        let answer = plane.client().unwrap().get(namespace);
-        answer.is_ok_and(|answer| answer.status == 200)
+    let can_read = |plane: &ControlPlane| {
+        let result = plane.client().unwrap().get(namespace);
+        result.is_ok_and(|response| response.status == 200)
     };
-    until("etcd responds", || reads(plane));
+    wait_until("etcd responds", || can_read(plane));
     plane.pause_etcd().unwrap();
-    assert!(!reads(plane));
+    assert!(!can_read(plane));
     plane.resume_etcd().unwrap();
-    until("etcd responds after resuming", || reads(plane));
+    wait_until("etcd responds after resuming", || can_read(plane));
 }
 
-fn nothing_is_left_after(plane: ControlPlane) {
-    let ids = plane.process_ids();
-    let folder = plane.folder().unwrap().to_owned();
-    assert!(ids.len() >= 2 && folder.is_dir());
+fn assert_drop_cleans_up(plane: ControlPlane) {
+    let pids = plane.process_ids();
+    let directory = plane.directory().unwrap().to_owned();
+    assert!(pids.len() >= 2 && directory.is_dir());
     drop(plane);
-    for id in ids {
+    for id in pids {
         let id = Pid::from_raw(i32::try_from(id).unwrap());
         assert_eq!(kill(id, None), Err(Errno::ESRCH), "process {id}");
     }
-    assert!(!folder.exists());
+    assert!(!directory.exists());
 }
 
 #[test]
 fn virtual_nodes_run_pods() {
-    let Some(plane) = own(Options::full().nodes(2)) else {
+    let Some(plane) = start_dedicated(Options::full().nodes(2)) else {
         return;
     };
     let admin = plane.client().unwrap();
@@ -194,7 +200,7 @@ fn virtual_nodes_run_pods() {
     admin
         .post(deployments, &deployment)
         .unwrap()
-        .success()
+        .error_for_status()
         .unwrap();
 
     let pods = || -> Vec<Value> {
@@ -202,7 +208,7 @@ fn virtual_nodes_run_pods() {
         let list = admin.get(pods).unwrap().json();
         list["items"].as_array().cloned().unwrap_or_default()
     };
-    until("4 pods are running", || {
+    wait_until("4 pods are running", || {
         pods()
             .iter()
             .filter(|pod| pod["status"]["phase"] == "Running")
@@ -224,16 +230,16 @@ fn virtual_nodes_run_pods() {
     admin
         .delete(&format!("{deployments}/web"))
         .unwrap()
-        .success()
+        .error_for_status()
         .unwrap();
-    until("all pods are deleted", || pods().is_empty());
-    nothing_is_left_after(plane);
+    wait_until("all pods are deleted", || pods().is_empty());
+    assert_drop_cleans_up(plane);
 }
 
 #[test]
-fn virtual_machine_instances_run_and_go() {
+fn virtual_machine_instance_runs_and_is_deleted() {
     let options = Options::api_server().kubevirt();
-    let Some(plane) = own(options) else {
+    let Some(plane) = start_dedicated(options) else {
         return;
     };
     let admin = plane.client().unwrap();
@@ -244,19 +250,26 @@ fn virtual_machine_instances_run_and_go() {
         "metadata": { "name": "vmi" },
         "spec": { "domain": { "devices": {} } },
     });
-    admin.post(instances, &object).unwrap().success().unwrap();
+    admin
+        .post(instances, &object)
+        .unwrap()
+        .error_for_status()
+        .unwrap();
     let vmi = format!("{instances}/vmi");
     let read = || admin.get(&vmi).unwrap().json();
-    until("the VMI is running", || {
+    wait_until("the VMI is running", || {
         read()["status"]["phase"] == "Running"
     });
     let status = &read()["status"];
     let transitions = status["phaseTransitionTimestamps"].as_array().unwrap();
-    let phases: Vec<_> = transitions.iter().map(|at| &at["phase"]).collect();
+    let phases: Vec<_> = transitions
+        .iter()
+        .map(|transition| &transition["phase"])
+        .collect();
     assert_eq!(phases, ["Pending", "Scheduling", "Scheduled", "Running"]);
     assert_eq!(status["conditions"][0]["status"], "True");
-    admin.delete(&vmi).unwrap().success().unwrap();
-    until("the VMI is deleted", || {
+    admin.delete(&vmi).unwrap().error_for_status().unwrap();
+    wait_until("the VMI is deleted", || {
         admin.get(&vmi).unwrap().status == 404
     });
 }
@@ -271,7 +284,7 @@ fn pod(name: &str) -> Value {
 }
 
 #[test]
-fn an_api_server_that_cannot_start_says_why() {
+fn startup_error_includes_api_server_log() {
     let options = Options::api_server().api_server_flag("--no-such-flag");
     match ControlPlane::start_or_skip(options) {
         Ok(None) => {}

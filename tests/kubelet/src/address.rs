@@ -9,28 +9,30 @@ use std::{
 use anyhow::Context as _;
 
 /// The kubelet port. Binding it on one address of a block reserves the block.
-const PORT: u16 = 10250;
+const KUBELET_PORT: u16 = 10250;
 /// The last octet of the first node's address. Nodes use the top of a block.
-const FIRST_NODE: u8 = 200;
+const FIRST_NODE_OCTET: u8 = 200;
 
 /// The addresses 127.0.x.1 to 127.0.x.253, where x is unique among the kubelets on this host.
 #[derive(Debug)]
-pub(crate) struct Block {
-    third: u8,
+pub(crate) struct AddressBlock {
+    third_octet: u8,
     pods: Mutex<BTreeSet<u8>>,
-    _taken: TcpListener,
+    _reservation: TcpListener,
 }
 
-impl Block {
-    pub(crate) fn take() -> anyhow::Result<Self> {
+impl AddressBlock {
+    pub(crate) fn reserve() -> anyhow::Result<Self> {
         // Other programs use 127.0.0.x.
         (1..=254)
-            .find_map(|third| {
-                let taken = TcpListener::bind((Ipv4Addr::new(127, 0, third, 254), PORT)).ok()?;
+            .find_map(|third_octet| {
+                let listener =
+                    TcpListener::bind((Ipv4Addr::new(127, 0, third_octet, 254), KUBELET_PORT))
+                        .ok()?;
                 Some(Self {
-                    third,
+                    third_octet,
                     pods: Mutex::default(),
-                    _taken: taken,
+                    _reservation: listener,
                 })
             })
             .context(
@@ -39,30 +41,30 @@ impl Block {
     }
 
     /// The address of the node with this index.
-    pub(crate) fn node(&self, index: u8) -> anyhow::Result<Ipv4Addr> {
-        let last = FIRST_NODE
+    pub(crate) fn node_address(&self, index: u8) -> anyhow::Result<Ipv4Addr> {
+        let octet = FIRST_NODE_OCTET
             .checked_add(index)
-            .filter(|last| *last < 254)
+            .filter(|octet| *octet < 254)
             .context("too many nodes for one address block")?;
-        Ok(Ipv4Addr::new(127, 0, self.third, last))
+        Ok(Ipv4Addr::new(127, 0, self.third_octet, octet))
     }
 
     /// All addresses that can be allocated to pods.
-    pub(crate) fn of_pods(&self) -> Vec<Ipv4Addr> {
-        (1..FIRST_NODE)
-            .map(|last| Ipv4Addr::new(127, 0, self.third, last))
+    pub(crate) fn pod_addresses(&self) -> Vec<Ipv4Addr> {
+        (1..FIRST_NODE_OCTET)
+            .map(|octet| Ipv4Addr::new(127, 0, self.third_octet, octet))
             .collect()
     }
 
     /// Allocates an unused pod address. The caller must return it with [`Self::release`].
-    pub(crate) fn take_pod(&self) -> Option<Ipv4Addr> {
+    pub(crate) fn allocate(&self) -> Option<Ipv4Addr> {
         let mut pods = self.pods.lock().ok()?;
-        let last = (1..FIRST_NODE).find(|last| !pods.contains(last))?;
-        pods.insert(last);
-        Some(Ipv4Addr::new(127, 0, self.third, last))
+        let octet = (1..FIRST_NODE_OCTET).find(|octet| !pods.contains(octet))?;
+        pods.insert(octet);
+        Some(Ipv4Addr::new(127, 0, self.third_octet, octet))
     }
 
-    pub(crate) fn give_back(&self, address: Ipv4Addr) {
+    pub(crate) fn release(&self, address: Ipv4Addr) {
         if let Ok(mut pods) = self.pods.lock() {
             pods.remove(&address.octets()[3]);
         }
@@ -74,18 +76,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_nobody_elses() {
-        let (one, other) = (Block::take().unwrap(), Block::take().unwrap());
-        assert_ne!(one.node(0).unwrap(), other.node(0).unwrap());
-        let first = one.take_pod().unwrap();
-        assert_ne!(one.take_pod(), Some(first));
-        one.give_back(first);
-        assert_eq!(one.take_pod(), Some(first));
-        one.node(100)
+    fn allocates_unique_addresses_until_exhausted() {
+        let (block, other_block) = (
+            AddressBlock::reserve().unwrap(),
+            AddressBlock::reserve().unwrap(),
+        );
+        assert_ne!(
+            block.node_address(0).unwrap(),
+            other_block.node_address(0).unwrap()
+        );
+        let first = block.allocate().unwrap();
+        assert_ne!(block.allocate(), Some(first));
+        block.release(first);
+        assert_eq!(block.allocate(), Some(first));
+        block
+            .node_address(100)
             .expect_err("the node index is outside the block");
-        for _ in 0..FIRST_NODE {
-            one.take_pod();
+        for _ in 0..FIRST_NODE_OCTET {
+            block.allocate();
         }
-        assert_eq!(one.take_pod(), None);
+        assert_eq!(block.allocate(), None);
     }
 }

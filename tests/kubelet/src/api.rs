@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use anyhow::Context as _;
-use kperf_control_plane::{Answer, Client};
+use kperf_control_plane::{ApiResponse, Client};
 use serde_json::Value;
 
-const LIMIT: Duration = Duration::from_secs(15);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Patch {
+pub(crate) enum PatchType {
     Merge,
     Strategic,
 }
@@ -17,17 +17,17 @@ pub(crate) enum Patch {
 pub(crate) fn patch(
     client: &Client,
     path: &str,
-    kind: Patch,
+    kind: PatchType,
     body: &Value,
-) -> anyhow::Result<Answer> {
-    let media = match kind {
-        Patch::Merge => "application/merge-patch+json",
-        Patch::Strategic => "application/strategic-merge-patch+json",
+) -> anyhow::Result<ApiResponse> {
+    let content_type = match kind {
+        PatchType::Merge => "application/merge-patch+json",
+        PatchType::Strategic => "application/strategic-merge-patch+json",
     };
-    send(client, "PATCH", path, media, body)
+    send(client, "PATCH", path, content_type, body)
 }
 
-pub(crate) fn delete(client: &Client, path: &str, options: &Value) -> anyhow::Result<Answer> {
+pub(crate) fn delete(client: &Client, path: &str, options: &Value) -> anyhow::Result<ApiResponse> {
     send(client, "DELETE", path, "application/json", options)
 }
 
@@ -35,19 +35,28 @@ fn send(
     client: &Client,
     method: &str,
     path: &str,
-    media: &str,
+    content_type: &str,
     body: &Value,
-) -> anyhow::Result<Answer> {
-    let headers = [("content-type", media), ("accept", "application/json")];
+) -> anyhow::Result<ApiResponse> {
+    let headers = [
+        ("content-type", content_type),
+        ("accept", "application/json"),
+    ];
     let body = body.to_string();
-    let mut opened = client.open(method, path, &headers, Some(body.as_bytes()), LIMIT)?;
+    let mut response = client.open(
+        method,
+        path,
+        &headers,
+        Some(body.as_bytes()),
+        REQUEST_TIMEOUT,
+    )?;
     let mut text = String::new();
-    opened
+    response
         .body
         .read_to_string(&mut text)
         .with_context(|| format!("{method} {path}"))?;
-    Ok(Answer {
-        status: opened.status,
+    Ok(ApiResponse {
+        status: response.status,
         text,
     })
 }

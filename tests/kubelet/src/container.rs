@@ -19,17 +19,17 @@ use serde_json::Value;
 use crate::{api, environment::Variables};
 
 /// The initial restart delay, which doubles with each restart, and the maximum delay. Kubernetes uses 10 s and 5 min.
-const BACK_OFF: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(10));
+const RESTART_BACKOFF: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(10));
 
 /// Maximum number of log bytes in a termination message, as in Kubernetes.
-const LAST_WORDS_BYTES: usize = 2048;
+const MAX_TERMINATION_MESSAGE_BYTES: usize = 2048;
 
 /// A container's command with all references resolved.
 #[derive(Clone, Debug)]
 pub(crate) struct Invocation {
-    pub(crate) words: Vec<String>,
+    pub(crate) argv: Vec<String>,
     pub(crate) variables: Variables,
-    pub(crate) working_folder: PathBuf,
+    pub(crate) working_directory: PathBuf,
 }
 
 /// The state of a container.
@@ -55,7 +55,7 @@ pub(crate) struct Exit {
 pub(crate) struct Container {
     pub(crate) spec: Value,
     pub(crate) state: State,
-    pub(crate) last: Option<Exit>,
+    pub(crate) last_exit: Option<Exit>,
     pub(crate) restarts: u32,
     /// The earliest time at which a waiting container may be restarted.
     pub(crate) not_before: Option<Instant>,
@@ -71,7 +71,7 @@ impl Container {
                 reason: "ContainerCreating".to_owned(),
                 message: String::new(),
             },
-            last: None,
+            last_exit: None,
             restarts: 0,
             not_before: None,
             process: None,
@@ -83,7 +83,7 @@ impl Container {
         api::text(&self.spec["name"])
     }
 
-    pub(crate) fn waits(&mut self, reason: &str, message: impl Into<String>) {
+    pub(crate) fn set_waiting(&mut self, reason: &str, message: impl Into<String>) {
         self.state = State::Waiting {
             reason: reason.to_owned(),
             message: message.into(),
@@ -91,7 +91,7 @@ impl Container {
     }
 
     /// If the container can never start, returns the reason and message that a real kubelet would report.
-    pub(crate) fn cannot_start(&self) -> Option<(&'static str, String)> {
+    pub(crate) fn permanent_error(&self) -> Option<(&'static str, String)> {
         let image = api::text(&self.spec["image"]);
         let registry = image.split(['/', ':']).next().unwrap_or_default();
         if registry.ends_with(".invalid") {
@@ -106,18 +106,18 @@ impl Container {
 
     /// Starts the container. If the command cannot be executed, the container terminates immediately, as in a container
     /// runtime.
-    pub(crate) fn start(&mut self, what: &Invocation, log: &Path, folder: &Path) {
+    pub(crate) fn start(&mut self, invocation: &Invocation, log: &Path, directory: &Path) {
         let started = api::now();
         self.log = log.to_owned();
-        match spawn(what, log, folder) {
+        match spawn(invocation, log, directory) {
             Ok(process) => {
                 self.process = Some(process);
                 self.state = State::Running { since: started };
             }
-            Err(why) => self.ended(Exit {
+            Err(error) => self.set_terminated(Exit {
                 code: 128,
                 reason: "StartError".to_owned(),
-                message: format!("{why:#}"),
+                message: format!("{error:#}"),
                 started: started.clone(),
                 finished: started,
             }),
@@ -125,7 +125,7 @@ impl Container {
     }
 
     /// Checks whether the process has exited. Returns true if the state changed.
-    pub(crate) fn look(&mut self) -> bool {
+    pub(crate) fn poll(&mut self) -> bool {
         let Some((child, _)) = &mut self.process else {
             return false;
         };
@@ -138,14 +138,14 @@ impl Container {
             State::Running { since } => since.clone(),
             _ => api::now(),
         };
-        let code = code(status);
-        self.ended(Exit {
+        let code = exit_code(status);
+        self.set_terminated(Exit {
             code,
             reason: if code == 0 { "Completed" } else { "Error" }.to_owned(),
             message: if code == 0 {
                 String::new()
             } else {
-                self.last_words()
+                self.termination_message()
             },
             started,
             finished: api::now(),
@@ -154,16 +154,16 @@ impl Container {
     }
 
     /// The end of the log, if `terminationMessagePolicy` requests it.
-    fn last_words(&self) -> String {
+    fn termination_message(&self) -> String {
         if self.spec["terminationMessagePolicy"] != "FallbackToLogsOnError" {
             return String::new();
         }
         let log = fs::read(&self.log).unwrap_or_default();
-        let end = &log[log.len().saturating_sub(LAST_WORDS_BYTES)..];
-        String::from_utf8_lossy(end).into_owned()
+        let tail = &log[log.len().saturating_sub(MAX_TERMINATION_MESSAGE_BYTES)..];
+        String::from_utf8_lossy(tail).into_owned()
     }
 
-    fn ended(&mut self, exit: Exit) {
+    fn set_terminated(&mut self, exit: Exit) {
         self.state = State::Terminated(exit);
     }
 
@@ -179,17 +179,17 @@ impl Container {
     }
 
     /// Schedules a restart with exponential backoff.
-    pub(crate) fn restart_later(&mut self) {
-        let (first, last) = BACK_OFF;
-        let pause = first.saturating_mul(1 << self.restarts.min(10)).min(last);
-        self.last = self.exit().cloned();
+    pub(crate) fn schedule_restart(&mut self) {
+        let (initial, max) = RESTART_BACKOFF;
+        let delay = initial.saturating_mul(1 << self.restarts.min(10)).min(max);
+        self.last_exit = self.exit().cloned();
         self.restarts += 1;
-        self.not_before = Some(Instant::now() + pause);
+        self.not_before = Some(Instant::now() + delay);
         let message = format!(
-            "back-off {pause:?} restarting failed container={}",
+            "back-off {delay:?} restarting failed container={}",
             self.name()
         );
-        self.waits("CrashLoopBackOff", message);
+        self.set_waiting("CrashLoopBackOff", message);
     }
 
     /// Sends SIGTERM to the process.
@@ -208,7 +208,7 @@ impl Container {
             child.kill().ok();
             child.wait().ok();
         }
-        self.look();
+        self.poll();
     }
 }
 
@@ -218,28 +218,32 @@ impl Drop for Container {
     }
 }
 
-fn code(status: ExitStatus) -> i32 {
+fn exit_code(status: ExitStatus) -> i32 {
     status
         .code()
         .unwrap_or_else(|| 128 + status.signal().unwrap_or_default())
 }
 
-fn spawn(what: &Invocation, log: &Path, folder: &Path) -> anyhow::Result<(Child, ProcessGroup)> {
-    if let Some(folder) = log.parent() {
-        fs::create_dir_all(folder)?;
+fn spawn(
+    invocation: &Invocation,
+    log: &Path,
+    directory: &Path,
+) -> anyhow::Result<(Child, ProcessGroup)> {
+    if let Some(log_directory) = log.parent() {
+        fs::create_dir_all(log_directory)?;
     }
     let output = File::options().create(true).append(true).open(log)?;
-    let (program, arguments) = what.words.split_first().context("no command")?;
+    let (program, arguments) = invocation.argv.split_first().context("no command")?;
     let mut command = Command::new(program);
     command
         .args(arguments)
         .env_clear()
-        .envs(&what.variables)
-        .current_dir(&what.working_folder)
+        .envs(&invocation.variables)
+        .current_dir(&invocation.working_directory)
         .stdin(Stdio::null())
         .stdout(output.try_clone()?)
         .stderr(output);
-    let group = ProcessGroup::start(folder)?;
+    let group = ProcessGroup::start(directory)?;
     let child = group
         .spawn(&mut command)
         .with_context(|| format!("exec: {program:?}"))?;

@@ -15,10 +15,10 @@ pub(crate) fn variables(
     client: &Client,
     pod: &Value,
     container: &Value,
-    given: Variables,
+    base: Variables,
 ) -> anyhow::Result<Variables> {
     let namespace = api::text(&pod["metadata"]["namespace"]);
-    let mut variables = given;
+    let mut variables = base;
     for source in api::list(&container["envFrom"]) {
         let prefix = api::text(&source["prefix"]);
         for (key, resource) in [("configMapRef", "configmaps"), ("secretRef", "secrets")] {
@@ -26,7 +26,7 @@ pub(crate) fn variables(
                 continue;
             };
             let optional = source[key]["optional"] == true;
-            for (key, bytes) in volumes::data(client, namespace, resource, name, optional)? {
+            for (key, bytes) in volumes::read_data(client, namespace, resource, name, optional)? {
                 variables.insert(format!("{prefix}{key}"), String::from_utf8(bytes)?);
             }
         }
@@ -34,7 +34,7 @@ pub(crate) fn variables(
     for variable in api::list(&container["env"]) {
         let name = api::text(&variable["name"]);
         let value = if variable["valueFrom"].is_object() {
-            from(client, pod, &variable["valueFrom"])
+            resolve_value_from(client, pod, &variable["valueFrom"])
                 .with_context(|| format!("variable {name:?}"))?
         } else {
             Some(expand(api::text(&variable["value"]), &variables))
@@ -46,9 +46,13 @@ pub(crate) fn variables(
     Ok(variables)
 }
 
-fn from(client: &Client, pod: &Value, source: &Value) -> anyhow::Result<Option<String>> {
+fn resolve_value_from(
+    client: &Client,
+    pod: &Value,
+    source: &Value,
+) -> anyhow::Result<Option<String>> {
     if let Some(path) = source["fieldRef"]["fieldPath"].as_str() {
-        return field(pod, path).map(Some);
+        return downward_api_field(pod, path).map(Some);
     }
     let namespace = api::text(&pod["metadata"]["namespace"]);
     for (kind, resource) in [
@@ -61,7 +65,7 @@ fn from(client: &Client, pod: &Value, source: &Value) -> anyhow::Result<Option<S
         };
         let optional = source["optional"] == true;
         let key = api::text(&source["key"]);
-        let mut data = volumes::data(client, namespace, resource, name, optional)?;
+        let mut data = volumes::read_data(client, namespace, resource, name, optional)?;
         return match data.remove(key) {
             Some(bytes) => Ok(Some(String::from_utf8(bytes)?)),
             None if optional => Ok(None),
@@ -72,14 +76,14 @@ fn from(client: &Client, pod: &Value, source: &Value) -> anyhow::Result<Option<S
 }
 
 /// Resolves a downward API field path.
-pub(crate) fn field(pod: &Value, path: &str) -> anyhow::Result<String> {
+pub(crate) fn downward_api_field(pod: &Value, path: &str) -> anyhow::Result<String> {
     let metadata = &pod["metadata"];
-    for (of, values) in [
+    for (prefix, values) in [
         ("metadata.labels", &metadata["labels"]),
         ("metadata.annotations", &metadata["annotations"]),
     ] {
         if let Some(key) = path
-            .strip_prefix(of)
+            .strip_prefix(prefix)
             .and_then(|rest| rest.strip_prefix("['")?.strip_suffix("']"))
         {
             return Ok(api::text(&values[key]).to_owned());
@@ -102,8 +106,8 @@ pub(crate) fn field(pod: &Value, path: &str) -> anyhow::Result<String> {
 pub(crate) fn expand(text: &str, variables: &Variables) -> String {
     let mut expanded = String::with_capacity(text.len());
     let mut rest = text;
-    while let Some(at) = rest.find('$') {
-        let (before, dollar) = rest.split_at(at);
+    while let Some(index) = rest.find('$') {
+        let (before, dollar) = rest.split_at(index);
         expanded.push_str(before);
         if let Some(after) = dollar.strip_prefix("$$") {
             expanded.push('$');
@@ -133,7 +137,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn references_are_expanded_as_kubernetes_does() {
+    fn expands_variable_references_like_kubernetes() {
         let variables = Variables::from([
             ("A".to_owned(), "1".to_owned()),
             ("B".to_owned(), "$(A)".to_owned()),
@@ -153,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_of_a_pod() {
+    fn resolves_downward_api_fields() {
         let pod = json!({
             "metadata": {"name": "p", "namespace": "n", "labels": {"a/b": "c"}},
             "spec": {"nodeName": "node-0"},
@@ -168,8 +172,8 @@ mod tests {
             ("status.podIP", "127.0.1.1"),
             ("status.hostIP", "127.0.1.200"),
         ] {
-            assert_eq!(field(&pod, path).unwrap(), expected, "{path}");
+            assert_eq!(downward_api_field(&pod, path).unwrap(), expected, "{path}");
         }
-        field(&pod, "spec.containers").expect_err("not a downward API field");
+        downward_api_field(&pod, "spec.containers").expect_err("not a downward API field");
     }
 }

@@ -21,7 +21,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::{
-    address::Block,
+    address::AddressBlock,
     api,
     node::{self, Node, Nodes},
     pod,
@@ -29,9 +29,9 @@ use crate::{
 };
 
 /// Interval between renewals of the node leases.
-const RENEWAL: Duration = Duration::from_secs(10);
+const LEASE_RENEWAL_INTERVAL: Duration = Duration::from_secs(10);
 /// Interval at which threads check whether to stop.
-pub(crate) const TICK: Duration = Duration::from_millis(20);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Runs the pods of its nodes. Their processes are killed when it is dropped or when the test process exits.
 #[derive(Debug)]
@@ -48,11 +48,11 @@ pub(crate) struct Shared {
     pub(crate) client: Client,
     /// URL of the API server.
     pub(crate) url: String,
-    pub(crate) block: Block,
+    pub(crate) block: AddressBlock,
     pub(crate) stop: AtomicBool,
     /// Deletes the directory if the test process is killed.
-    _guardian: ProcessGroup,
-    folder: TempDir,
+    _watchdog: ProcessGroup,
+    directory: TempDir,
 }
 
 impl Shared {
@@ -61,19 +61,18 @@ impl Shared {
     }
 
     /// The directory of the binaries that are available in every container.
-    pub(crate) fn programs(&self) -> PathBuf {
-        self.folder.path().join("bin")
+    pub(crate) fn bin_directory(&self) -> PathBuf {
+        self.directory.path().join("bin")
     }
 
     /// The directory for a pod's files, which lasts as long as the pod.
-    pub(crate) fn pod_folder(&self, uid: &str) -> PathBuf {
-        self.folder.path().join("pods").join(uid)
+    pub(crate) fn pod_directory(&self, uid: &str) -> PathBuf {
+        self.directory.path().join("pods").join(uid)
     }
 
     pub(crate) fn log_file(&self, namespace: &str, pod: &str, container: &str) -> PathBuf {
-        let folder = self.folder.path().join("logs");
-        folder
-            .join(namespace)
+        let logs = self.directory.path().join("logs");
+        logs.join(namespace)
             .join(pod)
             .join(format!("{container}.log"))
     }
@@ -87,27 +86,27 @@ impl Kubelet {
             !plane.is_external(),
             "cannot start the test kubelet in an existing cluster"
         );
-        let folder = tempfile::Builder::new().prefix("kubelet-").tempdir()?;
+        let directory = tempfile::Builder::new().prefix("kubelet-").tempdir()?;
         let shared = Arc::new(Shared {
             client: Client::from_kubeconfig(&plane.kubeconfig())?,
             url: plane.url().to_owned(),
-            block: Block::take()?,
+            block: AddressBlock::reserve()?,
             stop: AtomicBool::new(false),
-            _guardian: ProcessGroup::start(folder.path())?,
-            folder,
+            _watchdog: ProcessGroup::start(directory.path())?,
+            directory,
         });
-        fs::create_dir_all(shared.programs())?;
+        fs::create_dir_all(shared.bin_directory())?;
         for (name, path) in &nodes.programs {
-            symlink(path, shared.programs().join(name))
+            symlink(path, shared.bin_directory().join(name))
                 .with_context(|| format!("cannot install the program {name}"))?;
         }
         let registered = node::register(&shared.client, &nodes, &shared.block)?;
-        node::until_usable(&shared.client, &registered)?;
+        node::wait_until_schedulable(&shared.client, &registered)?;
         let (events, inbox) = mpsc::channel();
-        let for_watch = Arc::clone(&shared);
+        let watch_shared = Arc::clone(&shared);
         // The watch thread is not joined: it owns no processes, and exits at the latest when its current watch ends.
-        let for_kubelet = events.clone();
-        thread::spawn(move || watch::follow(&for_watch, &events));
+        let kubelet_events = events.clone();
+        thread::spawn(move || watch::watch_pods(&watch_shared, &events));
         let mut dispatcher = Dispatcher {
             shared: Arc::clone(&shared),
             nodes: registered.clone(),
@@ -117,7 +116,7 @@ impl Kubelet {
         Ok(Self {
             shared,
             nodes: registered,
-            events: for_kubelet,
+            events: kubelet_events,
             thread: Some(thread),
         })
     }
@@ -128,7 +127,7 @@ impl Kubelet {
 
     /// All addresses that can be allocated to pods. Use them in certificates, because Service names resolve to them.
     pub fn pod_addresses(&self) -> Vec<Ipv4Addr> {
-        self.shared.block.of_pods()
+        self.shared.block.pod_addresses()
     }
 
     /// A container's stdout and stderr so far, across restarts and across pods of the same name.
@@ -148,8 +147,8 @@ impl Kubelet {
     }
 
     /// The directory with logs and volumes.
-    pub fn folder(&self) -> &Path {
-        self.shared.folder.path()
+    pub fn directory(&self) -> &Path {
+        self.shared.directory.path()
     }
 }
 
@@ -164,7 +163,7 @@ impl Drop for Kubelet {
 
 /// A command for a pod's worker thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Order {
+pub(crate) enum PodCommand {
     /// Terminate within this grace period.
     Terminate(Duration),
     /// The pod has been removed from the API server.
@@ -172,91 +171,91 @@ pub(crate) enum Order {
     Crash,
 }
 
-struct Running {
+struct PodWorker {
     name: (String, String),
-    orders: Sender<Order>,
+    commands: Sender<PodCommand>,
     thread: JoinHandle<()>,
 }
 
 struct Dispatcher {
     shared: Arc<Shared>,
     nodes: Vec<Node>,
-    pods: HashMap<String, Running>,
+    pods: HashMap<String, PodWorker>,
 }
 
 impl Dispatcher {
     fn run(&mut self, inbox: &Receiver<Event>) {
         let mut renewed = Instant::now();
         while !self.shared.is_stopped() {
-            match inbox.recv_timeout(TICK) {
-                Ok(Event::Listed(pods)) => self.listed(&pods),
-                Ok(Event::Changed(pod)) => self.changed(&pod),
-                Ok(Event::Gone(pod)) => self.order(uid(&pod), Order::Kill),
+            match inbox.recv_timeout(POLL_INTERVAL) {
+                Ok(Event::Listed(pods)) => self.on_list(&pods),
+                Ok(Event::Changed(pod)) => self.on_change(&pod),
+                Ok(Event::Deleted(pod)) => self.send(uid(&pod), PodCommand::Kill),
                 Ok(Event::Crash(name)) => {
                     for pod in self.pods.values().filter(|pod| pod.name == name) {
-                        pod.orders.send(Order::Crash).ok();
+                        pod.commands.send(PodCommand::Crash).ok();
                     }
                 }
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => break,
             }
             self.pods.retain(|_, pod| !pod.thread.is_finished());
-            if renewed.elapsed() >= RENEWAL {
+            if renewed.elapsed() >= LEASE_RENEWAL_INTERVAL {
                 renewed = Instant::now();
-                if let Err(why) = node::renew(&self.shared.client, &self.nodes) {
-                    eprintln!("kubelet: cannot renew node leases: {why:#}");
+                if let Err(error) = node::renew_leases(&self.shared.client, &self.nodes) {
+                    eprintln!("kubelet: cannot renew node leases: {error:#}");
                 }
             }
         }
         for (_, pod) in self.pods.drain() {
-            drop(pod.orders);
+            drop(pod.commands);
             pod.thread.join().ok();
         }
     }
 
-    fn listed(&mut self, pods: &[Value]) {
-        for known in self.pods.keys() {
-            if !pods.iter().any(|pod| uid(pod) == known) {
-                self.order(known, Order::Kill);
+    fn on_list(&mut self, pods: &[Value]) {
+        for tracked_uid in self.pods.keys() {
+            if !pods.iter().any(|pod| uid(pod) == tracked_uid) {
+                self.send(tracked_uid, PodCommand::Kill);
             }
         }
         for pod in pods {
-            self.changed(pod);
+            self.on_change(pod);
         }
     }
 
-    fn changed(&mut self, pod: &Value) {
+    fn on_change(&mut self, pod: &Value) {
         let name = api::text(&pod["spec"]["nodeName"]);
         let Some(node) = self.nodes.iter().find(|node| node.name == name) else {
             return;
         };
         if !self.pods.contains_key(uid(pod)) {
-            let running = self.run_pod(pod, node.address);
-            self.pods.insert(uid(pod).to_owned(), running);
+            let worker = self.spawn_worker(pod, node.address);
+            self.pods.insert(uid(pod).to_owned(), worker);
         }
         if pod["metadata"]["deletionTimestamp"].is_string() {
             let grace = pod["metadata"]["deletionGracePeriodSeconds"].as_u64();
             let grace = Duration::from_secs(grace.unwrap_or_default());
-            self.order(uid(pod), Order::Terminate(grace));
+            self.send(uid(pod), PodCommand::Terminate(grace));
         }
     }
 
-    fn run_pod(&self, pod: &Value, node: Ipv4Addr) -> Running {
-        let (orders, inbox) = mpsc::channel();
+    fn spawn_worker(&self, pod: &Value, node: Ipv4Addr) -> PodWorker {
+        let (commands, inbox) = mpsc::channel();
         let (shared, pod) = (Arc::clone(&self.shared), pod.clone());
         let text = |key: &str| api::text(&pod["metadata"][key]).to_owned();
         let name = (text("namespace"), text("name"));
-        let thread = thread::spawn(move || pod::live(&shared, pod, node, &inbox));
-        Running {
+        let thread = thread::spawn(move || pod::run(&shared, pod, node, &inbox));
+        PodWorker {
             name,
-            orders,
+            commands,
             thread,
         }
     }
 
-    fn order(&self, uid: &str, order: Order) {
+    fn send(&self, uid: &str, send: PodCommand) {
         if let Some(pod) = self.pods.get(uid) {
-            pod.orders.send(order).ok();
+            pod.commands.send(send).ok();
         }
     }
 }

@@ -13,13 +13,13 @@ use kperf_control_plane::Client;
 use serde_json::{Value, json};
 
 use crate::{
-    address::Block,
-    api::{self, Patch},
+    address::AddressBlock,
+    api::{self, PatchType},
 };
 
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
 
-const USABLE_WITHIN: Duration = Duration::from_secs(60);
+const SCHEDULABLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Configures a kubelet's nodes: their number, labels, taints and installed programs.
 #[derive(Clone, Debug, Default)]
@@ -42,7 +42,7 @@ impl Nodes {
     }
 
     /// Sets the prefix of the node names.
-    pub fn named(mut self, prefix: impl Into<String>) -> Self {
+    pub fn name_prefix(mut self, prefix: impl Into<String>) -> Self {
         self.prefix = prefix.into();
         self
     }
@@ -79,14 +79,18 @@ pub(crate) struct Node {
     pub(crate) address: Ipv4Addr,
 }
 
-pub(crate) fn register(client: &Client, nodes: &Nodes, block: &Block) -> anyhow::Result<Vec<Node>> {
+pub(crate) fn register(
+    client: &Client,
+    nodes: &Nodes,
+    block: &AddressBlock,
+) -> anyhow::Result<Vec<Node>> {
     (0..nodes.count)
         .map(|index| {
             let node = Node {
                 name: nodes.name(index),
-                address: block.node(index)?,
+                address: block.node_address(index)?,
             };
-            let object = object(
+            let object = node_object(
                 &node,
                 nodes,
                 ["zone-a", "zone-b", "zone-c"][usize::from(index % 3)],
@@ -104,7 +108,7 @@ pub(crate) fn register(client: &Client, nodes: &Nodes, block: &Block) -> anyhow:
             for (path, object) in [(LEASES, &lease), ("/api/v1/nodes", &object)] {
                 client
                     .post(path, object)?
-                    .success()
+                    .error_for_status()
                     .with_context(|| format!("cannot register node {}", node.name))?;
             }
             Ok(node)
@@ -113,20 +117,20 @@ pub(crate) fn register(client: &Client, nodes: &Nodes, block: &Block) -> anyhow:
 }
 
 /// Waits until all nodes are schedulable. A new node is tainted until a controller sees that it is ready.
-pub(crate) fn until_usable(client: &Client, nodes: &[Node]) -> anyhow::Result<()> {
-    let end = Instant::now() + USABLE_WITHIN;
+pub(crate) fn wait_until_schedulable(client: &Client, nodes: &[Node]) -> anyhow::Result<()> {
+    let deadline = Instant::now() + SCHEDULABLE_TIMEOUT;
     for node in nodes {
         let path = format!("/api/v1/nodes/{}", node.name);
         loop {
-            let object = client.get(&path)?.success()?.json();
-            let is_new = api::list(&object["spec"]["taints"])
+            let object = client.get(&path)?.error_for_status()?.json();
+            let is_tainted = api::list(&object["spec"]["taints"])
                 .iter()
                 .any(|taint| taint["key"] == "node.kubernetes.io/not-ready");
-            if !is_new {
+            if !is_tainted {
                 break;
             }
             ensure!(
-                Instant::now() < end,
+                Instant::now() < deadline,
                 "node {} still has the not-ready taint; check that the controller manager is running",
                 node.name
             );
@@ -136,16 +140,16 @@ pub(crate) fn until_usable(client: &Client, nodes: &[Node]) -> anyhow::Result<()
     Ok(())
 }
 
-pub(crate) fn renew(client: &Client, nodes: &[Node]) -> anyhow::Result<()> {
+pub(crate) fn renew_leases(client: &Client, nodes: &[Node]) -> anyhow::Result<()> {
     for node in nodes {
         let renewed = json!({"spec": {"renewTime": api::now_micro()}});
         let path = format!("{LEASES}/{}", node.name);
-        api::patch(client, &path, Patch::Merge, &renewed)?.success()?;
+        api::patch(client, &path, PatchType::Merge, &renewed)?.error_for_status()?;
     }
     Ok(())
 }
 
-fn object(node: &Node, nodes: &Nodes, zone: &str) -> Value {
+fn node_object(node: &Node, nodes: &Nodes, zone: &str) -> Value {
     let resources =
         json!({"cpu": "32", "memory": "256Gi", "ephemeral-storage": "100Gi", "pods": "110"});
     let mut labels = json!({

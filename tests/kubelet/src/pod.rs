@@ -15,26 +15,31 @@ use anyhow::Context as _;
 use serde_json::{Value, json};
 
 use crate::{
-    api::{self, Patch},
+    api::{self, PatchType},
     container::{Container, Invocation},
     environment::{self, Variables},
-    kubelet::{Order, Shared, TICK},
-    names,
-    status::{self, Place},
+    kubelet::{POLL_INTERVAL, PodCommand, Shared},
+    service_dns,
+    status::{self, Placement},
     volumes::{self, Volumes},
 };
 
 /// Delay before a missing object is read again.
-const RETRY: Duration = Duration::from_millis(200);
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// The path at which clients expect the service account token.
-const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
-const LIMIT_OF_GRACE: Duration = Duration::from_secs(3600);
+const SERVICE_ACCOUNT_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+const MAX_GRACE_PERIOD: Duration = Duration::from_secs(3600);
 
 /// Runs a pod until it is deleted.
-pub(crate) fn live(shared: &Arc<Shared>, pod: Value, node: Ipv4Addr, orders: &Receiver<Order>) {
-    let own_network = pod["spec"]["hostNetwork"] != true;
-    let address = if own_network {
-        shared.block.take_pod()
+pub(crate) fn run(
+    shared: &Arc<Shared>,
+    pod: Value,
+    node: Ipv4Addr,
+    commands: &Receiver<PodCommand>,
+) {
+    let needs_pod_ip = pod["spec"]["hostNetwork"] != true;
+    let address = if needs_pod_ip {
+        shared.block.allocate()
     } else {
         Some(node)
     };
@@ -46,25 +51,25 @@ pub(crate) fn live(shared: &Arc<Shared>, pod: Value, node: Ipv4Addr, orders: &Re
         return;
     };
     let mut pod = Pod::new(shared, pod, node, address);
-    pod.run(orders);
-    pod.end();
-    if own_network {
-        shared.block.give_back(address);
+    pod.run(commands);
+    pod.clean_up();
+    if needs_pod_ip {
+        shared.block.release(address);
     }
 }
 
 struct Pod<'a> {
     shared: &'a Shared,
     object: Value,
-    place: Place,
-    folder: PathBuf,
+    placement: Placement,
+    directory: PathBuf,
     volumes: Option<Volumes>,
     init: Vec<Container>,
     main: Vec<Container>,
     /// The last status that the API server accepted.
-    told: Value,
+    reported_status: Value,
     /// Whether the pod had finished before this kubelet saw it. If so, there is nothing to run or report.
-    was_over: bool,
+    already_finished: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,7 +77,7 @@ enum Step {
     /// Sync again after this delay.
     Wait(Duration),
     /// The pod has finished; wait for its deletion.
-    Over,
+    Finished,
 }
 
 impl<'a> Pod<'a> {
@@ -87,17 +92,17 @@ impl<'a> Pod<'a> {
         };
         Self {
             shared,
-            place: Place {
-                node,
-                pod: address,
+            placement: Placement {
+                host_ip: node,
+                pod_ip: address,
                 started: api::now(),
             },
-            folder: shared.pod_folder(api::text(&object["metadata"]["uid"])),
+            directory: shared.pod_directory(api::text(&object["metadata"]["uid"])),
             volumes: None,
             init: containers("initContainers"),
             main: containers("containers"),
-            told: Value::Null,
-            was_over: matches!(
+            reported_status: Value::Null,
+            already_finished: matches!(
                 api::text(&object["status"]["phase"]),
                 "Succeeded" | "Failed"
             ),
@@ -118,95 +123,98 @@ impl<'a> Pod<'a> {
         format!("/api/v1/namespaces/{namespace}/pods/{name}")
     }
 
-    fn policy(&self) -> &str {
+    fn restart_policy(&self) -> &str {
         self.object["spec"]["restartPolicy"]
             .as_str()
             .unwrap_or("Always")
     }
 
-    fn run(&mut self, orders: &Receiver<Order>) {
-        let mut over = self.was_over;
+    fn run(&mut self, commands: &Receiver<PodCommand>) {
+        let mut finished = self.already_finished;
         loop {
-            let pause = if over {
-                TICK * 5
+            let delay = if finished {
+                POLL_INTERVAL * 5
             } else {
-                match self.step() {
-                    Step::Wait(pause) => pause,
-                    Step::Over => {
-                        over = true;
-                        TICK
+                match self.sync() {
+                    Step::Wait(delay) => delay,
+                    Step::Finished => {
+                        finished = true;
+                        POLL_INTERVAL
                     }
                 }
             };
             if self.shared.is_stopped() {
                 return;
             }
-            match orders.recv_timeout(pause) {
-                Ok(Order::Terminate(grace)) => return self.terminate(grace, orders),
-                Ok(Order::Kill) | Err(RecvTimeoutError::Disconnected) => return,
-                Ok(Order::Crash) => self.containers().for_each(Container::kill),
+            match commands.recv_timeout(delay) {
+                Ok(PodCommand::Terminate(grace)) => return self.terminate(grace, commands),
+                Ok(PodCommand::Kill) | Err(RecvTimeoutError::Disconnected) => return,
+                Ok(PodCommand::Crash) => self.containers().for_each(Container::kill),
                 Err(RecvTimeoutError::Timeout) => {}
             }
         }
     }
 
-    fn step(&mut self) -> Step {
-        if let Err(why) = self.prepare() {
+    fn sync(&mut self) -> Step {
+        if let Err(error) = self.prepare_volumes() {
             for container in self.init.iter_mut().chain(&mut self.main) {
-                container.waits("ContainerCreating", format!("{why:#}"));
+                container.set_waiting("ContainerCreating", format!("{error:#}"));
             }
-            self.tell();
-            return Step::Wait(RETRY);
+            self.report_status();
+            return Step::Wait(RETRY_INTERVAL);
         }
-        let mut pause = TICK;
+        let mut delay = POLL_INTERVAL;
         for index in 0..self.init.len() {
-            pause = pause.max(self.lead(Which::Init(index)));
+            delay = delay.max(self.sync_container(ContainerId::Init(index)));
             let is_done = self.init[index].exit().is_some_and(|exit| exit.code == 0);
             if !is_done {
-                return self.told_step(pause);
+                return self.report_and_next_step(delay);
             }
         }
         for index in 0..self.main.len() {
-            pause = pause.max(self.lead(Which::Main(index)));
+            delay = delay.max(self.sync_container(ContainerId::Main(index)));
         }
-        self.told_step(pause)
+        self.report_and_next_step(delay)
     }
 
-    fn told_step(&mut self, pause: Duration) -> Step {
-        self.tell();
-        match status::phase(&self.init, &self.main, self.policy()) {
-            "Succeeded" | "Failed" if self.told != Value::Null => Step::Over,
-            _ => Step::Wait(pause),
+    fn report_and_next_step(&mut self, delay: Duration) -> Step {
+        self.report_status();
+        match status::phase(&self.init, &self.main, self.restart_policy()) {
+            "Succeeded" | "Failed" if self.reported_status != Value::Null => Step::Finished,
+            _ => Step::Wait(delay),
         }
     }
 
     /// Starts, polls or restarts a container as needed. Returns the delay until the next sync.
-    fn lead(&mut self, which: Which) -> Duration {
-        let policy = self.policy().to_owned();
+    fn sync_container(&mut self, id: ContainerId) -> Duration {
+        let policy = self.restart_policy().to_owned();
         let invocation = {
-            let container = self.container(which);
-            container.look();
+            let container = self.container_mut(id);
+            container.poll();
             if container.is_running() {
-                return TICK;
+                return POLL_INTERVAL;
             }
             if let Some(exit) = container.exit() {
-                let again = match policy.as_str() {
+                let should_restart = match policy.as_str() {
                     "Never" => false,
                     "OnFailure" => exit.code != 0,
                     // An init container that has succeeded is never restarted.
-                    _ => exit.code != 0 || matches!(which, Which::Main(_)),
+                    _ => exit.code != 0 || matches!(id, ContainerId::Main(_)),
                 };
-                if again {
-                    container.restart_later();
+                if should_restart {
+                    container.schedule_restart();
                 }
-                return TICK;
+                return POLL_INTERVAL;
             }
-            if container.not_before.is_some_and(|at| at > Instant::now()) {
-                return TICK;
+            if container
+                .not_before
+                .is_some_and(|earliest| earliest > Instant::now())
+            {
+                return POLL_INTERVAL;
             }
-            if let Some((reason, message)) = container.cannot_start() {
-                container.waits(reason, message);
-                return RETRY;
+            if let Some((reason, message)) = container.permanent_error() {
+                container.set_waiting(reason, message);
+                return RETRY_INTERVAL;
             }
             let spec = container.spec.clone();
             self.invocation(&spec)
@@ -216,39 +224,43 @@ impl<'a> Pod<'a> {
                 let (namespace, name) = self.name();
                 let log = self
                     .shared
-                    .log_file(namespace, name, self.container_ref(which).name());
-                let folder = self.folder.clone();
-                self.container(which).start(&invocation, &log, &folder);
-                TICK
+                    .log_file(namespace, name, self.container(id).name());
+                let directory = self.directory.clone();
+                self.container_mut(id).start(&invocation, &log, &directory);
+                POLL_INTERVAL
             }
-            Err(why) => {
-                let message = format!("{why:#}");
-                self.container(which)
-                    .waits("CreateContainerConfigError", message);
-                RETRY
+            Err(error) => {
+                let message = format!("{error:#}");
+                self.container_mut(id)
+                    .set_waiting("CreateContainerConfigError", message);
+                RETRY_INTERVAL
             }
         }
     }
 
-    fn container(&mut self, which: Which) -> &mut Container {
-        match which {
-            Which::Init(index) => &mut self.init[index],
-            Which::Main(index) => &mut self.main[index],
+    fn container_mut(&mut self, id: ContainerId) -> &mut Container {
+        match id {
+            ContainerId::Init(index) => &mut self.init[index],
+            ContainerId::Main(index) => &mut self.main[index],
         }
     }
 
-    fn container_ref(&self, which: Which) -> &Container {
-        match which {
-            Which::Init(index) => &self.init[index],
-            Which::Main(index) => &self.main[index],
+    fn container(&self, id: ContainerId) -> &Container {
+        match id {
+            ContainerId::Init(index) => &self.init[index],
+            ContainerId::Main(index) => &self.main[index],
         }
     }
 
-    fn prepare(&mut self) -> anyhow::Result<()> {
+    fn prepare_volumes(&mut self) -> anyhow::Result<()> {
         if self.volumes.is_none() {
-            let folder = self.folder.join("volumes");
-            fs::create_dir_all(&folder)?;
-            self.volumes = Some(volumes::make(&self.shared.client, &self.object, &folder)?);
+            let directory = self.directory.join("volumes");
+            fs::create_dir_all(&directory)?;
+            self.volumes = Some(volumes::create(
+                &self.shared.client,
+                &self.object,
+                &directory,
+            )?);
         }
         Ok(())
     }
@@ -261,48 +273,49 @@ impl<'a> Pod<'a> {
             .as_ref()
             .context("the volumes have not been prepared")?;
         let mounts = volumes::mounts(container, volumes)?;
-        let mut given = self.given();
-        if let Some(account) = mounts.real(SERVICE_ACCOUNT) {
-            let kubeconfig = self.folder.join("kubeconfig");
-            fs::write(&kubeconfig, self.kubeconfig(&account))?;
-            given.insert("KUBECONFIG".to_owned(), kubeconfig.display().to_string());
+        let mut base = self.base_variables();
+        if let Some(service_account) = mounts.host_path(SERVICE_ACCOUNT_PATH) {
+            let kubeconfig = self.directory.join("kubeconfig");
+            fs::write(&kubeconfig, self.kubeconfig(&service_account))?;
+            base.insert("KUBECONFIG".to_owned(), kubeconfig.display().to_string());
         }
-        let variables = environment::variables(client, &self.object, container, given)?;
-        let here = |text: &str| names::resolve(client, &self.object, &mounts.rewrite(text));
-        let words = ["command", "args"]
+        let variables = environment::variables(client, &self.object, container, base)?;
+        let localise =
+            |text: &str| service_dns::resolve(client, &self.object, &mounts.rewrite(text));
+        let argv = ["command", "args"]
             .into_iter()
             .flat_map(|key| api::list(&container[key]))
-            .map(|word| here(&environment::expand(api::text(word), &variables)))
+            .map(|word| localise(&environment::expand(api::text(word), &variables)))
             .collect::<anyhow::Result<_>>()?;
         // Only values from the manifest contain container paths. The base variables already have host paths.
-        let given = self.given();
+        let base = self.base_variables();
         let variables = variables
             .iter()
             .map(|(name, value)| {
-                let is_given = given.get(name) == Some(value) || name == "KUBECONFIG";
-                let value = if is_given {
+                let is_base = base.get(name) == Some(value) || name == "KUBECONFIG";
+                let value = if is_base {
                     value.clone()
                 } else {
-                    here(value)?
+                    localise(value)?
                 };
                 Ok((name.clone(), value))
             })
             .collect::<anyhow::Result<_>>()?;
-        let working_folder = match container["workingDir"].as_str() {
-            Some(path) => mounts.real(path).unwrap_or_else(|| path.into()),
-            None => self.folder.clone(),
+        let working_directory = match container["workingDir"].as_str() {
+            Some(path) => mounts.host_path(path).unwrap_or_else(|| path.into()),
+            None => self.directory.clone(),
         };
         Ok(Invocation {
-            words,
+            argv,
             variables,
-            working_folder,
+            working_directory,
         })
     }
 
     /// The variables that every container gets.
-    fn given(&self) -> Variables {
+    fn base_variables(&self) -> Variables {
         let path = std::env::var("PATH").unwrap_or_default();
-        let path = format!("{}:{path}", self.shared.programs().display());
+        let path = format!("{}:{path}", self.shared.bin_directory().display());
         let server = self.shared.url.trim_start_matches("https://");
         let (host, port) = server.rsplit_once(':').unwrap_or((server, "443"));
         [
@@ -316,16 +329,16 @@ impl<'a> Pod<'a> {
         .into()
     }
 
-    fn kubeconfig(&self, account: &std::path::Path) -> String {
+    fn kubeconfig(&self, service_account: &std::path::Path) -> String {
         json!({
             "apiVersion": "v1",
             "kind": "Config",
             "current-context": "pod",
             "clusters": [{"name": "pod", "cluster": {
                 "server": self.shared.url,
-                "certificate-authority": account.join("ca.crt"),
+                "certificate-authority": service_account.join("ca.crt"),
             }}],
-            "users": [{"name": "pod", "user": {"tokenFile": account.join("token")}}],
+            "users": [{"name": "pod", "user": {"tokenFile": service_account.join("token")}}],
             "contexts": [{"name": "pod", "context": {
                 "cluster": "pod", "user": "pod", "namespace": self.name().0,
             }}],
@@ -334,24 +347,24 @@ impl<'a> Pod<'a> {
     }
 
     /// Reports the status if it has changed. A failed write is retried on the next sync.
-    fn tell(&mut self) {
-        let phase = status::phase(&self.init, &self.main, self.policy());
-        let status = status::status(&self.place, &self.init, &self.main, phase);
+    fn report_status(&mut self) {
+        let phase = status::phase(&self.init, &self.main, self.restart_policy());
+        let status = status::status(&self.placement, &self.init, &self.main, phase);
         // Ignore the conditions in the comparison, because their timestamps always differ.
-        let mut news = status.clone();
-        news["status"]["conditions"] = Value::Null;
-        if news == self.told || self.was_over {
+        let mut comparable = status.clone();
+        comparable["status"]["conditions"] = Value::Null;
+        if comparable == self.reported_status || self.already_finished {
             return;
         }
         let path = format!("{}/status", self.path());
-        let told = api::patch(&self.shared.client, &path, Patch::Strategic, &status)
-            .and_then(kperf_control_plane::Answer::success);
-        match told {
-            Ok(_) => self.told = news,
-            Err(why) => {
-                self.told = Value::Null;
+        let result = api::patch(&self.shared.client, &path, PatchType::Strategic, &status)
+            .and_then(kperf_control_plane::ApiResponse::error_for_status);
+        match result {
+            Ok(_) => self.reported_status = comparable,
+            Err(error) => {
+                self.reported_status = Value::Null;
                 eprintln!(
-                    "kubelet: cannot update the status of pod {:?}: {why:#}",
+                    "kubelet: cannot update the status of pod {:?}: {error:#}",
                     self.name()
                 );
             }
@@ -359,49 +372,49 @@ impl<'a> Pod<'a> {
     }
 
     /// Sends SIGTERM, waits for the grace period, sends SIGKILL, and then deletes the pod object.
-    fn terminate(&mut self, grace: Duration, orders: &Receiver<Order>) {
-        let mut end = Instant::now() + grace.min(LIMIT_OF_GRACE);
+    fn terminate(&mut self, grace: Duration, commands: &Receiver<PodCommand>) {
+        let mut deadline = Instant::now() + grace.min(MAX_GRACE_PERIOD);
         for container in self.containers() {
             container.terminate();
         }
         loop {
             for container in self.containers() {
-                container.look();
+                container.poll();
             }
             let is_running = self.containers().any(|container| container.is_running());
-            if !is_running || Instant::now() >= end || self.shared.is_stopped() {
+            if !is_running || Instant::now() >= deadline || self.shared.is_stopped() {
                 break;
             }
-            match orders.recv_timeout(TICK) {
+            match commands.recv_timeout(POLL_INTERVAL) {
                 // A second delete request may shorten the grace period.
-                Ok(Order::Terminate(grace)) => {
-                    end = end.min(Instant::now() + grace.min(LIMIT_OF_GRACE))
+                Ok(PodCommand::Terminate(grace)) => {
+                    deadline = deadline.min(Instant::now() + grace.min(MAX_GRACE_PERIOD))
                 }
-                Ok(Order::Kill) | Err(RecvTimeoutError::Disconnected) => return,
-                Ok(Order::Crash) | Err(RecvTimeoutError::Timeout) => {}
+                Ok(PodCommand::Kill) | Err(RecvTimeoutError::Disconnected) => return,
+                Ok(PodCommand::Crash) | Err(RecvTimeoutError::Timeout) => {}
             }
         }
         for container in self.containers() {
             container.kill();
         }
         while !self.shared.is_stopped() {
-            self.tell();
+            self.report_status();
             let options = json!({
                 "kind": "DeleteOptions", "apiVersion": "v1", "gracePeriodSeconds": 0,
                 "preconditions": {"uid": self.object["metadata"]["uid"]},
             });
             match api::delete(&self.shared.client, &self.path(), &options) {
                 // The pod is already gone, or another pod now has its name.
-                Ok(answer) if matches!(answer.status, 404 | 409) => return,
-                Ok(answer) if answer.status < 300 => return,
-                Ok(answer) => eprintln!(
+                Ok(response) if matches!(response.status, 404 | 409) => return,
+                Ok(response) if response.status < 300 => return,
+                Ok(response) => eprintln!(
                     "kubelet: cannot delete pod {:?}: {}",
                     self.name(),
-                    answer.text
+                    response.text
                 ),
-                Err(why) => eprintln!("kubelet: cannot delete pod {:?}: {why:#}", self.name()),
+                Err(error) => eprintln!("kubelet: cannot delete pod {:?}: {error:#}", self.name()),
             }
-            if orders.recv_timeout(RETRY) == Ok(Order::Kill) {
+            if commands.recv_timeout(RETRY_INTERVAL) == Ok(PodCommand::Kill) {
                 return;
             }
         }
@@ -412,16 +425,16 @@ impl<'a> Pod<'a> {
     }
 
     /// Kills any remaining processes and deletes the volumes.
-    fn end(&mut self) {
+    fn clean_up(&mut self) {
         for container in self.containers() {
             container.kill();
         }
-        fs::remove_dir_all(&self.folder).ok();
+        fs::remove_dir_all(&self.directory).ok();
     }
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Which {
+enum ContainerId {
     Init(usize),
     Main(usize),
 }

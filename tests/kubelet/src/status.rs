@@ -11,9 +11,9 @@ use crate::{
 
 /// A pod's host IP, pod IP and start time.
 #[derive(Clone, Debug)]
-pub(crate) struct Place {
-    pub(crate) node: Ipv4Addr,
-    pub(crate) pod: Ipv4Addr,
+pub(crate) struct Placement {
+    pub(crate) host_ip: Ipv4Addr,
+    pub(crate) pod_ip: Ipv4Addr,
     pub(crate) started: String,
 }
 
@@ -24,15 +24,15 @@ pub(crate) fn phase(init: &[Container], main: &[Container], policy: &str) -> &'s
         return "Failed";
     }
     let is_initialized = init.iter().all(|container| container.exit().is_some());
-    let has_begun = |container: &Container| {
+    let has_started = |container: &Container| {
         container.exit().is_some()
             || container.restarts > 0
             || matches!(container.state, State::Running { .. })
     };
-    if !is_initialized || !main.iter().all(has_begun) {
+    if !is_initialized || !main.iter().all(has_started) {
         return "Pending";
     }
-    let is_over = |container: &Container| match container.exit() {
+    let is_finished = |container: &Container| match container.exit() {
         Some(exit) => match policy {
             "Never" => true,
             "OnFailure" => exit.code == 0,
@@ -40,7 +40,7 @@ pub(crate) fn phase(init: &[Container], main: &[Container], policy: &str) -> &'s
         },
         None => false,
     };
-    if !main.iter().all(is_over) {
+    if !main.iter().all(is_finished) {
         return "Running";
     }
     if main.iter().any(failed) {
@@ -51,7 +51,12 @@ pub(crate) fn phase(init: &[Container], main: &[Container], policy: &str) -> &'s
 }
 
 /// The status of a pod, as a strategic merge patch.
-pub(crate) fn status(place: &Place, init: &[Container], main: &[Container], phase: &str) -> Value {
+pub(crate) fn status(
+    placement: &Placement,
+    init: &[Container],
+    main: &[Container],
+    phase: &str,
+) -> Value {
     let is_initialized = init.iter().all(|container| container.exit().is_some());
     let is_ready = phase == "Running" && main.iter().all(Container::is_running);
     let reason = match phase {
@@ -59,50 +64,50 @@ pub(crate) fn status(place: &Place, init: &[Container], main: &[Container], phas
         _ if is_ready => None,
         _ => Some("ContainersNotReady"),
     };
-    let condition = |kind: &str, holds: bool, reason: Option<&str>| {
+    let condition = |kind: &str, is_true: bool, reason: Option<&str>| {
         json!({
             "type": kind,
-            "status": if holds { "True" } else { "False" },
+            "status": if is_true { "True" } else { "False" },
             "reason": reason,
             "lastTransitionTime": api::now(),
         })
     };
     json!({"status": {
         "phase": phase,
-        "hostIP": place.node,
-        "hostIPs": [{"ip": place.node}],
-        "podIP": place.pod,
-        "podIPs": [{"ip": place.pod}],
-        "startTime": place.started,
+        "hostIP": placement.host_ip,
+        "hostIPs": [{"ip": placement.host_ip}],
+        "podIP": placement.pod_ip,
+        "podIPs": [{"ip": placement.pod_ip}],
+        "startTime": placement.started,
         "conditions": [
             condition("Initialized", is_initialized, None),
             condition("ContainersReady", is_ready, reason),
             condition("Ready", is_ready, reason),
         ],
-        "initContainerStatuses": init.iter().map(container).collect::<Vec<_>>(),
-        "containerStatuses": main.iter().map(container).collect::<Vec<_>>(),
+        "initContainerStatuses": init.iter().map(container_status).collect::<Vec<_>>(),
+        "containerStatuses": main.iter().map(container_status).collect::<Vec<_>>(),
     }})
 }
 
-fn container(container: &Container) -> Value {
-    let state = match &container.state {
+fn container_status(container_status: &Container) -> Value {
+    let state = match &container_status.state {
         State::Waiting { reason, message } => {
             json!({"waiting": {"reason": reason, "message": message}})
         }
         State::Running { since } => json!({"running": {"startedAt": since}}),
         State::Terminated(exit) => json!({"terminated": terminated(exit)}),
     };
-    let last = container.last.as_ref().map(terminated);
-    let image = &container.spec["image"];
+    let last_exit = container_status.last_exit.as_ref().map(terminated);
+    let image = &container_status.spec["image"];
     json!({
-        "name": container.name(),
+        "name": container_status.name(),
         "image": image,
         "imageID": image,
-        "ready": container.is_running(),
-        "started": container.is_running(),
-        "restartCount": container.restarts,
+        "ready": container_status.is_running(),
+        "started": container_status.is_running(),
+        "restartCount": container_status.restarts,
         "state": state,
-        "lastState": last.map_or_else(|| json!({}), |last| json!({"terminated": last})),
+        "lastState": last_exit.map_or_else(|| json!({}), |last_exit| json!({"terminated": last_exit})),
     })
 }
 
@@ -121,7 +126,7 @@ mod tests {
     use super::*;
 
     fn containers(states: &[Option<i32>]) -> Vec<Container> {
-        let of = |state: &Option<i32>| {
+        let to_container = |state: &Option<i32>| {
             let mut container = Container::new(&json!({"name": "c", "image": "i"}));
             container.state = match state {
                 None => State::Running { since: api::now() },
@@ -135,11 +140,11 @@ mod tests {
             };
             container
         };
-        states.iter().map(of).collect()
+        states.iter().map(to_container).collect()
     }
 
     #[test]
-    fn phases_follow_the_restart_policy() {
+    fn phase_depends_on_exit_codes_and_restart_policy() {
         for (init, main, policy, expected) in [
             (&[][..], &[None][..], "Always", "Running"),
             (&[], &[Some(0)], "Always", "Running"),

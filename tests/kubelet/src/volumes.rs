@@ -13,7 +13,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kperf_control_plane::Client;
 use serde_json::{Value, json};
 
-use crate::{api, environment::field, paths::Mounts};
+use crate::{api, environment::downward_api_field, mounts::Mounts};
 
 const DEFAULT_MODE: u32 = 0o644;
 
@@ -21,14 +21,14 @@ const DEFAULT_MODE: u32 = 0o644;
 pub(crate) type Volumes = BTreeMap<String, PathBuf>;
 
 /// Creates all volumes of a pod in a directory, overwriting existing files.
-pub(crate) fn make(client: &Client, pod: &Value, folder: &Path) -> anyhow::Result<Volumes> {
+pub(crate) fn create(client: &Client, pod: &Value, directory: &Path) -> anyhow::Result<Volumes> {
     let mut volumes = Volumes::new();
     for volume in api::list(&pod["spec"]["volumes"]) {
         let name = api::text(&volume["name"]);
-        let place = folder.join(name);
-        fs::create_dir_all(&place)?;
-        fill(client, pod, volume, &place).with_context(|| format!("volume {name:?}"))?;
-        volumes.insert(name.to_owned(), place);
+        let host_path = directory.join(name);
+        fs::create_dir_all(&host_path)?;
+        populate(client, pod, volume, &host_path).with_context(|| format!("volume {name:?}"))?;
+        volumes.insert(name.to_owned(), host_path);
     }
     Ok(volumes)
 }
@@ -40,14 +40,14 @@ pub(crate) fn mounts(container: &Value, volumes: &Volumes) -> anyhow::Result<Mou
         let volume = volumes
             .get(name)
             .with_context(|| format!("volume {name:?} not found"))?;
-        let place = inside(volume, api::text(&mount["subPath"]))?;
+        let host_path = safe_join(volume, api::text(&mount["subPath"]))?;
         let path = api::text(&mount["mountPath"]).trim_end_matches('/');
-        Ok((path.to_owned(), place))
+        Ok((path.to_owned(), host_path))
     });
     Ok(Mounts::new(mounts.collect::<anyhow::Result<_>>()?))
 }
 
-fn fill(client: &Client, pod: &Value, volume: &Value, place: &Path) -> anyhow::Result<()> {
+fn populate(client: &Client, pod: &Value, volume: &Value, host_path: &Path) -> anyhow::Result<()> {
     if volume["emptyDir"].is_object() {
         return Ok(());
     }
@@ -55,12 +55,12 @@ fn fill(client: &Client, pod: &Value, volume: &Value, place: &Path) -> anyhow::R
         let mode = mode(&volume["projected"]["defaultMode"]);
         return api::list(&volume["projected"]["sources"])
             .iter()
-            .try_for_each(|source| project(client, pod, source, mode, place));
+            .try_for_each(|source| project(client, pod, source, mode, host_path));
     }
     for kind in ["configMap", "secret", "downwardAPI"] {
         if volume[kind].is_object() {
             let mode = mode(&volume[kind]["defaultMode"]);
-            return project(client, pod, &json!({kind: volume[kind]}), mode, place);
+            return project(client, pod, &json!({kind: volume[kind]}), mode, host_path);
         }
     }
     bail!(
@@ -81,7 +81,7 @@ fn project(
     pod: &Value,
     source: &Value,
     mode: u32,
-    place: &Path,
+    host_path: &Path,
 ) -> anyhow::Result<()> {
     let namespace = api::text(&pod["metadata"]["namespace"]);
     for (kind, resource) in [("configMap", "configmaps"), ("secret", "secrets")] {
@@ -91,13 +91,13 @@ fn project(
             let name = source["name"].as_str().or(source["secretName"].as_str());
             let optional = source["optional"] == true;
             let name = name.context("the volume source has no name")?;
-            let data = data(client, namespace, resource, name, optional)?;
-            return keys(&data, source, mode, place);
+            let data = read_data(client, namespace, resource, name, optional)?;
+            return write_keys(&data, source, mode, host_path);
         }
     }
     let token = &source["serviceAccountToken"];
     if token.is_object() {
-        let path = inside(place, api::text(&token["path"]))?;
+        let path = safe_join(host_path, api::text(&token["path"]))?;
         let seconds = token["expirationSeconds"].as_u64().unwrap_or(3600);
         return write(
             &path,
@@ -107,8 +107,8 @@ fn project(
     }
     if source["downwardAPI"].is_object() {
         for item in api::list(&source["downwardAPI"]["items"]) {
-            let path = inside(place, api::text(&item["path"]))?;
-            let value = field(pod, api::text(&item["fieldRef"]["fieldPath"]))?;
+            let path = safe_join(host_path, api::text(&item["path"]))?;
+            let value = downward_api_field(pod, api::text(&item["fieldRef"]["fieldPath"]))?;
             write(&path, value.as_bytes(), mode)?;
         }
         return Ok(());
@@ -117,7 +117,7 @@ fn project(
 }
 
 /// Writes the keys of a ConfigMap or Secret as files: all keys, or those that `items` selects.
-fn keys(data: &Data, source: &Value, mode: u32, place: &Path) -> anyhow::Result<()> {
+fn write_keys(data: &Data, source: &Value, mode: u32, host_path: &Path) -> anyhow::Result<()> {
     if source["items"].is_array() {
         for item in api::list(&source["items"]) {
             let key = api::text(&item["key"]);
@@ -128,12 +128,16 @@ fn keys(data: &Data, source: &Value, mode: u32, place: &Path) -> anyhow::Result<
                 .as_u64()
                 .and_then(|mode| u32::try_from(mode).ok())
                 .unwrap_or(mode);
-            write(&inside(place, api::text(&item["path"]))?, bytes, mode)?;
+            write(
+                &safe_join(host_path, api::text(&item["path"]))?,
+                bytes,
+                mode,
+            )?;
         }
         return Ok(());
     }
     for (key, bytes) in data {
-        write(&inside(place, key)?, bytes, mode)?;
+        write(&safe_join(host_path, key)?, bytes, mode)?;
     }
     Ok(())
 }
@@ -142,19 +146,19 @@ fn keys(data: &Data, source: &Value, mode: u32, place: &Path) -> anyhow::Result<
 pub(crate) type Data = BTreeMap<String, Vec<u8>>;
 
 /// Reads a ConfigMap or Secret. A missing object is treated as empty if it is `optional`.
-pub(crate) fn data(
+pub(crate) fn read_data(
     client: &Client,
     namespace: &str,
     resource: &str,
     name: &str,
     optional: bool,
 ) -> anyhow::Result<Data> {
-    let answer = client.get(&format!("/api/v1/namespaces/{namespace}/{resource}/{name}"))?;
-    if answer.status == 404 {
+    let response = client.get(&format!("/api/v1/namespaces/{namespace}/{resource}/{name}"))?;
+    if response.status == 404 {
         ensure!(optional, "{resource} {name:?} not found");
         return Ok(Data::new());
     }
-    let object = answer.success()?.json();
+    let object = response.error_for_status()?.json();
     let entries = |key: &str| object[key].as_object().cloned().unwrap_or_default();
     let mut data = Data::new();
     for (key, value) in entries("data") {
@@ -180,7 +184,7 @@ fn request_token(
 ) -> anyhow::Result<String> {
     let metadata = &pod["metadata"];
     let namespace = api::text(&metadata["namespace"]);
-    let account = api::text(&pod["spec"]["serviceAccountName"]);
+    let service_account = api::text(&pod["spec"]["serviceAccountName"]);
     let mut request = json!({
         "apiVersion": "authentication.k8s.io/v1",
         "kind": "TokenRequest",
@@ -195,31 +199,31 @@ fn request_token(
     if audience.is_string() {
         request["spec"]["audiences"] = json!([audience]);
     }
-    let path = format!("/api/v1/namespaces/{namespace}/serviceaccounts/{account}/token");
-    let answer = client.post(&path, &request)?.success()?.json();
-    let token = answer["status"]["token"].as_str();
+    let path = format!("/api/v1/namespaces/{namespace}/serviceaccounts/{service_account}/token");
+    let response = client.post(&path, &request)?.error_for_status()?.json();
+    let token = response["status"]["token"].as_str();
     Ok(token
         .context("the TokenRequest response has no token")?
         .to_owned())
 }
 
 /// Joins a path to a volume's directory. Rejects paths that escape the volume.
-fn inside(place: &Path, path: &str) -> anyhow::Result<PathBuf> {
-    let stays = Path::new(path)
+fn safe_join(host_path: &Path, path: &str) -> anyhow::Result<PathBuf> {
+    let is_contained = Path::new(path)
         .components()
         .all(|part| matches!(part, Component::Normal(_)));
-    ensure!(stays, "path {path:?} escapes its volume");
+    ensure!(is_contained, "path {path:?} escapes its volume");
     // Joining an empty path would add a trailing slash.
     Ok(if path.is_empty() {
-        place.to_owned()
+        host_path.to_owned()
     } else {
-        place.join(path)
+        host_path.join(path)
     })
 }
 
 fn write(path: &Path, bytes: &[u8], mode: u32) -> anyhow::Result<()> {
-    if let Some(folder) = path.parent() {
-        fs::create_dir_all(folder)?;
+    if let Some(directory) = path.parent() {
+        fs::create_dir_all(directory)?;
     }
     // Create the file with mode 0600, so that other users cannot read it before its final mode is set.
     let mut file = File::options()
@@ -239,12 +243,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn paths_stay_in_their_volume() {
-        let place = Path::new("/volumes/a");
-        assert_eq!(inside(place, "x/y").unwrap(), Path::new("/volumes/a/x/y"));
-        assert_eq!(inside(place, "").unwrap().as_os_str(), "/volumes/a");
+    fn rejects_paths_that_escape_the_volume() {
+        let host_path = Path::new("/volumes/a");
+        assert_eq!(
+            safe_join(host_path, "x/y").unwrap(),
+            Path::new("/volumes/a/x/y")
+        );
+        assert_eq!(safe_join(host_path, "").unwrap().as_os_str(), "/volumes/a");
         for path in ["..", "x/../../y", "/etc"] {
-            inside(place, path).expect_err(path);
+            safe_join(host_path, path).expect_err(path);
         }
     }
 }

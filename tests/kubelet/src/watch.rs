@@ -21,39 +21,43 @@ pub(crate) enum Event {
     /// The complete list of pods. Any pod that is not listed has been deleted.
     Listed(Vec<Value>),
     Changed(Value),
-    Gone(Value),
+    Deleted(Value),
     /// Not a watch event: the test requests a crash of the pod with this namespace and name.
     Crash((String, String)),
 }
 
 /// Sends pod events until the kubelet stops.
-pub(crate) fn follow(shared: &Arc<Shared>, events: &Sender<Event>) {
+pub(crate) fn watch_pods(shared: &Arc<Shared>, events: &Sender<Event>) {
     while !shared.is_stopped() {
         // Relist after any error, such as an unreachable server or an expired resourceVersion.
-        if let Err(why) = list_and_watch(shared, events) {
+        if let Err(error) = list_and_watch(shared, events) {
             if shared.is_stopped() {
                 return;
             }
-            eprintln!("kubelet: cannot watch pods: {why:#}");
+            eprintln!("kubelet: cannot watch pods: {error:#}");
             thread::sleep(Duration::from_millis(300));
         }
     }
 }
 
 fn list_and_watch(shared: &Shared, events: &Sender<Event>) -> anyhow::Result<()> {
-    let pods = shared.client.get("/api/v1/pods")?.success()?.json();
+    let pods = shared
+        .client
+        .get("/api/v1/pods")?
+        .error_for_status()?
+        .json();
     let mut revision = api::text(&pods["metadata"]["resourceVersion"]).to_owned();
     events.send(Event::Listed(api::list(&pods["items"]).to_vec()))?;
     while !shared.stop.load(Ordering::Relaxed) {
         let path = format!(
             "/api/v1/pods?watch=true&allowWatchBookmarks=true&timeoutSeconds={WATCH_SECONDS}&resourceVersion={revision}"
         );
-        let limit = Duration::from_secs(WATCH_SECONDS + 10);
-        let opened = shared.client.open("GET", &path, &[], None, limit)?;
-        if opened.status != 200 {
-            bail!("the watch request failed with HTTP {}", opened.status);
+        let timeout = Duration::from_secs(WATCH_SECONDS + 10);
+        let response = shared.client.open("GET", &path, &[], None, timeout)?;
+        if response.status != 200 {
+            bail!("the watch request failed with HTTP {}", response.status);
         }
-        for line in BufReader::new(opened.body).lines() {
+        for line in BufReader::new(response.body).lines() {
             let mut event: Value = serde_json::from_str(&line?)?;
             let object = event["object"].take();
             let kind = api::text(&event["type"]);
@@ -63,7 +67,7 @@ fn list_and_watch(shared: &Shared, events: &Sender<Event>) -> anyhow::Result<()>
             revision = api::text(&object["metadata"]["resourceVersion"]).to_owned();
             match kind {
                 "ADDED" | "MODIFIED" => events.send(Event::Changed(object))?,
-                "DELETED" => events.send(Event::Gone(object))?,
+                "DELETED" => events.send(Event::Deleted(object))?,
                 _ => {}
             }
         }

@@ -15,12 +15,12 @@ use kperf_test_support::{eventually, skip};
 use nix::{errno::Errno, sys::signal::kill, unistd::Pid};
 use serde_json::{Value, json};
 
-struct World {
+struct Fixture {
     plane: ControlPlane,
     kubelet: Kubelet,
 }
 
-impl World {
+impl Fixture {
     fn client(&self) -> &Client {
         self.plane.client().unwrap()
     }
@@ -36,28 +36,28 @@ impl World {
         };
         // In a new namespace, pods are rejected until the service account exists.
         eventually(&format!("{resource} in {namespace}"), || {
-            let answer = self.client().post(&path, object).unwrap();
-            (answer.status == 201).then_some(()).ok_or(answer.text)
+            let response = self.client().post(&path, object).unwrap();
+            (response.status == 201).then_some(()).ok_or(response.text)
         });
     }
 
-    fn namespace(&self, name: &str) {
+    fn create_namespace(&self, name: &str) {
         let object = json!({"metadata": {"name": name}});
-        let answer = self.client().post("/api/v1/namespaces", &object).unwrap();
-        answer.success().unwrap();
+        let response = self.client().post("/api/v1/namespaces", &object).unwrap();
+        response.error_for_status().unwrap();
     }
 
     fn pod(&self, namespace: &str, name: &str) -> Value {
         let path = format!("/api/v1/namespaces/{namespace}/pods/{name}");
-        let answer = self.client().get(&path).unwrap();
-        if answer.status == 404 {
+        let response = self.client().get(&path).unwrap();
+        if response.status == 404 {
             return Value::Null;
         }
-        answer.success().unwrap().json()
+        response.error_for_status().unwrap().json()
     }
 
     #[track_caller]
-    fn until_phase(&self, namespace: &str, name: &str, phase: &str) -> Value {
+    fn wait_for_phase(&self, namespace: &str, name: &str, phase: &str) -> Value {
         eventually(&format!("{namespace}/{name} is {phase}"), || {
             let pod = self.pod(namespace, name);
             if pod["status"]["phase"] == phase {
@@ -77,22 +77,22 @@ fn options() -> Options {
     Options::api_server()
         .with(Component::ControllerManager)
         .with(Component::Scheduler)
-        .own()
+        .dedicated()
 }
 
 /// Shared by all tests. Its processes exit with the test process.
-static WORLD: LazyLock<World> = LazyLock::new(|| {
+static FIXTURE: LazyLock<Fixture> = LazyLock::new(|| {
     let plane = ControlPlane::start(options()).unwrap();
     let nodes = Nodes::new(2)
         .label("node-lifecycle", "on-demand")
         .program("print", "/bin/echo");
     let kubelet = Kubelet::start(&plane, nodes).unwrap();
-    World { plane, kubelet }
+    Fixture { plane, kubelet }
 });
 
 /// The shared fixture; `None` if the test is skipped.
-fn world() -> Option<&'static World> {
-    (!skip("a control plane")).then(|| &*WORLD)
+fn fixture() -> Option<&'static Fixture> {
+    (!skip("a control plane")).then(|| &*FIXTURE)
 }
 
 fn pod(name: &str, command: &[&str]) -> Value {
@@ -106,24 +106,28 @@ fn pod(name: &str, command: &[&str]) -> Value {
     })
 }
 
-fn shell(name: &str, script: &str) -> Value {
+fn shell_pod(name: &str, script: &str) -> Value {
     pod(name, &["/bin/sh", "-ec", script])
 }
 
 #[test]
-fn a_pod_prints_and_exits() {
-    let Some(world) = world() else { return };
-    let space = "prints";
-    world.namespace(space);
-    world.create(space, "pods", &pod("good", &["print", "hello", "world"]));
-    world.create(space, "pods", &shell("bad", "echo oh; exit 3"));
-    world.create(space, "pods", &pod("none", &["/no/such/program"]));
-    let mut unpullable = shell("unpullable", "exit 0");
+fn reports_logs_exit_codes_and_start_errors() {
+    let Some(fixture) = fixture() else { return };
+    let namespace = "prints";
+    fixture.create_namespace(namespace);
+    fixture.create(
+        namespace,
+        "pods",
+        &pod("good", &["print", "hello", "world"]),
+    );
+    fixture.create(namespace, "pods", &shell_pod("bad", "echo oh; exit 3"));
+    fixture.create(namespace, "pods", &pod("none", &["/no/such/program"]));
+    let mut unpullable = shell_pod("unpullable", "exit 0");
     unpullable["spec"]["containers"][0]["image"] = json!("registry.invalid/app:1");
-    world.create(space, "pods", &unpullable);
+    fixture.create(namespace, "pods", &unpullable);
 
-    let good = world.until_phase(space, "good", "Succeeded");
-    assert_eq!(world.log(space, "good"), "hello world\n");
+    let good = fixture.wait_for_phase(namespace, "good", "Succeeded");
+    assert_eq!(fixture.log(namespace, "good"), "hello world\n");
     assert!(
         good["status"]["podIP"]
             .as_str()
@@ -131,17 +135,17 @@ fn a_pod_prints_and_exits() {
             .starts_with("127.0.")
     );
     assert!(good["status"]["hostIP"].is_string());
-    let bad = world.until_phase(space, "bad", "Failed");
+    let bad = fixture.wait_for_phase(namespace, "bad", "Failed");
     let exit = &bad["status"]["containerStatuses"][0]["state"]["terminated"];
     assert_eq!(
         (&exit["exitCode"], &exit["reason"]),
         (&json!(3), &json!("Error"))
     );
-    let none = world.until_phase(space, "none", "Failed");
-    let exit = &none["status"]["containerStatuses"][0]["state"]["terminated"];
+    let missing_program = fixture.wait_for_phase(namespace, "none", "Failed");
+    let exit = &missing_program["status"]["containerStatuses"][0]["state"]["terminated"];
     assert_eq!(exit["reason"], "StartError", "{exit}");
     eventually("the pod reports ErrImagePull", || {
-        let pod = world.pod(space, "unpullable");
+        let pod = fixture.pod(namespace, "unpullable");
         let reason = &pod["status"]["containerStatuses"][0]["state"]["waiting"]["reason"];
         (reason == "ErrImagePull")
             .then_some(())
@@ -150,11 +154,11 @@ fn a_pod_prints_and_exits() {
 }
 
 #[test]
-fn variables_and_files_are_brought_to_a_pod() {
-    let Some(world) = world() else { return };
-    let space = "inputs";
-    world.namespace(space);
-    let mut reader = shell(
+fn provides_environment_variables_and_volumes() {
+    let Some(fixture) = fixture() else { return };
+    let namespace = "inputs";
+    fixture.create_namespace(namespace);
+    let mut reader = shell_pod(
         "reader",
         "echo $NAME $NAMESPACE $NODE $GREETING $PASSWORD $BOTH \"$1\"; cat /etc/settings/a.txt; cat $SECRETS/key; \
          stat -c %a /etc/secrets/key; echo shared >/scratch/x; cat /scratch/x; test $IP != $HOST; ls /etc/settings",
@@ -184,10 +188,10 @@ fn variables_and_files_are_brought_to_a_pod() {
         {"name": "secrets", "secret": {"secretName": "secrets", "defaultMode": 0o400}},
         {"name": "scratch", "emptyDir": {}},
     ]);
-    world.create(space, "pods", &reader);
+    fixture.create(namespace, "pods", &reader);
     // The pod waits until its ConfigMap and Secret exist.
     eventually("the pod waits for its ConfigMap", || {
-        let pod = world.pod(space, "reader");
+        let pod = fixture.pod(namespace, "reader");
         let waiting = &pod["status"]["containerStatuses"][0]["state"]["waiting"];
         let message = waiting["message"].as_str().unwrap_or_default();
         message
@@ -198,10 +202,10 @@ fn variables_and_files_are_brought_to_a_pod() {
     let settings =
         json!({"metadata": {"name": "settings"}, "data": {"a": "file a\n", "greeting": "hi"}});
     let secrets = json!({"metadata": {"name": "secrets"}, "stringData": {"key": "s3cret"}});
-    world.create(space, "configmaps", &settings);
-    world.create(space, "secrets", &secrets);
-    world.until_phase(space, "reader", "Succeeded");
-    let log = world.log(space, "reader");
+    fixture.create(namespace, "configmaps", &settings);
+    fixture.create(namespace, "secrets", &secrets);
+    fixture.wait_for_phase(namespace, "reader", "Succeeded");
+    let log = fixture.log(namespace, "reader");
     let (first, rest) = log.split_once('\n').unwrap();
     assert!(
         first.starts_with("reader inputs node-1 hi s3cret hi-node-1 --config=/"),
@@ -212,54 +216,54 @@ fn variables_and_files_are_brought_to_a_pod() {
 }
 
 #[test]
-fn a_job_is_done() {
-    let Some(world) = world() else { return };
-    let space = "job";
-    world.namespace(space);
-    let mut template = shell("unnamed", "echo worked");
+fn job_runs_to_completion() {
+    let Some(fixture) = fixture() else { return };
+    let namespace = "job";
+    fixture.create_namespace(namespace);
+    let mut template = shell_pod("unnamed", "echo worked");
     template["metadata"] = json!({});
     let job = json!({"metadata": {"name": "work"}, "spec": {"completions": 2, "parallelism": 2, "template": template}});
-    world.create(space, "jobs", &job);
+    fixture.create(namespace, "jobs", &job);
     eventually("the job is complete", || {
-        let path = format!("/apis/batch/v1/namespaces/{space}/jobs/work");
-        let job = world.client().get(&path).unwrap().json();
+        let path = format!("/apis/batch/v1/namespaces/{namespace}/jobs/work");
+        let job = fixture.client().get(&path).unwrap().json();
         let conditions = job["status"]["conditions"]
             .as_array()
             .cloned()
             .unwrap_or_default();
         let is_complete = conditions
             .iter()
-            .any(|c| c["type"] == "Complete" && c["status"] == "True");
+            .any(|condition| condition["type"] == "Complete" && condition["status"] == "True");
         is_complete.then_some(()).ok_or(job["status"].to_string())
     });
 }
 
 #[test]
-fn containers_are_started_again_by_their_policy() {
-    let Some(world) = world() else { return };
-    let space = "restart";
-    world.namespace(space);
-    let mut third = shell("third", "echo x >>/count/n; test $(wc -l </count/n) -ge 3");
-    third["spec"]["restartPolicy"] = json!("OnFailure");
-    third["spec"]["volumes"] = json!([{"name": "count", "emptyDir": {}}]);
-    third["spec"]["containers"][0]["volumeMounts"] =
+fn restarts_containers_according_to_restart_policy() {
+    let Some(fixture) = fixture() else { return };
+    let namespace = "restart";
+    fixture.create_namespace(namespace);
+    let mut flaky = shell_pod("third", "echo x >>/count/n; test $(wc -l </count/n) -ge 3");
+    flaky["spec"]["restartPolicy"] = json!("OnFailure");
+    flaky["spec"]["volumes"] = json!([{"name": "count", "emptyDir": {}}]);
+    flaky["spec"]["containers"][0]["volumeMounts"] =
         json!([{"name": "count", "mountPath": "/count"}]);
-    third["spec"]["initContainers"] = json!([{
+    flaky["spec"]["initContainers"] = json!([{
         "name": "first", "image": "i", "command": ["/bin/sh", "-c", "echo init"],
     }]);
-    world.create(space, "pods", &third);
-    let third = world.until_phase(space, "third", "Succeeded");
-    assert_eq!(third["status"]["containerStatuses"][0]["restartCount"], 2);
+    fixture.create(namespace, "pods", &flaky);
+    let flaky = fixture.wait_for_phase(namespace, "third", "Succeeded");
+    assert_eq!(flaky["status"]["containerStatuses"][0]["restartCount"], 2);
     assert_eq!(
-        world.kubelet.log(space, "third", "first").unwrap(),
+        fixture.kubelet.log(namespace, "third", "first").unwrap(),
         "init\n"
     );
 
-    let mut never = shell("loop", "exit 1");
-    never["spec"]["restartPolicy"] = json!("Always");
-    world.create(space, "pods", &never);
+    let mut crashing = shell_pod("loop", "exit 1");
+    crashing["spec"]["restartPolicy"] = json!("Always");
+    fixture.create(namespace, "pods", &crashing);
     eventually("the pod is in CrashLoopBackOff", || {
-        let status = world.pod(space, "loop")["status"]["containerStatuses"][0].clone();
+        let status = fixture.pod(namespace, "loop")["status"]["containerStatuses"][0].clone();
         let is_back_off = status["state"]["waiting"]["reason"] == "CrashLoopBackOff";
         let exit = &status["lastState"]["terminated"]["exitCode"];
         (is_back_off && *exit == 1)
@@ -269,126 +273,134 @@ fn containers_are_started_again_by_their_policy() {
 }
 
 /// Waits for the two PIDs that a pod writes to its log. In a container command, `$$$$` expands to the shell's `$$`.
-fn ids(kubelet: &Kubelet, space: &str, name: &str) -> Vec<Pid> {
+fn logged_pids(kubelet: &Kubelet, namespace: &str, name: &str) -> Vec<Pid> {
     eventually("the pod logs its PIDs", || {
         let log = kubelet
-            .log(space, name, "app")
-            .map_err(|why| why.to_string())?;
-        let ids: Vec<Pid> = log
+            .log(namespace, name, "app")
+            .map_err(|error| error.to_string())?;
+        let pids: Vec<Pid> = log
             .split_whitespace()
             .filter_map(|word| word.parse().ok().map(Pid::from_raw))
             .collect();
-        if ids.len() >= 2 { Ok(ids) } else { Err(log) }
+        if pids.len() >= 2 { Ok(pids) } else { Err(log) }
     })
 }
 
 #[track_caller]
-fn are_gone(ids: &[Pid]) {
-    for id in ids {
-        eventually("the process exits", || match kill(*id, None) {
+fn assert_processes_exit(pids: &[Pid]) {
+    for pid in pids {
+        eventually("the process exits", || match kill(*pid, None) {
             Err(Errno::ESRCH) => Ok(()),
-            other => Err(format!("{id}: {other:?}")),
+            other => Err(format!("{pid}: {other:?}")),
         });
     }
 }
 
 #[test]
-fn a_deleted_pod_is_asked_to_end_and_then_killed() {
-    let Some(world) = world() else { return };
-    let space = "deleted";
-    world.namespace(space);
-    let polite = "trap 'echo bye; exit 0' TERM; sleep 600 & echo $$$$ $!; wait";
-    let deaf = "trap '' TERM; sleep 600 & echo $$$$ $!; while :; do sleep 1; done";
-    let mut ids_of_all = Vec::new();
-    for (name, script) in [("handles-term", polite), ("ignores-term", deaf)] {
-        let mut pod = shell(name, script);
+fn deleted_pod_gets_sigterm_then_sigkill() {
+    let Some(fixture) = fixture() else { return };
+    let namespace = "deleted";
+    fixture.create_namespace(namespace);
+    let handles_term = "trap 'echo bye; exit 0' TERM; sleep 600 & echo $$$$ $!; wait";
+    let ignores_term = "trap '' TERM; sleep 600 & echo $$$$ $!; while :; do sleep 1; done";
+    let mut all_pids = Vec::new();
+    for (name, script) in [
+        ("handles-term", handles_term),
+        ("ignores-term", ignores_term),
+    ] {
+        let mut pod = shell_pod(name, script);
         pod["metadata"]["labels"] = json!({"which": name});
-        world.create(space, "pods", &pod);
-        let pod = world.until_phase(space, name, "Running");
+        fixture.create(namespace, "pods", &pod);
+        let pod = fixture.wait_for_phase(namespace, name, "Running");
         let conditions = pod["status"]["conditions"].as_array().unwrap();
         assert!(
             conditions
                 .iter()
-                .any(|c| c["type"] == "Ready" && c["status"] == "True"),
+                .any(|condition| condition["type"] == "Ready" && condition["status"] == "True"),
             "{pod}"
         );
-        ids_of_all.extend(ids(&world.kubelet, space, name));
-        let path = format!("/api/v1/namespaces/{space}/pods/{name}");
-        world.client().delete(&path).unwrap().success().unwrap();
+        all_pids.extend(logged_pids(&fixture.kubelet, namespace, name));
+        let path = format!("/api/v1/namespaces/{namespace}/pods/{name}");
+        fixture
+            .client()
+            .delete(&path)
+            .unwrap()
+            .error_for_status()
+            .unwrap();
         eventually("the pod is gone", || {
-            let pod = world.pod(space, name);
+            let pod = fixture.pod(namespace, name);
             pod.is_null().then_some(()).ok_or(pod.to_string())
         });
     }
-    assert!(world.log(space, "handles-term").ends_with("bye\n"));
-    are_gone(&ids_of_all);
+    assert!(fixture.log(namespace, "handles-term").ends_with("bye\n"));
+    assert_processes_exit(&all_pids);
 }
 
 #[test]
-fn the_token_of_a_service_account_is_let_in() {
-    let Some(world) = world() else { return };
-    let space = "token";
-    world.namespace(space);
+fn service_account_token_authenticates_with_its_permissions() {
+    let Some(fixture) = fixture() else { return };
+    let namespace = "token";
+    fixture.create_namespace(namespace);
     let rbac = "rbac.authorization.k8s.io";
-    world.create(
-        space,
+    fixture.create(
+        namespace,
         "serviceaccounts",
         &json!({"metadata": {"name": "reader"}}),
     );
-    world.create(
-        space,
+    fixture.create(
+        namespace,
         "roles",
         &json!({
             "metadata": {"name": "reader"},
             "rules": [{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get"]}],
         }),
     );
-    world.create(
-        space,
+    fixture.create(
+        namespace,
         "rolebindings",
         &json!({
             "metadata": {"name": "reader"},
             "roleRef": {"apiGroup": rbac, "kind": "Role", "name": "reader"},
-            "subjects": [{"kind": "ServiceAccount", "name": "reader", "namespace": space}],
+            "subjects": [{"kind": "ServiceAccount", "name": "reader", "namespace": namespace}],
         }),
     );
-    let account = "/var/run/secrets/kubernetes.io/serviceaccount";
+    let token_directory = "/var/run/secrets/kubernetes.io/serviceaccount";
     let script = format!(
-        "A={account}; get() {{ curl -s -o /dev/null -w '%{{http_code}}\\n' --cacert $A/ca.crt \
+        "A={token_directory}; get() {{ curl -s -o /dev/null -w '%{{http_code}}\\n' --cacert $A/ca.crt \
          -H \"Authorization: Bearer $(cat $A/token)\" \
          https://$KUBERNETES_SERVICE_HOST:$KUBERNETES_SERVICE_PORT/api/v1/namespaces/$(cat $A/namespace)/$1; }}; \
          get configmaps/kube-root-ca.crt; get secrets; test -f $KUBECONFIG && echo kubeconfig"
     );
-    let mut pod = shell("reader", &script);
+    let mut pod = shell_pod("reader", &script);
     pod["spec"]["serviceAccountName"] = json!("reader");
-    world.create(space, "pods", &pod);
-    world.until_phase(space, "reader", "Succeeded");
-    assert_eq!(world.log(space, "reader"), "200\n403\nkubeconfig\n");
+    fixture.create(namespace, "pods", &pod);
+    fixture.wait_for_phase(namespace, "reader", "Succeeded");
+    assert_eq!(fixture.log(namespace, "reader"), "200\n403\nkubeconfig\n");
 }
 
 #[test]
-fn names_of_services_lead_to_pods() {
-    let Some(world) = world() else { return };
-    let space = "names";
-    world.namespace(space);
-    world.create(
-        space,
+fn service_names_resolve_to_pod_ips() {
+    let Some(fixture) = fixture() else { return };
+    let namespace = "names";
+    fixture.create_namespace(namespace);
+    fixture.create(
+        namespace,
         "services",
         &json!({
             "metadata": {"name": "server"},
             "spec": {"clusterIP": "None", "selector": {"app": "server"}, "ports": [{"port": 80}]},
         }),
     );
-    world.create(
-        space,
+    fixture.create(
+        namespace,
         "services",
         &json!({
             "metadata": {"name": "with-address"},
             "spec": {"selector": {"app": "server"}, "ports": [{"port": 80}]},
         }),
     );
-    world.create(
-        space,
+    fixture.create(
+        namespace,
         "pods",
         &pod(
             "client",
@@ -396,60 +408,60 @@ fn names_of_services_lead_to_pods() {
         ),
     );
     // A pod that refers to its own Service starts without waiting for itself.
-    let mut server = shell("server", "echo with-address.names.svc; sleep 600");
+    let mut server = shell_pod("server", "echo with-address.names.svc; sleep 600");
     server["metadata"]["labels"] = json!({"app": "server"});
-    world.create(space, "pods", &server);
-    let server = world.until_phase(space, "server", "Running");
-    world.until_phase(space, "client", "Succeeded");
+    fixture.create(namespace, "pods", &server);
+    let server = fixture.wait_for_phase(namespace, "server", "Running");
+    fixture.wait_for_phase(namespace, "client", "Succeeded");
     let address = server["status"]["podIP"].as_str().unwrap();
     assert_eq!(
-        world.log(space, "client"),
+        fixture.log(namespace, "client"),
         format!("{address}:80 {address}\n")
     );
-    assert_eq!(world.log(space, "server"), format!("{address}\n"));
+    assert_eq!(fixture.log(namespace, "server"), format!("{address}\n"));
 }
 
 #[test]
-fn containers_die_on_request_and_are_started_again() {
-    let Some(world) = world() else { return };
-    let space = "crash";
-    world.namespace(space);
-    let mut pod = shell("victim", "sleep 600 & echo $$$$ $!; wait");
+fn crash_kills_and_restarts_containers() {
+    let Some(fixture) = fixture() else { return };
+    let namespace = "crash";
+    fixture.create_namespace(namespace);
+    let mut pod = shell_pod("victim", "sleep 600 & echo $$$$ $!; wait");
     pod["spec"]["restartPolicy"] = json!("OnFailure");
-    world.create(space, "pods", &pod);
-    world.until_phase(space, "victim", "Running");
-    let ids = ids(&world.kubelet, space, "victim");
-    world.kubelet.crash(space, "victim");
-    are_gone(&ids);
+    fixture.create(namespace, "pods", &pod);
+    fixture.wait_for_phase(namespace, "victim", "Running");
+    let pids = logged_pids(&fixture.kubelet, namespace, "victim");
+    fixture.kubelet.crash(namespace, "victim");
+    assert_processes_exit(&pids);
     eventually("the container restarts", || {
-        let pod = world.pod(space, "victim");
+        let pod = fixture.pod(namespace, "victim");
         let status = &pod["status"]["containerStatuses"][0];
-        let died = status["lastState"]["terminated"]["exitCode"] == 137;
-        (died && status["state"]["running"].is_object())
+        let was_killed = status["lastState"]["terminated"]["exitCode"] == 137;
+        (was_killed && status["state"]["running"].is_object())
             .then_some(())
             .ok_or(status.to_string())
     });
 }
 
 #[test]
-fn processes_end_with_the_kubelet() {
-    let Some(world) = world() else { return };
-    let space = "ends";
-    world.namespace(space);
+fn dropping_kubelet_kills_pod_processes() {
+    let Some(fixture) = fixture() else { return };
+    let namespace = "ends";
+    fixture.create_namespace(namespace);
     let kubelet = Kubelet::start(
-        &world.plane,
-        Nodes::new(1).named("short").taint("short", "yes"),
+        &fixture.plane,
+        Nodes::new(1).name_prefix("short").taint("short", "yes"),
     )
     .unwrap();
     assert_eq!(kubelet.node_names(), ["short-0"]);
-    let mut pod = shell(
+    let mut pod = shell_pod(
         "long",
         "trap '' TERM; sleep 600 & echo $$$$ $!; wait; sleep 600",
     );
     pod["spec"]["nodeName"] = json!("short-0");
-    world.create(space, "pods", &pod);
-    world.until_phase(space, "long", "Running");
-    let ids = ids(&kubelet, space, "long");
+    fixture.create(namespace, "pods", &pod);
+    fixture.wait_for_phase(namespace, "long", "Running");
+    let pids = logged_pids(&kubelet, namespace, "long");
     drop(kubelet);
-    are_gone(&ids);
+    assert_processes_exit(&pids);
 }

@@ -5,16 +5,16 @@ use std::fs;
 use anyhow::Context as _;
 use regex_lite::Regex;
 
-use crate::folder;
+use crate::data_directory;
 
 /// The contents of `tests/data/originals/accepted`: regular expressions, grouped under the phrase with which the manual
 /// documents each difference.
 #[derive(Debug)]
-pub struct Accepted(Vec<(String, Vec<Regex>)>);
+pub struct AcceptedDifferences(Vec<(String, Vec<Regex>)>);
 
-impl Accepted {
+impl AcceptedDifferences {
     pub fn read() -> anyhow::Result<Self> {
-        let path = folder().join("accepted");
+        let path = data_directory().join("accepted");
         let text = fs::read_to_string(&path).with_context(|| path.display().to_string())?;
         let mut accepted: Vec<(String, Vec<Regex>)> = Vec::new();
         for line in text.lines() {
@@ -43,8 +43,9 @@ impl Accepted {
 
     /// The reason why a difference, given as `FILE: DIFFERENCE`, is accepted; `None` if it is not accepted.
     pub fn reason(&self, difference: &str) -> Option<&str> {
-        let fits = |patterns: &[Regex]| patterns.iter().any(|one| one.is_match(difference));
-        let found = self.0.iter().find(|(_, patterns)| fits(patterns));
-        found.map(|(reason, _)| reason.as_str())
+        let matches =
+            |patterns: &[Regex]| patterns.iter().any(|pattern| pattern.is_match(difference));
+        let entry = self.0.iter().find(|(_, patterns)| matches(patterns));
+        entry.map(|(reason, _)| reason.as_str())
     }
 }

@@ -5,8 +5,8 @@
 
 mod accepted;
 mod difference;
+mod normalise;
 mod observe;
-mod plain;
 mod tool;
 mod trace;
 
@@ -14,28 +14,28 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 
-pub use accepted::Accepted;
-pub use difference::{Clock, differences};
+pub use accepted::AcceptedDifferences;
+pub use difference::{Timing, differences};
 pub use observe::observe;
 pub use tool::Tool;
 pub use trace::{Request, Trace};
 
 /// The directory of the test files, with a subdirectory for each tool.
-pub fn folder() -> PathBuf {
-    kperf_test_support::folders::repository().join("tests/data/originals")
+pub fn data_directory() -> PathBuf {
+    kperf_test_support::dirs::repo_root().join("tests/data/originals")
 }
 
 /// The test files of all tools.
 pub fn files() -> anyhow::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for tool in ["kube-burner", "kperf", "clusterloader2"] {
-        let folder = folder().join(tool);
-        for entry in folder
+        let directory = data_directory().join(tool);
+        for entry in directory
             .read_dir()
-            .with_context(|| folder.display().to_string())?
+            .with_context(|| directory.display().to_string())?
         {
             let path = entry?.path();
-            if path.extension().is_some_and(|end| end == "yml") {
+            if path.extension().is_some_and(|extension| extension == "yml") {
                 files.push(path);
             }
         }

@@ -16,8 +16,8 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Parser;
-use kperf_originals::{Accepted, Clock, Tool, differences};
-use run::{Programs, Ran, run};
+use kperf_originals::{AcceptedDifferences, Timing, Tool, differences};
+use run::{Programs, RunOutput, run};
 
 /// Runs each file with its original tool and with kperf-host, each against a fresh API server, and reports the
 /// differences.
@@ -55,26 +55,34 @@ fn compare(arguments: Arguments) -> anyhow::Result<bool> {
     if files.is_empty() {
         files = kperf_originals::files()?;
         // ClusterLoader2 is published as source only, and cannot be built here.
-        files.retain(|file| !Tool::of(file).is_ok_and(|tool| tool == Tool::ClusterLoader2));
+        files.retain(|file| !Tool::detect(file).is_ok_and(|tool| tool == Tool::ClusterLoader2));
     }
     let programs = Programs::new(arguments.original, arguments.kperf);
-    let accepted = Accepted::read()?;
+    let accepted = AcceptedDifferences::read()?;
     let mut rows = Vec::new();
     for file in &files {
         let file = fs::canonicalize(file).with_context(|| file.display().to_string())?;
-        let tool = Tool::of(&file)?;
+        let tool = Tool::detect(&file)?;
         let original = programs.original(tool)?;
         if arguments.keep {
-            let ran = run(&original, &file, false)?;
-            let kept = file.with_extension("trace");
-            fs::write(&kept, ran.trace.to_string())?;
-            println!("{}: {} requests", kept.display(), ran.trace.requests.len());
+            let output = run(&original, &file, false)?;
+            let trace_path = file.with_extension("trace");
+            fs::write(&trace_path, output.trace.to_string())?;
+            println!(
+                "{}: {} requests",
+                trace_path.display(),
+                output.trace.requests.len()
+            );
             continue;
         }
         let original = run(&original, &file, false)?;
         // kperf-host deletes its objects by default. Keep them if the original does, because leftovers are compared.
-        let ours = run(&programs.kperf()?, &file, !original.trace.left.is_empty())?;
-        rows.push(row(&file, tool, &original, &ours, &accepted));
+        let ours = run(
+            &programs.kperf()?,
+            &file,
+            !original.trace.leftovers.is_empty(),
+        )?;
+        rows.push(report_file(&file, tool, &original, &ours, &accepted));
     }
     if rows.is_empty() {
         return Ok(true);
@@ -90,41 +98,52 @@ fn compare(arguments: Arguments) -> anyhow::Result<bool> {
 }
 
 /// Prints the differences for a file. Returns its row of the summary table, and whether all differences are accepted.
-fn row(file: &Path, tool: Tool, original: &Ran, ours: &Ran, accepted: &Accepted) -> (String, bool) {
-    let mut found = differences(
+fn report_file(
+    file: &Path,
+    tool: Tool,
+    original: &RunOutput,
+    ours: &RunOutput,
+    accepted: &AcceptedDifferences,
+) -> (String, bool) {
+    let mut all_differences = differences(
         &original.trace,
         &ours.trace,
-        tool.draws_lots(),
-        Clock::Exact,
+        tool.has_random_requests(),
+        Timing::Exact,
     );
-    found.extend(results::differences(&original.results, &ours.results));
-    let name = file.strip_prefix(kperf_originals::folder()).unwrap_or(file);
+    all_differences.extend(results::differences(&original.results, &ours.results));
+    let name = file
+        .strip_prefix(kperf_originals::data_directory())
+        .unwrap_or(file);
     println!("{}", name.display());
     let stem = file.file_stem().unwrap_or_default().to_string_lossy();
-    let mut meant = 0;
-    for difference in &found {
+    let mut accepted_count = 0;
+    for difference in &all_differences {
         if let Some(reason) = accepted.reason(&format!("{stem}: {difference}")) {
-            meant += 1;
+            accepted_count += 1;
             println!("  ≈ {difference} ({reason})");
         } else {
             println!("  ≠ {difference}");
         }
     }
-    let differs = found.len() - meant;
-    if differs > 0 {
-        let is_said = |line: &&str| {
+    let unexpected_count = all_differences.len() - accepted_count;
+    if unexpected_count > 0 {
+        let is_diagnostic = |line: &&str| {
             ["warning", "error", "problem"]
                 .iter()
-                .any(|one| line.starts_with(one))
+                .any(|prefix| line.starts_with(prefix))
         };
-        for line in ours.said.lines().filter(is_said) {
+        for line in ours.stderr.lines().filter(is_diagnostic) {
             println!("  kperf-host stderr: {line}");
         }
     }
-    let (one, other) = (original.trace.requests.len(), ours.trace.requests.len());
+    let (original_requests, our_requests) =
+        (original.trace.requests.len(), ours.trace.requests.len());
     let name = name.display().to_string();
     (
-        format!("{name:<48}{one:>9}{other:>9}{meant:>9}{differs:>9}"),
-        differs == 0,
+        format!(
+            "{name:<48}{original_requests:>9}{our_requests:>9}{accepted_count:>9}{unexpected_count:>9}"
+        ),
+        unexpected_count == 0,
     )
 }

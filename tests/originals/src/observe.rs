@@ -8,43 +8,51 @@ use serde_json::Value;
 
 use crate::{
     Tool, Trace,
-    plain::Plain,
-    trace::{method, record},
+    normalise::Normaliser,
+    trace::{http_method, parse_record},
 };
 
 /// Builds the trace of a finished run of `file`.
 pub fn observe(client: &Client, audit_log: &Path, file: &Path) -> anyhow::Result<Trace> {
     let log = fs::read_to_string(audit_log).with_context(|| audit_log.display().to_string())?;
-    let plain = Plain::of(&log)?;
-    let tool = Tool::of(file)?;
-    let left = left(client, &log)?;
+    let normaliser = Normaliser::from_audit_log(&log)?;
+    let tool = Tool::detect(file)?;
+    let leftovers = find_leftovers(client, &log)?;
     Ok(Trace {
-        left: left.iter().map(|path| plain.text(path)).collect(),
-        ..Trace::of_log(&log, &plain, tool.reads(file))?
+        leftovers: leftovers
+            .iter()
+            .map(|path| normaliser.apply(path))
+            .collect(),
+        ..Trace::from_audit_log(&log, &normaliser, tool.load_reads(file))?
     })
 }
 
 /// The paths of created objects that still exist, except those in a deleted namespace.
-fn left(client: &Client, log: &str) -> anyhow::Result<BTreeSet<String>> {
-    let mut left = BTreeSet::new();
-    let mut gone = Vec::new();
-    for path in created(log)? {
-        let answer = client.get(&path)?;
-        let is_deleted = !answer.json()["metadata"]["deletionTimestamp"].is_null();
-        if answer.status == 200 && !is_deleted {
-            left.insert(path);
+fn find_leftovers(client: &Client, log: &str) -> anyhow::Result<BTreeSet<String>> {
+    let mut leftovers = BTreeSet::new();
+    let mut deleted_prefixes = Vec::new();
+    for path in created_paths(log)? {
+        let response = client.get(&path)?;
+        let is_deleted = !response.json()["metadata"]["deletionTimestamp"].is_null();
+        if response.status == 200 && !is_deleted {
+            leftovers.insert(path);
         } else {
-            gone.push(format!("{path}/"));
+            deleted_prefixes.push(format!("{path}/"));
         }
     }
-    left.retain(|path| !gone.iter().any(|namespace| path.starts_with(namespace)));
-    Ok(left)
+    leftovers.retain(|path| {
+        !deleted_prefixes
+            .iter()
+            .any(|namespace| path.starts_with(namespace))
+    });
+    Ok(leftovers)
 }
 
-fn created(log: &str) -> anyhow::Result<BTreeSet<String>> {
+fn created_paths(log: &str) -> anyhow::Result<BTreeSet<String>> {
     let mut created = BTreeSet::new();
     for line in log.lines() {
-        let Some(record) = record(line)?.filter(|record| method(&record.verb) == "POST") else {
+        let Some(record) = parse_record(line)?.filter(|record| http_method(&record.verb) == "POST")
+        else {
             continue;
         };
         let path = record.uri.split('?').next().unwrap_or_default();

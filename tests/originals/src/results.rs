@@ -6,9 +6,9 @@ use serde_json::Value;
 
 /// Reads the values of all JSON documents in a directory, keyed by document and field. Replaces the server URL, which
 /// may appear in fields and has a different port in each run.
-pub(crate) fn read(folder: &Path, server: &str) -> anyhow::Result<BTreeMap<String, Vec<Value>>> {
+pub(crate) fn read(directory: &Path, server: &str) -> anyhow::Result<BTreeMap<String, Vec<Value>>> {
     let mut values = BTreeMap::new();
-    for entry in folder.read_dir()? {
+    for entry in directory.read_dir()? {
         let path = entry?.path();
         let text = fs::read_to_string(&path).unwrap_or_default();
         let text = text.replace(server, "SERVER");
@@ -16,22 +16,22 @@ pub(crate) fn read(folder: &Path, server: &str) -> anyhow::Result<BTreeMap<Strin
         if let Ok(document) = serde_json::from_str(&text) {
             // ClusterLoader2 appends a timestamp to its file names.
             let name = name.split("_20").next().unwrap_or_default();
-            add(&document, name.to_owned(), &mut values);
+            collect_values(&document, name.to_owned(), &mut values);
         }
     }
     Ok(values)
 }
 
-fn add(value: &Value, field: String, values: &mut BTreeMap<String, Vec<Value>>) {
+fn collect_values(value: &Value, field: String, values: &mut BTreeMap<String, Vec<Value>>) {
     match value {
         Value::Object(fields) => {
             for (key, value) in fields {
-                add(value, format!("{field} {key}"), values);
+                collect_values(value, format!("{field} {key}"), values);
             }
         }
         Value::Array(items) => {
             for item in items {
-                add(item, field.clone(), values);
+                collect_values(item, field.clone(), values);
             }
         }
         value => values.entry(field).or_default().push(value.clone()),
@@ -46,21 +46,28 @@ pub(crate) fn differences(
 ) -> Vec<String> {
     let mut lines = Vec::new();
     for (field, values) in original {
-        let Some(others) = ours.get(field) else {
+        let Some(our_values) = ours.get(field) else {
             lines.push(format!("results: {field} is only written by the original"));
             continue;
         };
-        if values.len() != others.len() {
-            let counts = (values.len(), others.len());
+        if values.len() != our_values.len() {
+            let counts = (values.len(), our_values.len());
             lines.push(format!(
                 "results: {field} has {} | {} values",
                 counts.0, counts.1
             ));
-        } else if let (Some(one), Some(other)) = (middle(values), middle(others)) {
+        } else if let (Some(original_median), Some(our_median)) =
+            (median(values), median(our_values))
+        {
             // The original reports milliseconds, but its resolution is one second.
-            let (low, high) = (one.min(other), one.max(other));
+            let (low, high) = (
+                original_median.min(our_median),
+                original_median.max(our_median),
+            );
             if high - low > 1000.0 && high > 3.0 * low {
-                lines.push(format!("results: {field} is {one} | {other}"));
+                lines.push(format!(
+                    "results: {field} is {original_median} | {our_median}"
+                ));
             }
         }
     }
@@ -68,7 +75,7 @@ pub(crate) fn differences(
 }
 
 /// The median; `None` if the values are not numbers.
-fn middle(values: &[Value]) -> Option<f64> {
+fn median(values: &[Value]) -> Option<f64> {
     let numbers: Option<Vec<f64>> = values.iter().map(Value::as_f64).collect();
     let mut numbers = numbers?;
     numbers.sort_by(f64::total_cmp);

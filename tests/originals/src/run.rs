@@ -11,7 +11,7 @@ use std::{
 use anyhow::{Context as _, ensure};
 use kperf_control_plane::{ControlPlane, GoModule, Options, Seed};
 use kperf_originals::{Tool, Trace, observe};
-use kperf_test_support::Program;
+use kperf_test_support::ChildProcess;
 use serde_json::{Value, json};
 
 use crate::results;
@@ -21,14 +21,14 @@ const USER: &str = "tool";
 
 /// kube-burner reads timestamps with one-second resolution from objects, and reports an error for pods that start
 /// instantly.
-const POD_START: Duration = Duration::from_secs(2);
+const POD_START_DELAY: Duration = Duration::from_secs(2);
 
 /// The trace, results and stderr of a run.
-pub(crate) struct Ran {
+pub(crate) struct RunOutput {
     pub(crate) trace: Trace,
     /// The values in the result documents, keyed by document and field.
     pub(crate) results: BTreeMap<String, Vec<Value>>,
-    pub(crate) said: String,
+    pub(crate) stderr: String,
 }
 
 pub(crate) struct Programs {
@@ -73,7 +73,7 @@ impl Programs {
                 "ClusterLoader2 cannot be built automatically; pass its binary with --original PATH"
             ),
         };
-        let module = GoModule::published(module, version, name).map_err(anyhow::Error::msg)?;
+        let module = GoModule::download(module, version, name).map_err(anyhow::Error::msg)?;
         let package = format!("./cmd/{name}");
         let path = module.programs(&[(name, &package)])?.pop();
         Ok(Side::Original(
@@ -84,21 +84,21 @@ impl Programs {
 }
 
 /// Runs a file. If `keep` is set, kperf-host does not delete its objects.
-pub(crate) fn run(side: &Side, file: &Path, keep: bool) -> anyhow::Result<Ran> {
-    let folder = tempfile::tempdir()?;
-    let results = folder.path().join("results");
+pub(crate) fn run(side: &Side, file: &Path, keep: bool) -> anyhow::Result<RunOutput> {
+    let directory = tempfile::tempdir()?;
+    let results = directory.path().join("results");
     fs::create_dir(&results)?;
-    let audit_log = folder.path().join("audit.log");
-    let policy = folder.path().join("policy.json");
+    let audit_log = directory.path().join("audit.log");
+    let policy = directory.path().join("policy.json");
     let rules = json!([{"level": "Request", "users": [USER]}, {"level": "None"}]);
-    let policies = json!({
+    let policy_document = json!({
         "apiVersion": "audit.k8s.io/v1",
         "kind": "Policy",
         "omitStages": ["RequestReceived"],
         "omitManagedFields": true,
         "rules": rules,
     });
-    fs::write(&policy, policies.to_string())?;
+    fs::write(&policy, policy_document.to_string())?;
     let seed = Seed {
         namespaces: 1,
         pods: 5,
@@ -107,7 +107,7 @@ pub(crate) fn run(side: &Side, file: &Path, keep: bool) -> anyhow::Result<Ran> {
     let options = Options::full()
         .nodes(2)
         .seed(seed)
-        .pods_start_after(POD_START)
+        .pod_start_delay(POD_START_DELAY)
         .api_server_flag(format!("--audit-policy-file={}", policy.display()))
         .api_server_flag(format!("--audit-log-path={}", audit_log.display()))
         .api_server_flag("--audit-log-mode=blocking");
@@ -118,14 +118,16 @@ pub(crate) fn run(side: &Side, file: &Path, keep: bool) -> anyhow::Result<Ran> {
     );
     let kubeconfig = plane.kubeconfig_for_user(USER, &["system:masters"])?;
 
-    let mut command = command(side, file, &kubeconfig, folder.path(), keep)?;
+    let mut command = build_command(side, file, &kubeconfig, directory.path(), keep)?;
     command
         .current_dir(file.parent().context("the file has no parent directory")?)
         .stdin(Stdio::null())
         .env_remove("KUBECONFIG")
-        .env("HOME", folder.path());
-    let ran = Program::start(command).end();
-    let code = ran.code.map_or("none".to_owned(), |code| code.to_string());
+        .env("HOME", directory.path());
+    let output = ChildProcess::start(command).wait();
+    let code = output
+        .code
+        .map_or("none".to_owned(), |code| code.to_string());
     let trace = Trace {
         tool: match side {
             Side::Original(tool, _) => tool.to_string(),
@@ -135,32 +137,32 @@ pub(crate) fn run(side: &Side, file: &Path, keep: bool) -> anyhow::Result<Ran> {
         ..observe(plane.client()?, &audit_log, file)?
     };
     ensure!(
-        !trace.requests.is_empty() || ran.code == Some(0),
+        !trace.requests.is_empty() || output.code == Some(0),
         "{} failed without sending any requests for {}:\n{}{}",
         trace.tool,
         file.display(),
-        ran.stdout,
-        ran.stderr
+        output.stdout,
+        output.stderr
     );
-    Ok(Ran {
+    Ok(RunOutput {
         trace,
         results: results::read(&results, plane.url())?,
-        said: ran.stderr,
+        stderr: output.stderr,
     })
 }
 
-fn command(
+fn build_command(
     side: &Side,
     file: &Path,
     kubeconfig: &Path,
-    folder: &Path,
+    directory: &Path,
     keep: bool,
 ) -> anyhow::Result<Command> {
-    let results = folder.join("results");
+    let results = directory.join("results");
     let (tool, program) = match side {
         Side::Kperf(program) => {
             let mut command = Command::new(program);
-            command.args(Tool::of(file)?.arguments(file, kubeconfig, &results, keep));
+            command.args(Tool::detect(file)?.arguments(file, kubeconfig, &results, keep));
             return Ok(command);
         }
         Side::Original(tool, program) => (tool, program),
@@ -169,7 +171,7 @@ fn command(
     match tool {
         Tool::KubeBurner => {
             // Override the file's indexers, so that the documents go to the results directory.
-            let endpoints = folder.join("endpoints.json");
+            let endpoints = directory.join("endpoints.json");
             let indexer = json!({"type": "local", "metricsDirectory": results});
             fs::write(&endpoints, json!([{"indexer": indexer}]).to_string())?;
             command

@@ -16,7 +16,7 @@ pub enum Tool {
 
 impl Tool {
     /// Detects the tool from the file's top-level keys.
-    pub fn of(file: &Path) -> anyhow::Result<Self> {
+    pub fn detect(file: &Path) -> anyhow::Result<Self> {
         let text = std::fs::read_to_string(file).with_context(|| file.display().to_string())?;
         let has = |key: &str| text.lines().any(|line| line.starts_with(key));
         if has("jobs:") {
@@ -35,14 +35,14 @@ impl Tool {
 
     /// Selects the reads that count as load. Other reads only poll the state of objects, which each tool does
     /// differently.
-    pub(crate) fn reads(self, file: &Path) -> Reads {
+    pub(crate) fn load_reads(self, file: &Path) -> Reads {
         let has_read_job = || {
             let text = std::fs::read_to_string(file).unwrap_or_default();
             text.contains("jobType: read")
         };
         match self {
             Self::Kperf => Reads::All,
-            Self::KubeBurner if has_read_job() => Reads::OfObjects,
+            Self::KubeBurner if has_read_job() => Reads::SingleObjects,
             _ => Reads::None,
         }
     }
@@ -61,35 +61,35 @@ impl Tool {
             output.push("/");
             output
         };
-        let mut words: Vec<OsString> = match self {
+        let mut arguments: Vec<OsString> = match self {
             Self::Kperf => ["runner", "run", "--config"].map(OsString::from).to_vec(),
             _ => vec!["run".into()],
         };
-        words.extend([file.into(), "--kubeconfig".into(), kubeconfig.into()]);
-        words.extend(match self {
+        arguments.extend([file.into(), "--kubeconfig".into(), kubeconfig.into()]);
+        arguments.extend(match self {
             Self::Kperf => vec!["--result".into(), results.join("result.json").into()],
             Self::KubeBurner => {
-                let words = [
+                let arguments = [
                     "--set",
                     "reportObjects=true",
                     "--allow",
                     "sleep",
                     "--output",
                 ];
-                let mut words = words.map(OsString::from).to_vec();
-                words.push(output("kube_burner_json"));
-                words
+                let mut arguments = arguments.map(OsString::from).to_vec();
+                arguments.push(output("kube_burner_json"));
+                arguments
             }
             Self::ClusterLoader2 => vec!["--output".into(), output("perf_data")],
         });
         if keep && self != Self::Kperf {
-            words.push("--keep".into());
+            arguments.push("--keep".into());
         }
-        words
+        arguments
     }
 
     /// Whether the tool chooses its requests at random.
-    pub fn draws_lots(self) -> bool {
+    pub fn has_random_requests(self) -> bool {
         self == Self::Kperf
     }
 }

@@ -7,21 +7,21 @@ use net_tool::{Metric, Output, Tool, ToolError};
 use crate::{Expected, Sample, samples};
 
 /// Asserts that every sample of the tool parses to its expected result, also when stdout and stderr are combined.
-pub fn assert_samples<T: Tool>() {
+pub fn assert_parses_samples<T: Tool>() {
     let mut failures = Vec::new();
     let mut passed: BTreeMap<String, u32> = BTreeMap::new();
     for sample in samples() {
         if sample.benchmark != T::NAME {
             continue;
         }
-        let mut bad = false;
-        for (how, output) in variants(&sample) {
+        let mut failed = false;
+        for (variant, output) in variants(&sample) {
             if let Err(reason) = compare(&sample.expected, &T::parse(&output)) {
-                failures.push(format!("{} ({how}): {reason}", sample.case));
-                bad = true;
+                failures.push(format!("{} ({variant}): {reason}", sample.case));
+                failed = true;
             }
         }
-        if !bad {
+        if !failed {
             let kind = match &sample.expected {
                 Expected::Metrics { .. } => "metrics",
                 Expected::Error { error, .. } => error,
@@ -36,21 +36,21 @@ pub fn assert_samples<T: Tool>() {
 }
 
 /// Asserts that the parser rejects the successful outputs of other benchmarks.
-pub fn assert_strangers<T: Tool>() {
+pub fn assert_rejects_other_benchmarks<T: Tool>() {
     let mut failures = Vec::new();
-    let mut refused = 0;
+    let mut rejected = 0;
     for sample in samples() {
-        let stranger = sample.benchmark != T::NAME;
-        if stranger && matches!(sample.expected, Expected::Metrics { .. }) {
+        let is_other_benchmark = sample.benchmark != T::NAME;
+        if is_other_benchmark && matches!(sample.expected, Expected::Metrics { .. }) {
             match T::parse(&sample.output) {
                 Ok(metrics) => failures.push(format!("{}: {metrics:?}", sample.case)),
-                Err(_) => refused += 1,
+                Err(_) => rejected += 1,
             }
         }
     }
     assert!(failures.is_empty(), "{}\n", failures.join("\n"));
     println!(
-        "{}: {refused} samples of other benchmarks rejected",
+        "{}: {rejected} samples of other benchmarks rejected",
         T::NAME
     );
 }
@@ -60,63 +60,80 @@ fn variants(sample: &Sample) -> Vec<(&'static str, Output)> {
     let output = &sample.output;
     let mut variants = vec![("as captured", output.clone())];
     if !output.stderr.is_empty() {
-        let mixed = |stdout: String| Output {
+        let combined = |stdout: String| Output {
             stdout,
             stderr: String::new(),
             ..output.clone()
         };
         let after = format!("{}{}", output.stdout, output.stderr);
         let before = format!("{}{}", output.stderr, output.stdout);
-        variants.push(("stderr after stdout", mixed(after)));
-        variants.push(("stderr before stdout", mixed(before)));
+        variants.push(("stderr after stdout", combined(after)));
+        variants.push(("stderr before stdout", combined(before)));
     }
     variants
 }
 
-fn compare(expected: &Expected, found: &Result<Vec<Metric>, ToolError>) -> Result<(), String> {
-    match (expected, found) {
-        (Expected::Error { error, says }, Err(found)) => {
-            if found.class.as_str() == error && found.message.contains(says) {
+fn compare(expected: &Expected, actual: &Result<Vec<Metric>, ToolError>) -> Result<(), String> {
+    match (expected, actual) {
+        (
+            Expected::Error {
+                error,
+                message_part,
+            },
+            Err(actual),
+        ) => {
+            if actual.class.as_str() == error && actual.message.contains(message_part) {
                 return Ok(());
             }
-            Err(format!("expected {error}: …{says}…, found {found}"))
+            Err(format!(
+                "expected {error}: …{message_part}…, found {actual}"
+            ))
         }
-        (Expected::Metrics { metrics }, Ok(found)) => {
-            for want in metrics {
-                let labels: Vec<_> = want.labels.clone().into_iter().collect();
-                let same = found.iter().find(|metric| {
-                    let mut theirs = metric.labels.clone();
-                    theirs.sort();
-                    metric.name == want.name && theirs == labels
+        (Expected::Metrics { metrics }, Ok(actual)) => {
+            for expected_metric in metrics {
+                let labels: Vec<_> = expected_metric.labels.clone().into_iter().collect();
+                let matching = actual.iter().find(|metric| {
+                    let mut actual_labels = metric.labels.clone();
+                    actual_labels.sort();
+                    metric.name == expected_metric.name && actual_labels == labels
                 });
-                let Some(metric) = same else {
-                    return Err(format!("{} {labels:?} is missing", want.name));
+                let Some(metric) = matching else {
+                    return Err(format!("{} {labels:?} is missing", expected_metric.name));
                 };
                 // Conversions may differ in the last bits.
-                let close = (metric.value - want.value).abs() <= want.value.abs() * 1e-12;
-                if !close || metric.unit != want.unit {
+                let close = (metric.value - expected_metric.value).abs()
+                    <= expected_metric.value.abs() * 1e-12;
+                if !close || metric.unit != expected_metric.unit {
                     return Err(format!(
                         "{} is {} {}, expected {} {}",
-                        want.name, metric.value, metric.unit, want.value, want.unit
+                        expected_metric.name,
+                        metric.value,
+                        metric.unit,
+                        expected_metric.value,
+                        expected_metric.unit
                     ));
                 }
             }
-            if found.len() == metrics.len() {
+            if actual.len() == metrics.len() {
                 return Ok(());
             }
-            let extra: Vec<_> = found
+            let extra: Vec<_> = actual
                 .iter()
-                .filter(|metric| !metrics.iter().any(|want| want.name == metric.name))
+                .filter(|metric| {
+                    !metrics
+                        .iter()
+                        .any(|expected_metric| expected_metric.name == metric.name)
+                })
                 .collect();
             Err(format!(
                 "found {} metrics, expected {}; unexpected: {extra:?}",
-                found.len(),
+                actual.len(),
                 metrics.len()
             ))
         }
-        (Expected::Error { error, .. }, Ok(found)) => {
-            Err(format!("expected {error}, found {found:?}"))
+        (Expected::Error { error, .. }, Ok(actual)) => {
+            Err(format!("expected {error}, found {actual:?}"))
         }
-        (Expected::Metrics { .. }, Err(found)) => Err(format!("expected metrics, found {found}")),
+        (Expected::Metrics { .. }, Err(actual)) => Err(format!("expected metrics, found {actual}")),
     }
 }

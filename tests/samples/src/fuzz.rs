@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use net_tool::{Exit, Metric, Output, Tool};
 
-use crate::damage::{Random, cut, flip, interleave, renumber, repeat, splice};
+use crate::mutate::{
+    Random, duplicate_lines, flip_bits, interleave, replace_number, splice, truncate,
+};
 use crate::{Expected, Sample, samples};
 
 /// Unrelated lines that another stream could interleave with a tool's output.
@@ -22,47 +24,47 @@ const NOISE: [&str; 6] = [
 /// - the parser returns, and every metric is finite, non-negative and has the correct unit;
 /// - truncated or interleaved output yields an error, or only metrics that the intact output also yields;
 /// - a truncated JSON object always yields an error.
-pub fn assert_survives<T: Tool>(least: usize) {
-    let all = samples();
-    let (own, others): (Vec<_>, Vec<_>) = all
+pub fn assert_handles_mutations<T: Tool>(min_inputs: usize) {
+    let all_samples = samples();
+    let (own, others): (Vec<_>, Vec<_>) = all_samples
         .into_iter()
         .filter(|sample| !sample.output.stdout.is_empty() || !sample.output.stderr.is_empty())
         .partition(|sample| sample.benchmark == T::NAME);
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
 
     // Truncate every sample at evenly spaced lengths and at every line end.
-    let cuts_each = least / 4 / own.len().max(1) + 1;
+    let truncations_per_sample = min_inputs / 4 / own.len().max(1) + 1;
     for sample in &own {
         let text = &sample.output.stdout;
-        let stride = text.len() / cuts_each + 1;
-        let line_ends = text.match_indices('\n').map(|(place, _)| place + 1);
+        let stride = text.len() / truncations_per_sample + 1;
+        let line_ends = text.match_indices('\n').map(|(index, _)| index + 1);
         for length in (0..text.len()).step_by(stride).chain(line_ends) {
-            check_cut::<T>(sample, length);
+            check_truncated::<T>(sample, length);
             *counts.entry("truncated").or_default() += 1;
         }
     }
 
     let mut random = Random::new(0x6b70_6572);
-    let mut done = counts.values().sum::<usize>();
-    while done < least {
+    let mut checked = counts.values().sum::<usize>();
+    while checked < min_inputs {
         let sample = random.pick(&own);
         let text = &sample.output.stdout;
         let other = if random.below(4) == 0 { &others } else { &own };
         let other = &random.pick(other).output;
         let (kind, stdout) = match random.below(6) {
             0 => ("spliced", splice(&mut random, text, &other.stdout)),
-            1 | 2 => ("bits flipped", flip(&mut random, text)),
-            3 => ("lines duplicated", repeat(&mut random, text)),
-            4 => ("number replaced", renumber(&mut random, text)),
+            1 | 2 => ("bits flipped", flip_bits(&mut random, text)),
+            3 => ("lines duplicated", duplicate_lines(&mut random, text)),
+            4 => ("number replaced", replace_number(&mut random, text)),
             _ => {
                 let stdout = interleave(&mut random, text, &NOISE);
-                check_same::<T>(sample, &stdout, "interleaved");
+                check_consistent_with_original::<T>(sample, &stdout, "interleaved");
                 ("interleaved", stdout)
             }
         };
         let stderr = match random.below(4) {
             0 => String::new(),
-            1 => flip(&mut random, &sample.output.stderr),
+            1 => flip_bits(&mut random, &sample.output.stderr),
             2 => splice(&mut random, &sample.output.stderr, &other.stderr),
             _ => sample.output.stderr.clone(),
         };
@@ -84,20 +86,20 @@ pub fn assert_survives<T: Tool>(least: usize) {
             args,
             clipped: false,
         };
-        check_any::<T>(&output, &sample.case);
+        check_invariants::<T>(&output, &sample.case);
         *counts.entry(kind).or_default() += 1;
-        done += 1;
+        checked += 1;
     }
-    println!("{}: {done} mutated outputs {counts:?}", T::NAME);
+    println!("{}: {checked} mutated outputs {counts:?}", T::NAME);
 }
 
 /// Asserts that a parser rejects large, highly repetitive outputs. A parser with quadratic running time would make this
 /// test hang.
-pub fn assert_bounded<T: Tool>() {
+pub fn assert_rejects_large_repetitive_input<T: Tool>() {
     let own = samples()
         .into_iter()
         .filter(|sample| sample.benchmark == T::NAME);
-    let mut units: Vec<String> = [
+    let mut patterns: Vec<String> = [
         "{\n",
         "{\"a\":\n",
         "{\"event\":\"end\",\"data\":{}}\n",
@@ -121,35 +123,35 @@ pub fn assert_bounded<T: Tool>() {
     .to_vec();
     for sample in own {
         let lines = sample.output.lines().map(|line| format!("{line}\n"));
-        units.extend(lines.take(3));
-        units.push(sample.output.stdout);
+        patterns.extend(lines.take(3));
+        patterns.push(sample.output.stdout);
     }
-    units.sort_unstable();
-    units.dedup();
-    let mut tried = 0;
-    for unit in units.iter().filter(|unit| !unit.is_empty()) {
-        for head in [
+    patterns.sort_unstable();
+    patterns.dedup();
+    let mut checked = 0;
+    for pattern in patterns.iter().filter(|pattern| !pattern.is_empty()) {
+        for prefix in [
             "",
             "MIGRATED TCP STREAM TEST from a\n",
             "Connecting to host a\n",
         ] {
             let output = Output {
-                stdout: format!("{head}{}", unit.repeat(200_000 / unit.len())),
+                stdout: format!("{prefix}{}", pattern.repeat(200_000 / pattern.len())),
                 ..Output::default()
             };
-            let found = T::parse(&output);
+            let result = T::parse(&output);
             assert!(
-                found.is_err(),
-                "repeating {unit} should fail, but parsed to {found:?}"
+                result.is_err(),
+                "repeating {pattern} should fail, but parsed to {result:?}"
             );
-            tried += 1;
+            checked += 1;
         }
     }
-    println!("{}: {tried} outputs of 200 kB rejected", T::NAME);
+    println!("{}: {checked} outputs of 200 kB rejected", T::NAME);
 }
 
 /// Checks the invariants that hold for any output.
-fn check_any<T: Tool>(output: &Output, case: &str) {
+fn check_invariants<T: Tool>(output: &Output, case: &str) {
     match T::parse(output) {
         Ok(metrics) => {
             assert!(
@@ -157,41 +159,41 @@ fn check_any<T: Tool>(output: &Output, case: &str) {
                 "{case}: success without metrics\n{output:#?}"
             );
             for metric in &metrics {
-                let good = metric.value.is_finite()
+                let is_valid = metric.value.is_finite()
                     && metric.value.is_sign_positive()
-                    && metric.unit == Metric::unit_of(&metric.name);
-                assert!(good, "{case}: {metric:?}\n{output:#?}");
+                    && metric.unit == Metric::unit_for_name(&metric.name);
+                assert!(is_valid, "{case}: {metric:?}\n{output:#?}");
             }
         }
         Err(error) => assert!(!error.message.is_empty(), "{case}: {error:?}\n{output:#?}"),
     }
 }
 
-fn check_cut<T: Tool>(sample: &Sample, length: usize) {
-    let whole = &sample.output.stdout;
-    let stdout = cut(whole, length);
-    if stdout.trim_end() != whole.trim_end() && is_one_object(whole) {
+fn check_truncated<T: Tool>(sample: &Sample, length: usize) {
+    let intact = &sample.output.stdout;
+    let stdout = truncate(intact, length);
+    if stdout.trim_end() != intact.trim_end() && is_single_json_object(intact) {
         let output = Output {
             stdout: stdout.clone(),
             ..sample.output.clone()
         };
-        let found = T::parse(&output);
+        let result = T::parse(&output);
         assert!(
-            found.is_err(),
-            "{} truncated at {length}: {found:?}",
+            result.is_err(),
+            "{} truncated at {length}: {result:?}",
             sample.case
         );
     }
-    check_same::<T>(sample, &stdout, "truncated");
+    check_consistent_with_original::<T>(sample, &stdout, "truncated");
 }
 
-fn is_one_object(text: &str) -> bool {
+fn is_single_json_object(text: &str) -> bool {
     text.starts_with('{') && text.ends_with("}\n") && !text.contains("\n{")
 }
 
 /// Checks that mutated output yields an error, or only metrics that the intact output also yields. The check is
 /// repeated without stderr and with an unknown exit status.
-fn check_same<T: Tool>(sample: &Sample, stdout: &str, kind: &str) {
+fn check_consistent_with_original<T: Tool>(sample: &Sample, stdout: &str, kind: &str) {
     for (exit, stderr) in [
         (sample.output.exit.clone(), sample.output.stderr.clone()),
         (Exit::Unknown, String::new()),
@@ -202,27 +204,27 @@ fn check_same<T: Tool>(sample: &Sample, stdout: &str, kind: &str) {
             exit,
             ..sample.output.clone()
         };
-        let Ok(found) = T::parse(&output) else {
+        let Ok(actual) = T::parse(&output) else {
             continue;
         };
-        check_any::<T>(&output, &sample.case);
+        check_invariants::<T>(&output, &sample.case);
         let Expected::Metrics { metrics } = &sample.expected else {
             // A failed run may parse as a success only if its stderr was removed.
-            let stderr_mattered = !sample.output.stderr.is_empty() && output.stderr.is_empty();
+            let stderr_removed = !sample.output.stderr.is_empty() && output.stderr.is_empty();
             assert!(
-                stderr_mattered,
-                "{} {kind}: expected an error, found {found:?}",
+                stderr_removed,
+                "{} {kind}: expected an error, found {actual:?}",
                 sample.case
             );
             continue;
         };
-        for metric in found {
-            let known = metrics.iter().any(|want| {
-                metric.name == want.name
-                    && (metric.value - want.value).abs() <= want.value.abs() * 1e-12
+        for metric in actual {
+            let is_expected = metrics.iter().any(|expected| {
+                metric.name == expected.name
+                    && (metric.value - expected.value).abs() <= expected.value.abs() * 1e-12
             });
             assert!(
-                known,
+                is_expected,
                 "{} {kind}: {metric:?} is not in the original output\n{stdout}",
                 sample.case
             );

@@ -11,11 +11,11 @@
 )]
 
 mod check;
-mod damage;
 mod fuzz;
+mod mutate;
 
-pub use check::{assert_samples, assert_strangers};
-pub use fuzz::{assert_bounded, assert_survives};
+pub use check::{assert_parses_samples, assert_rejects_other_benchmarks};
+pub use fuzz::{assert_handles_mutations, assert_rejects_large_repetitive_input};
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -45,7 +45,8 @@ pub enum Expected {
         /// The error class, as returned by `ErrorClass::as_str`.
         error: String,
         /// A substring of the error message.
-        says: String,
+        #[serde(rename = "says")]
+        message_part: String,
     },
 }
 
@@ -60,14 +61,14 @@ pub struct ExpectedMetric {
 }
 
 #[derive(Deserialize)]
-struct Row {
+struct ExpectedEntry {
     benchmark: String,
     #[serde(flatten)]
     expected: Expected,
 }
 
 #[derive(Deserialize)]
-struct Captured {
+struct CapturedRun {
     case: String,
     command: String,
     exit_code: Option<i32>,
@@ -76,22 +77,23 @@ struct Captured {
 }
 
 /// The directory that contains the samples.
-pub fn folder() -> PathBuf {
+pub fn samples_dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("network")
 }
 
 /// Returns every sample listed in `expected.json`, sorted by name.
 pub fn samples() -> Vec<Sample> {
-    let manifest: Vec<Captured> = read_json("manifest.json");
-    let rows: BTreeMap<String, Row> = read_json("expected.json");
+    let manifest: Vec<CapturedRun> = read_json("manifest.json");
+    let entries: BTreeMap<String, ExpectedEntry> = read_json("expected.json");
     let runs: BTreeMap<_, _> = manifest
         .into_iter()
         .map(|run| (run.case.clone(), run))
         .collect();
-    rows.into_iter()
-        .map(|(case, row)| {
-            let path = |ending: &str| folder().join(format!("{case}.{ending}"));
-            let read = |ending: &str| fs::read_to_string(path(ending)).unwrap_or_default();
+    entries
+        .into_iter()
+        .map(|(case, entry)| {
+            let path = |extension: &str| samples_dir().join(format!("{case}.{extension}"));
+            let read = |extension: &str| fs::read_to_string(path(extension)).unwrap_or_default();
             let merged = path("combined").exists();
             let run = runs.get(&case);
             assert!(
@@ -101,28 +103,28 @@ pub fn samples() -> Vec<Sample> {
             let output = Output {
                 stdout: read(if merged { "combined" } else { "stdout" }),
                 stderr: read("stderr"),
-                exit: run.map(exit).unwrap_or_default(),
+                exit: run.map(exit_status).unwrap_or_default(),
                 args: run.map(args).unwrap_or_default(),
                 clipped: false,
             };
             Sample {
                 case,
-                benchmark: row.benchmark,
+                benchmark: entry.benchmark,
                 output,
-                expected: row.expected,
+                expected: entry.expected,
             }
         })
         .collect()
 }
 
 fn read_json<T: for<'de> Deserialize<'de>>(name: &str) -> T {
-    let path = folder().join(name);
+    let path = samples_dir().join(name);
     let text =
         fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     serde_json::from_str(&text).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-fn exit(run: &Captured) -> Exit {
+fn exit_status(run: &CapturedRun) -> Exit {
     if run.killed_after_seconds.is_some() {
         return Exit::TimedOut;
     }
@@ -134,7 +136,7 @@ fn exit(run: &Captured) -> Exit {
 }
 
 /// Splits the command line into arguments, without the program name. Single quotes group words.
-fn args(run: &Captured) -> Vec<String> {
+fn args(run: &CapturedRun) -> Vec<String> {
     let mut words = Vec::new();
     for (index, part) in run.command.split('\'').enumerate() {
         if index % 2 == 1 {
@@ -153,11 +155,11 @@ mod tests {
     use std::collections::BTreeSet;
 
     #[test]
-    fn every_file_belongs_to_a_sample_with_an_expectation() {
+    fn every_sample_file_has_expected_result() {
         let cases: BTreeSet<_> = samples().into_iter().map(|sample| sample.case).collect();
         let mut files = 0;
         for tool in ["iperf3", "netperf", "qperf", "fortio"] {
-            for entry in fs::read_dir(folder().join(tool)).unwrap() {
+            for entry in fs::read_dir(samples_dir().join(tool)).unwrap() {
                 let name = entry.unwrap().file_name().into_string().unwrap();
                 let (case, _) = name.rsplit_once('.').unwrap();
                 let case = format!("{tool}/{case}");
@@ -168,7 +170,7 @@ mod tests {
                 files += 1;
             }
         }
-        let manifest: Vec<Captured> = read_json("manifest.json");
+        let manifest: Vec<CapturedRun> = read_json("manifest.json");
         for run in &manifest {
             assert!(
                 cases.contains(&run.case),
@@ -180,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn classes_of_expectations_exist() {
+    fn expected_error_classes_are_valid() {
         for sample in samples() {
             if let Expected::Error { error, .. } = &sample.expected {
                 let known = net_tool::ErrorClass::ALL.map(|class| class.as_str());
@@ -190,8 +192,8 @@ mod tests {
     }
 
     #[test]
-    fn quoted_arguments_are_one() {
-        let run = Captured {
+    fn quoted_words_parse_as_one_argument() {
+        let run = CapturedRun {
             case: String::new(),
             command: "fortio load -labels 'pair-0 zone-a' -c 1".to_owned(),
             exit_code: None,

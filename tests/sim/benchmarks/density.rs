@@ -7,12 +7,13 @@ use serde_json::json;
 
 /// Runs the upstream example, unchanged except for its final wait. Checks the histogram of each phase, and the cleanup.
 #[test]
-fn kubevirt_density_on_the_simulator() {
+fn kubevirt_density_measures_phases_and_cleans_up() {
     let kperf = kperf!();
-    let sim = kperf.sim(&["--objects", "nodes=20,pods=0,kubevirt=true"]);
-    let config =
-        kperf.density(|text| text.replace("waitWhenFinished: 30s", "waitWhenFinished: 100ms"));
-    let ran = kperf
+    let sim = kperf.start_sim(&["--objects", "nodes=20,pods=0,kubevirt=true"]);
+    let config = kperf.write_density_workload(|text| {
+        text.replace("waitWhenFinished: 30s", "waitWhenFinished: 100ms")
+    });
+    let output = kperf
         .run(&[
             "run",
             "--plugin",
@@ -24,7 +25,7 @@ fn kubevirt_density_on_the_simulator() {
             "--output",
             "json=r.json",
         ])
-        .expect(0);
+        .assert_exit_code(0);
     let report = kperf.json("r.json");
     for name in [
         "sent_to_created",
@@ -34,8 +35,8 @@ fn kubevirt_density_on_the_simulator() {
         "created_to_running",
         "deletion",
     ] {
-        let found = distribution(&report, name);
-        assert_eq!(found["times"]["count"], 100, "{name}");
+        let phase = distribution(&report, name);
+        assert_eq!(phase["times"]["count"], 100, "{name}");
     }
     // The phases are reached in order.
     let p50 = |name: &str| {
@@ -46,10 +47,10 @@ fn kubevirt_density_on_the_simulator() {
     assert!(p50("sent_to_scheduled") <= p50("sent_to_running"));
     let table = &report["objects"][0];
     assert_eq!(table["kind"], "VirtualMachineInstance", "{table}");
-    kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
+    kperf.assert_no_leftovers(sim.kubeconfig(), Some(&output.run_id()));
 
     // A dry run prints the plan and creates nothing.
-    let dry = kperf
+    let dry_run = kperf
         .run(&[
             "run",
             "--plugin",
@@ -60,12 +61,16 @@ fn kubevirt_density_on_the_simulator() {
             sim.kubeconfig(),
             "--dry-run",
         ])
-        .expect(0);
-    assert!(dry.stdout.contains("kubevirt-density-1"), "{}", dry.stdout);
-    kperf.assert_clean(sim.kubeconfig(), None);
+        .assert_exit_code(0);
+    assert!(
+        dry_run.stdout.contains("kubevirt-density-1"),
+        "{}",
+        dry_run.stdout
+    );
+    kperf.assert_no_leftovers(sim.kubeconfig(), None);
 
     // Without KubeVirt, the kind is unknown and the run fails.
-    let plain = kperf.sim(&[]);
+    let plain = kperf.start_sim(&[]);
     kperf
         .run(&[
             "run",
@@ -76,16 +81,16 @@ fn kubevirt_density_on_the_simulator() {
             "--kubeconfig",
             plain.kubeconfig(),
         ])
-        .expect(5);
-    kperf.assert_clean(plain.kubeconfig(), None);
+        .assert_exit_code(5);
+    kperf.assert_no_leftovers(plain.kubeconfig(), None);
 }
 
 /// Covers options that take effect only at run time (iterations, a namespace per iteration, a short timeout), and
 /// invalid configurations.
 #[test]
-fn options_of_a_density_workload() {
+fn density_workload_applies_and_validates_options() {
     let kperf = kperf!();
-    let sim = kperf.sim(&["--objects", "nodes=20,pods=0,kubevirt=true"]);
+    let sim = kperf.start_sim(&["--objects", "nodes=20,pods=0,kubevirt=true"]);
     let run = |config: &Path, code: i32| {
         kperf
             .run(&[
@@ -99,43 +104,43 @@ fn options_of_a_density_workload() {
                 "--output",
                 "json=r.json",
             ])
-            .expect(code)
+            .assert_exit_code(code)
     };
     let quick = |text: String| {
         text.replace("waitWhenFinished: 30s", "waitWhenFinished: 0")
             .replace("replicas: 100", "replicas: 5")
             .replace("qps: 20", "qps: 0")
     };
-    let iterated = kperf.density(|text| {
+    let iterated = kperf.write_density_workload(|text| {
         quick(text)
             .replace("iterationCount: 1", "iterationCount: 3")
             .replace("iterationInterval: 0", "iterationInterval: 200ms")
             .replace("namespacedIterations: false", "namespacedIterations: true")
     });
-    let ran = run(&iterated, 0);
+    let output = run(&iterated, 0);
     let report = kperf.json("r.json");
     let running: Vec<_> = report["distributions"]
         .as_array()
         .unwrap()
         .iter()
-        .filter(|d| d["name"] == "sent_to_running")
+        .filter(|entry| entry["name"] == "sent_to_running")
         .collect();
     assert_eq!(running.len(), 3);
-    assert!(running.iter().all(|d| d["times"]["count"] == 5));
-    kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
+    assert!(running.iter().all(|entry| entry["times"]["count"] == 5));
+    kperf.assert_no_leftovers(sim.kubeconfig(), Some(&output.run_id()));
 
     // Without `iterationCleanup`, the host cleans up at the end of the run.
-    let kept = kperf.density(|text| {
+    let without_cleanup = kperf.write_density_workload(|text| {
         quick(text)
             .replace("iterationCount: 1", "iterationCount: 2")
             .replace("namespacedIterations: false", "namespacedIterations: true")
             .replace("iterationCleanup: true", "iterationCleanup: false")
     });
-    let ran = run(&kept, 0);
-    kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
+    let output = run(&without_cleanup, 0);
+    kperf.assert_no_leftovers(sim.kubeconfig(), Some(&output.run_id()));
 
     // The host tracks a deleted namespace until it is gone, and the next iteration needs the same namespace.
-    let raced = kperf.density(|text| {
+    let raced = kperf.write_density_workload(|text| {
         quick(text)
             .replace("iterationCount: 1", "iterationCount: 2")
             .replace(
@@ -143,18 +148,23 @@ fn options_of_a_density_workload() {
                 "iterationDeletionWait: false",
             )
     });
-    let ran = run(&raced, 0);
+    let output = run(&raced, 0);
     let report = kperf.json("r.json");
-    let all = report["distributions"].as_array().unwrap();
-    let running: Vec<_> = all
+    let distributions = report["distributions"].as_array().unwrap();
+    let running: Vec<_> = distributions
         .iter()
-        .filter(|d| d["name"] == "sent_to_running")
-        .map(|d| (&d["labels"]["iteration"], &d["times"]["count"]))
+        .filter(|entry| entry["name"] == "sent_to_running")
+        .map(|entry| (&entry["labels"]["iteration"], &entry["times"]["count"]))
         .map(|(iteration, count)| (iteration.as_str().unwrap(), count.as_u64().unwrap()))
         .collect();
     assert_eq!(running, [("1", 5), ("2", 5)]);
-    assert!(all.iter().all(|d| d["name"] != "deletion"), "{all:#?}");
-    kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
+    assert!(
+        distributions
+            .iter()
+            .all(|entry| entry["name"] != "deletion"),
+        "{distributions:#?}"
+    );
+    kperf.assert_no_leftovers(sim.kubeconfig(), Some(&output.run_id()));
 
     // Workloads with the same name and namespace do not count each other's remaining objects.
     let workload = |prefix: &str, replicas: u32| {
@@ -164,28 +174,28 @@ fn options_of_a_density_workload() {
              metadata: {{name: \"{prefix}-{{{{.replica}}}}\", namespace: \"{{{{.namespace}}}}\"}}\n"
         )
     };
-    let alike = kperf.write(
+    let same_name = kperf.write(
         "alike.yaml",
         &format!("workloads:\n{}{}", workload("a", 3), workload("b", 2)),
     );
-    let ran = run(&alike, 0);
+    let output = run(&same_name, 0);
     let report = kperf.json("r.json");
     let created: Vec<_> = report["distributions"]
         .as_array()
         .unwrap()
         .iter()
-        .filter(|d| d["name"] == "sent_to_created")
-        .map(|d| {
+        .filter(|entry| entry["name"] == "sent_to_created")
+        .map(|entry| {
             (
-                &d["labels"]["workload"],
-                &d["times"]["count"],
-                &d["missing"],
+                &entry["labels"]["workload"],
+                &entry["times"]["count"],
+                &entry["missing"],
             )
         })
         .collect();
     let expected = json!([["same[0]", 3, 0], ["same[1]", 2, 0]]);
     assert_eq!(json!(created), expected);
-    kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
+    kperf.assert_no_leftovers(sim.kubeconfig(), Some(&output.run_id()));
 
     // Cluster-scoped kinds need grants. With the grants, they are measured and deleted like other kinds.
     let global = kperf.write(
@@ -195,11 +205,11 @@ fn options_of_a_density_workload() {
          objectTemplate: |\n      apiVersion: scheduling.k8s.io/v1\n      kind: PriorityClass\n      \
          metadata: {name: \"global-{{.replica}}\"}\n      value: 1\n",
     );
-    let refused = run(&global, 5);
-    let said = format!("{}{}", refused.stdout, refused.stderr);
-    assert!(said.contains("are cluster-scoped, but namespace"), "{said}");
-    kperf.assert_clean(sim.kubeconfig(), None);
-    let ran = kperf
+    let denied = run(&global, 5);
+    let text = format!("{}{}", denied.stdout, denied.stderr);
+    assert!(text.contains("are cluster-scoped, but namespace"), "{text}");
+    kperf.assert_no_leftovers(sim.kubeconfig(), None);
+    let output = kperf
         .run(&[
             "run",
             "--plugin",
@@ -213,35 +223,48 @@ fn options_of_a_density_workload() {
             "--output",
             "json=r.json",
         ])
-        .expect(0);
+        .assert_exit_code(0);
     let report = kperf.json("r.json");
     for name in ["sent_to_created", "deletion"] {
         assert_eq!(distribution(&report, name)["times"]["count"], 3, "{name}");
     }
-    kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
+    kperf.assert_no_leftovers(sim.kubeconfig(), Some(&output.run_id()));
 
     // No VM can start within 1 ms: the run fails, reports the VMs that did not start, and cleans up.
-    let hasty =
-        kperf.density(|text| quick(text).replace("maxWaitTimeout: 30m", "maxWaitTimeout: 1ms"));
-    let ran = run(&hasty, 3);
+    let short_timeout = kperf.write_density_workload(|text| {
+        quick(text).replace("maxWaitTimeout: 30m", "maxWaitTimeout: 1ms")
+    });
+    let output = run(&short_timeout, 3);
     assert!(
-        ran.stdout
+        output
+            .stdout
             .contains("of 5 VirtualMachineInstance ran within"),
         "{}",
-        ran.stdout
+        output.stdout
     );
-    kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
+    kperf.assert_no_leftovers(sim.kubeconfig(), Some(&output.run_id()));
 
-    let wrong = kperf.density(|text| quick(text).replace("replicas:", "replica:"));
-    run(&wrong, 2).says(&["density.yaml", "replica"]);
-    let nothing = kperf
-        .density(|text| quick(text).replace("templates/vmi-ephemeral.yaml", "templates/none.yaml"));
-    let ran = run(&nothing, 5);
-    assert!(ran.stdout.contains("templates/none.yaml"), "{}", ran.stdout);
-    let unnamed =
-        kperf.density(|text| quick(text).replace("namespace: kubevirt-density", "other: 1"));
-    let ran = run(&unnamed, 2);
-    assert!(ran.stdout.contains("inputVars.namespace"), "{}", ran.stdout);
+    let misspelt =
+        kperf.write_density_workload(|text| quick(text).replace("replicas:", "replica:"));
+    run(&misspelt, 2).assert_stderr_contains(&["density.yaml", "replica"]);
+    let missing_template = kperf.write_density_workload(|text| {
+        quick(text).replace("templates/vmi-ephemeral.yaml", "templates/none.yaml")
+    });
+    let output = run(&missing_template, 5);
+    assert!(
+        output.stdout.contains("templates/none.yaml"),
+        "{}",
+        output.stdout
+    );
+    let missing_namespace = kperf.write_density_workload(|text| {
+        quick(text).replace("namespace: kubevirt-density", "other: 1")
+    });
+    let output = run(&missing_namespace, 2);
+    assert!(
+        output.stdout.contains("inputVars.namespace"),
+        "{}",
+        output.stdout
+    );
 
     // The other version of the file format: a steady state with churn.
     let steady = kperf.write(
@@ -250,10 +273,13 @@ fn options_of_a_density_workload() {
          object:\n  templateFile: templates/vmi-ephemeral.yaml\n  inputVars:\n    namespace: steady\n    \
          containerPrefix: \"\"\n    containerImg: cirros\n    containerTag: \"\"\n",
     );
-    let ran = run(&steady, 0);
+    let output = run(&steady, 0);
     let report = kperf.json("r.json");
     let cycles = report["metrics"].as_array().unwrap();
-    let cycles = cycles.iter().find(|m| m["name"] == "churn_cycles").unwrap();
+    let cycles = cycles
+        .iter()
+        .find(|metric| metric["name"] == "churn_cycles")
+        .unwrap();
     assert!(cycles["value"].as_f64().unwrap() >= 1.0, "{cycles}");
-    kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
+    kperf.assert_no_leftovers(sim.kubeconfig(), Some(&output.run_id()));
 }

@@ -1,21 +1,20 @@
 //! ClusterLoader2's pod startup and API call latency measurements.
 
 use kperf_tests::{
-    kperf,
+    kperf, repo_root,
     report::{distribution, finding},
-    repository,
 };
 
 /// Runs a ClusterLoader2 test config. File names, units and labels must match those of ClusterLoader2.
 #[test]
-fn pod_startup_latency_on_the_simulator() {
+fn pod_startup_latency_writes_clusterloader2_reports() {
     let kperf = kperf!();
-    let sim = kperf.sim(&["--objects", "nodes=10,pods=0"]);
-    let example = repository().join("examples/workloads/clusterloader2");
+    let sim = kperf.start_sim(&["--objects", "nodes=10,pods=0"]);
+    let example = repo_root().join("examples/workloads/clusterloader2");
     for file in ["config.yaml", "deployment.yaml"] {
         std::fs::copy(example.join(file), kperf.path(file)).unwrap();
     }
-    let ran = kperf
+    let output = kperf
         .run(&[
             "run",
             "--plugin",
@@ -33,19 +32,19 @@ fn pod_startup_latency_on_the_simulator() {
             "--output",
             "json=r.json",
         ])
-        .expect(0);
+        .assert_exit_code(0);
     let files: Vec<_> = std::fs::read_dir(kperf.path("reports"))
         .unwrap()
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
         .collect();
     assert_eq!(files.len(), 3, "{files:?}");
-    let all = files
+    let all_pods_file = files
         .iter()
         .find(|name| name.starts_with("PodStartupLatency_PodStartupLatency_test_"))
         .unwrap_or_else(|| panic!("{files:?}"));
-    let written = kperf.json(&format!("reports/{all}"));
-    assert_eq!(written["version"], "1.0");
-    let mut labels: Vec<_> = written["dataItems"]
+    let perf_data = kperf.json(&format!("reports/{all_pods_file}"));
+    assert_eq!(perf_data["version"], "1.0");
+    let mut labels: Vec<_> = perf_data["dataItems"]
         .as_array()
         .unwrap()
         .iter()
@@ -78,13 +77,21 @@ fn pod_startup_latency_on_the_simulator() {
     );
     // `pods_without_times` is reported only if it is not zero.
     let metrics = report["metrics"].as_array().unwrap();
-    assert!(metrics.iter().any(|m| m["name"] == "pods"), "{metrics:#?}");
-    let lacking = metrics.iter().filter(|m| m["name"] == "pods_without_times");
-    assert!(lacking.clone().all(|m| m["value"] != 0.0), "{metrics:#?}");
-    kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
+    assert!(
+        metrics.iter().any(|metric| metric["name"] == "pods"),
+        "{metrics:#?}"
+    );
+    let unmeasured = metrics
+        .iter()
+        .filter(|metric| metric["name"] == "pods_without_times");
+    assert!(
+        unmeasured.clone().all(|metric| metric["value"] != 0.0),
+        "{metrics:#?}"
+    );
+    kperf.assert_no_leftovers(sim.kubeconfig(), Some(&output.run_id()));
 
     // Without a configuration, the plugin uses its default workload.
-    let ran = kperf
+    let output = kperf
         .run(&[
             "run",
             "--plugin",
@@ -95,16 +102,16 @@ fn pod_startup_latency_on_the_simulator() {
             // Simulated pods start so fast that several watch events of a pod may arrive together.
             "pod_startup p50 <= 1m",
         ])
-        .expect(0);
-    assert!(ran.stdout.contains("pod_startup"), "{}", ran.stdout);
-    kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
+        .assert_exit_code(0);
+    assert!(output.stdout.contains("pod_startup"), "{}", output.stdout);
+    kperf.assert_no_leftovers(sim.kubeconfig(), Some(&output.run_id()));
 }
 
 /// ClusterLoader2 queries Prometheus for these latencies. Here they are scraped from the API servers.
 #[test]
-fn how_fast_the_servers_answered_without_a_prometheus() {
+fn measures_api_responsiveness_without_prometheus() {
     let kperf = kperf!();
-    let sim = kperf.sim(&["--objects", "nodes=2,pods=0"]);
+    let sim = kperf.start_sim(&["--objects", "nodes=2,pods=0"]);
     kperf.write(
         "pod.yaml",
         "{apiVersion: v1, kind: Pod, metadata: {name: '{{.Name}}'}, spec: {containers: [{name: c, image: i}]}}\n",
@@ -118,47 +125,50 @@ fn how_fast_the_servers_answered_without_a_prometheus() {
              - measurements: [{{method: APIResponsivenessPrometheus, identifier: a, params: {{action: gather{gather}}}}}]\n"
         )
     };
-    let run = |gather: &str, exit: i32| {
+    let run = |gather: &str, exit_code: i32| {
         kperf.write("config.yaml", &config(gather));
-        let words = ["run", "config.yaml", "--kubeconfig", sim.kubeconfig()];
+        let args = ["run", "config.yaml", "--kubeconfig", sim.kubeconfig()];
         let outputs = ["--output", "perf_data=reports/", "--output", "json=r.json"];
-        kperf.run(&[&words[..], &outputs].concat()).expect(exit)
+        kperf
+            .run(&[&args[..], &outputs].concat())
+            .assert_exit_code(exit_code)
     };
     run(", summaryName: Calls", 0);
     let files = std::fs::read_dir(kperf.path("reports")).unwrap();
     let mut names = files.map(|file| file.unwrap().file_name().into_string().unwrap());
     let name = names.find(|name| name.starts_with("Calls_calls_")).unwrap();
-    let written = kperf.json(&format!("reports/{name}"));
-    let items = written["dataItems"].as_array().unwrap();
-    let of_pods = |item: &&serde_json::Value| {
+    let perf_data = kperf.json(&format!("reports/{name}"));
+    let items = perf_data["dataItems"].as_array().unwrap();
+    let is_pod_creation = |item: &&serde_json::Value| {
         item["labels"]["Verb"] == "POST" && item["labels"]["Resource"] == "pods"
     };
     let created = items
         .iter()
-        .find(of_pods)
+        .find(is_pod_creation)
         .expect("no data item for POST pods");
     assert_eq!(created["labels"]["Count"], "5", "{created}");
     assert_eq!(created["labels"]["Scope"], "resource", "{created}");
     assert!(created["data"]["Perc99"].as_f64() > Some(0.0), "{created}");
 
     // A threshold that cannot be met.
-    let limit = ", enableViolations: true, customThresholds: \"[{verb: POST, resource: pods, scope: resource, \
+    let threshold = ", enableViolations: true, customThresholds: \"[{verb: POST, resource: pods, scope: resource, \
                  threshold: 1ns}]\"";
-    let ran = run(limit, 3);
+    let output = run(threshold, 3);
     assert!(
-        ran.stdout
+        output
+            .stdout
             .contains("p99 latency of POST pods (resource) is"),
-        "{ran:?}"
+        "{output:?}"
     );
     assert!(
-        ran.stdout.contains("exceeds the threshold of 1ns"),
-        "{ran:?}"
+        output.stdout.contains("exceeds the threshold of 1ns"),
+        "{output:?}"
     );
 }
 
 /// The warning appears only after ten seconds, because nodes may still be starting.
 #[test]
-fn pods_that_find_no_node_are_explained() {
+fn reports_why_pods_are_unschedulable() {
     let kperf = kperf!();
     kperf.write(
         "pod.yml",
@@ -170,13 +180,16 @@ fn pods_that_find_no_node_are_explained() {
         "global: {measurements: [{name: podLatency}]}\n\
          jobs:\n- {name: j, namespace: j, qps: 20, burst: 20, maxWaitTimeout: 14s, objects: [{objectTemplate: pod.yml, replicas: 3}]}\n",
     );
-    let words = "run job.yml --sim nodes=2,pods=0 --output json=r.json";
-    let ran = kperf.run(&words.split(' ').collect::<Vec<_>>());
-    let why = "3 pods are unschedulable: 0/2 nodes are available: 2 node(s)";
-    assert_eq!(ran.stderr.matches(why).count(), 1, "{ran:?}");
+    let args = "run job.yml --sim nodes=2,pods=0 --output json=r.json";
+    let output = kperf.run(&args.split(' ').collect::<Vec<_>>());
+    let expected = "3 pods are unschedulable: 0/2 nodes are available: 2 node(s)";
+    assert_eq!(output.stderr.matches(expected).count(), 1, "{output:?}");
     let report = kperf.json("r.json");
-    let found = finding(&report, "benchmark/no-node");
-    assert!(found.is_some_and(|found| found.contains(why)), "{ran:?}");
+    let message = finding(&report, "benchmark/no-node");
+    assert!(
+        message.is_some_and(|message| message.contains(expected)),
+        "{output:?}"
+    );
     // The summary shows the reason together with the timeout.
-    assert!(ran.stdout.contains(why), "{ran:?}");
+    assert!(output.stdout.contains(expected), "{output:?}");
 }

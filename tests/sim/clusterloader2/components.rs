@@ -31,13 +31,13 @@ fn write_test(kperf: &Kperf, method: &str, params: &Value) {
 fn document(kperf: &Kperf, name: &str) -> Value {
     let report = kperf.json("r.json");
     let mut documents = report["documents"].as_array().unwrap().iter();
-    let document = documents.find(|one| one["name"] == name).unwrap();
+    let document = documents.find(|document| document["name"] == name).unwrap();
     serde_json::from_str(document["text"].as_str().unwrap()).unwrap()
 }
 
 /// Returns a mock response for a kubelet or scheduler request. The simulator has neither component, and real API
 /// servers do not proxy requests to this machine.
-fn page(request: &str, scrapes: &AtomicU64) -> Option<String> {
+fn mock_response(request: &str, scrapes: &AtomicU64) -> Option<String> {
     if request.starts_with("GET /api/v1/nodes/a/proxy/stats/summary ") {
         let containers = json!([{"name": "etcd", "cpu": {"usageNanoCores": 250_000_000}, "memory": {"workingSetBytes": 7}}]);
         let pod = |namespace| json!({"podRef": {"namespace": namespace, "name": namespace}, "containers": containers});
@@ -47,16 +47,16 @@ fn page(request: &str, scrapes: &AtomicU64) -> Option<String> {
         "GET /api/v1/namespaces/kube-system/pods/https:kube-scheduler-a:10259/proxy/metrics ";
     request.starts_with(scheduler).then(|| {
         // All pods of the test take between one and two seconds. Earlier pods were faster.
-        let all = 500 + 100 * scrapes.fetch_add(1, Relaxed);
+        let total = 500 + 100 * scrapes.fetch_add(1, Relaxed);
         let name = "scheduler_pod_scheduling_sli_duration_seconds_bucket";
-        let buckets = [("1", 500), ("2", all), ("+Inf", all)];
+        let buckets = [("1", 500), ("2", total), ("+Inf", total)];
         let line = |(le, count)| format!("{name}{{attempts=\"1\",le=\"{le}\"}} {count}\n");
         buckets.map(line).concat()
     })
 }
 
 /// Starts a proxy that forwards all requests to `server`, except those that [`mock_response`] handles. Returns its URL.
-fn in_front_of(server: SocketAddr) -> String {
+fn start_proxy(server: SocketAddr) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     let scrapes = Arc::new(AtomicU64::new(0));
@@ -66,11 +66,11 @@ fn in_front_of(server: SocketAddr) -> String {
         thread::spawn(move || io::copy(&mut from, &mut to));
         let mut buffer = [0; 8192];
         while let length @ 1.. = client.read(&mut buffer)? {
-            match page(&String::from_utf8_lossy(&buffer[..length]), scrapes) {
-                Some(page) => write!(
+            match mock_response(&String::from_utf8_lossy(&buffer[..length]), scrapes) {
+                Some(body) => write!(
                     client,
-                    "HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{page}",
-                    page.len()
+                    "HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{body}",
+                    body.len()
                 )?,
                 None => server.write_all(&buffer[..length])?,
             }
@@ -87,7 +87,7 @@ fn in_front_of(server: SocketAddr) -> String {
 }
 
 #[test]
-fn test_metrics_asks_kubelets_and_schedulers() {
+fn test_metrics_scrapes_kubelets_and_schedulers() {
     let kperf = kperf!();
     let config = SimConfig {
         tls: false,
@@ -95,7 +95,7 @@ fn test_metrics_asks_kubelets_and_schedulers() {
         ..SimConfig::default()
     };
     let sim = Sim::start(config).unwrap();
-    let url = in_front_of(sim.address());
+    let url = start_proxy(sim.address());
     kperf.write(
         "node.yml",
         "apiVersion: v1\nkind: Node\nmetadata: {name: a, labels: {node-role.kubernetes.io/control-plane: ''}}\n\
@@ -119,65 +119,77 @@ fn test_metrics_asks_kubelets_and_schedulers() {
         "--output",
         "json=r.json",
     ];
-    let login = "TestMetrics skips CPUProfile";
-    let planned = kperf.run(&[&run[..], &["--dry-run"]].concat()).expect(0);
-    assert!(!planned.stdout.contains(login), "{}", planned.stdout);
+    let ssh_warning = "TestMetrics skips CPUProfile";
+    let dry_run = kperf
+        .run(&[&run[..], &["--dry-run"]].concat())
+        .assert_exit_code(0);
+    assert!(!dry_run.stdout.contains(ssh_warning), "{}", dry_run.stdout);
 
     let _ = kperf
         .run(&["run", "install.yml", "--keep", "--server", &url])
-        .expect(0);
-    let ran = kperf.run(&run).expect(3);
-    assert!(ran.stderr.contains(login), "{}", ran.stderr);
-    let missed = "kube-system/etcd uses 0.25 cores, which exceeds the threshold of 0.2";
-    assert!(ran.stdout.contains(missed), "{}", ran.stdout);
-    let used = json!([{"Name": "kube-system/etcd", "CPU": 0.25, "Mem": 7}]);
-    assert_eq!(document(&kperf, "ResourceUsageSummary")["99"], used);
-    let times = document(&kperf, "SchedulingMetrics")["e2eSchedulingLatency"].take();
-    assert_eq!(times["Perc50"], 1_500_000_000, "{times}");
+        .assert_exit_code(0);
+    let output = kperf.run(&run).assert_exit_code(3);
+    assert!(output.stderr.contains(ssh_warning), "{}", output.stderr);
+    let violation = "kube-system/etcd uses 0.25 cores, which exceeds the threshold of 0.2";
+    assert!(output.stdout.contains(violation), "{}", output.stdout);
+    let usage = json!([{"Name": "kube-system/etcd", "CPU": 0.25, "Mem": 7}]);
+    assert_eq!(document(&kperf, "ResourceUsageSummary")["99"], usage);
+    let latencies = document(&kperf, "SchedulingMetrics")["e2eSchedulingLatency"].take();
+    assert_eq!(latencies["Perc50"], 1_500_000_000, "{latencies}");
 }
 
 /// The test acts as the workers: it writes results into the status of each NetworkTestRequest.
 #[test]
-fn pairs_of_workers_on_different_nodes_are_asked_for_traffic() {
+fn network_measurement_pairs_workers_on_different_nodes() {
     let kperf = kperf!();
-    let sim = kperf.sim(&["--objects", "nodes=4,pods=0"]);
+    let sim = kperf.start_sim(&["--objects", "nodes=4,pods=0"]);
     let client = Client::from_kubeconfig(Path::new(sim.kubeconfig())).unwrap();
     let params =
         json!({"duration": "10s", "protocol": "TCP", "numberOfClients": 2, "numberOfServers": 2});
     write_test(&kperf, "NetworkPerformanceMetrics", &params);
     let run = ["run", "config.yaml", "--output", "json=r.json"];
     let mut running = kperf.start(&[&run[..], &["--kubeconfig", sim.kubeconfig()]].concat());
-    for (at, throughput) in [900, 300].into_iter().enumerate() {
+    for (index, throughput) in [900, 300].into_iter().enumerate() {
         let path = format!(
-            "/apis/clusterloader.io/v1alpha1/namespaces/netperf/networktestrequests/network-test-{at}"
+            "/apis/clusterloader.io/v1alpha1/namespaces/netperf/networktestrequests/network-test-{index}"
         );
-        let request = running.until("a NetworkTestRequest", || {
-            let answer = client.get(&path).unwrap().success();
-            answer
-                .map(|answer| answer.json())
-                .map_err(|why| why.to_string())
+        let request = running.wait_until("a NetworkTestRequest", || {
+            let response = client.get(&path).unwrap().error_for_status();
+            response
+                .map(|response| response.json())
+                .map_err(|error| error.to_string())
         });
-        let [from, to] = ["clientPodName", "serverPodName"].map(|role| {
+        let [client_pod, server_pod] = ["clientPodName", "serverPodName"].map(|role| {
             let name = request["spec"][role].as_str().unwrap();
             assert_eq!(request["metadata"]["labels"][name], role);
             let pod = client.get(&format!("/api/v1/namespaces/netperf/pods/{name}"));
             pod.unwrap().json()
         });
-        assert_ne!(from["spec"]["nodeName"], to["spec"]["nodeName"]);
-        assert_eq!(request["spec"]["serverPodIP"], to["status"]["podIP"]);
-        let numbers = json!({"status": {"metrics": [1, throughput]}});
-        client.merge(&path, &numbers).unwrap().success().unwrap();
+        assert_ne!(
+            client_pod["spec"]["nodeName"],
+            server_pod["spec"]["nodeName"]
+        );
+        assert_eq!(
+            request["spec"]["serverPodIP"],
+            server_pod["status"]["podIP"]
+        );
+        let status = json!({"status": {"metrics": [1, throughput]}});
+        client
+            .merge_patch(&path, &status)
+            .unwrap()
+            .error_for_status()
+            .unwrap();
     }
-    let _ = running.end().expect(0);
+    let _ = running.wait().assert_exit_code(0);
     let summary = document(&kperf, "NetworkPerformanceMetrics_N:M_TCP_P2P");
     let expected = json!({"Perc05": 300, "Perc50": 300, "Perc95": 900});
     assert_eq!(summary["dataItems"][0]["data"], expected);
 }
 
 #[test]
-fn windows_nodes_and_endpoint_groups_are_asked_of_a_prometheus() {
+fn windows_and_neg_measurements_query_prometheus() {
     let kperf = kperf!();
-    let url = crate::server_side::prometheus::prometheus();
+    let url = crate::server_side::prometheus::start_prometheus();
     for (method, summary, path) in [
         (
             "WindowsResourceUsagePrometheus",
@@ -190,15 +202,15 @@ fn windows_nodes_and_endpoint_groups_are_asked_of_a_prometheus() {
         let run = ["run", "config.yaml", "--sim", "--output", "json=r.json"];
         let _ = kperf
             .run(&[&run[..], &["--prometheus", &url]].concat())
-            .expect(0);
+            .assert_exit_code(0);
         assert_eq!(document(&kperf, summary).pointer(path), Some(&json!(1)));
     }
 }
 
 #[test]
-fn stale_namespaces_are_named_if_there_are_some() {
+fn warns_only_if_stale_namespaces_exist() {
     let kperf = kperf!();
-    let sim = kperf.sim(&[]);
+    let sim = kperf.start_sim(&[]);
     kperf.write(
         "config.yaml",
         "name: t\nnamespace: {deleteStaleNamespaces: true}\n\
@@ -211,7 +223,7 @@ fn stale_namespaces_are_named_if_there_are_some() {
         "--kubeconfig",
         sim.kubeconfig(),
     ];
-    let said = "deleteStaleNamespaces is ignored";
-    assert!(!kperf.run(&run).expect(0).stderr.contains(said));
-    assert!(kperf.run(&run).expect(0).stderr.contains(said));
+    let warning = "deleteStaleNamespaces is ignored";
+    assert!(!kperf.run(&run).assert_exit_code(0).stderr.contains(warning));
+    assert!(kperf.run(&run).assert_exit_code(0).stderr.contains(warning));
 }

@@ -1,7 +1,7 @@
 //! `WaitForControlledPodsRunning` for an operator's kind. The test acts as the operator.
 
 use kperf_control_plane::Client;
-use kperf_tests::{Ran, kperf};
+use kperf_tests::{ProcessOutput, kperf};
 use serde_json::{Value, json};
 
 fn pod_template(image: &str) -> Value {
@@ -9,9 +9,9 @@ fn pod_template(image: &str) -> Value {
 }
 
 /// Creates an object that specifies two pods with the image `new`, waits, deletes the object, and waits again.
-fn run(kind: &str, images: &[&str], timeout: &str) -> Ran {
+fn run(kind: &str, images: &[&str], timeout: &str) -> ProcessOutput {
     let kperf = kperf!();
-    let sim = kperf.sim(&["--objects", "nodes=2,pods=0"]);
+    let sim = kperf.start_sim(&["--objects", "nodes=2,pods=0"]);
     let client = Client::from_kubeconfig(&sim.kubeconfig).unwrap();
     let plural = format!("{}s", kind.to_lowercase());
     let schema = json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
@@ -22,7 +22,7 @@ fn run(kind: &str, images: &[&str], timeout: &str) -> Ran {
     client
         .post(definitions, &definition)
         .unwrap()
-        .success()
+        .error_for_status()
         .unwrap();
 
     let owner = json!({"apiVersion": "example.com/v1", "kind": kind, "metadata": {"name": "{{.Name}}", "labels": {"a": "b"}},
@@ -50,7 +50,7 @@ fn run(kind: &str, images: &[&str], timeout: &str) -> Ran {
         sim.kubeconfig(),
         "--keep",
     ]);
-    let metadata = program.until("the owner", || {
+    let metadata = program.wait_until("the owner", || {
         let list = client
             .get(&format!("/apis/example.com/v1/{plural}"))
             .unwrap()
@@ -67,31 +67,35 @@ fn run(kind: &str, images: &[&str], timeout: &str) -> Ran {
     for image in images {
         let mut pod = pod_template(image);
         pod["metadata"] = json!({"generateName": "p-", "ownerReferences": [reference]});
-        client.post(&pods, &pod).unwrap().success().unwrap();
+        client
+            .post(&pods, &pod)
+            .unwrap()
+            .error_for_status()
+            .unwrap();
     }
-    let ran = program.end();
-    if ran.code == Some(0) {
+    let output = program.wait();
+    if output.code == Some(0) {
         assert_eq!(client.get(&pods).unwrap().json()["items"], json!([]));
     }
-    ran
+    output
 }
 
 /// An operator's `StatefulSet` need not have the status of the built-in kind.
 #[test]
 fn waits_for_the_pods_of_any_kind() {
     for kind in ["Trainer", "StatefulSet"] {
-        run(kind, &["new", "new"], "1m").expect(0);
+        run(kind, &["new", "new"], "1m").assert_exit_code(0);
     }
 }
 
 #[test]
 fn missing_or_outdated_pods_fail_the_test() {
     for images in [&["new"][..], &["new", "old"]] {
-        let ran = run("Trainer", images, "3s").expect(3);
+        let output = run("Trainer", images, "3s").assert_exit_code(3);
         assert!(
-            ran.stdout.contains("1 of 1 Trainers were missing pods"),
+            output.stdout.contains("1 of 1 Trainers were missing pods"),
             "{}",
-            ran.stdout
+            output.stdout
         );
     }
 }

@@ -51,9 +51,9 @@ fn exchange(mut client: &TcpStream, handler: &dyn Fn(&Request) -> Action) -> io:
     });
     let mut body = String::new();
     reader.take(length.unwrap_or(0)).read_to_string(&mut body)?;
-    let words: Vec<&str> = head.split([' ', '?']).take(2).collect();
+    let parts: Vec<&str> = head.split([' ', '?']).take(2).collect();
     let request = Request {
-        line: words.join(" "),
+        line: parts.join(" "),
         body,
     };
     let forward = |address: &str| {

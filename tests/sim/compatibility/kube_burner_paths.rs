@@ -1,9 +1,9 @@
 //! kube-burner resolves the paths in a configuration against the working directory.
 
-use kperf_tests::{Kperf, Program, Ran, kperf, report::finding};
+use kperf_tests::{ChildProcess, Kperf, ProcessOutput, kperf, report::finding};
 use serde_json::json;
 
-use crate::server_side::prometheus::prometheus;
+use crate::server_side::prometheus::start_prometheus;
 
 const CONFIG_MAP: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: cm}\n";
 
@@ -12,8 +12,14 @@ fn write_config(kperf: &Kperf, path: &str, template: &str) {
     kperf.write(path, &json!({"jobs": [job]}).to_string());
 }
 
-fn run(kperf: &Kperf, config: &str, more: &[&str]) -> Ran {
-    kperf.run(&[&["run", config, "--sim", "--output", "json=r.json"], more].concat())
+fn run(kperf: &Kperf, config: &str, extra_args: &[&str]) -> ProcessOutput {
+    kperf.run(
+        &[
+            &["run", config, "--sim", "--output", "json=r.json"],
+            extra_args,
+        ]
+        .concat(),
+    )
 }
 
 #[test]
@@ -22,8 +28,8 @@ fn finds_templates_in_the_working_directory() {
     kperf.write("templates/cm.yml", CONFIG_MAP);
     for config in ["workloads/config.yml", "a/b/c/config.yml"] {
         write_config(&kperf, config, "./templates/cm.yml");
-        run(&kperf, config, &[]).expect(0);
-        kperf.run(&["validate", config]).expect(0);
+        run(&kperf, config, &[]).assert_exit_code(0);
+        kperf.run(&["validate", config]).assert_exit_code(0);
     }
     let plugin = [
         "run",
@@ -33,11 +39,11 @@ fn finds_templates_in_the_working_directory() {
         "config=a/b/c/config.yml",
         "--sim",
     ];
-    kperf.run(&plugin).expect(0);
+    kperf.run(&plugin).assert_exit_code(0);
 }
 
 #[test]
-fn finds_profiles_included_files_and_their_variables_in_the_working_directory() {
+fn finds_alert_profiles_and_included_files_in_working_directory() {
     let kperf = kperf!();
     let template = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: '{{ReadFile \"name.txt\"}}-{{env \"SUFFIX\"}}'}\n";
     kperf.write("cm.yml", template);
@@ -54,12 +60,12 @@ fn finds_profiles_included_files_and_their_variables_in_the_working_directory() 
         "a/b/config.yml",
         "--sim",
         "--prometheus",
-        &prometheus(),
+        &start_prometheus(),
     ]);
     // Without the variable, the name would end in a hyphen and be invalid.
     command.env("SUFFIX", "x");
-    let ran = Program::start(command).end().expect(0);
-    assert!(ran.stdout.contains("fired"), "{}", ran.stdout);
+    let output = ChildProcess::start(command).wait().assert_exit_code(0);
+    assert!(output.stdout.contains("fired"), "{}", output.stdout);
 }
 
 #[test]
@@ -69,12 +75,12 @@ fn warns_if_both_directories_have_different_templates() {
     kperf.write("workloads/cm.yml", CONFIG_MAP);
     for (other, warns) in [(CONFIG_MAP, false), ("not a manifest", true)] {
         kperf.write("cm.yml", other);
-        let ran = run(&kperf, "workloads/config.yml", &[]).expect(0);
+        let output = run(&kperf, "workloads/config.yml", &[]).assert_exit_code(0);
         assert_eq!(
-            ran.stdout.contains("kube-burner would read"),
+            output.stdout.contains("kube-burner would read"),
             warns,
             "{}",
-            ran.stdout
+            output.stdout
         );
     }
 }
@@ -93,8 +99,8 @@ fn working_directory_respects_file_access_rules() {
         (".hidden/cm.yml", &[], "is hidden"),
     ] {
         write_config(&kperf, "a/b/config.yml", template);
-        let ran = run(&kperf, "a/b/config.yml", flags).expect(5);
-        let output = ran.stdout + &ran.stderr;
+        let run_output = run(&kperf, "a/b/config.yml", flags).assert_exit_code(5);
+        let output = run_output.stdout + &run_output.stderr;
         assert!(output.contains(reason), "{output}");
     }
 }
@@ -109,7 +115,7 @@ fn warns_if_a_delete_job_matches_nothing() {
         let delete = json!({"name": "sweep", "jobType": "delete",
             "objects": [{"kind": "ConfigMap", "labelSelector": {"kube-burner.io/job": selected}}]});
         kperf.write("config.yml", &json!({"jobs": [fill, delete]}).to_string());
-        run(&kperf, "config.yml", &[]).expect(0);
+        run(&kperf, "config.yml", &[]).assert_exit_code(0);
         let expected =
             "delete job sweep: no ConfigMap matches the labelSelector `kube-burner.io/job=flil`";
         assert_eq!(

@@ -6,9 +6,9 @@ use serde_json::{Value, json};
 /// Creates two VMs and applies the operations in one job. Returns the report.
 fn operate(strategy: &str, mut job: Value, operations: &[&str], exit_code: i32) -> Value {
     let kperf = kperf!();
-    let machine = json!({"apiVersion": "kubevirt.io/v1", "kind": "VirtualMachine", "metadata": {"name": "vm-{{.Replica}}"},
+    let vm = json!({"apiVersion": "kubevirt.io/v1", "kind": "VirtualMachine", "metadata": {"name": "vm-{{.Replica}}"},
         "spec": {"runStrategy": strategy, "template": {"spec": {"domain": {"devices": {}}}}}});
-    kperf.write("vm.yml", &machine.to_string());
+    kperf.write("vm.yml", &vm.to_string());
     let create = json!({"name": "create", "namespace": "n", "waitWhenFinished": strategy == "Always",
         "objects": [{"objectTemplate": "vm.yml", "replicas": 2}]});
     let entry = |operation| json!({"kubeVirtOp": operation, "labelSelector": {"kube-burner.io/job": "create"}});
@@ -19,7 +19,7 @@ fn operate(strategy: &str, mut job: Value, operations: &[&str], exit_code: i32) 
     kperf.write("config.yml", &json!({"jobs": [create, job]}).to_string());
     kperf
         .run(&["run", "config.yml", "--sim", "--output", "json=r.json"])
-        .expect(exit_code);
+        .assert_exit_code(exit_code);
     kperf.json("r.json")
 }
 

@@ -35,8 +35,9 @@ fn prometheus(buckets: Buckets) -> String {
                 .into_iter()
                 .collect()
         } else if query.contains("neg_controller") {
-            let all = buckets.iter().chain(&[("+Inf", 150)]);
-            all.map(|(le, count)| sample(&json!({"le": le}), (*count).into()))
+            let all_buckets = buckets.iter().chain(&[("+Inf", 150)]);
+            all_buckets
+                .map(|(le, count)| sample(&json!({"le": le}), (*count).into()))
                 .collect()
         } else if query.contains("histogram_quantile") {
             vec![sample(&call, 0.02)]
@@ -54,8 +55,8 @@ fn decode(form: &str) -> String {
     let mut parts = form.split('%');
     let first = parts.next().unwrap().to_owned();
     parts.fold(first, |text, part| {
-        let letter = char::from(u8::from_str_radix(&part[..2], 16).unwrap());
-        format!("{text}{letter}{}", &part[2..])
+        let character = char::from(u8::from_str_radix(&part[..2], 16).unwrap());
+        format!("{text}{character}{}", &part[2..])
     })
 }
 
@@ -86,12 +87,12 @@ fn measure(buckets: Buckets, method: &str, params: &Value) -> Value {
             "--output",
             "json=r.json",
         ])
-        .expect(0);
+        .assert_exit_code(0);
     kperf.json("r.json")
 }
 
 #[test]
-fn counts_slow_api_calls_with_either_spelling() {
+fn counts_slow_api_calls_with_either_le_format() {
     for buckets in [VERSION_2, VERSION_3, UPGRADED] {
         let report = measure(
             buckets,
@@ -107,7 +108,7 @@ fn counts_slow_api_calls_with_either_spelling() {
 }
 
 #[test]
-fn neg_latency_adds_both_spellings_of_a_bucket() {
+fn neg_latency_sums_both_le_formats() {
     let params = json!({"enableViolations": true, "negInitBucketSLO": 1, "negAttachBucketSLO": 1, "negDetachBucketSLO": 1});
     let report = measure(UPGRADED, "NegLatency", &params);
     let documents = report["documents"].as_array().unwrap();
@@ -122,11 +123,11 @@ fn neg_latency_adds_both_spellings_of_a_bucket() {
 }
 
 #[test]
-fn warns_if_a_users_matcher_misses_series() {
+fn warns_if_le_matcher_misses_series() {
     let query = r#"sum(a_bucket{le="1"})"#;
     for (buckets, warns) in [(VERSION_2, false), (VERSION_3, true), (UPGRADED, true)] {
         let params = json!({"metricName": "m", "metricVersion": "v1", "unit": "s", "queries": [{"name": "fast", "query": query}]});
-        let of_benchmark = measure(buckets, "GenericPrometheusQuery", &params);
+        let benchmark_report = measure(buckets, "GenericPrometheusQuery", &params);
 
         let kperf = kperf!();
         kperf.write(
@@ -146,9 +147,9 @@ fn warns_if_a_users_matcher_misses_series() {
                 "--output",
                 "json=r.json",
             ])
-            .expect(0);
+            .assert_exit_code(0);
 
-        for report in [of_benchmark, kperf.json("r.json")] {
+        for report in [benchmark_report, kperf.json("r.json")] {
             let warning = finding(&report, "prometheus/warning");
             assert_eq!(
                 warning.map(|text| text.contains(r#"le=~"1|1[.]0""#)),

@@ -2,12 +2,12 @@
 
 use std::sync::mpsc;
 
-use kperf_tests::{Ran, kperf};
+use kperf_tests::{ProcessOutput, kperf};
 
 use super::http_mock::{Action, serve};
 
 /// Returns the request line and body of the push, if there was one.
-fn push(grouping: &str, flags: &[&str]) -> (Ran, Option<(String, String)>) {
+fn push(grouping: &str, flags: &[&str]) -> (ProcessOutput, Option<(String, String)>) {
     let (sender, pushes) = mpsc::channel();
     let url = serve(move |request| {
         sender
@@ -38,14 +38,14 @@ fn push(grouping: &str, flags: &[&str]) -> (Ran, Option<(String, String)>) {
 }
 
 #[test]
-fn accepts_keys_that_overwrite_nothing() {
+fn accepts_grouping_keys_without_collisions() {
     for (grouping, flags) in [
         ("label_team=blue", &[][..]),
         ("label_team=blue", &["--label", "team=blue"]),
         ("quantile=blue", &[]),
     ] {
-        let (ran, pushed) = push(grouping, flags);
-        ran.expect(0);
+        let (output, pushed) = push(grouping, flags);
+        output.assert_exit_code(0);
         let (line, body) = pushed.unwrap();
         assert_eq!(
             line,
@@ -62,17 +62,19 @@ fn rejects_certain_collisions_before_the_run() {
         ("series=x", &[]),
         ("le=x", &[]),
     ] {
-        let (ran, pushed) = push(grouping, flags);
-        let ran = ran.expect(5);
-        ran.says(&["would overwrite"]);
-        assert_eq!((ran.stdout.as_str(), pushed), ("", None));
+        let (output, pushed) = push(grouping, flags);
+        let output = output.assert_exit_code(5);
+        output.assert_stderr_contains(&["would overwrite"]);
+        assert_eq!((output.stdout.as_str(), pushed), ("", None));
     }
 }
 
 #[test]
 fn renames_labels_that_collide_in_the_results() {
-    let (ran, pushed) = push("threshold=x", &["--threshold", "errors ratio <= 100%"]);
-    ran.expect(0).says(&["exported_threshold"]);
+    let (output, pushed) = push("threshold=x", &["--threshold", "errors ratio <= 100%"]);
+    output
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["exported_threshold"]);
     assert!(
         pushed
             .unwrap()

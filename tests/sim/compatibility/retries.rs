@@ -10,7 +10,7 @@ use std::{
 };
 
 use kperf_sim::{Sim, SimConfig};
-use kperf_tests::{Kperf, eventually, kperf, report::metric, signal};
+use kperf_tests::{Kperf, eventually, kperf, report::metric, send_signal};
 use serde_json::{Value, json};
 
 use super::http_mock::{Action, serve};
@@ -24,7 +24,7 @@ const RUN: [&str; 7] = [
     "--output",
     "json=r.json",
 ];
-const NO_ACCOUNT: &str = r#"{"reason": "Forbidden", "message": "pods \"p\" is forbidden: error looking up service account n-0/default: serviceaccount \"default\" not found"}"#;
+const MISSING_SERVICE_ACCOUNT: &str = r#"{"reason": "Forbidden", "message": "pods \"p\" is forbidden: error looking up service account n-0/default: serviceaccount \"default\" not found"}"#;
 const QUOTA_CONFLICT: &str =
     r#"{"reason": "Conflict", "details": {"name": "team", "kind": "resourcequotas"}}"#;
 /// A marker used in place of a response body: the server applies the request, but the client receives an error.
@@ -87,10 +87,10 @@ impl Case {
     }
 
     /// Writes a kube-burner job that creates three pods, followed by `extra_jobs`.
-    fn write_jobs(&self, more: &[Value]) {
+    fn write_jobs(&self, extra_jobs: &[Value]) {
         let create = json!({"name": "fill", "namespace": "n", "qps": 50, "burst": 50, "preLoadImages": false,
             "maxWaitTimeout": "1m", "objects": [{"objectTemplate": "pod.yml", "replicas": 3}]});
-        let jobs = [&[create], more].concat();
+        let jobs = [&[create], extra_jobs].concat();
         self.kperf
             .write("config.yml", &json!({"jobs": jobs}).to_string());
     }
@@ -118,7 +118,7 @@ impl Case {
 #[test]
 fn retries_creates_after_transient_errors() {
     for (status, body) in [
-        (403, NO_ACCOUNT),
+        (403, MISSING_SERVICE_ACCOUNT),
         (403, "{}"),
         (409, QUOTA_CONFLICT),
         (401, "{}"),
@@ -127,7 +127,7 @@ fn retries_creates_after_transient_errors() {
         (500, APPLIED),
     ] {
         let case = Case::new(("POST", "/pods"), 2, status, body);
-        let ran = case.kperf.run(&RUN).expect(0);
+        let output = case.kperf.run(&RUN).assert_exit_code(0);
         assert_eq!(case.pods(), 3, "{status} {body}");
         assert_eq!(
             case.retries(&format!("http/{status}")),
@@ -135,18 +135,19 @@ fn retries_creates_after_transient_errors() {
             "{status} {body}"
         );
         let summary = format!("2 retries of API requests: 2 x http/{status}");
-        assert!(ran.stdout.contains(&summary), "{}", ran.stdout);
+        assert!(output.stdout.contains(&summary), "{}", output.stdout);
     }
 }
 
 #[test]
 fn retries_generated_names_only_if_nothing_was_created() {
-    for (status, body, exit_code, retries) in
-        [(403, NO_ACCOUNT, 0, Some(1.0)), (500, APPLIED, 3, None)]
-    {
+    for (status, body, exit_code, retries) in [
+        (403, MISSING_SERVICE_ACCOUNT, 0, Some(1.0)),
+        (500, APPLIED, 3, None),
+    ] {
         let case = Case::new(("POST", "/pods"), 1, status, body);
         case.write_pod("generateName: p-");
-        case.kperf.run(&RUN).expect(exit_code);
+        case.kperf.run(&RUN).assert_exit_code(exit_code);
         assert_eq!(
             (case.pods(), case.retries(&format!("http/{status}"))),
             (3, retries)
@@ -172,8 +173,12 @@ fn retries_namespaces_lists_patches_and_deletes() {
         case.kperf
             .write("patch.yml", "metadata: {annotations: {a: b}}");
         case.write_jobs(&[patch.clone(), delete.clone()]);
-        let ran = case.kperf.run(&RUN).expect(0);
-        assert!(!ran.stdout.contains("already exists"), "{}", ran.stdout);
+        let output = case.kperf.run(&RUN).assert_exit_code(0);
+        assert!(
+            !output.stdout.contains("already exists"),
+            "{}",
+            output.stdout
+        );
         assert_eq!(
             (case.pods(), case.retries(class)),
             (0, Some(1.0)),
@@ -190,7 +195,7 @@ fn clusterloader2_retries_quota_conflicts() {
         "objectBundle": [{"basename": "p", "objectTemplatePath": "pod.yml"}]});
     let config = json!({"name": "t", "tuningSets": [{"name": "q", "qpsLoad": {"qps": 50}}], "steps": [{"phases": [phase]}]});
     case.kperf.write("config.yml", &config.to_string());
-    case.kperf.run(&RUN).expect(0);
+    case.kperf.run(&RUN).assert_exit_code(0);
     assert_eq!((case.pods(), case.retries("http/409")), (3, Some(1.0)));
 }
 
@@ -198,7 +203,7 @@ fn clusterloader2_retries_quota_conflicts() {
 fn permanent_errors_fail_the_run() {
     for (status, attempts) in [(422, 3), (409, 3), (403, 21)] {
         let case = Case::new(("POST", "/pods"), u32::MAX, status, "{}");
-        case.kperf.run(&RUN).expect(3);
+        case.kperf.run(&RUN).assert_exit_code(3);
         let sent = case.matched.load(Ordering::SeqCst);
         assert!((3..=attempts).contains(&sent), "{status}: {sent}");
     }
@@ -212,8 +217,8 @@ fn signal_interrupts_retries() {
         sent @ 0..=3 => Err(format!("{sent} requests")),
         _ => Ok(()),
     });
-    signal(program.id(), "TERM");
-    let _ = program.end();
+    send_signal(program.id(), "TERM");
+    let _ = program.wait();
     assert_eq!(case.kperf.json("r.json")["ended"], "interrupted");
     // All attempts of three pods would be 36 retries.
     assert!((1.0..36.0).contains(&case.retries("http/500").unwrap()));

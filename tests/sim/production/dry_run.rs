@@ -1,13 +1,13 @@
 //! The output of `--dry-run`. Tests for missing permissions need a real API server: see `cluster/permissions.rs`.
 
-use kperf_tests::{Ran, plugin};
+use kperf_tests::{ProcessOutput, plugin};
 use serde_json::json;
 
-use super::{CONTEXT, PUT, Production};
+use super::{CONTEXT, PUT_PROFILE, Production};
 
 /// Returns the lines that list the affected existing objects.
-fn affected(ran: &Ran) -> Vec<&str> {
-    let lines = ran.stderr.lines();
+fn affected_objects(output: &ProcessOutput) -> Vec<&str> {
+    let lines = output.stderr.lines();
     let is_object = |line: &&str| line.starts_with("  modify ") || line.starts_with("  delete ");
     lines.filter(is_object).map(str::trim).collect()
 }
@@ -24,11 +24,11 @@ const DELETED: [&str; 2] = [
 #[test]
 fn load_prints_plan_target_and_existing_objects() {
     let production = Production::new();
-    let before = production.writes();
+    let before = production.write_count();
     for target in ["", "--kubeconfig prod.yaml"] {
-        let words = format!("run put.yaml --dry-run --rate 20 {target}");
-        let ran = production.run(&words).expect(0);
-        ran.says(&[
+        let command_line = format!("run put.yaml --dry-run --rate 20 {target}");
+        let output = production.run(&command_line).assert_exit_code(0);
+        output.assert_stderr_contains(&[
             "requests  40\n",
             "rate      20 req/s, open loop",
             "duration  2.00s",
@@ -36,42 +36,44 @@ fn load_prints_plan_target_and_existing_objects() {
             &format!("dry run: queried context {CONTEXT:?}"),
             &production.server.url,
         ]);
-        assert_eq!(affected(&ran), MODIFIED);
-        assert_eq!(ran.stdout, "");
+        assert_eq!(affected_objects(&output), MODIFIED);
+        assert_eq!(output.stdout, "");
     }
-    assert_eq!(production.writes(), before);
+    assert_eq!(production.write_count(), before);
 }
 
 #[test]
-fn short_random_load_lists_every_object_that_it_can_hit() {
+fn short_random_load_lists_all_possible_objects() {
     let production = Production::new();
-    let ran = production.run("run put.yaml --dry-run --total 1").expect(0);
-    assert_eq!(affected(&ran), MODIFIED);
+    let output = production
+        .run("run put.yaml --dry-run --total 1")
+        .assert_exit_code(0);
+    assert_eq!(affected_objects(&output), MODIFIED);
 }
 
 #[test]
-fn sampled_load_says_so_and_cuts_long_lists() {
+fn large_load_reports_sampling_and_truncates_object_list() {
     let production = Production::new();
     for number in 100..140 {
         production.create_config_map(&format!("settings-{number}"), "other");
     }
-    let large = PUT.replace("keySpaceSize: 10", "keySpaceSize: 1000000000");
+    let large = PUT_PROFILE.replace("keySpaceSize: 10", "keySpaceSize: 1000000000");
     production.kperf.write("large.yaml", &large);
-    let ran = production
+    let output = production
         .run("run large.yaml --dry-run --total 10000000")
-        .expect(0);
-    ran.says(&[
+        .assert_exit_code(0);
+    output.assert_stderr_contains(&[
         "up to 43 existing objects",
         "and 13 more: modify 13 configmaps",
         "only a sample of",
     ]);
-    assert_eq!(affected(&ran).len(), 30);
+    assert_eq!(affected_objects(&output).len(), 30);
 }
 
 #[test]
-fn generators_that_change_only_their_own_objects_affect_nothing() {
+fn generators_writing_own_objects_affect_no_existing_objects() {
     let production = Production::new();
-    for (words, writes) in [
+    for (command_line, writes) in [
         ("stale_list", "nothing"),
         ("post_del", "create pods in ns-0; delete pods in ns-0"),
         (
@@ -79,24 +81,24 @@ fn generators_that_change_only_their_own_objects_affect_nothing() {
             "update leases.coordination.k8s.io",
         ),
     ] {
-        let ran = production
-            .run(&format!("run --dry-run --plugin {words}"))
-            .expect(0);
-        ran.says(&[writes, "found no existing object"]);
+        let output = production
+            .run(&format!("run --dry-run --plugin {command_line}"))
+            .assert_exit_code(0);
+        output.assert_stderr_contains(&[writes, "found no existing object"]);
     }
     let third_party = plugin::hot_configmaps();
-    let words = format!(
+    let command_line = format!(
         "run --dry-run --plugin {} --grant get:configmaps",
         third_party.display()
     );
     production
-        .run(&words)
-        .expect(0)
-        .says(&["get configmaps in ns-0"]);
+        .run(&command_line)
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["get configmaps in ns-0"]);
 }
 
 #[test]
-fn audit_log_is_previewed_up_to_its_limits() {
+fn audit_log_preview_respects_total_and_writes() {
     let production = Production::new();
     let events = [
         ("get", "/configmaps/settings-15"),
@@ -117,14 +119,18 @@ fn audit_log_is_previewed_up_to_its_limits() {
     production
         .kperf
         .write("recorded.log", &lines.collect::<String>());
-    let words = "run recorded.log --dry-run --set writes=true";
-    let ran = production.run(words).expect(0);
-    ran.says(&["requests  4\n", "scheduled by the generator"]);
-    assert_eq!(affected(&ran), DELETED);
-    let ran = production.run(&format!("{words} --total 3")).expect(0);
-    assert_eq!(affected(&ran), DELETED[..1]);
-    let ran = production.run("run recorded.log --dry-run").expect(0);
-    ran.says(&["writes    nothing", "found no existing object"]);
+    let command_line = "run recorded.log --dry-run --set writes=true";
+    let output = production.run(command_line).assert_exit_code(0);
+    output.assert_stderr_contains(&["requests  4\n", "scheduled by the generator"]);
+    assert_eq!(affected_objects(&output), DELETED);
+    let output = production
+        .run(&format!("{command_line} --total 3"))
+        .assert_exit_code(0);
+    assert_eq!(affected_objects(&output), DELETED[..1]);
+    let output = production
+        .run("run recorded.log --dry-run")
+        .assert_exit_code(0);
+    output.assert_stderr_contains(&["writes    nothing", "found no existing object"]);
 }
 
 #[test]
@@ -155,84 +161,90 @@ fn benchmarks_list_existing_objects() {
         "steps": [phase(10), phase(0)],
     });
     write("cl2.yaml", &test.to_string());
-    let before = production.writes();
-    for (words, expected) in [
+    let before = production.write_count();
+    for (command_line, expected) in [
         ("run delete.yml", DELETED),
         ("run patch.yml", MODIFIED),
         ("run cl2.yaml", DELETED),
         ("search put.yaml", MODIFIED),
     ] {
         for target in ["", "--kubeconfig prod.yaml"] {
-            let ran = production
-                .run(&format!("{words} --dry-run {target}"))
-                .expect(0);
-            assert_eq!(affected(&ran), expected, "{words} {target}: {ran:?}");
-            ran.says(&["dry run: queried context"]);
+            let output = production
+                .run(&format!("{command_line} --dry-run {target}"))
+                .assert_exit_code(0);
+            assert_eq!(
+                affected_objects(&output),
+                expected,
+                "{command_line} {target}: {output:?}"
+            );
+            output.assert_stderr_contains(&["dry run: queried context"]);
         }
     }
-    assert_eq!(production.writes(), before);
+    assert_eq!(production.write_count(), before);
 }
 
 #[test]
 fn validate_and_simulator_query_no_cluster() {
     let production = Production::new();
-    let before = production.events().len();
+    let before = production.audit_events().len();
     let validated = production.run("validate put.yaml delete.yml group.yaml");
-    assert!(!validated.expect(0).stderr.contains("dry run:"));
+    assert!(!validated.assert_exit_code(0).stderr.contains("dry run:"));
     for file in ["put.yaml", "delete.yml"] {
-        let ran = production
+        let output = production
             .run(&format!("run {file} --dry-run --sim"))
-            .expect(0);
-        ran.says(&["no cluster was queried"]);
+            .assert_exit_code(0);
+        output.assert_stderr_contains(&["no cluster was queried"]);
         let without_kubeconfig = production.kperf.run(&["run", file, "--dry-run"]);
         without_kubeconfig
-            .expect(0)
-            .says(&["no cluster was queried"]);
+            .assert_exit_code(0)
+            .assert_stderr_contains(&["no cluster was queried"]);
     }
-    assert_eq!(production.events().len(), before);
+    assert_eq!(production.audit_events().len(), before);
 }
 
 #[test]
-fn unreachable_target_fails_only_a_benchmark_that_names_it() {
+fn unreachable_target_fails_benchmark_only_if_explicit() {
     let production = Production::new();
     // Accepts connections but never responds.
-    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let kubeconfig = std::fs::read_to_string(production.kperf.path("prod.yaml")).unwrap();
-    let url = format!("https://{}", silent.local_addr().unwrap());
+    let url = format!("https://{}", listener.local_addr().unwrap());
     production.kperf.write(
         "prod.yaml",
         &kubeconfig.replace(&production.server.url, &url),
     );
-    let ran = production
+    let output = production
         .run("run put.yaml delete.yml --dry-run")
-        .expect(0);
-    ran.says(&[
+        .assert_exit_code(0);
+    output.assert_stderr_contains(&[
         "warning: the current context is unreachable",
         "no cluster was queried",
     ]);
 
-    drop(silent);
-    for (words, code) in [
+    drop(listener);
+    for (command_line, code) in [
         ("run put.yaml", 0),
         ("run delete.yml", 4),
         ("search put.yaml", 4),
     ] {
-        let ran = production.run(&format!("{words} --dry-run")).expect(0);
-        ran.says(&["warning: the current context is unreachable"]);
+        let output = production
+            .run(&format!("{command_line} --dry-run"))
+            .assert_exit_code(0);
+        output.assert_stderr_contains(&["warning: the current context is unreachable"]);
         let _ = production
-            .run(&format!("{words} --dry-run --kubeconfig prod.yaml"))
-            .expect(code);
+            .run(&format!("{command_line} --dry-run --kubeconfig prod.yaml"))
+            .assert_exit_code(code);
     }
 }
 
 #[test]
-fn failed_preview_gives_no_all_clear() {
+fn failed_preview_does_not_claim_no_affected_objects() {
     let production = Production::new();
     let unlistable = super::DELETE_JOB.replace("app: shop", "'not a key!': shop");
     production.kperf.write("unlistable.yml", &unlistable);
     for target in ["", "--kubeconfig prod.yaml"] {
-        let ran = production.run(&format!("run unlistable.yml --dry-run {target}"));
-        ran.says(&["cannot determine which existing objects", "job remove"]);
-        assert!(!ran.stderr.contains("found no existing"), "{ran:?}");
+        let output = production.run(&format!("run unlistable.yml --dry-run {target}"));
+        output.assert_stderr_contains(&["cannot determine which existing objects", "job remove"]);
+        assert!(!output.stderr.contains("found no existing"), "{output:?}");
     }
 }

@@ -1,6 +1,6 @@
 //! The `target:` line, and protected contexts.
 
-use kperf_tests::Program;
+use kperf_tests::ChildProcess;
 
 use super::{CONTEXT, Production};
 
@@ -24,21 +24,24 @@ const COMMANDS: [&str; 15] = [
 ];
 
 #[test]
-fn every_command_names_its_target_once() {
+fn every_command_prints_target_once() {
     let production = Production::new();
     let url = &production.server.url;
     let expected = format!("target: context {CONTEXT:?}, server {url}, user {CONTEXT:?}");
-    for words in COMMANDS {
-        let ran = production.run(words);
-        let lines = ran.stderr.lines();
-        let named: Vec<&str> = lines.filter(|line| line.starts_with("target:")).collect();
-        assert_eq!(named, [&expected], "{words}: {ran:?}");
-        assert!(!ran.stdout.contains("target:"), "{words}: {ran:?}");
+    for command_line in COMMANDS {
+        let output = production.run(command_line);
+        let lines = output.stderr.lines();
+        let target_lines: Vec<&str> = lines.filter(|line| line.starts_with("target:")).collect();
+        assert_eq!(target_lines, [&expected], "{command_line}: {output:?}");
+        assert!(
+            !output.stdout.contains("target:"),
+            "{command_line}: {output:?}"
+        );
     }
 }
 
 #[test]
-fn target_is_named_before_the_first_request_and_without_secrets() {
+fn prints_target_before_first_request_without_secrets() {
     let kperf = kperf_tests::kperf!();
     // Accepts connections but never responds.
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -46,27 +49,27 @@ fn target_is_named_before_the_first_request_and_without_secrets() {
     let server = format!("http://{address}");
     let mut command = kperf.command(&["cleanup", "--list", "--server", &server]);
     command.env("KPERF_TOKEN", "hunter2");
-    let mut waiting = Program::start(command);
-    waiting.until_says(&format!(
+    let mut program = ChildProcess::start(command);
+    program.wait_for_stderr(&format!(
         "target: context none, server {server}, user from the bearer token"
     ));
-    assert!(!waiting.said().contains("hunter2"));
+    assert!(!program.stderr().contains("hunter2"));
 
     for url in [
         format!("http://admin:hunter2@{address}"),
         format!("{server}/?token=hunter2"),
     ] {
-        let ran = kperf
+        let output = kperf
             .run(&["cleanup", "--list", "--server", &url])
-            .expect(4);
-        assert!(!ran.stderr.contains("hunter2"), "{ran:?}");
+            .assert_exit_code(4);
+        assert!(!output.stderr.contains("hunter2"), "{output:?}");
     }
 }
 
 #[test]
 fn protected_context_receives_no_request() {
     let production = Production::new();
-    let before = production.events().len();
+    let before = production.audit_events().len();
     let implicit = COMMANDS.map(str::to_owned);
     let explicit = [
         "--yes",
@@ -74,19 +77,19 @@ fn protected_context_receives_no_request() {
         &format!("--context {CONTEXT}"),
     ];
     let explicit = explicit.map(|flags| format!("run put.yaml {flags}"));
-    for words in implicit.iter().chain(&explicit) {
-        let mut command = production.command(words);
+    for command_line in implicit.iter().chain(&explicit) {
+        let mut command = production.command(command_line);
         command.env("KPERF_PROTECTED_CONTEXTS", "staging, arn:*/prod-*");
-        let ran = Program::start(command).end().expect(2);
-        ran.says(&[CONTEXT, "--allow-protected-context"]);
+        let output = ChildProcess::start(command).wait().assert_exit_code(2);
+        output.assert_stderr_contains(&[CONTEXT, "--allow-protected-context"]);
     }
-    assert_eq!(production.events().len(), before);
+    assert_eq!(production.audit_events().len(), before);
 }
 
 #[test]
-fn flag_unlocks_protected_context_also_for_local_runners() {
+fn flag_allows_protected_context_including_local_runners() {
     let production = Production::new();
-    for (patterns, words) in [
+    for (patterns, command_line) in [
         ("*", "cleanup --list --allow-protected-context"),
         (
             "*",
@@ -96,10 +99,10 @@ fn flag_unlocks_protected_context_also_for_local_runners() {
         ("*", "validate put.yaml delete.yml"),
         ("prod-*", "cleanup --list"),
     ] {
-        let lists = "count: 2\nloadProfile: {version: 1, specs: [{total: 4, requests: [{shares: 1, staleList: {version: v1, resource: pods}}]}]}";
-        production.kperf.write("group.yaml", lists);
-        let mut command = production.command(words);
+        let group = "count: 2\nloadProfile: {version: 1, specs: [{total: 4, requests: [{shares: 1, staleList: {version: v1, resource: pods}}]}]}";
+        production.kperf.write("group.yaml", group);
+        let mut command = production.command(command_line);
         command.env("KPERF_PROTECTED_CONTEXTS", patterns);
-        let _ = Program::start(command).end().expect(0);
+        let _ = ChildProcess::start(command).wait().assert_exit_code(0);
     }
 }

@@ -3,23 +3,27 @@
 use std::path::Path;
 
 use kperf_control_plane::Client;
-use kperf_tests::{User, eventually, kperf};
+use kperf_tests::{ClusterCli, eventually, kperf};
 use serde_json::Value;
 
-use super::{assert_has, json, kept};
+use super::{assert_superset, read_json, release_paths};
 
 /// Creates the objects in a stored list and returns their API paths.
-fn leave(client: &Client, list: &Path) -> Vec<String> {
-    let list = json(list);
+fn create_objects(client: &Client, list: &Path) -> Vec<String> {
+    let list = read_json(list);
     let create = |object: &Value| {
         let text = |pointer: &str| object.pointer(pointer).and_then(Value::as_str);
         let version = text("/apiVersion").unwrap();
         let api = if version.contains('/') { "apis" } else { "api" };
-        let within = text("/metadata/namespace")
+        let namespace_path = text("/metadata/namespace")
             .map_or_else(String::new, |name| format!("/namespaces/{name}"));
         let kind = text("/kind").unwrap().to_lowercase();
-        let path = format!("/{api}/{version}{within}/{kind}s");
-        client.post(&path, object).unwrap().success().unwrap();
+        let path = format!("/{api}/{version}{namespace_path}/{kind}s");
+        client
+            .post(&path, object)
+            .unwrap()
+            .error_for_status()
+            .unwrap();
         format!("{path}/{}", text("/metadata/name").unwrap())
     };
     list["items"]
@@ -33,8 +37,8 @@ fn leave(client: &Client, list: &Path) -> Vec<String> {
 #[track_caller]
 fn assert_gone(client: &Client, paths: &[String]) {
     eventually("all objects are deleted", || {
-        let is_there = |path: &&String| client.get(path).unwrap().status != 404;
-        match paths.iter().find(is_there) {
+        let exists = |path: &&String| client.get(path).unwrap().status != 404;
+        match paths.iter().find(exists) {
             Some(path) => Err(format!("{path} still exists")),
             None => Ok(()),
         }
@@ -42,63 +46,67 @@ fn assert_gone(client: &Client, paths: &[String]) {
 }
 
 #[test]
-fn runner_groups() {
-    for list in kept("cluster/group.json") {
+fn reads_and_deletes_runner_groups_of_earlier_releases() {
+    for list in release_paths("cluster/group.json") {
         let kperf = kperf!();
-        let server = kperf.sim(&[]);
-        let user = User {
+        let server = kperf.start_sim(&[]);
+        let user = ClusterCli {
             kperf: &kperf,
             kubeconfig: server.kubeconfig(),
         };
         let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
-        let left = leave(&client, &list);
+        let paths = create_objects(&client, &list);
         // Wait for the simulator's Job controller to count the pods.
         let status = eventually("the Job has finished", || {
-            let status = user.reads("rg status");
-            let is_over = status[0]["state"] == "finished";
-            is_over.then(|| status.clone()).ok_or(status.to_string())
+            let status = user.run_json("rg status");
+            let is_finished = status[0]["state"] == "finished";
+            is_finished
+                .then(|| status.clone())
+                .ok_or(status.to_string())
         });
-        assert_has(&status, &json(&list.with_file_name("status.json")));
-        user.types("rg result --output json=result.json").expect(0);
-        let result = json(&list.with_file_name("result.json"));
-        assert_has(&kperf.json("result.json"), &result);
-        user.types("rg delete").expect(0);
-        assert_gone(&client, &left);
+        assert_superset(&status, &read_json(&list.with_file_name("status.json")));
+        user.run("rg result --output json=result.json")
+            .assert_exit_code(0);
+        let result = read_json(&list.with_file_name("result.json"));
+        assert_superset(&kperf.json("result.json"), &result);
+        user.run("rg delete").assert_exit_code(0);
+        assert_gone(&client, &paths);
     }
 }
 
 #[test]
-fn node_pools() {
-    for list in kept("cluster/pool.json") {
+fn lists_and_deletes_node_pools_of_earlier_releases() {
+    for list in release_paths("cluster/pool.json") {
         let kperf = kperf!();
-        let server = kperf.sim(&[]);
-        let user = User {
+        let server = kperf.start_sim(&[]);
+        let user = ClusterCli {
             kperf: &kperf,
             kubeconfig: server.kubeconfig(),
         };
         let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
-        let left = leave(&client, &list);
-        let pools = user.reads("vc nodepool list");
-        assert_has(&pools, &json(&list.with_file_name("pools.json")));
-        user.types("vc nodepool delete kept").expect(0);
-        assert_gone(&client, &left);
+        let paths = create_objects(&client, &list);
+        let pools = user.run_json("vc nodepool list");
+        assert_superset(&pools, &read_json(&list.with_file_name("pools.json")));
+        user.run("vc nodepool delete kept").assert_exit_code(0);
+        assert_gone(&client, &paths);
     }
 }
 
 #[test]
-fn runs() {
-    for list in kept("cluster/run.json") {
+fn cleans_up_leftover_objects_of_earlier_releases() {
+    for list in release_paths("cluster/run.json") {
         let kperf = kperf!();
-        let server = kperf.sim(&[]);
-        let user = User {
+        let server = kperf.start_sim(&[]);
+        let user = ClusterCli {
             kperf: &kperf,
             kubeconfig: server.kubeconfig(),
         };
         let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
-        let left = leave(&client, &list);
-        let listed = user.types("cleanup --list").expect(0).stdout;
+        let paths = create_objects(&client, &list);
+        let listed = user.run("cleanup --list").assert_exit_code(0).stdout;
         let run = listed.split('\t').next().unwrap();
-        user.types(&format!("cleanup --run {run}")).expect(0);
-        assert_gone(&client, &left);
+        user.run(&format!("cleanup --run {run}"))
+            .assert_exit_code(0);
+        assert_gone(&client, &paths);
     }
 }

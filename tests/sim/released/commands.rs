@@ -5,31 +5,31 @@ use std::path::Path;
 
 use kperf_tests::{
     kperf,
-    promise::{Promises, commands, plugins},
+    public_interface::{InterfaceSnapshot, commands, plugins},
 };
 
-use super::{kept, text};
+use super::{read_text, release_paths};
 
 #[track_caller]
-fn assert_kept(file: &Path, today: &Promises) {
-    let broken = Promises::parse(&text(file)).broken_by(today);
+fn assert_compatible(file: &Path, current: &InterfaceSnapshot) {
+    let broken = InterfaceSnapshot::parse(&read_text(file)).breaking_changes(current);
     assert!(broken.is_empty(), "{}: {broken:#?}", file.display());
 }
 
 #[test]
-fn commands_take_what_they_took() {
-    for kept in kept("commands.txt") {
-        assert_kept(&kept, &commands::promises());
+fn released_commands_and_flags_are_still_accepted() {
+    for snapshot in release_paths("commands.txt") {
+        assert_compatible(&snapshot, &commands::snapshot());
     }
 }
 
 /// `bench` derives a flag from each configuration key of a benchmark.
 #[test]
-fn plugins_take_what_they_took() {
+fn released_plugin_config_keys_are_still_accepted() {
     let kperf = kperf!();
-    for kept in kept("plugins.txt") {
-        let names = Promises::parse(&text(&kept));
-        let names = plugins::names(&names);
-        assert_kept(&kept, &plugins::promises(&kperf, names));
+    for snapshot in release_paths("plugins.txt") {
+        let names = InterfaceSnapshot::parse(&read_text(&snapshot));
+        let names = plugins::plugin_names(&names);
+        assert_compatible(&snapshot, &plugins::snapshot(&kperf, names));
     }
 }

@@ -5,17 +5,20 @@ use std::collections::BTreeSet;
 use kperf_tests::kperf;
 use serde_json::Value;
 
-use super::kept_files;
+use super::release_files;
 
 #[test]
-fn plugins_still_work() {
+fn released_components_pass_plugin_test() {
     let kperf = kperf!();
     let mut worlds = BTreeSet::new();
-    for component in kept_files("components") {
+    for component in release_files("components") {
         let component = component.to_str().unwrap();
-        let _ = kperf.run(&["plugin", "test", component]).expect(0);
-        let words = ["plugin", "inspect", component, "--output", "json"];
-        let inspected: Value = serde_json::from_str(&kperf.run(&words).expect(0).stdout).unwrap();
+        let _ = kperf
+            .run(&["plugin", "test", component])
+            .assert_exit_code(0);
+        let args = ["plugin", "inspect", component, "--output", "json"];
+        let inspected: Value =
+            serde_json::from_str(&kperf.run(&args).assert_exit_code(0).stdout).unwrap();
         worlds.insert(inspected["world"].as_str().unwrap().to_owned());
     }
     for kind in [
@@ -26,29 +29,32 @@ fn plugins_still_work() {
         "exporter",
         "tool",
     ] {
-        let has = |world: &String| match kind {
+        let matches_kind = |world: &String| match kind {
             "feedback" => world.contains("reactive"),
             "arrivals" => world.contains("replay"),
             kind => world == kind,
         };
-        assert!(worlds.iter().any(has), "{kind}: {worlds:?}");
+        assert!(worlds.iter().any(matches_kind), "{kind}: {worlds:?}");
     }
 }
 
 /// There is one stub component per world, with every import that the interface had. All of its functions trap, so
 /// reaching the first trap shows that the imports were linked.
 #[test]
-fn imports_still_fit() {
+fn released_wit_imports_still_link() {
     let kperf = kperf!();
-    for component in kept_files("worlds") {
+    for component in release_files("worlds") {
         let component = component.to_str().unwrap();
-        let tested = kperf.run(&["plugin", "test", component]).expect(5).stdout;
-        let failed: Vec<&str> = tested
+        let stdout = kperf
+            .run(&["plugin", "test", component])
+            .assert_exit_code(5)
+            .stdout;
+        let failed: Vec<&str> = stdout
             .lines()
             .filter(|line| line.starts_with("FAILED"))
             .collect();
         let has_trapped =
             matches!(&failed[..], [line] if line.contains("the plugin panicked or aborted"));
-        assert!(has_trapped, "{component}: {tested}");
+        assert!(has_trapped, "{component}: {stdout}");
     }
 }

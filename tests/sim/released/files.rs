@@ -3,59 +3,64 @@
 
 use std::fs;
 
-use kperf_tests::{Program, kperf};
+use kperf_tests::{ChildProcess, kperf};
 
-use super::{entries, json, kept, kept_files};
+use super::{read_json, release_files, release_paths, sorted_entries};
 
 #[test]
-fn files_are_valid() {
+fn released_input_files_still_validate() {
     let kperf = kperf!();
-    let kinds = kept_files("files");
-    let files = kinds.iter().flat_map(|kind| entries(kind));
+    let kinds = release_files("files");
+    let files = kinds.iter().flat_map(|kind| sorted_entries(kind));
     let files: Vec<_> = files.filter(|file| file.is_file()).collect();
     assert!(!files.is_empty());
-    let mut words = vec!["validate"];
-    words.extend(files.iter().map(|file| file.to_str().unwrap()));
-    let _ = kperf.run(&words).expect(0);
+    let mut args = vec!["validate"];
+    args.extend(files.iter().map(|file| file.to_str().unwrap()));
+    let _ = kperf.run(&args).assert_exit_code(0);
 }
 
 #[test]
-fn a_lock_holds() {
-    for lock in kept("lock") {
+fn released_lock_file_still_pins_plugins() {
+    for lock in release_paths("lock") {
         let kperf = kperf!();
-        let mut files = entries(&lock);
+        let mut files = sorted_entries(&lock);
         files.push(lock.with_file_name("components").join("generator-c.wasm"));
         for file in files {
             fs::copy(&file, kperf.dir().join(file.file_name().unwrap())).unwrap();
         }
         let run = ["run", "--profile", "profile.yaml", "--sim"];
-        let _ = kperf.run(&run).expect(0);
+        let _ = kperf.run(&run).assert_exit_code(0);
         // Replace the plugin with a different component of the same name.
         let other = lock.with_file_name("components/reactive-generator-c.wasm");
         fs::copy(other, kperf.path("generator-c.wasm")).unwrap();
-        kperf.run(&run).expect(5).says(&["kperf-plugins.lock"]);
+        kperf
+            .run(&run)
+            .assert_exit_code(5)
+            .assert_stderr_contains(&["kperf-plugins.lock"]);
     }
 }
 
 /// The binary that created the group may be older than the runner image.
 #[test]
-fn runners_take_a_plan() {
-    for plan in kept("group") {
+fn runners_accept_plans_of_earlier_releases() {
+    for plan in release_paths("group") {
         let kperf = kperf!();
         fs::create_dir(kperf.path("mail")).unwrap();
-        let count = json(&plan.join("group.json"))["count"].as_u64().unwrap();
-        let mut runners: Vec<Program> = (0..count)
+        let count = read_json(&plan.join("group.json"))["count"]
+            .as_u64()
+            .unwrap();
+        let mut runners: Vec<ChildProcess> = (0..count)
             .map(|index| {
                 let (index, work) = (index.to_string(), format!("work-{index}"));
                 let plan = plan.to_str().unwrap();
-                let words = ["runner", "pod", "--from", plan, "--work", &work, "--sim"];
-                kperf.start(&[&words[..], &["--store", "dir:mail", "--index", &index]].concat())
+                let args = ["runner", "pod", "--from", plan, "--work", &work, "--sim"];
+                kperf.start(&[&args[..], &["--store", "dir:mail", "--index", &index]].concat())
             })
             .collect();
         for (index, runner) in runners.iter_mut().enumerate() {
-            let _ = runner.end().expect(0);
-            let said = kperf.json(&format!("mail/runner-{index}.json"));
-            assert_eq!(said["state"], "done", "{said:#}");
+            let _ = runner.wait().assert_exit_code(0);
+            let status = kperf.json(&format!("mail/runner-{index}.json"));
+            assert_eq!(status["state"], "done", "{status:#}");
         }
     }
 }

@@ -4,46 +4,46 @@
 use std::{fs, path::PathBuf};
 
 use kperf_report::Report;
-use kperf_tests::{Kperf, kperf, report::validate_by};
+use kperf_tests::{Kperf, kperf, report::assert_matches_schema_file};
 use serde_json::{Value, json};
 
-use super::{assert_has, json, kept, kept_files, text};
+use super::{assert_superset, read_json, read_text, release_files, release_paths};
 
 const SCHEMA: &str = "report-v1.schema.json";
 
 /// Asserts that a current report matches every released schema.
 #[track_caller]
 fn assert_valid(kperf: &Kperf, name: &str) {
-    for schema in kept(&format!("reports/{SCHEMA}")) {
-        validate_by(&schema, &kperf.json(name));
+    for schema in release_paths(&format!("reports/{SCHEMA}")) {
+        assert_matches_schema_file(&schema, &kperf.json(name));
     }
 }
 
 fn reports() -> Vec<PathBuf> {
-    let files = kept_files("reports").into_iter();
+    let files = release_files("reports").into_iter();
     files.filter(|file| !file.ends_with(SCHEMA)).collect()
 }
 
 #[test]
-fn reports_keep_their_fields() {
+fn released_reports_round_trip_without_losing_fields() {
     for file in reports() {
-        let before = json(&file);
-        let read: Report = serde_json::from_value(before.clone()).unwrap();
-        assert_has(&serde_json::to_value(read).unwrap(), &before);
+        let before = read_json(&file);
+        let report: Report = serde_json::from_value(before.clone()).unwrap();
+        assert_superset(&serde_json::to_value(report).unwrap(), &before);
     }
 }
 
 #[test]
-fn reports_are_merged_and_compared() {
+fn merges_and_compares_released_reports() {
     let kperf = kperf!();
     for file in reports() {
         let name = file.to_str().unwrap();
-        let before = json(&file);
+        let before = read_json(&file);
         let merge = ["merge", name, "--output", "json=merged.json"];
         let is_inconclusive = before["answer"]["outcome"] == "no-answer";
         let _ = kperf
             .run(&merge)
-            .expect(if is_inconclusive { 3 } else { 0 });
+            .assert_exit_code(if is_inconclusive { 3 } else { 0 });
         assert_valid(&kperf, "merged.json");
         let merged = kperf.json("merged.json");
         for count in ["sent", "succeeded", "failed"] {
@@ -53,41 +53,43 @@ fn reports_are_merged_and_compared() {
             // Network reports have no latencies to compare.
             continue;
         }
-        let mut again = before;
-        again["run_id"] = "again".into();
-        kperf.write("again.json", &again.to_string());
-        let compared = kperf.run(&["compare", name, "again.json"]).expect(3);
-        let says = ["inconclusive: too few runs", "inconclusive: only "]
+        let mut copy = before;
+        copy["run_id"] = "again".into();
+        kperf.write("again.json", &copy.to_string());
+        let compared = kperf
+            .run(&["compare", name, "again.json"])
+            .assert_exit_code(3);
+        let is_reported_inconclusive = ["inconclusive: too few runs", "inconclusive: only "]
             .iter()
             .any(|summary| compared.stdout.contains(summary));
-        assert!(says, "{}", compared.stdout);
+        assert!(is_reported_inconclusive, "{}", compared.stdout);
     }
 }
 
 #[test]
-fn reports_of_today_are_what_the_schema_said() {
+fn current_reports_match_released_schemas() {
     let kperf = kperf!();
     let runs = [
         "run --plugin stale_get --sim --total 20 --raw-data --threshold sent>=20 --label a=b",
         "run --plugin pod_startup_latency --sim",
     ];
     for run in runs {
-        let words: Vec<&str> = run
+        let args: Vec<&str> = run
             .split(' ')
             .chain(["--output", "json=now.json"])
             .collect();
-        let _ = kperf.run(&words).expect(0);
+        let _ = kperf.run(&args).assert_exit_code(0);
         assert_valid(&kperf, "now.json");
     }
 }
 
 /// The stored results contain bandwidth and latency over both loopback addresses.
 #[test]
-fn results_of_networks_are_judged() {
+fn evaluates_tolerances_on_released_network_results() {
     let kperf = kperf!();
-    for file in kept("net/results.json") {
-        let judge = |tolerance: &str, code: i32| {
-            let words = [
+    for file in release_paths("net/results.json") {
+        let evaluate = |tolerance: &str, code: i32| {
+            let args = [
                 "net",
                 "report",
                 file.to_str().unwrap(),
@@ -95,11 +97,11 @@ fn results_of_networks_are_judged() {
                 "json=now.json",
             ];
             kperf
-                .run(&[&words[..], &["--tolerance", tolerance]].concat())
-                .expect(code)
+                .run(&[&args[..], &["--tolerance", tolerance]].concat())
+                .assert_exit_code(code)
         };
-        let _ = judge("loopback6 latency_mean_seconds within 50% of loopback", 3);
-        let _ = judge(
+        let _ = evaluate("loopback6 latency_mean_seconds within 50% of loopback", 3);
+        let _ = evaluate(
             "loopback6 latency_mean_seconds within 100000% of loopback",
             0,
         );
@@ -109,21 +111,26 @@ fn results_of_networks_are_judged() {
 
 /// All measurements had finished when the orchestrator was stopped, so no worker needs to connect.
 #[test]
-fn a_run_of_networks_goes_on_by_its_journal() {
-    for journal in kept("net/journal.jsonl") {
+fn network_run_resumes_from_released_journal() {
+    for journal in release_paths("net/journal.jsonl") {
         let kperf = kperf!();
         fs::create_dir(kperf.path("state")).unwrap();
         fs::copy(&journal, kperf.path("state/journal.jsonl")).unwrap();
         let config = journal.with_file_name("measurement.yaml");
-        let words = "net orchestrator --listen 127.0.0.1:0 --tls tls --state state --workers 2 --results now.json";
-        let words: Vec<&str> = words.split(' ').collect();
+        let args = "net orchestrator --listen 127.0.0.1:0 --tls tls --state state --workers 2 --results now.json";
+        let args: Vec<&str> = args.split(' ').collect();
         let config = ["--config", config.to_str().unwrap()];
-        let _ = kperf.run(&[&words[..], &config].concat()).expect(0);
-        let now = kperf.json("now.json");
-        let results = now["results"].as_array().unwrap();
-        let ended = text(&journal).matches(r#"{"ended":"#).count();
-        assert_eq!((&now["end"], results.len()), (&json!("complete"), ended));
-        let is_read = |result: &Value| result["readings"][0]["value"].is_number();
-        assert!(results.iter().all(is_read), "{now:#}");
+        let _ = kperf
+            .run(&[&args[..], &config].concat())
+            .assert_exit_code(0);
+        let resumed = kperf.json("now.json");
+        let results = resumed["results"].as_array().unwrap();
+        let ended = read_text(&journal).matches(r#"{"ended":"#).count();
+        assert_eq!(
+            (&resumed["end"], results.len()),
+            (&json!("complete"), ended)
+        );
+        let has_reading = |result: &Value| result["readings"][0]["value"].is_number();
+        assert!(results.iter().all(has_reading), "{resumed:#}");
     }
 }

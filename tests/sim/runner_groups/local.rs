@@ -7,22 +7,23 @@ use std::{
 };
 
 use kperf_tests::{
-    eventually, kperf,
+    eventually, kperf, repo_root,
     report::metric,
-    repository,
-    runner_group::{Runner, mixed, runners, starts},
-    signal,
+    runner_group::{
+        RunnerProcess, assert_start_offsets, find_runner_processes, write_mixed_example,
+    },
+    send_signal,
 };
 use serde_json::Value;
 
 #[test]
-fn three_processes_are_one_report() {
+fn merges_reports_of_local_runners() {
     let kperf = kperf!();
-    let example = repository().join("examples/runner-groups/lists.yaml");
+    let example = repo_root().join("examples/runner-groups/lists.yaml");
     let text = std::fs::read_to_string(example).unwrap();
     assert!(text.contains("duration: 10"));
     let group = kperf.write("lists.yaml", &text.replace("duration: 10", "total: 100"));
-    let ran = kperf
+    let output = kperf
         .run(&[
             "rg",
             "run",
@@ -38,36 +39,39 @@ fn three_processes_are_one_report() {
             "--output",
             "kperf-json={group}-kperf.json",
         ])
-        .expect(0);
-    ran.says(&["lists: 3 of 3 runners ready"]);
+        .assert_exit_code(0);
+    output.assert_stderr_contains(&["lists: 3 of 3 runners ready"]);
     assert!(
-        ran.stdout.contains("3 runners, start skew"),
+        output.stdout.contains("3 runners, start skew"),
         "{}",
-        ran.stdout
+        output.stdout
     );
     for runner in ["lists-0", "lists-1", "lists-2"] {
-        assert!(ran.stdout.contains(runner), "{}", ran.stdout);
+        assert!(output.stdout.contains(runner), "{}", output.stdout);
     }
-    let whole = kperf.json("merged.json");
-    assert_eq!(whole["overall"]["sent"], 300);
-    assert_eq!(whole["overall"]["succeeded"], 300);
-    assert_eq!(whole["phases"][0]["overall"]["sent"], 300);
-    assert_eq!(whole["series"].as_array().unwrap().len(), 3);
-    assert_eq!(metric(&whole, "runners", &[]), Some(3.0));
-    starts(&whole, 3);
+    let merged = kperf.json("merged.json");
+    assert_eq!(merged["overall"]["sent"], 300);
+    assert_eq!(merged["overall"]["succeeded"], 300);
+    assert_eq!(merged["phases"][0]["overall"]["sent"], 300);
+    assert_eq!(merged["series"].as_array().unwrap().len(), 3);
+    assert_eq!(metric(&merged, "runners", &[]), Some(3.0));
+    assert_start_offsets(&merged, 3);
     // The server metrics cover the whole run, from before the start to the end.
-    assert_eq!(server_lists(&whole), 300.0);
+    assert_eq!(server_list_count(&merged), 300.0);
     assert!(
-        !whole["findings"]
+        !merged["findings"]
             .to_string()
             .contains("server/fewer-requests")
     );
-    let flat = kperf.json("lists-kperf.json");
-    assert_eq!(flat["total"], 300);
-    assert!(flat["percentileLatencies"].is_array(), "{flat:#}");
+    let kperf_result = kperf.json("lists-kperf.json");
+    assert_eq!(kperf_result["total"], 300);
+    assert!(
+        kperf_result["percentileLatencies"].is_array(),
+        "{kperf_result:#}"
+    );
     // Each runner has its own random sequence, which is reproducible with the same seed.
-    let series = |report: &Value| report["series"][0]["sent"].as_u64().unwrap();
-    let again = kperf
+    let first_series_sent = |report: &Value| report["series"][0]["sent"].as_u64().unwrap();
+    let rerun = kperf
         .run(&[
             "runnergroup",
             "run",
@@ -78,42 +82,48 @@ fn three_processes_are_one_report() {
             "lists.yaml",
             "--output=json=again.json",
         ])
-        .expect(0);
-    drop(again);
-    assert_eq!(series(&kperf.json("again.json")), series(&whole));
+        .assert_exit_code(0);
+    drop(rerun);
+    assert_eq!(
+        first_series_sent(&kperf.json("again.json")),
+        first_series_sent(&merged)
+    );
 }
 
 /// The number of LIST and WATCH requests that the server counted.
-fn server_lists(report: &Value) -> f64 {
-    let all = report["metrics"].as_array().unwrap().iter();
-    let is_of_load = |verb: &Value| verb == "LIST" || verb == "WATCH";
-    all.filter(|one| one["name"] == "server_requests" && is_of_load(&one["labels"]["verb"]))
-        .map(|one| one["value"].as_f64().unwrap())
+fn server_list_count(report: &Value) -> f64 {
+    let metrics = report["metrics"].as_array().unwrap().iter();
+    let is_load_verb = |verb: &Value| verb == "LIST" || verb == "WATCH";
+    metrics
+        .filter(|metric| {
+            metric["name"] == "server_requests" && is_load_verb(&metric["labels"]["verb"])
+        })
+        .map(|metric| metric["value"].as_f64().unwrap())
         .sum()
 }
 
 #[test]
-fn a_limit_may_be_about_the_server() {
+fn evaluates_thresholds_on_server_metrics() {
     let kperf = kperf!();
-    let run = |limit: &str, flags: &[&str], code| {
+    let run = |threshold: &str, flags: &[&str], code| {
         kperf.write(
             "group.yaml",
             &format!(
                 "count: 2
 loadProfile:
   version: 1
-  thresholds: ['{limit}']
+  thresholds: ['{threshold}']
   specs:
     - {{total: 20, conns: 1, client: 1, requests: [{{shares: 1, staleList: {{version: v1, resource: pods}}}}]}}
 "
             ),
         );
-        let words = "rg run --local 2 --sim --runnergroup group.yaml --output json=r.json";
-        let words: Vec<&str> = words
+        let args = "rg run --local 2 --sim --runnergroup group.yaml --output json=r.json";
+        let args: Vec<&str> = args
             .split_whitespace()
             .chain(flags.iter().copied())
             .collect();
-        kperf.run(&words).expect(code);
+        kperf.run(&args).assert_exit_code(code);
         kperf.json("r.json")
     };
     let requests = "server-requests{verb=\"LIST\"} <= ";
@@ -122,14 +132,14 @@ loadProfile:
     assert_eq!(report["thresholds"][0]["measured"], 40.0, "{report:#}");
     // Without server metrics, the threshold is not evaluated.
     let report = run(&format!("{requests}39"), &["--server-metrics=off"], 0);
-    assert_eq!(server_lists(&report), 0.0);
+    assert_eq!(server_list_count(&report), 0.0);
     assert_eq!(report["thresholds"].as_array().unwrap().len(), 0);
     let findings = report["findings"].to_string();
     assert!(findings.contains("server/limit-not-judged"), "{findings}");
 }
 
 #[test]
-fn two_groups_run_at_the_same_time() {
+fn runs_two_groups_concurrently() {
     let kperf = kperf!();
     let profile = "
   version: 1
@@ -141,37 +151,37 @@ fn two_groups_run_at_the_same_time() {
         "b.yaml",
         &format!("count: 9\nname: other\nloadProfile:{profile}"),
     );
-    let with = |output: &str| {
-        let words = "rg run --local 2 --sim --runnergroup a.yaml --runnergroup b.yaml --output";
-        let mut words: Vec<&str> = words.split_whitespace().collect();
-        words.push(output);
-        kperf.run(&words)
+    let run_with_output = |output: &str| {
+        let args = "rg run --local 2 --sim --runnergroup a.yaml --runnergroup b.yaml --output";
+        let mut args: Vec<&str> = args.split_whitespace().collect();
+        args.push(output);
+        kperf.run(&args)
     };
-    with("json={group}.json").expect(0);
+    run_with_output("json={group}.json").assert_exit_code(0);
     for group in ["a", "other"] {
         let report = kperf.json(&format!("{group}.json"));
         assert_eq!(report["overall"]["sent"], 100, "{group}");
         // Server metrics cannot be attributed to one group, and a finding reports this.
-        assert_eq!(server_lists(&report), 200.0);
+        assert_eq!(server_list_count(&report), 200.0);
         let findings = report["findings"].to_string();
         assert!(findings.contains("server/of-all-groups"), "{findings}");
     }
-    with("json=one.json")
-        .expect(2)
-        .says(&["same destination; add {group} to it"]);
+    run_with_output("json=one.json")
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["same destination; add {group} to it"]);
 }
 
 /// The directory through which local runners coordinate.
-fn meeting(runner: &Runner) -> PathBuf {
+fn store_dir(runner: &RunnerProcess) -> PathBuf {
     Path::new(runner.store.strip_prefix("dir:").unwrap()).to_owned()
 }
 
 /// One runner is killed during the load. The result includes the other runners and names the missing one.
 #[test]
-fn a_runner_that_dies_is_named() {
+fn reports_killed_runner_as_missing() {
     let kperf = kperf!();
     let name = format!("killed-{}", std::process::id());
-    mixed(&kperf, |text| {
+    write_mixed_example(&kperf, |text| {
         text.replace("name: mixed", &format!("name: {name}"))
             .replace("rate: 40", "rate: 20")
             .replace("total: 200", "total: 160")
@@ -188,38 +198,43 @@ fn a_runner_that_dies_is_named() {
         "json=merged.json",
     ]);
     // 160 requests take eight seconds from the agreed start time.
-    let mortal = group.until("all runners have started the load", || {
-        let mortal = runners(&format!("{name}-1")).pop().ok_or("no runner")?;
-        let start = fs::read_to_string(meeting(&mortal).join("start.json"))
-            .map_err(|why| why.to_string())?;
-        let start: Value = serde_json::from_str(&start).map_err(|why| why.to_string())?;
+    let victim = group.wait_until("all runners have started the load", || {
+        let victim = find_runner_processes(&format!("{name}-1"))
+            .pop()
+            .ok_or("no runner")?;
+        let start = fs::read_to_string(store_dir(&victim).join("start.json"))
+            .map_err(|error| error.to_string())?;
+        let start: Value = serde_json::from_str(&start).map_err(|error| error.to_string())?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
-        let is_past = start["start_unix_us"].as_u64().map(u128::from) < Some(now.as_micros());
-        is_past.then_some(mortal).ok_or(start.to_string())
+        let has_started = start["start_unix_us"].as_u64().map(u128::from) < Some(now.as_micros());
+        has_started.then_some(victim).ok_or(start.to_string())
     });
-    signal(mortal.id, "KILL");
-    let ran = group.end().expect(1);
-    ran.says(&[
+    send_signal(victim.pid, "KILL");
+    let output = group.wait().assert_exit_code(1);
+    output.assert_stderr_contains(&[
         &format!("runner {name}-1"),
         "is missing: exited without a report: signal: 9",
         &format!("the result of runner group {name} is missing 1 of 3 runners"),
     ]);
-    let whole = kperf.json("merged.json");
-    assert_eq!(whole["overall"]["sent"], 320);
-    assert_ne!(whole["verdict"], "certified", "a runner is missing");
-    let findings = whole["findings"].to_string();
+    let merged = kperf.json("merged.json");
+    assert_eq!(merged["overall"]["sent"], 320);
+    assert_ne!(merged["verdict"], "certified", "a runner is missing");
+    let findings = merged["findings"].to_string();
     assert!(findings.contains(&format!("{name}-1")), "{findings}");
     // The profile's threshold applies to the merged report.
-    assert_eq!(whole["thresholds"][0]["expression"], "response p99 <= 5s");
-    assert!(runners(&name).is_empty(), "a runner is still running");
+    assert_eq!(merged["thresholds"][0]["expression"], "response p99 <= 5s");
+    assert!(
+        find_runner_processes(&name).is_empty(),
+        "a runner is still running"
+    );
 }
 
 /// Local runners exit with their parent process, even if it is killed.
 #[test]
-fn nothing_outlives_the_process() {
+fn local_runners_exit_when_parent_is_killed() {
     let kperf = kperf!();
     let name = format!("orphans-{}", std::process::id());
-    mixed(&kperf, |text| {
+    write_mixed_example(&kperf, |text| {
         text.replace("name: mixed", &format!("name: {name}"))
             .replace("rate: 40", "rate: 1")
             .replace("total: 200", "total: 600")
@@ -231,26 +246,29 @@ fn nothing_outlives_the_process() {
         "--sim",
         "--runnergroup=mixed.yaml",
     ]);
-    let store = parent.until("three runners have agreed on a start time", || {
-        let all = runners(&name);
-        let store = all.first().map(meeting).ok_or("no runner")?;
-        let is_so = all.len() == 3 && store.join("start.json").exists();
-        is_so.then_some(store).ok_or(format!("{all:?}"))
+    let store = parent.wait_until("three runners have agreed on a start time", || {
+        let running = find_runner_processes(&name);
+        let store = running.first().map(store_dir).ok_or("no runner")?;
+        let has_started = running.len() == 3 && store.join("start.json").exists();
+        has_started.then_some(store).ok_or(format!("{running:?}"))
     });
     parent.kill();
     eventually("all runners have exited", || {
-        let left = runners(&name);
-        left.is_empty().then_some(()).ok_or(format!("{left:?}"))
+        let remaining = find_runner_processes(&name);
+        remaining
+            .is_empty()
+            .then_some(())
+            .ok_or(format!("{remaining:?}"))
     });
-    let folder = store.parent().unwrap();
+    let directory = store.parent().unwrap();
     eventually("the store directory is removed", || {
-        let is_gone = !folder.exists();
-        is_gone.then_some(()).ok_or(folder.display().to_string())
+        let is_gone = !directory.exists();
+        is_gone.then_some(()).ok_or(directory.display().to_string())
     });
 }
 
 #[test]
-fn what_is_wrong_is_said_before_anything_runs() {
+fn rejects_invalid_groups_and_flags_before_starting() {
     let kperf = kperf!();
     let run = |text: &str| {
         kperf.write("group.yaml", text);
@@ -263,14 +281,14 @@ fn what_is_wrong_is_said_before_anything_runs() {
                 "--runnergroup",
                 "group.yaml",
             ])
-            .expect(2)
+            .assert_exit_code(2)
     };
-    run("cuont: 2\nloadProfile: {version: 1}").says(&[
+    run("cuont: 2\nloadProfile: {version: 1}").assert_stderr_contains(&[
         "group.yaml:1:1: cuont: unknown key; did you mean `count`?",
         "specs must be provided",
     ]);
     run("count: 2\nloadProfile:\n  version: 1\n  specs:\n    - requests:\n        - {shares: 1, staleList: {version: v1, resource: pods, limit: 5}}")
-        .says(&["group.yaml:6:"]);
+        .assert_stderr_contains(&["group.yaml:6:"]);
     kperf
         .run(&[
             "rg",
@@ -280,25 +298,25 @@ fn what_is_wrong_is_said_before_anything_runs() {
             "--runnergroup",
             "http://x",
         ])
-        .expect(2)
-        .says(&["unsupported RunnerGroupSpec's URI scheme: http"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["unsupported RunnerGroupSpec's URI scheme: http"]);
 
     // In a cluster, every request of a third-party component needs a grant.
-    let server = kperf.sim(&[]);
-    mixed(&kperf, |text| {
+    let server = kperf.start_sim(&[]);
+    write_mixed_example(&kperf, |text| {
         text.replace("grants: ['get:configmaps@ns-0']\n", "")
     });
-    let words = "rg run --runner-image x --runnergroup mixed.yaml --kubeconfig";
-    let mut words: Vec<&str> = words.split_whitespace().collect();
-    words.push(server.kubeconfig());
+    let args = "rg run --runner-image x --runnergroup mixed.yaml --kubeconfig";
+    let mut args: Vec<&str> = args.split_whitespace().collect();
+    args.push(server.kubeconfig());
     kperf
-        .run(&words)
-        .expect(2)
-        .says(&["add --grant 'get:configmaps@ns-0'"]);
+        .run(&args)
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["add --grant 'get:configmaps@ns-0'"]);
     kperf
         .run(&["rg", "run", "--runnergroup=x", "--server-metrics=ends"])
-        .expect(2)
-        .says(&["--server-metrics requires --wait or --local"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["--server-metrics requires --wait or --local"]);
     kperf
         .run(&[
             "rg",
@@ -306,6 +324,8 @@ fn what_is_wrong_is_said_before_anything_runs() {
             "--runnergroup=x",
             "--runner-flowcontrol=exempt",
         ])
-        .expect(2)
-        .says(&["expected PriorityLevel:MatchingPrecedence format, but got exempt"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&[
+            "expected PriorityLevel:MatchingPrecedence format, but got exempt",
+        ]);
 }

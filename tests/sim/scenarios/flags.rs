@@ -6,9 +6,11 @@ use serde_json::{Value, json};
 use super::keys;
 
 #[test]
-fn flags_come_from_the_scenario() {
+fn documents_and_validates_scenario_flags() {
     let kperf = kperf!();
-    let help = kperf.run(&["bench", "node100_pod10k", "--help"]).expect(0);
+    let help = kperf
+        .run(&["bench", "node100_pod10k", "--help"])
+        .assert_exit_code(0);
     for part in [
         "--padding-bytes",
         "--max-pods",
@@ -21,13 +23,13 @@ fn flags_come_from_the_scenario() {
     ] {
         assert!(help.stdout.contains(part), "no {part} in\n{}", help.stdout);
     }
-    let general = kperf.run(&["bench", "--help"]).expect(0);
+    let general = kperf.run(&["bench", "--help"]).assert_exit_code(0);
     assert!(
         general.stdout.contains("cilium_cr_list"),
         "{}",
         general.stdout
     );
-    for (flags, says) in [
+    for (flags, expected) in [
         (
             &["node100_pod10k", "--sim", "--no-such-flag"][..],
             "--no-such-flag",
@@ -75,27 +77,30 @@ fn flags_come_from_the_scenario() {
         (&[], "missing scenario name"),
     ] {
         let arguments: Vec<&str> = ["bench"].iter().chain(flags).copied().collect();
-        kperf.run(&arguments).expect(2).says(&[says]);
+        kperf
+            .run(&arguments)
+            .assert_exit_code(2)
+            .assert_stderr_contains(&[expected]);
     }
     kperf
         .run(&["bench", "no_such_scenario", "--sim"])
-        .expect(5)
-        .says(&["no_such_scenario"]);
-    let dry = kperf
+        .assert_exit_code(5)
+        .assert_stderr_contains(&["no_such_scenario"]);
+    let dry_run = kperf
         .run(&["bench", "node10_job1_pod100", "--sim", "--dry-run"])
-        .expect(0);
-    let whole: Value = serde_json::from_str(&dry.stdout).unwrap();
+        .assert_exit_code(0);
+    let document: Value = serde_json::from_str(&dry_run.stdout).unwrap();
     assert_eq!(
-        (&whole["loadSpec"], &whole["result"]["total"]),
+        (&document["loadSpec"], &document["result"]["total"]),
         (&Value::Null, &json!(0))
     );
 }
 
 /// Flags that kperf accepts for every scenario are accepted even where they have no effect.
 #[test]
-fn kperfs_own_command_lines_are_understood() {
+fn accepts_flags_common_to_kperf_scenarios() {
     let kperf = kperf!();
-    let ran = kperf
+    let output = kperf
         .run(&[
             "bench",
             "timeseries_replay",
@@ -108,8 +113,8 @@ fn kperfs_own_command_lines_are_understood() {
             "0",
             "--dry-run",
         ])
-        .expect(0);
-    ran.says(&["--total has no effect", "--cpu has no effect"]);
+        .assert_exit_code(0);
+    output.assert_stderr_contains(&["--total has no effect", "--cpu has no effect"]);
     kperf
         .run(&[
             "bench",
@@ -122,8 +127,10 @@ fn kperfs_own_command_lines_are_understood() {
             "--configmap-amount",
             "5",
         ])
-        .expect(0);
-    let help = kperf.run(&["bench", "read_update", "--help"]).expect(0);
+        .assert_exit_code(0);
+    let help = kperf
+        .run(&["bench", "read_update", "--help"])
+        .assert_exit_code(0);
     assert!(!help.stdout.contains("--max-pods"), "{}", help.stdout);
     assert!(
         !help.stdout.contains("Flags common to all scenarios"),
@@ -134,9 +141,9 @@ fn kperfs_own_command_lines_are_understood() {
 
 /// A third-party benchmark can run as a scenario, with the grants that the user gives it.
 #[test]
-fn a_third_partys_scenario() {
+fn runs_third_party_scenario_within_its_grants() {
     let kperf = kperf!();
-    let sim = kperf.sim(&[]);
+    let sim = kperf.start_sim(&[]);
     let component = watch_propagation();
     let component = component.to_str().unwrap();
     let arguments = [
@@ -150,48 +157,57 @@ fn a_third_partys_scenario() {
         "--list-rate",
         "20",
     ];
-    let ran = kperf.run(&arguments).expect(0);
-    let whole: Value = serde_json::from_str(&ran.stdout).unwrap();
-    assert_eq!(whole["loadSpec"]["count"], 1);
+    let output = kperf.run(&arguments).assert_exit_code(0);
+    let document: Value = serde_json::from_str(&output.stdout).unwrap();
+    assert_eq!(document["loadSpec"]["count"], 1);
     // The result covers only the load, not the requests that created objects in the background.
-    let by_url = keys(&whole["result"]["percentileLatenciesByURL"]);
+    let by_url = keys(&document["result"]["percentileLatenciesByURL"]);
     assert!(
         by_url.iter().all(|key| key.starts_with("LIST")) && !by_url.is_empty(),
         "{by_url:?}"
     );
-    kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
+    kperf.assert_no_leftovers(sim.kubeconfig(), Some(&output.run_id()));
 
     // A copy of a built-in component does not get the grants of the built-in plugin.
     let copy = kperf.path("scenario.wasm");
-    let bundled = kperf_host::plugins::find("node10_job1_pod100").unwrap();
-    std::fs::write(&copy, bundled.bytes).unwrap();
-    let here = ["bench", "./scenario.wasm", "--sim", "--total", "20"];
-    kperf.run(&here).expect(0).says(&[
-        "all requests were allowed",
-        "on another server the plugin needs",
-        "--grant 'create:nodes'",
-    ]);
+    let builtin = kperf_host::plugins::resolve("node10_job1_pod100").unwrap();
+    std::fs::write(&copy, builtin.bytes).unwrap();
+    let simulated = ["bench", "./scenario.wasm", "--sim", "--total", "20"];
+    kperf
+        .run(&simulated)
+        .assert_exit_code(0)
+        .assert_stderr_contains(&[
+            "all requests were allowed",
+            "on another server the plugin needs",
+            "--grant 'create:nodes'",
+        ]);
     let kubeconfig = sim.kubeconfig();
-    let strange = [
+    let untrusted = [
         "bench",
         "./scenario.wasm",
         "--kubeconfig",
         kubeconfig,
         "--total=20",
     ];
-    kperf.run(&strange).expect(5).says(&[
-        "add --grant 'create:nodes'",
-        "needs these grants in total",
-        "--grant 'list:pods'",
-    ]);
+    kperf
+        .run(&untrusted)
+        .assert_exit_code(5)
+        .assert_stderr_contains(&[
+            "add --grant 'create:nodes'",
+            "needs these grants in total",
+            "--grant 'list:pods'",
+        ]);
     let granted = [
-        &strange[..],
+        &untrusted[..],
         &["--grant", "create:nodes", "--grant", "list:pods,events"],
     ]
     .concat();
-    kperf.run(&granted).expect(2).says(&["--grant"]);
+    kperf
+        .run(&granted)
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["--grant"]);
     let granted = [
-        &strange[..],
+        &untrusted[..],
         &[
             "--grant",
             "create:nodes",
@@ -204,10 +220,10 @@ fn a_third_partys_scenario() {
         ],
     ]
     .concat();
-    let _ = kperf.run(&granted).expect(0);
+    let _ = kperf.run(&granted).assert_exit_code(0);
     // Runners are limited to the grants of the run, wherever they run.
     let locally = [
-        &strange[..],
+        &untrusted[..],
         &[
             "--local",
             "--grant=create:nodes",
@@ -216,8 +232,11 @@ fn a_third_partys_scenario() {
         ],
     ]
     .concat();
-    kperf.run(&locally).expect(5).says(&[
-        "the run is not allowed to list events",
-        "--grant 'list:events'",
-    ]);
+    kperf
+        .run(&locally)
+        .assert_exit_code(5)
+        .assert_stderr_contains(&[
+            "the run is not allowed to list events",
+            "--grant 'list:events'",
+        ]);
 }

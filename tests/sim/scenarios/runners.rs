@@ -7,46 +7,46 @@ use super::bench;
 
 /// Each local runner sends the whole profile. The kperf-format result and the report combine all runners into one load.
 #[test]
-fn runners_of_this_machine_are_one_load() {
+fn merges_local_runners_into_one_result() {
     let kperf = kperf!();
-    let sim = kperf.sim(&[]);
-    let three = bench(
+    let sim = kperf.start_sim(&[]);
+    let run = bench(
         &kperf,
         &sim,
         "node10_job1_pod100",
         &["--local", "--runners", "3", "--total", "40", "--pods", "20"],
     );
-    assert_eq!(three.answered(), (120, 0));
-    assert_eq!(three.result["loadSpec"]["count"], 3);
-    let runners = &three.result["info"]["runners"][0];
+    assert_eq!(run.request_counts(), (120, 0));
+    assert_eq!(run.result["loadSpec"]["count"], 3);
+    let runners = &run.result["info"]["runners"][0];
     assert_eq!(
         (&runners["place"], &runners["count"], &runners["reported"]),
         (&json!("local"), &json!(3), &json!(3))
     );
     assert!(runners["startSkewSeconds"].is_number(), "{runners}");
-    assert_eq!(three.sent("load"), 120);
-    let metrics = three.report["metrics"].as_array().unwrap();
-    let each: Vec<&Value> = metrics
+    assert_eq!(run.sent("load"), 120);
+    let metrics = run.report["metrics"].as_array().unwrap();
+    let sent_per_runner: Vec<&Value> = metrics
         .iter()
         .filter(|metric| metric["name"] == "runner_sent")
         .map(|metric| &metric["value"])
         .collect();
-    assert_eq!(each, [&json!(40.0); 3]);
-    let series = three.report["phases"][0]["series"].as_array().unwrap();
+    assert_eq!(sent_per_runner, [&json!(40.0); 3]);
+    let series = run.report["phases"][0]["series"].as_array().unwrap();
     let counted: u64 = series
         .iter()
-        .map(|one| one["response_time"]["count"].as_u64().unwrap())
+        .map(|series| series["response_time"]["count"].as_u64().unwrap())
         .sum();
     assert_eq!(
         counted, 120,
         "the histograms must include the latencies of all runners"
     );
-    assert!(three.metric("jobs_completed") >= 1.0);
+    assert!(run.metric("jobs_completed") >= 1.0);
 }
 
 /// The plugin chooses the number of runners, but the host limits the number of local processes.
 #[test]
-fn runners_of_this_machine_are_few() {
+fn rejects_more_than_64_local_runners() {
     let kperf = kperf!();
     kperf
         .run(&[
@@ -59,6 +59,6 @@ fn runners_of_this_machine_are_few() {
             "--runners",
             "65",
         ])
-        .expect(5)
-        .says(&["65 concurrent local runner processes exceed the limit of 64"]);
+        .assert_exit_code(5)
+        .assert_stderr_contains(&["65 concurrent local runner processes exceed the limit of 64"]);
 }

@@ -7,33 +7,33 @@ use std::{
 };
 
 use kperf_tests::{
-    Kperf, Ran, kperf,
-    report::{finding, metric, validate},
+    Kperf, ProcessOutput, kperf,
+    report::{assert_matches_schema, finding, metric},
 };
 
 /// Starts a mock Prometheus and returns its URL. The query text selects the response; unknown queries return 1. The
 /// server thread runs until the test process exits.
-pub(crate) fn prometheus() -> String {
-    behind(None)
+pub(crate) fn start_prometheus() -> String {
+    start_behind_proxy(None)
 }
 
 /// Starts the mock behind a proxy that rejects POST requests with `post_status`, if it is set.
-fn behind(refusal: Option<&'static str>) -> String {
+fn start_behind_proxy(post_status: Option<&'static str>) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     thread::spawn(move || {
         for stream in listener.incoming().map_while(Result::ok) {
-            answer(stream, refusal);
+            serve(stream, post_status);
         }
     });
     format!("http://{address}")
 }
 
-fn answer(stream: TcpStream, refusal: Option<&str>) {
+fn serve(stream: TcpStream, post_status: Option<&str>) {
     let mut reader = BufReader::new(stream);
     let (mut line, mut length) = (String::new(), 0);
-    let mut first = String::new();
-    reader.read_line(&mut first).unwrap();
+    let mut request_line = String::new();
+    reader.read_line(&mut request_line).unwrap();
     while reader.read_line(&mut line).is_ok_and(|read| read > 2) {
         if let Some(value) = line.to_lowercase().strip_prefix("content-length: ") {
             length = value.trim().parse().unwrap();
@@ -43,13 +43,13 @@ fn answer(stream: TcpStream, refusal: Option<&str>) {
     let mut form = vec![0; length];
     reader.read_exact(&mut form).unwrap();
     let mut form = String::from_utf8(form).unwrap();
-    if let Some(status) = refusal {
-        let Some((_, query)) = first.split_once('?') else {
-            let answer = format!("HTTP/1.1 {status}\r\nConnection: close\r\n\r\n");
-            reader.get_mut().write_all(answer.as_bytes()).ok();
+    if let Some(status) = post_status {
+        let Some((_, query)) = request_line.split_once('?') else {
+            let response = format!("HTTP/1.1 {status}\r\nConnection: close\r\n\r\n");
+            reader.get_mut().write_all(response.as_bytes()).ok();
             return;
         };
-        assert!(first.starts_with("GET "), "{first}");
+        assert!(request_line.starts_with("GET "), "{request_line}");
         form = query.to_owned();
     }
     let query = form.strip_prefix("query=").unwrap().split('&').next();
@@ -62,13 +62,13 @@ fn answer(stream: TcpStream, refusal: Option<&str>) {
             })
             .collect();
         let data = serde_json::json!({"resultType": "vector", "result": series});
-        let answer = serde_json::json!({"status": "success", "data": data});
-        ("200 OK", answer.to_string())
+        let response = serde_json::json!({"status": "success", "data": data});
+        ("200 OK", response.to_string())
     };
     let error = |status, kind| {
-        let answer =
+        let response =
             serde_json::json!({"status": "error", "errorType": kind, "error": "mock error"});
-        (status, answer.to_string())
+        (status, response.to_string())
     };
     let (status, body) = match query.unwrap() {
         "many" => {
@@ -84,12 +84,12 @@ fn answer(stream: TcpStream, refusal: Option<&str>) {
         _ => vector(&["1"]),
     };
     let length = body.len();
-    let answer =
+    let response =
         format!("HTTP/1.1 {status}\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body}");
-    reader.get_mut().write_all(answer.as_bytes()).ok();
+    reader.get_mut().write_all(response.as_bytes()).ok();
 }
 
-fn audit(kperf: &Kperf, url: &str, queries: &str) -> Ran {
+fn audit(kperf: &Kperf, url: &str, queries: &str) -> ProcessOutput {
     let queries = kperf.write("queries.yaml", &format!("queries:\n{queries}"));
     kperf.run(&[
         "audit",
@@ -105,27 +105,27 @@ fn audit(kperf: &Kperf, url: &str, queries: &str) -> Ran {
 }
 
 #[test]
-fn limits_see_more_series_than_the_report() {
-    let (kperf, url) = (kperf!(), prometheus());
+fn thresholds_cover_series_truncated_from_report() {
+    let (kperf, url) = (kperf!(), start_prometheus());
     let query = "  - {name: many, expr: many, thresholds: ['<= 10']}\n";
-    audit(&kperf, &url, query).expect(3);
+    audit(&kperf, &url, query).assert_exit_code(3);
     let report = kperf.json("a.json");
-    validate(&report);
+    assert_matches_schema(&report);
     assert_eq!(report["thresholds"][0]["measured"], 999.0);
     assert_eq!(report["metrics"].as_array().unwrap().len(), 100);
     assert_eq!(metric(&report, "many", &[("pod", "150")]), Some(999.0));
     assert!(finding(&report, "prometheus/series-cut").is_some());
 
     let query = "  - {name: many, expr: many, severity: warning, thresholds: ['<= 10']}\n";
-    audit(&kperf, &url, query).expect(0);
+    audit(&kperf, &url, query).assert_exit_code(0);
     let report = kperf.json("a.json");
-    let limit = finding(&report, "prometheus/limit");
-    assert!(limit.is_some_and(|message| message.contains("was 999")));
+    let warning = finding(&report, "prometheus/limit");
+    assert!(warning.is_some_and(|message| message.contains("was 999")));
     assert_eq!(report["metrics"].as_array().unwrap().len(), 100);
 }
 
 #[test]
-fn where_only_get_may_pass_queries_are_in_the_url() {
+fn falls_back_to_get_when_post_is_rejected() {
     let kperf = kperf!();
     let query = "  - {name: a, expr: infinite, aggregate: max, thresholds: ['>= 1']}\n  - {name: b, expr: 'x + y'}\n";
     for status in [
@@ -133,54 +133,54 @@ fn where_only_get_may_pass_queries_are_in_the_url() {
         "405 Method Not Allowed",
         "501 Not Implemented",
     ] {
-        audit(&kperf, &behind(Some(status)), query).expect(0);
+        audit(&kperf, &start_behind_proxy(Some(status)), query).assert_exit_code(0);
         assert_eq!(metric(&kperf.json("a.json"), "b", &[]), Some(1.0));
     }
 }
 
 #[test]
-fn infinity_is_a_value() {
-    let (kperf, url) = (kperf!(), prometheus());
-    for (limit, code, word) in [("<= 1", 3, "FAIL  "), (">= 1", 0, "PASS  ")] {
-        let query = format!("  - {{name: a, expr: infinite, thresholds: ['{limit}']}}\n");
-        let ran = audit(&kperf, &url, &query).expect(code);
+fn evaluates_thresholds_on_infinite_values() {
+    let (kperf, url) = (kperf!(), start_prometheus());
+    for (threshold, code, status) in [("<= 1", 3, "FAIL  "), (">= 1", 0, "PASS  ")] {
+        let query = format!("  - {{name: a, expr: infinite, thresholds: ['{threshold}']}}\n");
+        let output = audit(&kperf, &url, &query).assert_exit_code(code);
         assert!(
-            ran.stdout.contains(word) && ran.stdout.contains(": +Inf (limit 1)"),
+            output.stdout.contains(status) && output.stdout.contains(": +Inf (limit 1)"),
             "{}",
-            ran.stdout
+            output.stdout
         );
-        validate(&kperf.json("a.json"));
+        assert_matches_schema(&kperf.json("a.json"));
     }
 }
 
 #[test]
-fn failures_count_more_than_the_limits_that_they_miss() {
-    let (kperf, url) = (kperf!(), prometheus());
+fn query_error_exit_code_overrides_threshold_failure() {
+    let (kperf, url) = (kperf!(), start_prometheus());
     for (query, code) in [("gone", 4), ("slow", 1)] {
         let queries = format!(
             "  - {{name: fine, expr: up, thresholds: ['<= 0']}}\n  - {{name: b, expr: {query}, thresholds: ['<= 1']}}\n"
         );
-        let ran = audit(&kperf, &url, &queries).expect(code);
-        assert!(ran.stdout.contains("query b: "), "{}", ran.stdout);
+        let output = audit(&kperf, &url, &queries).assert_exit_code(code);
+        assert!(output.stdout.contains("query b: "), "{}", output.stdout);
         // The results of the successful queries are still reported.
         let report = kperf.json("a.json");
-        validate(&report);
+        assert_matches_schema(&report);
         assert_eq!(metric(&report, "fine", &[]), Some(1.0));
         assert_eq!(report["thresholds"].as_array().unwrap().len(), 2);
     }
     let queries = "  - {name: fine, expr: up}\n  - {name: b, expr: wrong, thresholds: ['<= 1']}\n";
-    let ran = audit(&kperf, &url, queries).expect(2);
-    ran.says(&["query b: bad_data: mock error"]);
+    let output = audit(&kperf, &url, queries).assert_exit_code(2);
+    output.assert_stderr_contains(&["query b: bad_data: mock error"]);
 }
 
 #[test]
-fn times_beyond_all_time_are_refused_by_name() {
-    let (kperf, url) = (kperf!(), prometheus());
-    let file = |name: &str, first: &str| {
-        let text = format!("{first}\nqueries:\n  - {{name: a, expr: up}}\n");
-        text_of(&kperf, name, &text)
+fn rejects_out_of_range_times_and_durations() {
+    let (kperf, url) = (kperf!(), start_prometheus());
+    let file = |name: &str, setting: &str| {
+        let text = format!("{setting}\nqueries:\n  - {{name: a, expr: up}}\n");
+        write_file(&kperf, name, &text)
     };
-    let fine = file("fine.yaml", "settle: 0s");
+    let valid = file("fine.yaml", "settle: 0s");
     let window = |queries: &str, window: &[&str]| {
         let arguments = ["audit", "--prometheus", &url, "--queries", queries];
         kperf.run(&[&arguments[..], window].concat())
@@ -190,40 +190,40 @@ fn times_beyond_all_time_are_refused_by_name() {
         ("--last", "2e9"),
         ("--start", "1969-12-31T23:00:00Z"),
     ] {
-        let ran = window(&fine, &[flag, value]).expect(2);
-        ran.says(&[&format!(
+        let output = window(&valid, &[flag, value]).assert_exit_code(2);
+        output.assert_stderr_contains(&[&format!(
             "{flag}: the time window must not start before 1970"
         )]);
     }
-    window(&fine, &["--start", "1970-01-01T00:00:00Z"]).expect(0);
-    let far = file("far.yaml", "scrapeInterval: 9000000s");
-    window(&far, &["--last", "1h"])
-        .expect(2)
-        .says(&["far.yaml", "scrapeInterval: must be at most 24h"]);
+    window(&valid, &["--start", "1970-01-01T00:00:00Z"]).assert_exit_code(0);
+    let long_interval = file("far.yaml", "scrapeInterval: 9000000s");
+    window(&long_interval, &["--last", "1h"])
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["far.yaml", "scrapeInterval: must be at most 24h"]);
 
-    let run = |more: &[&str]| {
+    let run = |extra_args: &[&str]| {
         let load = ["run", "--plugin", "quorum_list", "--sim", "--total", "20"];
-        kperf.run(&[&load[..], more].concat())
+        kperf.run(&[&load[..], extra_args].concat())
     };
     let settle = file("settle.yaml", "settle: 100000s");
     run(&["--prometheus", &url, "--queries", &settle])
-        .expect(2)
-        .says(&["settle.yaml", "settle: must be at most 24h"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["settle.yaml", "settle: must be at most 24h"]);
     run(&["--server-metrics-interval", "2e5"])
-        .expect(2)
-        .says(&["--server-metrics-interval", "must be at most 24h"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["--server-metrics-interval", "must be at most 24h"]);
     run(&["--server-metrics=off", "--server-metrics-interval", "1s"])
-        .expect(2)
-        .says(&["--server-metrics=off", "--server-metrics-interval"]);
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["--server-metrics=off", "--server-metrics-interval"]);
 }
 
 #[test]
-fn an_input_of_perfscale_audit_has_its_results_and_its_keys_are_named() {
-    let (kperf, url) = (kperf!(), prometheus());
+fn runs_perfscale_audit_input_and_warns_about_ignored_keys() {
+    let (kperf, url) = (kperf!(), start_prometheus());
     let input = r#"{"prometheusURL": "http://elsewhere", "prometheusBearerToken": "s3cret", "prometheusVerifyTLS": false,
         "thresholdExpectations": {"Running-phase-count": {"value": 5}}}"#;
-    let input = text_of(&kperf, "input.json", input);
-    let ran = kperf
+    let input = write_file(&kperf, "input.json", input);
+    let run = kperf
         .run(&[
             "audit",
             "--prometheus",
@@ -235,8 +235,8 @@ fn an_input_of_perfscale_audit_has_its_results_and_its_keys_are_named() {
             "--output",
             "perfscale-audit=results.json",
         ])
-        .expect(0);
-    for output in [&ran.stdout, &ran.stderr] {
+        .assert_exit_code(0);
+    for output in [&run.stdout, &run.stderr] {
         for key in [
             "prometheusURL",
             "prometheusBearerToken",
@@ -254,7 +254,7 @@ fn an_input_of_perfscale_audit_has_its_results_and_its_keys_are_named() {
     assert_eq!(results["Values"]["avgVirtAPICPUUsage"]["value"], 1);
 }
 
-fn text_of(kperf: &Kperf, name: &str, content: &str) -> String {
+fn write_file(kperf: &Kperf, name: &str, content: &str) -> String {
     let path = kperf.write(name, content);
     path.to_str().unwrap().to_owned()
 }

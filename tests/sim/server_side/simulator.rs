@@ -2,15 +2,15 @@
 
 use kperf_tests::{
     kperf,
-    report::{finding, metric, metrics, validate},
+    report::{assert_matches_schema, finding, metric, metrics},
 };
 
 const NODES: [(&str, &str); 2] = [("verb", "LIST"), ("resource", "nodes")];
 
 #[test]
-fn the_servers_numbers_stand_beside_the_clients() {
+fn reports_server_metrics_alongside_client_metrics() {
     let kperf = kperf!();
-    let ran = kperf
+    let output = kperf
         .run(&[
             "run",
             "--plugin",
@@ -25,7 +25,7 @@ fn the_servers_numbers_stand_beside_the_clients() {
             "--output",
             "json=r.json",
         ])
-        .expect(0);
+        .assert_exit_code(0);
     // The median is in the first bucket of the server's histogram, so only its upper bound is known.
     for part in [
         "API server",
@@ -34,10 +34,10 @@ fn the_servers_numbers_stand_beside_the_clients() {
         "interpolated",
         "≤ 5.00ms",
     ] {
-        assert!(ran.stdout.contains(part), "{part}:\n{}", ran.stdout);
+        assert!(output.stdout.contains(part), "{part}:\n{}", output.stdout);
     }
     let report = kperf.json("r.json");
-    validate(&report);
+    assert_matches_schema(&report);
     assert_eq!(
         metric(&report, "server_requests", &NODES),
         Some(300.0),
@@ -62,10 +62,10 @@ fn the_servers_numbers_stand_beside_the_clients() {
 }
 
 #[test]
-fn intervals_and_silence_as_asked() {
+fn server_metrics_support_intervals_thresholds_and_off() {
     let kperf = kperf!();
-    let sim = kperf.sim(&[]);
-    let run = |more: &[&str]| {
+    let sim = kperf.start_sim(&[]);
+    let run = |extra_args: &[&str]| {
         let load = [
             "run",
             "--plugin",
@@ -83,26 +83,28 @@ fn intervals_and_silence_as_asked() {
             "--output",
             "json=r.json",
         ];
-        let ran = kperf.run(&[&load[..], more].concat()).expect(0);
-        (ran, kperf.json("r.json"))
+        let output = kperf
+            .run(&[&load[..], extra_args].concat())
+            .assert_exit_code(0);
+        (output, kperf.json("r.json"))
     };
-    let (ran, report) = run(&["--server-metrics-interval", "200ms"]);
-    validate(&report);
-    ran.says(&["server 127.0.0.1:", "/s served"]);
+    let (output, report) = run(&["--server-metrics-interval", "200ms"]);
+    assert_matches_schema(&report);
+    output.assert_stderr_contains(&["server 127.0.0.1:", "/s served"]);
     // An idle machine produces ten intervals.
     let rates = metrics(&report, "server_interval_rate");
     assert!(rates.len() >= 3, "{rates:?}");
     // The simulator runs in a separate process here.
     assert!(metric(&report, "server_memory", &[("when", "max")]).is_some_and(|bytes| bytes > 1e6));
-    let answered = report["overall"]["succeeded"].as_f64();
-    assert_eq!(metric(&report, "server_requests", &NODES), answered);
+    let succeeded = report["overall"]["succeeded"].as_f64();
+    assert_eq!(metric(&report, "server_requests", &NODES), succeeded);
 
-    let (ran, report) = run(&["--server-metrics=off"]);
-    let has_server_table = ran
+    let (output, report) = run(&["--server-metrics=off"]);
+    let has_server_table = output
         .stdout
         .lines()
         .any(|line| line.trim_start().starts_with("API server"));
-    assert!(!has_server_table, "{}", ran.stdout);
+    assert!(!has_server_table, "{}", output.stdout);
     assert_eq!(metric(&report, "server_cores", &[]), None);
 
     // Thresholds can use any metric, including server metrics.
@@ -114,7 +116,7 @@ fn intervals_and_silence_as_asked() {
 }
 
 #[test]
-fn what_the_simulator_rejects_is_counted() {
+fn server_metrics_count_requests_rejected_with_429() {
     let kperf = kperf!();
     kperf
         .run(&[
@@ -129,13 +131,13 @@ fn what_the_simulator_rejects_is_counted() {
             "--output",
             "json=r.json",
         ])
-        .expect(0);
+        .assert_exit_code(0);
     let report = kperf.json("r.json");
-    let refused = report["overall"]["errors"]["http/429"].as_f64().unwrap();
+    let client_429s = report["overall"]["errors"]["http/429"].as_f64().unwrap();
     let rejected = metric(&report, "server_rejected", &[]).unwrap();
     // A scrape of `/metrics` may have been rejected too.
     assert!(
-        rejected >= refused && refused > 20.0,
-        "{rejected} {refused}"
+        rejected >= client_429s && client_429s > 20.0,
+        "{rejected} {client_429s}"
     );
 }

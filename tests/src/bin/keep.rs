@@ -6,12 +6,12 @@ use anyhow::ensure;
 use clap::Parser;
 use kperf_tests::{
     Kperf,
-    promise::{commands, plugins},
-    repository,
+    public_interface::{commands, plugins},
+    repo_root,
 };
 
 #[derive(Parser)]
-struct Arguments {
+struct Cli {
     /// The version being released.
     version: String,
     /// The release binary.
@@ -35,30 +35,36 @@ const RUNS: [(&str, &str, i32); 3] = [
 ];
 
 fn main() -> anyhow::Result<()> {
-    let Arguments { version, kperf } = Arguments::parse();
+    let Cli { version, kperf } = Cli::parse();
     let kperf = Kperf::new(&fs::canonicalize(kperf)?.to_string_lossy());
-    let folder = repository().join("tests/data/released").join(version);
+    let release_dir = repo_root().join("tests/data/released").join(version);
     ensure!(
-        !folder.exists(),
+        !release_dir.exists(),
         "{} already exists; a release snapshot must not be overwritten",
-        folder.display()
+        release_dir.display()
     );
-    let reports = folder.join("reports");
+    let reports = release_dir.join("reports");
     fs::create_dir_all(&reports)?;
-    fs::write(folder.join("commands.txt"), commands::promises().text())?;
-    let bundled = kperf_plugins::all().iter().map(|plugin| plugin.name);
-    let plugins = plugins::promises(&kperf, bundled);
-    fs::write(folder.join("plugins.txt"), plugins.text())?;
+    fs::write(
+        release_dir.join("commands.txt"),
+        commands::snapshot().to_text(),
+    )?;
+    let built_in = kperf_plugins::all().iter().map(|plugin| plugin.name);
+    let plugins = plugins::snapshot(&kperf, built_in);
+    fs::write(release_dir.join("plugins.txt"), plugins.to_text())?;
     let schema = "report-v1.schema.json";
-    let published = repository().join("sdk/report").join(schema);
+    let published = repo_root().join("sdk/report").join(schema);
     fs::copy(published, reports.join(schema))?;
-    for (name, run, exit_code) in RUNS {
+    for (name, command_line, exit_code) in RUNS {
         let output = format!(
             "json={}",
             reports.join(name).with_extension("json").display()
         );
-        let words: Vec<&str> = run.split(' ').chain(["--output", &output]).collect();
-        let _ = kperf.run(&words).expect(exit_code);
+        let args: Vec<&str> = command_line
+            .split(' ')
+            .chain(["--output", &output])
+            .collect();
+        let _ = kperf.run(&args).assert_exit_code(exit_code);
     }
     Ok(())
 }

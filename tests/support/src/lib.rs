@@ -6,14 +6,14 @@
 //! - [`Port`] reserves a free port.
 //! - [`Pushgateway`] runs a real Pushgateway.
 
-pub mod folders;
+mod child_process;
+pub mod dirs;
+mod opt_in;
 pub mod plugin;
 mod port;
-mod program;
 mod pushgateway;
-mod switch;
 
+pub use child_process::{ChildProcess, ProcessOutput, WAIT_TIMEOUT, eventually, send_signal};
+pub use opt_in::{TESTS_ENV_VAR, skip, skip_without};
 pub use port::Port;
-pub use program::{LONGEST, Program, Ran, eventually, signal};
 pub use pushgateway::Pushgateway;
-pub use switch::{SWITCH, skip, skip_without};

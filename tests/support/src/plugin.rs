@@ -8,8 +8,8 @@ use std::{
 };
 
 use crate::{
-    folders::{repository, target},
-    program::fail,
+    child_process::fail,
+    dirs::{repo_root, target_dir},
 };
 
 /// Maps each built project to the directory that contains its components.
@@ -19,7 +19,7 @@ static BUILT: Mutex<Option<HashMap<PathBuf, PathBuf>>> = Mutex::new(None);
 #[track_caller]
 pub fn hostile(kind: &str) -> PathBuf {
     build(
-        &repository().join("tests/components"),
+        &repo_root().join("tests/components"),
         &format!("hostile_{kind}"),
     )
 }
@@ -29,7 +29,7 @@ pub fn hostile(kind: &str) -> PathBuf {
 #[track_caller]
 pub fn scripted(kind: &str) -> PathBuf {
     build(
-        &repository().join("tests/components"),
+        &repo_root().join("tests/components"),
         &format!("scripted_{kind}"),
     )
 }
@@ -37,14 +37,14 @@ pub fn scripted(kind: &str) -> PathBuf {
 /// A generator whose configuration schema takes practically forever to validate against.
 #[track_caller]
 pub fn endless_schema() -> PathBuf {
-    build(&repository().join("tests/components"), "endless_schema")
+    build(&repo_root().join("tests/components"), "endless_schema")
 }
 
 /// The example third-party benchmark.
 #[track_caller]
 pub fn watch_propagation() -> PathBuf {
     build(
-        &repository().join("examples/benchmark-third-party"),
+        &repo_root().join("examples/benchmark-third-party"),
         "watch_propagation",
     )
 }
@@ -53,7 +53,7 @@ pub fn watch_propagation() -> PathBuf {
 #[track_caller]
 pub fn hot_configmaps() -> PathBuf {
     build(
-        &repository().join("examples/plugin-third-party"),
+        &repo_root().join("examples/plugin-third-party"),
         "hot_configmaps",
     )
 }
@@ -61,7 +61,7 @@ pub fn hot_configmaps() -> PathBuf {
 /// The example third-party tool.
 #[track_caller]
 pub fn nuttcp() -> PathBuf {
-    build(&repository().join("examples/tool-third-party"), "nuttcp")
+    build(&repo_root().join("examples/tool-third-party"), "nuttcp")
 }
 
 /// Builds a project outside the workspace, unless it is already built, and returns the path of the named component.
@@ -69,11 +69,11 @@ pub fn nuttcp() -> PathBuf {
 pub fn build(project: &Path, name: &str) -> PathBuf {
     // Hold the lock during the build: concurrent builds would block on Cargo's own lock anyway.
     let mut built = BUILT.lock().unwrap_or_else(PoisonError::into_inner);
-    let folder = built
+    let output_dir = built
         .get_or_insert_default()
         .entry(project.to_owned())
         .or_insert_with(|| cargo_build(project));
-    let component = folder.join(format!("{name}.wasm"));
+    let component = output_dir.join(format!("{name}.wasm"));
     assert!(
         component.is_file(),
         "cargo did not produce {}",
@@ -84,7 +84,7 @@ pub fn build(project: &Path, name: &str) -> PathBuf {
 
 #[track_caller]
 fn cargo_build(project: &Path) -> PathBuf {
-    let target = target().join("plugins-of-strangers");
+    let target = target_dir().join("plugins-of-strangers");
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command
         .args(["build", "--release", "--target", "wasm32-wasip2"])
@@ -99,9 +99,9 @@ fn cargo_build(project: &Path) -> PathBuf {
         .env_remove("CARGO_ENCODED_RUSTFLAGS")
         .env_remove("CARGO_BUILD_TARGET");
     // No timeout: on a busy machine, a first build can take longer than `WAIT_TIMEOUT`.
-    let built = command.output();
-    let built = built.unwrap_or_else(|error| fail(&format!("cannot start cargo: {error}")));
-    let said = String::from_utf8_lossy(&built.stderr);
-    assert!(built.status.success(), "{}: {said}", project.display());
+    let output = command.output();
+    let output = output.unwrap_or_else(|error| fail(&format!("cannot start cargo: {error}")));
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{}: {stderr}", project.display());
     target.join("wasm32-wasip2/release")
 }

@@ -6,13 +6,13 @@ use std::{
     process::Command,
 };
 
-use crate::{Port, Program, skip_without};
+use crate::{ChildProcess, Port, skip_without};
 
 /// A real Pushgateway on the loopback interface, which is killed on drop.
 #[derive(Debug)]
 pub struct Pushgateway {
     address: String,
-    _program: Program,
+    _process: ChildProcess,
     _port: Port,
 }
 
@@ -23,20 +23,20 @@ impl Pushgateway {
         if skip_without(&[PROGRAM]) {
             return Ok(None);
         }
-        let port = Port::take()?;
+        let port = Port::reserve()?;
         let address = format!("127.0.0.1:{}", port.number());
         let mut command = Command::new(PROGRAM);
         command.arg(format!("--web.listen-address={address}"));
-        let mut program = Program::start(command);
-        program.until("the Pushgateway is ready", || {
-            match ask(&address, "GET", "/-/ready", &[], b"") {
+        let mut process = ChildProcess::start(command);
+        process.wait_until("the Pushgateway is ready", || {
+            match send_request(&address, "GET", "/-/ready", &[], b"") {
                 Ok((200, _)) => Ok(()),
                 other => Err(format!("{other:?}")),
             }
         });
         Ok(Some(Self {
             address,
-            _program: program,
+            _process: process,
             _port: port,
         }))
     }
@@ -47,29 +47,29 @@ impl Pushgateway {
     }
 
     /// The `--output` value that pushes to this Pushgateway.
-    pub fn output(&self) -> String {
+    pub fn output_arg(&self) -> String {
         format!("pushgateway=http://{}", self.address)
     }
 
     /// Sends a request and returns the response status and body.
-    pub fn ask(
+    pub fn request(
         &self,
         method: &str,
         path: &str,
         headers: &[(&str, &str)],
         body: &[u8],
     ) -> io::Result<(u16, String)> {
-        ask(&self.address, method, path, headers, body)
+        send_request(&self.address, method, path, headers, body)
     }
 
     /// Sends a GET request and returns the response body, or an empty string if the request fails.
     pub fn get(&self, path: &str) -> String {
-        self.ask("GET", path, &[], b"")
+        self.request("GET", path, &[], b"")
             .map_or_else(|_| String::new(), |(_, body)| body)
     }
 }
 
-fn ask(
+fn send_request(
     address: &str,
     method: &str,
     path: &str,
@@ -87,13 +87,13 @@ fn ask(
     }
     stream.write_all(format!("{head}\r\n").as_bytes())?;
     stream.write_all(body)?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer)?;
-    answer
+    let mut response = String::new();
+    stream.read_to_string(&mut response)?;
+    response
         .split_once("\r\n\r\n")
         .and_then(|(head, body)| {
             let status = head.split(' ').nth(1)?.parse().ok()?;
             Some((status, body.to_owned()))
         })
-        .ok_or_else(|| io::Error::other(format!("incomplete HTTP response: {answer}")))
+        .ok_or_else(|| io::Error::other(format!("incomplete HTTP response: {response}")))
 }

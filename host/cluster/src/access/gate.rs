@@ -7,55 +7,57 @@ use parking_lot::{Mutex, RwLock};
 use serde::{Deserialize, Serialize};
 
 use crate::access::{
-    grant::{Asked, Grant, Request, Verb, is_namespaces, is_secrets},
-    guarded,
-    policy::{ANY_LABELS, Denied, IMPERSONATE, Own, Policy, decide},
-    run::RunId,
+    grant::{Grant, Request, RequestClass, Verb, targets_namespaces, targets_secrets},
+    policy::{Denied, IMPERSONATE, Ownership, PRIVILEGED_NAMESPACE, Policy, authorize},
+    protected_metadata,
+    run_id::RunId,
 };
 use crate::api::{ApiFailure, Code};
 
 /// Maximum number of missing grants, and of ungrantable paths, that are recorded.
-const MAX_NOTED: usize = 2048;
+const MAX_RECORDED: usize = 2048;
 
 /// The access to an API server that the user has given to plugins.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Access {
     pub policy: Policy,
     /// Whether built-in generators need no grants, because the user specifies the requests that they send.
-    pub trusts_bundled: bool,
+    #[serde(rename = "trusts_bundled")]
+    pub trusts_builtin: bool,
     /// Whether the server was started for this run, so that nothing on it can be damaged. All requests are then
     /// allowed, and those that another server would deny are recorded.
-    pub is_harmless: bool,
+    #[serde(rename = "is_harmless")]
+    pub targets_simulator: bool,
 }
 
 impl Access {
     /// Access for a user-written profile: third-party generators need `grants`, built-in generators need none.
-    pub fn by_user(grants: Vec<Grant>) -> Self {
+    pub fn for_user_profile(grants: Vec<Grant>) -> Self {
         Self {
             policy: Policy {
                 grants,
                 ..Policy::default()
             },
-            trusts_bundled: true,
-            is_harmless: false,
+            trusts_builtin: true,
+            targets_simulator: false,
         }
     }
 
     /// Access for a benchmark and the loads that it starts.
-    pub fn of_benchmark(grants: Vec<Grant>, run: &RunId, is_bundled: bool) -> Self {
-        let own = Own {
-            stranger_run: (!is_bundled).then(|| run.as_str().to_owned()),
-            ..Own::default()
+    pub fn for_benchmark(grants: Vec<Grant>, run: &RunId, is_builtin: bool) -> Self {
+        let ownership = Ownership {
+            untrusted_run_id: (!is_builtin).then(|| run.as_str().to_owned()),
+            ..Ownership::default()
         };
         Self {
             policy: Policy {
                 grants,
-                own: Some(own),
-                closed_namespace: None,
+                ownership: Some(ownership),
+                reserved_namespace: None,
             },
             // The user's configuration determines what a built-in benchmark sends through built-in generators.
-            trusts_bundled: is_bundled,
-            is_harmless: false,
+            trusts_builtin: is_builtin,
+            targets_simulator: false,
         }
     }
 }
@@ -74,9 +76,9 @@ pub struct LoadRequest<'a> {
 #[derive(Debug)]
 pub struct Gate {
     policy: RwLock<Policy>,
-    trusts_bundled: bool,
+    trusts_builtin: bool,
     /// Set only for a simulator, where missing grants are recorded instead of denying the request.
-    noted: Option<Mutex<MissingGrants>>,
+    missing: Option<Mutex<MissingGrants>>,
 }
 
 /// Requests that were allowed on a simulator but would be denied on a real cluster.
@@ -88,124 +90,129 @@ pub struct MissingGrants {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("load request denied: {request}: {why}")]
-pub struct Refused {
+#[error("load request denied: {request}: {reason}")]
+pub struct LoadRequestDenied {
     request: String,
-    why: String,
+    reason: String,
 }
 
 impl Gate {
     pub fn new(access: Access) -> Self {
         Self {
             policy: RwLock::new(access.policy),
-            trusts_bundled: access.trusts_bundled,
-            noted: access.is_harmless.then(Mutex::default),
+            trusts_builtin: access.trusts_builtin,
+            missing: access.targets_simulator.then(Mutex::default),
         }
     }
 
-    pub fn trusts_bundled(&self) -> bool {
-        self.trusts_bundled
+    pub fn trusts_builtin(&self) -> bool {
+        self.trusts_builtin
     }
 
     /// Returns a snapshot of the current access, for another process that executes part of the run.
     pub fn access(&self) -> Access {
         Access {
             policy: self.policy.read().clone(),
-            trusts_bundled: self.trusts_bundled,
-            is_harmless: self.noted.is_some(),
+            trusts_builtin: self.trusts_builtin,
+            targets_simulator: self.missing.is_some(),
         }
     }
 
     /// Returns the recorded missing grants. Always empty unless the target is a simulator: otherwise such requests are
     /// denied.
-    pub fn noted(&self) -> MissingGrants {
-        self.noted
+    pub fn missing_grants(&self) -> MissingGrants {
+        self.missing
             .as_ref()
-            .map_or_else(MissingGrants::default, |noted| noted.lock().clone())
+            .map_or_else(MissingGrants::default, |missing| missing.lock().clone())
     }
 
     /// Returns whether the run may create namespaces with arbitrary labels. Does not record a missing grant.
     pub(crate) fn allows_any_labels(&self) -> bool {
-        self.noted.is_some() || decide(&self.policy.read(), &ANY_LABELS).is_ok()
+        self.missing.is_some() || authorize(&self.policy.read(), &PRIVILEGED_NAMESPACE).is_ok()
     }
 
     /// Checks that the grants allow a load to impersonate other users.
-    pub fn check_impersonation(&self) -> Result<(), Refused> {
-        self.decide(&IMPERSONATE).map_err(|denied| Refused {
-            request: "impersonation of other users".to_owned(),
-            why: denied.to_string(),
-        })
+    pub fn check_impersonation(&self) -> Result<(), LoadRequestDenied> {
+        self.authorize(&IMPERSONATE)
+            .map_err(|denied| LoadRequestDenied {
+                request: "impersonation of other users".to_owned(),
+                reason: denied.to_string(),
+            })
     }
 
-    pub fn decide(&self, request: &Request<'_>) -> Result<(), Denied> {
-        let decided = decide(&self.policy.read(), request);
-        let (Err(denied), Some(noted)) = (&decided, &self.noted) else {
-            return decided;
+    pub fn authorize(&self, request: &Request<'_>) -> Result<(), Denied> {
+        let decision = authorize(&self.policy.read(), request);
+        let (Err(denied), Some(recorded)) = (&decision, &self.missing) else {
+            return decision;
         };
-        let mut noted = noted.lock();
+        let mut recorded = recorded.lock();
         if let Some(missing) = &denied.missing
-            && noted.grants.len() < MAX_NOTED
+            && recorded.grants.len() < MAX_RECORDED
         {
-            noted.grants.insert((**missing).clone());
+            recorded.grants.insert((**missing).clone());
         }
         Ok(())
     }
 
     /// Authorises a benchmark's GET request for a path, including its query.
-    pub(crate) fn decide_path(&self, path: &str) -> Result<(), ApiFailure> {
-        match Asked::of("GET", path) {
-            Asked::Resource(request) => Ok(self.decide(&request)?),
-            Asked::Fact => Ok(()),
-            Asked::Other if path == "/metrics" && self.trusts_bundled => Ok(()),
-            Asked::Other => {
+    pub(crate) fn authorize_path(&self, path: &str) -> Result<(), ApiFailure> {
+        match RequestClass::parse("GET", path) {
+            RequestClass::Resource(request) => Ok(self.authorize(&request)?),
+            RequestClass::Public => Ok(()),
+            RequestClass::Other if path == "/metrics" && self.trusts_builtin => Ok(()),
+            RequestClass::Other => {
                 let message = format!(
                     "the run is not allowed to read {path:?}; no grant can allow this path"
                 );
-                Err(ApiFailure::own(Code::Denied, message))
+                Err(ApiFailure::new(Code::Denied, message))
             }
         }
     }
 
     /// Denies a load request that the grants do not cover.
-    pub fn check(&self, sent: &LoadRequest<'_>) -> Result<(), Refused> {
-        let refused = |why: String| Refused {
-            request: format!("{} {}", sent.method, sent.path),
-            why,
+    pub fn check(&self, load_request: &LoadRequest<'_>) -> Result<(), LoadRequestDenied> {
+        let deny = |reason: String| LoadRequestDenied {
+            request: format!("{} {}", load_request.method, load_request.path),
+            reason,
         };
-        let request = match Asked::of(sent.method, sent.path) {
-            Asked::Fact => return Ok(()),
-            Asked::Other => {
-                let Some(noted) = &self.noted else {
-                    let why = "no grant can allow this path or method";
-                    return Err(refused(why.to_owned()));
+        let request = match RequestClass::parse(load_request.method, load_request.path) {
+            RequestClass::Public => return Ok(()),
+            RequestClass::Other => {
+                let Some(recorded) = &self.missing else {
+                    let reason = "no grant can allow this path or method";
+                    return Err(deny(reason.to_owned()));
                 };
-                let mut noted = noted.lock();
-                if noted.paths.len() < MAX_NOTED {
-                    let path = sent.path.split('?').next().unwrap_or_default();
-                    noted.paths.insert(format!("{} {path}", sent.method));
+                let mut recorded = recorded.lock();
+                if recorded.paths.len() < MAX_RECORDED {
+                    let path = load_request.path.split('?').next().unwrap_or_default();
+                    recorded
+                        .paths
+                        .insert(format!("{} {path}", load_request.method));
                 }
                 return Ok(());
             }
-            Asked::Resource(request) => request,
+            RequestClass::Resource(request) => request,
         };
-        let is_apply = request.verb == Verb::Patch && sent.content_type.contains("apply-patch");
+        let is_apply =
+            request.verb == Verb::Patch && load_request.content_type.contains("apply-patch");
         let create = Request {
             verb: Verb::Create,
             ..request
         };
-        let mut needed = vec![request];
-        needed.extend(is_apply.then_some(create));
+        let mut required = vec![request];
+        required.extend(is_apply.then_some(create));
         // Changing a namespace's labels can remove its Pod Security level.
         let is_change = matches!(request.verb, Verb::Update | Verb::Patch);
-        needed.extend((is_change && is_namespaces(&request)).then_some(ANY_LABELS));
-        for request in &needed {
-            self.decide(request)
-                .map_err(|denied| refused(denied.to_string()))?;
+        required
+            .extend((is_change && targets_namespaces(&request)).then_some(PRIVILEGED_NAMESPACE));
+        for request in &required {
+            self.authorize(request)
+                .map_err(|denied| deny(denied.to_string()))?;
         }
-        if self.noted.is_some() {
+        if self.missing.is_some() {
             return Ok(());
         }
-        self.check_change(&request, sent).map_err(refused)
+        self.check_change(&request, load_request).map_err(deny)
     }
 
     /// Denies a write that the grants cover but whose effects go beyond them.
@@ -213,65 +220,74 @@ impl Gate {
     /// The writes of a load are not validated with a dry run, and the objects that it creates get no run label.
     /// Therefore a benchmark's load may write only in the run's namespaces, and no load may change metadata that
     /// controls deletion or pod admission.
-    fn check_change(&self, request: &Request<'_>, sent: &LoadRequest<'_>) -> Result<(), String> {
-        let refused = |why: &str| Err(why.to_owned());
+    fn check_change(
+        &self,
+        request: &Request<'_>,
+        load_request: &LoadRequest<'_>,
+    ) -> Result<(), String> {
+        let deny = |reason: &str| Err(reason.to_owned());
         let policy = self.policy.read();
-        let place = request.namespace.unwrap_or_default();
+        let namespace = request.namespace.unwrap_or_default();
         if policy
-            .own
+            .ownership
             .as_ref()
-            .is_some_and(|own| own.namespaces.contains(place))
+            .is_some_and(|ownership| ownership.namespaces.contains(namespace))
         {
             // The response to a DELETE contains the deleted secrets.
-            let reveals = is_secrets(request) && request.verb != Verb::Create;
-            return if reveals && !policy.grants.iter().any(|grant| grant.covers(request)) {
-                refused("a load may only create secrets; delete them with `delete`")
+            let reveals_secrets = targets_secrets(request) && request.verb != Verb::Create;
+            return if reveals_secrets && !policy.grants.iter().any(|grant| grant.covers(request)) {
+                deny("a load may only create secrets; delete them with `delete`")
             } else {
                 Ok(())
             };
         }
-        let untouched = |found: Option<&str>| match found {
-            Some(found) => Err(format!(
-                "the body contains {found}; a load is not allowed to change metadata that controls deletion or pod admission"
+        let deny_if_protected = |violation: Option<&str>| match violation {
+            Some(violation) => Err(format!(
+                "the body contains {violation}; a load is not allowed to change metadata that controls deletion or pod admission"
             )),
             None => Ok(()),
         };
         match request.verb {
-            Verb::Create if policy.own.is_some() && !is_review(request) => refused(
+            Verb::Create if policy.ownership.is_some() && !is_review(request) => deny(
                 "a load may create objects only in namespaces that the run created, because its objects are not labelled for \
                  cleanup; create a namespace first, or create the objects with `create` or a bulk operation",
             ),
-            Verb::Update | Verb::Patch if policy.own.is_some() => refused(
+            Verb::Update | Verb::Patch if policy.ownership.is_some() => deny(
                 "a load may modify objects only in namespaces that the run created; modify other objects with `update`, \
                  `patch` or a bulk operation",
             ),
-            Verb::Delete if policy.own.is_some() && is_namespaces(request) => refused(
+            Verb::Delete if policy.ownership.is_some() && targets_namespaces(request) => deny(
                 "a load is not allowed to delete namespaces; delete them with `delete-namespace`",
             ),
-            Verb::Update | Verb::Patch => untouched(guarded::found_in(sent.body)),
-            Verb::Create => untouched(guarded::found_in_new(sent.content_type, sent.body)),
+            Verb::Update | Verb::Patch => {
+                deny_if_protected(protected_metadata::find_in_json(load_request.body))
+            }
+            Verb::Create => deny_if_protected(protected_metadata::find_in_new_object(
+                load_request.content_type,
+                load_request.body,
+            )),
             _ => Ok(()),
         }
     }
 
     /// Returns whether the run created the namespace and has not deleted it.
-    pub(crate) fn owns(&self, namespace: &str) -> bool {
+    pub(crate) fn owns_namespace(&self, namespace: &str) -> bool {
         let policy = self.policy.read();
-        let mut own = policy.own.iter();
-        own.any(|own| own.namespaces.contains(namespace))
+        let mut ownership = policy.ownership.iter();
+        ownership.any(|ownership| ownership.namespaces.contains(namespace))
     }
 
-    pub(crate) fn own(&self, namespace: &str) {
+    pub(crate) fn add_owned_namespace(&self, namespace: &str) {
         let mut policy = self.policy.write();
-        let own = policy.own.get_or_insert_default();
-        own.namespaces.insert(namespace.to_owned());
+        let ownership = policy.ownership.get_or_insert_default();
+        ownership.namespaces.insert(namespace.to_owned());
     }
 
     /// Returns whether the run owned the namespace.
-    pub(crate) fn disown(&self, namespace: &str) -> bool {
+    pub(crate) fn remove_owned_namespace(&self, namespace: &str) -> bool {
         let mut policy = self.policy.write();
-        let own = policy.own.as_mut();
-        own.is_some_and(|own| own.namespaces.remove(namespace))
+        let ownership = policy.ownership.as_mut();
+        ownership.is_some_and(|ownership| ownership.namespaces.remove(namespace))
     }
 }
 

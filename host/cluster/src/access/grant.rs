@@ -21,16 +21,16 @@
 //! explicitly.
 
 mod http;
-mod text;
+mod syntax;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-pub use http::Asked;
-pub use text::GrantError;
+pub use http::RequestClass;
+pub use syntax::GrantError;
 
-use crate::api::is_namespace;
+use crate::api::is_namespace_name;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Verb {
@@ -108,62 +108,62 @@ pub struct Request<'a> {
 }
 
 /// Subresources that `*` covers.
-const ORDINARY: &[&str] = &["status", "scale"];
-pub(super) const RBAC: &str = "rbac.authorization.k8s.io";
+const WILDCARD_SUBRESOURCES: &[&str] = &["status", "scale"];
+pub(super) const RBAC_GROUP: &str = "rbac.authorization.k8s.io";
 
 /// Merges grants that differ only in their verbs. If a resource is granted in more than `max_namespaces` namespaces,
 /// the result is one broader grant for all namespaces.
-pub fn joined<'a>(
+pub fn merge_grants<'a>(
     grants: impl IntoIterator<Item = &'a Grant>,
-    most_namespaces: usize,
+    max_namespaces: usize,
 ) -> Vec<Grant> {
     // Grants that differ only in their verbs have the same key.
     let mut verbs: BTreeMap<Grant, BTreeSet<Verb>> = BTreeMap::new();
-    let mut add = |grant: &Grant, place: Option<String>| {
+    let mut add = |grant: &Grant, namespace: Option<String>| {
         let key = Grant {
             verbs: BTreeSet::new(),
-            namespace: place,
+            namespace,
             ..grant.clone()
         };
-        let known = verbs.entry(key).or_default();
+        let merged_verbs = verbs.entry(key).or_default();
         if grant.verbs.is_empty() {
-            known.extend(Verb::ALL);
+            merged_verbs.extend(Verb::ALL);
         }
-        known.extend(&grant.verbs);
+        merged_verbs.extend(&grant.verbs);
     };
     let grants: Vec<&Grant> = grants.into_iter().collect();
     for grant in &grants {
-        let is_same = |other: &&&Grant| {
+        let same_resource = |other: &&&Grant| {
             (&other.group, &other.resource, &other.subresource)
                 == (&grant.group, &grant.resource, &grant.subresource)
         };
-        let places: BTreeSet<_> = grants
+        let namespaces: BTreeSet<_> = grants
             .iter()
-            .filter(is_same)
+            .filter(same_resource)
             .map(|other| &other.namespace)
             .collect();
-        let place = grant
+        let namespace = grant
             .namespace
             .clone()
-            .filter(|_| places.len() <= most_namespaces);
-        add(grant, place);
+            .filter(|_| namespaces.len() <= max_namespaces);
+        add(grant, namespace);
     }
-    let joined = verbs.into_iter().map(|(key, verbs)| Grant { verbs, ..key });
-    joined.collect()
+    let merged = verbs.into_iter().map(|(key, verbs)| Grant { verbs, ..key });
+    merged.collect()
 }
 
-pub(crate) fn is_namespaces(request: &Request<'_>) -> bool {
+pub(crate) fn targets_namespaces(request: &Request<'_>) -> bool {
     request.group.is_empty() && request.resource == "namespaces"
 }
 
-pub(crate) fn is_secrets(request: &Request<'_>) -> bool {
+pub(crate) fn targets_secrets(request: &Request<'_>) -> bool {
     request.group.is_empty() && request.resource == "secrets"
 }
 
 /// Returns the namespace that a request applies to. As in RBAC, a Namespace object counts as being in itself.
-pub(super) fn place<'a>(request: &Request<'a>) -> Option<&'a str> {
-    if is_namespaces(request) {
-        request.name.filter(|name| is_namespace(name))
+pub(super) fn effective_namespace<'a>(request: &Request<'a>) -> Option<&'a str> {
+    if targets_namespaces(request) {
+        request.name.filter(|name| is_namespace_name(name))
     } else {
         request.namespace
     }
@@ -171,7 +171,7 @@ pub(super) fn place<'a>(request: &Request<'a>) -> Option<&'a str> {
 
 impl Grant {
     /// Creates a grant that allows the request for any object name.
-    pub(super) fn of_request(request: &Request<'_>, namespace: Option<&str>) -> Self {
+    pub(super) fn from_request(request: &Request<'_>, namespace: Option<&str>) -> Self {
         Self {
             names: BTreeSet::new(),
             verbs: BTreeSet::from([request.verb]),
@@ -196,7 +196,7 @@ impl Grant {
         if names.is_empty() {
             names.push(name);
         }
-        self.every_verb()
+        self.expanded_verbs()
             .flat_map(move |verb| names.clone().into_iter().map(move |name| (verb, name)))
             .map(move |(verb, name)| Request {
                 verb,
@@ -209,28 +209,28 @@ impl Grant {
     }
 
     /// Expands the verb wildcard, which does not include `impersonate`.
-    fn every_verb(&self) -> impl Iterator<Item = Verb> {
-        let every = self.verbs.is_empty().then_some(Verb::ALL);
+    fn expanded_verbs(&self) -> impl Iterator<Item = Verb> {
+        let wildcard = self.verbs.is_empty().then_some(Verb::ALL);
         let named = self.verbs.iter().copied();
-        every.into_iter().flatten().chain(named)
+        wildcard.into_iter().flatten().chain(named)
     }
 
     /// Restricts the grant to objects with these names.
     #[must_use]
-    pub fn of_objects(mut self, names: impl IntoIterator<Item = String>) -> Self {
+    pub fn with_resource_names(mut self, names: impl IntoIterator<Item = String>) -> Self {
         self.names = names.into_iter().collect();
         self
     }
 
     /// Returns the resource if the subresource is a wildcard.
-    pub fn every_subresource_of(&self) -> Option<&str> {
+    pub fn resource_with_wildcard_subresource(&self) -> Option<&str> {
         (self.subresource == "*").then_some(&self.resource)
     }
 
     /// Converts the grant to a rule of a Role or ClusterRole. Returns `None` if RBAC cannot express the grant: in RBAC
     /// the resource `*` also covers every subresource (`exec`, `proxy`, `token`), which was not granted, and `pods/*`
     /// matches nothing.
-    pub fn rule(&self) -> Option<serde_json::Value> {
+    pub fn to_rbac_rule(&self) -> Option<serde_json::Value> {
         if self.resource == "*" || self.subresource == "*" {
             return None;
         }
@@ -243,7 +243,7 @@ impl Grant {
             subresource => vec![format!("{}/{subresource}", self.resource)],
         };
         // RBAC's `*` covers more verbs than a grant's `*`, including `impersonate`.
-        let verbs: Vec<&str> = self.every_verb().map(Verb::as_str).collect();
+        let verbs: Vec<&str> = self.expanded_verbs().map(Verb::as_str).collect();
         let mut rule = serde_json::json!({
             "apiGroups": [self.group], "resources": resources, "verbs": verbs,
         });
@@ -254,21 +254,21 @@ impl Grant {
     }
 
     pub(crate) fn covers(&self, request: &Request<'_>) -> bool {
-        let fits = |pattern: &str, text: &str, is_sensitive: bool| {
+        let matches_pattern = |pattern: &str, text: &str, is_sensitive: bool| {
             pattern == text || pattern == "*" && !is_sensitive
         };
         let subresource = request.subresource;
         let is_impersonation = request.verb == Verb::Impersonate;
         (self.verbs.is_empty() && !is_impersonation || self.verbs.contains(&request.verb))
-            && fits(&self.group, request.group, request.group == RBAC)
-            && fits(&self.resource, request.resource, is_secrets(request) || is_impersonation)
+            && matches_pattern(&self.group, request.group, request.group == RBAC_GROUP)
+            && matches_pattern(&self.resource, request.resource, targets_secrets(request) || is_impersonation)
             // A grant for a resource does not cover its subresources, and vice versa.
             && self.subresource.is_empty() == subresource.is_empty()
-            && fits(&self.subresource, subresource, !ORDINARY.contains(&subresource))
+            && matches_pattern(&self.subresource, subresource, !WILDCARD_SUBRESOURCES.contains(&subresource))
             && (self.names.is_empty() || request.name.is_some_and(|name| self.names.contains(name)))
             && self
                 .namespace
                 .as_deref()
-                .is_none_or(|namespace| place(request) == Some(namespace))
+                .is_none_or(|namespace| effective_namespace(request) == Some(namespace))
     }
 }

@@ -12,31 +12,35 @@ use std::{collections::BTreeSet, fmt};
 
 use serde::{Deserialize, Serialize};
 
-use super::grant::{Grant, RBAC, Request, Verb, is_namespaces, is_secrets, place};
-use crate::api::{ApiFailure, Code, is_namespace, is_word};
+use super::grant::{
+    Grant, RBAC_GROUP, Request, Verb, effective_namespace, targets_namespaces, targets_secrets,
+};
+use crate::api::{ApiFailure, Code, is_namespace_name, is_resource_name};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Policy {
     pub grants: Vec<Grant>,
     /// The basis for a benchmark's default permissions. `None` for a standalone load: its objects are not cleaned up,
     /// so only grants apply.
-    pub own: Option<Own>,
+    #[serde(rename = "own")]
+    pub ownership: Option<Ownership>,
     /// The namespace in which a runner group stores its reports and its start signal. No grant gives access to it.
-    pub closed_namespace: Option<String>,
+    #[serde(rename = "closed_namespace")]
+    pub reserved_namespace: Option<String>,
 }
 
 impl Policy {
-    fn is_of_run(&self, namespace: &str) -> bool {
+    fn is_named_after_run(&self, namespace: &str) -> bool {
         let run = self
-            .own
+            .ownership
             .as_ref()
-            .and_then(|own| own.stranger_run.as_deref());
+            .and_then(|ownership| ownership.untrusted_run_id.as_deref());
         run.is_some_and(|run| namespace.contains(run))
     }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Own {
+pub struct Ownership {
     /// Namespaces that the run created and has not deleted. Inside them the run may do anything that has no effect
     /// outside.
     pub namespaces: BTreeSet<String>,
@@ -44,16 +48,16 @@ pub struct Own {
     /// ID. `None` for a built-in benchmark, which follows the user's configuration.
     // The field name used in serialised runner group plans.
     #[serde(rename = "stranger")]
-    pub stranger_run: Option<String>,
+    pub untrusted_run_id: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Denied {
     request: String,
     /// The reason why no grant can allow the request; empty if a grant can.
-    never: &'static str,
+    ungrantable_reason: &'static str,
     /// Whether the namespace name contains the run ID, so that a grant for later runs cannot name it.
-    is_of_run: bool,
+    is_named_after_run: bool,
     /// The grant that would have allowed the request.
     pub missing: Option<Box<Grant>>,
 }
@@ -62,11 +66,11 @@ impl fmt::Display for Denied {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "the run is not allowed to {}; ", self.request)?;
         match &self.missing {
-            Some(grant) if self.is_of_run => {
+            Some(grant) if self.is_named_after_run => {
                 write!(f, "to allow it in all namespaces, add --grant '{grant}'")
             }
             Some(grant) => write!(f, "to allow it, add --grant '{grant}'"),
-            None => write!(f, "{}, so no grant can allow it", self.never),
+            None => write!(f, "{}, so no grant can allow it", self.ungrantable_reason),
         }
     }
 }
@@ -75,12 +79,12 @@ impl std::error::Error for Denied {}
 
 impl From<Denied> for ApiFailure {
     fn from(denied: Denied) -> Self {
-        Self::own(Code::Denied, denied.to_string())
+        Self::new(Code::Denied, denied.to_string())
     }
 }
 
 /// Subresources of any resource that give access beyond the namespace, to a container, or to credentials.
-const LEADING_OUT: &[&str] = &[
+const SENSITIVE_SUBRESOURCES: &[&str] = &[
     "exec",
     "attach",
     "portforward",
@@ -92,7 +96,7 @@ const LEADING_OUT: &[&str] = &[
     "vsock",
 ];
 /// API groups whose objects have no effect outside their namespace, except through their pods.
-const STAYING: &[&str] = &[
+const NAMESPACE_CONFINED_GROUPS: &[&str] = &[
     "",
     "apps",
     "autoscaling",
@@ -104,7 +108,7 @@ const STAYING: &[&str] = &[
 ];
 /// The permission to create a namespace with arbitrary labels, some of which give its pods access to the nodes. This
 /// subresource exists only in grants, not in Kubernetes.
-pub(crate) const ANY_LABELS: Request<'static> = Request {
+pub(crate) const PRIVILEGED_NAMESPACE: Request<'static> = Request {
     verb: Verb::Create,
     group: "",
     resource: "namespaces",
@@ -113,7 +117,7 @@ pub(crate) const ANY_LABELS: Request<'static> = Request {
     name: None,
 };
 /// [`PRIVILEGED_NAMESPACE`] in grant syntax.
-pub(crate) const ANY_LABELS_GRANT: &str = "create:namespaces/privileged";
+pub(crate) const PRIVILEGED_NAMESPACE_GRANT: &str = "create:namespaces/privileged";
 pub(crate) const IMPERSONATE: Request<'static> = Request {
     verb: Verb::Impersonate,
     group: "",
@@ -123,7 +127,7 @@ pub(crate) const IMPERSONATE: Request<'static> = Request {
     name: None,
 };
 
-pub fn decide(policy: &Policy, request: &Request<'_>) -> Result<(), Denied> {
+pub fn authorize(policy: &Policy, request: &Request<'_>) -> Result<(), Denied> {
     let mut request = *request;
     // Treat a resource such as `pods/exec` as a resource and a subresource.
     if request.subresource.is_empty()
@@ -134,83 +138,93 @@ pub fn decide(policy: &Policy, request: &Request<'_>) -> Result<(), Denied> {
     }
     request.namespace = request.namespace.filter(|namespace| !namespace.is_empty());
     request.name = request.name.filter(|name| !name.is_empty());
-    let never = if !is_well_formed(&request) {
+    let ungrantable_reason = if !is_well_formed(&request) {
         "the resource or namespace name is invalid"
-    } else if place(&request).is_some_and(|place| policy.closed_namespace.as_deref() == Some(place))
+    } else if effective_namespace(&request)
+        .is_some_and(|namespace| policy.reserved_namespace.as_deref() == Some(namespace))
     {
         "the namespace is reserved for the runner group"
     } else {
         ""
     };
-    if !never.is_empty() {
+    if !ungrantable_reason.is_empty() {
         return Err(Denied {
-            request: described(&request),
-            never,
-            is_of_run: false,
+            request: describe(&request),
+            ungrantable_reason,
+            is_named_after_run: false,
             missing: None,
         });
     }
     if policy.grants.iter().any(|grant| grant.covers(&request))
-        || policy.own.as_ref().is_some_and(|own| own.covers(&request))
+        || policy
+            .ownership
+            .as_ref()
+            .is_some_and(|ownership| ownership.covers(&request))
     {
         return Ok(());
     }
-    let namespace = place(&request);
-    let is_of_run = namespace.is_some_and(|namespace| policy.is_of_run(namespace));
+    let namespace = effective_namespace(&request);
+    let is_named_after_run =
+        namespace.is_some_and(|namespace| policy.is_named_after_run(namespace));
     Err(Denied {
-        request: described(&request),
-        never,
-        is_of_run,
-        missing: Some(Box::new(Grant::of_request(
+        request: describe(&request),
+        ungrantable_reason,
+        is_named_after_run,
+        missing: Some(Box::new(Grant::from_request(
             &request,
-            namespace.filter(|_| !is_of_run),
+            namespace.filter(|_| !is_named_after_run),
         ))),
     })
 }
 
 /// The server compares names byte by byte, so no other spelling refers to the same resource or namespace.
 fn is_well_formed(request: &Request<'_>) -> bool {
-    is_word(request.resource)
-        && (request.subresource.is_empty() || is_word(request.subresource))
-        && (request.group.is_empty() || request.group.split('.').all(is_word))
-        && request.namespace.is_none_or(is_namespace)
+    is_resource_name(request.resource)
+        && (request.subresource.is_empty() || is_resource_name(request.subresource))
+        && (request.group.is_empty() || request.group.split('.').all(is_resource_name))
+        && request.namespace.is_none_or(is_namespace_name)
 }
 
-impl Own {
+impl Ownership {
     fn covers(&self, request: &Request<'_>) -> bool {
-        let stranger_run = self.stranger_run.as_deref();
-        if *request == ANY_LABELS {
-            return stranger_run.is_none();
+        let untrusted_run_id = self.untrusted_run_id.as_deref();
+        if *request == PRIVILEGED_NAMESPACE {
+            return untrusted_run_id.is_none();
         }
-        if is_namespaces(request) {
-            let is = |fits: &dyn Fn(&str) -> bool| request.name.is_some_and(fits);
+        if targets_namespaces(request) {
+            let name_matches =
+                |predicate: &dyn Fn(&str) -> bool| request.name.is_some_and(predicate);
             return request.subresource.is_empty()
                 && match request.verb {
                     // An unused name may later be needed for a namespace of another user or of the host.
-                    Verb::Create => stranger_run.is_none_or(|run| is(&|name| name.contains(run))),
-                    Verb::Get | Verb::Delete => is(&|name| self.namespaces.contains(name)),
+                    Verb::Create => {
+                        untrusted_run_id.is_none_or(|run| name_matches(&|name| name.contains(run)))
+                    }
+                    Verb::Get | Verb::Delete => {
+                        name_matches(&|name| self.namespaces.contains(name))
+                    }
                     _ => false,
                 };
         }
-        let is_inside = request
+        let in_owned_namespace = request
             .namespace
             .is_some_and(|namespace| self.namespaces.contains(namespace));
-        let reveals_secrets = is_secrets(request)
+        let reveals_secrets = targets_secrets(request)
             && !matches!(
                 request.verb,
                 Verb::Create | Verb::Delete | Verb::DeleteCollection
             );
-        let stays = STAYING.contains(&request.group)
+        let is_confined = NAMESPACE_CONFINED_GROUPS.contains(&request.group)
             || (request.group, request.resource) == ("networking.k8s.io", "networkpolicies");
-        is_inside
+        in_owned_namespace
             && !reveals_secrets
-            && request.group != RBAC
-            && !LEADING_OUT.contains(&request.subresource)
-            && (stranger_run.is_none() || stays)
+            && request.group != RBAC_GROUP
+            && !SENSITIVE_SUBRESOURCES.contains(&request.subresource)
+            && (untrusted_run_id.is_none() || is_confined)
     }
 }
 
-fn described(request: &Request<'_>) -> String {
+fn describe(request: &Request<'_>) -> String {
     let mut text = format!("{} {}", request.verb.as_str(), request.resource);
     if !request.subresource.is_empty() {
         text.push_str(&format!("/{}", request.subresource));

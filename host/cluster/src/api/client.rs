@@ -9,38 +9,38 @@ use hyper_util::{
     client::legacy::{Client as HttpClient, connect::Connect},
     rt::{TokioExecutor, TokioTimer},
 };
-use kperf_load::plan::{HeaderProvider, Target};
+use kperf_load::config::{HeaderProvider, Target};
 use kube::client::{Body, middleware::BaseUriLayer};
 use rustls::{ClientConfig, RootCertStore};
 use tower::{BoxError, Layer as _};
 
-use crate::target::{dial::Dial, tls};
+use crate::target::{dial::Dialer, tls};
 
 /// The same as in kube's default client.
-const CONNECT: Duration = Duration::from_secs(30);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often to poll while credentials are being refreshed.
-const LOOK: Duration = Duration::from_millis(20);
+const REFRESH_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// How requests share connections.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Connections {
+pub(crate) enum ConnectionMode {
     /// One connection per request in flight, without a limit.
-    Many,
+    PerRequest,
     /// A single connection, using HTTP/2 if the server supports it. After this idle time the client sends a ping, and
     /// it closes the connection if the ping is not acknowledged within half that time.
-    Pinged(Duration),
+    KeepAlive(Duration),
 }
 
 /// Builds a client whose connections set `TCP_NODELAY`. kube's default connector leaves Nagle's algorithm enabled,
 /// which delays the last part of a large object by up to 40 ms until the first part is acknowledged.
-pub(crate) fn connect(target: &Target, connections: Connections) -> Result<kube::Client, BoxError> {
-    tls::use_ring();
-    let dial = Dial::through(target.proxy.clone(), CONNECT);
+pub(crate) fn connect(target: &Target, mode: ConnectionMode) -> Result<kube::Client, BoxError> {
+    tls::install_ring_provider();
+    let dial = Dialer::with_proxy(target.proxy.clone(), CONNECT_TIMEOUT);
     let mut http = HttpClient::builder(TokioExecutor::new());
     let connector = match &target.tls {
         Some(tls) => {
             let mut config = (*tls.config).clone();
-            if let Connections::Pinged(idle) = connections {
+            if let ConnectionMode::KeepAlive(idle) = mode {
                 config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
                 http.timer(TokioTimer::new())
                     .http2_keep_alive_interval(idle)
@@ -50,15 +50,16 @@ pub(crate) fn connect(target: &Target, connections: Connections) -> Result<kube:
             HttpsConnector::new(dial, config, false, Arc::new(name))
         }
         None => {
-            let untrusting = ClientConfig::builder().with_root_certificates(RootCertStore::empty());
-            HttpsConnector::from((dial, untrusting.with_no_client_auth()))
+            let without_roots =
+                ClientConfig::builder().with_root_certificates(RootCertStore::empty());
+            HttpsConnector::from((dial, without_roots.with_no_client_auth()))
         }
     };
     let http = http.build(connector);
     let credentials = Arc::clone(&target.headers);
     let service = tower::service_fn(move |request| {
         let (http, credentials) = (http.clone(), Arc::clone(&credentials));
-        async move { send_as(&*credentials, &http, request).await }
+        async move { send_authenticated(&*credentials, &http, request).await }
     });
     let service = BaseUriLayer::new(target.url().parse()?).layer(service);
     Ok(kube::Client::new(service, "default"))
@@ -66,7 +67,7 @@ pub(crate) fn connect(target: &Target, connections: Connections) -> Result<kube:
 
 /// Sends a request with the current credentials. After a 401, which means that the server has not executed the request,
 /// refreshes the credentials and resends the request once.
-async fn send_as<C>(
+async fn send_authenticated<C>(
     credentials: &dyn HeaderProvider,
     http: &HttpClient<C, Body>,
     request: Request<Body>,
@@ -76,21 +77,21 @@ where
 {
     let headers = credentials.headers();
     let (mut head, body) = request.into_parts();
-    let again = body.try_clone().map(|body| (head.clone(), body));
+    let retry_parts = body.try_clone().map(|body| (head.clone(), body));
     head.headers.extend(headers.clone());
-    let answer = http.request(Request::from_parts(head, body)).await?;
-    if answer.status() != StatusCode::UNAUTHORIZED {
-        return Ok(answer);
+    let response = http.request(Request::from_parts(head, body)).await?;
+    if response.status() != StatusCode::UNAUTHORIZED {
+        return Ok(response);
     }
-    while credentials.refused(&headers) {
-        tokio::time::sleep(LOOK).await;
+    while credentials.on_unauthorized(&headers) {
+        tokio::time::sleep(REFRESH_POLL_INTERVAL).await;
     }
-    let renewed = credentials.headers();
-    match again {
-        Some((mut head, body)) if renewed != headers => {
-            head.headers.extend(renewed);
+    let refreshed = credentials.headers();
+    match retry_parts {
+        Some((mut head, body)) if refreshed != headers => {
+            head.headers.extend(refreshed);
             http.request(Request::from_parts(head, body)).await
         }
-        _ => Ok(answer),
+        _ => Ok(response),
     }
 }

@@ -7,13 +7,13 @@ use serde_json::Value;
 
 use super::{
     failure::{ApiFailure, Code},
-    json::{items_of, text_of},
-    request::Prepared,
+    json::{array_items, string_or_empty},
+    request::PreparedRequest,
     transport::Transport,
 };
 
 /// The `Accept` header for aggregated discovery. Older servers ignore it and respond with a list of groups.
-const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,application/json;g=apidiscovery.k8s.io;v=v2beta1;as=APIGroupDiscoveryList,application/json";
+const ACCEPT_AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,application/json;g=apidiscovery.k8s.io;v=v2beta1;as=APIGroupDiscoveryList,application/json";
 /// Maximum number of alternatives listed in the error for an unknown kind.
 const MAX_SUGGESTIONS: usize = 8;
 
@@ -52,8 +52,8 @@ impl Resource {
         }
     }
 
-    pub fn can(&self, verb: &str) -> bool {
-        self.verbs.iter().any(|known| known == verb)
+    pub fn supports(&self, verb: &str) -> bool {
+        self.verbs.iter().any(|supported| supported == verb)
     }
 
     /// Ignores the version.
@@ -95,49 +95,49 @@ pub(crate) fn root(group: &str, version: &str) -> String {
 }
 
 /// Resources by group version, then by kind.
-type Known = HashMap<String, HashMap<String, Arc<Resource>>>;
+type ResourceCache = HashMap<String, HashMap<String, Arc<Resource>>>;
 
 #[derive(Debug, Default)]
 pub(crate) struct Discovery {
-    known: RwLock<Known>,
+    cache: RwLock<ResourceCache>,
 }
 
 impl Discovery {
     /// Resolves a kind to its resource. Unknown kinds are queried again on every call, because CRDs can be added and
     /// removed.
-    pub(crate) async fn kind(
+    pub(crate) async fn resolve_kind(
         &self,
         transport: &Transport,
         api_version: &str,
         kind: &str,
     ) -> Result<Arc<Resource>, ApiFailure> {
-        if let Some(found) = self.look_up(api_version, kind) {
-            return Ok(found);
+        if let Some(resource) = self.cached(api_version, kind) {
+            return Ok(resource);
         }
-        let (group, version) = split(api_version)?;
+        let (group, version) = split_api_version(api_version)?;
         if kind.is_empty() {
             return Err(ApiFailure::invalid(
                 "the kind is empty; specify it as in a manifest, for example Pod",
             ));
         }
-        match one_version(transport, group, version).await {
-            Ok(resources) => self.keep(api_version, resources),
+        match discover_group_version(transport, group, version).await {
+            Ok(resources) => self.store(api_version, resources),
             Err(failure) if failure.code == Code::NotFound => {
-                self.known.write().remove(api_version);
+                self.cache.write().remove(api_version);
             }
             Err(failure) => return Err(failure),
         }
-        match self.look_up(api_version, kind) {
-            Some(found) => Ok(found),
-            None => Err(self.missing(transport, api_version, kind).await),
+        match self.cached(api_version, kind) {
+            Some(resource) => Ok(resource),
+            None => Err(self.unknown_kind_error(transport, api_version, kind).await),
         }
     }
 
-    fn look_up(&self, api_version: &str, kind: &str) -> Option<Arc<Resource>> {
-        self.known.read().get(api_version)?.get(kind).cloned()
+    fn cached(&self, api_version: &str, kind: &str) -> Option<Arc<Resource>> {
+        self.cache.read().get(api_version)?.get(kind).cloned()
     }
 
-    fn keep(&self, api_version: &str, resources: Vec<Resource>) {
+    fn store(&self, api_version: &str, resources: Vec<Resource>) {
         let mut kinds = HashMap::new();
         for resource in resources {
             let (kind, plural) = (resource.kind.clone(), resource.plural.clone());
@@ -148,18 +148,23 @@ impl Discovery {
                 kinds.entry(kind).or_insert(resource);
             }
         }
-        self.known.write().insert(api_version.to_owned(), kinds);
+        self.cache.write().insert(api_version.to_owned(), kinds);
     }
 
     /// Builds the error for an unknown kind, with suggestions from the kinds that the server serves.
-    async fn missing(&self, transport: &Transport, api_version: &str, kind: &str) -> ApiFailure {
-        let all = everything(transport).await.unwrap_or_default();
-        let other_versions: Vec<String> = all
+    async fn unknown_kind_error(
+        &self,
+        transport: &Transport,
+        api_version: &str,
+        kind: &str,
+    ) -> ApiFailure {
+        let resources = discover_all(transport).await.unwrap_or_default();
+        let other_versions: Vec<String> = resources
             .iter()
             .filter(|resource| resource.kind == kind)
             .map(Resource::api_version)
             .collect();
-        let mut alike: Vec<&str> = all
+        let mut served_kinds: Vec<&str> = resources
             .iter()
             .filter(|resource| resource.api_version() == api_version)
             .map(|resource| match &*resource.kind {
@@ -167,42 +172,45 @@ impl Discovery {
                 kind => kind,
             })
             .collect();
-        alike.sort_unstable();
-        alike.dedup();
+        served_kinds.sort_unstable();
+        served_kinds.dedup();
         let hint = if !other_versions.is_empty() {
-            format!("{kind} is served in {}", list(&other_versions))
-        } else if let Some(spelling) = alike.iter().find(|known| known.eq_ignore_ascii_case(kind)) {
+            format!("{kind} is served in {}", join_suggestions(&other_versions))
+        } else if let Some(spelling) = served_kinds
+            .iter()
+            .find(|served| served.eq_ignore_ascii_case(kind))
+        {
             format!("did you mean {spelling}?")
-        } else if alike.is_empty() {
+        } else if served_kinds.is_empty() {
             format!(
                 "the server does not serve {api_version}; it may be too old, or the CustomResourceDefinition is not installed"
             )
         } else {
-            format!("{api_version} serves {}", list(&alike))
+            format!("{api_version} serves {}", join_suggestions(&served_kinds))
         };
-        ApiFailure::own(
+        ApiFailure::new(
             Code::NoSuchKind,
             format!("unknown kind {kind:?} in {api_version:?}: {hint}"),
         )
     }
 }
 
-fn list<T: AsRef<str>>(names: &[T]) -> String {
-    let shown: Vec<&str> = names
+fn join_suggestions<T: AsRef<str>>(names: &[T]) -> String {
+    let listed: Vec<&str> = names
         .iter()
         .take(MAX_SUGGESTIONS)
         .map(AsRef::as_ref)
         .collect();
-    let more = names.len().saturating_sub(shown.len());
-    let mut text = shown.join(", ");
-    if more > 0 {
-        text.push_str(&format!(" and {more} more"));
+    let omitted = names.len().saturating_sub(listed.len());
+    let mut text = listed.join(", ");
+    if omitted > 0 {
+        text.push_str(&format!(" and {omitted} more"));
     }
     text
 }
 
 /// Splits an `apiVersion` into group and version, and validates both because they become path segments.
-fn split(api_version: &str) -> Result<(&str, &str), ApiFailure> {
+fn split_api_version(api_version: &str) -> Result<(&str, &str), ApiFailure> {
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
     let is_name = |text: &str| {
         !text.is_empty()
@@ -211,8 +219,8 @@ fn split(api_version: &str) -> Result<(&str, &str), ApiFailure> {
                 .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || matches!(b, b'.' | b'-'))
             && !text.starts_with('.')
     };
-    let group_is_good = group.is_empty() != api_version.contains('/');
-    if group_is_good && (group.is_empty() || is_name(group)) && is_name(version) {
+    let group_matches_slash = group.is_empty() != api_version.contains('/');
+    if group_matches_slash && (group.is_empty() || is_name(group)) && is_name(version) {
         Ok((group, version))
     } else {
         Err(ApiFailure::invalid(format!(
@@ -221,49 +229,49 @@ fn split(api_version: &str) -> Result<(&str, &str), ApiFailure> {
     }
 }
 
-async fn one_version(
+async fn discover_group_version(
     transport: &Transport,
     group: &str,
     version: &str,
 ) -> Result<Vec<Resource>, ApiFailure> {
     let list = transport
-        .json(&Prepared::path(&root(group, version)))
+        .json(&PreparedRequest::for_path(&root(group, version)))
         .await?;
-    Ok(of_resource_list(&list, group, version))
+    Ok(parse_resource_list(&list, group, version))
 }
 
 /// Discovers all resources, each in its preferred version. Returns one entry per group and plural name.
-pub(crate) async fn everything(transport: &Transport) -> Result<Vec<Resource>, ApiFailure> {
-    let mut all = Vec::new();
+pub(crate) async fn discover_all(transport: &Transport) -> Result<Vec<Resource>, ApiFailure> {
+    let mut resources = Vec::new();
     for path in ["/api", "/apis"] {
-        let request = Prepared::path(path).accepting(AGGREGATED);
-        let answer = transport.json(&request).await?;
-        if answer["kind"] == "APIGroupDiscoveryList" {
-            of_aggregated(&answer, &mut all);
+        let request = PreparedRequest::for_path(path).with_accept(ACCEPT_AGGREGATED);
+        let response = transport.json(&request).await?;
+        if response["kind"] == "APIGroupDiscoveryList" {
+            parse_aggregated(&response, &mut resources);
         } else {
-            walk(transport, &answer, &mut all).await?;
+            discover_unaggregated(transport, &response, &mut resources).await?;
         }
     }
     let mut seen = std::collections::HashSet::new();
-    all.retain(|resource| seen.insert((resource.group.clone(), resource.plural.clone())));
-    Ok(all)
+    resources.retain(|resource| seen.insert((resource.group.clone(), resource.plural.clone())));
+    Ok(resources)
 }
 
 /// Queries each group separately, for servers older than 1.30.
-async fn walk(
+async fn discover_unaggregated(
     transport: &Transport,
-    answer: &Value,
-    all: &mut Vec<Resource>,
+    response: &Value,
+    discovered: &mut Vec<Resource>,
 ) -> Result<(), ApiFailure> {
-    let core = answer["versions"]
+    let core = response["versions"]
         .as_array()
-        .filter(|_| answer["kind"] == "APIVersions");
+        .filter(|_| response["kind"] == "APIVersions");
     let mut versions: Vec<(String, String)> = core
         .into_iter()
         .flatten()
         .filter_map(|version| Some((String::new(), version.as_str()?.to_owned())))
         .collect();
-    for group in answer["groups"].as_array().into_iter().flatten() {
+    for group in response["groups"].as_array().into_iter().flatten() {
         let name = group["name"].as_str().unwrap_or_default();
         let preferred = group["preferredVersion"]["version"].as_str();
         let others = group["versions"].as_array().into_iter().flatten();
@@ -276,8 +284,8 @@ async fn walk(
         }
     }
     for (group, version) in versions {
-        match one_version(transport, &group, &version).await {
-            Ok(resources) => all.extend(resources),
+        match discover_group_version(transport, &group, &version).await {
+            Ok(resources) => discovered.extend(resources),
             // An aggregated API whose server is down responds with 503. Continue with the other APIs.
             Err(failure) if failure.status != 0 => {
                 tracing::warn!(%group, %version, %failure, "skipping API group version in discovery");
@@ -288,11 +296,11 @@ async fn walk(
     Ok(())
 }
 
-fn texts(value: &Value) -> Vec<String> {
-    items_of(value).map(text_of).collect()
+fn string_list(value: &Value) -> Vec<String> {
+    array_items(value).map(string_or_empty).collect()
 }
 
-fn of_resource_list(list: &Value, group: &str, version: &str) -> Vec<Resource> {
+fn parse_resource_list(list: &Value, group: &str, version: &str) -> Vec<Resource> {
     let mut resources: Vec<Resource> = Vec::new();
     let mut subresources = Vec::new();
     let resource = |entry: &Value, plural: &str| Resource {
@@ -307,8 +315,8 @@ fn of_resource_list(list: &Value, group: &str, version: &str) -> Vec<Resource> {
         match name.split_once('/') {
             Some((parent, sub)) => subresources.push((entry, parent, sub)),
             None => resources.push(Resource {
-                kind: text_of(&entry["kind"]),
-                verbs: texts(&entry["verbs"]),
+                kind: string_or_empty(&entry["kind"]),
+                verbs: string_list(&entry["verbs"]),
                 ..resource(entry, name)
             }),
         }
@@ -317,31 +325,32 @@ fn of_resource_list(list: &Value, group: &str, version: &str) -> Vec<Resource> {
         let existing = resources
             .iter()
             .position(|candidate| candidate.plural == parent);
-        let at = known.unwrap_or_else(|| {
+        let index = existing.unwrap_or_else(|| {
             resources.push(resource(entry, parent));
             resources.len() - 1
         });
-        if let Some(resource) = resources.get_mut(at) {
+        if let Some(resource) = resources.get_mut(index) {
             resource.subresources.push(sub.to_owned());
         }
     }
     resources
 }
 
-fn of_aggregated(list: &Value, all: &mut Vec<Resource>) {
+fn parse_aggregated(list: &Value, resources: &mut Vec<Resource>) {
     for group in list["items"].as_array().into_iter().flatten() {
-        let group_name = text_of(&group["metadata"]["name"]);
+        let group_name = string_or_empty(&group["metadata"]["name"]);
         for version in group["versions"].as_array().into_iter().flatten() {
             for entry in version["resources"].as_array().into_iter().flatten() {
-                let subresources = items_of(&entry["subresources"]).map(|sub| &sub["subresource"]);
-                all.push(Resource {
+                let subresources =
+                    array_items(&entry["subresources"]).map(|sub| &sub["subresource"]);
+                resources.push(Resource {
                     group: group_name.clone(),
-                    version: text_of(&version["version"]),
-                    plural: text_of(&entry["resource"]),
-                    kind: text_of(&entry["responseKind"]["kind"]),
+                    version: string_or_empty(&version["version"]),
+                    plural: string_or_empty(&entry["resource"]),
+                    kind: string_or_empty(&entry["responseKind"]["kind"]),
                     namespaced: entry["scope"] == "Namespaced",
-                    verbs: texts(&entry["verbs"]),
-                    subresources: subresources.map(text_of).collect(),
+                    verbs: string_list(&entry["verbs"]),
+                    subresources: subresources.map(string_or_empty).collect(),
                 });
             }
         }

@@ -16,14 +16,14 @@ use super::{
     Cluster,
     discovery::Resource,
     failure::{ApiFailure, Code},
-    place::Place,
+    resource_path::ResourcePath,
 };
 
-const DEADLINE: Duration = Duration::from_secs(600);
+const EXEC_TIMEOUT: Duration = Duration::from_secs(600);
 /// The key only proves that the server supports WebSockets, so any 16 bytes work.
-const KEY: &str = "a3BlcmYtaG9zdC5leGVjLg==";
+const WEBSOCKET_KEY: &str = "a3BlcmYtaG9zdC5leGVjLg==";
 /// Maximum number of bytes from the end of stderr that an error message includes.
-const LAST_WORDS_BYTES: usize = 500;
+const STDERR_TAIL_BYTES: usize = 500;
 
 /// Frame opcodes (RFC 6455).
 const BINARY: u8 = 2;
@@ -34,7 +34,7 @@ pub struct Command {
     pub namespace: String,
     pub pod: String,
     pub container: String,
-    pub words: Vec<String>,
+    pub argv: Vec<String>,
 }
 
 /// stdin, stdout, stderr, and the command's final `Status`.
@@ -46,53 +46,64 @@ impl Cluster {
         &self,
         pods: &Resource,
         command: &Command,
-        most_bytes: usize,
+        max_bytes: usize,
     ) -> Result<Bytes, ApiFailure> {
-        let path = Place::object(pods, &command.namespace, &command.pod, "exec")?.path;
+        let path = ResourcePath::object(pods, &command.namespace, &command.pod, "exec")?.path;
         // Error messages omit the arguments, which may contain a token.
-        let what = format!("GET {path}");
+        let request_line = format!("GET {path}");
         let query = form_urlencoded::Serializer::new(String::from("stdout=true&stderr=true"))
             .append_pair("container", &command.container)
-            .extend_pairs(command.words.iter().map(|word| ("command", word)))
+            .extend_pairs(command.argv.iter().map(|arg| ("command", arg)))
             .finish();
         let request = Request::get(format!("{path}?{query}"))
             .header(header::CONNECTION, "Upgrade")
             .header(header::UPGRADE, "websocket")
             .header(header::SEC_WEBSOCKET_VERSION, "13")
-            .header(header::SEC_WEBSOCKET_KEY, KEY)
+            .header(header::SEC_WEBSOCKET_KEY, WEBSOCKET_KEY)
             .header(header::SEC_WEBSOCKET_PROTOCOL, "v4.channel.k8s.io")
             .body(Body::empty())
-            .map_err(|error| ApiFailure::invalid(format!("{what}: {error}")))?;
+            .map_err(|error| ApiFailure::invalid(format!("{request_line}: {error}")))?;
         let exchange = async {
-            let answer = self.client().send(request).await;
-            let answer = answer.map_err(|error| ApiFailure::connection(&what, &error))?;
-            if answer.status() != StatusCode::SWITCHING_PROTOCOLS {
-                let (head, body) = answer.into_parts();
-                let body = Limited::new(body, most_bytes).collect().await;
+            let response = self.client().send(request).await;
+            let response = response
+                .map_err(|error| ApiFailure::from_connection_error(&request_line, &error))?;
+            if response.status() != StatusCode::SWITCHING_PROTOCOLS {
+                let (head, body) = response.into_parts();
+                let body = Limited::new(body, max_bytes).collect().await;
                 let body = body.map(|body| body.to_bytes()).unwrap_or_default();
                 let status = head.status.as_u16();
-                return Err(ApiFailure::answer(&what, status, &head.headers, &body));
+                return Err(ApiFailure::from_response(
+                    &request_line,
+                    status,
+                    &head.headers,
+                    &body,
+                ));
             }
-            let socket = hyper::upgrade::on(answer).await;
-            let socket = socket.map_err(|error| ApiFailure::connection(&what, &error))?;
-            match read(TokioIo::new(socket), most_bytes).await {
-                Ok(Some(streams)) => output(streams, &command.pod),
+            let socket = hyper::upgrade::on(response).await;
+            let socket =
+                socket.map_err(|error| ApiFailure::from_connection_error(&request_line, &error))?;
+            match read_streams(TokioIo::new(socket), max_bytes).await {
+                Ok(Some(streams)) => into_stdout(streams, &command.pod),
                 Ok(None) => {
-                    let message = format!("{what}: the command wrote more than {most_bytes} bytes");
-                    Err(ApiFailure::own(Code::TooLarge, message))
+                    let message =
+                        format!("{request_line}: the command wrote more than {max_bytes} bytes");
+                    Err(ApiFailure::new(Code::TooLarge, message))
                 }
-                Err(error) => Err(ApiFailure::connection(&what, &error)),
+                Err(error) => Err(ApiFailure::from_connection_error(&request_line, &error)),
             }
         };
-        let ended = tokio::time::timeout(DEADLINE, exchange).await;
-        ended.unwrap_or_else(|_| Err(ApiFailure::deadline(&what, DEADLINE)))
+        let result = tokio::time::timeout(EXEC_TIMEOUT, exchange).await;
+        result.unwrap_or_else(|_| Err(ApiFailure::timeout(&request_line, EXEC_TIMEOUT)))
     }
 }
 
 /// Reads all streams. Returns `None` if their total size exceeds `max_bytes`.
-async fn read(mut socket: impl AsyncRead + Unpin, most: usize) -> io::Result<Option<Streams>> {
+async fn read_streams(
+    mut socket: impl AsyncRead + Unpin,
+    max_bytes: usize,
+) -> io::Result<Option<Streams>> {
     let mut streams = Streams::default();
-    let (mut left, mut stream) = (most as u64, 0);
+    let (mut remaining, mut stream) = (max_bytes as u64, 0);
     loop {
         let opcode = match socket.read_u8().await {
             Ok(first) => first & 0x0f,
@@ -108,10 +119,10 @@ async fn read(mut socket: impl AsyncRead + Unpin, most: usize) -> io::Result<Opt
             127 => socket.read_u64().await?,
             short => u64::from(short),
         };
-        let Some(rest) = left.checked_sub(length) else {
+        let Some(rest) = remaining.checked_sub(length) else {
             return Ok(None);
         };
-        left = rest;
+        remaining = rest;
         let mut payload = vec![0; length as usize];
         socket.read_exact(&mut payload).await?;
         let data = match (opcode, payload.split_first()) {
@@ -134,20 +145,20 @@ fn into_stdout([_, stdout, stderr, status]: Streams, pod: &str) -> Result<Bytes,
     if status["status"] == "Success" {
         return Ok(stdout.into());
     }
-    let how = match status.pointer("/details/causes/0") {
+    let exit_status = match status.pointer("/details/causes/0") {
         Some(cause) if cause["reason"] == "ExitCode" => {
             format!("exit code {}", cause["message"].as_str().unwrap_or("?"))
         }
         // The status message may repeat the command line.
         _ => "no exit code".to_owned(),
     };
-    let (_, last) = errors.split_at(errors.len().saturating_sub(LAST_WORDS_BYTES));
-    let last = String::from_utf8_lossy(last);
+    let (_, stderr_tail) = stderr.split_at(stderr.len().saturating_sub(STDERR_TAIL_BYTES));
+    let stderr_tail = String::from_utf8_lossy(stderr_tail);
     let message = format!(
-        "the command in pod {pod} failed with {how}: {}",
-        last.trim()
+        "the command in pod {pod} failed with {exit_status}: {}",
+        stderr_tail.trim()
     );
-    Err(ApiFailure::own(Code::Failed, message))
+    Err(ApiFailure::new(Code::Failed, message))
 }
 
 #[cfg(test)]

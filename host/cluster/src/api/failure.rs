@@ -92,46 +92,51 @@ pub struct ApiFailure {
     pub message: String,
     pub retry_after: Option<Duration>,
     /// Whether the server may have executed the request despite the failure.
-    pub may_have_happened: bool,
+    pub may_have_executed: bool,
     /// Whether this is a 403 or 409 from admission that resolves without action by the client.
     pub is_transient: bool,
 }
 
 impl ApiFailure {
     /// Creates a client-side failure, which has no HTTP status.
-    pub(crate) fn own(code: Code, message: impl Into<String>) -> Self {
+    pub(crate) fn new(code: Code, message: impl Into<String>) -> Self {
         Self {
             code,
             status: 0,
             class: format!("unknown/{code}"),
-            message: bounded(message.into(), MAX_MESSAGE_BYTES),
+            message: truncate(message.into(), MAX_MESSAGE_BYTES),
             retry_after: None,
-            may_have_happened: false,
+            may_have_executed: false,
             is_transient: false,
         }
     }
 
     pub(crate) fn invalid(message: impl Into<String>) -> Self {
-        Self::own(Code::Invalid, message)
+        Self::new(Code::Invalid, message)
     }
 
     pub(crate) fn interrupted() -> Self {
-        Self::own(Code::Interrupted, "the run is being stopped")
+        Self::new(Code::Interrupted, "the run is being stopped")
     }
 
-    pub(crate) fn deadline(what: &str, deadline: Duration) -> Self {
+    pub(crate) fn timeout(request: &str, timeout: Duration) -> Self {
         Self {
             class: "connection/request deadline exceeded".to_owned(),
-            may_have_happened: true,
-            ..Self::own(
+            may_have_executed: true,
+            ..Self::new(
                 Code::Timeout,
-                format!("{what}: timed out after {} s", deadline.as_secs_f64()),
+                format!("{request}: timed out after {} s", timeout.as_secs_f64()),
             )
         }
     }
 
     /// Creates a failure from a non-2xx response.
-    pub(crate) fn answer(what: &str, status: u16, headers: &HeaderMap, body: &[u8]) -> Self {
+    pub(crate) fn from_response(
+        request: &str,
+        status: u16,
+        headers: &HeaderMap,
+        body: &[u8],
+    ) -> Self {
         let value: Value = serde_json::from_slice(body).unwrap_or_default();
         let reason = value["reason"].as_str().unwrap_or_default();
         let code = match status {
@@ -145,13 +150,16 @@ impl ApiFailure {
             429 => Code::Throttled,
             _ => Code::Failed,
         };
-        let said = match value["message"].as_str() {
+        let message = match value["message"].as_str() {
             Some(message) if !message.is_empty() => message.to_owned(),
             _ => {
                 // The body is not a Status: it comes from a proxy, or the path does not exist.
                 let text = String::from_utf8_lossy(body);
                 let text = text.trim();
-                format!("{what}: HTTP {status}: {}", bounded(text.to_owned(), 200))
+                format!(
+                    "{request}: HTTP {status}: {}",
+                    truncate(text.to_owned(), 200)
+                )
             }
         };
         let retry_after = headers
@@ -163,10 +171,11 @@ impl ApiFailure {
         let is_transient = match code {
             Code::Forbidden => WAITING_FOR_CONTROLLER
                 .iter()
-                .any(|cause| said.contains(cause)),
+                .any(|cause| message.contains(cause)),
             // Concurrent creations race to update a quota's usage. A write of the quota itself is a real conflict.
             Code::Conflict => {
-                value["details"]["kind"] == "resourcequotas" && !what.contains("/resourcequotas/")
+                value["details"]["kind"] == "resourcequotas"
+                    && !request.contains("/resourcequotas/")
             }
             _ => false,
         };
@@ -175,19 +184,19 @@ impl ApiFailure {
             status,
             is_transient,
             class: format!("http/{status}"),
-            message: bounded(said, MAX_MESSAGE_BYTES),
+            message: truncate(message, MAX_MESSAGE_BYTES),
             retry_after,
-            may_have_happened: status >= 500,
+            may_have_executed: status >= 500,
         }
     }
 
     /// Creates a failure for a connection that could not be established or was lost.
-    pub(crate) fn connection(what: &str, error: &(dyn Error + 'static)) -> Self {
-        let cause = Cause::of(error);
+    pub(crate) fn from_connection_error(request: &str, error: &(dyn Error + 'static)) -> Self {
+        let cause = ConnectionCause::from_error(error);
         let text = cause
             .class
             .strip_prefix("connection/")
-            .unwrap_or(&cause.deepest)
+            .unwrap_or(&cause.root_cause)
             .to_owned();
         let hint = if cause.never_sent {
             "; check that the API server is running and that its address is correct"
@@ -195,27 +204,27 @@ impl ApiFailure {
             ""
         };
         Self {
-            class: bounded(cause.class, MAX_CLASS_BYTES),
-            may_have_happened: !cause.never_sent,
-            ..Self::own(Code::Unreachable, format!("{what}: {text}{hint}"))
+            class: truncate(cause.class, MAX_CLASS_BYTES),
+            may_have_executed: !cause.never_sent,
+            ..Self::new(Code::Unreachable, format!("{request}: {text}{hint}"))
         }
     }
 }
 
-struct Cause {
+struct ConnectionCause {
     class: String,
-    deepest: String,
+    root_cause: String,
     never_sent: bool,
 }
 
-impl Cause {
-    fn of(error: &(dyn Error + 'static)) -> Self {
+impl ConnectionCause {
+    fn from_error(error: &(dyn Error + 'static)) -> Self {
         let mut class = None;
         let mut never_sent = false;
-        let mut deepest = error.to_string();
+        let mut root_cause = error.to_string();
         let mut next = Some(error);
         while let Some(cause) = next {
-            deepest = cause.to_string();
+            root_cause = cause.to_string();
             if let Some(client) = cause.downcast_ref::<hyper_util::client::legacy::Error>() {
                 never_sent |= client.is_connect();
             }
@@ -225,8 +234,8 @@ impl Cause {
                 class = Some("connection/EOF");
             }
             let io = cause.downcast_ref::<io::Error>();
-            if let Some(known) = io.and_then(|io| class_of(io.kind())) {
-                class = Some(known);
+            if let Some(io_class) = io.and_then(|io| io_error_class(io.kind())) {
+                class = Some(io_class);
             }
             // An `io::Error` hides the error that it wraps, so unwrap it here.
             next = match io.and_then(io::Error::get_ref) {
@@ -235,15 +244,15 @@ impl Cause {
             };
         }
         Self {
-            class: class.map_or_else(|| format!("unknown/{deepest}"), str::to_owned),
-            deepest,
+            class: class.map_or_else(|| format!("unknown/{root_cause}"), str::to_owned),
+            root_cause,
             never_sent,
         }
     }
 }
 
 /// Returns the load engine's error class for an I/O error.
-fn class_of(kind: io::ErrorKind) -> Option<&'static str> {
+fn io_error_class(kind: io::ErrorKind) -> Option<&'static str> {
     use io::ErrorKind as K;
     Some(match kind {
         K::ConnectionRefused => "connection/connection refused",
@@ -258,9 +267,9 @@ fn class_of(kind: io::ErrorKind) -> Option<&'static str> {
     })
 }
 
-fn bounded(mut text: String, bytes: usize) -> String {
-    if text.len() > bytes {
-        text.truncate(text.floor_char_boundary(bytes));
+fn truncate(mut text: String, max_bytes: usize) -> String {
+    if text.len() > max_bytes {
+        text.truncate(text.floor_char_boundary(max_bytes));
         text.push('…');
     }
     text

@@ -3,17 +3,17 @@
 use serde_json::Value;
 
 /// Returns an empty string if the value is not a string.
-pub fn text_of(value: &Value) -> String {
+pub fn string_or_empty(value: &Value) -> String {
     value.as_str().unwrap_or_default().to_owned()
 }
 
 /// Returns an empty iterator if the value is not an array.
-pub fn items_of(value: &Value) -> std::slice::Iter<'_, Value> {
+pub fn array_items(value: &Value) -> std::slice::Iter<'_, Value> {
     value.as_array().map_or(&[][..], Vec::as_slice).iter()
 }
 
 pub fn is_node_ready(node: &Value) -> bool {
-    items_of(&node["status"]["conditions"])
+    array_items(&node["status"]["conditions"])
         .any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
 }
 

@@ -37,28 +37,28 @@ impl Manifest {
             name: field(&value["metadata"]["name"], "metadata.name")?,
             value,
         };
-        let lacks = |what: &str| {
+        let missing = |field_name: &str| {
             Err(ApiFailure::invalid(format!(
-                "manifest has no {what}{}",
-                manifest.described()
+                "manifest has no {field_name}{}",
+                manifest.error_suffix()
             )))
         };
         if !manifest.value["metadata"].is_object() {
-            return lacks("metadata");
+            return missing("metadata");
         }
         if manifest.api_version.is_empty() {
-            return lacks("apiVersion");
+            return missing("apiVersion");
         }
         if manifest.kind.is_empty() {
-            return lacks("kind");
+            return missing("kind");
         }
         if manifest.name.is_empty() && manifest.value["metadata"]["generateName"].is_null() {
-            return lacks("metadata.name or metadata.generateName");
+            return missing("metadata.name or metadata.generateName");
         }
         Ok(manifest)
     }
 
-    fn described(&self) -> String {
+    fn error_suffix(&self) -> String {
         if self.kind.is_empty() && self.name.is_empty() {
             String::new()
         } else {

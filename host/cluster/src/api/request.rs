@@ -4,22 +4,22 @@ use std::str::FromStr;
 
 use bytes::Bytes;
 use http::{Method, Request, header};
-use kperf_load::content_type::Expected;
+use kperf_load::content_type::ExpectedContent;
 use kube::client::Body;
 use serde_json::{Value, json};
 
 use super::{
-    deletion::DeleteOptions,
+    delete_options::DeleteOptions,
     discovery::Resource,
     failure::ApiFailure,
-    place::{Place, needs_namespace},
+    resource_path::{ResourcePath, missing_namespace_error},
     transport::JSON,
 };
 
 /// The field manager under which the server records the fields that the host sets.
 pub const FIELD_MANAGER: &str = "kperf-host";
 
-const METADATA_LIST: &str =
+const ACCEPT_METADATA_LIST: &str =
     "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -91,7 +91,7 @@ impl Scope {
 
 /// A request that can be sent any number of times.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Prepared {
+pub struct PreparedRequest {
     method: Method,
     path: String,
     query: String,
@@ -101,12 +101,12 @@ pub struct Prepared {
     series: String,
 }
 
-impl Prepared {
-    fn new(method: Method, place: Place) -> Self {
+impl PreparedRequest {
+    fn new(method: Method, target: ResourcePath) -> Self {
         Self {
-            series: format!("{method} {}", place.series),
+            series: format!("{method} {}", target.series),
             method,
-            path: place.path,
+            path: target.path,
             query: String::new(),
             accept: JSON,
             content_type: "",
@@ -115,13 +115,13 @@ impl Prepared {
     }
 
     /// Builds a write request with the host's field manager.
-    fn change(
+    fn write(
         method: Method,
-        place: Place,
+        target: ResourcePath,
         media_type: &'static str,
         body: impl Into<Bytes>,
     ) -> Self {
-        Self::new(method, place)
+        Self::new(method, target)
             .with_query("fieldManager", FIELD_MANAGER)
             .with_body(media_type, body)
     }
@@ -163,11 +163,11 @@ impl Prepared {
         format!("{} {}", self.method, self.path)
     }
 
-    pub(super) fn expected_content(&self) -> Expected {
-        match Expected::from_request(&self.method, &self.path) {
+    pub(super) fn expected_content(&self) -> ExpectedContent {
+        match ExpectedContent::from_request(&self.method, &self.path) {
             // Discovery and `/version` name no resource, but their responses are parsed as JSON.
-            Expected::Anything if self.method == Method::GET && !self.accept.ends_with("*/*") => {
-                Expected::Object
+            ExpectedContent::Any if self.method == Method::GET && !self.accept.ends_with("*/*") => {
+                ExpectedContent::Object
             }
             expected => expected,
         }
@@ -186,10 +186,10 @@ impl Prepared {
 
     /// Builds a GET request for a non-resource path, such as `/version`.
     pub(super) fn for_path(raw_path: &str) -> Self {
-        Self::new(Method::GET, Place::nameless(raw_path.to_owned()))
+        Self::new(Method::GET, ResourcePath::literal(raw_path.to_owned()))
     }
 
-    pub(super) fn accepting(mut self, accept: &'static str) -> Self {
+    pub(super) fn with_accept(mut self, accept: &'static str) -> Self {
         self.accept = accept;
         self
     }
@@ -201,12 +201,12 @@ impl Prepared {
 
     /// Adds a resource version precondition, so that the server rejects the write if the object has changed. Returns
     /// `None` if the body has no `metadata`.
-    pub(crate) fn at_version(&self, version: &str) -> Option<Self> {
+    pub(crate) fn with_resource_version(&self, version: &str) -> Option<Self> {
         let mut body: Value = serde_json::from_slice(&self.body).ok()?;
-        if let Value::Array(steps) = &mut body {
+        if let Value::Array(operations) = &mut body {
             // The last operation of a JSON Patch wins, so the patch itself cannot set a different version.
             let path = "/metadata/resourceVersion";
-            steps.push(json!({"op": "add", "path": path, "value": version}));
+            operations.push(json!({"op": "add", "path": path, "value": version}));
         } else {
             let metadata = body.get_mut("metadata")?.as_object_mut()?;
             metadata.insert("resourceVersion".to_owned(), version.into());
@@ -218,27 +218,28 @@ impl Prepared {
     }
 
     pub fn get(resource: &Resource, namespace: &str, name: &str) -> Result<Self, ApiFailure> {
-        let place = Place::object(resource, namespace, name, "")?;
-        Ok(Self::new(Method::GET, place))
+        let target = ResourcePath::object(resource, namespace, name, "")?;
+        Ok(Self::new(Method::GET, target))
     }
 
     /// Builds the request for the first page of a list.
     pub(crate) fn list(resource: &Resource, scope: &Scope, limit: u32) -> Result<Self, ApiFailure> {
-        Ok(
-            Self::new(Method::GET, Place::collection(resource, &scope.namespace)?)
-                .with_query("labelSelector", &scope.label_selector)
-                .with_query("fieldSelector", &scope.field_selector)
-                .with_query("limit", &limit.to_string()),
+        Ok(Self::new(
+            Method::GET,
+            ResourcePath::collection(resource, &scope.namespace)?,
         )
+        .with_query("labelSelector", &scope.label_selector)
+        .with_query("fieldSelector", &scope.field_selector)
+        .with_query("limit", &limit.to_string()))
     }
 
     /// Returns the request for the page that starts at a `continue` token.
-    pub(crate) fn after(&self, token: &str) -> Self {
+    pub(crate) fn with_continue_token(&self, token: &str) -> Self {
         self.clone().with_query("continue", token)
     }
 
     pub(crate) fn metadata_only(self) -> Self {
-        self.accepting(METADATA_LIST)
+        self.with_accept(ACCEPT_METADATA_LIST)
     }
 
     pub fn create(
@@ -246,11 +247,11 @@ impl Prepared {
         namespace: &str,
         body: impl Into<Bytes>,
     ) -> Result<Self, ApiFailure> {
-        let place = Place::collection(resource, namespace)?;
+        let target = ResourcePath::collection(resource, namespace)?;
         if resource.namespaced && namespace.is_empty() {
-            return Err(needs_namespace(resource));
+            return Err(missing_namespace_error(resource));
         }
-        Ok(Self::change(Method::POST, place, JSON, body))
+        Ok(Self::write(Method::POST, target, JSON, body))
     }
 
     /// Creates a subresource, for example `eviction`.
@@ -261,8 +262,8 @@ impl Prepared {
         subresource: &str,
         body: impl Into<Bytes>,
     ) -> Result<Self, ApiFailure> {
-        let place = Place::object(resource, namespace, name, subresource)?;
-        Ok(Self::change(Method::POST, place, JSON, body))
+        let target = ResourcePath::object(resource, namespace, name, subresource)?;
+        Ok(Self::write(Method::POST, target, JSON, body))
     }
 
     /// Builds a forced server-side apply.
@@ -272,9 +273,9 @@ impl Prepared {
         name: &str,
         body: impl Into<Bytes>,
     ) -> Result<Self, ApiFailure> {
-        let place = Place::object(resource, namespace, name, "")?;
+        let target = ResourcePath::object(resource, namespace, name, "")?;
         let media_type = "application/apply-patch+yaml";
-        Ok(Self::change(Method::PATCH, place, media_type, body).with_query("force", "true"))
+        Ok(Self::write(Method::PATCH, target, media_type, body).with_query("force", "true"))
     }
 
     /// `subresource` is empty for the object itself.
@@ -285,8 +286,8 @@ impl Prepared {
         subresource: &str,
         body: impl Into<Bytes>,
     ) -> Result<Self, ApiFailure> {
-        let place = Place::object(resource, namespace, name, subresource)?;
-        Ok(Self::change(Method::PUT, place, JSON, body))
+        let target = ResourcePath::object(resource, namespace, name, subresource)?;
+        Ok(Self::write(Method::PUT, target, JSON, body))
     }
 
     /// `subresource` is empty for the object itself.
@@ -298,9 +299,9 @@ impl Prepared {
         patch_type: PatchType,
         body: impl Into<Bytes>,
     ) -> Result<Self, ApiFailure> {
-        let place = Place::object(resource, namespace, name, subresource)?;
+        let target = ResourcePath::object(resource, namespace, name, subresource)?;
         let media_type = patch_type.media_type();
-        Ok(Self::change(Method::PATCH, place, media_type, body))
+        Ok(Self::write(Method::PATCH, target, media_type, body))
     }
 
     pub fn delete(
@@ -309,8 +310,8 @@ impl Prepared {
         name: &str,
         options: &DeleteOptions,
     ) -> Result<Self, ApiFailure> {
-        let place = Place::object(resource, namespace, name, "")?;
-        Ok(Self::new(Method::DELETE, place).with_body(JSON, options.to_bytes()))
+        let target = ResourcePath::object(resource, namespace, name, "")?;
+        Ok(Self::new(Method::DELETE, target).with_body(JSON, options.to_bytes()))
     }
 
     /// Deletes the objects that match a label selector, which must not be empty. Namespaced kinds require a namespace.
@@ -325,10 +326,10 @@ impl Prepared {
             )));
         }
         if resource.namespaced && scope.namespace.is_empty() {
-            return Err(needs_namespace(resource));
+            return Err(missing_namespace_error(resource));
         }
-        let place = Place::collection(resource, &scope.namespace)?;
-        Ok(Self::new(Method::DELETE, place)
+        let target = ResourcePath::collection(resource, &scope.namespace)?;
+        Ok(Self::new(Method::DELETE, target)
             .with_query("labelSelector", &scope.label_selector)
             .with_query("fieldSelector", &scope.field_selector)
             .with_body(JSON, options.to_bytes())

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 
 use super::failure::{ApiFailure, Code};
 
@@ -10,15 +10,15 @@ use super::failure::{ApiFailure, Code};
 const BRIEF_RETRIES: u32 = 6;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RetryLimits {
+pub struct RetryPolicy {
     /// Maximum number of attempts after the first.
     pub retries: u32,
     /// The delay before the first retry; doubled for each further retry.
-    pub first: Duration,
+    pub initial_backoff: Duration,
     /// The maximum delay, unless the server's `Retry-After` is longer.
-    pub longest: Duration,
+    pub max_backoff: Duration,
     /// The longest `Retry-After` that is honoured. If the server requests a longer delay, the call is not retried.
-    pub longest_asked: Duration,
+    pub max_retry_after: Duration,
     /// Retries after a 5xx without `Retry-After`, and after a transient rejection by admission.
     pub transient_retries: u32,
     /// Transient retries end this long after the first failure, because each attempt may take a minute.
@@ -29,14 +29,14 @@ pub struct RetryLimits {
     pub forbidden_retries: u32,
 }
 
-impl Default for RetryLimits {
+impl Default for RetryPolicy {
     fn default() -> Self {
         Self {
             // About 35 seconds: enough for an API server to restart on a busy machine.
             retries: 16,
-            first: Duration::from_millis(50),
-            longest: Duration::from_secs(5),
-            longest_asked: Duration::from_secs(60),
+            initial_backoff: Duration::from_millis(50),
+            max_backoff: Duration::from_secs(5),
+            max_retry_after: Duration::from_secs(60),
             transient_retries: 0,
             transient_window: Duration::MAX,
             unauthorized_retries: 0,
@@ -47,25 +47,25 @@ impl Default for RetryLimits {
 
 /// Whether executing a request twice has the same effect as executing it once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Repeatable {
+pub(crate) enum Idempotent {
     Yes,
     /// Retried only if the server cannot have acted on the request.
     No,
 }
 
-impl Repeatable {
-    pub(crate) fn if_true(condition: bool) -> Self {
+impl Idempotent {
+    pub(crate) fn from_bool(condition: bool) -> Self {
         if condition { Self::Yes } else { Self::No }
     }
 }
 
-impl RetryLimits {
+impl RetryPolicy {
     /// For the host's own requests, whose results must not be lost.
-    pub(crate) fn patient() -> Self {
-        let limits = Self::default();
+    pub(crate) fn for_host() -> Self {
+        let defaults = Self::default();
         Self {
-            transient_retries: limits.retries,
-            ..limits
+            transient_retries: defaults.retries,
+            ..defaults
         }
     }
 
@@ -100,11 +100,11 @@ impl RetryLimits {
         }
     }
 
-    pub(crate) fn is_retryable(&self, failure: &ApiFailure, repeatable: Repeatable) -> bool {
-        self.max_retries(failure, repeatable) > 0
+    pub(crate) fn is_retryable(&self, failure: &ApiFailure, idempotent: Idempotent) -> bool {
+        self.max_retries(failure, idempotent) > 0
     }
 
-    fn max_retries(&self, failure: &ApiFailure, repeatable: Repeatable) -> u32 {
+    fn max_retries(&self, failure: &ApiFailure, idempotent: Idempotent) -> u32 {
         match failure.code {
             // The server rejected the request without executing it, so any verb can be retried.
             Code::Throttled => self.retries,
@@ -114,8 +114,8 @@ impl RetryLimits {
             // etcd stays read-only until an administrator frees space. The `Status` has no field for this cause.
             Code::Failed if failure.message.contains("database space exceeded") => 0,
             Code::Unreachable | Code::Timeout | Code::Failed
-                if failure.code_allows_repeat()
-                    && (repeatable == Repeatable::Yes || !failure.may_have_happened) =>
+                if failure.code_allows_retry()
+                    && (idempotent == Idempotent::Yes || !failure.may_have_executed) =>
             {
                 if failure.status == 0 || failure.retry_after.is_some() {
                     self.retries
@@ -129,101 +129,105 @@ impl RetryLimits {
 
     /// Returns the delay before retry number `retry` (starting at 1), or `None` if the call must not be retried.
     /// `jitter` is a random number from 0 to 1.
-    pub(crate) fn wait(
+    pub(crate) fn backoff(
         &self,
         failure: &ApiFailure,
-        repeatable: Repeatable,
+        idempotent: Idempotent,
         retry: u32,
-        draw: f64,
+        jitter: f64,
     ) -> Option<Duration> {
-        let asked = failure.retry_after;
-        if retry > self.retries.min(self.max_retries(failure, repeatable))
-            || asked.is_some_and(|asked| asked > self.longest_asked)
+        let retry_after = failure.retry_after;
+        if retry > self.retries.min(self.max_retries(failure, idempotent))
+            || retry_after.is_some_and(|retry_after| retry_after > self.max_retry_after)
         {
             return None;
         }
-        let doubled = self.first.saturating_mul(1 << (retry - 1).min(20));
-        let own = doubled.min(self.longest);
+        let doubled = self
+            .initial_backoff
+            .saturating_mul(1 << (retry - 1).min(20));
+        let delay = doubled.min(self.max_backoff);
         // Randomise half of the delay, so that calls that failed together do not retry together.
-        let own = own.mul_f64(0.5 + 0.5 * draw.clamp(0.0, 1.0));
-        Some(own.max(asked.unwrap_or_default()))
+        let delay = delay.mul_f64(0.5 + 0.5 * jitter.clamp(0.0, 1.0));
+        Some(delay.max(retry_after.unwrap_or_default()))
     }
 }
 
 /// Returns whether an idempotent call should be retried after this failure.
-pub fn may_pass(failure: &ApiFailure) -> bool {
-    RetryLimits::patient()
-        .wait(failure, Repeatable::Yes, 1, 0.0)
+pub fn is_retryable(failure: &ApiFailure) -> bool {
+    RetryPolicy::for_host()
+        .backoff(failure, Idempotent::Yes, 1, 0.0)
         .is_some()
 }
 
 impl ApiFailure {
     /// Returns false for a malformed or unexpected response, which a retry would not fix.
-    fn code_allows_repeat(&self) -> bool {
+    fn code_allows_retry(&self) -> bool {
         self.code != Code::Failed || self.status >= 500
     }
 }
 
 #[derive(Debug)]
-pub(crate) struct Tried<T> {
+pub(crate) struct RetryOutcome<T> {
     pub(crate) result: Result<T, ApiFailure>,
     pub(crate) retries: u32,
     /// Whether the server may have executed a failed attempt before the last one.
-    pub(crate) may_have_happened: bool,
+    pub(crate) may_have_executed: bool,
 }
 
-impl<T> Tried<T> {
+impl<T> RetryOutcome<T> {
     /// The outcome of an abandoned call, whose effect on the server is unknown.
     pub(crate) fn interrupted() -> Self {
         Self {
             result: Err(ApiFailure::interrupted()),
             retries: 0,
-            may_have_happened: true,
+            may_have_executed: true,
         }
     }
 }
 
 /// Retries until the call succeeds, the failure is not retryable, or the run is stopped.
 pub(crate) async fn with_retries<T, F>(
-    limits: &RetryLimits,
-    repeatable: Repeatable,
-    stop: &Stop,
+    policy: &RetryPolicy,
+    idempotent: Idempotent,
+    stop: &StopSignal,
     on_retry: impl Fn(&ApiFailure),
     mut call: impl FnMut() -> F,
-) -> Tried<T>
+) -> RetryOutcome<T>
 where
     F: Future<Output = Result<T, ApiFailure>>,
 {
-    let mut tried = Tried {
+    let mut outcome = RetryOutcome {
         result: call().await,
         retries: 0,
-        may_have_happened: false,
+        may_have_executed: false,
     };
     let first_failure = tokio::time::Instant::now();
-    while let Err(failure) = &tried.result {
-        let has_window =
+    while let Err(failure) = &outcome.result {
+        let window_applies =
             failure.status != 0 && failure.code != Code::Throttled && failure.retry_after.is_none();
-        if has_window && first_failure.elapsed() >= limits.transient_window {
+        if window_applies && first_failure.elapsed() >= policy.transient_window {
             break;
         }
-        let Some(wait) = limits.wait(failure, repeatable, tried.retries + 1, random_share()) else {
+        let Some(delay) =
+            policy.backoff(failure, idempotent, outcome.retries + 1, random_fraction())
+        else {
             break;
         };
         tokio::select! {
             biased;
             () = stop.stopped() => break,
-            () = tokio::time::sleep(wait) => {}
+            () = tokio::time::sleep(delay) => {}
         }
         on_retry(failure);
-        tried.may_have_happened |= failure.may_have_happened;
-        tried.retries += 1;
-        tried.result = call().await;
+        outcome.may_have_executed |= failure.may_have_executed;
+        outcome.retries += 1;
+        outcome.result = call().await;
     }
-    tried
+    outcome
 }
 
 /// Returns a random number from 0 to 1. It is not seeded, because it is only used for jitter.
-pub(crate) fn random_share() -> f64 {
+pub(crate) fn random_fraction() -> f64 {
     use std::hash::{BuildHasher as _, RandomState};
     let bits = RandomState::new().hash_one(0u8) >> 11;
     bits as f64 / (1u64 << 53) as f64

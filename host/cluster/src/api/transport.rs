@@ -6,38 +6,38 @@ use bytes::Bytes;
 use http::{HeaderMap, header::CONTENT_TYPE};
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use kperf_load::{
+    config::Target,
     content_type::{self, UnexpectedType},
-    plan::Target,
 };
 use serde_json::Value;
 
 use super::{
-    client::{Connections, connect},
+    client::{ConnectionMode, connect},
     failure::{ApiFailure, Code},
-    request::Prepared,
+    request::PreparedRequest,
 };
 
 pub(crate) const JSON: &str = "application/json";
 /// Maximum size of a response body, unless the caller sets a lower limit.
 pub(crate) const MAX_BODY_BYTES: usize = 64 << 20;
 /// The same as kube-apiserver's request timeout.
-const DEADLINE: Duration = Duration::from_secs(60);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A kube client without kube's built-in retries, which could not be counted.
 #[derive(Clone)]
 pub(crate) struct Transport {
     pub(super) client: kube::Client,
-    pub(super) deadline: Duration,
+    pub(super) timeout: Duration,
 }
 
 impl Transport {
     pub(crate) fn new(target: &Target) -> Result<Self, ApiFailure> {
-        let client = connect(target, Connections::Many).map_err(|error| {
+        let client = connect(target, ConnectionMode::PerRequest).map_err(|error| {
             ApiFailure::invalid(format!("cannot create a client for the target: {error}"))
         })?;
         Ok(Self {
             client,
-            deadline: DEADLINE,
+            timeout: REQUEST_TIMEOUT,
         })
     }
 
@@ -45,62 +45,72 @@ impl Transport {
     /// object.
     pub(crate) async fn send(
         &self,
-        prepared: &Prepared,
+        prepared: &PreparedRequest,
         max_body_bytes: usize,
     ) -> Result<(HeaderMap, Bytes), ApiFailure> {
-        let what = || prepared.method_and_path();
+        let request_line = || prepared.method_and_path();
         let max_body_bytes = max_body_bytes.min(MAX_BODY_BYTES);
         let request = prepared
             .to_http()
-            .map_err(|error| ApiFailure::invalid(format!("{}: {error}", what())))?;
+            .map_err(|error| ApiFailure::invalid(format!("{}: {error}", request_line())))?;
         let exchange = async {
             let response = self
                 .client
                 .send(request)
                 .await
-                .map_err(|error| ApiFailure::connection(&what(), &error))?;
+                .map_err(|error| ApiFailure::from_connection_error(&request_line(), &error))?;
             let (head, body) = response.into_parts();
             let body = match Limited::new(body, max_body_bytes).collect().await {
                 Ok(collected) => collected.to_bytes(),
                 Err(error) if error.is::<LengthLimitError>() => {
-                    return Err(ApiFailure::own(
+                    return Err(ApiFailure::new(
                         Code::TooLarge,
                         format!(
                             "{}: the response exceeds the limit of {} bytes; select fewer objects",
-                            what(),
+                            request_line(),
                             max_body_bytes
                         ),
                     ));
                 }
-                Err(error) => return Err(ApiFailure::connection(&what(), error.as_ref())),
+                Err(error) => {
+                    return Err(ApiFailure::from_connection_error(
+                        &request_line(),
+                        error.as_ref(),
+                    ));
+                }
             };
             Ok((head.status.as_u16(), head.headers, body))
         };
         let (status, headers, body): (u16, HeaderMap, Bytes) =
-            match tokio::time::timeout(self.deadline, exchange).await {
-                Ok(answer) => answer?,
-                Err(_) => return Err(ApiFailure::deadline(&what(), self.deadline)),
+            match tokio::time::timeout(self.timeout, exchange).await {
+                Ok(response) => response?,
+                Err(_) => return Err(ApiFailure::timeout(&request_line(), self.timeout)),
             };
         if !(200..300).contains(&status) {
-            return Err(ApiFailure::answer(&what(), status, &headers, &body));
+            return Err(ApiFailure::from_response(
+                &request_line(),
+                status,
+                &headers,
+                &body,
+            ));
         }
         let content_type = headers.get(CONTENT_TYPE).map(|value| value.as_bytes());
         prepared
             .expected_content()
             .check_headers(JSON.as_bytes(), status, content_type)
             .and_then(|expected| expected.check_body(body.first().copied()))
-            .map_err(|unexpected| foreign_content(&what(), status, &unexpected))?;
+            .map_err(|unexpected| non_api_response_error(&request_line(), status, &unexpected))?;
         Ok((headers, body))
     }
 
-    pub(crate) async fn json(&self, prepared: &Prepared) -> Result<Value, ApiFailure> {
+    pub(crate) async fn json(&self, prepared: &PreparedRequest) -> Result<Value, ApiFailure> {
         let (_, body) = self.send(prepared, MAX_BODY_BYTES).await?;
-        parse(prepared.series(), &body)
+        parse_json(prepared.series(), &body)
     }
 }
 
 /// Builds the error for a 2xx response that did not come from the API server.
-pub(crate) fn foreign_content(
+pub(crate) fn non_api_response_error(
     request: &str,
     status: u16,
     unexpected: &UnexpectedType,
@@ -111,15 +121,15 @@ pub(crate) fn foreign_content(
     );
     ApiFailure {
         class: format!("{}/{unexpected}", content_type::ERROR_CLASS),
-        ..ApiFailure::own(Code::Failed, message)
+        ..ApiFailure::new(Code::Failed, message)
     }
 }
 
-pub(crate) fn parse(what: &str, body: &[u8]) -> Result<Value, ApiFailure> {
+pub(crate) fn parse_json(request: &str, body: &[u8]) -> Result<Value, ApiFailure> {
     serde_json::from_slice(body).map_err(|error| {
-        ApiFailure::own(
+        ApiFailure::new(
             Code::Failed,
-            format!("{what}: the response is not valid JSON: {error}; check that the URL points to an API server"),
+            format!("{request}: the response is not valid JSON: {error}; check that the URL points to an API server"),
         )
     })
 }

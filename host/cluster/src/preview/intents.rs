@@ -6,9 +6,9 @@ use percent_encoding::percent_decode_str;
 
 use super::{describe_namespaces, objects::Effect};
 use crate::{
-    access::grant::{Asked, Request, Verb},
+    access::grant::{Request, RequestClass, Verb},
     api::Manifest,
-    session::operation::{Change, Operation},
+    session::operation::{Operation, OperationType},
 };
 
 /// Bounds the memory that an untrusted plugin can make the host use: groups, names and selectors together.
@@ -93,7 +93,7 @@ pub(super) fn qualified_name(plural: &str, subresource: &str, group: &str) -> St
 
 /// The objects that the requests of one [`Intent`] address.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Addressed {
+pub(super) struct TargetObjects {
     /// Object names, with the number of requests for each.
     pub(super) names: BTreeMap<String, u64>,
     /// Label and field selectors of `deletecollection` requests.
@@ -109,7 +109,7 @@ pub(super) struct Addressed {
 /// The requests of a run, as far as they are known before it starts.
 #[derive(Clone, Debug, Default)]
 pub struct Intents {
-    pub(super) groups: BTreeMap<Intent, Addressed>,
+    pub(super) groups: BTreeMap<Intent, TargetObjects>,
     items: usize,
     /// Method and path of writes that address no resource.
     unclassified: BTreeSet<String>,
@@ -157,11 +157,11 @@ impl Intents {
             .split_once('?')
             .unwrap_or((path_and_query, ""));
         let decoded = percent_decode_str(path).decode_utf8_lossy();
-        let asked = match Asked::of(method, path_and_query) {
-            Asked::Other => Asked::of(method, &decoded),
-            asked => asked,
+        let class = match RequestClass::parse(method, path_and_query) {
+            RequestClass::Other => RequestClass::parse(method, &decoded),
+            class => class,
         };
-        let Asked::Resource(request) = asked else {
+        let RequestClass::Resource(request) = class else {
             if !matches!(method, "GET" | "HEAD") && self.unclassified.len() < MAX_UNCLASSIFIED {
                 let path = kperf_text::one_line(path, MAX_NAME_BYTES);
                 self.unclassified.insert(format!("{method} {path}"));
@@ -178,7 +178,7 @@ impl Intents {
         let intent = Intent::from_request(&request, version);
         if intent.is_write() && parameter("dryRun") == "All" {
             // A dry run needs the permission but affects no object.
-            self.entry(intent, |addressed| addressed.is_dry_run = true);
+            self.entry(intent, |targets| targets.is_dry_run = true);
         } else if request.verb == Verb::DeleteCollection {
             self.add_selector(
                 intent,
@@ -191,26 +191,26 @@ impl Intents {
 
     /// Adds a change that a benchmark attempted. A malformed manifest is ignored: the run would not send it.
     pub fn add_operation(&mut self, operation: &Operation) {
-        let verbs: &[Verb] = match operation.change {
-            Change::Create => &[Verb::Create],
-            Change::Apply => &[Verb::Patch, Verb::Create],
-            Change::Update => &[Verb::Update],
-            Change::Patch(_) => &[Verb::Patch],
-            Change::Delete => &[Verb::Delete],
-            Change::Get => &[Verb::Get],
+        let verbs: &[Verb] = match operation.op_type {
+            OperationType::Create => &[Verb::Create],
+            OperationType::Apply => &[Verb::Patch, Verb::Create],
+            OperationType::Update => &[Verb::Update],
+            OperationType::Patch(_) => &[Verb::Patch],
+            OperationType::Delete => &[Verb::Delete],
+            OperationType::Get => &[Verb::Get],
         };
         let has_manifest = operation.subresource.is_empty()
             && matches!(
-                operation.change,
-                Change::Create | Change::Apply | Change::Update
+                operation.op_type,
+                OperationType::Create | OperationType::Apply | OperationType::Update
             );
         let manifest = has_manifest.then(|| Manifest::parse(&operation.body).ok());
         let (api_version, kind, namespace, name) = match &manifest.flatten() {
-            Some(found) => (
-                found.api_version.clone(),
-                found.kind.clone(),
-                found.namespace.clone(),
-                found.name.clone(),
+            Some(parsed) => (
+                parsed.api_version.clone(),
+                parsed.kind.clone(),
+                parsed.namespace.clone(),
+                parsed.name.clone(),
             ),
             None if operation.kind.is_empty() => return,
             None => (
@@ -250,8 +250,8 @@ impl Intents {
 
     /// Marks all requests added so far as impersonating other users.
     pub fn mark_impersonated(&mut self) {
-        for addressed in self.groups.values_mut() {
-            addressed.is_impersonated = true;
+        for targets in self.groups.values_mut() {
+            targets.is_impersonated = true;
         }
         self.add_access(Verb::Impersonate, "v1", "users", "");
     }
@@ -259,27 +259,27 @@ impl Intents {
     /// Marks all requests added so far as a sample. A name that occurs only once suggests that other names were missed:
     /// the Good-Turing estimate of unseen names is the share of such names.
     pub fn mark_sampled(&mut self) {
-        for addressed in self.groups.values_mut() {
-            addressed.is_partial |= addressed.names.values().any(|&count| count == 1);
+        for targets in self.groups.values_mut() {
+            targets.is_partial |= targets.names.values().any(|&count| count == 1);
         }
     }
 
     pub fn merge(&mut self, other: &Self) {
-        for (intent, addressed) in &other.groups {
-            let known = self.entry(intent.clone(), |new| {
+        for (intent, targets) in &other.groups {
+            let merged = self.entry(intent.clone(), |new| {
                 new.is_impersonated = true;
                 new.is_dry_run = true;
             });
-            let Some(known) = known else {
+            let Some(merged) = merged else {
                 continue;
             };
-            known.is_partial |= addressed.is_partial;
-            known.is_impersonated &= addressed.is_impersonated;
-            known.is_dry_run &= addressed.is_dry_run;
-            for (name, &count) in &addressed.names {
+            merged.is_partial |= targets.is_partial;
+            merged.is_impersonated &= targets.is_impersonated;
+            merged.is_dry_run &= targets.is_dry_run;
+            for (name, &count) in &targets.names {
                 self.add(intent.clone(), name, count);
             }
-            for selector in &addressed.selectors {
+            for selector in &targets.selectors {
                 self.add_selector(intent.clone(), selector.clone());
             }
         }
@@ -290,8 +290,8 @@ impl Intents {
 
     /// True if a request would modify or delete an object, provided that the object exists.
     pub fn may_affect_existing(&self) -> bool {
-        self.groups.iter().any(|(intent, addressed)| {
-            let is_addressed = !addressed.names.is_empty() || !addressed.selectors.is_empty();
+        self.groups.iter().any(|(intent, targets)| {
+            let is_addressed = !targets.names.is_empty() || !targets.selectors.is_empty();
             is_addressed && intent.effect().is_some()
         })
     }
@@ -304,19 +304,19 @@ impl Intents {
     /// Like [`Self::describe`], but only for writes.
     pub fn describe_writes(&self) -> Vec<String> {
         let mut writes =
-            self.describe_if(|intent, addressed| intent.is_write() && !addressed.is_dry_run);
+            self.describe_if(|intent, targets| intent.is_write() && !targets.is_dry_run);
         writes.extend(self.unclassified.iter().cloned());
         writes
     }
 
-    fn describe_if(&self, include: impl Fn(&Intent, &Addressed) -> bool) -> Vec<String> {
+    fn describe_if(&self, include: impl Fn(&Intent, &TargetObjects) -> bool) -> Vec<String> {
         let mut namespaces: BTreeMap<String, Vec<&str>> = BTreeMap::new();
-        for (intent, addressed) in &self.groups {
-            if include(intent, addressed) {
+        for (intent, targets) in &self.groups {
+            if include(intent, targets) {
                 let resource = qualified_name(&intent.kind, &intent.subresource, intent.group());
                 let request = format!("{} {resource}", intent.verb.as_str());
-                let known = namespaces.entry(request).or_default();
-                known.push(&intent.namespace);
+                let request_namespaces = namespaces.entry(request).or_default();
+                request_namespaces.push(&intent.namespace);
             }
         }
         namespaces
@@ -329,8 +329,8 @@ impl Intents {
     fn entry(
         &mut self,
         intent: Intent,
-        init: impl FnOnce(&mut Addressed),
-    ) -> Option<&mut Addressed> {
+        init: impl FnOnce(&mut TargetObjects),
+    ) -> Option<&mut TargetObjects> {
         if !self.groups.contains_key(&intent) {
             let texts = [
                 &intent.api_version,
@@ -341,9 +341,9 @@ impl Intents {
             if self.items >= MAX_ITEMS || texts.iter().any(|text| text.len() > MAX_NAME_BYTES) {
                 return None;
             }
-            let mut addressed = Addressed::default();
-            init(&mut addressed);
-            self.groups.insert(intent.clone(), addressed);
+            let mut targets = TargetObjects::default();
+            init(&mut targets);
+            self.groups.insert(intent.clone(), targets);
             self.items += 1;
         }
         self.groups.get_mut(&intent)
@@ -356,14 +356,14 @@ impl Intents {
             (None, Verb::Create) => 0,
             (None, _) => MAX_READ_NAMES,
         };
-        let Some(addressed) = self.entry(intent, |_| {}) else {
+        let Some(targets) = self.entry(intent, |_| {}) else {
             return;
         };
-        addressed.is_dry_run = false;
-        if let Some(known) = addressed.names.get_mut(name) {
-            *known += count;
-        } else if (1..=MAX_NAME_BYTES).contains(&name.len()) && addressed.names.len() < max_names {
-            addressed.names.insert(name.to_owned(), count);
+        targets.is_dry_run = false;
+        if let Some(total) = targets.names.get_mut(name) {
+            *total += count;
+        } else if (1..=MAX_NAME_BYTES).contains(&name.len()) && targets.names.len() < max_names {
+            targets.names.insert(name.to_owned(), count);
             self.items += 1;
         }
     }
@@ -375,9 +375,9 @@ impl Intents {
             return;
         }
         let has_capacity = self.items < MAX_ITEMS;
-        if let Some(addressed) = self.entry(intent, |_| {}) {
-            addressed.is_dry_run = false;
-            if has_capacity && addressed.selectors.insert(selector) {
+        if let Some(targets) = self.entry(intent, |_| {}) {
+            targets.is_dry_run = false;
+            if has_capacity && targets.selectors.insert(selector) {
                 self.items += 1;
             }
         }

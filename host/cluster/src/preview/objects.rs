@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     Inspector, Intents,
-    intents::{Addressed, Intent, qualified_name},
+    intents::{Intent, TargetObjects, qualified_name},
 };
-use crate::api::{ApiFailure, Code, Resource, Scope, json::text_of};
+use crate::api::{ApiFailure, Code, Resource, Scope, json::string_or_empty};
 
 /// Up to this many objects are fetched individually, which is cheaper for the server than a list of unknown size.
 const PREFERRED_GETS: usize = 16;
@@ -52,12 +52,12 @@ type Match = (String, String, Evidence);
 impl Inspector {
     /// Returns each affected object once, sorted by evidence and with deletions first.
     pub async fn affected_objects(&mut self, intents: &Intents) -> Vec<AffectedObject> {
-        let mut by_kind: BTreeMap<_, Vec<(&Intent, &Addressed, Effect)>> = BTreeMap::new();
-        for (intent, addressed) in &intents.groups {
-            let is_addressed = !addressed.names.is_empty() || !addressed.selectors.is_empty();
+        let mut by_kind: BTreeMap<_, Vec<(&Intent, &TargetObjects, Effect)>> = BTreeMap::new();
+        for (intent, targets) in &intents.groups {
+            let is_addressed = !targets.names.is_empty() || !targets.selectors.is_empty();
             if let Some(effect) = intent.effect().filter(|_| is_addressed) {
                 let groups = by_kind.entry((&intent.api_version, &intent.kind));
-                groups.or_default().push((intent, addressed, effect));
+                groups.or_default().push((intent, targets, effect));
             }
         }
         let mut affected = Vec::new();
@@ -75,7 +75,7 @@ impl Inspector {
 
     async fn affected_of_kind(
         &mut self,
-        groups: &[(&Intent, &Addressed, Effect)],
+        groups: &[(&Intent, &TargetObjects, Effect)],
     ) -> Vec<AffectedObject> {
         let Some(&(first, ..)) = groups.first() else {
             return Vec::new();
@@ -94,18 +94,20 @@ impl Inspector {
             Err(_) => qualified_name(&first.kind, "", first.group()),
         };
         let mut affected = Vec::new();
-        for &(intent, addressed, effect) in groups {
+        for &(intent, targets, effect) in groups {
             let namespace = &intent.namespace;
             let matches = match &resource {
                 Ok(resource) => {
                     let listing = cluster_wide.as_ref();
-                    let mut matches = self.named(resource, namespace, addressed, listing).await;
-                    matches.extend(self.selected(resource, namespace, addressed).await);
+                    let mut matches = self
+                        .match_by_name(resource, namespace, targets, listing)
+                        .await;
+                    matches.extend(self.match_by_selector(resource, namespace, targets).await);
                     matches
                 }
                 Err(failure) => {
-                    let selected = addressed.selectors.first().map(|_| "*");
-                    let names = addressed.names.keys().map(String::as_str);
+                    let selected = targets.selectors.first().map(|_| "*");
+                    let names = targets.names.keys().map(String::as_str);
                     unverified(namespace, names.chain(selected), failure)
                 }
             };
@@ -121,16 +123,16 @@ impl Inspector {
         affected
     }
 
-    async fn named(
+    async fn match_by_name(
         &self,
         resource: &Resource,
         namespace: &str,
-        addressed: &Addressed,
+        targets: &TargetObjects,
         cluster_wide: Option<&Listing>,
     ) -> Vec<Match> {
-        let names = addressed.names.keys().map(String::as_str);
+        let names = targets.names.keys().map(String::as_str);
         // The server rejects a request whose scope does not match that of its resource.
-        if addressed.names.is_empty() || resource.namespaced == namespace.is_empty() {
+        if targets.names.is_empty() || resource.namespaced == namespace.is_empty() {
             return Vec::new();
         }
         if resource.kind.is_empty() {
@@ -139,33 +141,33 @@ impl Inspector {
             return names.map(to_match).collect();
         }
         if let Some(listing) = cluster_wide {
-            return matching(listing, namespace, addressed);
+            return match_in_listing(listing, namespace, targets);
         }
-        let prefers_gets = addressed.names.len() <= PREFERRED_GETS && !addressed.is_partial;
-        if prefers_gets && let Ok(matches) = self.get_each(resource, namespace, addressed).await {
+        let prefers_gets = targets.names.len() <= PREFERRED_GETS && !targets.is_partial;
+        if prefers_gets && let Ok(matches) = self.get_each(resource, namespace, targets).await {
             return matches;
         }
         let failure = match self.list(resource, &Scope::namespace(namespace)).await {
-            Ok(listing) => return matching(&listing, namespace, addressed),
+            Ok(listing) => return match_in_listing(&listing, namespace, targets),
             Err(failure) => failure,
         };
         if !prefers_gets
-            && addressed.names.len() <= MAX_GETS
-            && let Ok(matches) = self.get_each(resource, namespace, addressed).await
+            && targets.names.len() <= MAX_GETS
+            && let Ok(matches) = self.get_each(resource, namespace, targets).await
         {
             return matches;
         }
         unverified(namespace, names, &failure)
     }
 
-    async fn selected(
+    async fn match_by_selector(
         &self,
         resource: &Resource,
         namespace: &str,
-        addressed: &Addressed,
+        targets: &TargetObjects,
     ) -> Vec<Match> {
         let mut matches = Vec::new();
-        for (labels, fields) in &addressed.selectors {
+        for (labels, fields) in &targets.selectors {
             let scope = Scope::namespace(namespace).labels(labels).fields(fields);
             match self.list(resource, &scope).await {
                 Ok(listing) => {
@@ -186,10 +188,10 @@ impl Inspector {
         &self,
         resource: &Resource,
         namespace: &str,
-        addressed: &Addressed,
+        targets: &TargetObjects,
     ) -> Result<Vec<Match>, ApiFailure> {
         let mut matches = Vec::new();
-        for name in addressed.names.keys() {
+        for name in targets.names.keys() {
             let object = self.cluster.get(resource, namespace, name);
             match self.query(object).await {
                 Ok(_) => matches.push((namespace.to_owned(), name.clone(), Evidence::Addressed)),
@@ -202,21 +204,26 @@ impl Inspector {
 
     async fn list(&self, resource: &Resource, scope: &Scope) -> Result<Listing, ApiFailure> {
         let mut listing = Listing::new();
-        for metadata in self.query(self.cluster.metadata(resource, scope)).await? {
-            let names = listing.entry(text_of(&metadata["namespace"])).or_default();
-            names.insert(text_of(&metadata["name"]));
+        for metadata in self
+            .query(self.cluster.list_metadata(resource, scope))
+            .await?
+        {
+            let names = listing
+                .entry(string_or_empty(&metadata["namespace"]))
+                .or_default();
+            names.insert(string_or_empty(&metadata["name"]));
         }
         Ok(listing)
     }
 }
 
-fn matching(listing: &Listing, namespace: &str, addressed: &Addressed) -> Vec<Match> {
-    let sampled = addressed.names.keys().filter(|_| addressed.is_partial);
+fn match_in_listing(listing: &Listing, namespace: &str, targets: &TargetObjects) -> Vec<Match> {
+    let sampled = targets.names.keys().filter(|_| targets.is_partial);
     let stems: BTreeSet<&str> = sampled.filter_map(|name| stem(name)).collect();
     let existing = listing.get(namespace).into_iter().flatten();
     existing
         .filter_map(|name| {
-            let evidence = if addressed.names.contains_key(name) {
+            let evidence = if targets.names.contains_key(name) {
                 Evidence::Addressed
             } else if stems.contains(stem(name)?) {
                 Evidence::SimilarName

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::{Inspector, Intents, describe_namespaces, intents::qualified_name};
 use crate::{
-    access::{grant::Verb, rights},
+    access::{grant::Verb, permissions},
     api::ApiFailure,
 };
 
@@ -34,7 +34,7 @@ impl Inspector {
         intents: &Intents,
     ) -> Result<Vec<String>, ApiFailure> {
         let mut missing = Vec::new();
-        for (permission, scopes) in self.required(intents).await? {
+        for (permission, scopes) in self.required_permissions(intents).await? {
             if self.is_allowed(&permission, "", "").await? {
                 continue;
             }
@@ -54,23 +54,23 @@ impl Inspector {
                 missing.push(format!("{request}{}", describe_namespaces(&denied)));
             }
             if scopes.len() > MAX_NAMESPACES {
-                let rest = scopes.len() - MAX_NAMESPACES;
+                let unchecked = scopes.len() - MAX_NAMESPACES;
                 missing.push(format!(
                     "{request} cluster-wide ({} not checked)",
-                    kperf_text::count(rest, "more namespace")
+                    kperf_text::count(unchecked, "more namespace")
                 ));
             }
         }
         Ok(missing)
     }
 
-    async fn required<'a>(
+    async fn required_permissions<'a>(
         &mut self,
         intents: &'a Intents,
     ) -> Result<BTreeMap<Permission, Scopes<'a>>, ApiFailure> {
         let mut required: BTreeMap<Permission, Scopes<'a>> = BTreeMap::new();
-        for (intent, addressed) in &intents.groups {
-            if addressed.is_impersonated {
+        for (intent, targets) in &intents.groups {
+            if targets.is_impersonated {
                 continue;
             }
             let is_plural = !intent.kind.contains(char::is_uppercase);
@@ -95,7 +95,7 @@ impl Inspector {
             };
             let scopes = required.entry(permission).or_default();
             let names = scopes.entry(namespace).or_default();
-            names.extend(addressed.names.keys().map(String::as_str));
+            names.extend(targets.names.keys().map(String::as_str));
         }
         Ok(required)
     }
@@ -130,6 +130,7 @@ impl Inspector {
             "verb": permission.verb.as_str(), "group": permission.group, "resource": permission.plural,
             "subresource": permission.subresource, "namespace": namespace, "name": name,
         });
-        self.query(rights::review(&self.cluster, attributes)).await
+        self.query(permissions::review_access(&self.cluster, attributes))
+            .await
     }
 }

@@ -12,7 +12,7 @@ use http::{Request, Response, StatusCode, header, uri::Authority};
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::{body::Incoming, client::conn::http1};
 use hyper_util::rt::TokioIo;
-use kperf_load::plan::Target;
+use kperf_load::config::Target;
 use kperf_text::with_causes;
 use serde_json::Value;
 use tokio::{
@@ -22,15 +22,15 @@ use tokio::{
 use tokio_rustls::TlsConnector;
 
 use super::{
+    discovery::{Endpoint, Origin},
     error::ScrapeError,
-    find::{Origin, Place},
 };
-use crate::target::proxy::{authority, bare};
+use crate::target::proxy::{authority, strip_brackets};
 
 /// Connect timeout for an address of the server's URL.
-const URL_DIAL: Duration = Duration::from_secs(5);
+const URL_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Connect timeout for an address from the EndpointSlice, which may be unreachable.
-const CLUSTER_DIAL: Duration = Duration::from_secs(1);
+const CLUSTER_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Large enough for an EndpointSlice or a Status.
 const MAX_JSON_BYTES: usize = 1 << 20;
 
@@ -38,21 +38,21 @@ const MAX_JSON_BYTES: usize = 1 << 20;
 /// sent.
 pub(super) async fn get(
     target: &Target,
-    place: &Place,
+    endpoint: &Endpoint,
     path: &str,
     accept: &'static str,
 ) -> Result<(Response<Incoming>, Instant), ScrapeError> {
     let failed = |stage: &str, error: &dyn fmt::Display| {
         ScrapeError::Connection(format!("{stage}: {error}"))
     };
-    let tcp = match place.address {
-        Some(address) => dial(address, place.origin).await,
-        None => through_proxy(target, &place.name).await,
+    let tcp = match endpoint.address {
+        Some(address) => dial(address, endpoint.origin).await,
+        None => dial_via_proxy(target, &endpoint.name).await,
     }
     .map_err(|error| failed("cannot connect", &error))?;
     let request = Request::get(format!("{}{path}", target.path_prefix))
         .header(header::ACCEPT, accept)
-        .header(header::HOST, host(target))
+        .header(header::HOST, host_header(target))
         .header(
             header::USER_AGENT,
             concat!(
@@ -65,7 +65,7 @@ pub(super) async fn get(
     let mut request = request.map_err(|error| failed("cannot build the request", &error))?;
     let headers = target.headers.headers();
     request.headers_mut().extend(headers.clone());
-    let sent = Instant::now();
+    let sent_at = Instant::now();
     let response = match &target.tls {
         None => exchange(tcp, request).await?,
         Some(tls) => {
@@ -80,18 +80,18 @@ pub(super) async fn get(
     };
     if response.status() == StatusCode::UNAUTHORIZED {
         // Trigger a refresh, so that the next scrape has new credentials.
-        target.headers.refused(&headers);
+        target.headers.on_unauthorized(&headers);
     }
-    Ok((response, sent))
+    Ok((response, sent_at))
 }
 
-pub(super) async fn json(response: Response<Incoming>) -> Option<Value> {
+pub(super) async fn read_json(response: Response<Incoming>) -> Option<Value> {
     let body = Limited::new(response.into_body(), MAX_JSON_BYTES);
     let body = body.collect().await.ok()?.to_bytes();
     serde_json::from_slice(&body).ok()
 }
 
-pub(super) fn broken(error: &hyper::Error) -> ScrapeError {
+pub(super) fn connection_error(error: &hyper::Error) -> ScrapeError {
     ScrapeError::Connection(with_causes(error))
 }
 
@@ -102,29 +102,30 @@ async fn exchange<S>(
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let (mut send, connection) = http1::handshake(TokioIo::new(stream))
+    let (mut sender, connection) = http1::handshake(TokioIo::new(stream))
         .await
-        .map_err(|error| broken(&error))?;
+        .map_err(|error| connection_error(&error))?;
     // The connection ends with the body, or when the caller drops it.
     tokio::spawn(async move {
         if let Err(error) = connection.await {
             tracing::debug!(%error, "metrics connection closed with an error");
         }
     });
-    send.send_request(request)
+    sender
+        .send_request(request)
         .await
-        .map_err(|error| broken(&error))
+        .map_err(|error| connection_error(&error))
 }
 
 /// Returns the `Host` header, which omits the scheme's default port.
-fn host(target: &Target) -> String {
-    let usual = if target.tls.is_some() { 443 } else { 80 };
-    let whole = authority(&target.host, target.port);
-    let short = whole.strip_suffix(&format!(":{usual}"));
-    short.unwrap_or(&whole).to_owned()
+fn host_header(target: &Target) -> String {
+    let default_port = if target.tls.is_some() { 443 } else { 80 };
+    let with_port = authority(&target.host, target.port);
+    let without_port = with_port.strip_suffix(&format!(":{default_port}"));
+    without_port.unwrap_or(&with_port).to_owned()
 }
 
-async fn through_proxy(target: &Target, authority: &str) -> io::Result<TcpStream> {
+async fn dial_via_proxy(target: &Target, authority: &str) -> io::Result<TcpStream> {
     let Some(proxy) = &target.proxy else {
         return Err(io::Error::other(
             "the instance has no address and no proxy is configured",
@@ -132,15 +133,15 @@ async fn through_proxy(target: &Target, authority: &str) -> io::Result<TcpStream
     };
     let authority: Authority = authority.parse().map_err(io::Error::other)?;
     let port = authority.port_u16().unwrap_or(target.port);
-    proxy.dial(bare(authority.host()), port).await
+    proxy.dial(strip_brackets(authority.host()), port).await
 }
 
 async fn dial(address: SocketAddr, origin: Origin) -> io::Result<TcpStream> {
-    let limit = match origin {
-        Origin::Url => URL_DIAL,
-        Origin::Cluster => CLUSTER_DIAL,
+    let timeout = match origin {
+        Origin::Url => URL_CONNECT_TIMEOUT,
+        Origin::Cluster => CLUSTER_CONNECT_TIMEOUT,
     };
-    let stream = tokio::time::timeout(limit, TcpStream::connect(address))
+    let stream = tokio::time::timeout(timeout, TcpStream::connect(address))
         .await
         .map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
     stream.set_nodelay(true)?;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{buckets::Buckets, cores::CoreTimes};
+use super::{cpu_times::CpuTimes, histogram::Buckets};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestKey {
@@ -17,17 +17,17 @@ pub struct RequestKey {
 
 impl RequestKey {
     /// Returns the resource for display, such as `deployments.apps` or `pods/log`.
-    pub fn what(&self) -> String {
-        let mut what = self.resource.clone();
+    pub fn qualified_resource(&self) -> String {
+        let mut name = self.resource.clone();
         if !self.group.is_empty() {
-            what.push('.');
-            what.push_str(&self.group);
+            name.push('.');
+            name.push_str(&self.group);
         }
         if !self.subresource.is_empty() {
-            what.push('/');
-            what.push_str(&self.subresource);
+            name.push('/');
+            name.push_str(&self.subresource);
         }
-        what
+        name
     }
 }
 
@@ -66,77 +66,77 @@ pub struct EtcdKey {
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Requests {
+pub struct RequestStats {
     /// By status code.
     pub by_code: BTreeMap<String, f64>,
     /// Seconds from the first byte received to the last byte written; for a watch, how long it was open. Keyed by
     /// scope: `resource`, `namespace` or `cluster`.
-    pub times: BTreeMap<String, Buckets>,
+    pub latencies: BTreeMap<String, Buckets>,
 }
 
-impl Requests {
+impl RequestStats {
     pub fn count(&self) -> f64 {
         total(self.by_code.values().copied())
     }
 
     /// Returns the latency histogram over all scopes.
-    pub fn all_times(&self) -> Buckets {
-        let mut all = Buckets::default();
-        for times in self.times.values() {
-            all.add(times);
+    pub fn merged_latency(&self) -> Buckets {
+        let mut merged = Buckets::default();
+        for histogram in self.latencies.values() {
+            merged.add(histogram);
         }
-        all
+        merged
     }
 
     pub fn add(&mut self, other: &Self) {
-        add_rows(&mut self.by_code, &other.by_code, more);
-        add_rows(&mut self.times, &other.times, Buckets::add);
+        add_series(&mut self.by_code, &other.by_code, add_count);
+        add_series(&mut self.latencies, &other.latencies, Buckets::add);
     }
 
     fn since(&self, earlier: &Self) -> Option<Self> {
         Some(Self {
-            by_code: rows_since(&self.by_code, &earlier.by_code, less)?,
-            times: rows_since(&self.times, &earlier.times, Buckets::since)?,
+            by_code: series_since(&self.by_code, &earlier.by_code, counter_increase)?,
+            latencies: series_since(&self.latencies, &earlier.latencies, Buckets::since)?,
         })
     }
 }
 
 /// Returns the increase of each series, or `None` if a counter decreased, as it does after a restart.
-fn rows_since<K: Ord + Clone, V: Default>(
+fn series_since<K: Ord + Clone, V: Default>(
     now: &BTreeMap<K, V>,
     earlier: &BTreeMap<K, V>,
     since: impl Fn(&V, &V) -> Option<V>,
 ) -> Option<BTreeMap<K, V>> {
-    let nothing = V::default();
+    let zero = V::default();
     now.iter()
         .map(|(key, value)| {
-            let gained = since(value, earlier.get(key).unwrap_or(&nothing))?;
-            Some((key.clone(), gained))
+            let increase = since(value, earlier.get(key).unwrap_or(&zero))?;
+            Some((key.clone(), increase))
         })
         .collect()
 }
 
-fn add_rows<K: Ord + Clone, V: Default>(
-    ours: &mut BTreeMap<K, V>,
-    theirs: &BTreeMap<K, V>,
+fn add_series<K: Ord + Clone, V: Default>(
+    totals: &mut BTreeMap<K, V>,
+    other: &BTreeMap<K, V>,
     add: impl Fn(&mut V, &V),
 ) {
-    for (key, value) in theirs {
-        add(ours.entry(key.clone()).or_default(), value);
+    for (key, value) in other {
+        add(totals.entry(key.clone()).or_default(), value);
     }
 }
 
-fn less(now: &f64, before: &f64) -> Option<f64> {
+fn counter_increase(now: &f64, before: &f64) -> Option<f64> {
     (now >= before).then_some(now - before)
 }
 
-fn more(ours: &mut f64, theirs: &f64) {
-    *ours += theirs;
+fn add_count(sum: &mut f64, count: &f64) {
+    *sum += count;
 }
 
 /// `Iterator::sum` returns -0 for an empty iterator, which would show up in reports.
 fn total(counts: impl Iterator<Item = f64>) -> f64 {
-    counts.fold(0.0, |all, count| all + count)
+    counts.fold(0.0, |sum, count| sum + count)
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -146,12 +146,12 @@ pub struct Counters {
     /// The last garbage collection cycle in which Go's GC CPU limiter was active, which happens under memory pressure.
     pub limited_gc_cycle: f64,
     /// Seconds that runnable goroutines waited for a CPU.
-    pub core_waits: Buckets,
+    pub scheduler_latency: Buckets,
     /// Kernel CPU statistics of the server; `None` if it does not run on this machine.
-    pub core_times: Option<CoreTimes>,
+    pub cpu_times: Option<CpuTimes>,
     /// Kernel CPU statistics of the server's etcd.
-    pub etcd_core_times: Option<CoreTimes>,
-    pub requests: BTreeMap<RequestKey, Requests>,
+    pub etcd_cpu_times: Option<CpuTimes>,
+    pub requests: BTreeMap<RequestKey, RequestStats>,
     pub rejected: BTreeMap<RejectedKey, f64>,
     /// Seconds that requests waited in API Priority and Fairness queues.
     pub waits: BTreeMap<WaitKey, Buckets>,
@@ -171,45 +171,45 @@ impl Counters {
     /// Returns the increase since `earlier`, and whether the server restarted in between. After a restart, the result
     /// contains only the counts since the restart.
     pub fn since(&self, earlier: &Self) -> (Self, bool) {
-        self.without(earlier)
+        self.checked_since(earlier)
             .map_or_else(|| (self.clone(), true), |counters| (counters, false))
     }
 
     /// Returns `None` if a counter decreased.
-    fn without(&self, earlier: &Self) -> Option<Self> {
+    fn checked_since(&self, earlier: &Self) -> Option<Self> {
         // A counter that has disappeared also indicates a restart.
-        let are_kept = earlier
+        let all_present = earlier
             .requests
             .keys()
             .all(|key| self.requests.contains_key(key));
         let cpu_seconds = match (self.cpu_seconds, earlier.cpu_seconds) {
-            (Some(now), Some(before)) => Some(less(&now, &before)?),
+            (Some(now), Some(before)) => Some(counter_increase(&now, &before)?),
             (now, _) => now,
         };
-        are_kept.then_some(Self {
+        all_present.then_some(Self {
             cpu_seconds,
-            limited_gc_cycle: less(&self.limited_gc_cycle, &earlier.limited_gc_cycle)?,
-            core_waits: self.core_waits.since(&earlier.core_waits)?,
-            core_times: between(self.core_times.as_ref(), earlier.core_times.as_ref()),
-            etcd_core_times: between(
-                self.etcd_core_times.as_ref(),
-                earlier.etcd_core_times.as_ref(),
+            limited_gc_cycle: counter_increase(&self.limited_gc_cycle, &earlier.limited_gc_cycle)?,
+            scheduler_latency: self.scheduler_latency.since(&earlier.scheduler_latency)?,
+            cpu_times: cpu_times_since(self.cpu_times.as_ref(), earlier.cpu_times.as_ref()),
+            etcd_cpu_times: cpu_times_since(
+                self.etcd_cpu_times.as_ref(),
+                earlier.etcd_cpu_times.as_ref(),
             ),
-            requests: rows_since(&self.requests, &earlier.requests, Requests::since)?,
-            rejected: rows_since(&self.rejected, &earlier.rejected, less)?,
-            waits: rows_since(&self.waits, &earlier.waits, Buckets::since)?,
-            seats_used: rows_since(&self.seats_used, &earlier.seats_used, Buckets::since)?,
-            webhooks: rows_since(&self.webhooks, &earlier.webhooks, Buckets::since)?,
-            etcd: rows_since(&self.etcd, &earlier.etcd, Buckets::since)?,
-            cache_initializations: rows_since(
+            requests: series_since(&self.requests, &earlier.requests, RequestStats::since)?,
+            rejected: series_since(&self.rejected, &earlier.rejected, counter_increase)?,
+            waits: series_since(&self.waits, &earlier.waits, Buckets::since)?,
+            seats_used: series_since(&self.seats_used, &earlier.seats_used, Buckets::since)?,
+            webhooks: series_since(&self.webhooks, &earlier.webhooks, Buckets::since)?,
+            etcd: series_since(&self.etcd, &earlier.etcd, Buckets::since)?,
+            cache_initializations: series_since(
                 &self.cache_initializations,
                 &earlier.cache_initializations,
-                less,
+                counter_increase,
             )?,
-            terminated_watchers: rows_since(
+            terminated_watchers: series_since(
                 &self.terminated_watchers,
                 &earlier.terminated_watchers,
-                less,
+                counter_increase,
             )?,
         })
     }
@@ -220,49 +220,49 @@ impl Counters {
             *self.cpu_seconds.get_or_insert(0.0) += seconds;
         }
         self.limited_gc_cycle += other.limited_gc_cycle;
-        self.core_waits.add(&other.core_waits);
-        for (ours, theirs) in [
-            (&mut self.core_times, &other.core_times),
-            (&mut self.etcd_core_times, &other.etcd_core_times),
+        self.scheduler_latency.add(&other.scheduler_latency);
+        for (totals, addend) in [
+            (&mut self.cpu_times, &other.cpu_times),
+            (&mut self.etcd_cpu_times, &other.etcd_cpu_times),
         ] {
-            if let Some(times) = theirs {
-                ours.get_or_insert_default().add(times);
+            if let Some(times) = addend {
+                totals.get_or_insert_default().add(times);
             }
         }
-        add_rows(&mut self.requests, &other.requests, Requests::add);
-        add_rows(&mut self.rejected, &other.rejected, more);
-        add_rows(&mut self.waits, &other.waits, Buckets::add);
-        add_rows(&mut self.seats_used, &other.seats_used, Buckets::add);
-        add_rows(&mut self.webhooks, &other.webhooks, Buckets::add);
-        add_rows(&mut self.etcd, &other.etcd, Buckets::add);
-        let (ours, theirs) = (
+        add_series(&mut self.requests, &other.requests, RequestStats::add);
+        add_series(&mut self.rejected, &other.rejected, add_count);
+        add_series(&mut self.waits, &other.waits, Buckets::add);
+        add_series(&mut self.seats_used, &other.seats_used, Buckets::add);
+        add_series(&mut self.webhooks, &other.webhooks, Buckets::add);
+        add_series(&mut self.etcd, &other.etcd, Buckets::add);
+        let (totals, addend) = (
             &mut self.cache_initializations,
             &other.cache_initializations,
         );
-        add_rows(ours, theirs, more);
-        let (ours, theirs) = (&mut self.terminated_watchers, &other.terminated_watchers);
-        add_rows(ours, theirs, more);
+        add_series(totals, addend, add_count);
+        let (totals, addend) = (&mut self.terminated_watchers, &other.terminated_watchers);
+        add_series(totals, addend, add_count);
     }
 
     /// Returns the number of completed resource requests. Excludes watches, which are only counted when they end.
-    pub fn answered(&self) -> f64 {
+    pub fn completed_requests(&self) -> f64 {
         let requests = self.requests.iter();
-        let answered = requests.filter(|(key, _)| key.verb != "WATCH" && !key.resource.is_empty());
-        total(answered.map(|(_, requests)| requests.count()))
+        let completed = requests.filter(|(key, _)| key.verb != "WATCH" && !key.resource.is_empty());
+        total(completed.map(|(_, requests)| requests.count()))
     }
 
     /// Returns the latency of resource requests, excluding `WATCH` and `CONNECT`.
-    pub fn times(&self) -> Buckets {
-        let mut all = Buckets::default();
+    pub fn latency(&self) -> Buckets {
+        let mut merged = Buckets::default();
         for (key, requests) in &self.requests {
             if key.verb != "WATCH" && key.verb != "CONNECT" && !key.resource.is_empty() {
-                all.add(&requests.all_times());
+                merged.add(&requests.merged_latency());
             }
         }
-        all
+        merged
     }
 }
 
-fn between(now: Option<&CoreTimes>, before: Option<&CoreTimes>) -> Option<CoreTimes> {
+fn cpu_times_since(now: Option<&CpuTimes>, before: Option<&CpuTimes>) -> Option<CpuTimes> {
     now.zip(before).map(|(now, before)| now.since(before))
 }

@@ -4,34 +4,34 @@ use std::time::Duration;
 
 use http::StatusCode;
 
-use super::text::TextError;
+use super::text_format::MetricsParseError;
 
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum ScrapeError {
     #[error(
-        "access to the server's metrics is forbidden (403{of_server}); the user needs the RBAC permission `get` on the \
+        "access to the server's metrics is forbidden (403{server_message}); the user needs the RBAC permission `get` on the \
          non-resource URL `/metrics`: run `kubectl create clusterrole metrics-reader --verb=get --non-resource-url=/metrics` \
          and bind the role to the user"
     )]
     Forbidden {
         /// The server's message prefixed with `: `, or empty.
-        of_server: String,
+        server_message: String,
     },
     #[error("`/metrics` returned {0}")]
     Status(StatusCode),
     #[error("`/metrics` does not contain API server metrics")]
     NotAnApiServer,
     #[error("`/metrics` is not in the Prometheus text format: {0}")]
-    Text(#[from] TextError),
+    Text(#[from] MetricsParseError),
     #[error("{0}")]
     Connection(String),
     #[error("timed out after {} s", .0.as_secs_f64())]
-    Deadline(Duration),
+    Timeout(Duration),
 }
 
 impl ScrapeError {
     /// Returns whether the server responded with an error status.
-    pub fn is_refusal(&self) -> bool {
+    pub fn is_http_error(&self) -> bool {
         matches!(self, Self::Forbidden { .. } | Self::Status(_))
     }
 }

@@ -7,12 +7,12 @@ use std::{
 
 use super::{
     counters::{Counters, EtcdKey, RejectedKey, RequestKey, WaitKey, WebhookKey},
-    text,
+    text_format,
 };
 
 /// The metric names that are collected, sorted. Servers since 1.29 expose all of them, except
 /// `apiserver_resource_objects`, which replaces `apiserver_storage_objects` in 1.34.
-const WANTED: [&str; 28] = [
+const COLLECTED_METRICS: [&str; 28] = [
     "apiserver_admission_webhook_admission_duration_seconds_bucket",
     "apiserver_admission_webhook_admission_duration_seconds_sum",
     "apiserver_crd_conversion_webhook_duration_seconds_bucket",
@@ -44,15 +44,15 @@ const WANTED: [&str; 28] = [
 ];
 
 /// Maximum number of series per metric family. A real API server has fewer.
-const MAX_ROWS: usize = 20_000;
+const MAX_SERIES: usize = 20_000;
 
-pub(crate) fn wanted(name: &str) -> bool {
-    WANTED.binary_search(&name).is_ok()
+pub(crate) fn is_collected(name: &str) -> bool {
+    COLLECTED_METRICS.binary_search(&name).is_ok()
 }
 
 /// Gauge values at the time of a scrape.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Sizes {
+pub struct Gauges {
     /// The current APF seat limit by priority level. Levels lend seats to each other.
     pub seats: BTreeMap<String, f64>,
     /// Stored objects by resource, such as `deployments.apps`. The server updates these counts once a minute.
@@ -66,9 +66,9 @@ pub struct InstanceSample {
     /// Address and port.
     pub instance: String,
     /// When the response headers arrived.
-    pub taken: Instant,
+    pub scraped_at: Instant,
     /// Time from sending the request to the end of the response.
-    pub took: Duration,
+    pub scrape_duration: Duration,
     /// The server's clock as a Unix timestamp in seconds; `None` if the response has no `Date` header.
     pub server_time: Option<f64>,
     /// The process start time as a Unix timestamp in seconds. It identifies the instance.
@@ -78,26 +78,26 @@ pub struct InstanceSample {
     pub resident_bytes: Option<f64>,
     /// Requests in flight, by kind: `readOnly`, `mutating`.
     pub inflight: BTreeMap<String, f64>,
-    pub sizes: Sizes,
+    pub gauges: Gauges,
     pub counters: Counters,
     /// Whether series were dropped because there were too many.
-    pub cut: bool,
+    pub truncated: bool,
 }
 
 impl InstanceSample {
-    pub(crate) fn new(instance: String, taken: Instant, server_time: Option<f64>) -> Self {
+    pub(crate) fn new(instance: String, scraped_at: Instant, server_time: Option<f64>) -> Self {
         Self {
             instance,
-            taken,
-            took: Duration::ZERO,
+            scraped_at,
+            scrape_duration: Duration::ZERO,
             server_time,
             start_time: None,
             gomaxprocs: None,
             resident_bytes: None,
             inflight: BTreeMap::new(),
-            sizes: Sizes::default(),
+            gauges: Gauges::default(),
             counters: Counters::default(),
-            cut: false,
+            truncated: false,
         }
     }
 
@@ -108,7 +108,7 @@ impl InstanceSample {
 
     pub fn is_same_process(&self, other: &Self) -> bool {
         match (self.start_time, other.start_time) {
-            (Some(ours), Some(theirs)) => ours.total_cmp(&theirs).is_eq(),
+            (Some(start), Some(other_start)) => start.total_cmp(&other_start).is_eq(),
             _ => self.instance == other.instance,
         }
     }
@@ -120,12 +120,12 @@ impl InstanceSample {
             && self.counters == Counters::default()
     }
 
-    pub(crate) fn take(&mut self, sample: &text::Sample<'_>) {
+    pub(crate) fn record(&mut self, sample: &text_format::Sample<'_>) {
         let value = sample.value;
         if !value.is_finite() {
             return;
         }
-        let (counters, cut) = (&mut self.counters, &mut self.cut);
+        let (counters, truncated) = (&mut self.counters, &mut self.truncated);
         let label = |name: &str| sample.label(name).to_owned();
         match sample.name {
             "go_sched_gomaxprocs_threads" => self.gomaxprocs = Some(value),
@@ -137,21 +137,30 @@ impl InstanceSample {
                 *self.inflight.entry(label("request_kind")).or_default() += value;
             }
             "apiserver_flowcontrol_current_limit_seats" => {
-                add(&mut self.sizes.seats, label("priority_level"), value, cut);
+                add_to_series(
+                    &mut self.gauges.seats,
+                    label("priority_level"),
+                    value,
+                    truncated,
+                );
             }
             // -1 means that the server failed to count the objects.
             "apiserver_resource_objects" | "apiserver_storage_objects" if value >= 0.0 => {
-                if let Some(objects) = row(&mut self.sizes.objects, kind(sample), cut) {
+                if let Some(objects) =
+                    series_entry(&mut self.gauges.objects, resource_label(sample), truncated)
+                {
                     *objects = value;
                 }
             }
             "apiserver_storage_size_bytes" => {
                 // Use the maximum, not the sum: an etcd has one series for each resource in `--etcd-servers-overrides`.
-                let largest = self.sizes.storage_bytes.get_or_insert_default();
+                let largest = self.gauges.storage_bytes.get_or_insert_default();
                 *largest = largest.max(value);
             }
             "apiserver_request_total" => {
-                if let Some(requests) = row(&mut counters.requests, request_key(sample), cut) {
+                if let Some(requests) =
+                    series_entry(&mut counters.requests, request_key(sample), truncated)
+                {
                     *requests.by_code.entry(label("code")).or_default() += value;
                 }
             }
@@ -161,91 +170,96 @@ impl InstanceSample {
                     flow_schema: label("flow_schema"),
                     reason: label("reason"),
                 };
-                add(&mut counters.rejected, key, value, cut);
+                add_to_series(&mut counters.rejected, key, value, truncated);
             }
             "apiserver_terminated_watchers_total" => {
-                add(&mut counters.terminated_watchers, kind(sample), value, cut);
+                add_to_series(
+                    &mut counters.terminated_watchers,
+                    resource_label(sample),
+                    value,
+                    truncated,
+                );
             }
             "apiserver_watch_cache_initializations_total" => {
                 let caches = &mut counters.cache_initializations;
-                add(caches, kind(sample), value, cut);
+                add_to_series(caches, resource_label(sample), value, truncated);
             }
-            _ => self.take_times(sample),
+            _ => self.record_histogram(sample),
         }
     }
 
     /// Records a histogram sample.
-    fn take_times(&mut self, sample: &text::Sample<'_>) {
-        let (counters, cut) = (&mut self.counters, &mut self.cut);
+    fn record_histogram(&mut self, sample: &text_format::Sample<'_>) {
+        let (counters, truncated) = (&mut self.counters, &mut self.truncated);
         let label = |name: &str| sample.label(name).to_owned();
-        let (family, part) = sample.name.rsplit_once('_').unwrap_or_default();
+        let (family, suffix) = sample.name.rsplit_once('_').unwrap_or_default();
         let buckets = match family {
-            "go_sched_latencies_seconds" => Some(&mut counters.core_waits),
+            "go_sched_latencies_seconds" => Some(&mut counters.scheduler_latency),
             "apiserver_request_duration_seconds" => {
-                let requests = row(&mut counters.requests, request_key(sample), cut);
-                requests.map(|requests| requests.times.entry(label("scope")).or_default())
+                let requests = series_entry(&mut counters.requests, request_key(sample), truncated);
+                requests.map(|requests| requests.latencies.entry(label("scope")).or_default())
             }
             "apiserver_flowcontrol_request_wait_duration_seconds" => {
                 let key = WaitKey {
                     priority_level: label("priority_level"),
                     executed: sample.label("execute") == "true",
                 };
-                row(&mut counters.waits, key, cut)
+                series_entry(&mut counters.waits, key, truncated)
             }
             "apiserver_flowcontrol_priority_level_seat_utilization" => {
-                row(&mut counters.seats_used, label("priority_level"), cut)
+                series_entry(&mut counters.seats_used, label("priority_level"), truncated)
             }
             "apiserver_admission_webhook_admission_duration_seconds" => {
                 let key = WebhookKey {
                     webhook: label("name"),
                     kind: label("type"),
                 };
-                row(&mut counters.webhooks, key, cut)
+                series_entry(&mut counters.webhooks, key, truncated)
             }
             "apiserver_crd_conversion_webhook_duration_seconds" => {
                 let key = WebhookKey {
                     webhook: label("crd_name"),
                     kind: "conversion".to_owned(),
                 };
-                row(&mut counters.webhooks, key, cut)
+                series_entry(&mut counters.webhooks, key, truncated)
             }
             "etcd_request_duration_seconds" => {
                 let key = EtcdKey {
                     operation: label("operation"),
-                    kind: kind(sample),
+                    kind: resource_label(sample),
                 };
-                row(&mut counters.etcd, key, cut)
+                series_entry(&mut counters.etcd, key, truncated)
             }
             _ => None,
         };
         match buckets {
-            Some(sums) if part == "sum" => sums.add_sum(sample.value),
-            Some(counts) => counts.add_bucket(sample.label("le"), sample.value),
+            Some(histogram) if suffix == "sum" => histogram.add_sum(sample.value),
+            Some(histogram) => histogram.add_bucket(sample.label("le"), sample.value),
             None => {}
         }
     }
 }
 
 /// Returns the entry for `key`, or `None` if the limit on the number of series is reached.
-fn row<'a, K: Ord, V: Default>(
-    rows: &'a mut BTreeMap<K, V>,
+fn series_entry<'a, K: Ord, V: Default>(
+    series: &'a mut BTreeMap<K, V>,
     key: K,
-    cut: &mut bool,
+    truncated: &mut bool,
 ) -> Option<&'a mut V> {
-    if rows.len() >= MAX_ROWS && !rows.contains_key(&key) {
-        *cut = true;
+    if series.len() >= MAX_SERIES && !series.contains_key(&key) {
+        *truncated = true;
         return None;
     }
-    Some(rows.entry(key).or_default())
+    Some(series.entry(key).or_default())
 }
 
-fn add<K: Ord>(rows: &mut BTreeMap<K, f64>, key: K, value: f64, cut: &mut bool) {
-    if let Some(sum) = row(rows, key, cut) {
+fn add_to_series<K: Ord>(series: &mut BTreeMap<K, f64>, key: K, value: f64, truncated: &mut bool) {
+    if let Some(sum) = series_entry(series, key, truncated) {
         *sum += value;
     }
 }
 
-fn request_key(sample: &text::Sample<'_>) -> RequestKey {
+fn request_key(sample: &text_format::Sample<'_>) -> RequestKey {
     let (verb, subresource) = (sample.label("verb"), sample.label("subresource"));
     // Some servers report log requests with the verb CONNECT.
     let verb = match (verb, subresource) {
@@ -261,7 +275,7 @@ fn request_key(sample: &text::Sample<'_>) -> RequestKey {
 }
 
 /// Older servers use the label `type="*core.Pod"`; newer servers use `group` and `resource`.
-fn kind(sample: &text::Sample<'_>) -> String {
+fn resource_label(sample: &text_format::Sample<'_>) -> String {
     let kind = sample.label("type");
     if !kind.is_empty() {
         return kind.trim_start_matches('*').to_owned();

@@ -9,25 +9,25 @@ use std::{
 
 use http::{StatusCode, header};
 use http_body_util::BodyExt as _;
-use kperf_load::plan::Target;
+use kperf_load::config::Target;
 use tokio::task::JoinSet;
 
 use super::{
-    connection::{broken, get, json},
-    cores,
+    connection::{connection_error, get, read_json},
+    cpu_times,
+    discovery::{self, Endpoint, Origin, Resolve, SystemResolver},
     error::ScrapeError,
-    find::{self, Origin, Place, Resolve, SystemResolver},
-    sample::{InstanceSample, wanted},
-    text::Reader,
+    sample::{InstanceSample, is_collected},
+    text_format::Parser,
 };
 use crate::target::proxy::authority;
 
 /// Timeout for scraping one instance, from dialling to the end of the response.
-const DEADLINE: Duration = Duration::from_secs(10);
+const SCRAPE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for each step of instance discovery.
-const FIND: Duration = Duration::from_secs(5);
+const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Delays before the retries after a 429 or 503.
-const PAUSES: [Duration; 4] = [
+const RETRY_DELAYS: [Duration; 4] = [
     Duration::from_millis(50),
     Duration::from_millis(100),
     Duration::from_millis(200),
@@ -83,17 +83,17 @@ impl Scrape {
 #[derive(Clone)]
 pub struct Scraper {
     target: Arc<Target>,
-    places: Vec<Place>,
+    endpoints: Vec<Endpoint>,
     /// The error from resolving the host name.
-    unresolved: Option<String>,
-    deadline: Duration,
+    resolve_error: Option<String>,
+    timeout: Duration,
 }
 
 impl fmt::Debug for Scraper {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Scraper")
             .field("url", &self.target.url())
-            .field("endpoints", &self.places)
+            .field("endpoints", &self.endpoints)
             .finish_non_exhaustive()
     }
 }
@@ -102,97 +102,103 @@ impl Scraper {
     /// Discovers the instances: all addresses of the host name and, if certificates are verified, the addresses in the
     /// EndpointSlice. Each of the two steps takes at most five seconds. A failure to resolve the name is reported by
     /// [`Self::scrape`].
-    pub async fn find(target: &Target) -> Self {
-        Self::find_with(target, &SystemResolver).await
+    pub async fn discover(target: &Target) -> Self {
+        Self::discover_with(target, &SystemResolver).await
     }
 
-    pub async fn find_with(target: &Target, resolver: &dyn Resolve) -> Self {
+    pub async fn discover_with(target: &Target, resolver: &dyn Resolve) -> Self {
         let mut scraper = Self {
             target: Arc::new(target.clone()),
-            places: Vec::new(),
-            unresolved: None,
-            deadline: DEADLINE,
+            endpoints: Vec::new(),
+            resolve_error: None,
+            timeout: SCRAPE_TIMEOUT,
         };
-        match tokio::time::timeout(FIND, find::of_url(target, resolver)).await {
-            Ok(Ok(places)) if !places.is_empty() => scraper.places = places,
-            Ok(Ok(_)) => scraper.unresolved = Some("the host name has no addresses".to_owned()),
-            Ok(Err(error)) => scraper.unresolved = Some(error.to_string()),
-            Err(_) => scraper.unresolved = Some("timed out resolving the host name".to_owned()),
+        match tokio::time::timeout(
+            DISCOVERY_TIMEOUT,
+            discovery::resolve_endpoints(target, resolver),
+        )
+        .await
+        {
+            Ok(Ok(endpoints)) if !endpoints.is_empty() => scraper.endpoints = endpoints,
+            Ok(Ok(_)) => scraper.resolve_error = Some("the host name has no addresses".to_owned()),
+            Ok(Err(error)) => scraper.resolve_error = Some(error.to_string()),
+            Err(_) => scraper.resolve_error = Some("timed out resolving the host name".to_owned()),
         }
         // Requests carry the run's credentials, and only a verified certificate proves that an address from the
         // EndpointSlice belongs to the cluster. A proxy may reach different addresses than this machine does.
-        let is_proven = target.tls.as_ref().is_some_and(|tls| tls.is_verified);
-        if is_proven && target.proxy.is_none() {
-            let named = tokio::time::timeout(FIND, scraper.named_by_cluster()).await;
-            for address in named.unwrap_or_default() {
+        let verifies_certificates = target.tls.as_ref().is_some_and(|tls| tls.is_verified);
+        if verifies_certificates && target.proxy.is_none() {
+            let slice_addresses =
+                tokio::time::timeout(DISCOVERY_TIMEOUT, scraper.endpoint_slice_addresses()).await;
+            for address in slice_addresses.unwrap_or_default() {
                 if scraper
-                    .places
+                    .endpoints
                     .iter()
-                    .all(|place| place.address != Some(address))
+                    .all(|endpoint| endpoint.address != Some(address))
                 {
-                    scraper.places.push(Place::direct(address, Origin::Cluster));
+                    scraper
+                        .endpoints
+                        .push(Endpoint::direct(address, Origin::Cluster));
                 }
             }
         }
-        tracing::debug!(endpoints = ?scraper.places, "discovered API server instances");
+        tracing::debug!(endpoints = ?scraper.endpoints, "discovered API server instances");
         scraper
     }
 
     /// Sets the timeout for scraping one instance. The default is 10 s.
     #[must_use]
-    pub fn with_deadline(mut self, deadline: Duration) -> Self {
-        self.deadline = deadline;
+    pub fn with_timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
         self
     }
 
     pub fn addresses(&self) -> Vec<&str> {
-        self.places
+        self.endpoints
             .iter()
-            .map(|place| place.name.as_str())
+            .map(|endpoint| endpoint.name.as_str())
             .collect()
     }
 
     /// Scrapes all instances concurrently. An instance with several addresses is reported once.
     pub async fn scrape(&self) -> Scrape {
         let mut scrape = Scrape::default();
-        if let Some(reason) = &self.unresolved {
+        if let Some(reason) = &self.resolve_error {
             scrape.failures.push(ScrapeFailure {
                 instance: authority(&self.target.host, self.target.port),
                 origin: Origin::Url,
                 error: ScrapeError::Connection(format!("{}: {reason}", self.target.host)),
             });
         }
-        let mut asked = JoinSet::new();
-        for (number, place) in self.places.iter().cloned().enumerate() {
-            let (target, deadline) = (Arc::clone(&self.target), self.deadline);
-            asked.spawn(async move {
-                let answer = tokio::time::timeout(deadline, numbers(&target, &place))
+        let mut tasks = JoinSet::new();
+        for (index, endpoint) in self.endpoints.iter().cloned().enumerate() {
+            let (target, timeout) = (Arc::clone(&self.target), self.timeout);
+            tasks.spawn(async move {
+                let result = tokio::time::timeout(timeout, scrape_with_retries(&target, &endpoint))
                     .await
-                    .unwrap_or(Err(ScrapeError::Deadline(deadline)));
-                (number, place, answer)
+                    .unwrap_or(Err(ScrapeError::Timeout(timeout)));
+                (index, endpoint, result)
             });
         }
-        let mut answers = Vec::new();
-        while let Some(answer) = asked.join_next().await {
+        let mut results = Vec::new();
+        while let Some(result) = tasks.join_next().await {
             // A panic has already been reported.
-            answers.extend(answer.ok());
+            results.extend(result.ok());
         }
         // Addresses of the URL come first, so that they name an instance that is also in the EndpointSlice.
-        answers.sort_by_key(|(number, ..)| *number);
-        for (_, place, answer) in answers {
-            match answer {
+        results.sort_by_key(|(index, ..)| *index);
+        for (_, endpoint, result) in results {
+            match result {
                 Ok(sample) => {
-                    if !scrape
-                        .samples
-                        .iter()
-                        .any(|known| known.start_time.is_some() && known.is_same_process(&sample))
-                    {
+                    if !scrape.samples.iter().any(|existing| {
+                        existing.start_time.is_some() && existing.is_same_process(&sample)
+                    }) {
                         scrape.samples.push(sample);
                     }
                 }
                 Err(error) => scrape.failures.push(ScrapeFailure {
-                    instance: place.name,
-                    origin: place.origin,
+                    instance: endpoint.name,
+                    origin: endpoint.origin,
                     error,
                 }),
             }
@@ -201,12 +207,19 @@ impl Scraper {
     }
 
     /// Returns the addresses in the EndpointSlice; empty if it cannot be read.
-    async fn named_by_cluster(&self) -> Vec<SocketAddr> {
-        for place in &self.places {
-            match get(&self.target, place, find::SLICE, "application/json").await {
+    async fn endpoint_slice_addresses(&self) -> Vec<SocketAddr> {
+        for endpoint in &self.endpoints {
+            match get(
+                &self.target,
+                endpoint,
+                discovery::ENDPOINT_SLICE_PATH,
+                "application/json",
+            )
+            .await
+            {
                 Ok((response, _)) if response.status().is_success() => {
-                    let slice = json(response).await;
-                    return slice.map_or_else(Vec::new, |slice| find::of_slice(&slice));
+                    let slice = read_json(response).await;
+                    return slice.map_or_else(Vec::new, |slice| discovery::ready_addresses(&slice));
                 }
                 Ok((response, _)) => {
                     let status = response.status();
@@ -214,7 +227,7 @@ impl Scraper {
                     return Vec::new();
                 }
                 Err(error) => {
-                    tracing::debug!(%error, endpoint = place.name, "API server address is unreachable");
+                    tracing::debug!(%error, endpoint = endpoint.name, "API server address is unreachable");
                 }
             }
         }
@@ -223,29 +236,32 @@ impl Scraper {
 }
 
 /// Scrapes an instance, and retries if it responds with 429 or 503.
-async fn numbers(target: &Target, place: &Place) -> Result<InstanceSample, ScrapeError> {
-    for pause in PAUSES {
-        match look(target, place).await {
+async fn scrape_with_retries(
+    target: &Target,
+    endpoint: &Endpoint,
+) -> Result<InstanceSample, ScrapeError> {
+    for delay in RETRY_DELAYS {
+        match scrape_once(target, endpoint).await {
             Err(ScrapeError::Status(
                 StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE,
-            )) => tokio::time::sleep(pause).await,
-            answer => return answer,
+            )) => tokio::time::sleep(delay).await,
+            result => return result,
         }
     }
-    look(target, place).await
+    scrape_once(target, endpoint).await
 }
 
-async fn look(target: &Target, place: &Place) -> Result<InstanceSample, ScrapeError> {
-    let (response, sent) = get(target, place, "/metrics", "text/plain;version=0.0.4").await?;
-    let taken = Instant::now();
+async fn scrape_once(target: &Target, endpoint: &Endpoint) -> Result<InstanceSample, ScrapeError> {
+    let (response, sent_at) = get(target, endpoint, "/metrics", "text/plain;version=0.0.4").await?;
+    let scraped_at = Instant::now();
     match response.status() {
         StatusCode::FORBIDDEN => {
-            let status = json(response).await;
+            let status = read_json(response).await;
             let message = status
                 .as_ref()
                 .and_then(|status| status["message"].as_str());
             return Err(ScrapeError::Forbidden {
-                of_server: message.map_or_else(String::new, |message| {
+                server_message: message.map_or_else(String::new, |message| {
                     let message: String = message.chars().take(300).collect();
                     format!(": {message}")
                 }),
@@ -260,12 +276,12 @@ async fn look(target: &Target, place: &Place) -> Result<InstanceSample, ScrapeEr
         .and_then(|date| date.to_str().ok())
         .and_then(|date| jiff::fmt::rfc2822::parse(date).ok())
         .map(|date| date.timestamp().as_second() as f64);
-    let mut sample = InstanceSample::new(place.name.clone(), taken, server_time);
-    let mut reader = Reader::default();
+    let mut sample = InstanceSample::new(endpoint.name.clone(), scraped_at, server_time);
+    let mut parser = Parser::default();
     let mut body = response.into_body();
     let mut bytes = 0;
     while let Some(frame) = body.frame().await {
-        let frame = frame.map_err(|error| broken(&error))?;
+        let frame = frame.map_err(|error| connection_error(&error))?;
         let Ok(data) = frame.into_data() else {
             continue;
         };
@@ -273,21 +289,21 @@ async fn look(target: &Target, place: &Place) -> Result<InstanceSample, ScrapeEr
         if bytes > MAX_TEXT_BYTES {
             return Err(ScrapeError::NotAnApiServer);
         }
-        reader.feed(&data, wanted, |line| sample.take(line))?;
+        parser.feed(&data, is_collected, |line| sample.record(line))?;
     }
-    reader.finish()?;
+    parser.finish()?;
     if sample.is_empty() {
         return Err(ScrapeError::NotAnApiServer);
     }
-    sample.took = sent.elapsed();
-    if let (Some(address), Some(start_time)) = (place.address, sample.start_time)
-        && cores::is_here(address.ip())
+    sample.scrape_duration = sent_at.elapsed();
+    if let (Some(address), Some(start_time)) = (endpoint.address, sample.start_time)
+        && cpu_times::is_local_address(address.ip())
     {
         let cpu_seconds = sample.counters.cpu_seconds.unwrap_or_default();
         let times = tokio::task::spawn_blocking(move || {
-            cores::of_server(address.port(), start_time, cpu_seconds)
+            cpu_times::for_local_server(address.port(), start_time, cpu_seconds)
         });
-        (sample.counters.core_times, sample.counters.etcd_core_times) =
+        (sample.counters.cpu_times, sample.counters.etcd_cpu_times) =
             times.await.unwrap_or_default();
     }
     Ok(sample)

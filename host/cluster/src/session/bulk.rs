@@ -8,9 +8,9 @@
 //! push → queue (1000 actions) → wait until scheduled → acquire in-flight slot → operations in sequence → recorder
 //! ```
 
-mod each;
-mod pace;
-mod record;
+mod pacing;
+mod perform_all;
+mod recorder;
 
 use std::{
     collections::BTreeMap,
@@ -21,7 +21,7 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use kperf_load::{Stop, Timer, result::PhaseResult};
+use kperf_load::{StopSignal, Timer, result::PhaseResult};
 use parking_lot::Mutex;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, mpsc},
@@ -33,18 +33,18 @@ use crate::{
     session::{ACTION_MEMORY_KIB, Session, operation::Operation},
 };
 
-pub use each::perform_each;
-use pace::Pace;
-use record::Record;
+use pacing::Pacing;
+pub use perform_all::perform_all;
+use recorder::Recorder;
 
 /// Maximum number of actions that wait to be started.
-const QUEUE: usize = 1000;
+const QUEUE_CAPACITY: usize = 1000;
 /// An action counts as late if it is delayed by more than this, as in the load engine.
 const LATE_AFTER: Duration = Duration::from_millis(1);
 /// Maximum number of concurrent actions. Each uses its own connection.
 const MAX_IN_FLIGHT: u32 = 10_000;
-const IN_FLIGHT_PACED: u32 = 100;
-const IN_FLIGHT_UNPACED: u32 = 10;
+const DEFAULT_IN_FLIGHT_PACED: u32 = 100;
+const DEFAULT_IN_FLIGHT_UNPACED: u32 = 10;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct BulkOptions {
@@ -73,17 +73,17 @@ pub struct Action {
 
 impl Action {
     /// Returns the action's share of [`ACTION_MEMORY_KIB`].
-    fn kib(&self) -> u32 {
-        let bytes: usize = self.operations.iter().map(Operation::text_bytes).sum();
+    fn size_kib(&self) -> u32 {
+        let bytes: usize = self.operations.iter().map(Operation::size_bytes).sum();
         u32::try_from(bytes >> 10).map_or(ACTION_MEMORY_KIB, |kib| kib.min(ACTION_MEMORY_KIB))
     }
 }
 
 /// An action with its memory permit, which is held until the action finishes.
 #[derive(Debug)]
-struct Queued {
+struct QueuedAction {
     action: Action,
-    room: OwnedSemaphorePermit,
+    memory_permit: OwnedSemaphorePermit,
 }
 
 #[derive(Clone, Debug)]
@@ -112,7 +112,7 @@ pub struct BulkOutcome {
 pub struct Bulk {
     name: String,
     scheduled: bool,
-    queue: mpsc::Sender<Queued>,
+    queue: mpsc::Sender<QueuedAction>,
     last_at_ns: AtomicU64,
     shared: Arc<Shared>,
     dispatcher: AbortOnDrop,
@@ -131,70 +131,70 @@ impl Drop for AbortOnDrop {
 struct Shared {
     session: Arc<Session>,
     /// Stops only this bulk.
-    halt: Stop,
+    halt: StopSignal,
     stop_on_failure: bool,
-    record: Mutex<Record>,
+    recorder: Mutex<Recorder>,
     /// Actions that were pushed and have not finished.
     unfinished: Arc<AtomicU64>,
 }
 
 impl Shared {
-    fn end(&self, failure: &ApiFailure) {
-        self.record
+    fn stop_with(&self, failure: &ApiFailure) {
+        self.recorder
             .lock()
             .error
             .get_or_insert_with(|| failure.clone());
         self.halt.stop();
     }
 
-    async fn ended(&self) {
+    async fn stopped(&self) {
         tokio::select! {
             () = self.halt.stopped() => {}
             () = self.session.stop().stopped() => {}
         }
     }
 
-    fn is_ended(&self) -> bool {
+    fn is_stopped(&self) -> bool {
         self.halt.is_stopped() || self.session.stop().is_stopped()
     }
 
     /// Waits for an action's scheduled time and for a free in-flight slot, and counts the action. Returns the slot's
     /// permit and whether waiting for it made the action late, or `None` if the bulk stops first.
-    async fn wait_for_turn(
+    async fn wait_to_start(
         &self,
-        intended: Option<Instant>,
+        scheduled: Option<Instant>,
         timer: &Timer,
-        places: &Arc<Semaphore>,
+        slots: &Arc<Semaphore>,
     ) -> Option<(OwnedSemaphorePermit, bool)> {
         let mut is_starved = false;
-        if let Some(intended) = intended {
-            is_starved = Instant::now() > intended + LATE_AFTER;
+        if let Some(scheduled) = scheduled {
+            is_starved = Instant::now() > scheduled + LATE_AFTER;
             tokio::select! {
                 biased;
-                () = self.ended() => return None,
-                () = timer.sleep_until(intended) => {}
+                () = self.stopped() => return None,
+                () = timer.sleep_until(scheduled) => {}
             }
         }
-        let (place, waited) = match Arc::clone(places).try_acquire_owned() {
-            Ok(place) => (place, false),
+        let (permit, waited) = match Arc::clone(slots).try_acquire_owned() {
+            Ok(permit) => (permit, false),
             Err(_) => tokio::select! {
                 biased;
-                () = self.ended() => return None,
+                () = self.stopped() => return None,
                 // The semaphore is never closed.
-                place = Arc::clone(places).acquire_owned() => (place.ok()?, true),
+                permit = Arc::clone(slots).acquire_owned() => (permit.ok()?, true),
             },
         };
-        let is_late = waited && intended.is_some_and(|at| Instant::now() > at + LATE_AFTER);
-        let mut record = self.record.lock();
-        record.started_actions += 1;
-        record.late += u64::from(is_late);
-        record.starved += u64::from(is_starved && !is_late);
-        Some((place, is_late))
+        let is_late = waited && scheduled.is_some_and(|at| Instant::now() > at + LATE_AFTER);
+        let mut recorder = self.recorder.lock();
+        recorder.started_actions += 1;
+        recorder.late += u64::from(is_late);
+        recorder.starved += u64::from(is_starved && !is_late);
+        Some((permit, is_late))
     }
 
     /// Returns the reason why no more actions can be pushed.
-    fn reason(&self) -> ApiFailure {
-        self.record
+    fn stop_reason(&self) -> ApiFailure {
+        self.recorder
             .lock()
             .error
             .clone()
@@ -218,21 +218,21 @@ impl Bulk {
                 options.name, options.in_flight
             )));
         }
-        let pace = Pace::new(rate, options.burst, options.scheduled);
-        let in_flight = match (options.in_flight, pace) {
-            (0, Pace::Unpaced) => IN_FLIGHT_UNPACED,
-            (0, _) => IN_FLIGHT_PACED,
-            (given, _) => given,
+        let pacing = Pacing::new(rate, options.burst, options.scheduled);
+        let in_flight = match (options.in_flight, pacing) {
+            (0, Pacing::Unpaced) => DEFAULT_IN_FLIGHT_UNPACED,
+            (0, _) => DEFAULT_IN_FLIGHT_PACED,
+            (limit, _) => limit,
         };
         let shared = Arc::new(Shared {
             session: Arc::clone(session),
-            halt: Stop::new(),
+            halt: StopSignal::new(),
             stop_on_failure: options.stop_on_failure,
-            record: Mutex::new(Record::of(pace)),
+            recorder: Mutex::new(Recorder::new(pacing)),
             unfinished: Arc::default(),
         });
-        let (queue, actions) = mpsc::channel(QUEUE);
-        let dispatcher = tokio::spawn(dispatch(Arc::clone(&shared), pace, in_flight, actions));
+        let (queue, actions) = mpsc::channel(QUEUE_CAPACITY);
+        let dispatcher = tokio::spawn(dispatch(Arc::clone(&shared), pacing, in_flight, actions));
         Ok(Self {
             name: options.name.clone(),
             scheduled: options.scheduled,
@@ -261,24 +261,32 @@ impl Bulk {
                     )));
                 }
             }
-            if self.shared.is_ended() {
-                return Err(self.shared.reason());
+            if self.shared.is_stopped() {
+                return Err(self.shared.stop_reason());
             }
             // Count the action before waiting, so that actions that never start are reported.
-            self.shared.record.lock().actions += 1;
+            self.shared.recorder.lock().actions += 1;
             self.shared.unfinished.fetch_add(1, Ordering::Relaxed);
-            let room = Arc::clone(&self.shared.session.action_memory);
-            let room = tokio::select! {
+            let memory = Arc::clone(&self.shared.session.action_memory);
+            let memory_permit = tokio::select! {
                             biased;
-                            () = self.shared.ended() => return Err(self.shared.reason()),
-            acquired = memory.acquire_many_owned(action.kib()) => acquired,
+                            () = self.shared.stopped() => return Err(self.shared.stop_reason()),
+            acquired = memory.acquire_many_owned(action.size_kib()) => acquired,
                         };
             // The semaphore is never closed.
-            let Ok(room) = room else {
-                return Err(self.shared.reason());
+            let Ok(memory_permit) = memory_permit else {
+                return Err(self.shared.stop_reason());
             };
-            if self.queue.send(Queued { action, room }).await.is_err() {
-                return Err(self.shared.reason());
+            if self
+                .queue
+                .send(QueuedAction {
+                    action,
+                    memory_permit,
+                })
+                .await
+                .is_err()
+            {
+                return Err(self.shared.stop_reason());
             }
         }
         Ok(())
@@ -295,34 +303,37 @@ impl Bulk {
         } = self;
         drop(queue);
         if let Err(error) = (&mut dispatcher.0).await {
-            shared.end(&ApiFailure::own(
+            shared.stop_with(&ApiFailure::new(
                 Code::Failed,
                 format!("the bulk's dispatcher task failed: {error}"),
             ));
         }
-        let mut record = std::mem::take(&mut *shared.record.lock());
-        let is_short = record.started_actions < record.actions;
-        if record.error.is_none() && (is_short || shared.session.stop().is_stopped()) {
-            record.error = Some(ApiFailure::interrupted());
+        let mut recorder = std::mem::take(&mut *shared.recorder.lock());
+        let has_unstarted = recorder.started_actions < recorder.actions;
+        if recorder.error.is_none() && (has_unstarted || shared.session.stop().is_stopped()) {
+            recorder.error = Some(ApiFailure::interrupted());
         }
-        record.into_outcome(&name)
+        recorder.into_outcome(&name)
     }
 }
 
 async fn dispatch(
     shared: Arc<Shared>,
-    pace: Pace,
+    pacing: Pacing,
     in_flight: u32,
-    mut actions: mpsc::Receiver<Queued>,
+    mut actions: mpsc::Receiver<QueuedAction>,
 ) {
     let timer = Timer::new();
-    let places = Arc::new(Semaphore::new(in_flight as usize));
+    let slots = Arc::new(Semaphore::new(in_flight as usize));
     let mut running = JoinSet::new();
     let mut start = None;
     for index in 0_u64.. {
-        let Queued { action, room } = tokio::select! {
+        let QueuedAction {
+            action,
+            memory_permit,
+        } = tokio::select! {
             biased;
-            () = shared.ended() => break,
+            () = shared.stopped() => break,
             queued = actions.recv() => match queued {
                 Some(queued) => queued,
                 None => break,
@@ -330,21 +341,21 @@ async fn dispatch(
         };
         let start = *start.get_or_insert_with(|| {
             let now = Instant::now();
-            shared.record.lock().start = Some((now, SystemTime::now()));
+            shared.recorder.lock().start = Some((now, SystemTime::now()));
             now
         });
-        let intended = pace
-            .intended_ns(index, action.at_ns)
+        let scheduled = pacing
+            .scheduled_ns(index, action.at_ns)
             .and_then(|ns| start.checked_add(Duration::from_nanos(ns)));
-        let Some((place, is_late)) = shared.wait_for_turn(intended, &timer, &places).await else {
+        let Some((slot, is_late)) = shared.wait_to_start(scheduled, &timer, &slots).await else {
             break;
         };
-        let acting = act(Arc::clone(&shared), action, intended, is_late);
+        let action_future = run_action(Arc::clone(&shared), action, scheduled, is_late);
         let unfinished = Arc::clone(&shared.unfinished);
         running.spawn(async move {
-            acting.await;
+            action_future.await;
             unfinished.fetch_sub(1, Ordering::Relaxed);
-            drop((place, room));
+            drop((slot, memory_permit));
         });
         // Reap finished tasks, so that they do not accumulate.
         while running.try_join_next().is_some() {}
@@ -354,7 +365,7 @@ async fn dispatch(
     drop(actions);
     while let Some(result) = running.join_next().await {
         if let Err(error) = result {
-            shared.end(&ApiFailure::own(
+            shared.stop_with(&ApiFailure::new(
                 Code::Failed,
                 format!("a bulk action's task failed: {error}"),
             ));
@@ -362,32 +373,37 @@ async fn dispatch(
     }
 }
 
-async fn act(shared: Arc<Shared>, action: Action, intended: Option<Instant>, is_late: bool) {
+async fn run_action(
+    shared: Arc<Shared>,
+    action: Action,
+    scheduled: Option<Instant>,
+    is_late: bool,
+) {
     // Without pacing, an operation's scheduled time is its actual send time.
-    let mut due = intended;
+    let mut next_scheduled = scheduled;
     for operation in &action.operations {
-        if shared.is_ended() {
+        if shared.is_stopped() {
             break;
         }
         match shared.session.perform(operation).await {
-            Ok(performed) => {
-                let intended = due.unwrap_or(performed.sent);
-                let mut record = shared.record.lock();
-                record.sent(&performed, intended, is_late);
-                drop(record);
+            Ok(outcome) => {
+                let scheduled = next_scheduled.unwrap_or(outcome.sent_at);
+                let mut recorder = shared.recorder.lock();
+                recorder.record_sent(&outcome, scheduled, is_late);
+                drop(recorder);
                 // The next operation is scheduled for the time when this one completes.
-                due = due.map(|_| performed.answered);
-                if let Err(failure) = &performed.result
+                next_scheduled = next_scheduled.map(|_| outcome.completed_at);
+                if let Err(failure) = &outcome.result
                     && (shared.stop_on_failure || failure.code == Code::Interrupted)
                 {
-                    shared.end(failure);
+                    shared.stop_with(failure);
                 }
             }
-            Err(failure) if failure.code == Code::Interrupted => shared.end(&failure),
+            Err(failure) if failure.code == Code::Interrupted => shared.stop_with(&failure),
             Err(failure) => {
-                shared.record.lock().unsent(&failure);
+                shared.recorder.lock().record_unsent(&failure);
                 if shared.stop_on_failure || failure.code == Code::Denied {
-                    shared.end(&failure);
+                    shared.stop_with(&failure);
                 }
             }
         }
@@ -397,19 +413,19 @@ async fn act(shared: Arc<Shared>, action: Action, intended: Option<Instant>, is_
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::session::operation::Change;
+    use crate::session::operation::OperationType;
 
     #[test]
-    fn every_text_of_an_action_takes_room() {
+    fn action_size_counts_name_and_body() {
         let action = |name: usize, body: usize| Action {
             at_ns: 0,
             operations: vec![Operation {
                 name: "n".repeat(name),
-                ..Operation::of_manifest(Change::Delete, "b".repeat(body))
+                ..Operation::from_manifest(OperationType::Delete, "b".repeat(body))
             }],
         };
-        assert_eq!(action(3 << 10, 4 << 10).kib(), 7);
+        assert_eq!(action(3 << 10, 4 << 10).size_kib(), 7);
         // An action that exceeds the whole memory budget waits until it is the only one.
-        assert_eq!(action(300 << 20, 0).kib(), ACTION_MEMORY_KIB);
+        assert_eq!(action(300 << 20, 0).size_kib(), ACTION_MEMORY_KIB);
     }
 }

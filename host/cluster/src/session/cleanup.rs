@@ -7,9 +7,9 @@
 //! Finalizers are respected, and reported if they block a deletion. An unreachable server is retried until the
 //! deadline. A final pass lists the run's kinds again, to catch objects that the server was still creating.
 
-mod found;
-mod leftovers;
-mod look;
+mod listed_object;
+mod pass;
+mod runner_groups;
 mod runs;
 mod search;
 mod sweep;
@@ -17,42 +17,42 @@ mod sweep;
 use std::{collections::BTreeMap, fmt, time::Duration};
 
 use crate::{
-    access::run::RunId,
+    access::run_id::RunId,
     api::{Cluster, json::full_name},
 };
 
-pub use crate::session::objects::RunObjects;
-pub(crate) use found::what_holds;
-pub(crate) use leftovers::age;
-pub use leftovers::{StartedGroup, started_groups};
-pub use runs::{FoundRun, FoundRuns, runs};
+pub use crate::session::run_objects::RunObjects;
+pub(crate) use listed_object::namespace_deletion_status;
+pub(crate) use runner_groups::age;
+pub use runner_groups::{StartedGroup, started_groups};
+pub use runs::{FoundRun, FoundRuns, find_runs};
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Left {
+pub struct LeftoverObject {
     /// `pods` or `deployments.apps`.
     pub resource: String,
     /// Empty for cluster-scoped kinds.
     pub namespace: String,
     pub name: String,
     /// The reason why the object still exists, such as `waiting for finalizer example.io/guard`.
-    pub holding: String,
+    pub reason: String,
 }
 
-impl fmt::Display for Left {
+impl fmt::Display for LeftoverObject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = full_name(&self.namespace, &self.name);
-        write!(f, "{} {name}: {}", self.resource, self.holding)
+        write!(f, "{} {name}: {}", self.resource, self.reason)
     }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct CleanReport {
+pub struct CleanupReport {
     /// Number of deleted objects with the run label, by resource.
     pub deleted: BTreeMap<String, u64>,
     /// Objects that still exist, at most 100 per resource.
-    pub left: Vec<Left>,
+    pub leftovers: Vec<LeftoverObject>,
     /// Total number of objects that still exist.
-    pub left_count: u64,
+    pub leftover_count: u64,
     /// Errors that no retry resolved, without duplicates.
     pub errors: Vec<String>,
     /// Notes on kinds that could not be listed but probably need no cleanup, and on skipped objects that have the run
@@ -60,39 +60,39 @@ pub struct CleanReport {
     pub notes: Vec<String>,
 }
 
-impl CleanReport {
+impl CleanupReport {
     /// Returns whether the cleanup ended without errors and without known leftover objects.
     pub fn is_complete(&self) -> bool {
-        self.left_count == 0 && self.errors.is_empty()
+        self.leftover_count == 0 && self.errors.is_empty()
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CleanProgress {
+pub struct CleanupProgress {
     pub deleted: u64,
     /// Number of objects that are known to still exist.
-    pub left: u64,
+    pub remaining: u64,
 }
 
 /// Deletes all objects of a run. `recorded` lists the kinds that the run created; without it, every kind on the server
 /// is searched, which takes one request per kind.
-pub async fn clean(
+pub async fn clean_up(
     cluster: &Cluster,
     run: &RunId,
     recorded: Option<&RunObjects>,
-    within: Duration,
-    mut progress: impl FnMut(&CleanProgress),
-) -> CleanReport {
-    let deadline = tokio::time::Instant::now() + within;
+    timeout: Duration,
+    mut progress: impl FnMut(&CleanupProgress),
+) -> CleanupReport {
+    let deadline = tokio::time::Instant::now() + timeout;
     let mut sweep = sweep::Sweep::new(cluster, run, recorded, deadline);
     let targets = match sweep.targets().await {
         Ok(targets) => targets,
         Err(failure) => {
-            return CleanReport {
+            return CleanupReport {
                 errors: vec![format!(
                     "nothing was deleted: API discovery failed: {failure}"
                 )],
-                ..CleanReport::default()
+                ..CleanupReport::default()
             };
         }
     };

@@ -9,42 +9,42 @@ use super::Session;
 use crate::api::{ApiFailure, Code};
 
 /// How often to poll while waiting for namespaces to be deleted.
-const POLL: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Session {
     /// Returns whether the run owns the namespace, and so may do anything in it that has no effect outside.
     pub(crate) fn owns_namespace(&self, namespace: &str) -> bool {
-        self.gate.owns(namespace)
+        self.gate.owns_namespace(namespace)
     }
 
     /// Records a namespace that the server has created for the run.
-    pub(crate) fn own_namespace(&self, name: &str, uid: &str) {
+    pub(crate) fn add_owned_namespace(&self, name: &str, uid: &str) {
         if !name.is_empty() {
-            self.leaving.lock().remove(name);
+            self.terminating.lock().remove(name);
             self.objects.lock().add_namespace(name, uid);
-            self.gate.own(name);
+            self.gate.add_owned_namespace(name);
         }
     }
 
     /// Records that the run has deleted a namespace. The next namespace with this name may belong to another user.
-    pub(crate) fn let_namespace_go(&self, name: &str) {
-        if self.gate.disown(name) {
-            self.leaving.lock().insert(name.to_owned());
+    pub(crate) fn mark_namespace_terminating(&self, name: &str) {
+        if self.gate.remove_owned_namespace(name) {
+            self.terminating.lock().insert(name.to_owned());
         }
     }
 
     /// Records that the namespace with this UID is gone. The run may already have created a new namespace with this
     /// name.
-    fn disown_namespace(&self, name: &str, uid: &str) {
-        if self.own_namespace_uid(name).as_deref() == Some(uid) {
-            self.gate.disown(name);
-            self.leaving.lock().remove(name);
+    fn mark_namespace_gone(&self, name: &str, uid: &str) {
+        if self.owned_namespace_uid(name).as_deref() == Some(uid) {
+            self.gate.remove_owned_namespace(name);
+            self.terminating.lock().remove(name);
         }
     }
 
     /// Returns the UID of a namespace that the run owns, or that it has deleted and that may still be terminating.
-    pub(crate) fn own_namespace_uid(&self, name: &str) -> Option<String> {
-        let is_known = self.owns_namespace(name) || self.leaving.lock().contains(name);
+    pub(crate) fn owned_namespace_uid(&self, name: &str) -> Option<String> {
+        let is_known = self.owns_namespace(name) || self.terminating.lock().contains(name);
         is_known
             .then(|| self.objects.lock().namespace_uid(name))
             .flatten()
@@ -52,10 +52,10 @@ impl Session {
 
     /// Fetches the namespace with this UID. Fails with `not-found` if it is gone, even if another namespace has its
     /// name.
-    async fn created_namespace(&self, name: &str, uid: &str) -> Result<Value, ApiFailure> {
+    async fn get_namespace_by_uid(&self, name: &str, uid: &str) -> Result<Value, ApiFailure> {
         let namespaces = self.resource("v1", "Namespace").await?;
-        let found = self
-            .stored(&namespaces, "", name)
+        let result = self
+            .get_stored(&namespaces, "", name)
             .await
             .and_then(|namespace| {
                 if namespace["metadata"]["uid"] == uid {
@@ -63,12 +63,12 @@ impl Session {
                 }
                 let message =
                     format!("the run's namespace {name:?} was deleted and replaced by another with the same name");
-                Err(ApiFailure::own(Code::NotFound, message))
+                Err(ApiFailure::new(Code::NotFound, message))
             });
-        if matches!(&found, Err(failure) if failure.code == Code::NotFound) {
-            self.disown_namespace(name, uid);
+        if matches!(&result, Err(failure) if failure.code == Code::NotFound) {
+            self.mark_namespace_gone(name, uid);
         }
-        found
+        result
     }
 
     /// Also succeeds if the run already owns the namespace. Fails with `already-exists` if the run does not own it, and
@@ -89,19 +89,19 @@ impl Session {
             Err(failure) if failure.code == Code::AlreadyExists => failure,
             result => return result.map(drop),
         };
-        let Some(uid) = self.own_namespace_uid(name) else {
+        let Some(uid) = self.owned_namespace_uid(name) else {
             return Err(failure);
         };
-        match self.created_namespace(name, &uid).await {
+        match self.get_namespace_by_uid(name, &uid).await {
             Ok(namespace) if namespace["metadata"]["deletionTimestamp"].is_null() => Ok(()),
-            Ok(_) => Err(ApiFailure::own(
+            Ok(_) => Err(ApiFailure::new(
                 Code::Conflict,
                 format!(
                     "namespace {name:?} is terminating; wait until it is deleted, then create it again"
                 ),
             )),
             // The run's namespace was deleted, and another user has reused the name.
-            Err(gone) if gone.code == Code::NotFound => Err(failure),
+            Err(error) if error.code == Code::NotFound => Err(failure),
             Err(failure) => Err(failure),
         }
     }
@@ -113,41 +113,43 @@ impl Session {
 
     /// Waits until the namespaces are gone. If the run created a namespace, a new namespace with the same name is
     /// ignored. Fails with `timeout`, naming the reason why one of the namespaces still exists.
-    pub async fn namespaces_gone(
+    pub async fn wait_for_namespace_deletion(
         &self,
         names: &[String],
         timeout: Duration,
     ) -> Result<(), ApiFailure> {
         let deadline = tokio::time::Instant::now() + timeout;
-        let mut left: Vec<String> = names.to_vec();
+        let mut remaining: Vec<String> = names.to_vec();
         loop {
-            let mut holding = None;
-            while let Some(name) = left.last() {
+            let mut reason = None;
+            while let Some(name) = remaining.last() {
                 let uid = self.objects.lock().namespace_uid(name);
-                let there = match uid {
-                    Some(uid) => self.created_namespace(name, &uid).await,
+                let result = match uid {
+                    Some(uid) => self.get_namespace_by_uid(name, &uid).await,
                     None => self.get("v1", "Namespace", "", name).await,
                 };
-                match there {
+                match result {
                     Err(failure) if failure.code == Code::NotFound => {
-                        left.pop();
+                        remaining.pop();
                     }
                     Err(failure) => return Err(failure),
                     Ok(namespace) => {
-                        holding = Some(crate::session::cleanup::what_holds(&namespace));
+                        reason = Some(crate::session::cleanup::namespace_deletion_status(
+                            &namespace,
+                        ));
                         break;
                     }
                 }
             }
-            let (Some(holding), Some(name)) = (holding, left.last()) else {
+            let (Some(reason), Some(name)) = (reason, remaining.last()) else {
                 return Ok(());
             };
             if tokio::time::Instant::now() >= deadline {
-                return Err(ApiFailure::own(
+                return Err(ApiFailure::new(
                     Code::Timeout,
                     format!(
-                        "{} of {} namespaces not deleted after {} s; {name}: {holding}",
-                        left.len(),
+                        "{} of {} namespaces not deleted after {} s; {name}: {reason}",
+                        remaining.len(),
                         names.len(),
                         timeout.as_secs_f64(),
                     ),
@@ -155,7 +157,7 @@ impl Session {
             }
             tokio::select! {
                 () = self.stop.stopped() => return Err(ApiFailure::interrupted()),
-                () = tokio::time::sleep(POLL.min(timeout)) => {}
+                () = tokio::time::sleep(POLL_INTERVAL.min(timeout)) => {}
             }
         }
     }

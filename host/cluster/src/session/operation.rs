@@ -10,27 +10,27 @@ mod prepare;
 use std::{borrow::Cow, sync::Arc, time::Instant};
 
 use bytes::Bytes;
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 use serde::Deserialize;
 
 use crate::{
     api::{
-        ApiFailure, Code, PatchType, Prepared, Resource,
-        retry::{Repeatable, Tried, with_retries},
+        ApiFailure, Code, PatchType, PreparedRequest, Resource,
+        retry::{Idempotent, RetryOutcome, with_retries},
     },
     session::Session,
-    track::stamps::Stamp,
+    track::request_timing::RequestTiming,
 };
 
 /// Maximum number of retries after a conflict with another client's write. The API server uses the same number.
-const OVERTAKEN: u32 = 5;
+const MAX_CONFLICT_RETRIES: u32 = 5;
 /// For volume changes, KubeVirt passes conflicts with its own controllers on to the client. Its clients make 15
 /// attempts.
-const VOLUME_OVERTAKEN: u32 = 14;
+const MAX_VOLUME_CONFLICT_RETRIES: u32 = 14;
 
 /// The type of an operation. All types except `Get` are writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Change {
+pub enum OperationType {
     /// Fails if the object exists.
     Create,
     /// A forced server-side apply.
@@ -47,7 +47,7 @@ pub enum Change {
 /// match the manifest. For a subresource they are taken from these fields, because its body may be of a different kind.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operation {
-    pub change: Change,
+    pub op_type: OperationType,
     /// For example `apps/v1`.
     pub api_version: String,
     pub kind: String,
@@ -64,9 +64,9 @@ pub struct Operation {
 
 impl Operation {
     /// Returns the total size of all strings, because a plugin can make any of them large.
-    pub(crate) fn text_bytes(&self) -> usize {
+    pub(crate) fn size_bytes(&self) -> usize {
         let Self {
-            change: _,
+            op_type: _,
             api_version,
             kind,
             namespace,
@@ -79,23 +79,23 @@ impl Operation {
     }
 
     /// Creates an operation whose kind, namespace and name come from its manifest.
-    pub fn of_manifest(change: Change, manifest: impl Into<String>) -> Self {
+    pub fn from_manifest(op_type: OperationType, manifest: impl Into<String>) -> Self {
         Self {
             body: manifest.into(),
-            ..Self::of_object(change, "", "", "", "")
+            ..Self::for_object(op_type, "", "", "", "")
         }
     }
 
     /// Creates an operation without a body.
-    pub fn of_object(
-        change: Change,
+    pub fn for_object(
+        op_type: OperationType,
         api_version: &str,
         kind: &str,
         namespace: &str,
         name: &str,
     ) -> Self {
         Self {
-            change,
+            op_type,
             api_version: api_version.to_owned(),
             kind: kind.to_owned(),
             namespace: namespace.to_owned(),
@@ -107,19 +107,19 @@ impl Operation {
 }
 
 #[derive(Debug)]
-pub(crate) struct Performed {
+pub(crate) struct OperationOutcome {
     /// The series name used in reports.
     pub(crate) series: String,
     /// When the first attempt was sent.
-    pub(crate) sent: Instant,
+    pub(crate) sent_at: Instant,
     /// When the last response was read.
-    pub(crate) answered: Instant,
+    pub(crate) completed_at: Instant,
     pub(crate) retries: u32,
     pub(crate) result: Result<Bytes, ApiFailure>,
 }
 
 #[derive(Default, Deserialize)]
-struct Stored<'a> {
+struct StoredObject<'a> {
     #[serde(borrow, default)]
     metadata: StoredMetadata<'a>,
 }
@@ -134,35 +134,35 @@ struct StoredMetadata<'a> {
 }
 
 /// An operation that has been authorised and validated.
-struct Ready {
-    prepared: Prepared,
+struct PreparedOperation {
+    request: PreparedRequest,
     resource: Arc<Resource>,
     namespace: String,
     name: String,
-    change: Change,
-    repeatable: Repeatable,
+    op_type: OperationType,
+    idempotent: Idempotent,
     /// True if the request may create the object.
-    creates: bool,
+    may_create: bool,
     /// Whether the request has a resource version precondition, and so must be prepared again after a conflict.
     is_pinned: bool,
 }
 
-impl Ready {
+impl PreparedOperation {
     fn new(
-        prepared: Prepared,
+        request: PreparedRequest,
         resource: Arc<Resource>,
         namespace: &str,
         name: &str,
-        change: Change,
+        op_type: OperationType,
     ) -> Self {
         Self {
-            prepared,
+            request,
             resource,
             namespace: namespace.to_owned(),
             name: name.to_owned(),
-            change,
-            repeatable: Repeatable::Yes,
-            creates: false,
+            op_type,
+            idempotent: Idempotent::Yes,
+            may_create: false,
             is_pinned: false,
         }
     }
@@ -171,141 +171,160 @@ impl Ready {
 impl Session {
     /// Performs an operation. Fails only if no request could be sent, for example because of a malformed manifest, an
     /// unknown kind or a missing grant. Such a failure does not appear in any report.
-    pub(crate) async fn perform(&self, operation: &Operation) -> Result<Performed, ApiFailure> {
+    pub(crate) async fn perform(
+        &self,
+        operation: &Operation,
+    ) -> Result<OperationOutcome, ApiFailure> {
         let stop = self.stop();
-        let mut overtaken = 0;
-        let is_of_volume = matches!(&*operation.subresource, "addvolume" | "removevolume");
+        let mut conflict_retries = 0;
+        let is_volume_change = matches!(&*operation.subresource, "addvolume" | "removevolume");
         loop {
             if stop.is_stopped() {
                 return Err(ApiFailure::interrupted());
             }
-            let ready = tokio::select! {
+            let prepared = tokio::select! {
                 biased;
                 () = stop.aborted() => return Err(ApiFailure::interrupted()),
-                ready = self.prepare(operation) => ready?,
+                prepared = self.prepare(operation) => prepared?,
             };
-            let mut performed = self.carry_out(&ready).await;
-            let most = match (is_of_volume, ready.is_pinned) {
-                (true, _) => VOLUME_OVERTAKEN,
-                (_, true) => OVERTAKEN,
+            let mut outcome = self.execute(&prepared).await;
+            let max_retries = match (is_volume_change, prepared.is_pinned) {
+                (true, _) => MAX_VOLUME_CONFLICT_RETRIES,
+                (_, true) => MAX_CONFLICT_RETRIES,
                 _ => 0,
             };
-            let is_overtaken =
-                matches!(&performed.result, Err(failure) if failure.code == Code::Conflict);
-            if !is_overtaken || overtaken >= most {
-                performed.retries += overtaken;
-                return Ok(performed);
+            let is_conflict =
+                matches!(&outcome.result, Err(failure) if failure.code == Code::Conflict);
+            if !is_conflict || conflict_retries >= max_retries {
+                outcome.retries += conflict_retries;
+                return Ok(outcome);
             }
-            overtaken += 1;
+            conflict_retries += 1;
             self.retries.add("http/409", 1);
         }
     }
 
-    async fn carry_out(&self, ready: &Ready) -> Performed {
+    async fn execute(&self, prepared: &PreparedOperation) -> OperationOutcome {
         let stop = self.stop();
-        let is_kept = ready.creates && !self.is_upkeep;
-        if is_kept {
+        let is_recorded = prepared.may_create && !self.is_unmanaged;
+        if is_recorded {
             // Record the object before sending, so that the cleanup searches for it even if the run ends during the
             // request.
-            self.record(&ready.resource, &ready.namespace, &ready.name);
+            self.record_creation(&prepared.resource, &prepared.namespace, &prepared.name);
         }
-        let sent = Instant::now();
-        let Tried {
+        let sent_at = Instant::now();
+        let RetryOutcome {
             result,
             retries,
-            may_have_happened,
+            may_have_executed,
         } = tokio::select! {
             biased;
-            () = stop.aborted() => Tried::interrupted(),
-            tried = self.send(ready, stop) => tried,
+            () = stop.aborted() => RetryOutcome::interrupted(),
+            outcome = self.send(prepared, stop) => outcome,
         };
-        let answered = Instant::now();
-        let is_answered = match &result {
+        let completed_at = Instant::now();
+        let is_outcome_known = match &result {
             Ok(_) => true,
-            Err(failure) => !may_have_happened && !failure.may_have_happened,
+            Err(failure) => !may_have_executed && !failure.may_have_executed,
         };
         if let Ok(body) = &result
-            && is_kept
+            && is_recorded
         {
-            self.note_created(ready, body, sent, answered);
+            self.record_created(prepared, body, sent_at, completed_at);
         }
-        if is_kept && is_answered {
-            let (resource, namespace) = (&ready.resource, &ready.namespace);
-            self.objects.lock().answer(resource, namespace, &ready.name);
+        if is_recorded && is_outcome_known {
+            let (resource, namespace) = (&prepared.resource, &prepared.namespace);
+            self.objects
+                .lock()
+                .finish_creation(resource, namespace, &prepared.name);
         }
-        if result.is_ok() && ready.change == Change::Delete && ready.resource.is("", "namespaces") {
-            self.let_namespace_go(&ready.name);
+        if result.is_ok()
+            && prepared.op_type == OperationType::Delete
+            && prepared.resource.is("", "namespaces")
+        {
+            self.mark_namespace_terminating(&prepared.name);
         }
-        Performed {
-            series: ready.prepared.series().to_owned(),
-            sent,
-            answered,
+        OperationOutcome {
+            series: prepared.request.series().to_owned(),
+            sent_at,
+            completed_at,
             retries,
             result,
         }
     }
 
-    async fn send(&self, ready: &Ready, stop: &Stop) -> Tried<Bytes> {
-        let series = ready.prepared.series();
-        let limits = if ready.creates && self.owns_namespace(&ready.namespace) {
-            self.limits.in_new_namespace()
+    async fn send(&self, prepared: &PreparedOperation, stop: &StopSignal) -> RetryOutcome<Bytes> {
+        let series = prepared.request.series();
+        let policy = if prepared.may_create && self.owns_namespace(&prepared.namespace) {
+            self.retry_policy.in_new_namespace()
         } else {
-            self.limits
+            self.retry_policy
         };
-        let limits = self.retries.limits_for(series, limits);
-        let count = |failure: &ApiFailure| self.retries.add(&failure.class, 1);
-        let mut tried = with_retries(&limits, ready.repeatable, stop, count, || {
-            self.cluster().send(&ready.prepared)
+        let policy = self.retries.policy_for(series, policy);
+        let count_retry = |failure: &ApiFailure| self.retries.add(&failure.class, 1);
+        let mut outcome = with_retries(&policy, prepared.idempotent, stop, count_retry, || {
+            self.cluster().send(&prepared.request)
         })
         .await;
-        match &tried.result {
+        match &outcome.result {
             Ok(_) => self.retries.on_success(series),
-            Err(failure) if tried.retries > 0 && limits.is_retryable(failure, ready.repeatable) => {
+            Err(failure)
+                if outcome.retries > 0 && policy.is_retryable(failure, prepared.idempotent) =>
+            {
                 self.retries.on_exhaustion(series);
             }
             Err(_) => {}
         }
-        tried.result = match tried.result {
-            Err(failure) if failure.code == Code::NotFound && ready.change == Change::Delete => {
+        outcome.result = match outcome.result {
+            Err(failure)
+                if failure.code == Code::NotFound && prepared.op_type == OperationType::Delete =>
+            {
                 Ok(Bytes::new())
             }
             // An attempt whose response was lost may have created the object. In that case the object has the run
             // label.
             Err(failure)
                 if failure.code == Code::AlreadyExists
-                    && ready.change == Change::Create
-                    && tried.may_have_happened =>
+                    && prepared.op_type == OperationType::Create
+                    && outcome.may_have_executed =>
             {
-                let object = self.stored(&ready.resource, &ready.namespace, &ready.name);
+                let object =
+                    self.get_stored(&prepared.resource, &prepared.namespace, &prepared.name);
                 match object.await {
-                    Ok(object) if self.is_upkeep || self.run().owns(&object["metadata"]) => {
+                    Ok(object) if self.is_unmanaged || self.run().owns(&object["metadata"]) => {
                         Ok(object.to_string().into())
                     }
                     _ => Err(failure),
                 }
             }
-            Err(failure) => Err(self.with_level_hint(failure)),
-            done => done,
+            Err(failure) => Err(self.with_pod_security_hint(failure)),
+            result => result,
         };
-        tried
+        outcome
     }
 
-    fn note_created(&self, ready: &Ready, body: &[u8], sent: Instant, answered: Instant) {
-        let Stored { metadata } = serde_json::from_slice(body).unwrap_or_default();
+    fn record_created(
+        &self,
+        prepared: &PreparedOperation,
+        body: &[u8],
+        sent_at: Instant,
+        completed_at: Instant,
+    ) {
+        let StoredObject { metadata } = serde_json::from_slice(body).unwrap_or_default();
         // A generated name is only available in the response.
-        let name = match ready.name.as_str() {
+        let name = match prepared.name.as_str() {
             "" => &*metadata.name,
-            given => given,
+            requested => requested,
         };
-        if ready.resource.is("", "namespaces") {
-            self.own_namespace(name, &metadata.uid);
+        if prepared.resource.is("", "namespaces") {
+            self.add_owned_namespace(name, &metadata.uid);
         }
-        let stamp = Stamp {
-            sent_ns: self.ns_at(sent),
-            answered_ns: self.ns_at(answered),
+        let timing = RequestTiming {
+            sent_ns: self.ns_since_start(sent_at),
+            response_ns: self.ns_since_start(completed_at),
         };
-        let (resource, namespace) = (&ready.resource, &ready.namespace);
-        self.stamps()
-            .put(resource, namespace, name, &metadata.uid, stamp);
+        let (resource, namespace) = (&prepared.resource, &prepared.namespace);
+        self.timings()
+            .record(resource, namespace, name, &metadata.uid, timing);
     }
 }

@@ -8,9 +8,9 @@ use crate::{
     api::{ApiFailure, Command},
 };
 
-const MOST_BYTES: usize = 8 << 20;
+const MAX_RESPONSE_BYTES: usize = 8 << 20;
 /// The `/metrics` response of a large cluster exceeds [`MAX_RESPONSE_BYTES`].
-const MOST_BYTES_OF_METRICS: usize = 64 << 20;
+const MAX_METRICS_BYTES: usize = 64 << 20;
 
 #[derive(Clone, Debug)]
 pub enum RawRequest {
@@ -20,10 +20,10 @@ pub enum RawRequest {
 }
 
 impl Session {
-    pub fn decide_raw(&self, request: &RawRequest) -> Result<(), ApiFailure> {
+    pub fn authorize_raw(&self, request: &RawRequest) -> Result<(), ApiFailure> {
         match request {
-            RawRequest::Get(path) => self.gate.decide_path(path),
-            RawRequest::Exec(command) => self.decide(&Request {
+            RawRequest::Get(path) => self.gate.authorize_path(path),
+            RawRequest::Exec(command) => self.authorize(&Request {
                 verb: Verb::Create,
                 group: "",
                 resource: "pods",
@@ -35,15 +35,15 @@ impl Session {
     }
 
     pub async fn send_raw(&self, request: &RawRequest) -> Result<Bytes, ApiFailure> {
-        self.decide_raw(request)?;
+        self.authorize_raw(request)?;
         match request {
             RawRequest::Get(path) if path == "/metrics" => {
-                self.cluster.get_path(path, MOST_BYTES_OF_METRICS).await
+                self.cluster.get_path(path, MAX_METRICS_BYTES).await
             }
-            RawRequest::Get(path) => self.cluster.get_path(path, MOST_BYTES).await,
+            RawRequest::Get(path) => self.cluster.get_path(path, MAX_RESPONSE_BYTES).await,
             RawRequest::Exec(command) => {
                 let pods = self.resource("v1", "Pod").await?;
-                self.cluster.exec(&pods, command, MOST_BYTES).await
+                self.cluster.exec(&pods, command, MAX_RESPONSE_BYTES).await
             }
         }
     }

@@ -4,19 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use parking_lot::Mutex;
 
-use crate::api::RetryLimits;
+use crate::api::RetryPolicy;
 
 /// Error classes beyond this number are counted as `unknown/other`.
 const MAX_CLASSES: usize = 64;
 
 #[derive(Debug, Default)]
-pub struct Retries {
+pub struct RetryStats {
     by_class: Mutex<BTreeMap<String, u64>>,
     /// Series whose most recent request failed after retries.
     exhausted: Mutex<BTreeSet<String>>,
 }
 
-impl Retries {
+impl RetryStats {
     /// `class` is the error class of the attempts that were retried, such as `http/500`.
     pub fn add(&self, class: &str, count: u64) {
         let mut by_class = self.by_class.lock();
@@ -33,11 +33,11 @@ impl Retries {
 
     /// A circuit breaker: reduces the retries of `policy` for an exhausted series until one of its requests succeeds
     /// again.
-    pub(super) fn limits_for(&self, series: &str, limits: RetryLimits) -> RetryLimits {
+    pub(super) fn policy_for(&self, series: &str, policy: RetryPolicy) -> RetryPolicy {
         if self.exhausted.lock().contains(series) {
-            limits.after_exhaustion()
+            policy.after_exhaustion()
         } else {
-            limits
+            policy
         }
     }
 

@@ -5,33 +5,35 @@
 //! reading the headers only takes a lock and a clone. If a refresh fails, the failure is logged and the previous
 //! credentials stay in use; the server decides whether they are still valid.
 
-mod rotating;
+mod refresh;
 
 use std::{path::PathBuf, sync::Arc};
 
 use http::{HeaderMap, HeaderValue, Request, Response, header::AUTHORIZATION};
-use kperf_load::plan::HeaderProvider;
+use kperf_load::config::HeaderProvider;
 use kube::{
     client::{AuthError, Body, ConfigExt},
     config::AuthInfo,
 };
-use rotating::{Rotate, Rotating, TokenFile};
+use refresh::{RefreshingHeaders, TokenFile, TokenSource};
 use secrecy::ExposeSecret as _;
 use tower::{BoxError, Layer, Service, ServiceExt, util::BoxCloneService};
 
-use crate::target::{error::TargetError, identity::Identity, loaded::Loaded, secrets};
+use crate::target::{
+    client_identity::IdentitySource, error::TargetError, loaded_config::LoadedConfig, secrets,
+};
 
 /// Returns the provider of the request headers, and the source of the client certificate.
 pub(crate) async fn build(
-    loaded: &Loaded,
+    loaded: &LoadedConfig,
     encrypted: bool,
-) -> Result<(Arc<dyn HeaderProvider>, Identity), TargetError> {
+) -> Result<(Arc<dyn HeaderProvider>, IdentitySource), TargetError> {
     let origin = &loaded.user_origin;
     let info = &loaded.config.auth_info;
-    let fixed = impersonation(loaded).await?;
+    let static_headers = impersonation_headers(loaded).await?;
     if !encrypted {
         // Like kubectl, never send credentials in clear text.
-        return Ok((Arc::new(fixed), Identity::FromFiles));
+        return Ok((Arc::new(static_headers), IdentitySource::Files));
     }
     // As in kubectl, a readable token file takes precedence over a token. The file is read here because kube does not
     // strip the trailing newline that most files have.
@@ -40,119 +42,127 @@ pub(crate) async fn build(
         && !(info.username.is_some() && info.password.is_some())
     {
         let mut file = TokenFile::new(PathBuf::from(path), origin.clone());
-        let first = match (file.read(), &info.token) {
-            (Err(problem), Some(token)) => {
-                tracing::warn!("{problem}; using `token` from the kubeconfig instead");
-                rotating::bearer(token.expose_secret()).map_err(|_| problem)?
+        let initial = match (file.read(), &info.token) {
+            (Err(error), Some(token)) => {
+                tracing::warn!("{error}; using `token` from the kubeconfig instead");
+                refresh::bearer(token.expose_secret()).map_err(|_| error)?
             }
-            (read, _) => read?,
+            (result, _) => result?,
         };
         return Ok((
-            Arc::new(Rotating::start(fixed, first, Box::new(file))),
-            Identity::FromFiles,
+            Arc::new(RefreshingHeaders::start(
+                static_headers,
+                initial,
+                Box::new(file),
+            )),
+            IdentitySource::Files,
         ));
     }
 
     let config = loaded.config.clone();
     // kube blocks while a plugin runs.
-    let opened = tokio::task::spawn_blocking(move || open(&config))
+    let built = tokio::task::spawn_blocking(move || build_auth_service(&config))
         .await
         // kube's auth layer panics if a token without an expiry is not a valid header value.
-        .map_err(|_| failed(info, origin, UNSENDABLE.into()))?;
-    let opened = opened.map_err(|error| match error {
-        kube::Error::Auth(error) => described(info, origin, &error),
-        other => failed(info, origin, other.to_string()),
+        .map_err(|_| credentials_error(info, origin, INVALID_TOKEN.into()))?;
+    let built = built.map_err(|error| match error {
+        kube::Error::Auth(error) => from_auth_error(info, origin, &error),
+        other => credentials_error(info, origin, other.to_string()),
     })?;
-    let Some(mut service) = opened else {
+    let Some(mut service) = built else {
         let identity = if info.exec.is_some() {
-            Identity::FromPlugin
+            IdentitySource::ExecPlugin
         } else {
-            Identity::FromFiles
+            IdentitySource::Files
         };
-        return Ok((Arc::new(fixed), identity));
+        return Ok((Arc::new(static_headers), identity));
     };
-    let first = ask(&mut service).await;
-    let first = first.map_err(|error| of_layer(info, origin, error))?;
+    let initial = fetch_authorization(&mut service).await;
+    let initial = initial.map_err(|error| from_layer_error(info, origin, error))?;
     if info.exec.is_none() && info.auth_provider.is_none() {
-        let mut headers = fixed;
-        headers.insert(AUTHORIZATION, first);
-        return Ok((Arc::new(headers), Identity::FromFiles));
+        let mut headers = static_headers;
+        headers.insert(AUTHORIZATION, initial);
+        return Ok((Arc::new(headers), IdentitySource::Files));
     }
-    let rotate = FromKube {
+    let source = KubeTokenSource {
         service,
         runtime: None,
         config: loaded.config.clone(),
         origin: origin.clone(),
     };
     Ok((
-        Arc::new(Rotating::start(fixed, first, Box::new(rotate))),
-        Identity::FromFiles,
+        Arc::new(RefreshingHeaders::start(
+            static_headers,
+            initial,
+            Box::new(source),
+        )),
+        IdentitySource::Files,
     ))
 }
 
 /// Builds the service that adds the `authorization` header, or returns `None` if the user has no such credentials. Runs
 /// the exec credential plugin, if there is one.
-fn open(config: &kube::Config) -> Result<Option<Asked>, kube::Error> {
+fn build_auth_service(config: &kube::Config) -> Result<Option<AuthService>, kube::Error> {
     let layer = config.auth_layer()?;
     Ok(layer.map(|layer| BoxCloneService::new(layer.layer(echo()))))
 }
 
-const UNSENDABLE: &str = "the returned token cannot be sent as a header";
+const INVALID_TOKEN: &str = "the returned token cannot be sent as a header";
 const NO_TOKEN: &str = "the plugin returned no token";
 
-type Asked = BoxCloneService<Request<Body>, Response<()>, BoxError>;
+type AuthService = BoxCloneService<Request<Body>, Response<()>, BoxError>;
 
 /// Returns a service that responds with the headers that kube's layers added to the request.
-fn echo() -> Asked {
+fn echo() -> AuthService {
     BoxCloneService::new(tower::service_fn(|request: Request<Body>| {
-        let mut answer = Response::new(());
-        *answer.headers_mut() = request.into_parts().0.headers;
-        std::future::ready(Ok::<_, BoxError>(answer))
+        let mut response = Response::new(());
+        *response.headers_mut() = request.into_parts().0.headers;
+        std::future::ready(Ok::<_, BoxError>(response))
     }))
 }
 
-async fn captured<S>(service: &mut S) -> Result<HeaderMap, BoxError>
+async fn capture_headers<S>(service: &mut S) -> Result<HeaderMap, BoxError>
 where
     S: Service<Request<Body>, Response = Response<()>, Error = BoxError>,
 {
     let request = Request::new(Body::empty());
-    let answer = service.ready().await?.call(request).await?;
-    Ok(answer.into_parts().0.headers)
+    let response = service.ready().await?.call(request).await?;
+    Ok(response.into_parts().0.headers)
 }
 
-async fn ask(service: &mut Asked) -> Result<HeaderValue, BoxError> {
-    let mut value = captured(service)
+async fn fetch_authorization(service: &mut AuthService) -> Result<HeaderValue, BoxError> {
+    let mut value = capture_headers(service)
         .await?
         .remove(AUTHORIZATION)
         .ok_or(NO_TOKEN)?;
     value.set_sensitive(true);
-    secrets::note_header(&value);
+    secrets::register_header(&value);
     Ok(value)
 }
 
 /// Returns the `impersonate-*` headers for `as`, `as-groups`, `as-uid` and `as-user-extra`.
-async fn impersonation(loaded: &Loaded) -> Result<HeaderMap, TargetError> {
-    let unusable = |reason: String| TargetError::setting(&loaded.user_origin, "as", reason);
+async fn impersonation_headers(loaded: &LoadedConfig) -> Result<HeaderMap, TargetError> {
+    let setting_error = |reason: String| TargetError::setting(&loaded.user_origin, "as", reason);
     let layer = loaded
         .config
         .extra_headers_layer()
-        .map_err(|error| unusable(format!("cannot be sent as a header: {error}")))?;
-    captured(&mut layer.layer(echo()))
+        .map_err(|error| setting_error(format!("cannot be sent as a header: {error}")))?;
+    capture_headers(&mut layer.layer(echo()))
         .await
-        .map_err(|error| unusable(error.to_string()))
+        .map_err(|error| setting_error(error.to_string()))
 }
 
 /// Credentials that kube obtains from exec credential plugins and auth providers.
-struct FromKube {
-    service: Asked,
+struct KubeTokenSource {
+    service: AuthService,
     /// Created on the first refresh, which most runs never need.
     runtime: Option<tokio::runtime::Runtime>,
     config: kube::Config,
     origin: String,
 }
 
-impl Rotate for FromKube {
-    fn next(&mut self, is_refused: bool) -> Result<HeaderValue, String> {
+impl TokenSource for KubeTokenSource {
+    fn fetch(&mut self, was_rejected: bool) -> Result<HeaderValue, String> {
         let runtime = match &mut self.runtime {
             Some(runtime) => runtime,
             none => {
@@ -163,32 +173,32 @@ impl Rotate for FromKube {
             }
         };
         let info = &self.config.auth_info;
-        let renewed = runtime.block_on(async {
+        let refreshed = runtime.block_on(async {
             // kube reruns a plugin only when its token is about to expire, so rebuild the service. Do not rebuild it
             // for an auth provider, whose state is newer than the configuration.
-            if is_refused && info.exec.is_some() {
+            if was_rejected && info.exec.is_some() {
                 let config = self.config.clone();
-                let opened = tokio::task::spawn_blocking(move || open(&config)).await;
-                let opened = opened.map_err(|_| UNSENDABLE)?;
-                self.service = match opened {
+                let built = tokio::task::spawn_blocking(move || build_auth_service(&config)).await;
+                let built = built.map_err(|_| INVALID_TOKEN)?;
+                self.service = match built {
                     Err(kube::Error::Auth(error)) => return Err(error.into()),
-                    opened => opened?.ok_or(NO_TOKEN)?,
+                    built => built?.ok_or(NO_TOKEN)?,
                 };
             }
-            ask(&mut self.service).await
+            fetch_authorization(&mut self.service).await
         });
-        renewed.map_err(|error| of_layer(info, &self.origin, error).to_string())
+        refreshed.map_err(|error| from_layer_error(info, &self.origin, error).to_string())
     }
 }
 
-fn of_layer(info: &AuthInfo, origin: &str, error: BoxError) -> TargetError {
+fn from_layer_error(info: &AuthInfo, origin: &str, error: BoxError) -> TargetError {
     match error.downcast::<AuthError>() {
-        Ok(error) => described(info, origin, &error),
-        Err(other) => failed(info, origin, other.to_string()),
+        Ok(error) => from_auth_error(info, origin, &error),
+        Err(other) => credentials_error(info, origin, other.to_string()),
     }
 }
 
-fn failed(info: &AuthInfo, origin: &str, reason: String) -> TargetError {
+fn credentials_error(info: &AuthInfo, origin: &str, reason: String) -> TargetError {
     match (&info.exec, &info.auth_provider) {
         (Some(exec), _) => TargetError::Exec {
             origin: origin.into(),
@@ -207,7 +217,7 @@ fn failed(info: &AuthInfo, origin: &str, reason: String) -> TargetError {
 
 /// Converts a kube error to our own message, because kube's messages may quote a plugin's arguments, environment and
 /// output.
-fn described(info: &AuthInfo, origin: &str, error: &AuthError) -> TargetError {
+fn from_auth_error(info: &AuthInfo, origin: &str, error: &AuthError) -> TargetError {
     let setting = |key: &str, reason: &str| TargetError::setting(origin, key, reason);
     let reason = match error {
         AuthError::InvalidBasicAuth(_) => {
@@ -217,9 +227,9 @@ fn described(info: &AuthInfo, origin: &str, error: &AuthError) -> TargetError {
             );
         }
         AuthError::InvalidBearerToken(_) if info.exec.is_none() => {
-            return setting("token", super::settings::NO_HEADER);
+            return setting("token", super::validation::INVALID_HEADER_VALUE);
         }
-        AuthError::InvalidBearerToken(_) => UNSENDABLE.to_owned(),
+        AuthError::InvalidBearerToken(_) => INVALID_TOKEN.to_owned(),
         AuthError::AuthExecStart(source) => {
             let hint = info
                 .exec
@@ -230,15 +240,15 @@ fn described(info: &AuthInfo, origin: &str, error: &AuthError) -> TargetError {
             format!("cannot be started: {source}; is it installed and on the PATH?{hint}")
         }
         AuthError::AuthExecRun { out, .. } => {
-            let said = String::from_utf8_lossy(&out.stderr);
-            let said = said.trim();
-            if said.is_empty() {
+            let stderr = String::from_utf8_lossy(&out.stderr);
+            let stderr = stderr.trim();
+            if stderr.is_empty() {
                 format!(
                     "failed ({}); run the command manually to see the cause",
                     out.status
                 )
             } else {
-                format!("failed ({}): {}", out.status, tail(said))
+                format!("failed ({}): {}", out.status, tail(stderr))
             }
         }
         AuthError::AuthExecParse(_) => {
@@ -273,14 +283,14 @@ fn described(info: &AuthInfo, origin: &str, error: &AuthError) -> TargetError {
             format!("could not get credentials ({kind})")
         }
     };
-    failed(info, origin, reason)
+    credentials_error(info, origin, reason)
 }
 
 /// Returns the last lines of a plugin's output, which usually contain the cause of the failure.
 fn tail(text: &str) -> String {
-    const LINES: usize = 3;
-    const CHARS: usize = 400;
-    let lines: Vec<_> = text.lines().rev().take(LINES).collect();
+    const MAX_LINES: usize = 3;
+    const MAX_CHARS: usize = 400;
+    let lines: Vec<_> = text.lines().rev().take(MAX_LINES).collect();
     let text: Vec<_> = lines.into_iter().rev().map(str::trim).collect();
-    text.join(" ").chars().take(CHARS).collect()
+    text.join(" ").chars().take(MAX_CHARS).collect()
 }

@@ -8,7 +8,7 @@ use std::{
 };
 
 /// The directory in which a pod's service account credentials are mounted.
-const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+const SERVICE_ACCOUNT_DIR: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 /// Does not implement `Debug`, because a proxy URL may contain a password.
 #[derive(Clone, Default)]
@@ -29,35 +29,35 @@ pub struct Environment {
 }
 
 impl Environment {
-    pub fn of_process() -> Self {
+    pub fn from_process() -> Self {
         Self {
             kubeconfig: env::var_os("KUBECONFIG").filter(|value| !value.is_empty()),
             home: env::home_dir(),
-            service_host: text("KUBERNETES_SERVICE_HOST"),
-            service_port: text("KUBERNETES_SERVICE_PORT"),
-            service_account: PathBuf::from(SERVICE_ACCOUNT),
-            https_proxy: text("HTTPS_PROXY").or_else(|| text("https_proxy")),
-            http_proxy: text("HTTP_PROXY").or_else(|| text("http_proxy")),
+            service_host: non_empty_var("KUBERNETES_SERVICE_HOST"),
+            service_port: non_empty_var("KUBERNETES_SERVICE_PORT"),
+            service_account: PathBuf::from(SERVICE_ACCOUNT_DIR),
+            https_proxy: non_empty_var("HTTPS_PROXY").or_else(|| non_empty_var("https_proxy")),
+            http_proxy: non_empty_var("HTTP_PROXY").or_else(|| non_empty_var("http_proxy")),
             all_proxy: None,
-            no_proxy: text("NO_PROXY").or_else(|| text("no_proxy")),
+            no_proxy: non_empty_var("NO_PROXY").or_else(|| non_empty_var("no_proxy")),
             // kube hides a plugin's stderr, such as a login code, unless the plugin is interactive.
             has_terminal: stdin().is_terminal() || stderr().is_terminal(),
         }
     }
 
     /// Returns the environment for registries, Prometheus and exporters.
-    pub(super) fn beside_clusters() -> Self {
+    pub(super) fn for_external_services() -> Self {
         // Users often write https:// for a proxy that speaks plain HTTP. A URL with a password is left unchanged and is
         // rejected later, because the password was meant to be encrypted.
-        let plain = |url: String| match url.strip_prefix("https://") {
+        let to_plain_http = |url: String| match url.strip_prefix("https://") {
             Some(address) if !address.contains('@') => format!("http://{address}"),
             _ => url,
         };
-        let process = Self::of_process();
-        let all_proxy = text("ALL_PROXY").or_else(|| text("all_proxy"));
+        let process = Self::from_process();
+        let all_proxy = non_empty_var("ALL_PROXY").or_else(|| non_empty_var("all_proxy"));
         Self {
-            https_proxy: process.https_proxy.map(plain),
-            all_proxy: all_proxy.map(plain),
+            https_proxy: process.https_proxy.map(to_plain_http),
+            all_proxy: all_proxy.map(to_plain_http),
             ..process
         }
     }
@@ -85,6 +85,6 @@ impl Environment {
     }
 }
 
-fn text(name: &str) -> Option<String> {
+fn non_empty_var(name: &str) -> Option<String> {
     env::var(name).ok().filter(|value| !value.is_empty())
 }

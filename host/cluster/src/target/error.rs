@@ -6,11 +6,11 @@ use std::path::PathBuf;
 #[derive(Debug, thiserror::Error)]
 pub enum TargetError {
     #[error(
-        "no cluster given: {looked}. Pass --kubeconfig FILE, set KUBECONFIG, or pass --server URL; --sim needs no cluster"
+        "no cluster given: {searched}. Pass --kubeconfig FILE, set KUBECONFIG, or pass --server URL; --sim needs no cluster"
     )]
     NoTarget {
         /// The locations that were searched.
-        looked: String,
+        searched: String,
     },
     #[error("{origin}: cannot read {}: {source}", path.display())]
     Read {

@@ -7,20 +7,20 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use kperf_text::file::{self, Kind, Problem};
+use kperf_text::file::{self, FileErrorKind, Kind};
 use kube::config::{AuthInfo, Cluster, ExecAuthCluster};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::Value;
 use serde_saphyr::{DuplicateKeyPolicy, from_multiple_with_options};
 
 use crate::target::{
-    as_kubeconfig::change_paths,
     environment::Environment,
     error::TargetError,
-    loaded::Loaded,
+    kubeconfig_export::map_paths,
+    loaded_config::LoadedConfig,
     secrets,
-    server::complete_url,
-    settings::{check_cluster, check_user},
+    server_flags::with_default_scheme,
+    validation::{check_cluster, check_user},
 };
 
 /// A kubeconfig in which only the names of the contexts, clusters and users have been parsed.
@@ -28,13 +28,13 @@ use crate::target::{
 #[serde(default, rename_all = "kebab-case")]
 pub struct Kubeconfig {
     pub(crate) current_context: String,
-    contexts: Vec<Part>,
-    clusters: Vec<Part>,
-    users: Vec<Part>,
+    contexts: Vec<NamedEntry>,
+    clusters: Vec<NamedEntry>,
+    users: Vec<NamedEntry>,
 }
 
 #[derive(Clone, Deserialize)]
-struct Part {
+struct NamedEntry {
     #[serde(default)]
     name: String,
     /// The settings are nested under the key `context`, `cluster` or `user`.
@@ -43,7 +43,7 @@ struct Part {
 }
 
 impl Kubeconfig {
-    fn parts(&self, kind: &str) -> &[Part] {
+    fn entries(&self, kind: &str) -> &[NamedEntry] {
         match kind {
             "context" => &self.contexts,
             "cluster" => &self.clusters,
@@ -53,15 +53,15 @@ impl Kubeconfig {
 }
 
 /// The settings of a context, cluster or user, and their location.
-struct Found<'f> {
+struct LocatedEntry<'f> {
     path: &'f Path,
     settings: &'f Value,
     /// The file, the context and the entry, for error messages.
     origin: String,
 }
 
-impl Found<'_> {
-    fn read<T: Default + DeserializeOwned>(&self) -> Result<T, TargetError> {
+impl LocatedEntry<'_> {
+    fn deserialize<T: Default + DeserializeOwned>(&self) -> Result<T, TargetError> {
         if self.settings.is_null() {
             return Ok(T::default());
         }
@@ -74,9 +74,9 @@ impl Found<'_> {
     }
 
     /// Resolves a path relative to the directory of the kubeconfig.
-    fn beside(&self, path: &str) -> String {
-        let folder = self.path.parent().unwrap_or(Path::new(""));
-        folder.join(path).to_string_lossy().into_owned()
+    fn resolve_path(&self, path: &str) -> String {
+        let directory = self.path.parent().unwrap_or(Path::new(""));
+        directory.join(path).to_string_lossy().into_owned()
     }
 }
 
@@ -84,68 +84,75 @@ pub(crate) fn load(
     environment: &Environment,
     path: Option<&Path>,
     context: Option<&str>,
-) -> Result<Loaded, TargetError> {
-    pick(&read(&paths(environment, path)?)?, context)
+) -> Result<LoadedConfig, TargetError> {
+    select_context(&read_files(&kubeconfig_paths(environment, path)?)?, context)
 }
 
-pub(crate) fn pick(
+pub(crate) fn select_context(
     files: &[(PathBuf, Kubeconfig)],
     context: Option<&str>,
-) -> Result<Loaded, TargetError> {
-    let names = names_of(files);
-    let mut current = files.iter().map(|(_, file)| &*file.current_context);
-    let chosen = context.or_else(|| current.find(|name| !name.is_empty()));
-    let Some(context_name) = chosen else {
+) -> Result<LoadedConfig, TargetError> {
+    let file_names = join_file_names(files);
+    let mut current_contexts = files.iter().map(|(_, file)| &*file.current_context);
+    let selected = context.or_else(|| current_contexts.find(|name| !name.is_empty()));
+    let Some(context_name) = selected else {
         return Err(TargetError::NoCurrentContext {
-            origin: names,
+            origin: file_names,
             // Shell-quoted, because users paste a name after `--context`.
-            available: available(files, "context", |name| kperf_text::word(name)),
+            available: available_names(files, "context", |name| kperf_text::shell_quote(name)),
         });
     };
-    let context = find(files, "context", context_name, None)?;
-    let text = |key: &str| context.settings[key].as_str().unwrap_or_default();
+    let context = find_entry(files, "context", context_name, None)?;
+    let context_setting = |key: &str| context.settings[key].as_str().unwrap_or_default();
 
-    let found = find(files, "cluster", text("cluster"), Some(context_name))?;
-    let mut cluster: Cluster = found.read()?;
-    let authority = cluster.certificate_authority.as_mut();
-    if let Some(path) = authority.filter(|path| !path.is_empty()) {
-        *path = found.beside(path);
+    let cluster_entry = find_entry(
+        files,
+        "cluster",
+        context_setting("cluster"),
+        Some(context_name),
+    )?;
+    let mut cluster: Cluster = cluster_entry.deserialize()?;
+    let ca_path = cluster.certificate_authority.as_mut();
+    if let Some(path) = ca_path.filter(|path| !path.is_empty()) {
+        *path = cluster_entry.resolve_path(path);
     }
-    let cluster_origin = found.origin;
+    let cluster_origin = cluster_entry.origin;
     let mut warnings = Vec::new();
-    let authorities = check_cluster(&mut cluster, &cluster_origin, &mut warnings)?;
+    let ca_certificates = check_cluster(&mut cluster, &cluster_origin, &mut warnings)?;
 
     let mut user = AuthInfo::default();
     let mut user_name = "anonymous".to_owned();
-    let mut user_origin = format!("{names}: context {context_name:?}");
-    if !text("user").is_empty() {
-        match find(files, "user", text("user"), Some(context_name)) {
-            Ok(found) => {
-                user = found.read()?;
-                change_paths(&mut user, |path| found.beside(path));
+    let mut user_origin = format!("{file_names}: context {context_name:?}");
+    if !context_setting("user").is_empty() {
+        match find_entry(files, "user", context_setting("user"), Some(context_name)) {
+            Ok(user_entry) => {
+                user = user_entry.deserialize()?;
+                map_paths(&mut user, |path| user_entry.resolve_path(path));
                 // Register the secrets before unused credentials are dropped: plugins must not see those either.
-                secrets::note_user(&user);
-                check_user(&mut user, &found.origin)?;
-                user_origin = found.origin;
-                user_name = format!("{:?}", text("user"));
-                if let Some(other) = user.impersonate.as_ref().filter(|name| !name.is_empty()) {
-                    user_name.push_str(&format!(" impersonating {other:?}"));
+                secrets::register_user(&user);
+                check_user(&mut user, &user_entry.origin)?;
+                user_origin = user_entry.origin;
+                user_name = format!("{:?}", context_setting("user"));
+                if let Some(impersonated) =
+                    user.impersonate.as_ref().filter(|name| !name.is_empty())
+                {
+                    user_name.push_str(&format!(" impersonating {impersonated:?}"));
                 }
             }
             // kubectl also continues without the user.
             Err(_) => warnings.push(format!(
                 "{user_origin}: user {:?} not found; requests are anonymous",
-                text("user")
+                context_setting("user")
             )),
         }
     }
 
-    let mut config = config_of(&cluster, authorities, user, &cluster_origin)?;
-    if !text("namespace").is_empty() {
-        config.default_namespace = text("namespace").to_owned();
+    let mut config = build_config(&cluster, ca_certificates, user, &cluster_origin)?;
+    if !context_setting("namespace").is_empty() {
+        config.default_namespace = context_setting("namespace").to_owned();
     }
-    Ok(Loaded {
-        description: format!("context {context_name:?} of {names}"),
+    Ok(LoadedConfig {
+        description: format!("context {context_name:?} of {file_names}"),
         context: Some(context_name.to_owned()),
         user: user_name,
         config,
@@ -157,39 +164,39 @@ pub(crate) fn pick(
 }
 
 /// Finds an entry; the first file that defines the name wins. `context` is the selected context, for messages.
-fn find<'f>(
+fn find_entry<'f>(
     files: &'f [(PathBuf, Kubeconfig)],
     kind: &'static str,
     name: &str,
     context: Option<&str>,
-) -> Result<Found<'f>, TargetError> {
-    let of_context = context.map(|name| format!(": context {name:?}"));
-    let of_context = of_context.unwrap_or_default();
-    let found = files.iter().find_map(|(path, file)| {
-        let part = file.parts(kind).iter().find(|part| part.name == name)?;
-        Some(Found {
+) -> Result<LocatedEntry<'f>, TargetError> {
+    let context_label = context.map(|name| format!(": context {name:?}"));
+    let context_label = context_label.unwrap_or_default();
+    let located = files.iter().find_map(|(path, file)| {
+        let entry = file.entries(kind).iter().find(|entry| entry.name == name)?;
+        Some(LocatedEntry {
             path,
-            settings: &part.fields[kind],
-            origin: format!("{}{of_context}: {kind} {name:?}", path.display()),
+            settings: &entry.fields[kind],
+            origin: format!("{}{context_label}: {kind} {name:?}", path.display()),
         })
     });
-    found.ok_or_else(|| TargetError::Unknown {
-        origin: format!("{}{of_context}", names_of(files)),
+    located.ok_or_else(|| TargetError::Unknown {
+        origin: format!("{}{context_label}", join_file_names(files)),
         kind,
         name: name.to_owned(),
-        available: available(files, kind, |name| format!("{name:?}")),
+        available: available_names(files, kind, |name| format!("{name:?}")),
     })
 }
 
 /// Lists the names of all entries of a kind.
-fn available(
+fn available_names(
     files: &[(PathBuf, Kubeconfig)],
     kind: &str,
-    quoted: impl Fn(&str) -> String,
+    quote: impl Fn(&str) -> String,
 ) -> String {
     let mut names = Vec::new();
-    for part in files.iter().flat_map(|(_, file)| file.parts(kind)) {
-        let name = quoted(&part.name);
+    for entry in files.iter().flat_map(|(_, file)| file.entries(kind)) {
+        let name = quote(&entry.name);
         if !names.contains(&name) {
             names.push(name);
         }
@@ -203,24 +210,24 @@ fn available(
 
 /// Builds the configuration without a proxy. kube reads proxy variables differently from Go; see
 /// [`crate::target::proxy`].
-fn config_of(
+fn build_config(
     cluster: &Cluster,
-    authorities: Option<Vec<Vec<u8>>>,
+    ca_certificates: Option<Vec<Vec<u8>>>,
     user: AuthInfo,
     origin: &str,
 ) -> Result<kube::Config, TargetError> {
-    let setting = |key: &str, reason: String| TargetError::setting(origin, key, reason);
+    let invalid_setting = |key: &str, reason: String| TargetError::setting(origin, key, reason);
     let is_insecure = cluster.insecure_skip_tls_verify == Some(true);
     let has_certificate =
         user.client_certificate.is_some() || user.client_certificate_data.is_some();
-    let is_https = authorities.is_some() || is_insecure || has_certificate;
+    let is_https = ca_certificates.is_some() || is_insecure || has_certificate;
     let server = cluster.server.as_deref().unwrap_or_default();
-    let url = complete_url(server, if is_https { "https" } else { "http" });
+    let url = with_default_scheme(server, if is_https { "https" } else { "http" });
     let url = url
         .parse()
-        .map_err(|error| setting("server", format!("is not a URL ({error})")))?;
+        .map_err(|error| invalid_setting("server", format!("is not a URL ({error})")))?;
     let mut config = kube::Config::new(url);
-    config.root_cert = authorities;
+    config.root_cert = ca_certificates;
     config.accept_invalid_certs = is_insecure;
     config.disable_compression = cluster.disable_compression == Some(true);
     config.tls_server_name.clone_from(&cluster.tls_server_name);
@@ -229,13 +236,17 @@ fn config_of(
         && exec.provide_cluster_info
     {
         let info = ExecAuthCluster::try_from(cluster);
-        exec.cluster =
-            Some(info.map_err(|error| setting("certificate-authority", error.to_string()))?);
+        exec.cluster = Some(
+            info.map_err(|error| invalid_setting("certificate-authority", error.to_string()))?,
+        );
     }
     Ok(config)
 }
 
-fn paths(environment: &Environment, path: Option<&Path>) -> Result<Vec<PathBuf>, TargetError> {
+fn kubeconfig_paths(
+    environment: &Environment,
+    path: Option<&Path>,
+) -> Result<Vec<PathBuf>, TargetError> {
     if let Some(path) = path {
         return Ok(vec![path.to_owned()]);
     }
@@ -245,31 +256,31 @@ fn paths(environment: &Environment, path: Option<&Path>) -> Result<Vec<PathBuf>,
             .home_kubeconfig()
             .map(|path| vec![path])
             .ok_or_else(|| TargetError::NoTarget {
-                looked: "KUBECONFIG is not set and there is no home directory".into(),
+                searched: "KUBECONFIG is not set and there is no home directory".into(),
             });
     }
-    let present: Vec<_> = listed
+    let existing: Vec<_> = listed
         .iter()
         .filter(|path| path.exists())
         .cloned()
         .collect();
-    if present.is_empty() {
+    if existing.is_empty() {
         return Err(TargetError::NoTarget {
-            looked: format!(
+            searched: format!(
                 "KUBECONFIG is set to {}, which does not exist",
-                join(&listed)
+                join_paths(&listed)
             ),
         });
     }
-    Ok(present)
+    Ok(existing)
 }
 
 /// Parses a kubeconfig that does not come from a file.
 pub(crate) fn parse(text: &str) -> Result<Kubeconfig, TargetError> {
-    parse_of(Path::new("kubeconfig"), text)
+    parse_file(Path::new("kubeconfig"), text)
 }
 
-fn parse_of(path: &Path, text: &str) -> Result<Kubeconfig, TargetError> {
+fn parse_file(path: &Path, text: &str) -> Result<Kubeconfig, TargetError> {
     // The parsers' own messages quote the file content, which may include a key or a token.
     let invalid = |position, reason: String| TargetError::Parse {
         path: path.to_owned(),
@@ -278,42 +289,45 @@ fn parse_of(path: &Path, text: &str) -> Result<Kubeconfig, TargetError> {
     };
     let options = serde_saphyr::options! { duplicate_keys: DuplicateKeyPolicy::LastWins };
     let documents: Vec<Value> = from_multiple_with_options(text, options).map_err(|error| {
-        let position = error.location().map(|at| (at.line(), at.column()));
+        let position = error
+            .location()
+            .map(|location| (location.line(), location.column()));
         invalid(position, "the YAML is malformed".into())
     })?;
-    let mut all = Kubeconfig::default();
-    for document in documents.into_iter().map(as_go_reads) {
+    let mut merged = Kubeconfig::default();
+    for document in documents.into_iter().map(normalize_like_go) {
         if document.is_null() {
             continue;
         }
-        let next: Kubeconfig = serde_path_to_error::deserialize(document)
+        let config: Kubeconfig = serde_path_to_error::deserialize(document)
             .map_err(|error| invalid(None, format!("{} has the wrong type", error.path())))?;
-        if all.current_context.is_empty() {
-            all.current_context = next.current_context;
+        if merged.current_context.is_empty() {
+            merged.current_context = config.current_context;
         }
-        all.contexts.extend(next.contexts);
-        all.clusters.extend(next.clusters);
-        all.users.extend(next.users);
+        merged.contexts.extend(config.contexts);
+        merged.clusters.extend(config.clusters);
+        merged.users.extend(config.users);
     }
-    Ok(all)
+    Ok(merged)
 }
 
 /// Normalises a document to match Go's decoder: null means absent, and integers become strings because no kubeconfig
 /// setting is a number.
-fn as_go_reads(value: Value) -> Value {
+fn normalize_like_go(value: Value) -> Value {
     match value {
         Value::Object(fields) => {
             let fields = fields.into_iter();
             // Extensions are passed to exec credential plugins unchanged.
             let fields = fields.map(|(key, value)| match key == "extension" {
                 true => (key, value),
-                false => (key, as_go_reads(value)),
+                false => (key, normalize_like_go(value)),
             });
-            let is_there = |(key, value): &(String, Value)| key == "extension" || !value.is_null();
-            fields.filter(is_there).collect()
+            let is_present =
+                |(key, value): &(String, Value)| key == "extension" || !value.is_null();
+            fields.filter(is_present).collect()
         }
         Value::Array(items) => {
-            let items = items.into_iter().map(as_go_reads);
+            let items = items.into_iter().map(normalize_like_go);
             items.filter(|item| !item.is_null()).collect()
         }
         // Converting a float would lose digits, so it stays a float and is rejected, as in kubectl.
@@ -322,33 +336,33 @@ fn as_go_reads(value: Value) -> Value {
     }
 }
 
-fn read(paths: &[PathBuf]) -> Result<Vec<(PathBuf, Kubeconfig)>, TargetError> {
-    let read = paths.iter().map(|path| {
-        secrets::note_file("the kubeconfig of this run", path);
+fn read_files(paths: &[PathBuf]) -> Result<Vec<(PathBuf, Kubeconfig)>, TargetError> {
+    let files = paths.iter().map(|path| {
+        secrets::register_file("the kubeconfig of this run", path);
         let unreadable = |source| TargetError::Read {
             origin: "kubeconfig".into(),
             path: path.clone(),
             source,
         };
         let text = file::read(path, Kind::CONFIGURATION).map_err(|error| match error.problem {
-            Problem::Unreadable(source) => unreadable(source),
-            Problem::Folder => unreadable(io::ErrorKind::IsADirectory.into()),
+            FileErrorKind::Unreadable(source) => unreadable(source),
+            FileErrorKind::Directory => unreadable(io::ErrorKind::IsADirectory.into()),
             other => TargetError::Parse {
                 path: path.clone(),
                 position: None,
                 reason: format!("it {other}"),
             },
         })?;
-        Ok((path.clone(), parse_of(path, &text)?))
+        Ok((path.clone(), parse_file(path, &text)?))
     });
-    read.collect()
+    files.collect()
 }
 
-fn names_of(files: &[(PathBuf, Kubeconfig)]) -> String {
-    join(files.iter().map(|(path, _)| path))
+fn join_file_names(files: &[(PathBuf, Kubeconfig)]) -> String {
+    join_paths(files.iter().map(|(path, _)| path))
 }
 
-fn join<'p>(paths: impl IntoIterator<Item = &'p PathBuf>) -> String {
+fn join_paths<'p>(paths: impl IntoIterator<Item = &'p PathBuf>) -> String {
     let names = paths.into_iter().map(|path| path.display().to_string());
     names.collect::<Vec<_>>().join(", ")
 }

@@ -2,11 +2,12 @@
 
 use std::{fmt, sync::Arc};
 
-use kperf_load::plan::{HeaderProvider, Target};
+use kperf_load::config::{HeaderProvider, Target};
 
 use crate::target::{
     credentials, environment::Environment, error::TargetError, in_cluster, kubeconfig,
-    loaded::Loaded, proxy, secrets, server, settings::check_terminal, source::TargetSource, tls,
+    loaded_config::LoadedConfig, proxy, secrets, server_flags, source::TargetSource, tls,
+    validation::apply_interactive_mode,
 };
 
 pub struct ResolvedTarget {
@@ -36,15 +37,15 @@ impl fmt::Debug for ResolvedTarget {
 /// A target whose settings have been read. No credential plugin has run, and no server has been contacted.
 pub struct LoadedTarget {
     environment: Environment,
-    loaded: Loaded,
+    loaded: LoadedConfig,
 }
 
 impl LoadedTarget {
     pub fn load(source: &TargetSource) -> Result<Self, TargetError> {
-        let environment = Environment::of_process();
+        let environment = Environment::from_process();
         let loaded = load(&environment, source)?;
         // Rejects a URL with credentials, so that `summary` cannot print them.
-        Address::of(&loaded)?;
+        ServerAddress::from_config(&loaded)?;
         Ok(Self {
             environment,
             loaded,
@@ -73,14 +74,14 @@ impl LoadedTarget {
 
 /// Resolves a target. Runs the user's exec credential plugin, if there is one. Requires a tokio runtime.
 pub async fn resolve(source: &TargetSource) -> Result<ResolvedTarget, TargetError> {
-    resolve_in(&Environment::of_process(), source).await
+    resolve_in(&Environment::from_process(), source).await
 }
 
 /// Returns the server and user settings without running a credential plugin.
 pub fn kube_config(source: &TargetSource) -> Result<kube::Config, TargetError> {
-    let environment = Environment::of_process();
+    let environment = Environment::from_process();
     let loaded = load(&environment, source)?;
-    Ok(for_kube(&environment, &loaded)?.0)
+    Ok(config_with_proxy(&environment, &loaded)?.0)
 }
 
 pub(crate) async fn resolve_in(
@@ -92,21 +93,21 @@ pub(crate) async fn resolve_in(
 
 async fn resolve_loaded(
     environment: &Environment,
-    mut loaded: Loaded,
+    mut loaded: LoadedConfig,
 ) -> Result<ResolvedTarget, TargetError> {
-    let (config, proxy) = for_kube(environment, &loaded)?;
+    let (config, proxy) = config_with_proxy(environment, &loaded)?;
     if let Some(exec) = &mut loaded.config.auth_info.exec {
-        check_terminal(exec, environment.has_terminal);
+        apply_interactive_mode(exec, environment.has_terminal);
     }
-    let Address {
-        encrypted,
+    let ServerAddress {
+        is_https,
         host,
         port,
         path_prefix,
-    } = Address::of(&loaded)?;
+    } = ServerAddress::from_config(&loaded)?;
     let (headers, identity): (Arc<dyn HeaderProvider>, _) =
-        credentials::build(&loaded, encrypted).await?;
-    let tls = if encrypted {
+        credentials::build(&loaded, is_https).await?;
+    let tls = if is_https {
         Some(tls::build(
             &loaded.config,
             &host,
@@ -117,7 +118,7 @@ async fn resolve_loaded(
         None
     };
     let user = &loaded.config.auth_info;
-    if !encrypted
+    if !is_https
         && (user.token.is_some()
             || user.token_file.is_some()
             || user.exec.is_some()
@@ -147,18 +148,18 @@ async fn resolve_loaded(
 }
 
 /// The components of a server URL.
-struct Address {
-    encrypted: bool,
+struct ServerAddress {
+    is_https: bool,
     host: String,
     port: u16,
     path_prefix: String,
 }
 
-impl Address {
-    fn of(loaded: &Loaded) -> Result<Self, TargetError> {
+impl ServerAddress {
+    fn from_config(loaded: &LoadedConfig) -> Result<Self, TargetError> {
         let url = &loaded.config.cluster_url;
         let invalid = |reason: &str| TargetError::setting(&loaded.cluster_origin, "server", reason);
-        let encrypted = match url.scheme_str() {
+        let is_https = match url.scheme_str() {
             Some("https") => true,
             Some("http") => false,
             _ => return Err(invalid("is not an http:// or https:// URL")),
@@ -178,23 +179,26 @@ impl Address {
         }
         let host = url
             .host()
-            .map(proxy::bare)
+            .map(proxy::strip_brackets)
             .filter(|host| !host.is_empty())
             .ok_or_else(|| invalid("has no host"))?
             .to_owned();
         // An invalid port must not fall back to the default port.
         let port = match url.port() {
-            None if url.authority().is_some_and(|a| a.as_str().ends_with(':')) => {
+            None if url
+                .authority()
+                .is_some_and(|authority| authority.as_str().ends_with(':')) =>
+            {
                 return Err(invalid("has an empty port"));
             }
-            None if encrypted => 443,
+            None if is_https => 443,
             None => 80,
             Some(port) => port.as_u16(),
         };
-        let segments = url.path().split('/').filter(|part| !part.is_empty());
-        let path_prefix = segments.map(|part| format!("/{part}")).collect();
+        let segments = url.path().split('/').filter(|segment| !segment.is_empty());
+        let path_prefix = segments.map(|segment| format!("/{segment}")).collect();
         Ok(Self {
-            encrypted,
+            is_https,
             host,
             port,
             path_prefix,
@@ -202,34 +206,34 @@ impl Address {
     }
 }
 
-fn load(environment: &Environment, source: &TargetSource) -> Result<Loaded, TargetError> {
+fn load(environment: &Environment, source: &TargetSource) -> Result<LoadedConfig, TargetError> {
     let loaded = match source {
         TargetSource::Kubeconfig { path, context } => {
             kubeconfig::load(environment, path.as_deref(), context.as_deref())
         }
         TargetSource::InCluster => in_cluster::load(environment),
         TargetSource::Text(config) => {
-            kubeconfig::pick(&[("kubeconfig".into(), config.as_ref().clone())], None)
+            kubeconfig::select_context(&[("kubeconfig".into(), config.as_ref().clone())], None)
         }
-        TargetSource::Server(flags) => server::load(flags),
+        TargetSource::Server(flags) => server_flags::load(flags),
     }?;
-    secrets::note_user(&loaded.config.auth_info);
+    secrets::register_user(&loaded.config.auth_info);
     Ok(loaded)
 }
 
-fn for_kube(
+fn config_with_proxy(
     environment: &Environment,
-    loaded: &Loaded,
-) -> Result<(kube::Config, Option<kperf_load::plan::Proxy>), TargetError> {
-    tls::use_ring();
+    loaded: &LoadedConfig,
+) -> Result<(kube::Config, Option<kperf_load::config::Proxy>), TargetError> {
+    tls::install_ring_provider();
     let mut config = loaded.config.clone();
-    let chosen = proxy::choose(
+    let selected = proxy::select_proxy(
         environment,
         loaded.proxy_url.as_deref(),
         &config.cluster_url,
         &loaded.cluster_origin,
     )?;
-    let (proxy, proxy_url) = chosen.unzip();
+    let (proxy, proxy_url) = selected.unzip();
     config.proxy_url = proxy_url;
     Ok((config, proxy))
 }

@@ -22,12 +22,13 @@ use crate::target::tls;
 
 /// Maximum number of secrets stored under one name. A long run gets a new token every few minutes, and the earlier
 /// tokens have expired.
-const MOST_OF_A_NAME: usize = 8;
+const MAX_SECRETS_PER_NAME: usize = 8;
 /// Length of the private key prefix that is searched for: the first line of the key's PEM file. Keys of the same type
 /// share up to 38 bytes.
-const KEY_BYTES: usize = 48;
+const KEY_PREFIX_BYTES: usize = 48;
 /// The `auth-provider` settings in a kubeconfig that are secrets.
-const OF_PROVIDERS: [&str; 4] = ["access-token", "id-token", "refresh-token", "client-secret"];
+const AUTH_PROVIDER_SECRET_KEYS: [&str; 4] =
+    ["access-token", "id-token", "refresh-token", "client-secret"];
 
 const TOKEN: &str = "the token for the API server";
 const CLIENT_KEY: &str = "the client key for the API server";
@@ -39,76 +40,79 @@ pub struct Secret {
 }
 
 #[derive(Default)]
-struct Noted {
+struct Registry {
     files: Vec<(&'static str, PathBuf)>,
-    texts: Arc<Vec<Secret>>,
+    secrets: Arc<Vec<Secret>>,
 }
 
-static NOTED: LazyLock<Mutex<Noted>> = LazyLock::new(Mutex::default);
+static REGISTRY: LazyLock<Mutex<Registry>> = LazyLock::new(Mutex::default);
 
 /// Returns all secrets registered so far. The same `Arc` is returned until another secret is registered.
-pub fn noted() -> Arc<Vec<Secret>> {
-    Arc::clone(&NOTED.lock().texts)
+pub fn registered() -> Arc<Vec<Secret>> {
+    Arc::clone(&REGISTRY.lock().secrets)
 }
 
 /// Returns the registered name of a file that contains a secret, whichever path or link it was opened through. `None`
 /// for other files.
-pub fn name_of_file(file: &Metadata) -> Option<&'static str> {
+pub fn secret_file_name(file: &Metadata) -> Option<&'static str> {
     let is_same = |path: &Path| {
-        let found = fs::metadata(path);
-        found.is_ok_and(|found| (found.dev(), found.ino()) == (file.dev(), file.ino()))
+        let metadata = fs::metadata(path);
+        metadata.is_ok_and(|metadata| (metadata.dev(), metadata.ino()) == (file.dev(), file.ino()))
     };
-    let files = NOTED.lock().files.clone();
-    let name = files.iter().find(|(_, path)| is_same(path));
-    name.map(|(name, _)| *name)
+    let files = REGISTRY.lock().files.clone();
+    let entry = files.iter().find(|(_, path)| is_same(path));
+    entry.map(|(name, _)| *name)
 }
 
-pub fn note_file(name: &'static str, path: &Path) {
-    let files = &mut NOTED.lock().files;
-    if !files.iter().any(|(_, known)| known == path) {
+pub fn register_file(name: &'static str, path: &Path) {
+    let files = &mut REGISTRY.lock().files;
+    if !files
+        .iter()
+        .any(|(_, registered_path)| registered_path == path)
+    {
         files.push((name, path.to_owned()));
     }
 }
 
-pub fn note(name: &str, secret: &str) {
+pub fn register(name: &str, secret: &str) {
     let secret = secret.trim();
-    let texts = &mut NOTED.lock().texts;
-    let is_known = |known: &Secret| known.text.expose_secret() == secret;
-    if secret.is_empty() || texts.iter().any(is_known) {
+    let secrets = &mut REGISTRY.lock().secrets;
+    let is_duplicate = |existing: &Secret| existing.text.expose_secret() == secret;
+    if secret.is_empty() || secrets.iter().any(is_duplicate) {
         return;
     }
-    let has_name = |known: &Secret| known.name == name;
-    let mut all = Vec::clone(texts);
-    if all.iter().filter(|known| has_name(known)).count() >= MOST_OF_A_NAME
-        && let Some(oldest) = all.iter().position(has_name)
+    let has_name = |existing: &Secret| existing.name == name;
+    let mut updated = Vec::clone(secrets);
+    if updated.iter().filter(|existing| has_name(existing)).count() >= MAX_SECRETS_PER_NAME
+        && let Some(oldest) = updated.iter().position(has_name)
     {
-        all.remove(oldest);
+        updated.remove(oldest);
     }
-    all.push(Secret {
+    updated.push(Secret {
         name: name.to_owned(),
         text: secret.into(),
     });
-    *texts = Arc::new(all);
+    *secrets = Arc::new(updated);
 }
 
 /// Registers the password in `USER:PASSWORD`, and also its percent-decoded form, because it may come from a URL.
-pub fn note_account(name: &str, account: &str) {
-    let Some((_, password)) = account.trim().split_once(':') else {
+pub fn register_userinfo(name: &str, userinfo: &str) {
+    let Some((_, password)) = userinfo.trim().split_once(':') else {
         return;
     };
-    note(name, password);
-    note(name, &percent_decode_str(password).decode_utf8_lossy());
+    register(name, password);
+    register(name, &percent_decode_str(password).decode_utf8_lossy());
 }
 
 /// Registers the bearer token in an `authorization` header.
-pub(crate) fn note_header(value: &HeaderValue) {
+pub(crate) fn register_header(value: &HeaderValue) {
     let value = value.to_str().unwrap_or_default();
     if let Some(token) = value.strip_prefix("Bearer ") {
-        note(TOKEN, token);
+        register(TOKEN, token);
     }
 }
 
-pub(crate) fn note_user(user: &AuthInfo) {
+pub(crate) fn register_user(user: &AuthInfo) {
     const CERTIFICATE: &str = "the client certificate for the API server";
     for (name, file) in [
         (TOKEN, &user.token_file),
@@ -116,11 +120,11 @@ pub(crate) fn note_user(user: &AuthInfo) {
         (CERTIFICATE, &user.client_certificate),
     ] {
         if let Some(file) = file {
-            note_file(name, Path::new(file));
+            register_file(name, Path::new(file));
         }
     }
     let token = user.token_file.as_ref();
-    note(
+    register(
         TOKEN,
         &token
             .and_then(|file| fs::read_to_string(file).ok())
@@ -130,7 +134,7 @@ pub(crate) fn note_user(user: &AuthInfo) {
         (TOKEN, &user.token),
         ("the password for the API server", &user.password),
     ] {
-        note(
+        register(
             name,
             secret.as_ref().map_or("", |secret| secret.expose_secret()),
         );
@@ -139,21 +143,22 @@ pub(crate) fn note_user(user: &AuthInfo) {
         .auth_provider
         .iter()
         .flat_map(|provider| &provider.config);
-    for (_, secret) in provider.filter(|(key, _)| OF_PROVIDERS.contains(&key.as_str())) {
+    for (_, secret) in provider.filter(|(key, _)| AUTH_PROVIDER_SECRET_KEYS.contains(&key.as_str()))
+    {
         // Use a different name from tokens, which are renewed often: only the most recent secrets of each name are
         // stored.
-        note("an auth-provider secret for the API server", secret);
+        register("an auth-provider secret for the API server", secret);
     }
     let key = match (&user.client_key_data, &user.client_key) {
-        (Some(data), _) => tls::decode(data.expose_secret()),
+        (Some(data), _) => tls::decode_base64(data.expose_secret()),
         (None, Some(file)) => fs::read(file).ok(),
         (None, None) => None,
     };
     if let Some(key) = key.and_then(|pem| PrivateKeyDer::from_pem_slice(&pem).ok()) {
         let key = key.secret_der();
-        note(
+        register(
             CLIENT_KEY,
-            &STANDARD.encode(key.get(..KEY_BYTES).unwrap_or(key)),
+            &STANDARD.encode(key.get(..KEY_PREFIX_BYTES).unwrap_or(key)),
         );
     }
 }

@@ -9,7 +9,7 @@ use crate::target::{
     environment::Environment,
     error::TargetError,
     kubeconfig::{self, Kubeconfig},
-    server::{self, ServerFlags},
+    server_flags::{self, ServerFlags},
 };
 
 #[derive(Clone)]
@@ -51,7 +51,7 @@ impl fmt::Debug for TargetSource {
             Self::InCluster => formatter.write_str("InCluster"),
             Self::Server(ServerFlags { url, .. }) => formatter
                 .debug_struct("Server")
-                .field("url", &server::without_userinfo(url))
+                .field("url", &server_flags::without_userinfo(url))
                 .finish_non_exhaustive(),
         }
     }
@@ -63,7 +63,7 @@ pub fn detect(
     kubeconfig: Option<PathBuf>,
     context: Option<String>,
 ) -> Result<TargetSource, TargetError> {
-    detect_in(&Environment::of_process(), kubeconfig, context)
+    detect_in(&Environment::from_process(), kubeconfig, context)
 }
 
 pub fn detect_in(
@@ -78,10 +78,10 @@ pub fn detect_in(
         });
     }
     let home = environment.home_kubeconfig();
-    let found =
+    let has_kubeconfig =
         !environment.kubeconfig_files().is_empty() || home.as_deref().is_some_and(Path::exists);
     // A context requires a kubeconfig, and trying to read it produces an error that names the missing file.
-    if found || (context.is_some() && home.is_some()) {
+    if has_kubeconfig || (context.is_some() && home.is_some()) {
         return Ok(TargetSource::Kubeconfig {
             path: None,
             context,
@@ -95,7 +95,9 @@ pub fn detect_in(
         |path| format!("{} does not exist", path.display()),
     );
     Err(TargetError::NoTarget {
-        looked: format!("KUBECONFIG is not set, {home}, and this process is not running in a pod"),
+        searched: format!(
+            "KUBECONFIG is not set, {home}, and this process is not running in a pod"
+        ),
     })
 }
 

@@ -1,48 +1,50 @@
 //! TLS configuration for a target. kube builds everything except the client certificate, so that CA rotation works in a
 //! pod. The inputs are validated here first, so that errors name the setting.
 
-mod own_authority;
+mod self_signed;
 
 use std::{path::PathBuf, sync::Arc};
 
-use self::own_authority::OwnAuthority;
+use self::self_signed::SelfSignedVerifier;
 use base64::Engine;
-use kperf_load::plan::Tls;
+use kperf_load::config::TlsConfig;
 use kube::{client::ConfigExt, config::AuthInfo};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject};
 use secrecy::ExposeSecret as _;
 
 use crate::target::{
+    client_identity::{self, IdentitySource},
     error::TargetError,
-    identity::{self, Identity},
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Material {
+pub(crate) enum PemKind {
     /// One or more certificates.
     Certificates,
     PrivateKey,
 }
 
 /// Decodes base64, skipping line breaks as Go does.
-pub(crate) fn decode(data: &str) -> Option<Vec<u8>> {
-    let plain: String = data.split_whitespace().collect();
-    base64::engine::general_purpose::STANDARD.decode(plain).ok()
+pub(crate) fn decode_base64(data: &str) -> Option<Vec<u8>> {
+    let stripped: String = data.split_whitespace().collect();
+    base64::engine::general_purpose::STANDARD
+        .decode(stripped)
+        .ok()
 }
 
 /// Reads and validates PEM data from a base64 string or a file. As in kubectl, inline data takes precedence.
-pub(crate) fn checked_pem(
+pub(crate) fn load_pem(
     origin: &str,
-    material: Material,
+    kind: PemKind,
     (data_key, data): (&str, Option<&str>),
     (file_key, file): (&str, Option<&str>),
 ) -> Result<Option<Vec<u8>>, TargetError> {
-    let setting = |key: &str, reason: String| TargetError::setting(origin, key, reason);
+    let invalid_setting = |key: &str, reason: String| TargetError::setting(origin, key, reason);
     let (key, pem) = match (data, file) {
         (Some(data), _) => {
             // The decoder's own message would reveal a byte of the key and its offset.
-            let pem = decode(data).ok_or_else(|| {
-                setting(
+            let pem = decode_base64(data).ok_or_else(|| {
+                invalid_setting(
                     data_key,
                     "is not base64; expected base64-encoded PEM data".into(),
                 )
@@ -59,34 +61,37 @@ pub(crate) fn checked_pem(
         }
         (None, None) => return Ok(None),
     };
-    let at = file
+    let file_prefix = file
         .filter(|_| data.is_none())
         .map(|file| format!("{file} "))
         .unwrap_or_default();
-    let (what, found) = match material {
-        Material::Certificates => (
+    let (expected, is_valid) = match kind {
+        PemKind::Certificates => (
             "certificate",
             matches!(CertificateDer::pem_slice_iter(&pem).next(), Some(Ok(_)))
                 && CertificateDer::pem_slice_iter(&pem).all(|certificate| certificate.is_ok()),
         ),
-        Material::PrivateKey => ("private key", PrivateKeyDer::from_pem_slice(&pem).is_ok()),
+        PemKind::PrivateKey => ("private key", PrivateKeyDer::from_pem_slice(&pem).is_ok()),
     };
-    if !found {
-        return Err(setting(key, format!("{at}contains no PEM-encoded {what}")));
+    if !is_valid {
+        return Err(invalid_setting(
+            key,
+            format!("{file_prefix}contains no PEM-encoded {expected}"),
+        ));
     }
     Ok(Some(pem))
 }
 
 /// Loads PEM certificates from a base64 string or a file, and returns them as DER.
-pub(crate) fn certificates(
+pub(crate) fn load_certificates(
     origin: &str,
     data: (&str, Option<&str>),
     file: (&str, Option<&str>),
 ) -> Result<Option<Vec<Vec<u8>>>, TargetError> {
-    let pem = checked_pem(origin, Material::Certificates, data, file)?;
+    let pem = load_pem(origin, PemKind::Certificates, data, file)?;
     Ok(pem.map(|pem| {
-        let found = CertificateDer::pem_slice_iter(&pem).flatten();
-        found.map(|der| der.as_ref().to_vec()).collect()
+        let certificates = CertificateDer::pem_slice_iter(&pem).flatten();
+        certificates.map(|der| der.as_ref().to_vec()).collect()
     }))
 }
 
@@ -95,15 +100,15 @@ pub(crate) fn certificates(
 pub(crate) fn build(
     config: &kube::Config,
     host: &str,
-    identity: Identity,
+    identity: IdentitySource,
     (cluster_origin, user_origin): (&str, &str),
-) -> Result<Tls, TargetError> {
-    use_ring();
+) -> Result<TlsConfig, TargetError> {
+    install_ring_provider();
     let mut config = config.clone();
     if config.accept_invalid_certs && config.root_cert.is_none() {
         config.root_cert = Some(Vec::new());
     }
-    if identity == Identity::FromFiles {
+    if identity == IdentitySource::Files {
         // Otherwise kube would run the plugin again, only to find that it returns a token.
         config.auth_info.exec = None;
         config.auth_info.auth_provider = None;
@@ -118,10 +123,10 @@ pub(crate) fn build(
         },
         reason: format!("{name:?} is neither a host name nor an IP address"),
     })?;
-    let settings = client_config(&config).map_err(|error| TargetError::Tls {
+    let tls_config = client_config(&config).map_err(|error| TargetError::Tls {
         // After validation, only these errors remain: a key that does not match its certificate, a certificate that is
         // not X.509, or no usable root certificates on this machine.
-        origin: if identity == Identity::FromFiles && config.root_cert.is_none() {
+        origin: if identity == IdentitySource::Files && config.root_cert.is_none() {
             cluster_origin.into()
         } else {
             user_origin.into()
@@ -129,7 +134,7 @@ pub(crate) fn build(
         reason: format!("{error}; check the client certificate, its key and the CA certificate"),
     })?;
     // If the plugin returned no certificate, kube continues without one, and requests would be anonymous.
-    if identity == Identity::FromPlugin && !settings.client_auth_cert_resolver.has_certs() {
+    if identity == IdentitySource::ExecPlugin && !tls_config.client_auth_cert_resolver.has_certs() {
         let command = config.auth_info.exec.and_then(|exec| exec.command);
         return Err(TargetError::Exec {
             origin: user_origin.into(),
@@ -137,8 +142,8 @@ pub(crate) fn build(
             reason: "returned neither a token nor a certificate; run the command manually to see the cause".into(),
         });
     }
-    Ok(Tls {
-        config: Arc::new(settings),
+    Ok(TlsConfig {
+        config: Arc::new(tls_config),
         server_name,
         is_verified: !config.accept_invalid_certs,
     })
@@ -147,48 +152,50 @@ pub(crate) fn build(
 /// Configures the root certificates, the verifier and the client certificate. Runs the user's exec credential plugin,
 /// if there is one.
 pub(crate) fn client_config(config: &kube::Config) -> Result<rustls::ClientConfig, String> {
-    use_ring();
+    install_ring_provider();
     let user = &config.auth_info;
     let mut anonymous = config.clone();
     anonymous.auth_info = AuthInfo::default();
-    let said = |error: kube::Error| error.to_string();
-    let mut settings = anonymous.rustls_client_config().map_err(said)?;
+    let to_message = |error: kube::Error| error.to_string();
+    let mut tls_config = anonymous.rustls_client_config().map_err(to_message)?;
     // With a CA file, as in a pod, kube's own verifier reloads the CA when it changes.
-    if let Some(authorities) = &config.root_cert
+    if let Some(ca_certificates) = &config.root_cert
         && config.root_cert_file.is_none()
         && !config.accept_invalid_certs
     {
-        let verifier = OwnAuthority::new(authorities)?;
-        let mut settings = settings.dangerous();
-        settings.set_certificate_verifier(Arc::new(verifier));
+        let verifier = SelfSignedVerifier::new(ca_certificates)?;
+        let mut tls_config = tls_config.dangerous();
+        tls_config.set_certificate_verifier(Arc::new(verifier));
     }
     let key = user.client_key_data.as_ref();
-    let key = pem(
+    let key = read_pem(
         key.map(|key| key.expose_secret()),
         user.client_key.as_deref(),
     )?;
-    let certificate = pem(
+    let certificate = read_pem(
         user.client_certificate_data.as_deref(),
         user.client_certificate.as_deref(),
     )?;
     let identity = match certificate.zip(key) {
-        Some((certificate, key)) => Some(identity::of_pem(&certificate, &key)?),
-        None if user.exec.is_some() => identity::of_plugin(config).map_err(said)?,
+        Some((certificate, key)) => Some(client_identity::from_pem(&certificate, &key)?),
+        None if user.exec.is_some() => {
+            client_identity::from_exec_plugin(config).map_err(to_message)?
+        }
         None => None,
     };
     if let Some(identity) = identity {
-        settings.client_auth_cert_resolver = identity;
+        tls_config.client_auth_cert_resolver = identity;
         // A resumed session would still be authenticated with the certificate that established it.
         if user.exec.is_some() {
-            settings.resumption = rustls::client::Resumption::disabled();
+            tls_config.resumption = rustls::client::Resumption::disabled();
         }
     }
-    Ok(settings)
+    Ok(tls_config)
 }
 
-fn pem(data: Option<&str>, file: Option<&str>) -> Result<Option<Vec<u8>>, String> {
+fn read_pem(data: Option<&str>, file: Option<&str>) -> Result<Option<Vec<u8>>, String> {
     match (data, file) {
-        (Some(data), _) => decode(data)
+        (Some(data), _) => decode_base64(data)
             .map(Some)
             .ok_or_else(|| "the client certificate or its key is not base64".to_owned()),
         (None, Some(file)) => std::fs::read(file)
@@ -200,7 +207,7 @@ fn pem(data: Option<&str>, file: Option<&str>) -> Result<Option<Vec<u8>>, String
 
 /// Installs ring as the default rustls crypto provider, which kube's client uses too. Otherwise a second provider
 /// anywhere in the build would make the first connection panic.
-pub(crate) fn use_ring() {
+pub(crate) fn install_ring_provider() {
     // This fails if a provider is already installed, which is fine.
     let _ = rustls::crypto::ring::default_provider().install_default();
 }

@@ -8,12 +8,12 @@ use hyper::body::Body;
 use kperf_text::with_causes;
 
 #[derive(Debug)]
-pub(crate) struct Piece {
+pub(crate) struct Chunk {
     pub(crate) bytes: Bytes,
     /// When the bytes were read.
-    pub(crate) at: Instant,
+    pub(crate) read_at: Instant,
     /// The end of the most recent wait for data. The relative arrival times of the bytes read since then are unknown.
-    pub(crate) since: Instant,
+    pub(crate) burst_start: Instant,
 }
 
 /// Maximum number of bytes that are read and timestamped before parsing starts.
@@ -27,8 +27,8 @@ const MAX_BATCH_FRAMES: usize = 256;
 /// available, because that data may have arrived while the previous batch was being parsed.
 pub(crate) async fn read_batch(
     body: &mut (impl Body<Data = Bytes, Error: Error + 'static> + Unpin),
-    batch: &mut Vec<Piece>,
-    since: &mut Instant,
+    batch: &mut Vec<Chunk>,
+    burst_start: &mut Instant,
 ) -> Option<Result<(), String>> {
     let mut bytes = 0;
     let (mut is_first, mut yielded) = (true, false);
@@ -51,7 +51,7 @@ pub(crate) async fn read_batch(
             }
             None if is_first => {
                 let frame = body.frame().await;
-                *since = Instant::now();
+                *burst_start = Instant::now();
                 frame
             }
             None => return None,
@@ -65,10 +65,10 @@ pub(crate) async fn read_batch(
             Some(Ok(frame)) => {
                 if let Ok(data) = frame.into_data() {
                     bytes += data.len();
-                    batch.push(Piece {
+                    batch.push(Chunk {
                         bytes: data,
-                        at: Instant::now(),
-                        since: *since,
+                        read_at: Instant::now(),
+                        burst_start: *burst_start,
                     });
                     yielded = false;
                 }

@@ -3,18 +3,18 @@
 use serde_json::Value;
 
 #[derive(Debug)]
-pub(crate) struct Compiled {
+pub(crate) struct CompiledCheck {
     pub(crate) slot: usize,
-    pub(crate) test: Test,
+    pub(crate) predicate: Predicate,
 }
 
 #[derive(Debug)]
-pub(crate) enum Test {
+pub(crate) enum Predicate {
     Exists,
     Absent,
-    Equals(Expected),
-    NotEquals(Expected),
-    OneOf(Vec<Expected>),
+    Equals(ExpectedValue),
+    NotEquals(ExpectedValue),
+    OneOf(Vec<ExpectedValue>),
     AtLeast(f64),
     AtMost(f64),
     /// Contains the slot of the right-hand operand.
@@ -24,12 +24,12 @@ pub(crate) enum Test {
 
 /// An expected value, with its JSON text for faster comparison.
 #[derive(Debug)]
-pub(crate) struct Expected {
+pub(crate) struct ExpectedValue {
     text: String,
     value: Value,
 }
 
-impl Expected {
+impl ExpectedValue {
     pub(crate) fn new(value: &Value) -> Self {
         Self {
             text: value.to_string(),
@@ -41,41 +41,40 @@ impl Expected {
         if self.text == text {
             return true;
         }
-        match plain(text) {
+        match as_plain_str(text) {
             // Without escape sequences, different text means a different value.
             Some(_) if !self.text.contains('\\') => false,
-            _ => serde_json::from_str(text).is_ok_and(|value| same(&self.value, &value)),
+            _ => serde_json::from_str(text).is_ok_and(|value| values_equal(&self.value, &value)),
         }
     }
 }
 
-impl Compiled {
+impl CompiledCheck {
     /// Evaluates the check. A numeric comparison is false if the value is absent or not a number.
-    pub(crate) fn holds(&self, slots: &[Option<&str>]) -> bool {
-        let left = value(slots, self.slot);
-        match &self.test {
-            Test::Exists => left.is_some(),
-            Test::Absent => left.is_none(),
-            Test::Equals(expected) => left.is_some_and(|text| expected.equals(text)),
-            Test::NotEquals(expected) => !left.is_some_and(|text| expected.equals(text)),
-            Test::OneOf(values) => {
+    pub(crate) fn is_satisfied(&self, slots: &[Option<&str>]) -> bool {
+        let left = slot_value(slots, self.slot);
+        match &self.predicate {
+            Predicate::Exists => left.is_some(),
+            Predicate::Absent => left.is_none(),
+            Predicate::Equals(expected) => left.is_some_and(|text| expected.equals(text)),
+            Predicate::NotEquals(expected) => !left.is_some_and(|text| expected.equals(text)),
+            Predicate::OneOf(values) => {
                 left.is_some_and(|text| values.iter().any(|expected| expected.equals(text)))
             }
-            Test::AtLeast(least) => left.and_then(number).is_some_and(|n| n >= *least),
-            Test::AtMost(most) => left.and_then(number).is_some_and(|n| n <= *most),
-            Test::EqualsField(right) => {
-                value(slots, *right).is_some_and(|right| same_text(left.unwrap_or("0"), right))
-            }
-            Test::AtLeastField(right) => value(slots, *right)
-                .and_then(number)
-                .zip(number(left.unwrap_or("0")))
+            Predicate::AtLeast(min) => left.and_then(parse_number).is_some_and(|n| n >= *min),
+            Predicate::AtMost(max) => left.and_then(parse_number).is_some_and(|n| n <= *max),
+            Predicate::EqualsField(right) => slot_value(slots, *right)
+                .is_some_and(|right| json_texts_equal(left.unwrap_or("0"), right)),
+            Predicate::AtLeastField(right) => slot_value(slots, *right)
+                .and_then(parse_number)
+                .zip(parse_number(left.unwrap_or("0")))
                 .is_some_and(|(right, left)| left >= right),
         }
     }
 }
 
 /// Returns the JSON text in a slot. Null counts as absent, as everywhere in the Kubernetes API.
-pub(crate) fn value<'a>(slots: &[Option<&'a str>], slot: usize) -> Option<&'a str> {
+pub(crate) fn slot_value<'a>(slots: &[Option<&'a str>], slot: usize) -> Option<&'a str> {
     slots
         .get(slot)
         .copied()
@@ -84,28 +83,28 @@ pub(crate) fn value<'a>(slots: &[Option<&'a str>], slot: usize) -> Option<&'a st
 }
 
 /// Returns the content of a JSON string that has no escape sequences; `None` for any other value.
-pub(crate) fn plain(text: &str) -> Option<&str> {
+pub(crate) fn as_plain_str(text: &str) -> Option<&str> {
     text.strip_prefix('"')?
         .strip_suffix('"')
-        .filter(|inside| !inside.contains('\\'))
+        .filter(|content| !content.contains('\\'))
 }
 
-fn number(text: &str) -> Option<f64> {
+fn parse_number(text: &str) -> Option<f64> {
     // Rust's parser also accepts `inf`, which is not valid JSON.
     text.starts_with(|c: char| c == '-' || c.is_ascii_digit())
         .then(|| text.parse().ok())?
 }
 
-fn same_text(left: &str, right: &str) -> bool {
+fn json_texts_equal(left: &str, right: &str) -> bool {
     left == right
         || match (serde_json::from_str(left), serde_json::from_str(right)) {
-            (Ok(left), Ok(right)) => same(&left, &right),
+            (Ok(left), Ok(right)) => values_equal(&left, &right),
             _ => false,
         }
 }
 
 /// Compares JSON values. Numbers are compared by value, so 1 equals 1.0.
-fn same(left: &Value, right: &Value) -> bool {
+fn values_equal(left: &Value, right: &Value) -> bool {
     match (left, right) {
         (Value::Number(a), Value::Number(b)) => {
             a == b || a.as_f64() == b.as_f64() && !(a.is_i64() && b.is_i64())

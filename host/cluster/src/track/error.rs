@@ -3,7 +3,7 @@
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TrackError {
     #[error("track {name:?}: {reason}")]
-    Spec {
+    InvalidSpec {
         name: String,
         /// The invalid part of the spec, and how to fix it.
         reason: String,
@@ -11,9 +11,9 @@ pub enum TrackError {
     /// The server rejected the request, and retrying would not help.
     #[error(
         "track {name:?}: the server returned {status} for GET {path}: {message}{}",
-        advice(*status)
+        status_hint(*status)
     )]
-    Refused {
+    Rejected {
         name: String,
         /// HTTP status: 400, 401, 403, 404, 405 or 422.
         status: u16,
@@ -27,11 +27,11 @@ pub enum TrackError {
         seconds: u64,
         reason: String,
     },
-    #[error("track {name:?}: the server sent {what} that exceeds the limit of {limit_bytes} bytes")]
-    TooLong {
+    #[error("track {name:?}: the server sent {item} that exceeds the limit of {limit_bytes} bytes")]
+    TooLarge {
         name: String,
         /// `an event` or `a page`.
-        what: &'static str,
+        item: &'static str,
         limit_bytes: usize,
     },
     #[error("track {name:?}: more than {limit} objects; select fewer objects, or raise the limit")]
@@ -41,14 +41,14 @@ pub enum TrackError {
     #[error(
         "milestone index {index} is out of range: indices start at 0 and must be less than {count}"
     )]
-    NoMilestone { index: usize, count: usize },
+    UnknownMilestone { index: usize, count: usize },
     #[error("the tracker thread exited unexpectedly; please report this bug with the log")]
-    Lost,
+    ThreadExited,
     #[error("the tracker was stopped")]
     Stopped,
 }
 
-fn advice(status: u16) -> &'static str {
+fn status_hint(status: u16) -> &'static str {
     match status {
         401 => ". Check the credentials of this context",
         403 => ". RBAC permission to list and watch this resource is required",

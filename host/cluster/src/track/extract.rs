@@ -10,7 +10,7 @@ use serde::{
 };
 use serde_json::value::RawValue;
 
-use super::plan::{Node, PickBy, Plan};
+use super::plan::{KeySelector, Node, Plan};
 
 /// The JSON text in each slot; `None` if the field is absent.
 pub(crate) type Slots<'de> = Vec<Option<&'de str>>;
@@ -27,11 +27,14 @@ pub(crate) struct Event<'de> {
 pub(crate) struct PageMeta {
     pub(crate) resource_version: String,
     #[serde(rename = "continue")]
-    pub(crate) next: String,
+    pub(crate) continue_token: String,
 }
 
-pub(crate) fn event<'de>(plan: &Plan, line: &'de str) -> Result<Event<'de>, serde_json::Error> {
-    let mut slots = vec![None; plan.slots];
+pub(crate) fn parse_event<'de>(
+    plan: &Plan,
+    line: &'de str,
+) -> Result<Event<'de>, serde_json::Error> {
+    let mut slots = vec![None; plan.slot_count];
     let mut json = serde_json::Deserializer::from_str(line);
     let kind = json.deserialize_map(EventVisitor {
         plan,
@@ -45,19 +48,19 @@ pub(crate) fn event<'de>(plan: &Plan, line: &'de str) -> Result<Event<'de>, serd
 }
 
 /// Parses a list page, and calls `on_item` with the slots of each item.
-pub(crate) fn page<'de>(
+pub(crate) fn parse_page<'de>(
     plan: &Plan,
     text: &'de str,
-    each: &mut dyn FnMut(&[Option<&'de str>]),
+    on_item: &mut dyn FnMut(&[Option<&'de str>]),
 ) -> Result<PageMeta, serde_json::Error> {
     let mut json = serde_json::Deserializer::from_str(text);
-    let meta = json.deserialize_map(PageVisitor { plan, each })?;
+    let meta = json.deserialize_map(PageVisitor { plan, on_item })?;
     json.end()?;
     Ok(meta)
 }
 
 /// Returns the `resourceVersion` of a list.
-pub(crate) fn revision(list: &[u8]) -> Option<u64> {
+pub(crate) fn parse_resource_version(list: &[u8]) -> Option<u64> {
     #[derive(Deserialize)]
     struct List {
         metadata: PageMeta,
@@ -80,10 +83,10 @@ impl<'de> Visitor<'de> for EventVisitor<'_, '_, 'de> {
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
         let mut kind = None;
-        while let Some(key) = map.next_key_seed(one_of(&["type", "object"]))? {
+        while let Some(key) = map.next_key_seed(key_in(&["type", "object"]))? {
             match key {
-                Some(0) => kind = super::check::plain(map.next_value::<&RawValue>()?.get()),
-                Some(_) => map.next_value_seed(At {
+                Some(0) => kind = super::check::as_plain_str(map.next_value::<&RawValue>()?.get()),
+                Some(_) => map.next_value_seed(NodeVisitor {
                     node: &self.plan.root,
                     slots: &mut *self.slots,
                 })?,
@@ -98,7 +101,7 @@ impl<'de> Visitor<'de> for EventVisitor<'_, '_, 'de> {
 
 struct PageVisitor<'p, 'f, 'de> {
     plan: &'p Plan,
-    each: &'f mut dyn FnMut(&[Option<&'de str>]),
+    on_item: &'f mut dyn FnMut(&[Option<&'de str>]),
 }
 
 impl<'de> Visitor<'de> for PageVisitor<'_, '_, 'de> {
@@ -110,12 +113,12 @@ impl<'de> Visitor<'de> for PageVisitor<'_, '_, 'de> {
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<PageMeta, A::Error> {
         let mut meta = PageMeta::default();
-        while let Some(key) = map.next_key_seed(one_of(&["metadata", "items"]))? {
+        while let Some(key) = map.next_key_seed(key_in(&["metadata", "items"]))? {
             match key {
                 Some(0) => meta = map.next_value()?,
-                Some(_) => map.next_value_seed(Items {
+                Some(_) => map.next_value_seed(ItemsVisitor {
                     plan: self.plan,
-                    each: &mut *self.each,
+                    on_item: &mut *self.on_item,
                 })?,
                 None => {
                     map.next_value::<IgnoredAny>()?;
@@ -126,12 +129,12 @@ impl<'de> Visitor<'de> for PageVisitor<'_, '_, 'de> {
     }
 }
 
-struct Items<'p, 'f, 'de> {
+struct ItemsVisitor<'p, 'f, 'de> {
     plan: &'p Plan,
-    each: &'f mut dyn FnMut(&[Option<&'de str>]),
+    on_item: &'f mut dyn FnMut(&[Option<&'de str>]),
 }
 
-impl<'de> DeserializeSeed<'de> for Items<'_, '_, 'de> {
+impl<'de> DeserializeSeed<'de> for ItemsVisitor<'_, '_, 'de> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<(), D::Error> {
@@ -139,7 +142,7 @@ impl<'de> DeserializeSeed<'de> for Items<'_, '_, 'de> {
     }
 }
 
-impl<'de> Visitor<'de> for Items<'_, '_, 'de> {
+impl<'de> Visitor<'de> for ItemsVisitor<'_, '_, 'de> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -152,15 +155,15 @@ impl<'de> Visitor<'de> for Items<'_, '_, 'de> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<(), A::Error> {
-        let mut slots = vec![None; self.plan.slots];
+        let mut slots = vec![None; self.plan.slot_count];
         while items
-            .next_element_seed(At {
+            .next_element_seed(NodeVisitor {
                 node: &self.plan.root,
                 slots: &mut slots,
             })?
             .is_some()
         {
-            (self.each)(&slots);
+            (self.on_item)(&slots);
             slots.fill(None);
         }
         Ok(())
@@ -168,17 +171,17 @@ impl<'de> Visitor<'de> for Items<'_, '_, 'de> {
 }
 
 /// Deserialises a key to its index among the expected keys.
-struct Key<F>(F);
+struct KeyIndex<F>(F);
 
-fn one_of(known: &[&str]) -> Key<impl Fn(&str) -> Option<usize>> {
-    Key(|key: &str| known.iter().position(|known| *known == key))
+fn key_in(known: &[&str]) -> KeyIndex<impl Fn(&str) -> Option<usize>> {
+    KeyIndex(|key: &str| known.iter().position(|known| *known == key))
 }
 
-fn field_of(node: &Node) -> Key<impl Fn(&str) -> Option<usize>> {
-    Key(|key: &str| node.fields.iter().position(|(known, _)| **known == *key))
+fn field_key(node: &Node) -> KeyIndex<impl Fn(&str) -> Option<usize>> {
+    KeyIndex(|key: &str| node.fields.iter().position(|(name, _)| **name == *key))
 }
 
-impl<'de, F: Fn(&str) -> Option<usize>> DeserializeSeed<'de> for Key<F> {
+impl<'de, F: Fn(&str) -> Option<usize>> DeserializeSeed<'de> for KeyIndex<F> {
     type Value = Option<usize>;
 
     fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<Option<usize>, D::Error> {
@@ -186,7 +189,7 @@ impl<'de, F: Fn(&str) -> Option<usize>> DeserializeSeed<'de> for Key<F> {
     }
 }
 
-impl<F: Fn(&str) -> Option<usize>> Visitor<'_> for Key<F> {
+impl<F: Fn(&str) -> Option<usize>> Visitor<'_> for KeyIndex<F> {
     type Value = Option<usize>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -199,12 +202,12 @@ impl<F: Fn(&str) -> Option<usize>> Visitor<'_> for Key<F> {
 }
 
 /// Deserialises the value at a node of the plan.
-struct At<'p, 'o, 'de> {
+struct NodeVisitor<'p, 'o, 'de> {
     node: &'p Node,
     slots: &'o mut Slots<'de>,
 }
 
-impl<'de> DeserializeSeed<'de> for At<'_, '_, 'de> {
+impl<'de> DeserializeSeed<'de> for NodeVisitor<'_, '_, 'de> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<(), D::Error> {
@@ -212,11 +215,11 @@ impl<'de> DeserializeSeed<'de> for At<'_, '_, 'de> {
             return json.deserialize_any(self);
         }
         let text = <&RawValue>::deserialize(json)?.get();
-        at(self.node, text, self.slots).map_err(serde::de::Error::custom)
+        extract_node(self.node, text, self.slots).map_err(serde::de::Error::custom)
     }
 }
 
-impl<'de> Visitor<'de> for At<'_, '_, 'de> {
+impl<'de> Visitor<'de> for NodeVisitor<'_, '_, 'de> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -224,9 +227,9 @@ impl<'de> Visitor<'de> for At<'_, '_, 'de> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
-        while let Some(field) = map.next_key_seed(field_of(self.node))? {
+        while let Some(field) = map.next_key_seed(field_key(self.node))? {
             match field.and_then(|field| self.node.fields.get(field)) {
-                Some((_, node)) => map.next_value_seed(At {
+                Some((_, node)) => map.next_value_seed(NodeVisitor {
                     node,
                     slots: &mut *self.slots,
                 })?,
@@ -240,29 +243,29 @@ impl<'de> Visitor<'de> for At<'_, '_, 'de> {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<(), A::Error> {
         let Self { node, slots } = self;
-        if node.picks.is_empty() && node.elements.is_empty() {
+        if node.selectors.is_empty() && node.elements.is_empty() {
             while seq.next_element::<IgnoredAny>()?.is_some() {}
             return Ok(());
         }
-        let mut found: Vec<Vec<bool>> = node
-            .picks
+        let mut matched: Vec<Vec<bool>> = node
+            .selectors
             .iter()
-            .map(|by| vec![false; by.wanted.len()])
+            .map(|selector| vec![false; selector.values.len()])
             .collect();
         let mut index = 0;
         while let Some(element) = seq.next_element::<&RawValue>()? {
             let text = element.get();
-            let numbered = node.elements.iter().find(|(element, _)| *element == index);
-            if let Some((_, node)) = numbered.and_then(|(_, field)| node.fields.get(*field)) {
-                at(node, text, slots).map_err(serde::de::Error::custom)?;
+            let indexed = node.elements.iter().find(|(element, _)| *element == index);
+            if let Some((_, node)) = indexed.and_then(|(_, field)| node.fields.get(*field)) {
+                extract_node(node, text, slots).map_err(serde::de::Error::custom)?;
             }
-            for (by, found) in node.picks.iter().zip(&mut found) {
-                let picked = pick(by, text).map_err(serde::de::Error::custom)?;
-                if let Some((_, node)) = picked.and_then(|i| by.wanted.get(i))
-                    && let Some(found) = picked.and_then(|i| found.get_mut(i))
-                    && !std::mem::replace(found, true)
+            for (selector, matched) in node.selectors.iter().zip(&mut matched) {
+                let selected = match_element(selector, text).map_err(serde::de::Error::custom)?;
+                if let Some((_, node)) = selected.and_then(|i| selector.values.get(i))
+                    && let Some(matched) = selected.and_then(|i| matched.get_mut(i))
+                    && !std::mem::replace(matched, true)
                 {
-                    at(node, text, slots).map_err(serde::de::Error::custom)?;
+                    extract_node(node, text, slots).map_err(serde::de::Error::custom)?;
                 }
             }
             index += 1;
@@ -292,29 +295,34 @@ impl<'de> Visitor<'de> for At<'_, '_, 'de> {
 }
 
 /// Stores a value's JSON text in the node's slot, if it has one, and then extracts the children.
-fn at<'de>(node: &Node, text: &'de str, slots: &mut Slots<'de>) -> Result<(), serde_json::Error> {
-    if let Some(place) = node.slot.and_then(|slot| slots.get_mut(slot)) {
-        *place = Some(text);
+fn extract_node<'de>(
+    node: &Node,
+    text: &'de str,
+    slots: &mut Slots<'de>,
+) -> Result<(), serde_json::Error> {
+    if let Some(target) = node.slot.and_then(|slot| slots.get_mut(slot)) {
+        *target = Some(text);
     }
     if node.is_leaf() {
         Ok(())
     } else {
-        serde_json::Deserializer::from_str(text).deserialize_any(At { node, slots })
+        serde_json::Deserializer::from_str(text).deserialize_any(NodeVisitor { node, slots })
     }
 }
 
 /// Returns the index of the selector value that this array element matches. Keys may come in any order, so the element
 /// is scanned for its key first.
-fn pick(by: &PickBy, text: &str) -> Result<Option<usize>, serde_json::Error> {
+fn match_element(selector: &KeySelector, text: &str) -> Result<Option<usize>, serde_json::Error> {
     if !text.starts_with('{') {
         return Ok(None);
     }
-    let Some(value) = serde_json::Deserializer::from_str(text).deserialize_map(KeyOf(&by.key))?
+    let Some(value) =
+        serde_json::Deserializer::from_str(text).deserialize_map(FieldVisitor(&selector.key))?
     else {
         return Ok(None);
     };
     let unescaped;
-    let value = match super::check::plain(value) {
+    let value = match super::check::as_plain_str(value) {
         Some(plain) => plain,
         None if value.starts_with('"') => {
             unescaped = serde_json::from_str::<String>(value)?;
@@ -323,13 +331,16 @@ fn pick(by: &PickBy, text: &str) -> Result<Option<usize>, serde_json::Error> {
         // Numbers and booleans are compared by their JSON text.
         None => value,
     };
-    Ok(by.wanted.iter().position(|(wanted, _)| **wanted == *value))
+    Ok(selector
+        .values
+        .iter()
+        .position(|(expected, _)| **expected == *value))
 }
 
 /// Extracts the JSON text of one field of an object.
-struct KeyOf<'k>(&'k str);
+struct FieldVisitor<'k>(&'k str);
 
-impl<'de> Visitor<'de> for KeyOf<'_> {
+impl<'de> Visitor<'de> for FieldVisitor<'_> {
     type Value = Option<&'de str>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -338,7 +349,7 @@ impl<'de> Visitor<'de> for KeyOf<'_> {
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
         let mut value = None;
-        while let Some(key) = map.next_key_seed(one_of(&[self.0]))? {
+        while let Some(key) = map.next_key_seed(key_in(&[self.0]))? {
             if key.is_some() {
                 value = Some(map.next_value::<&RawValue>()?.get());
             } else {

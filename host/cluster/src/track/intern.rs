@@ -5,38 +5,40 @@ use std::{collections::HashSet, sync::Arc};
 /// A set of shared strings with a limit on their total size.
 #[derive(Debug)]
 pub(crate) struct Interner {
-    texts: HashSet<Arc<str>>,
+    strings: HashSet<Arc<str>>,
     bytes: usize,
     max_bytes: usize,
     /// The number of strings at which unused strings are removed.
-    sweep_at: usize,
+    sweep_threshold: usize,
     /// The number of cache misses since the last sweep.
-    new: usize,
+    misses_since_sweep: usize,
 }
 
 /// A sweep is not worthwhile with fewer strings than this.
-const FIRST_SWEEP: usize = 1024;
+const MIN_SWEEP_THRESHOLD: usize = 1024;
 
 impl Interner {
     pub(crate) fn new(max_bytes: usize) -> Self {
         Self {
-            texts: HashSet::new(),
+            strings: HashSet::new(),
             bytes: 0,
             max_bytes,
-            sweep_at: FIRST_SWEEP,
-            new: 0,
+            sweep_threshold: MIN_SWEEP_THRESHOLD,
+            misses_since_sweep: 0,
         }
     }
 
     /// Returns the shared copy of `text`, or `None` if adding it would exceed the size limit.
-    pub(crate) fn get(&mut self, text: &str) -> Option<Arc<str>> {
-        if let Some(known) = self.texts.get(text) {
-            return Some(Arc::clone(known));
+    pub(crate) fn intern(&mut self, text: &str) -> Option<Arc<str>> {
+        if let Some(existing) = self.strings.get(text) {
+            return Some(Arc::clone(existing));
         }
-        self.new += 1;
+        self.misses_since_sweep += 1;
         let full = self.bytes.saturating_add(text.len()) > self.max_bytes;
         // Even a full set is swept only after a number of misses proportional to its size.
-        if (full && self.new > self.texts.len() / 2) || self.texts.len() >= self.sweep_at {
+        if (full && self.misses_since_sweep > self.strings.len() / 2)
+            || self.strings.len() >= self.sweep_threshold
+        {
             self.sweep();
         }
         if self.bytes.saturating_add(text.len()) > self.max_bytes {
@@ -44,7 +46,7 @@ impl Interner {
         }
         let shared: Arc<str> = Arc::from(text);
         self.bytes += text.len();
-        self.texts.insert(Arc::clone(&shared));
+        self.strings.insert(Arc::clone(&shared));
         Some(shared)
     }
 
@@ -52,7 +54,7 @@ impl Interner {
     /// constant.
     fn sweep(&mut self) {
         let mut bytes = 0;
-        self.texts.retain(|text| {
+        self.strings.retain(|text| {
             let used = Arc::strong_count(text) > 1;
             if used {
                 bytes += text.len();
@@ -60,8 +62,8 @@ impl Interner {
             used
         });
         self.bytes = bytes;
-        self.new = 0;
-        self.sweep_at = (self.texts.len() * 2).max(FIRST_SWEEP);
+        self.misses_since_sweep = 0;
+        self.sweep_threshold = (self.strings.len() * 2).max(MIN_SWEEP_THRESHOLD);
     }
 }
 

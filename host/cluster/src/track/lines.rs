@@ -4,18 +4,18 @@
 pub(crate) struct LineTooLong;
 
 #[derive(Debug)]
-pub(crate) struct Lines {
-    begun: Vec<u8>,
+pub(crate) struct LineSplitter {
+    partial: Vec<u8>,
     max_bytes: usize,
 }
 
 /// The buffer capacity that is retained between lines, so that one large line does not hold on to its memory.
-const KEPT_BYTES: usize = 64 * 1024;
+const RETAINED_CAPACITY: usize = 64 * 1024;
 
-impl Lines {
+impl LineSplitter {
     pub(crate) fn new(max_bytes: usize) -> Self {
         Self {
-            begun: Vec::new(),
+            partial: Vec::new(),
             max_bytes,
         }
     }
@@ -25,7 +25,7 @@ impl Lines {
     pub(crate) fn feed<E: From<LineTooLong>>(
         &mut self,
         chunk: &[u8],
-        mut each: impl FnMut(&[u8]) -> Result<(), E>,
+        mut on_line: impl FnMut(&[u8]) -> Result<(), E>,
     ) -> Result<(), E> {
         let mut pieces = chunk.split(|byte| *byte == b'\n');
         // The last item of `split` is the incomplete line, which is empty if the chunk ends with a newline.
@@ -33,34 +33,34 @@ impl Lines {
             return Ok(());
         };
         for next in pieces {
-            if self.begun.len() + piece.len() > self.max_bytes {
+            if self.partial.len() + piece.len() > self.max_bytes {
                 return Err(LineTooLong.into());
             }
-            let result = if self.begun.is_empty() {
-                emit(piece, &mut each)
+            let result = if self.partial.is_empty() {
+                emit(piece, &mut on_line)
             } else {
-                self.begun.extend_from_slice(piece);
-                let result = emit(&self.begun, &mut each);
-                self.begun.clear();
-                self.begun.shrink_to(KEPT_BYTES);
+                self.partial.extend_from_slice(piece);
+                let result = emit(&self.partial, &mut on_line);
+                self.partial.clear();
+                self.partial.shrink_to(RETAINED_CAPACITY);
                 result
             };
             result?;
             piece = next;
         }
-        if self.begun.len() + piece.len() > self.max_bytes {
+        if self.partial.len() + piece.len() > self.max_bytes {
             return Err(LineTooLong.into());
         }
-        self.begun.extend_from_slice(piece);
+        self.partial.extend_from_slice(piece);
         Ok(())
     }
 }
 
-fn emit<E>(line: &[u8], each: &mut impl FnMut(&[u8]) -> Result<(), E>) -> Result<(), E> {
+fn emit<E>(line: &[u8], on_line: &mut impl FnMut(&[u8]) -> Result<(), E>) -> Result<(), E> {
     if line.trim_ascii().is_empty() {
         Ok(())
     } else {
-        each(line)
+        on_line(line)
     }
 }
 

@@ -8,12 +8,12 @@ use std::{fmt, sync::Arc};
     clippy::struct_excessive_bools,
     reason = "the flags are independent, and each qualifies the accuracy of the timestamp"
 )]
-pub struct Stamp {
+pub struct MilestoneTimestamp {
     /// The time at which this host read the event, in nanoseconds since the tracker's epoch.
     pub received_ns: u64,
     /// The event was read in the same burst as the event of an earlier milestone, and shares its timestamp. The time
     /// between the two events is unknown.
-    pub together: bool,
+    pub same_burst: bool,
     /// The time reported by the API, in microseconds since the Unix epoch, if the spec names a field that contains it.
     pub api_unix_us: Option<i64>,
     /// The milestone was reached before tracking started; `received_ns` is the time of the first list.
@@ -25,9 +25,9 @@ pub struct Stamp {
     pub resumed: bool,
 }
 
-impl Stamp {
+impl MilestoneTimestamp {
     /// True if `received_ns` is the time of the event, and not only the time at which it was discovered.
-    pub fn exact(&self) -> bool {
+    pub fn is_exact(&self) -> bool {
         !(self.initial || self.inferred || self.resumed)
     }
 }
@@ -41,7 +41,7 @@ pub struct ObjectRecord {
     /// True if the object exists and matches the selectors.
     pub alive: bool,
     /// One entry for each milestone, in the order of the spec.
-    pub stamps: Vec<Option<Stamp>>,
+    pub timestamps: Vec<Option<MilestoneTimestamp>>,
     /// The JSON text of each capture, in the order of the spec. `None` if the field is absent or the size limit was
     /// reached.
     pub captures: Vec<Option<Arc<str>>>,
@@ -52,21 +52,22 @@ impl ObjectRecord {
     ///
     /// Returns `None` if a timestamp is not exact ([`MilestoneTimestamp::is_exact`]), or if both events were read in
     /// the same burst, so that no duration was measured. The exception is an object that was created in that state.
-    pub fn apart_ns(&self, from: usize, to: usize) -> Option<u64> {
-        let stamp = |milestone: usize| {
-            let stamp = self.stamps.get(milestone)?.as_ref()?;
-            stamp.exact().then_some(stamp)
+    pub fn latency_ns(&self, from: usize, to: usize) -> Option<u64> {
+        let exact_timestamp = |milestone: usize| {
+            let timestamp = self.timestamps.get(milestone)?.as_ref()?;
+            timestamp.is_exact().then_some(timestamp)
         };
-        let (begun, ended) = (stamp(from)?, stamp(to)?);
+        let (start, end) = (exact_timestamp(from)?, exact_timestamp(to)?);
         let first_ns = self
-            .stamps
+            .timestamps
             .iter()
             .flatten()
-            .map(|stamp| stamp.received_ns)
+            .map(|timestamp| timestamp.received_ns)
             .min();
-        let is_made_so = Some(ended.received_ns) == first_ns && !begun.together && !ended.together;
-        (from == to || begun.received_ns != ended.received_ns || is_made_so)
-            .then(|| ended.received_ns.saturating_sub(begun.received_ns))
+        let created_in_state =
+            Some(end.received_ns) == first_ns && !start.same_burst && !end.same_burst;
+        (from == to || start.received_ns != end.received_ns || created_in_state)
+            .then(|| end.received_ns.saturating_sub(start.received_ns))
     }
 }
 
@@ -78,16 +79,16 @@ pub(crate) enum Uid {
 }
 
 /// The number of hex digits in each group of a UUID.
-const GROUPS: [usize; 5] = [8, 4, 4, 4, 12];
+const UUID_GROUP_DIGITS: [usize; 5] = [8, 4, 4, 4, 12];
 
 impl Uid {
     pub(crate) fn new(text: &str) -> Self {
-        uuid(text).map_or_else(|| Self::Text(text.into()), Self::Uuid)
+        parse_uuid(text).map_or_else(|| Self::Text(text.into()), Self::Uuid)
     }
 }
 
 /// Parses a lower-case UUID. Other spellings are rejected, so that a UID is printed exactly as it was read.
-fn uuid(text: &str) -> Option<u128> {
+fn parse_uuid(text: &str) -> Option<u128> {
     let bytes: &[u8; 36] = text.as_bytes().try_into().ok()?;
     let mut number = 0_u128;
     for (i, byte) in bytes.iter().enumerate() {
@@ -108,10 +109,10 @@ impl fmt::Display for Uid {
         match self {
             Self::Text(text) => f.write_str(text),
             Self::Uuid(number) => {
-                let mut left = 32;
-                for (i, digits) in GROUPS.into_iter().enumerate() {
-                    left -= digits;
-                    let group = number >> (4 * left) & ((1 << (4 * digits)) - 1);
+                let mut remaining_digits = 32;
+                for (i, digits) in UUID_GROUP_DIGITS.into_iter().enumerate() {
+                    remaining_digits -= digits;
+                    let group = number >> (4 * remaining_digits) & ((1 << (4 * digits)) - 1);
                     if i > 0 {
                         f.write_str("-")?;
                     }
@@ -124,29 +125,29 @@ impl fmt::Display for Uid {
 }
 
 #[derive(Debug)]
-pub(crate) struct Object {
+pub(crate) struct TrackedObject {
     pub(crate) uid: Uid,
     pub(crate) namespace: Arc<str>,
     pub(crate) name: Box<str>,
     pub(crate) alive: bool,
     /// True for a pod that the scheduler cannot place on a node.
-    pub(crate) lacks_node: bool,
+    pub(crate) is_unschedulable: bool,
     /// The sequence number of the last list that contained the object.
-    pub(crate) round: u32,
+    pub(crate) list_generation: u32,
     /// One bit for each milestone that the object currently satisfies.
-    pub(crate) holds: u64,
-    pub(crate) stamps: Box<[Option<Stamp>]>,
+    pub(crate) satisfied: u64,
+    pub(crate) timestamps: Box<[Option<MilestoneTimestamp>]>,
     pub(crate) captures: Box<[Option<Arc<str>>]>,
 }
 
-impl Object {
-    pub(crate) fn record(&self) -> ObjectRecord {
+impl TrackedObject {
+    pub(crate) fn to_record(&self) -> ObjectRecord {
         ObjectRecord {
             namespace: Arc::clone(&self.namespace),
             name: self.name.to_string(),
             uid: self.uid.to_string(),
             alive: self.alive,
-            stamps: self.stamps.to_vec(),
+            timestamps: self.timestamps.to_vec(),
             captures: self.captures.to_vec(),
         }
     }

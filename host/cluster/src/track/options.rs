@@ -5,24 +5,24 @@ use std::time::Duration;
 #[derive(Clone, Debug)]
 pub struct TrackOptions {
     /// The number of objects in one list page.
-    pub page_items: u32,
+    pub page_size: u32,
     /// The minimum timeout requested for a watch, in whole seconds. Each watch gets a random timeout of one to two
     /// times this value, so that clients do not all reconnect at once.
-    pub watch_length: Duration,
+    pub min_watch_timeout: Duration,
     /// A watch that has delivered a bookmark is considered dead if it is idle for longer than this, because servers
     /// send a bookmark every minute. They send none for resources without a watch cache, such as Events.
-    pub silence: Duration,
+    pub idle_timeout: Duration,
     /// The idle time after which an HTTP/2 keep-alive ping is sent.
-    pub ping: Duration,
+    pub ping_interval: Duration,
     /// Timeout for a response: a whole list page, or the headers of a watch.
-    pub answer: Duration,
+    pub response_timeout: Duration,
     /// Timeout for the initial list and watch.
-    pub start: Duration,
+    pub start_timeout: Duration,
     /// How long 401, 403 and 404 are tolerated after tracking has started. A starting API server returns them until it
     /// has loaded its RBAC roles and custom resources.
-    pub refusal_grace: Duration,
+    pub rejection_grace_period: Duration,
     /// The delay after the first failure. It doubles after each further failure.
-    pub first_backoff: Duration,
+    pub initial_backoff: Duration,
     pub max_backoff: Duration,
     /// Maximum size of a watch event.
     pub max_line_bytes: usize,
@@ -37,15 +37,15 @@ pub struct TrackOptions {
 impl Default for TrackOptions {
     fn default() -> Self {
         Self {
-            page_items: 500,
-            watch_length: Duration::from_secs(300),
-            silence: Duration::from_secs(150),
+            page_size: 500,
+            min_watch_timeout: Duration::from_secs(300),
+            idle_timeout: Duration::from_secs(150),
             // As in client-go.
-            ping: Duration::from_secs(30),
-            answer: Duration::from_secs(60),
-            start: Duration::from_secs(60),
-            refusal_grace: Duration::from_secs(10),
-            first_backoff: Duration::from_millis(50),
+            ping_interval: Duration::from_secs(30),
+            response_timeout: Duration::from_secs(60),
+            start_timeout: Duration::from_secs(60),
+            rejection_grace_period: Duration::from_secs(10),
+            initial_backoff: Duration::from_millis(50),
             max_backoff: Duration::from_secs(10),
             max_line_bytes: 32 << 20,
             max_page_bytes: 512 << 20,

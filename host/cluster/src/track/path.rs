@@ -10,15 +10,15 @@ use std::{fmt, str::FromStr};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Path {
     pub(crate) text: String,
-    pub(crate) steps: Vec<Step>,
+    pub(crate) segments: Vec<Segment>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
+pub(crate) enum Segment {
     /// An object field, or an array element by index.
     Field(String),
     /// An array element, selected by the value of one of its fields.
-    Pick { key: String, value: String },
+    Select { key: String, value: String },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -29,32 +29,36 @@ pub struct PathError {
 }
 
 /// Maximum number of segments in a path. Parsers stop at a depth of 128.
-const MAX_STEPS: usize = 64;
+const MAX_SEGMENTS: usize = 64;
 
 impl FromStr for Path {
     type Err = PathError;
 
     fn from_str(text: &str) -> Result<Self, PathError> {
-        let fail = |reason: String| PathError {
+        let invalid = |reason: String| PathError {
             path: text.to_owned(),
             reason,
         };
-        let mut steps = Vec::new();
+        let mut segments = Vec::new();
         let mut rest = text;
         while !rest.is_empty() {
-            let Some(step) = rest.strip_prefix('/') else {
-                return Err(fail(
+            let Some(segment) = rest.strip_prefix('/') else {
+                return Err(invalid(
                     "must be empty or start with '/', as in /status/phase".into(),
                 ));
             };
-            if let Some(pick) = step.strip_prefix('[') {
+            if let Some(selector) = segment.strip_prefix('[') {
                 // The value may contain '/' and ']', so the closing bracket is the first one that is followed by '/' or
                 // ends the path.
-                let (inside, after) = match pick.split_once("]/") {
-                    Some((inside, _)) => (inside, pick.get(inside.len() + 1..).unwrap_or_default()),
+                let (inside, after) = match selector.split_once("]/") {
+                    Some((inside, _)) => {
+                        (inside, selector.get(inside.len() + 1..).unwrap_or_default())
+                    }
                     None => (
-                        pick.strip_suffix(']').ok_or_else(|| {
-                            fail(format!("\"[{pick}\" has no closing ']'; write [key=value]"))
+                        selector.strip_suffix(']').ok_or_else(|| {
+                            invalid(format!(
+                                "\"[{selector}\" has no closing ']'; write [key=value]"
+                            ))
                         })?,
                         "",
                     ),
@@ -63,32 +67,32 @@ impl FromStr for Path {
                     .split_once('=')
                     .filter(|(key, _)| !key.is_empty())
                     .ok_or_else(|| {
-                        fail(format!(
+                        invalid(format!(
                             "\"[{inside}]\" is not of the form [key=value], as in [type=Ready]"
                         ))
                     })?;
-                steps.push(Step::Pick {
+                segments.push(Segment::Select {
                     key: key.to_owned(),
                     value: value.to_owned(),
                 });
                 rest = after;
             } else {
-                let end = step.find('/').unwrap_or(step.len());
-                let (token, after) = step.split_at_checked(end).unwrap_or((step, ""));
-                steps.push(Step::Field(unescape(token).ok_or_else(|| {
-                    fail(format!(
+                let end = segment.find('/').unwrap_or(segment.len());
+                let (token, after) = segment.split_at_checked(end).unwrap_or((segment, ""));
+                segments.push(Segment::Field(unescape(token).ok_or_else(|| {
+                    invalid(format!(
                         "invalid escape in {token:?}: '~' must be followed by 0 or 1; write ~0 for '~' and ~1 for '/'"
                     ))
                 })?));
                 rest = after;
             }
-            if steps.len() > MAX_STEPS {
-                return Err(fail(format!("has more than {MAX_STEPS} segments")));
+            if segments.len() > MAX_SEGMENTS {
+                return Err(invalid(format!("has more than {MAX_SEGMENTS} segments")));
             }
         }
         Ok(Self {
             text: text.to_owned(),
-            steps,
+            segments,
         })
     }
 }

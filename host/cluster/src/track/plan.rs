@@ -2,16 +2,16 @@
 //! extracted values.
 
 use super::{
-    check::{Compiled, Expected, Test},
+    check::{CompiledCheck, ExpectedValue, Predicate},
     error::TrackError,
-    path::{Path, Step},
+    path::{Path, Segment},
     spec::{Check, Milestone, Op, TrackSpec},
 };
 
 /// Maximum number of milestones. Each milestone is one bit of a `u64`.
 const MAX_MILESTONES: usize = 64;
 /// Maximum number of captures, and of checks in one milestone.
-const MAX_PARTS: usize = 64;
+const MAX_CAPTURES_OR_CHECKS: usize = 64;
 
 /// The slots that every plan has. The slots of the spec follow them.
 pub(crate) const UID: usize = 0;
@@ -27,59 +27,62 @@ pub(crate) struct Node {
     /// Fields with numeric names, which also apply if the value is an array: the array index and the index into
     /// `fields`.
     pub(crate) elements: Vec<(usize, usize)>,
-    pub(crate) picks: Vec<PickBy>,
+    pub(crate) selectors: Vec<KeySelector>,
 }
 
 /// Selects array elements by the value of one key.
 #[derive(Debug)]
-pub(crate) struct PickBy {
+pub(crate) struct KeySelector {
     pub(crate) key: Box<str>,
-    pub(crate) wanted: Vec<(Box<str>, Node)>,
+    pub(crate) values: Vec<(Box<str>, Node)>,
 }
 
 impl Node {
     pub(crate) fn is_leaf(&self) -> bool {
-        self.fields.is_empty() && self.picks.is_empty()
+        self.fields.is_empty() && self.selectors.is_empty()
     }
 
-    fn field(&mut self, name: &str) -> &mut Self {
-        let at = self.fields.iter().position(|(known, _)| **known == *name);
-        let at = at.unwrap_or_else(|| {
-            let at = self.fields.len();
+    fn field_child(&mut self, name: &str) -> &mut Self {
+        let index = self.fields.iter().position(|(field, _)| **field == *name);
+        let index = index.unwrap_or_else(|| {
+            let index = self.fields.len();
             self.fields.push((name.into(), Self::default()));
             // RFC 6901: array indices have no leading zeros.
             if let Ok(element) = name.parse::<usize>()
                 && element.to_string() == name
             {
-                self.elements.push((element, at));
+                self.elements.push((element, index));
             }
-            at
+            index
         });
-        &mut self.fields[at].1
+        &mut self.fields[index].1
     }
 
-    fn pick(&mut self, key: &str, value: &str) -> &mut Self {
-        let by = self.picks.iter().position(|by| *by.key == *key);
-        let by = by.unwrap_or_else(|| {
-            self.picks.push(PickBy {
+    fn selected_child(&mut self, key: &str, value: &str) -> &mut Self {
+        let selector = self
+            .selectors
+            .iter()
+            .position(|selector| *selector.key == *key);
+        let selector = selector.unwrap_or_else(|| {
+            self.selectors.push(KeySelector {
                 key: key.into(),
-                wanted: Vec::new(),
+                values: Vec::new(),
             });
-            self.picks.len() - 1
+            self.selectors.len() - 1
         });
-        let wanted = &mut self.picks[by].wanted;
-        let at = wanted.iter().position(|(known, _)| **known == *value);
-        let at = at.unwrap_or_else(|| {
-            wanted.push((value.into(), Self::default()));
-            wanted.len() - 1
+        let values = &mut self.selectors[selector].values;
+        let index = values.iter().position(|(existing, _)| **existing == *value);
+        let index = index.unwrap_or_else(|| {
+            values.push((value.into(), Self::default()));
+            values.len() - 1
         });
-        &mut wanted[at].1
+        &mut values[index].1
     }
 }
 
 #[derive(Debug)]
-pub(crate) struct Goal {
-    pub(crate) checks: Vec<Compiled>,
+pub(crate) struct CompiledMilestone {
+    pub(crate) checks: Vec<CompiledCheck>,
     pub(crate) deleted: bool,
     pub(crate) api_time: Option<usize>,
 }
@@ -87,24 +90,24 @@ pub(crate) struct Goal {
 #[derive(Debug)]
 pub(crate) struct Plan {
     pub(crate) root: Node,
-    pub(crate) slots: usize,
-    pub(crate) goals: Vec<Goal>,
+    pub(crate) slot_count: usize,
+    pub(crate) milestones: Vec<CompiledMilestone>,
     pub(crate) captures: Vec<usize>,
     /// For pods: the slot of the scheduler's message about an unschedulable pod. The field is removed once the pod is
     /// scheduled.
-    pub(crate) no_node: Option<usize>,
+    pub(crate) unschedulable_slot: Option<usize>,
 }
 
 impl Plan {
     pub(crate) fn compile(spec: &TrackSpec) -> Result<Self, TrackError> {
         let mut plan = Self {
             root: Node::default(),
-            slots: 0,
-            goals: Vec::new(),
+            slot_count: 0,
+            milestones: Vec::new(),
             captures: Vec::new(),
-            no_node: None,
+            unschedulable_slot: None,
         };
-        let fail = |reason: String| TrackError::Spec {
+        let invalid = |reason: String| TrackError::InvalidSpec {
             name: spec.name.clone(),
             reason,
         };
@@ -115,55 +118,55 @@ impl Plan {
             "/metadata/namespace",
             "/metadata/resourceVersion",
         ] {
-            plan.slot(path).map_err(fail)?;
+            plan.slot_for(path).map_err(invalid)?;
         }
         if spec.milestones.len() > MAX_MILESTONES {
-            return Err(fail(format!(
+            return Err(invalid(format!(
                 "too many milestones: {} exceeds the limit of {MAX_MILESTONES}",
                 spec.milestones.len()
             )));
         }
-        if spec.capture.len() > MAX_PARTS {
-            return Err(fail(format!(
-                "too many captures: {} exceeds the limit of {MAX_PARTS}",
+        if spec.capture.len() > MAX_CAPTURES_OR_CHECKS {
+            return Err(invalid(format!(
+                "too many captures: {} exceeds the limit of {MAX_CAPTURES_OR_CHECKS}",
                 spec.capture.len()
             )));
         }
         for milestone in &spec.milestones {
-            let goal = plan
-                .goal(milestone)
-                .map_err(|reason| fail(format!("milestone {:?}: {reason}", milestone.name)))?;
-            plan.goals.push(goal);
+            let compiled = plan
+                .compile_milestone(milestone)
+                .map_err(|reason| invalid(format!("milestone {:?}: {reason}", milestone.name)))?;
+            plan.milestones.push(compiled);
         }
         for (i, path) in spec.capture.iter().enumerate() {
             let slot = plan
-                .slot(path)
-                .map_err(|reason| fail(format!("capture {i}: {reason}")))?;
+                .slot_for(path)
+                .map_err(|reason| invalid(format!("capture {i}: {reason}")))?;
             plan.captures.push(slot);
         }
         if spec.resource.group.is_empty() && spec.resource.plural == "pods" {
-            let slot = plan.slot("/status/conditions/[type=PodScheduled]/message");
-            plan.no_node = Some(slot.map_err(fail)?);
+            let slot = plan.slot_for("/status/conditions/[type=PodScheduled]/message");
+            plan.unschedulable_slot = Some(slot.map_err(invalid)?);
         }
         Ok(plan)
     }
 
-    fn goal(&mut self, milestone: &Milestone) -> Result<Goal, String> {
+    fn compile_milestone(&mut self, milestone: &Milestone) -> Result<CompiledMilestone, String> {
         if milestone.deleted && !milestone.checks.is_empty() {
             return Err(
                 "a `deleted` milestone cannot have checks; split it into two milestones".into(),
             );
         }
-        if milestone.checks.len() > MAX_PARTS {
+        if milestone.checks.len() > MAX_CAPTURES_OR_CHECKS {
             return Err(format!(
-                "too many checks: {} exceeds the limit of {MAX_PARTS}",
+                "too many checks: {} exceeds the limit of {MAX_CAPTURES_OR_CHECKS}",
                 milestone.checks.len()
             ));
         }
         let mut checks = Vec::with_capacity(milestone.checks.len());
         for (i, check) in milestone.checks.iter().enumerate() {
             checks.push(
-                self.check(check).map_err(|reason| {
+                self.compile_check(check).map_err(|reason| {
                     format!("check {i} ({} {}): {reason}", check.path, check.op)
                 })?,
             );
@@ -171,24 +174,24 @@ impl Plan {
         let api_time = milestone
             .api_time
             .as_deref()
-            .map(|path| self.slot(path))
+            .map(|path| self.slot_for(path))
             .transpose()
             .map_err(|reason| format!("api_time: {reason}"))?;
-        Ok(Goal {
+        Ok(CompiledMilestone {
             checks,
             deleted: milestone.deleted,
             api_time,
         })
     }
 
-    fn check(&mut self, check: &Check) -> Result<Compiled, String> {
-        let slot = self.slot(&check.path)?;
-        let value = &check.value;
-        let one = || {
+    fn compile_check(&mut self, compile_check: &Check) -> Result<CompiledCheck, String> {
+        let slot = self.slot_for(&compile_check.path)?;
+        let value = &compile_check.value;
+        let expected = || {
             if value.is_null() {
                 Err("requires a value; to check for a missing field, use absent".to_owned())
             } else {
-                Ok(Expected::new(value))
+                Ok(ExpectedValue::new(value))
             }
         };
         let number = || {
@@ -196,20 +199,20 @@ impl Plan {
                 .as_f64()
                 .ok_or_else(|| format!("expected a number, got {value}"))
         };
-        let mut other = || {
+        let mut other_slot = || {
             let path = value
                 .as_str()
                 .ok_or_else(|| format!("expected the path of another field, got {value}"))?;
-            self.slot(path)
+            self.slot_for(path)
         };
-        let test = match check.op {
+        let predicate = match compile_check.op {
             Op::Exists | Op::Absent if !value.is_null() => {
                 return Err(format!("expected no value, got {value}"));
             }
-            Op::Exists => Test::Exists,
-            Op::Absent => Test::Absent,
-            Op::Equals => Test::Equals(one()?),
-            Op::NotEquals => Test::NotEquals(one()?),
+            Op::Exists => Predicate::Exists,
+            Op::Absent => Predicate::Absent,
+            Op::Equals => Predicate::Equals(expected()?),
+            Op::NotEquals => Predicate::NotEquals(expected()?),
             Op::OneOf => {
                 let values = value
                     .as_array()
@@ -217,31 +220,31 @@ impl Plan {
                     .ok_or_else(|| {
                         format!("expected a non-empty array of non-null values, got {value}")
                     })?;
-                Test::OneOf(values.iter().map(Expected::new).collect())
+                Predicate::OneOf(values.iter().map(ExpectedValue::new).collect())
             }
-            Op::AtLeast => Test::AtLeast(number()?),
-            Op::AtMost => Test::AtMost(number()?),
-            Op::EqualsField => Test::EqualsField(other()?),
-            Op::AtLeastField => Test::AtLeastField(other()?),
+            Op::AtLeast => Predicate::AtLeast(number()?),
+            Op::AtMost => Predicate::AtMost(number()?),
+            Op::EqualsField => Predicate::EqualsField(other_slot()?),
+            Op::AtLeastField => Predicate::AtLeastField(other_slot()?),
         };
-        Ok(Compiled { slot, test })
+        Ok(CompiledCheck { slot, predicate })
     }
 
     /// Returns the slot for a path, allocating it if necessary. Equal paths share a slot.
-    fn slot(&mut self, path: &str) -> Result<usize, String> {
+    fn slot_for(&mut self, path: &str) -> Result<usize, String> {
         let path: Path = path
             .parse()
             .map_err(|error: super::path::PathError| error.to_string())?;
         let node = path
-            .steps
+            .segments
             .iter()
-            .fold(&mut self.root, |node, step| match step {
-                Step::Field(name) => node.field(name),
-                Step::Pick { key, value } => node.pick(key, value),
+            .fold(&mut self.root, |node, segment| match segment {
+                Segment::Field(name) => node.field_child(name),
+                Segment::Select { key, value } => node.selected_child(key, value),
             });
         Ok(*node.slot.get_or_insert_with(|| {
-            self.slots += 1;
-            self.slots - 1
+            self.slot_count += 1;
+            self.slot_count - 1
         }))
     }
 }

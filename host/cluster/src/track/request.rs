@@ -15,13 +15,13 @@ pub(crate) struct Collection {
 
 impl Collection {
     pub(crate) fn new(spec: &TrackSpec) -> Result<Self, TrackError> {
-        let fail = |reason: String| TrackError::Spec {
+        let invalid = |reason: String| TrackError::InvalidSpec {
             name: spec.name.clone(),
             reason,
         };
         let resource = &spec.resource;
         // Validate each component, so that it cannot redirect the request to another path.
-        for (what, text, required) in [
+        for (component, text, required) in [
             ("group", &resource.group, false),
             ("version", &resource.version, true),
             ("resource", &resource.plural, true),
@@ -31,19 +31,19 @@ impl Collection {
                 spec.namespace.is_some(),
             ),
         ] {
-            let clean = text
+            let has_valid_chars = text
                 .chars()
                 .all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' || c == '.');
-            if !clean || (required && text.is_empty()) || text.starts_with('.') {
-                return Err(fail(format!(
-                    "invalid {what} {text:?}: use lower-case letters, digits, '-' and '.'"
+            if !has_valid_chars || (required && text.is_empty()) || text.starts_with('.') {
+                return Err(invalid(format!(
+                    "invalid {component} {text:?}: use lower-case letters, digits, '-' and '.'"
                 )));
             }
         }
         let mut path = root(&resource.group, &resource.version);
         if let Some(namespace) = &spec.namespace {
             if !spec.namespaced {
-                return Err(fail(format!(
+                return Err(invalid(format!(
                     "{} are cluster-scoped, but namespace {namespace:?} was specified",
                     resource.plural
                 )));
@@ -69,19 +69,19 @@ impl Collection {
     pub(crate) fn list(
         &self,
         options: &TrackOptions,
-        next: &str,
+        continue_token: &str,
     ) -> Result<Request<Body>, http::Error> {
-        let limit = options.page_items.max(1).to_string();
+        let limit = options.page_size.max(1).to_string();
         let mut query = vec![("limit", &*limit)];
-        if !next.is_empty() {
-            query.push(("continue", next));
+        if !continue_token.is_empty() {
+            query.push(("continue", continue_token));
         }
         self.get(&query)
     }
 
     /// Builds a request that lists one object, only to read the list's resource version. It has no selectors, so that
     /// the server does not need to search.
-    pub(crate) fn newest(&self) -> Result<Request<Body>, http::Error> {
+    pub(crate) fn current_version(&self) -> Result<Request<Body>, http::Error> {
         get(format!("{}?limit=1", self.path))
     }
 
@@ -108,8 +108,8 @@ impl Collection {
     }
 }
 
-fn get(address: String) -> Result<Request<Body>, http::Error> {
-    Request::get(address)
+fn get(uri: String) -> Result<Request<Body>, http::Error> {
+    Request::get(uri)
         .header(header::ACCEPT, "application/json")
         // With compression, events could only be timestamped once a whole block has arrived.
         .header(header::ACCEPT_ENCODING, "identity")

@@ -5,41 +5,41 @@ use tokio::sync::watch;
 
 use super::{
     error::TrackError,
-    ledger::{Counts, Ledger},
+    store::{Counts, ObjectStore},
 };
 
 #[derive(Debug)]
-pub(crate) struct Shared {
-    pub(crate) ledger: Mutex<Ledger>,
-    pub(crate) published: watch::Sender<Published>,
+pub(crate) struct SharedState {
+    pub(crate) store: Mutex<ObjectStore>,
+    pub(crate) status: watch::Sender<TrackerStatus>,
 }
 
 /// The status that waiting callers observe.
 #[derive(Clone, Debug)]
-pub(crate) struct Published {
+pub(crate) struct TrackerStatus {
     pub(crate) counts: Counts,
     /// The initial list has been applied and the watch is open.
     pub(crate) ready: bool,
     /// The reason why the tracker has stopped.
-    pub(crate) ended: Option<TrackError>,
+    pub(crate) stop_reason: Option<TrackError>,
 }
 
-impl Shared {
-    pub(crate) fn publish(&self, ledger: &Ledger) {
-        self.published
-            .send_modify(|published| published.counts.clone_from(ledger.counts()));
+impl SharedState {
+    pub(crate) fn publish(&self, store: &ObjectStore) {
+        self.status
+            .send_modify(|status| status.counts.clone_from(store.counts()));
     }
 
-    pub(crate) fn count(&self, change: impl FnOnce(&mut Counts)) {
-        let mut ledger = self.ledger.lock();
-        change(&mut ledger.counts);
-        self.publish(&ledger);
+    pub(crate) fn update_counts(&self, update: impl FnOnce(&mut Counts)) {
+        let mut store = self.store.lock();
+        update(&mut store.counts);
+        self.publish(&store);
     }
 
     /// Publishes the reason why the tracker has stopped. Only the first reason is recorded.
-    pub(crate) fn end(&self, why: TrackError) {
-        self.published.send_modify(|published| {
-            published.ended.get_or_insert(why);
+    pub(crate) fn finish(&self, reason: TrackError) {
+        self.status.send_modify(|status| {
+            status.stop_reason.get_or_insert(reason);
         });
     }
 }

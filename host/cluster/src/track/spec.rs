@@ -103,7 +103,7 @@ impl Op {
         Self::AtLeastField,
     ];
 
-    pub fn slug(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Exists => "exists",
             Self::Absent => "absent",
@@ -120,7 +120,7 @@ impl Op {
 
 impl fmt::Display for Op {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.slug())
+        f.write_str(self.as_str())
     }
 }
 
@@ -130,12 +130,12 @@ impl FromStr for Op {
     fn from_str(text: &str) -> Result<Self, String> {
         Self::ALL
             .into_iter()
-            .find(|op| op.slug() == text)
+            .find(|op| op.as_str() == text)
             .ok_or_else(|| {
-                let known: Vec<_> = Self::ALL.iter().map(|op| op.slug()).collect();
+                let names: Vec<_> = Self::ALL.iter().map(|op| op.as_str()).collect();
                 format!(
                     "unknown operator {text:?}; expected one of {}",
-                    known.join(", ")
+                    names.join(", ")
                 )
             })
     }
@@ -146,7 +146,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn operators_read_as_they_are_written() {
+    fn operator_names_round_trip() {
         for op in Op::ALL {
             assert_eq!(op.to_string().parse(), Ok(op));
         }

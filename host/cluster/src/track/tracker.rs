@@ -2,7 +2,7 @@
 
 use std::{ops::Range, sync::Arc, time::Instant};
 
-use kperf_load::plan::Target;
+use kperf_load::config::Target;
 use parking_lot::Mutex;
 use tokio::{
     sync::watch,
@@ -11,38 +11,38 @@ use tokio::{
 
 use super::{
     error::TrackError,
-    follow::Follower,
-    ledger::{Counts, Ledger},
     object::ObjectRecord,
     options::TrackOptions,
     request::Collection,
-    shared::{Published, Shared},
+    shared::{SharedState, TrackerStatus},
     spec::TrackSpec,
+    store::{Counts, ObjectStore},
+    watcher::Watcher,
 };
-use crate::api::client::{Connections, connect};
+use crate::api::client::{ConnectionMode, connect};
 
 /// A tracker has dedicated connections and a dedicated thread, so that other work does not delay its timestamps.
 ///
 /// Dropping a tracker ends its watch. [`Tracker::stop`] ends the watch and retains the records.
 #[derive(Debug)]
 pub struct Tracker {
-    shared: Arc<Shared>,
+    shared: Arc<SharedState>,
     stop: watch::Sender<bool>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Waited {
+pub struct WaitOutcome {
     /// False if the deadline passed first.
     pub reached: bool,
     pub counts: Counts,
 }
 
 /// Publishes that the tracker has stopped, even if its thread panics.
-struct LastWords(Arc<Shared>);
+struct ExitGuard(Arc<SharedState>);
 
-impl Drop for LastWords {
+impl Drop for ExitGuard {
     fn drop(&mut self) {
-        self.0.end(TrackError::Lost);
+        self.0.finish(TrackError::ThreadExited);
     }
 }
 
@@ -58,17 +58,17 @@ impl Tracker {
     ) -> Result<Self, TrackError> {
         let collection = Collection::new(spec)?;
         let path = collection.path.clone();
-        let ledger = Ledger::new(spec, options)?;
-        let (published, mut seen) = watch::channel(Published {
-            counts: ledger.counts().clone(),
+        let store = ObjectStore::new(spec, options)?;
+        let (status, mut status_receiver) = watch::channel(TrackerStatus {
+            counts: store.counts().clone(),
             ready: false,
-            ended: None,
+            stop_reason: None,
         });
         let (stop, stopped) = watch::channel(false);
         let tracker = Self {
-            shared: Arc::new(Shared {
-                ledger: Mutex::new(ledger),
-                published,
+            shared: Arc::new(SharedState {
+                store: Mutex::new(store),
+                status,
             }),
             stop,
         };
@@ -80,20 +80,21 @@ impl Tracker {
             epoch,
             stopped,
         )?;
-        let begun = seen.wait_for(|now| now.ready || now.ended.is_some());
-        match timeout(options.start, begun).await {
-            Ok(Ok(now)) => {
-                if let Some(error) = &now.ended {
+        let started =
+            status_receiver.wait_for(|status| status.ready || status.stop_reason.is_some());
+        match timeout(options.start_timeout, started).await {
+            Ok(Ok(status)) => {
+                if let Some(error) = &status.stop_reason {
                     return Err(error.clone());
                 }
             }
-            Ok(Err(_)) => return Err(TrackError::Lost),
+            Ok(Err(_)) => return Err(TrackError::ThreadExited),
             Err(_) => {
                 let failure = tracker.counts().last_failure;
                 return Err(TrackError::Unavailable {
                     name: spec.name.clone(),
                     path,
-                    seconds: options.start.as_secs(),
+                    seconds: options.start_timeout.as_secs(),
                     reason: failure.as_deref().unwrap_or("no response yet").to_owned(),
                 });
             }
@@ -110,27 +111,28 @@ impl Tracker {
         epoch: Instant,
         mut stopped: watch::Receiver<bool>,
     ) -> Result<(), TrackError> {
-        let fail = |name: &str, reason: String| TrackError::Start {
+        let start_error = |name: &str, reason: String| TrackError::Start {
             name: name.to_owned(),
             reason,
         };
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()
-            .map_err(|error| fail(&name, error.to_string()))?;
+            .map_err(|error| start_error(&name, error.to_string()))?;
         let shared = Arc::clone(&self.shared);
         let thread_name = name.clone();
         std::thread::Builder::new()
             .name("track".into())
             .spawn(move || {
-                let last_words = LastWords(Arc::clone(&shared));
-                let end = runtime.block_on(async {
+                let exit_guard = ExitGuard(Arc::clone(&shared));
+                let stop_reason = runtime.block_on(async {
                     // Connect inside the runtime, because the client spawns tasks.
-                    let client = match connect(&target, Connections::Pinged(options.ping)) {
-                        Ok(client) => client,
-                        Err(error) => return fail(&name, error.to_string()),
-                    };
-                    let follower = Follower::new(
+                    let client =
+                        match connect(&target, ConnectionMode::KeepAlive(options.ping_interval)) {
+                            Ok(client) => client,
+                            Err(error) => return start_error(&name, error.to_string()),
+                        };
+                    let watcher = Watcher::new(
                         name,
                         client,
                         collection,
@@ -139,27 +141,27 @@ impl Tracker {
                         epoch,
                     );
                     tokio::select! {
-                        error = follower.run() => error,
+                        error = watcher.run() => error,
                         // This also completes when the handle is dropped.
                         _ = stopped.wait_for(|stop| *stop) => TrackError::Stopped,
                     }
                 });
-                shared.end(end);
-                drop(last_words);
+                shared.finish(stop_reason);
+                drop(exit_guard);
                 // Do not wait for DNS lookups that are in progress.
                 runtime.shutdown_background();
             })
-            .map_err(|error| fail(&thread_name, error.to_string()))?;
+            .map_err(|error| start_error(&thread_name, error.to_string()))?;
         Ok(())
     }
 
     pub fn counts(&self) -> Counts {
-        self.shared.published.borrow().counts.clone()
+        self.shared.status.borrow().counts.clone()
     }
 
     /// Returns the reason why the tracker has stopped, or `None` while it is running.
-    pub fn ended(&self) -> Option<TrackError> {
-        self.shared.published.borrow().ended.clone()
+    pub fn stop_reason(&self) -> Option<TrackError> {
+        self.shared.status.borrow().stop_reason.clone()
     }
 
     /// Waits until `at_least` objects have reached a milestone.
@@ -168,10 +170,10 @@ impl Tracker {
         milestone: usize,
         at_least: u64,
         deadline: Instant,
-    ) -> Result<Waited, TrackError> {
-        let count = self.shared.ledger.lock().milestones();
+    ) -> Result<WaitOutcome, TrackError> {
+        let count = self.shared.store.lock().milestone_count();
         if milestone >= count {
-            return Err(TrackError::NoMilestone {
+            return Err(TrackError::UnknownMilestone {
                 index: milestone,
                 count,
             });
@@ -181,7 +183,7 @@ impl Tracker {
     }
 
     /// Waits until all tracked objects have been deleted.
-    pub async fn wait_gone(&self, deadline: Instant) -> Result<Waited, TrackError> {
+    pub async fn wait_all_deleted(&self, deadline: Instant) -> Result<WaitOutcome, TrackError> {
         self.wait_for(deadline, |counts| counts.alive == 0).await
     }
 
@@ -189,42 +191,44 @@ impl Tracker {
     pub async fn wait_for(
         &self,
         deadline: Instant,
-        mut wanted: impl FnMut(&Counts) -> bool,
-    ) -> Result<Waited, TrackError> {
-        let mut published = self.shared.published.subscribe();
+        mut condition: impl FnMut(&Counts) -> bool,
+    ) -> Result<WaitOutcome, TrackError> {
+        let mut receiver = self.shared.status.subscribe();
         let mut reached = false;
-        let wait = published.wait_for(|now| {
-            reached = wanted(&now.counts);
-            reached || now.ended.is_some()
+        let wait = receiver.wait_for(|status| {
+            reached = condition(&status.counts);
+            reached || status.stop_reason.is_some()
         });
-        let (counts, ended) = match timeout_at(deadline.into(), wait).await {
-            Ok(Ok(now)) => (now.counts.clone(), now.ended.clone()),
-            Ok(Err(_)) => return Err(TrackError::Lost),
+        let (counts, stop_reason) = match timeout_at(deadline.into(), wait).await {
+            Ok(Ok(status)) => (status.counts.clone(), status.stop_reason.clone()),
+            Ok(Err(_)) => return Err(TrackError::ThreadExited),
             Err(_) => (self.counts(), None),
         };
-        match ended {
+        match stop_reason {
             Some(error) if !reached => Err(error),
-            _ => Ok(Waited { reached, counts }),
+            _ => Ok(WaitOutcome { reached, counts }),
         }
     }
 
     /// Returns records in the order in which the objects were first observed. The range is clamped to the number of
     /// objects. Request a few thousand at a time, because no events are applied during the call.
     pub fn objects(&self, range: Range<usize>) -> Vec<ObjectRecord> {
-        self.shared.ledger.lock().objects(range)
+        self.shared.store.lock().objects(range)
     }
 
     /// Like [`Tracker::stop`], but does not wait for the watch to end.
-    pub fn stop_soon(&self) {
+    pub fn request_stop(&self) {
         self.stop.send_replace(true);
     }
 
     /// Ends the watch and waits until it has ended. Records and counts remain available. Pending waits fail with
     /// [`TrackError::Stopped`].
     pub async fn stop(&self) {
-        self.stop_soon();
-        let mut published = self.shared.published.subscribe();
+        self.request_stop();
+        let mut receiver = self.shared.status.subscribe();
         // Cannot fail: the sender lives as long as this handle.
-        let _ = published.wait_for(|now| now.ended.is_some()).await;
+        let _ = receiver
+            .wait_for(|status| status.stop_reason.is_some())
+            .await;
     }
 }

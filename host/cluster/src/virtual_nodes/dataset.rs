@@ -9,20 +9,20 @@
 mod kind;
 mod list;
 mod object;
-mod work;
+mod operations;
 
 use std::collections::BTreeMap;
 
 pub use kind::DataKind;
 pub use list::{DataSet, list};
-pub use work::{DataError, add, delete};
+pub use operations::{DataError, add, delete};
 
-use crate::api::is_namespace;
+use crate::api::is_namespace_name;
 
 /// Maximum payload size of an object, in bytes. The API server rejects objects that are much larger.
 const MAX_SIZE: u64 = 1 << 20;
 /// Maximum length of a set's name, which is used as a label value and in object names.
-const MAX_NAME: usize = 50;
+const MAX_NAME_LEN: usize = 50;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DataSpec {
@@ -42,7 +42,7 @@ pub struct DataSpec {
     /// Events only: `type`.
     pub event_type: String,
     /// Events only: the kind and name of the involved object, which is in the same namespace.
-    pub involved: (String, String),
+    pub involved_object: (String, String),
 }
 
 impl DataSpec {
@@ -65,14 +65,14 @@ impl DataSpec {
             is_unscheduled: false,
             reason: "KperfGenerated".to_owned(),
             event_type: "Normal".to_owned(),
-            involved: ("Pod".to_owned(), "fake-pod".to_owned()),
+            involved_object: ("Pod".to_owned(), "fake-pod".to_owned()),
         }
     }
 
     pub fn validate(&self) -> Result<(), DataError> {
         check_name(&self.name)?;
         check_namespace(&self.namespace)?;
-        let why = if self.total == 0 {
+        let reason = if self.total == 0 {
             "total must be greater than 0".to_owned()
         } else if self.group_size == 0 {
             "group-size must be greater than 0".to_owned()
@@ -88,17 +88,17 @@ impl DataSpec {
                 "invalid event type {:?}: expected Normal or Warning",
                 self.event_type
             )
-        } else if self.involved.0.is_empty() || self.involved.1.is_empty() {
+        } else if self.involved_object.0.is_empty() || self.involved_object.1.is_empty() {
             "the involved object must have a kind and a name".to_owned()
         } else {
             return Ok(());
         };
-        Err(DataError::Invalid(why))
+        Err(DataError::Invalid(reason))
     }
 
     fn labels(&self, index: u64) -> BTreeMap<&'static str, String> {
         let mut labels = BTreeMap::from([
-            ("app", self.kind.app().to_owned()),
+            ("app", self.kind.app_label().to_owned()),
             (self.kind.set_label(), self.name.clone()),
         ]);
         match self.kind {
@@ -115,9 +115,9 @@ impl DataSpec {
 fn check_name(name: &str) -> Result<(), DataError> {
     if name.is_empty() {
         Err(DataError::Invalid("required non-empty name".to_owned()))
-    } else if name.len() > MAX_NAME || !is_namespace(name) {
+    } else if name.len() > MAX_NAME_LEN || !is_namespace_name(name) {
         Err(DataError::Invalid(format!(
-            "invalid set name {name:?}: use at most {MAX_NAME} lower-case letters, digits and '-', and start and end with a letter or digit"
+            "invalid set name {name:?}: use at most {MAX_NAME_LEN} lower-case letters, digits and '-', and start and end with a letter or digit"
         )))
     } else {
         Ok(())
@@ -125,7 +125,7 @@ fn check_name(name: &str) -> Result<(), DataError> {
 }
 
 fn check_namespace(namespace: &str) -> Result<(), DataError> {
-    if is_namespace(namespace) {
+    if is_namespace_name(namespace) {
         Ok(())
     } else {
         Err(DataError::Invalid(format!(

@@ -23,14 +23,14 @@ mod spec;
 
 use std::time::Duration;
 
-pub use add::{Added, add};
+pub use add::{AddSummary, add};
 pub use claim::claim;
-pub use delete::{Deleted, delete};
+pub use delete::{DeleteSummary, delete};
 pub use error::PoolError;
-pub use list::{Claimed, Pool, PoolStatus, claimed, list};
+pub use list::{ClaimedPool, Pool, PoolStatus, list, list_claimed};
 pub use names::{
     CONTROLLER_LABEL, KWOK_IMAGE, NAMESPACE, NODES_PER_CONTROLLER, POOL_LABEL, TAINT_KEY,
-    TAINT_VALUE, TYPE, TYPE_LABEL, nodes_of,
+    TAINT_VALUE, TYPE_LABEL, TYPE_VALUE, node_selector,
 };
 pub use spec::PoolSpec;
 
@@ -79,13 +79,13 @@ pub enum PoolEvent {
         total: u32,
     },
     /// No node has become ready for a while.
-    Trouble {
+    Stalled {
         /// The status of the controller pods.
-        why: String,
+        reason: String,
     },
     Deleting {
         /// The remaining objects, for example `12 nodes` or `30 pods`.
-        left: String,
+        remaining: String,
     },
 }
 

@@ -1,32 +1,32 @@
-use kperf_cluster::api::{Code, ListBounds, PatchType, Scope};
+use kperf_cluster::api::{Code, ListLimits, PatchType, Scope};
 use serde_json::json;
 
-use crate::cluster::{TestCluster, configmap, widget, widget_definition};
+use crate::harness::{TestCluster, configmap, widget, widget_crd};
 
 #[tokio::test]
-async fn every_verb() {
+async fn supports_all_verbs_and_enforces_list_limits() {
     let test = TestCluster::start().await;
     let cluster = &test.cluster;
-    let maps = cluster.kind("v1", "ConfigMap").await.unwrap();
-    assert!(maps.namespaced && maps.can("deletecollection"));
+    let config_maps = cluster.resolve_kind("v1", "ConfigMap").await.unwrap();
+    assert!(config_maps.namespaced && config_maps.supports("deletecollection"));
 
     let stored = cluster
-        .create(&maps, "ns-0", &configmap("ns-0", "x"))
+        .create(&config_maps, "ns-0", &configmap("ns-0", "x"))
         .await
         .unwrap();
     assert!(stored["metadata"]["uid"].is_string());
-    let again = cluster
-        .create(&maps, "ns-0", &configmap("ns-0", "x"))
+    let duplicate = cluster
+        .create(&config_maps, "ns-0", &configmap("ns-0", "x"))
         .await
         .unwrap_err();
     assert_eq!(
-        (again.code, again.class.as_str()),
+        (duplicate.code, duplicate.class.as_str()),
         (Code::AlreadyExists, "http/409")
     );
 
     let merged = cluster
         .patch(
-            &maps,
+            &config_maps,
             "ns-0",
             "x",
             "",
@@ -36,23 +36,29 @@ async fn every_verb() {
         .await
         .unwrap();
     assert_eq!(merged["data"], json!({"a": "b", "c": "d"}));
-    let mut whole = merged;
-    whole["data"] = json!({"e": "f"});
+    let mut replacement = merged;
+    replacement["data"] = json!({"e": "f"});
     cluster
-        .update(&maps, "ns-0", "x", "", &whole)
+        .update(&config_maps, "ns-0", "x", "", &replacement)
         .await
         .unwrap();
     let stale = cluster
-        .update(&maps, "ns-0", "x", "", &whole)
+        .update(&config_maps, "ns-0", "x", "", &replacement)
         .await
         .unwrap_err();
     assert_eq!(stale.code, Code::Conflict);
     let mut applied = configmap("ns-0", "y");
     applied["data"] = json!({"g": "h"});
-    cluster.apply(&maps, "ns-0", "y", &applied).await.unwrap();
-    cluster.apply(&maps, "ns-0", "y", &applied).await.unwrap();
+    cluster
+        .apply(&config_maps, "ns-0", "y", &applied)
+        .await
+        .unwrap();
+    cluster
+        .apply(&config_maps, "ns-0", "y", &applied)
+        .await
+        .unwrap();
     assert_eq!(
-        cluster.get(&maps, "ns-0", "y").await.unwrap()["data"],
+        cluster.get(&config_maps, "ns-0", "y").await.unwrap()["data"],
         json!({"g": "h"})
     );
 
@@ -62,45 +68,51 @@ async fn every_verb() {
         ..Scope::default()
     };
     let listed = cluster
-        .list(&maps, &scope, ListBounds::default())
+        .list(&config_maps, &scope, ListLimits::default())
         .await
         .unwrap();
     assert_eq!(listed.len(), 2);
     assert_eq!(listed[0]["kind"], "ConfigMap");
-    let few = ListBounds {
-        objects: 1,
-        ..ListBounds::default()
+    let object_limit = ListLimits {
+        max_objects: 1,
+        ..ListLimits::default()
     };
-    let failure = cluster.list(&maps, &scope, few).await.unwrap_err();
+    let failure = cluster
+        .list(&config_maps, &scope, object_limit)
+        .await
+        .unwrap_err();
     assert_eq!(failure.code, Code::TooLarge);
-    let small = ListBounds {
-        bytes: 100,
-        ..ListBounds::default()
+    let byte_limit = ListLimits {
+        max_bytes: 100,
+        ..ListLimits::default()
     };
-    let failure = cluster.list(&maps, &scope, small).await.unwrap_err();
+    let failure = cluster
+        .list(&config_maps, &scope, byte_limit)
+        .await
+        .unwrap_err();
     assert_eq!(failure.code, Code::TooLarge);
 
     cluster
-        .delete(&maps, "ns-0", "y", &Default::default())
+        .delete(&config_maps, "ns-0", "y", &Default::default())
         .await
         .unwrap();
-    let failure = cluster.get(&maps, "ns-0", "y").await.unwrap_err();
+    let failure = cluster.get(&config_maps, "ns-0", "y").await.unwrap_err();
     assert_eq!(failure.code, Code::NotFound);
     cluster
-        .delete_collection(&maps, &scope, &Default::default())
+        .delete_collection(&config_maps, &scope, &Default::default())
         .await
         .unwrap();
     assert_eq!(test.names("v1", "ConfigMap").await, ["cm-0"]);
 }
 
 #[tokio::test]
-async fn a_list_has_all_pages() {
+async fn list_fetches_all_pages() {
     let test = TestCluster::start().await;
-    let maps = test.cluster.kind("v1", "ConfigMap").await.unwrap();
+    let config_maps = test.cluster.resolve_kind("v1", "ConfigMap").await.unwrap();
     for i in 0..1100 {
         let name = format!("m-{i}");
         test.cluster
-            .create(&maps, "default", &configmap("default", &name))
+            .create(&config_maps, "default", &configmap("default", &name))
             .await
             .unwrap();
     }
@@ -108,24 +120,30 @@ async fn a_list_has_all_pages() {
 }
 
 #[tokio::test]
-async fn kinds_are_found_when_they_come() {
+async fn discovers_kind_after_its_crd_is_created() {
     let test = TestCluster::start().await;
     let cluster = &test.cluster;
-    let missing = cluster.kind("example.io/v1", "Widget").await.unwrap_err();
+    let missing = cluster
+        .resolve_kind("example.io/v1", "Widget")
+        .await
+        .unwrap_err();
     assert_eq!(missing.code, Code::NoSuchKind);
     assert!(
         missing.message.contains("CustomResourceDefinition"),
         "{missing}"
     );
     let definitions = cluster
-        .kind("apiextensions.k8s.io/v1", "CustomResourceDefinition")
+        .resolve_kind("apiextensions.k8s.io/v1", "CustomResourceDefinition")
         .await
         .unwrap();
     cluster
-        .create(&definitions, "", &widget_definition())
+        .create(&definitions, "", &widget_crd())
         .await
         .unwrap();
-    let widgets = cluster.kind("example.io/v1", "Widget").await.unwrap();
+    let widgets = cluster
+        .resolve_kind("example.io/v1", "Widget")
+        .await
+        .unwrap();
     cluster
         .create(&widgets, "default", &widget("default", "w"))
         .await
@@ -134,40 +152,56 @@ async fn kinds_are_found_when_they_come() {
 }
 
 #[tokio::test]
-async fn a_missing_kind_says_what_there_is() {
+async fn unknown_kind_error_suggests_alternatives() {
     let test = TestCluster::start().await;
-    for (api_version, kind, part) in [
+    for (api_version, kind, expected) in [
         ("v1", "pod", "spelt Pod"),
         ("v1", "Deployment", "Deployment in apps/v1"),
         ("apps/v1", "Nonsense", "apps/v1 has"),
         ("nowhere/v1", "Nonsense", "serves no nowhere/v1"),
     ] {
-        let failure = test.cluster.kind(api_version, kind).await.unwrap_err();
+        let failure = test
+            .cluster
+            .resolve_kind(api_version, kind)
+            .await
+            .unwrap_err();
         assert_eq!(failure.code, Code::NoSuchKind);
-        assert!(failure.message.contains(part), "{failure}");
+        assert!(failure.message.contains(expected), "{failure}");
     }
 }
 
 #[tokio::test]
-async fn every_resource_is_known() {
+async fn full_discovery_matches_lookup_by_kind() {
     let test = TestCluster::start().await;
     let resources = test.cluster.resources().await.unwrap();
     let deployments = resources
         .iter()
-        .find(|r| r.to_string() == "deployments.apps")
+        .find(|resource| resource.to_string() == "deployments.apps")
         .unwrap();
-    let by_kind = test.cluster.kind("apps/v1", "Deployment").await.unwrap();
+    let by_kind = test
+        .cluster
+        .resolve_kind("apps/v1", "Deployment")
+        .await
+        .unwrap();
     assert_eq!(*deployments, *by_kind);
 }
 
 #[tokio::test]
-async fn a_server_that_is_gone_is_unreachable() {
+async fn stopped_server_is_reported_as_unreachable() {
     let test = TestCluster::start().await;
-    test.cluster.kind("v1", "Pod").await.unwrap();
+    test.cluster.resolve_kind("v1", "Pod").await.unwrap();
     test.sim.stop();
-    let failure = test.cluster.kind("v1", "Unknown").await.unwrap_err();
+    let failure = test
+        .cluster
+        .resolve_kind("v1", "Unknown")
+        .await
+        .unwrap_err();
     assert_eq!(failure.code, Code::Unreachable);
-    let failure = test.cluster.kind("v1", "Unknown").await.unwrap_err();
+    let failure = test
+        .cluster
+        .resolve_kind("v1", "Unknown")
+        .await
+        .unwrap_err();
     assert_eq!(failure.class, "connection/connection refused");
-    assert!(!failure.may_have_happened);
+    assert!(!failure.may_have_executed);
 }

@@ -4,16 +4,16 @@ use std::{
 };
 
 use kperf_cluster::{
-    Change, Operation, Session,
+    Operation, OperationType, Session,
     api::{Code, PatchType, Scope},
     session::bulk::{Action, Bulk, BulkOptions},
 };
 use kperf_load::{
-    Stop,
-    result::{Ended, counter},
+    StopSignal,
+    result::{EndReason, counter},
 };
 
-use crate::cluster::{TestCluster, configmap};
+use crate::harness::{TestCluster, configmap};
 
 fn options() -> BulkOptions {
     BulkOptions {
@@ -26,29 +26,33 @@ fn options() -> BulkOptions {
     }
 }
 
-fn creation(namespace: &str, name: &str) -> Action {
+fn create_action(namespace: &str, name: &str) -> Action {
     Action {
         at_ns: 0,
-        operations: vec![Operation::of_manifest(
-            Change::Create,
+        operations: vec![Operation::from_manifest(
+            OperationType::Create,
             configmap(namespace, name).to_string(),
         )],
     }
 }
 
-fn creations(count: usize) -> Vec<Action> {
+fn create_actions(count: usize) -> Vec<Action> {
     (0..count)
-        .map(|i| creation("mine", &format!("m-{i}")))
+        .map(|i| create_action("mine", &format!("m-{i}")))
         .collect()
 }
 
-async fn with_namespace(test: &TestCluster, grants: &str, stop: Stop) -> Arc<Session> {
-    let session = test.session_until("r1", grants, stop);
+async fn session_with_namespace(
+    test: &TestCluster,
+    grants: &str,
+    stop: StopSignal,
+) -> Arc<Session> {
+    let session = test.session_with_stop("r1", grants, stop);
     session.create_namespace("mine", &[]).await.unwrap();
     session
 }
 
-async fn count_of_ours(session: &Session) -> usize {
+async fn count_run_objects(session: &Session) -> usize {
     let scope = Scope {
         namespace: "mine".into(),
         label_selector: session.run().selector(),
@@ -57,22 +61,29 @@ async fn count_of_ours(session: &Session) -> usize {
     session.list("v1", "ConfigMap", &scope).await.unwrap().len()
 }
 
-async fn uid_of(session: &Session, name: &str) -> String {
+async fn get_uid(session: &Session, name: &str) -> String {
     let object = session.get("v1", "ConfigMap", "mine", name).await.unwrap();
     object["metadata"]["uid"].as_str().unwrap().to_owned()
 }
 
 #[tokio::test]
-async fn stamps_are_of_one_object_and_its_creation() {
+async fn request_timing_is_recorded_once_per_created_object() {
     let test = TestCluster::start().await;
-    let session = with_namespace(&test, "", Stop::new()).await;
-    let maps = session.cluster().kind("v1", "ConfigMap").await.unwrap();
+    let session = session_with_namespace(&test, "", StopSignal::new()).await;
+    let config_maps = session
+        .cluster()
+        .resolve_kind("v1", "ConfigMap")
+        .await
+        .unwrap();
     let manifest = configmap("mine", "x").to_string();
     session.create(&manifest).await.unwrap();
-    let first = uid_of(&session, "x").await;
-    let created = session.stamps().get(&maps, "mine", "x", &first).unwrap();
+    let first = get_uid(&session, "x").await;
+    let created = session
+        .timings()
+        .get(&config_maps, "mine", "x", &first)
+        .unwrap();
     session.apply(&manifest).await.unwrap();
-    let applied = session.stamps().get(&maps, "mine", "x", &first);
+    let applied = session.timings().get(&config_maps, "mine", "x", &first);
     assert_eq!(applied, Some(created));
 
     session
@@ -80,20 +91,23 @@ async fn stamps_are_of_one_object_and_its_creation() {
         .await
         .unwrap();
     session.apply(&manifest).await.unwrap();
-    let second = uid_of(&session, "x").await;
+    let second = get_uid(&session, "x").await;
     assert_ne!(first, second);
-    let later = session.stamps().get(&maps, "mine", "x", &second).unwrap();
-    assert!(later.sent_ns >= created.answered_ns);
+    let later = session
+        .timings()
+        .get(&config_maps, "mine", "x", &second)
+        .unwrap();
+    assert!(later.sent_ns >= created.response_ns);
     assert_eq!(
-        session.stamps().get(&maps, "mine", "x", &first),
+        session.timings().get(&config_maps, "mine", "x", &first),
         Some(created)
     );
 }
 
 #[tokio::test]
-async fn five_hundred_at_a_pace() {
+async fn rate_limited_bulk_creates_and_records_all_objects() {
     let test = TestCluster::start().await;
-    let session = with_namespace(&test, "", Stop::new()).await;
+    let session = session_with_namespace(&test, "", StopSignal::new()).await;
     let bulk = Bulk::start(
         &session,
         &BulkOptions {
@@ -103,11 +117,11 @@ async fn five_hundred_at_a_pace() {
         },
     )
     .unwrap();
-    let began = Instant::now();
-    bulk.push(creations(500)).await.unwrap();
+    let started = Instant::now();
+    bulk.push(create_actions(500)).await.unwrap();
     let outcome = bulk.finish().await;
     // 400 actions exceed the burst and are rate-limited. The lower bound holds however slow the machine is.
-    assert!(began.elapsed() >= Duration::from_millis(400));
+    assert!(started.elapsed() >= Duration::from_millis(400));
     assert_eq!(
         (outcome.actions, outcome.succeeded, outcome.failed),
         (500, 500, 0),
@@ -115,30 +129,44 @@ async fn five_hundred_at_a_pace() {
         outcome.messages
     );
     assert_eq!(outcome.error, None);
-    assert_eq!(outcome.phase.ended, Ended::Completed);
+    assert_eq!(outcome.phase.end_reason, EndReason::Completed);
     let [series] = outcome.phase.series.as_slice() else {
         panic!("{:?}", outcome.phase.series);
     };
     assert_eq!(series.name, "POST /api/v1/namespaces/:namespace/configmaps");
     assert_eq!(series.service_time.len(), 500);
     assert!(series.response_time.max() >= series.service_time.min());
-    assert_eq!(outcome.phase.counters[counter::INTENDED], 500);
+    assert_eq!(outcome.phase.counters[counter::SCHEDULED], 500);
     assert_eq!(outcome.phase.counters[counter::DROPPED], 0);
-    assert_eq!(count_of_ours(&session).await, 500);
+    assert_eq!(count_run_objects(&session).await, 500);
 
-    let maps = session.cluster().kind("v1", "ConfigMap").await.unwrap();
-    let uid = uid_of(&session, "m-499").await;
-    let stamp = session.stamps().get(&maps, "mine", "m-499", &uid).unwrap();
-    assert!(stamp.sent_ns >= 400_000_000 && stamp.answered_ns > stamp.sent_ns);
-    assert_eq!(session.stamps().get(&maps, "mine", "m-498", &uid), None);
+    let config_maps = session
+        .cluster()
+        .resolve_kind("v1", "ConfigMap")
+        .await
+        .unwrap();
+    let uid = get_uid(&session, "m-499").await;
+    let timing = session
+        .timings()
+        .get(&config_maps, "mine", "m-499", &uid)
+        .unwrap();
+    assert!(timing.sent_ns >= 400_000_000 && timing.response_ns > timing.sent_ns);
+    assert_eq!(
+        session.timings().get(&config_maps, "mine", "m-498", &uid),
+        None
+    );
 }
 
 #[tokio::test]
-async fn actions_run_in_parallel_up_to_the_bound() {
+async fn actions_run_concurrently_up_to_in_flight_limit() {
     let test = TestCluster::start().await;
-    let session = with_namespace(&test, "", Stop::new()).await;
+    let session = session_with_namespace(&test, "", StopSignal::new()).await;
     // Run discovery first, so that only the create requests are delayed.
-    session.cluster().kind("v1", "ConfigMap").await.unwrap();
+    session
+        .cluster()
+        .resolve_kind("v1", "ConfigMap")
+        .await
+        .unwrap();
     test.sim.faults().set("latency=200ms".parse().unwrap());
     let bulk = Bulk::start(
         &session,
@@ -148,35 +176,43 @@ async fn actions_run_in_parallel_up_to_the_bound() {
         },
     )
     .unwrap();
-    bulk.push(creations(100)).await.unwrap();
+    bulk.push(create_actions(100)).await.unwrap();
     let outcome = bulk.finish().await;
     assert_eq!(outcome.succeeded, 100);
-    let maps = session.cluster().kind("v1", "ConfigMap").await.unwrap();
+    let config_maps = session
+        .cluster()
+        .resolve_kind("v1", "ConfigMap")
+        .await
+        .unwrap();
     test.sim.faults().set("".parse().unwrap());
-    let mut stamps = Vec::new();
+    let mut timings = Vec::new();
     for i in 0..100 {
         let name = format!("m-{i}");
-        let uid = uid_of(&session, &name).await;
-        stamps.extend(session.stamps().get(&maps, "mine", &name, &uid));
+        let uid = get_uid(&session, &name).await;
+        timings.extend(session.timings().get(&config_maps, "mine", &name, &uid));
     }
-    assert_eq!(stamps.len(), 100);
-    let most_at_once = stamps
+    assert_eq!(timings.len(), 100);
+    let max_concurrency = timings
         .iter()
-        .map(|one| {
-            let others = stamps
-                .iter()
-                .filter(|other| other.sent_ns <= one.sent_ns && one.sent_ns < other.answered_ns);
-            others.count()
+        .map(|timing| {
+            let in_flight = timings.iter().filter(|other| {
+                other.sent_ns <= timing.sent_ns && timing.sent_ns < other.response_ns
+            });
+            in_flight.count()
         })
         .max();
-    assert_eq!(most_at_once, Some(50));
+    assert_eq!(max_concurrency, Some(50));
 }
 
 #[tokio::test]
-async fn what_finds_no_place_is_late() {
+async fn actions_delayed_by_in_flight_limit_count_as_late() {
     let test = TestCluster::start().await;
-    let session = with_namespace(&test, "", Stop::new()).await;
-    session.cluster().kind("v1", "ConfigMap").await.unwrap();
+    let session = session_with_namespace(&test, "", StopSignal::new()).await;
+    session
+        .cluster()
+        .resolve_kind("v1", "ConfigMap")
+        .await
+        .unwrap();
     test.sim.faults().set("latency=100ms".parse().unwrap());
     let bulk = Bulk::start(
         &session,
@@ -187,7 +223,7 @@ async fn what_finds_no_place_is_late() {
         },
     )
     .unwrap();
-    bulk.push(creations(5)).await.unwrap();
+    bulk.push(create_actions(5)).await.unwrap();
     let outcome = bulk.finish().await;
     assert_eq!(outcome.late, 4);
     let series = &outcome.phase.series[0];
@@ -197,15 +233,15 @@ async fn what_finds_no_place_is_late() {
 }
 
 #[tokio::test]
-async fn operations_of_an_action_are_done_in_turn() {
+async fn operations_within_action_run_sequentially() {
     let test = TestCluster::start().await;
-    let session = with_namespace(&test, "", Stop::new()).await;
-    let named = |change, name: &str, body: &str| Operation {
+    let session = session_with_namespace(&test, "", StopSignal::new()).await;
+    let operation = |change, name: &str, body: &str| Operation {
         api_version: "v1".into(),
         kind: "ConfigMap".into(),
         namespace: "mine".into(),
         name: name.into(),
-        ..Operation::of_manifest(change, body)
+        ..Operation::from_manifest(change, body)
     };
     let bulk = Bulk::start(
         &session,
@@ -218,25 +254,31 @@ async fn operations_of_an_action_are_done_in_turn() {
     let actions = (0..50)
         .map(|i| {
             let name = format!("m-{i}");
-            let mut action = creation("mine", &name);
+            let mut action = create_action("mine", &name);
             action.at_ns = i * 1_000_000;
             action.operations.extend([
-                named(
-                    Change::Patch(PatchType::Merge),
+                operation(
+                    OperationType::Patch(PatchType::Merge),
                     &name,
                     r#"{"data":{"x":"y"}}"#,
                 ),
-                Operation::of_manifest(Change::Apply, configmap("mine", &name).to_string()),
-                named(Change::Delete, &name, ""),
+                Operation::from_manifest(
+                    OperationType::Apply,
+                    configmap("mine", &name).to_string(),
+                ),
+                operation(OperationType::Delete, &name, ""),
                 // Deleting an object that is already deleted is not a failure.
-                named(Change::Delete, &name, ""),
+                operation(OperationType::Delete, &name, ""),
             ]);
             action
         })
         .collect();
     bulk.push(actions).await.unwrap();
-    let order = bulk.push(vec![creation("mine", "x")]).await.unwrap_err();
-    assert_eq!(order.code, Code::Invalid);
+    let out_of_order = bulk
+        .push(vec![create_action("mine", "x")])
+        .await
+        .unwrap_err();
+    assert_eq!(out_of_order.code, Code::Invalid);
     let outcome = bulk.finish().await;
     assert_eq!(
         (outcome.actions, outcome.succeeded, outcome.failed),
@@ -245,18 +287,18 @@ async fn operations_of_an_action_are_done_in_turn() {
         outcome.messages
     );
     assert_eq!(outcome.phase.series.len(), 3);
-    assert_eq!(count_of_ours(&session).await, 0);
+    assert_eq!(count_run_objects(&session).await, 0);
 }
 
 #[tokio::test]
-async fn faults_are_tried_again_and_counted() {
+async fn retries_transient_failures_and_counts_retries() {
     let test = TestCluster::start().await;
-    let session = with_namespace(&test, "", Stop::new()).await;
+    let session = session_with_namespace(&test, "", StopSignal::new()).await;
     test.sim
         .faults()
         .set("429=0.2:0s,reset=0.1,seed=5".parse().unwrap());
     let bulk = Bulk::start(&session, &options()).unwrap();
-    bulk.push(creations(300)).await.unwrap();
+    bulk.push(create_actions(300)).await.unwrap();
     let outcome = bulk.finish().await;
     test.sim.faults().set("".parse().unwrap());
     assert_eq!(
@@ -267,21 +309,21 @@ async fn faults_are_tried_again_and_counted() {
     );
     assert!(outcome.retries > 30, "{}", outcome.retries);
     assert_eq!(outcome.phase.counters[counter::RETRIES], outcome.retries);
-    assert_eq!(count_of_ours(&session).await, 300);
+    assert_eq!(count_run_objects(&session).await, 300);
 }
 
 #[tokio::test]
-async fn failures_are_classed_and_their_first_messages_kept() {
+async fn groups_failures_by_class_and_caps_stored_messages() {
     let test = TestCluster::start().await;
-    let session = with_namespace(&test, "", Stop::new()).await;
+    let session = session_with_namespace(&test, "", StopSignal::new()).await;
     session
         .create(&configmap("mine", "same").to_string())
         .await
         .unwrap();
     let bulk = Bulk::start(&session, &options()).unwrap();
-    let actions = (0..30).map(|_| creation("mine", "same")).collect();
+    let actions = (0..30).map(|_| create_action("mine", "same")).collect();
     bulk.push(actions).await.unwrap();
-    let broken = Operation::of_manifest(Change::Create, "{");
+    let broken = Operation::from_manifest(OperationType::Create, "{");
     bulk.push(vec![Action {
         at_ns: 0,
         operations: vec![broken],
@@ -302,34 +344,34 @@ async fn failures_are_classed_and_their_first_messages_kept() {
 }
 
 #[tokio::test]
-async fn a_denied_operation_ends_it() {
+async fn denied_operation_aborts_bulk() {
     let test = TestCluster::start().await;
-    let session = with_namespace(&test, "", Stop::new()).await;
+    let session = session_with_namespace(&test, "", StopSignal::new()).await;
     let bulk = Bulk::start(&session, &options()).unwrap();
-    bulk.push(vec![creation("ns-0", "x")]).await.unwrap();
-    let refused = loop {
+    bulk.push(vec![create_action("ns-0", "x")]).await.unwrap();
+    let denied = loop {
         // The operation is denied asynchronously, so only a later push reports the error.
-        if let Err(refused) = bulk.push(vec![creation("ns-0", "x")]).await {
-            break refused;
+        if let Err(denied) = bulk.push(vec![create_action("ns-0", "x")]).await {
+            break denied;
         }
         tokio::task::yield_now().await;
     };
-    assert_eq!(refused.code, Code::Denied);
+    assert_eq!(denied.code, Code::Denied);
     let outcome = bulk.finish().await;
-    assert_eq!(outcome.error, Some(refused.clone()));
+    assert_eq!(outcome.error, Some(denied.clone()));
     assert!(
-        refused.message.contains("create:configmaps@ns-0"),
-        "{refused}"
+        denied.message.contains("create:configmaps@ns-0"),
+        "{denied}"
     );
-    assert!(matches!(outcome.phase.ended, Ended::Failed(_)));
+    assert!(matches!(outcome.phase.end_reason, EndReason::Failed(_)));
     assert_eq!(outcome.succeeded, 0);
     assert_eq!(test.names("v1", "ConfigMap").await, ["cm-0"]);
 }
 
 #[tokio::test]
-async fn the_first_failure_can_end_it() {
+async fn stop_on_failure_aborts_bulk_at_first_failure() {
     let test = TestCluster::start().await;
-    let session = with_namespace(&test, "", Stop::new()).await;
+    let session = session_with_namespace(&test, "", StopSignal::new()).await;
     let bulk = Bulk::start(
         &session,
         &BulkOptions {
@@ -339,8 +381,8 @@ async fn the_first_failure_can_end_it() {
         },
     )
     .unwrap();
-    let mut actions = creations(3);
-    actions.insert(1, creation("mine", "m-0"));
+    let mut actions = create_actions(3);
+    actions.insert(1, create_action("mine", "m-0"));
     bulk.push(actions).await.unwrap();
     let outcome = bulk.finish().await;
     assert_eq!((outcome.succeeded, outcome.failed), (1, 1));
@@ -349,10 +391,10 @@ async fn the_first_failure_can_end_it() {
 }
 
 #[tokio::test]
-async fn a_stop_ends_it_and_keeps_what_was_done() {
+async fn stop_interrupts_bulk_and_reports_partial_results() {
     let test = TestCluster::start().await;
-    let stop = Stop::new();
-    let session = with_namespace(&test, "", stop.clone()).await;
+    let stop = StopSignal::new();
+    let session = session_with_namespace(&test, "", stop.clone()).await;
     let bulk = Bulk::start(
         &session,
         &BulkOptions {
@@ -361,35 +403,39 @@ async fn a_stop_ends_it_and_keeps_what_was_done() {
         },
     )
     .unwrap();
-    let mut actions = creations(4);
+    let mut actions = create_actions(4);
     actions[3].at_ns = 3_600_000_000_000;
     bulk.push(actions).await.unwrap();
-    while session.stamps().len() < 4 {
+    while session.timings().len() < 4 {
         // Wait for three objects of the bulk, plus the namespace.
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     stop.stop();
     let outcome = bulk.finish().await;
     assert_eq!(outcome.succeeded, 3);
-    assert_eq!(outcome.phase.ended, Ended::Interrupted);
+    assert_eq!(outcome.phase.end_reason, EndReason::Interrupted);
     assert_eq!(outcome.phase.counters[counter::DROPPED], 1);
     assert_eq!(outcome.error.unwrap().code, Code::Interrupted);
-    let refused = session.create_namespace("other", &[]).await.unwrap_err();
-    assert_eq!(refused.code, Code::Interrupted);
+    let interrupted = session.create_namespace("other", &[]).await.unwrap_err();
+    assert_eq!(interrupted.code, Code::Interrupted);
 }
 
 #[tokio::test]
-async fn an_abort_gives_up_what_is_in_flight() {
+async fn abort_cancels_in_flight_requests() {
     let test = TestCluster::start().await;
-    let stop = Stop::new();
-    let session = with_namespace(&test, "", stop.clone()).await;
-    session.cluster().kind("v1", "ConfigMap").await.unwrap();
+    let stop = StopSignal::new();
+    let session = session_with_namespace(&test, "", stop.clone()).await;
+    session
+        .cluster()
+        .resolve_kind("v1", "ConfigMap")
+        .await
+        .unwrap();
     test.sim.faults().set("latency=10m".parse().unwrap());
     let bulk = Bulk::start(&session, &options()).unwrap();
-    bulk.push(creations(3)).await.unwrap();
+    bulk.push(create_actions(3)).await.unwrap();
     tokio::time::sleep(Duration::from_millis(50)).await;
     stop.abort();
     let outcome = bulk.finish().await;
     assert_eq!(outcome.succeeded, 0);
-    assert_eq!(outcome.phase.ended, Ended::Interrupted);
+    assert_eq!(outcome.phase.end_reason, EndReason::Interrupted);
 }

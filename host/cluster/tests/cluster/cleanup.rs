@@ -3,30 +3,27 @@ use std::time::{Duration, Instant};
 use kperf_cluster::{
     OUTER_RUN_LABEL, RUN_LABEL, RunId,
     api::{Cluster, Code},
-    session::cleanup::{CleanReport, clean, runs, started_groups},
+    session::cleanup::{CleanupReport, clean_up, find_runs, started_groups},
 };
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 use serde_json::{Value, json};
 use tokio::sync::mpsc;
 
 use crate::{
-    cluster::{TestCluster, configmap, session_on, widget, widget_definition},
-    rights::{Verdict, judged},
+    fault_proxy::{ProxyAction, proxied_cluster},
+    harness::{TestCluster, configmap, session_on, widget, widget_crd},
 };
 
-const LONG: Duration = Duration::from_secs(60);
+const LONG_TIMEOUT: Duration = Duration::from_secs(60);
 const GRANTS: &str = "create:*.* create:customresourcedefinitions.apiextensions.k8s.io";
 
 /// Creates objects of several kinds inside and outside the run's namespaces, and some objects that do not belong to the
 /// run.
-async fn fill(test: &TestCluster) -> kperf_cluster::session::cleanup::RunObjects {
+async fn populate(test: &TestCluster) -> kperf_cluster::session::cleanup::RunObjects {
     let session = test.session("r1", GRANTS);
     session.create_namespace("mine-a", &[]).await.unwrap();
     session.create_namespace("mine-b", &[]).await.unwrap();
-    session
-        .create(&widget_definition().to_string())
-        .await
-        .unwrap();
+    session.create(&widget_crd().to_string()).await.unwrap();
     for manifest in [
         configmap("mine-a", "one"),
         configmap("mine-b", "two"),
@@ -52,15 +49,15 @@ async fn fill(test: &TestCluster) -> kperf_cluster::session::cleanup::RunObjects
         .create(&configmap("ns-0", "of-other-run").to_string())
         .await
         .unwrap();
-    let maps = test.cluster.kind("v1", "ConfigMap").await.unwrap();
+    let config_maps = test.cluster.resolve_kind("v1", "ConfigMap").await.unwrap();
     test.cluster
-        .create(&maps, "ns-0", &configmap("ns-0", "no-run"))
+        .create(&config_maps, "ns-0", &configmap("ns-0", "no-run"))
         .await
         .unwrap();
     session.objects()
 }
 
-async fn assert_only_others_left(test: &TestCluster) {
+async fn assert_only_unowned_objects_remain(test: &TestCluster) {
     assert_eq!(
         test.names("v1", "ConfigMap").await,
         ["cm-0", "no-run", "of-other-run", "x"]
@@ -79,28 +76,31 @@ async fn assert_only_others_left(test: &TestCluster) {
     assert!(test.names("v1", "PersistentVolume").await.is_empty());
 }
 
-fn run() -> RunId {
+fn run_id() -> RunId {
     "r1".parse().unwrap()
 }
 
 #[tokio::test]
-async fn by_record_and_by_discovery_come_to_the_same() {
-    let mut reports: Vec<CleanReport> = Vec::new();
+async fn cleanup_by_record_and_by_discovery_delete_same_objects() {
+    let mut reports: Vec<CleanupReport> = Vec::new();
     for is_recorded in [true, false] {
         let test = TestCluster::start().await;
-        let objects = fill(&test).await;
-        let mut last = None;
-        let report = clean(
+        let objects = populate(&test).await;
+        let mut last_progress = None;
+        let report = clean_up(
             &test.cluster,
-            &run(),
+            &run_id(),
             is_recorded.then_some(&objects),
-            LONG,
-            |progress| last = Some(progress.clone()),
+            LONG_TIMEOUT,
+            |progress| last_progress = Some(progress.clone()),
         )
         .await;
         assert!(report.is_complete(), "{report:?}");
-        assert_only_others_left(&test).await;
-        assert_eq!(last.map(|p| (p.deleted, p.left)), Some((10, 0)));
+        assert_only_unowned_objects_remain(&test).await;
+        assert_eq!(
+            last_progress.map(|progress| (progress.deleted, progress.remaining)),
+            Some((10, 0))
+        );
         reports.push(report);
     }
     assert_eq!(reports[0], reports[1]);
@@ -115,19 +115,26 @@ async fn by_record_and_by_discovery_come_to_the_same() {
 }
 
 #[tokio::test]
-async fn a_second_clean_up_finds_nothing() {
+async fn cleanup_is_idempotent() {
     let test = TestCluster::start().await;
-    let objects = fill(&test).await;
+    let objects = populate(&test).await;
     for _ in 0..2 {
-        let report = clean(&test.cluster, &run(), Some(&objects), LONG, |_| {}).await;
+        let report = clean_up(
+            &test.cluster,
+            &run_id(),
+            Some(&objects),
+            LONG_TIMEOUT,
+            |_| {},
+        )
+        .await;
         assert!(report.is_complete(), "{report:?}");
     }
-    let report = clean(&test.cluster, &run(), None, LONG, |_| {}).await;
-    assert_eq!(report, CleanReport::default());
+    let report = clean_up(&test.cluster, &run_id(), None, LONG_TIMEOUT, |_| {}).await;
+    assert_eq!(report, CleanupReport::default());
 }
 
 #[tokio::test]
-async fn what_hangs_is_named_and_the_rest_goes() {
+async fn reports_object_stuck_on_finalizer_and_deletes_others() {
     let test = TestCluster::start().await;
     let session = test.session("r1", "create:configmaps@ns-0");
     session.create_namespace("mine", &[]).await.unwrap();
@@ -138,9 +145,9 @@ async fn what_hangs_is_named_and_the_rest_goes() {
     let mut held = configmap("ns-0", "held");
     held["metadata"]["finalizers"] = json!(["example.io/guard"]);
     session.create(&held.to_string()).await.unwrap();
-    let report = clean(
+    let report = clean_up(
         &test.cluster,
-        &run(),
+        &run_id(),
         Some(&session.objects()),
         Duration::from_secs(6),
         |_| {},
@@ -148,9 +155,9 @@ async fn what_hangs_is_named_and_the_rest_goes() {
     .await;
     assert!(!report.is_complete());
     assert_eq!(report.errors, Vec::<String>::new());
-    assert_eq!(report.left_count, 1);
+    assert_eq!(report.leftover_count, 1);
     assert_eq!(
-        report.left[0].to_string(),
+        report.leftovers[0].to_string(),
         "configmaps ns-0/held: waits for finalizer example.io/guard"
     );
     assert_eq!(
@@ -160,30 +167,37 @@ async fn what_hangs_is_named_and_the_rest_goes() {
 }
 
 #[tokio::test]
-async fn faults_are_lived_through() {
+async fn cleanup_survives_transient_failures() {
     let test = TestCluster::start().await;
-    let objects = fill(&test).await;
+    let objects = populate(&test).await;
     test.sim
         .faults()
         .set("429=0.2:0s,5xx=0.1,reset=0.1,seed=3".parse().unwrap());
-    let report = clean(&test.cluster, &run(), Some(&objects), LONG, |_| {}).await;
+    let report = clean_up(
+        &test.cluster,
+        &run_id(),
+        Some(&objects),
+        LONG_TIMEOUT,
+        |_| {},
+    )
+    .await;
     assert!(report.is_complete(), "{report:?}");
     test.sim.faults().set("".parse().unwrap());
-    assert_only_others_left(&test).await;
+    assert_only_unowned_objects_remain(&test).await;
 }
 
 #[tokio::test]
-async fn a_server_that_is_gone_is_an_error_in_time() {
+async fn cleanup_fails_within_timeout_if_server_is_unreachable() {
     let test = TestCluster::start().await;
-    let objects = fill(&test).await;
+    let objects = populate(&test).await;
     let TestCluster { sim, cluster } = test;
     sim.stop();
     for recorded in [Some(&objects), None] {
-        let began = Instant::now();
-        let within = Duration::from_secs(2);
-        let report = clean(&cluster, &run(), recorded, within, |_| {}).await;
+        let started = Instant::now();
+        let timeout = Duration::from_secs(2);
+        let report = clean_up(&cluster, &run_id(), recorded, timeout, |_| {}).await;
         // The margin allows for a busy machine, but is below the one-minute timeout of a single request.
-        assert!(began.elapsed() < Duration::from_secs(30));
+        assert!(started.elapsed() < Duration::from_secs(30));
         assert!(!report.is_complete());
         assert!(
             report.errors[0].contains("connection refused"),
@@ -193,13 +207,13 @@ async fn a_server_that_is_gone_is_an_error_in_time() {
 }
 
 #[tokio::test]
-async fn a_server_that_is_silent_is_an_error_in_time() {
+async fn cleanup_times_out_if_server_does_not_respond() {
     let test = TestCluster::start().await;
-    let objects = fill(&test).await;
+    let objects = populate(&test).await;
     test.sim.faults().set("latency=10m".parse().unwrap());
-    let report = clean(
+    let report = clean_up(
         &test.cluster,
-        &run(),
+        &run_id(),
         Some(&objects),
         Duration::from_secs(2),
         |_| {},
@@ -209,11 +223,13 @@ async fn a_server_that_is_silent_is_an_error_in_time() {
 }
 
 #[tokio::test]
-async fn runs_are_listed() {
+async fn lists_runs_with_their_namespaces_and_age() {
     let test = TestCluster::start().await;
-    fill(&test).await;
-    let found = runs(&test.cluster, Duration::from_secs(60)).await.unwrap();
-    let names: Vec<_> = found
+    populate(&test).await;
+    let listed = find_runs(&test.cluster, Duration::from_secs(60))
+        .await
+        .unwrap();
+    let names: Vec<_> = listed
         .runs
         .iter()
         .map(|(id, run)| (id.as_str(), run.namespaces.join(" ")))
@@ -225,19 +241,16 @@ async fn runs_are_listed() {
             ("r1-other", "theirs".to_owned())
         ]
     );
-    assert!(found.runs.values().all(|run| run.age.is_some()));
+    assert!(listed.runs.values().all(|run| run.age.is_some()));
 }
 
 #[tokio::test]
-async fn a_runner_group_that_goes_with_its_namespace_meanwhile_is_none() {
+async fn omits_runner_group_whose_namespace_is_deleted_during_listing() {
     let test = TestCluster::start_plain().await;
-    let namespaces = test.cluster.kind("v1", "Namespace").await.unwrap();
-    let leaving = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "doomed"}});
-    test.cluster
-        .create(&namespaces, "", &leaving)
-        .await
-        .unwrap();
-    let jobs = test.cluster.kind("batch/v1", "Job").await.unwrap();
+    let namespaces = test.cluster.resolve_kind("v1", "Namespace").await.unwrap();
+    let doomed = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "doomed"}});
+    test.cluster.create(&namespaces, "", &doomed).await.unwrap();
+    let jobs = test.cluster.resolve_kind("batch/v1", "Job").await.unwrap();
     for namespace in ["doomed", "ns-0"] {
         let labels = json!({OUTER_RUN_LABEL: "r1", RUN_LABEL: format!("of-{namespace}")});
         let job = json!({
@@ -249,16 +262,16 @@ async fn a_runner_group_that_goes_with_its_namespace_meanwhile_is_none() {
         test.cluster.create(&jobs, namespace, &job).await.unwrap();
     }
     let (hold, mut held) = mpsc::unbounded_channel();
-    let cluster = behind(&test, move |request| {
+    let cluster = via_proxy(&test, move |request| {
         if request.starts_with("GET /apis/batch/v1/jobs?") {
-            Verdict::Hold(hold.clone())
+            ProxyAction::HoldResponse(hold.clone())
         } else {
-            Verdict::Pass
+            ProxyAction::Forward
         }
     })
     .await;
     let delete = async {
-        let listed = held.recv().await.unwrap();
+        let release = held.recv().await.unwrap();
         test.cluster
             .delete(&namespaces, "", "doomed", &Default::default())
             .await
@@ -270,23 +283,23 @@ async fn a_runner_group_that_goes_with_its_namespace_meanwhile_is_none() {
         {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
-        listed.send(()).unwrap();
+        release.send(()).unwrap();
     };
     let (groups, ()) = tokio::join!(started_groups(&cluster, None), delete);
-    let found: Vec<String> = groups
+    let group_namespaces: Vec<String> = groups
         .unwrap()
         .into_iter()
-        .map(|one| one.namespace)
+        .map(|group| group.namespace)
         .collect();
-    assert_eq!(found, ["ns-0"]);
+    assert_eq!(group_namespaces, ["ns-0"]);
 }
 
 /// Returns a client that reaches the test cluster through the fault-injecting proxy.
-async fn behind(
+async fn via_proxy(
     test: &TestCluster,
-    judge: impl Fn(&str) -> Verdict + Send + Sync + 'static,
+    rule: impl Fn(&str) -> ProxyAction + Send + Sync + 'static,
 ) -> Cluster {
-    judged(test.sim.address(), &test.sim.kubeconfig(), judge).await
+    proxied_cluster(test.sim.address(), &test.sim.kubeconfig(), rule).await
 }
 
 fn secret(namespace: &str) -> String {
@@ -297,131 +310,159 @@ fn secret(namespace: &str) -> String {
 }
 
 #[tokio::test]
-async fn what_may_not_be_listed_goes_with_its_namespace() {
+async fn unlistable_objects_are_deleted_with_their_namespace() {
     for is_recorded in [true, false] {
         let test = TestCluster::start_plain().await;
         let session = test.session("r1", "");
         session.create_namespace("mine", &[]).await.unwrap();
         session.create(&secret("mine")).await.unwrap();
         let objects = session.objects();
-        let cluster = behind(&test, |request| {
+        let cluster = via_proxy(&test, |request| {
             if request.starts_with("GET") && request.contains("/secrets") {
-                Verdict::Forbid
+                ProxyAction::Forbid
             } else {
-                Verdict::Pass
+                ProxyAction::Forward
             }
         })
         .await;
         let recorded = is_recorded.then_some(&objects);
         // In the second cleanup, the namespace no longer exists.
         for _ in 0..2 {
-            let report = clean(&cluster, &run(), recorded, LONG, |_| {}).await;
+            let report = clean_up(&cluster, &run_id(), recorded, LONG_TIMEOUT, |_| {}).await;
             assert!(report.is_complete(), "{report:?}");
             assert_eq!(report.notes.len(), 1, "{report:?}");
             assert!(report.notes[0].starts_with("secrets: "), "{report:?}");
         }
-        let left = test.names("v1", "Secret").await;
-        assert!(!left.contains(&"of-r1".to_owned()), "{left:?}");
+        let remaining = test.names("v1", "Secret").await;
+        assert!(!remaining.contains(&"of-r1".to_owned()), "{remaining:?}");
     }
 }
 
 #[tokio::test]
-async fn what_may_not_be_listed_outside_is_an_error() {
+async fn unlistable_objects_outside_run_namespaces_fail_cleanup() {
     let test = TestCluster::start_plain().await;
     let session = test.session("r1", "create:secrets@ns-0");
     session.create_namespace("mine", &[]).await.unwrap();
     // The namespace belongs to another user, although the run tried to create it.
     session.create_namespace("ns-0", &[]).await.unwrap_err();
     session.create(&secret("ns-0")).await.unwrap();
-    let cluster = behind(&test, |request| {
+    let cluster = via_proxy(&test, |request| {
         if request.starts_with("GET") && request.contains("/secrets") {
-            Verdict::Forbid
+            ProxyAction::Forbid
         } else {
-            Verdict::Pass
+            ProxyAction::Forward
         }
     })
     .await;
-    let report = clean(&cluster, &run(), Some(&session.objects()), LONG, |_| {}).await;
+    let report = clean_up(
+        &cluster,
+        &run_id(),
+        Some(&session.objects()),
+        LONG_TIMEOUT,
+        |_| {},
+    )
+    .await;
     assert_eq!(report.errors, ["secrets: forbidden by the test proxy"]);
     assert!(!report.is_complete());
 }
 
 #[tokio::test]
-async fn rights_that_went_with_a_namespace_are_not_missed() {
+async fn cleanup_tolerates_forbidden_list_in_deleted_namespace() {
     let test = TestCluster::start_plain().await;
     let session = test.session("r1", "create:secrets@ns-0");
     session.create_namespace("mine", &[]).await.unwrap();
     session.create(&secret("mine")).await.unwrap();
     session.create(&secret("ns-0")).await.unwrap();
-    let cluster = behind(&test, |request| {
+    let cluster = via_proxy(&test, |request| {
         let is_elsewhere = request.contains("/secrets") && !request.contains("/ns-0/");
         if request.starts_with("GET") && is_elsewhere {
-            Verdict::Forbid
+            ProxyAction::Forbid
         } else {
-            Verdict::Pass
+            ProxyAction::Forward
         }
     })
     .await;
-    let report = clean(&cluster, &run(), Some(&session.objects()), LONG, |_| {}).await;
+    let report = clean_up(
+        &cluster,
+        &run_id(),
+        Some(&session.objects()),
+        LONG_TIMEOUT,
+        |_| {},
+    )
+    .await;
     assert!(report.is_complete(), "{report:?}");
-    let left = test.names("v1", "Secret").await;
-    assert!(!left.contains(&"of-r1".to_owned()), "{left:?}");
+    let remaining = test.names("v1", "Secret").await;
+    assert!(!remaining.contains(&"of-r1".to_owned()), "{remaining:?}");
 }
 
 #[tokio::test]
-async fn namespaces_that_may_not_be_listed_are_deleted_by_name() {
+async fn deletes_namespaces_by_name_if_listing_is_forbidden() {
     let test = TestCluster::start_plain().await;
     let session = test.session("r1", "");
     session.create_namespace("mine", &[]).await.unwrap();
     session.create_namespace("ns-0", &[]).await.unwrap_err();
-    let cluster = behind(&test, |request| {
+    let cluster = via_proxy(&test, |request| {
         if request.starts_with("GET /api/v1/namespaces?") {
-            Verdict::Forbid
+            ProxyAction::Forbid
         } else {
-            Verdict::Pass
+            ProxyAction::Forward
         }
     })
     .await;
-    let report = clean(&cluster, &run(), Some(&session.objects()), LONG, |_| {}).await;
+    let report = clean_up(
+        &cluster,
+        &run_id(),
+        Some(&session.objects()),
+        LONG_TIMEOUT,
+        |_| {},
+    )
+    .await;
     assert!(report.is_complete(), "{report:?}");
     assert_eq!(json!(report.deleted), json!({"namespaces": 1}));
-    let left = test.names("v1", "Namespace").await;
-    assert!(left.contains(&"ns-0".to_owned()), "{left:?}");
-    assert!(!left.contains(&"mine".to_owned()), "{left:?}");
+    let remaining = test.names("v1", "Namespace").await;
+    assert!(remaining.contains(&"ns-0".to_owned()), "{remaining:?}");
+    assert!(!remaining.contains(&"mine".to_owned()), "{remaining:?}");
 }
 
 #[tokio::test]
-async fn what_comes_after_the_first_look_is_found() {
+async fn deletes_object_that_appears_after_first_list() {
     let test = TestCluster::start_plain().await;
     // The create request gets no response. The first list is empty, but the object is created before the list response
     // arrives.
     let (hold, mut held) = mpsc::unbounded_channel();
     let first = std::sync::Mutex::new(Some(hold));
-    let cluster = behind(&test, move |request| {
+    let cluster = via_proxy(&test, move |request| {
         if request.starts_with("POST /api/v1/namespaces/ns-0/configmaps") {
-            Verdict::Lose
+            ProxyAction::DropConnection
         } else if request.starts_with("GET /api/v1/configmaps?")
             && let Some(hold) = first.lock().unwrap().take()
         {
-            Verdict::Hold(hold)
+            ProxyAction::HoldResponse(hold)
         } else {
-            Verdict::Pass
+            ProxyAction::Forward
         }
     })
     .await;
-    let session = session_on(&cluster, "r1", "create:configmaps@ns-0", Stop::new());
+    let session = session_on(&cluster, "r1", "create:configmaps@ns-0", StopSignal::new());
     let mut late = configmap("ns-0", "late");
     let lost = session.create(&late.to_string()).await.unwrap_err();
     assert_eq!(lost.code, Code::Unreachable, "{lost}");
     let direct = test.cluster.clone();
     let late = tokio::spawn(async move {
-        let done = held.recv().await.unwrap();
+        let release = held.recv().await.unwrap();
         late["metadata"]["labels"] = json!({RUN_LABEL: "r1"});
-        let maps = direct.kind("v1", "ConfigMap").await.unwrap();
-        direct.create(&maps, "ns-0", &late).await.unwrap();
-        done.send(()).unwrap();
+        let config_maps = direct.resolve_kind("v1", "ConfigMap").await.unwrap();
+        direct.create(&config_maps, "ns-0", &late).await.unwrap();
+        release.send(()).unwrap();
     });
-    let report = clean(&cluster, &run(), Some(&session.objects()), LONG, |_| {}).await;
+    let report = clean_up(
+        &cluster,
+        &run_id(),
+        Some(&session.objects()),
+        LONG_TIMEOUT,
+        |_| {},
+    )
+    .await;
     late.await.unwrap();
     assert!(report.is_complete(), "{report:?}");
     assert_eq!(json!(report.deleted), json!({"configmaps": 1}));
@@ -429,7 +470,7 @@ async fn what_comes_after_the_first_look_is_found() {
 }
 
 #[tokio::test]
-async fn what_only_has_the_label_is_left_alone() {
+async fn keeps_labelled_objects_that_run_did_not_create() {
     let test = TestCluster::start().await;
     let session = test.session("r1", "create:configmaps@ns-0");
     session.create_namespace("mine", &[]).await.unwrap();
@@ -437,9 +478,9 @@ async fn what_only_has_the_label_is_left_alone() {
         let manifest = configmap("ns-0", name).to_string();
         session.create(&manifest).await.unwrap();
     }
-    let maps = test.cluster.kind("v1", "ConfigMap").await.unwrap();
+    let config_maps = test.cluster.resolve_kind("v1", "ConfigMap").await.unwrap();
     test.cluster
-        .delete(&maps, "ns-0", "replaced", &Default::default())
+        .delete(&config_maps, "ns-0", "replaced", &Default::default())
         .await
         .unwrap();
     // Every object in the run's own namespace belongs to the run.
@@ -447,15 +488,15 @@ async fn what_only_has_the_label_is_left_alone() {
         let mut object = configmap(namespace, name);
         object["metadata"]["labels"] = json!({RUN_LABEL: "r1"});
         test.cluster
-            .create(&maps, namespace, &object)
+            .create(&config_maps, namespace, &object)
             .await
             .unwrap();
     }
-    let report = clean(
+    let report = clean_up(
         &test.cluster,
-        &run(),
+        &run_id(),
         Some(&session.objects()),
-        LONG,
+        LONG_TIMEOUT,
         |_| {},
     )
     .await;

@@ -2,18 +2,18 @@ use kperf_cluster::{
     api::{Cluster, Code},
     virtual_nodes::dataset::{self, DataError, DataKind, DataSet, DataSpec},
 };
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 use parking_lot::Mutex;
 use serde_json::json;
 use tokio::sync::mpsc;
 
 use crate::{
-    cluster::TestCluster,
-    rights::{Verdict, judged},
+    fault_proxy::{ProxyAction, proxied_cluster},
+    harness::TestCluster,
 };
 
 async fn add(cluster: &Cluster, spec: &DataSpec) -> Result<(), DataError> {
-    dataset::add(cluster, spec, 0.0, 0, &Stop::new(), &|_| {}).await
+    dataset::add(cluster, spec, 0.0, 0, &StopSignal::new(), &|_| {}).await
 }
 
 async fn delete(cluster: &Cluster, kind: DataKind, namespace: &str, name: &str) -> u64 {
@@ -24,7 +24,7 @@ async fn delete(cluster: &Cluster, kind: DataKind, namespace: &str, name: &str) 
         name,
         0.0,
         0,
-        &Stop::new(),
+        &StopSignal::new(),
         &|_, _| {},
     )
     .await
@@ -32,13 +32,13 @@ async fn delete(cluster: &Cluster, kind: DataKind, namespace: &str, name: &str) 
 }
 
 async fn list(cluster: &Cluster, kind: DataKind, namespace: &str) -> Vec<DataSet> {
-    dataset::list(cluster, kind, namespace, &[], &Stop::new())
+    dataset::list(cluster, kind, namespace, &[], &StopSignal::new())
         .await
         .unwrap()
 }
 
 #[tokio::test]
-async fn sets_of_every_kind_come_and_go() {
+async fn adds_lists_and_deletes_sets_of_every_kind() {
     let test = TestCluster::start().await;
     let cluster = &test.cluster;
     for kind in DataKind::ALL {
@@ -49,7 +49,7 @@ async fn sets_of_every_kind_come_and_go() {
             ..DataSpec::new(kind, "x")
         };
         let progress = Mutex::new(0);
-        dataset::add(cluster, &spec, 0.0, 0, &Stop::new(), &|done| {
+        dataset::add(cluster, &spec, 0.0, 0, &StopSignal::new(), &|done| {
             *progress.lock() = done
         })
         .await
@@ -79,9 +79,15 @@ async fn sets_of_every_kind_come_and_go() {
         if kind != DataKind::DaemonSet {
             assert_eq!(sets[0].group_size, 3);
         }
-        let named = dataset::list(cluster, kind, "new", &["x-1".to_owned()], &Stop::new())
-            .await
-            .unwrap();
+        let named = dataset::list(
+            cluster,
+            kind,
+            "new",
+            &["x-1".to_owned()],
+            &StopSignal::new(),
+        )
+        .await
+        .unwrap();
         assert_eq!(named.len(), 1);
         assert_eq!(delete(cluster, kind, "new", "x").await, 7);
         assert_eq!(delete(cluster, kind, "new", "x").await, 0);
@@ -92,19 +98,19 @@ async fn sets_of_every_kind_come_and_go() {
 
 /// kperf's `put` requests remove the labels in the same way.
 #[tokio::test]
-async fn labels_that_a_put_dropped_are_not_missed() {
+async fn finds_members_after_put_removes_their_labels() {
     let test = TestCluster::start().await;
     let cluster = &test.cluster;
     add(cluster, &DataSpec::new(DataKind::ConfigMap, "x"))
         .await
         .unwrap();
-    let maps = cluster.kind("v1", "ConfigMap").await.unwrap();
+    let config_maps = cluster.resolve_kind("v1", "ConfigMap").await.unwrap();
     for index in 0..10 {
         let name = format!("runkperf-cm-x-{index}");
         let object = json!({"apiVersion": "v1", "kind": "ConfigMap",
             "metadata": {"name": name, "namespace": "default"}, "data": {"payload": "p"}});
         cluster
-            .update(&maps, "default", &name, "", &object)
+            .update(&config_maps, "default", &name, "", &object)
             .await
             .unwrap();
     }
@@ -119,25 +125,31 @@ async fn labels_that_a_put_dropped_are_not_missed() {
 }
 
 #[tokio::test]
-async fn what_only_looks_like_a_member_is_left_alone() {
+async fn ignores_unrelated_objects_with_matching_names() {
     let test = TestCluster::start().await;
     let cluster = &test.cluster;
-    let maps = cluster.kind("v1", "ConfigMap").await.unwrap();
-    let sets = cluster.kind("apps/v1", "DaemonSet").await.unwrap();
+    let config_maps = cluster.resolve_kind("v1", "ConfigMap").await.unwrap();
+    let daemon_sets = cluster.resolve_kind("apps/v1", "DaemonSet").await.unwrap();
     // The ConfigMap's label assigns it to another set. An unlabelled DaemonSet with a matching name may belong to
     // another user.
-    let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {
+    let config_map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {
         "name": "runkperf-cm-x-99", "namespace": "default", "labels": {"cmName": "y"},
     }});
-    let set = json!({"apiVersion": "apps/v1", "kind": "DaemonSet",
+    let daemon_set = json!({"apiVersion": "apps/v1", "kind": "DaemonSet",
         "metadata": {"name": "x-0", "namespace": "default"},
         "spec": {
             "selector": {"matchLabels": {"a": "b"}},
             "template": {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "c", "image": "i"}]}},
         },
     });
-    cluster.create(&maps, "default", &map).await.unwrap();
-    cluster.create(&sets, "default", &set).await.unwrap();
+    cluster
+        .create(&config_maps, "default", &config_map)
+        .await
+        .unwrap();
+    cluster
+        .create(&daemon_sets, "default", &daemon_set)
+        .await
+        .unwrap();
     for kind in [DataKind::ConfigMap, DataKind::DaemonSet] {
         assert!(list(cluster, kind, "default").await.is_empty(), "{kind:?}");
         assert_eq!(delete(cluster, kind, "default", "x").await, 0);
@@ -145,9 +157,9 @@ async fn what_only_looks_like_a_member_is_left_alone() {
 }
 
 #[tokio::test]
-async fn a_namespace_that_was_made_for_nothing_goes_again() {
+async fn failed_add_removes_new_namespace_only_if_empty() {
     let test = TestCluster::start_plain().await;
-    for (refused, namespace, said, stays) in [
+    for (forbidden, namespace, expected, remains) in [
         (
             "cm-x-0",
             "empty",
@@ -161,56 +173,58 @@ async fn a_namespace_that_was_made_for_nothing_goes_again() {
             true,
         ),
     ] {
-        let judge = move |asked: &str| match asked.starts_with("PATCH") && asked.contains(refused) {
-            true => Verdict::Forbid,
-            false => Verdict::Pass,
+        let rule = move |request: &str| match request.starts_with("PATCH")
+            && request.contains(forbidden)
+        {
+            true => ProxyAction::Forbid,
+            false => ProxyAction::Forward,
         };
-        let cluster = judged(test.sim.address(), &test.sim.kubeconfig(), judge).await;
+        let cluster = proxied_cluster(test.sim.address(), &test.sim.kubeconfig(), rule).await;
         let spec = DataSpec {
             namespace: namespace.into(),
             group_size: 1,
             ..DataSpec::new(DataKind::ConfigMap, "x")
         };
         let error = add(&cluster, &spec).await.unwrap_err().to_string();
-        assert!(error.contains(said), "{error}");
-        assert_eq!(is_there(&test.cluster, namespace).await, stays);
+        assert!(error.contains(expected), "{error}");
+        assert_eq!(is_namespace_active(&test.cluster, namespace).await, remains);
     }
 }
 
 /// True if the namespace exists and is not terminating.
-async fn is_there(cluster: &Cluster, namespace: &str) -> bool {
-    let namespaces = cluster.kind("v1", "Namespace").await.unwrap();
+async fn is_namespace_active(cluster: &Cluster, namespace: &str) -> bool {
+    let namespaces = cluster.resolve_kind("v1", "Namespace").await.unwrap();
     match cluster.get(&namespaces, "", namespace).await {
-        Ok(found) => found["metadata"]["deletionTimestamp"].is_null(),
+        Ok(object) => object["metadata"]["deletionTimestamp"].is_null(),
         Err(failure) if failure.code == Code::NotFound => false,
         Err(failure) => panic!("{failure}"),
     }
 }
 
 #[tokio::test]
-async fn a_new_namespace_that_somebody_else_uses_stays() {
+async fn failed_add_keeps_new_namespace_used_by_another_client() {
     let test = TestCluster::start_plain().await;
     let (hold, mut held) = mpsc::unbounded_channel();
-    let judge = move |asked: &str| match asked.split_once(' ') {
-        Some(("POST", _)) => Verdict::Hold(hold.clone()),
-        Some(("PATCH", _)) => Verdict::Forbid,
-        _ => Verdict::Pass,
+    let rule = move |request: &str| match request.split_once(' ') {
+        Some(("POST", _)) => ProxyAction::HoldResponse(hold.clone()),
+        Some(("PATCH", _)) => ProxyAction::Forbid,
+        _ => ProxyAction::Forward,
     };
-    let cluster = judged(test.sim.address(), &test.sim.kubeconfig(), judge).await;
+    let cluster = proxied_cluster(test.sim.address(), &test.sim.kubeconfig(), rule).await;
     let spec = DataSpec {
         namespace: "shared".into(),
         ..DataSpec::new(DataKind::ConfigMap, "x")
     };
-    let others = async {
-        let namespace_is_made = held.recv().await.unwrap();
+    let other_client = async {
+        let release = held.recv().await.unwrap();
         let secret = DataSpec {
             namespace: "shared".into(),
             ..DataSpec::new(DataKind::Secret, "y")
         };
         add(&test.cluster, &secret).await.unwrap();
-        namespace_is_made.send(()).unwrap();
+        release.send(()).unwrap();
     };
-    let (added, ()) = tokio::join!(add(&cluster, &spec), others);
+    let (added, ()) = tokio::join!(add(&cluster, &spec), other_client);
     let error = added.unwrap_err().to_string();
     assert!(
         error.contains(
@@ -218,26 +232,26 @@ async fn a_new_namespace_that_somebody_else_uses_stays() {
         ),
         "{error}"
     );
-    assert!(is_there(&test.cluster, "shared").await);
+    assert!(is_namespace_active(&test.cluster, "shared").await);
 }
 
 #[tokio::test]
-async fn pods_that_cannot_be_changed_are_to_be_deleted_first() {
+async fn immutable_pod_error_suggests_deleting_set() {
     let test = TestCluster::start_plain().await;
-    let judge = |asked: &str| match asked.starts_with("PATCH") {
-        true => Verdict::ForbidSince("spec: Forbidden: pod updates may not change fields"),
-        false => Verdict::Pass,
+    let rule = |request: &str| match request.starts_with("PATCH") {
+        true => ProxyAction::ForbidWith("spec: Forbidden: pod updates may not change fields"),
+        false => ProxyAction::Forward,
     };
-    let cluster = judged(test.sim.address(), &test.sim.kubeconfig(), judge).await;
+    let cluster = proxied_cluster(test.sim.address(), &test.sim.kubeconfig(), rule).await;
     let spec = DataSpec::new(DataKind::Pod, "x");
     let error = add(&cluster, &spec).await.unwrap_err().to_string();
     assert!(error.contains("delete the set first"), "{error}");
 }
 
 #[tokio::test]
-async fn a_stop_ends_it() {
+async fn stop_interrupts_add() {
     let test = TestCluster::start().await;
-    let stop = Stop::new();
+    let stop = StopSignal::new();
     stop.stop();
     let spec = DataSpec::new(DataKind::ConfigMap, "y");
     let error = dataset::add(&test.cluster, &spec, 0.0, 0, &stop, &|_| {})

@@ -1,14 +1,14 @@
 use kperf_cluster::{
     RUN_LABEL, Session,
-    access::gate::{LoadRequest, Refused},
+    access::gate::{LoadRequest, LoadRequestDenied},
     api::{Code, PatchType, Scope},
 };
 use serde_json::json;
 
-use crate::cluster::{TestCluster, configmap};
+use crate::harness::{TestCluster, configmap};
 
 #[tokio::test]
-async fn own_namespaces_are_free_and_others_are_not() {
+async fn only_own_namespaces_are_accessible_without_grants() {
     let test = TestCluster::start().await;
     let session = test.session("r1", "");
     session
@@ -37,8 +37,8 @@ async fn own_namespaces_are_free_and_others_are_not() {
         outside.message.contains("--grant 'create:configmaps@ns-0'"),
         "{outside}"
     );
-    let taken = session.create_namespace("ns-0", &[]).await.unwrap_err();
-    assert_eq!(taken.code, Code::AlreadyExists);
+    let conflict = session.create_namespace("ns-0", &[]).await.unwrap_err();
+    assert_eq!(conflict.code, Code::AlreadyExists);
     let denied = session.delete_namespace("ns-0").await.unwrap_err();
     assert_eq!(denied.code, Code::Denied);
     let denied = session
@@ -63,7 +63,7 @@ async fn own_namespaces_are_free_and_others_are_not() {
 }
 
 #[tokio::test]
-async fn a_namespace_is_waited_for() {
+async fn deleting_namespace_revokes_access_to_it() {
     let test = TestCluster::start().await;
     let session = test.session("r1", "");
     session.create_namespace("mine", &[]).await.unwrap();
@@ -75,7 +75,7 @@ async fn a_namespace_is_waited_for() {
         .unwrap_err();
     assert!(denied.message.contains("no longer its own"), "{denied}");
     session
-        .namespaces_gone(&["mine".to_owned()], std::time::Duration::from_secs(30))
+        .wait_for_namespace_deletion(&["mine".to_owned()], std::time::Duration::from_secs(30))
         .await
         .unwrap();
     let denied = session
@@ -86,7 +86,7 @@ async fn a_namespace_is_waited_for() {
 }
 
 #[tokio::test]
-async fn the_label_does_not_get_onto_what_is_not_ours() {
+async fn run_label_is_never_added_to_unowned_objects() {
     let test = TestCluster::start().await;
     let session = test.session(
         "r1",
@@ -111,12 +111,12 @@ async fn the_label_does_not_get_onto_what_is_not_ours() {
     }
 
     // Update: the label is unchanged.
-    let mut whole = session
+    let mut unowned = session
         .get("v1", "ConfigMap", "ns-0", "cm-0")
         .await
         .unwrap();
-    whole["metadata"]["labels"][RUN_LABEL] = json!("r1");
-    let stored = session.update(&whole.to_string()).await.unwrap();
+    unowned["metadata"]["labels"][RUN_LABEL] = json!("r1");
+    let stored = session.update(&unowned.to_string()).await.unwrap();
     assert!(label(&stored).is_null());
     let mut ours = session
         .get("v1", "ConfigMap", "ns-0", "ours")
@@ -161,7 +161,7 @@ async fn the_label_does_not_get_onto_what_is_not_ours() {
     assert_eq!(test.names("v1", "ConfigMap").await, ["cm-0"]);
 }
 
-fn sent(session: &Session, method: &str, path: &str) -> Result<(), Refused> {
+fn check_request(session: &Session, method: &str, path: &str) -> Result<(), LoadRequestDenied> {
     session.gate().check(&LoadRequest {
         method,
         path,
@@ -171,7 +171,7 @@ fn sent(session: &Session, method: &str, path: &str) -> Result<(), Refused> {
 }
 
 #[tokio::test]
-async fn a_load_writes_only_into_own_namespaces() {
+async fn load_requests_may_write_only_in_own_namespaces() {
     let test = TestCluster::start().await;
     let session = test.session("r1", "*:*.* *:pods/*");
     session.create_namespace("mine", &[]).await.unwrap();
@@ -192,9 +192,9 @@ async fn a_load_writes_only_into_own_namespaces() {
             "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews",
         ),
     ] {
-        sent(&session, method, path).unwrap();
+        check_request(&session, method, path).unwrap();
     }
-    for (method, path, why) in [
+    for (method, path, expected) in [
         ("POST", theirs, "not labelled"),
         ("POST", "/api/v1/namespaces", "not labelled"),
         ("POST", "/api/v1/persistentvolumes", "not labelled"),
@@ -213,17 +213,17 @@ async fn a_load_writes_only_into_own_namespaces() {
         ("GET", "/metrics", "no grant can allow"),
         ("GET", "/api/v1/nodes#", "no grant can allow"),
     ] {
-        let refused = sent(&session, method, path).unwrap_err();
-        assert!(refused.to_string().contains(why), "{refused}");
-        assert!(refused.to_string().contains(path), "{refused}");
+        let denied = check_request(&session, method, path).unwrap_err();
+        assert!(denied.to_string().contains(expected), "{denied}");
+        assert!(denied.to_string().contains(path), "{denied}");
     }
     let session = test.session("r2", "");
-    let refused = sent(&session, "GET", "/api/v1/nodes").unwrap_err();
-    assert!(refused.to_string().contains("list:nodes"), "{refused}");
+    let denied = check_request(&session, "GET", "/api/v1/nodes").unwrap_err();
+    assert!(denied.to_string().contains("list:nodes"), "{denied}");
 }
 
 #[tokio::test]
-async fn a_namespace_that_went_is_remembered() {
+async fn session_remembers_deleted_namespaces() {
     let test = TestCluster::start().await;
     let session = test.session("r1", "");
     let both = ["a".to_owned(), "b".to_owned()];
@@ -232,25 +232,34 @@ async fn a_namespace_that_went_is_remembered() {
     }
     session.delete_namespace("b").await.unwrap();
     let timeout = session
-        .namespaces_gone(&both, std::time::Duration::from_millis(1500))
+        .wait_for_namespace_deletion(&both, std::time::Duration::from_millis(1500))
         .await
         .unwrap_err();
     assert_eq!(timeout.code, Code::Timeout, "{timeout}");
     session.delete_namespace("a").await.unwrap();
-    let long = std::time::Duration::from_secs(30);
+    let long_timeout = std::time::Duration::from_secs(30);
     // In the first call one namespace is already known to be deleted; in the second call both are.
-    session.namespaces_gone(&both, long).await.unwrap();
-    session.namespaces_gone(&both, long).await.unwrap();
+    session
+        .wait_for_namespace_deletion(&both, long_timeout)
+        .await
+        .unwrap();
+    session
+        .wait_for_namespace_deletion(&both, long_timeout)
+        .await
+        .unwrap();
     // Another user creates a namespace with the same name.
     test.session("r2", "")
         .create_namespace("a", &[])
         .await
         .unwrap();
-    session.namespaces_gone(&both, long).await.unwrap();
+    session
+        .wait_for_namespace_deletion(&both, long_timeout)
+        .await
+        .unwrap();
     let denied = session.delete_namespace("a").await.unwrap_err();
     assert_eq!(denied.code, Code::Denied);
     let denied = session
-        .namespaces_gone(&["ns-0".to_owned()], long)
+        .wait_for_namespace_deletion(&["ns-0".to_owned()], long_timeout)
         .await
         .unwrap_err();
     assert_eq!(denied.code, Code::Denied);
@@ -260,7 +269,7 @@ async fn a_namespace_that_went_is_remembered() {
 }
 
 #[tokio::test]
-async fn a_namespace_that_goes_is_not_created() {
+async fn creating_terminating_namespace_is_conflict() {
     let test = TestCluster::start().await;
     let session = test.session("r1", "patch:configmaps@mine");
     session.create_namespace("mine", &[]).await.unwrap();
@@ -284,19 +293,19 @@ async fn a_namespace_that_goes_is_not_created() {
         .await
         .unwrap();
     session
-        .namespaces_gone(&["mine".to_owned()], std::time::Duration::from_secs(30))
+        .wait_for_namespace_deletion(&["mine".to_owned()], std::time::Duration::from_secs(30))
         .await
         .unwrap();
     session.create_namespace("mine", &[]).await.unwrap();
 }
 
 #[tokio::test]
-async fn a_namespace_taken_over_is_not_owned() {
+async fn namespace_recreated_by_another_run_is_not_owned() {
     let test = TestCluster::start().await;
     let session = test.session("r1", "");
     session.create_namespace("mine", &[]).await.unwrap();
     // The session does not know about this deletion.
-    let namespaces = test.cluster.kind("v1", "Namespace").await.unwrap();
+    let namespaces = test.cluster.resolve_kind("v1", "Namespace").await.unwrap();
     test.cluster
         .delete(&namespaces, "", "mine", &Default::default())
         .await
@@ -305,8 +314,8 @@ async fn a_namespace_taken_over_is_not_owned() {
     while other.create_namespace("mine", &[]).await.is_err() {
         tokio::time::sleep(std::time::Duration::from_millis(5)).await;
     }
-    let taken = session.create_namespace("mine", &[]).await.unwrap_err();
-    assert_eq!(taken.code, Code::AlreadyExists);
+    let conflict = session.create_namespace("mine", &[]).await.unwrap_err();
+    assert_eq!(conflict.code, Code::AlreadyExists);
     let denied = session.delete_namespace("mine").await.unwrap_err();
     assert_eq!(denied.code, Code::Denied);
 }

@@ -8,9 +8,9 @@
 mod api;
 mod bulk;
 mod cleanup;
-mod cluster;
 mod dataset;
+mod fault_proxy;
 mod grants;
+mod harness;
 mod nodepool;
-mod others;
-mod rights;
+mod policy;

@@ -2,17 +2,18 @@ use std::{collections::BTreeSet, time::Duration};
 
 use kperf_cluster::{
     RunId,
-    api::{Cluster, Code, ListBounds, Scope},
+    api::{Cluster, Code, ListLimits, Scope},
     session::cleanup,
     virtual_nodes::nodepool::{
-        self, NAMESPACE, PoolError, PoolEvent, PoolOptions, PoolSpec, PoolStatus, TYPE, TYPE_LABEL,
+        self, NAMESPACE, PoolError, PoolEvent, PoolOptions, PoolSpec, PoolStatus, TYPE_LABEL,
+        TYPE_VALUE,
     },
 };
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
-use crate::cluster::TestCluster;
+use crate::harness::TestCluster;
 
 fn options() -> PoolOptions {
     PoolOptions {
@@ -30,18 +31,18 @@ fn spec(name: &str, nodes: u32) -> PoolSpec {
 }
 
 /// The host moves futures between threads, so they must be `Send`.
-fn sendable<T: Send>(work: T) -> T {
-    work
+fn assert_send<T: Send>(future: T) -> T {
+    future
 }
 
-async fn add(cluster: &Cluster, spec: &PoolSpec) -> Result<nodepool::Added, PoolError> {
-    let (options, stop) = (options(), Stop::new());
-    sendable(nodepool::add(cluster, spec, &options, &stop, &|_| {})).await
+async fn add(cluster: &Cluster, spec: &PoolSpec) -> Result<nodepool::AddSummary, PoolError> {
+    let (options, stop) = (options(), StopSignal::new());
+    assert_send(nodepool::add(cluster, spec, &options, &stop, &|_| {})).await
 }
 
-async fn delete(cluster: &Cluster, name: &str) -> Result<nodepool::Deleted, PoolError> {
-    let (options, stop) = (options(), Stop::new());
-    sendable(nodepool::delete(cluster, name, &options, &stop, &|_| {})).await
+async fn delete(cluster: &Cluster, name: &str) -> Result<nodepool::DeleteSummary, PoolError> {
+    let (options, stop) = (options(), StopSignal::new());
+    assert_send(nodepool::delete(cluster, name, &options, &stop, &|_| {})).await
 }
 
 async fn names(
@@ -50,9 +51,9 @@ async fn names(
     kind: &str,
     scope: &Scope,
 ) -> BTreeSet<String> {
-    let resource = cluster.kind(api_version, kind).await.unwrap();
+    let resource = cluster.resolve_kind(api_version, kind).await.unwrap();
     let objects = cluster
-        .list(&resource, scope, ListBounds::default())
+        .list(&resource, scope, ListLimits::default())
         .await
         .unwrap();
     objects
@@ -61,15 +62,19 @@ async fn names(
         .collect()
 }
 
-async fn nodes(cluster: &Cluster) -> BTreeSet<String> {
+async fn virtual_node_names(cluster: &Cluster) -> BTreeSet<String> {
     let scope = Scope {
-        label_selector: format!("{TYPE_LABEL}={TYPE}"),
+        label_selector: format!("{TYPE_LABEL}={TYPE_VALUE}"),
         ..Scope::default()
     };
     names(cluster, "v1", "Node", &scope).await
 }
 
-async fn in_namespace(cluster: &Cluster, api_version: &str, kind: &str) -> BTreeSet<String> {
+async fn names_in_pool_namespace(
+    cluster: &Cluster,
+    api_version: &str,
+    kind: &str,
+) -> BTreeSet<String> {
     let scope = Scope {
         namespace: NAMESPACE.into(),
         ..Scope::default()
@@ -77,8 +82,8 @@ async fn in_namespace(cluster: &Cluster, api_version: &str, kind: &str) -> BTree
     names(cluster, api_version, kind, &scope).await
 }
 
-async fn is_there(cluster: &Cluster, namespace: &str) -> bool {
-    let namespaces = cluster.kind("v1", "Namespace").await.unwrap();
+async fn namespace_exists(cluster: &Cluster, namespace: &str) -> bool {
+    let namespaces = cluster.resolve_kind("v1", "Namespace").await.unwrap();
     match cluster.get(&namespaces, "", namespace).await {
         Ok(_) => true,
         Err(failure) if failure.code == Code::NotFound => false,
@@ -87,9 +92,9 @@ async fn is_there(cluster: &Cluster, namespace: &str) -> bool {
 }
 
 /// Waits up to 30 seconds for a namespace to be deleted. Returns false on timeout.
-async fn goes(cluster: &Cluster, namespace: &str) -> bool {
+async fn wait_until_deleted(cluster: &Cluster, namespace: &str) -> bool {
     for _ in 0..600 {
-        if !is_there(cluster, namespace).await {
+        if !namespace_exists(cluster, namespace).await {
             return true;
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
@@ -98,11 +103,11 @@ async fn goes(cluster: &Cluster, namespace: &str) -> bool {
 }
 
 #[tokio::test]
-async fn a_pool_is_made_once_listed_and_goes_without_a_trace() {
+async fn adds_lists_and_deletes_pools_idempotently() {
     let test = TestCluster::start().await;
     let cluster = &test.cluster;
     assert!(
-        nodepool::list(cluster, &Stop::new())
+        nodepool::list(cluster, &StopSignal::new())
             .await
             .unwrap()
             .is_empty()
@@ -112,7 +117,7 @@ async fn a_pool_is_made_once_listed_and_goes_without_a_trace() {
         ..spec("a", 25)
     };
     let events = Mutex::new(Vec::new());
-    let added = nodepool::add(cluster, &a, &options(), &Stop::new(), &|event| {
+    let added = nodepool::add(cluster, &a, &options(), &StopSignal::new(), &|event| {
         events.lock().push(event.clone());
     })
     .await
@@ -129,16 +134,19 @@ async fn a_pool_is_made_once_listed_and_goes_without_a_trace() {
     );
     // Adding the same pool again succeeds and creates nothing.
     let again = add(cluster, &a).await.unwrap();
-    assert_eq!((again.created, again.found, again.existed), (0, 25, true));
+    assert_eq!(
+        (again.created, again.existing, again.existed),
+        (0, 25, true)
+    );
 
     add(cluster, &spec("b", 3)).await.unwrap();
-    let pools = nodepool::list(cluster, &Stop::new()).await.unwrap();
-    let shown: Vec<_> = pools
+    let pools = nodepool::list(cluster, &StopSignal::new()).await.unwrap();
+    let summaries: Vec<_> = pools
         .iter()
         .map(|pool| (pool.name.as_str(), pool.ready, pool.nodes, pool.status))
         .collect();
     assert_eq!(
-        shown,
+        summaries,
         [
             ("a", 25, 25, PoolStatus::Ready),
             ("b", 3, 3, PoolStatus::Ready)
@@ -153,23 +161,26 @@ async fn a_pool_is_made_once_listed_and_goes_without_a_trace() {
     let deleted = delete(cluster, "a").await.unwrap();
     assert_eq!((deleted.nodes, deleted.existed), (25, true));
     // The other pool is unchanged, and the shared objects still exist.
-    assert_eq!(nodes(cluster).await.len(), 3);
+    assert_eq!(virtual_node_names(cluster).await.len(), 3);
     assert_eq!(
-        in_namespace(cluster, "apps/v1", "StatefulSet").await,
+        names_in_pool_namespace(cluster, "apps/v1", "StatefulSet").await,
         ["b".to_owned()].into()
     );
     assert_eq!(add(cluster, &spec("b", 3)).await.unwrap().created, 0);
     assert_eq!(
-        nodepool::list(cluster, &Stop::new()).await.unwrap().len(),
+        nodepool::list(cluster, &StopSignal::new())
+            .await
+            .unwrap()
+            .len(),
         1
     );
 
     delete(cluster, "b").await.unwrap();
-    let gone = delete(cluster, "b").await.unwrap();
-    assert_eq!(gone, nodepool::Deleted::default());
-    assert!(nodes(cluster).await.is_empty());
+    let deleted_again = delete(cluster, "b").await.unwrap();
+    assert_eq!(deleted_again, nodepool::DeleteSummary::default());
+    assert!(virtual_node_names(cluster).await.is_empty());
     for kind in ["ClusterRole", "ClusterRoleBinding"] {
-        let left = names(
+        let remaining = names(
             cluster,
             "rbac.authorization.k8s.io/v1",
             kind,
@@ -177,12 +188,12 @@ async fn a_pool_is_made_once_listed_and_goes_without_a_trace() {
         )
         .await;
         assert!(
-            !left.iter().any(|name| name.contains("nodepool")),
-            "{left:?}"
+            !remaining.iter().any(|name| name.contains("nodepool")),
+            "{remaining:?}"
         );
     }
     // Deleting the last pool deletes the namespace. The seeded nodes remain.
-    assert!(goes(cluster, NAMESPACE).await);
+    assert!(wait_until_deleted(cluster, NAMESPACE).await);
     assert_eq!(
         names(cluster, "v1", "Node", &Scope::default()).await.len(),
         2
@@ -192,11 +203,11 @@ async fn a_pool_is_made_once_listed_and_goes_without_a_trace() {
 }
 
 #[tokio::test]
-async fn pods_of_a_pool_go_with_it_and_others_stay() {
+async fn deleting_pool_deletes_only_pods_on_its_nodes() {
     let test = TestCluster::start().await;
     let cluster = &test.cluster;
     add(cluster, &spec("a", 2)).await.unwrap();
-    let deployments = cluster.kind("apps/v1", "Deployment").await.unwrap();
+    let deployments = cluster.resolve_kind("apps/v1", "Deployment").await.unwrap();
     let deployment = json!({
         "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "d", "namespace": "default"},
         "spec": {
@@ -221,20 +232,20 @@ async fn pods_of_a_pool_go_with_it_and_others_stay() {
         .await
         .unwrap();
     let bound = async || {
-        let pods = cluster.kind("v1", "Pod").await.unwrap();
+        let pods = cluster.resolve_kind("v1", "Pod").await.unwrap();
         let scope = Scope {
             label_selector: "app=d".into(),
             ..Scope::default()
         };
         let pods = cluster
-            .list(&pods, &scope, ListBounds::default())
+            .list(&pods, &scope, ListLimits::default())
             .await
             .unwrap();
         pods.iter()
             .filter(|pod| {
                 pod["spec"]["nodeName"]
                     .as_str()
-                    .is_some_and(|n| n.starts_with("a-"))
+                    .is_some_and(|node| node.starts_with("a-"))
             })
             .count()
     };
@@ -256,7 +267,7 @@ async fn pods_of_a_pool_go_with_it_and_others_stay() {
 }
 
 #[tokio::test]
-async fn another_shape_and_foreign_names_are_refused() {
+async fn rejects_spec_mismatch_and_unowned_nodes() {
     let test = TestCluster::start().await;
     let cluster = &test.cluster;
     add(cluster, &spec("a", 2)).await.unwrap();
@@ -268,11 +279,11 @@ async fn another_shape_and_foreign_names_are_refused() {
     // The seeded nodes have the names that a pool named `node` would use.
     let error = add(cluster, &spec("node", 2)).await.unwrap_err();
     assert!(
-        matches!(&error, PoolError::Foreign { what, .. } if what.starts_with("node node-")),
+        matches!(&error, PoolError::NotOwned { object: what, .. } if what.starts_with("node node-")),
         "{error}"
     );
     // A node created by kperf.
-    let resource = cluster.kind("v1", "Node").await.unwrap();
+    let resource = cluster.resolve_kind("v1", "Node").await.unwrap();
     let node = json!({"apiVersion": "v1", "kind": "Node", "metadata": {
         "name": "k-0", "labels": {"type": "kperf-virtualnodes", "alpha.kperf.io/nodepool": "k"},
     }});
@@ -282,20 +293,20 @@ async fn another_shape_and_foreign_names_are_refused() {
         delete(cluster, "k").await.map(drop),
     ] {
         let error = result.unwrap_err();
-        assert!(matches!(error, PoolError::Foreign { .. }), "{error}");
+        assert!(matches!(error, PoolError::NotOwned { .. }), "{error}");
     }
-    let pools = nodepool::list(cluster, &Stop::new()).await.unwrap();
+    let pools = nodepool::list(cluster, &StopSignal::new()).await.unwrap();
     let k = pools.iter().find(|pool| pool.name == "k").unwrap();
     assert_eq!((k.status, k.nodes), (PoolStatus::NotManaged, 1));
     // The failed attempts created nothing.
     assert_eq!(
-        in_namespace(cluster, "v1", "ServiceAccount").await,
+        names_in_pool_namespace(cluster, "v1", "ServiceAccount").await,
         ["a".to_owned()].into()
     );
 }
 
 #[tokio::test]
-async fn what_is_missing_is_made_again() {
+async fn add_recreates_missing_nodes_and_controllers() {
     let test = TestCluster::start().await;
     let cluster = &test.cluster;
     let a = spec("a", 5);
@@ -304,28 +315,28 @@ async fn what_is_missing_is_made_again() {
         ("v1", "Node", "", "a-3"),
         ("apps/v1", "StatefulSet", NAMESPACE, "a"),
     ] {
-        let resource = cluster.kind(api_version, kind).await.unwrap();
+        let resource = cluster.resolve_kind(api_version, kind).await.unwrap();
         cluster
             .delete(&resource, namespace, name, &Default::default())
             .await
             .unwrap();
     }
     let again = add(cluster, &a).await.unwrap();
-    assert_eq!((again.created, again.found), (1, 4));
-    assert_eq!(nodes(cluster).await.len(), 5);
+    assert_eq!((again.created, again.existing), (1, 4));
+    assert_eq!(virtual_node_names(cluster).await.len(), 5);
     assert_eq!(
-        in_namespace(cluster, "apps/v1", "StatefulSet").await,
+        names_in_pool_namespace(cluster, "apps/v1", "StatefulSet").await,
         ["a".to_owned()].into()
     );
 }
 
 #[tokio::test]
-async fn a_node_that_nobody_plays_is_waited_for_in_vain() {
+async fn add_times_out_if_node_stays_not_ready() {
     let test = TestCluster::start().await;
     let cluster = &test.cluster;
     // The node keeps the condition that the test sets.
     add(cluster, &spec("a", 1)).await.unwrap();
-    let resource = cluster.kind("v1", "Node").await.unwrap();
+    let resource = cluster.resolve_kind("v1", "Node").await.unwrap();
     let mut node: Value = cluster.get(&resource, "", "a-0").await.unwrap();
     node["status"]["conditions"] = json!([{"type": "Ready", "status": "False"}]);
     cluster
@@ -336,7 +347,7 @@ async fn a_node_that_nobody_plays_is_waited_for_in_vain() {
         timeout: Duration::from_millis(200),
         ..options()
     };
-    let error = nodepool::add(cluster, &spec("a", 1), &short, &Stop::new(), &|_| {})
+    let error = nodepool::add(cluster, &spec("a", 1), &short, &StopSignal::new(), &|_| {})
         .await
         .unwrap_err();
     assert!(
@@ -350,7 +361,7 @@ async fn a_node_that_nobody_plays_is_waited_for_in_vain() {
         ),
         "{error}"
     );
-    let stop = Stop::new();
+    let stop = StopSignal::new();
     stop.stop();
     let error = nodepool::add(cluster, &spec("a", 1), &short, &stop, &|_| {})
         .await
@@ -362,31 +373,35 @@ async fn a_node_that_nobody_plays_is_waited_for_in_vain() {
 
 async fn claim(cluster: &Cluster, spec: &PoolSpec) -> Result<(), PoolError> {
     let run = "r1".parse().unwrap();
-    sendable(nodepool::claim(
+    assert_send(nodepool::claim(
         cluster,
         spec,
         &run,
         &options(),
-        &Stop::new(),
+        &StopSignal::new(),
     ))
     .await
 }
 
 #[tokio::test]
-async fn of_two_who_want_a_pool_one_gets_it() {
+async fn only_one_concurrent_claim_succeeds() {
     let test = TestCluster::start().await;
     let cluster = &test.cluster;
     let a = spec("a", 2);
-    let all = tokio::join!(
+    let results = tokio::join!(
         claim(cluster, &a),
         claim(cluster, &a),
         claim(cluster, &a),
         claim(cluster, &a)
     );
-    let all = [all.0, all.1, all.2, all.3];
-    assert_eq!(all.iter().filter(|one| one.is_ok()).count(), 1, "{all:?}");
-    for lost in all.iter().filter_map(|one| one.as_ref().err()) {
-        assert!(matches!(lost, PoolError::Taken { .. }), "{lost}");
+    let results = [results.0, results.1, results.2, results.3];
+    assert_eq!(
+        results.iter().filter(|result| result.is_ok()).count(),
+        1,
+        "{results:?}"
+    );
+    for error in results.iter().filter_map(|result| result.as_ref().err()) {
+        assert!(matches!(error, PoolError::AlreadyExists { .. }), "{error}");
     }
     assert_eq!(add(cluster, &a).await.unwrap().created, 2);
     let error = claim(cluster, &a).await.unwrap_err();
@@ -395,26 +410,26 @@ async fn of_two_who_want_a_pool_one_gets_it() {
         "{error}"
     );
     // Without its record, the pool still counts as in use.
-    let records = cluster.kind("v1", "ConfigMap").await.unwrap();
+    let records = cluster.resolve_kind("v1", "ConfigMap").await.unwrap();
     cluster
         .delete(&records, NAMESPACE, "a", &Default::default())
         .await
         .unwrap();
     claim(cluster, &a).await.unwrap_err();
-    let stop = Stop::new();
+    let stop = StopSignal::new();
     stop.stop();
     let run = "r1".parse().unwrap();
     let error = nodepool::claim(cluster, &spec("b", 1), &run, &options(), &stop).await;
     assert!(error.unwrap_err().is_interrupted());
     assert_eq!(
-        in_namespace(cluster, "v1", "ConfigMap").await,
+        names_in_pool_namespace(cluster, "v1", "ConfigMap").await,
         BTreeSet::new()
     );
 }
 
 /// After an error the caller has nothing to delete, so the claim must leave no objects.
 #[tokio::test]
-async fn a_claim_that_fails_leaves_nothing() {
+async fn failed_claim_leaves_no_objects() {
     let test = TestCluster::start().await;
     let cluster = &test.cluster;
     let too_large = PoolSpec {
@@ -423,55 +438,58 @@ async fn a_claim_that_fails_leaves_nothing() {
     };
     let error = claim(cluster, &too_large).await.unwrap_err();
     assert!(matches!(error, PoolError::Api { .. }), "{error}");
-    assert!(goes(cluster, NAMESPACE).await);
+    assert!(wait_until_deleted(cluster, NAMESPACE).await);
 }
 
 /// The pools of a killed run must be discoverable.
 #[tokio::test]
-async fn a_claimed_pool_says_whose_it_is() {
+async fn lists_claimed_pools_by_run() {
     let test = TestCluster::start().await;
     let cluster = &test.cluster;
-    let [of_it, of_another] = ["r1", "r2"].map(|run| run.parse::<RunId>().unwrap());
-    let stop = Stop::new();
-    let whose = async |run: Option<&RunId>| {
-        let claimed = nodepool::claimed(cluster, run, &stop).await.unwrap();
-        let each = claimed.into_iter().map(|one| (one.run, one.pool));
-        each.collect::<Vec<_>>()
+    let [owner, other_run] = ["r1", "r2"].map(|run| run.parse::<RunId>().unwrap());
+    let stop = StopSignal::new();
+    let claims = async |run: Option<&RunId>| {
+        let claimed = nodepool::list_claimed(cluster, run, &stop).await.unwrap();
+        let pairs = claimed
+            .into_iter()
+            .map(|claimed_pool| (claimed_pool.run, claimed_pool.pool));
+        pairs.collect::<Vec<_>>()
     };
-    assert_eq!(whose(None).await, []);
+    assert_eq!(claims(None).await, []);
     claim(cluster, &spec("a", 2)).await.unwrap();
-    let a = [(of_it.clone(), "a".to_owned())];
-    assert_eq!(whose(None).await, a);
+    let a = [(owner.clone(), "a".to_owned())];
+    assert_eq!(claims(None).await, a);
     // `nodepool::add` applies the same record. An unclaimed pool belongs to no run.
     add(cluster, &spec("a", 2)).await.unwrap();
     add(cluster, &spec("b", 1)).await.unwrap();
-    assert_eq!(whose(None).await, a);
-    assert_eq!(whose(Some(&of_it)).await, a);
-    assert_eq!(whose(Some(&of_another)).await, []);
+    assert_eq!(claims(None).await, a);
+    assert_eq!(claims(Some(&owner)).await, a);
+    assert_eq!(claims(Some(&other_run)).await, []);
     // Cleanup deletes a run's objects one by one, but must not touch a pool.
-    let within = Duration::from_secs(30);
-    let report = cleanup::clean(cluster, &of_it, None, within, |_| {}).await;
+    let timeout = Duration::from_secs(30);
+    let report = cleanup::clean_up(cluster, &owner, None, timeout, |_| {}).await;
     assert!(
         report.is_complete() && report.deleted.is_empty(),
         "{report:?}"
     );
-    assert_eq!(nodes(cluster).await.len(), 3);
+    assert_eq!(virtual_node_names(cluster).await.len(), 3);
     delete(cluster, "a").await.unwrap();
-    assert_eq!(whose(None).await, []);
+    assert_eq!(claims(None).await, []);
 }
 
 #[tokio::test]
-async fn pods_of_a_real_node_with_a_name_of_the_pool_stay() {
+async fn delete_keeps_pods_on_real_node_with_colliding_name() {
     let test = TestCluster::start().await;
     let cluster = &test.cluster;
     let pods = || async {
-        let pods = cluster.kind("v1", "Pod").await.unwrap();
+        let pods = cluster.resolve_kind("v1", "Pod").await.unwrap();
         let pods = cluster
-            .list(&pods, &Scope::default(), ListBounds::default())
+            .list(&pods, &Scope::default(), ListLimits::default())
             .await
             .unwrap();
-        let on = pods.iter().map(|pod| pod["spec"]["nodeName"].clone());
-        on.filter(|node| node == "node-0" || node == "node-00000")
+        let node_names = pods.iter().map(|pod| pod["spec"]["nodeName"].clone());
+        node_names
+            .filter(|node| node == "node-0" || node == "node-00000")
             .count()
     };
     let nodes: Vec<String> = names(cluster, "v1", "Node", &Scope::default())
@@ -483,11 +501,11 @@ async fn pods_of_a_real_node_with_a_name_of_the_pool_stay() {
     let (pool, _) = nodes[0].rsplit_once('-').unwrap();
     let before = pods().await;
     assert!(before > 0, "{nodes:?}");
-    let namespaces = cluster.kind("v1", "Namespace").await.unwrap();
+    let namespaces = cluster.resolve_kind("v1", "Namespace").await.unwrap();
     let namespace =
         json!({"metadata": {"name": NAMESPACE}, "apiVersion": "v1", "kind": "Namespace"});
     cluster.create(&namespaces, "", &namespace).await.unwrap();
-    let records = cluster.kind("v1", "ConfigMap").await.unwrap();
+    let records = cluster.resolve_kind("v1", "ConfigMap").await.unwrap();
     let text = serde_json::to_string(&spec(pool, 5)).unwrap();
     let record = json!({
         "apiVersion": "v1", "kind": "ConfigMap",
@@ -503,11 +521,11 @@ async fn pods_of_a_real_node_with_a_name_of_the_pool_stay() {
 }
 
 #[tokio::test]
-async fn what_a_stranger_has_under_a_pools_name_in_the_cluster_at_large_stays() {
+async fn keeps_unowned_cluster_role_with_colliding_name() {
     let test = TestCluster::start().await;
     let cluster = &test.cluster;
     let roles = cluster
-        .kind("rbac.authorization.k8s.io/v1", "ClusterRole")
+        .resolve_kind("rbac.authorization.k8s.io/v1", "ClusterRole")
         .await
         .unwrap();
     let role = json!({
@@ -517,21 +535,21 @@ async fn what_a_stranger_has_under_a_pools_name_in_the_cluster_at_large_stays() 
     cluster.create(&roles, "", &role).await.unwrap();
     let error = add(cluster, &spec("a", 1)).await.unwrap_err();
     assert!(
-        matches!(&error, PoolError::Foreign { what, .. } if what == "ClusterRole kperf-nodepool-a"),
+        matches!(&error, PoolError::NotOwned { object: what, .. } if what == "ClusterRole kperf-nodepool-a"),
         "{error}"
     );
     let deleted = delete(cluster, "a").await.unwrap();
-    assert_eq!(deleted, nodepool::Deleted::default());
+    assert_eq!(deleted, nodepool::DeleteSummary::default());
     cluster.get(&roles, "", "kperf-nodepool-a").await.unwrap();
 }
 
 #[tokio::test]
-async fn nodes_that_hang_on_a_finalizer_do_not_keep_it_for_ever() {
+async fn add_times_out_on_node_stuck_on_finalizer() {
     let test = TestCluster::start().await;
     let cluster = &test.cluster;
     let a = spec("a", 2);
     add(cluster, &a).await.unwrap();
-    let resource = cluster.kind("v1", "Node").await.unwrap();
+    let resource = cluster.resolve_kind("v1", "Node").await.unwrap();
     let mut node: Value = cluster.get(&resource, "", "a-1").await.unwrap();
     node["metadata"]["finalizers"] = json!(["example.io/hangs"]);
     cluster
@@ -547,23 +565,23 @@ async fn nodes_that_hang_on_a_finalizer_do_not_keep_it_for_ever() {
         ..options()
     };
     let adding = async {
-        let stop = Stop::new();
+        let stop = StopSignal::new();
         nodepool::add(cluster, &a, &short, &stop, &|_| {}).await
     };
-    let ended = tokio::time::timeout(Duration::from_secs(30), adding).await;
-    let error = ended
+    let result = tokio::time::timeout(Duration::from_secs(30), adding).await;
+    let error = result
         .expect("add must respect its own timeout")
         .unwrap_err();
-    let said = error.to_string();
-    assert!(matches!(error, PoolError::NotReady { .. }), "{said}");
-    assert!(said.contains("a-1"), "{said}");
+    let message = error.to_string();
+    assert!(matches!(error, PoolError::NotReady { .. }), "{message}");
+    assert!(message.contains("a-1"), "{message}");
 }
 
 #[tokio::test]
-async fn what_a_deletion_that_was_cut_off_left_goes_with_the_next() {
+async fn delete_removes_leftovers_of_interrupted_deletion() {
     let test = TestCluster::start().await;
     let cluster = &test.cluster;
-    let namespaces = cluster.kind("v1", "Namespace").await.unwrap();
+    let namespaces = cluster.resolve_kind("v1", "Namespace").await.unwrap();
     let namespace = json!({
         "apiVersion": "v1", "kind": "Namespace",
         "metadata": {"name": NAMESPACE, "labels": {"app.kubernetes.io/managed-by": "kperf-host"}},
@@ -571,5 +589,5 @@ async fn what_a_deletion_that_was_cut_off_left_goes_with_the_next() {
     cluster.create(&namespaces, "", &namespace).await.unwrap();
     let deleted = delete(cluster, "a").await.unwrap();
     assert!(!deleted.existed);
-    assert!(goes(cluster, NAMESPACE).await);
+    assert!(wait_until_deleted(cluster, NAMESPACE).await);
 }

@@ -6,8 +6,8 @@
     reason = "tests"
 )]
 
-mod broken;
-mod ended;
-mod objects;
-mod scripted;
+mod errors;
+mod fixtures;
+mod recovery;
+mod scripted_server;
 mod simulator;

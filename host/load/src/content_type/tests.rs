@@ -11,7 +11,7 @@ fn check(
     body: &str,
 ) -> Option<String> {
     let (method, path) = request.split_once(' ').unwrap();
-    Expected::from_request(&method.parse().unwrap(), path)
+    ExpectedContent::from_request(&method.parse().unwrap(), path)
         .check_headers(accept.as_bytes(), status, content_type.map(str::as_bytes))
         .and_then(|expected| expected.check_body(body.bytes().next()))
         .err()
@@ -23,7 +23,7 @@ fn check_type(request: &str, content_type: &str) -> Option<String> {
 }
 
 #[test]
-fn accepts_api_types_with_parameters() {
+fn accepts_api_content_types_with_parameters() {
     for content_type in [
         "application/json",
         "Application/JSON ; charset=utf-8",
@@ -40,7 +40,7 @@ fn accepts_api_types_with_parameters() {
 }
 
 #[test]
-fn reports_other_types_as_bounded_plain_text() {
+fn sanitises_unexpected_content_types() {
     for (content_type, reported) in [
         ("Text/HTML; charset=utf-8", "text/html"),
         ("text/plain;note=application/json", "text/plain"),
@@ -53,7 +53,7 @@ fn reports_other_types_as_bounded_plain_text() {
 }
 
 #[test]
-fn checks_all_resource_requests() {
+fn rejects_html_for_all_resource_requests() {
     for request in [
         "GET /api/v1/namespaces",
         "GET /api/v1/namespaces/log",
@@ -91,7 +91,7 @@ fn exempts_logs_proxies_and_non_resource_paths() {
 }
 
 #[test]
-fn exempts_types_that_were_requested() {
+fn exempts_content_types_listed_in_accept() {
     for (accept, is_failure) in [
         ("*/*", false),
         ("text/html", false),
@@ -106,7 +106,7 @@ fn exempts_types_that_were_requested() {
 }
 
 #[test]
-fn identifies_untyped_responses_by_their_body() {
+fn sniffs_body_when_content_type_is_missing() {
     let start = "PUT /apis/subresources.kubevirt.io/v1/namespaces/a/virtualmachines/b/start";
     for (request, status, body, expected) in [
         (PODS, 200, "{}", None),

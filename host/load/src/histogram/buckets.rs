@@ -8,7 +8,7 @@ const HALF: u64 = 1 << HALF_BITS;
 const UNIT_BITS: u32 = LOWEST_NS.ilog2();
 /// The highest bit of [`HIGHEST_NS`], counted in units of `1 << UNIT_BITS` nanoseconds.
 const TOP_BIT: u32 = (HIGHEST_NS >> UNIT_BITS).ilog2();
-pub const BUCKETS: u16 = ((TOP_BIT - HALF_BITS + 2) << HALF_BITS) as u16;
+pub const BUCKET_COUNT: u16 = ((TOP_BIT - HALF_BITS + 2) << HALF_BITS) as u16;
 
 /// A range of values that are equal to three significant digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -18,7 +18,7 @@ impl Bucket {
     /// The bucket that contains a value in nanoseconds.
     #[inline]
     #[must_use]
-    pub fn of(ns: u64) -> Self {
+    pub fn from_ns(ns: u64) -> Self {
         let units = (ns >> UNIT_BITS).min((2 << TOP_BIT) - 1);
         let power = units.max(HALF).ilog2() - HALF_BITS;
         Self(((u64::from(power) << HALF_BITS) + (units >> power)) as u16)
@@ -26,13 +26,13 @@ impl Bucket {
 
     /// The bucket with this index, or the last bucket if the index is too high.
     #[must_use]
-    pub fn numbered(number: u16) -> Self {
-        Self(number.min(BUCKETS - 1))
+    pub fn from_index(index: u16) -> Self {
+        Self(index.min(BUCKET_COUNT - 1))
     }
 
     /// Zero-based index of the bucket.
     #[must_use]
-    pub fn number(self) -> u16 {
+    pub fn index(self) -> u16 {
         self.0
     }
 
@@ -44,11 +44,11 @@ impl Bucket {
     /// The lowest value in the bucket, in nanoseconds.
     #[must_use]
     pub fn lowest(self) -> u64 {
-        let number = u64::from(self.0);
-        let units = if number < 2 * HALF {
-            number
+        let index = u64::from(self.0);
+        let units = if index < 2 * HALF {
+            index
         } else {
-            number % HALF + HALF
+            index % HALF + HALF
         };
         units << self.width_bits()
     }
@@ -61,7 +61,7 @@ impl Bucket {
 
     /// The midpoint of the bucket in nanoseconds. It represents all samples of the bucket when the mean is computed.
     #[must_use]
-    pub fn middle(self) -> u64 {
+    pub fn midpoint(self) -> u64 {
         self.lowest() + (1 << self.width_bits() >> 1)
     }
 }

@@ -38,7 +38,7 @@ fn reference(values: &[u64]) -> Histogram<u64> {
     reference
 }
 
-fn file(reference: &Histogram<u64>) -> Vec<u8> {
+fn serialize(reference: &Histogram<u64>) -> Vec<u8> {
     let mut bytes = Vec::new();
     let mut serializer = V2DeflateSerializer::new();
     serializer.serialize(reference, &mut bytes).unwrap();
@@ -46,102 +46,105 @@ fn file(reference: &Histogram<u64>) -> Vec<u8> {
 }
 
 #[test]
-fn every_number_is_that_of_an_hdrhistogram() {
+fn statistics_and_encoding_match_hdrhistogram() {
     for count in [0, 1, 2, 8, 100, 50_000] {
         let values = values(count);
         let reference = reference(&values);
-        let ours: TimeHistogram = values.into_iter().collect();
-        assert_eq!(ours.len(), reference.len());
-        assert_eq!((ours.min(), ours.max()), (reference.min(), reference.max()));
-        for (ours, reference) in [
-            (ours.mean(), reference.mean()),
-            (ours.stdev(), reference.stdev()),
+        let actual: TimeHistogram = values.into_iter().collect();
+        assert_eq!(actual.len(), reference.len());
+        assert_eq!(
+            (actual.min(), actual.max()),
+            (reference.min(), reference.max())
+        );
+        for (actual, reference) in [
+            (actual.mean(), reference.mean()),
+            (actual.stdev(), reference.stdev()),
         ] {
             assert!(
-                (ours - reference).abs() <= reference * 1e-9,
-                "{ours} {reference}"
+                (actual - reference).abs() <= reference * 1e-9,
+                "{actual} {reference}"
             );
         }
         for permille in 1..=1000 {
             let q = f64::from(permille) / 1e3;
             let expected = reference.value_at_quantile(q).min(reference.max());
             let expected = (count > 0).then_some(expected);
-            assert_eq!(ours.quantile(q), expected, "{q} of {count}");
+            assert_eq!(actual.quantile(q), expected, "{q} of {count}");
         }
-        assert_eq!(encode(&ours), file(&reference), "{count}");
-        assert_eq!(decode(&file(&reference)).unwrap(), ours);
+        assert_eq!(encode(&actual), serialize(&reference), "{count}");
+        assert_eq!(decode(&serialize(&reference)).unwrap(), actual);
     }
 }
 
 #[test]
-fn every_bucket_is_where_hdrhistogram_has_it() {
+fn bucket_bounds_match_hdrhistogram() {
     let reference = reference(&[]);
-    assert_eq!(reference.distinct_values(), usize::from(BUCKETS));
+    assert_eq!(reference.distinct_values(), usize::from(BUCKET_COUNT));
     let mut value = 0;
-    for bucket in (0..BUCKETS).map(Bucket::numbered) {
+    for bucket in (0..BUCKET_COUNT).map(Bucket::from_index) {
         assert_eq!(bucket.lowest(), value);
         assert_eq!(bucket.highest(), reference.highest_equivalent(value));
-        assert_eq!(bucket.middle(), reference.median_equivalent(value));
+        assert_eq!(bucket.midpoint(), reference.median_equivalent(value));
         assert_eq!(
-            (Bucket::of(value), Bucket::of(bucket.highest())),
+            (Bucket::from_ns(value), Bucket::from_ns(bucket.highest())),
             (bucket, bucket)
         );
         value = reference.next_non_equivalent(value);
     }
-    assert_eq!(Bucket::of(u64::MAX), Bucket::numbered(u16::MAX));
+    assert_eq!(Bucket::from_ns(u64::MAX), Bucket::from_index(u16::MAX));
 }
 
 #[test]
-fn parts_add_up_to_the_whole() {
-    let all = values(10_000);
+fn buffered_merged_and_direct_recording_agree() {
+    let samples = values(10_000);
     let mut sum = TimeHistogram::default();
     // Record enough samples to switch to per-bucket counts, then a few that are stored individually.
-    let (single, many) = all.split_at(10);
-    let mut log = TimeLog::default();
-    for part in [many, single] {
+    let (few, many) = samples.split_at(10);
+    let mut buffer = SampleBuffer::default();
+    for part in [many, few] {
         for _ in 0..20 {
-            part.iter().for_each(|value| log.record(*value));
+            part.iter().for_each(|value| buffer.record(*value));
         }
-        log.move_to(&mut sum);
-        log.move_to(&mut sum);
+        buffer.drain_into(&mut sum);
+        buffer.drain_into(&mut sum);
     }
-    let mut whole: TimeHistogram = all.into_iter().collect();
+    let mut expected: TimeHistogram = samples.into_iter().collect();
     for doubled in [2, 4] {
-        let half = whole.clone();
-        whole.add(&half);
-        assert_eq!(whole.len(), doubled * 10_000);
+        let half = expected.clone();
+        expected.add(&half);
+        assert_eq!(expected.len(), doubled * 10_000);
     }
-    let four = whole.clone();
-    (0..4).for_each(|_| whole.add(&four));
-    assert_eq!(sum, whole);
-    let mut single = TimeHistogram::default();
+    let quadrupled = expected.clone();
+    (0..4).for_each(|_| expected.add(&quadrupled));
+    assert_eq!(sum, expected);
+    let mut recorded = TimeHistogram::default();
     for value in values(100) {
-        single.record(value);
+        recorded.record(value);
     }
-    assert_eq!(single, values(100).into_iter().collect());
+    assert_eq!(recorded, values(100).into_iter().collect());
 }
 
 #[test]
-fn histograms_of_others_are_read_too() {
+fn decodes_histograms_with_other_bounds() {
     let mut other = Histogram::<u64>::new_with_bounds(1, 1 << 40, 2).unwrap();
     for value in [1, 5_000_000, 7_000_000] {
         other.record(value).unwrap();
     }
-    let read = decode(&file(&other)).unwrap();
-    assert_eq!(read.len(), 3);
-    assert!(read.quantile(0.5).unwrap().abs_diff(5_000_000) < 50_000);
+    let decoded = decode(&serialize(&other)).unwrap();
+    assert_eq!(decoded.len(), 3);
+    assert!(decoded.quantile(0.5).unwrap().abs_diff(5_000_000) < 50_000);
 }
 
 #[test]
-fn hostile_bytes_are_an_error() {
-    let whole = values(300).into_iter().collect();
-    let file = encode(&whole);
-    for cut in 0..file.len() {
+fn rejects_truncated_and_invalid_encodings() {
+    let histogram = values(300).into_iter().collect();
+    let encoded = encode(&histogram);
+    for len in 0..encoded.len() {
         // Truncated input is rejected, unless only bytes after the last count are missing.
-        let read = decode(&file[..cut]);
+        let decoded = decode(&encoded[..len]);
         assert!(
-            read.is_err() || read.unwrap() == whole,
-            "truncated at {cut}"
+            decoded.is_err() || decoded.unwrap() == histogram,
+            "truncated at {len}"
         );
     }
     for bytes in [&b""[..], b"%%%", b"\0\0\0", b"\x1c\x84\x93\x14\0\0\0\0"] {

@@ -20,49 +20,49 @@ use crate::{
 };
 
 /// Maximum number of tracked writes. An event that arrives after this many later writes is not measured.
-const MAX_WRITTEN: usize = 1 << 18;
+const MAX_TRACKED_WRITES: usize = 1 << 18;
 /// How long an event may precede the response to its write. Events that stay unmatched for longer are changes by other
 /// clients.
 const MAX_LEAD: Duration = Duration::from_secs(5);
 /// Maximum number of events that wait for the response to their write.
-const MAX_WAITING: usize = 1 << 20;
+const MAX_UNMATCHED_EVENTS: usize = 1 << 20;
 
 /// A `resourceVersion` and the index of its resource. A server may store some resources in a separate etcd.
 type Version = (u64, u32);
 
 /// The resource versions that a shard recorded in one interval.
 #[derive(Debug, Default)]
-pub(crate) struct Versions {
+pub(crate) struct RecordedVersions {
     /// The version and send time of each write.
-    written: Vec<(Version, Instant)>,
-    heard: Vec<Heard>,
+    writes: Vec<(Version, Instant)>,
+    events: Vec<ReceivedEvent>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Heard {
+struct ReceivedEvent {
     version: Version,
-    at: Instant,
+    received_at: Instant,
     /// When the watch started. A watch also delivers objects that were written before its start.
-    since: Instant,
+    watch_start: Instant,
 }
 
 /// Records the object versions of one resource.
 #[derive(Clone, Debug)]
 pub(crate) struct VersionLog {
     resource: u32,
-    versions: Rc<RefCell<Versions>>,
+    versions: Rc<RefCell<RecordedVersions>>,
 }
 
 impl VersionLog {
     /// Returns a log for each write or watch template whose resource is both written and watched, and `None` for other
     /// templates.
-    pub(crate) fn of(
+    pub(crate) fn for_templates(
         templates: &[Template],
-        versions: &Rc<RefCell<Versions>>,
+        versions: &Rc<RefCell<RecordedVersions>>,
     ) -> impl Iterator<Item = Option<Self>> {
-        let resources = |is_wanted: fn(&Template) -> bool| -> BTreeSet<_> {
-            let wanted = templates.iter().filter(|template| is_wanted(template));
-            wanted.filter_map(resource).collect()
+        let resources = |predicate: fn(&Template) -> bool| -> BTreeSet<_> {
+            let matching = templates.iter().filter(|template| predicate(template));
+            matching.filter_map(resource).collect()
         };
         let (written, watched) = (resources(is_write), resources(is_watch));
         // Sorted, so that a resource has the same index on all shards.
@@ -76,18 +76,23 @@ impl VersionLog {
         })
     }
 
-    pub(crate) fn written(&self, version: u64, sent: Instant) {
+    pub(crate) fn record_write(&self, version: u64, sent_at: Instant) {
         let mut versions = self.versions.borrow_mut();
-        versions.written.push(((version, self.resource), sent));
+        versions.writes.push(((version, self.resource), sent_at));
     }
 
-    pub(crate) fn heard(&self, heard: impl Iterator<Item = u64>, at: Instant, since: Instant) {
-        let heard = heard.map(|version| Heard {
+    pub(crate) fn record_events(
+        &self,
+        versions: impl Iterator<Item = u64>,
+        received_at: Instant,
+        watch_start: Instant,
+    ) {
+        let events = versions.map(|version| ReceivedEvent {
             version: (version, self.resource),
-            at,
-            since,
+            received_at,
+            watch_start,
         });
-        self.versions.borrow_mut().heard.extend(heard);
+        self.versions.borrow_mut().events.extend(events);
     }
 }
 
@@ -116,47 +121,47 @@ fn resource(template: &Template) -> Option<(&str, &str)> {
 
 /// The write-to-watch latencies of a phase.
 #[derive(Debug, Default)]
-pub(crate) struct Deliveries {
+pub(crate) struct DeliveryTracker {
     /// When each write was sent.
-    written: BTreeMap<Version, Instant>,
+    writes: BTreeMap<Version, Instant>,
     /// Events without a known write.
-    waiting: Vec<Heard>,
-    pub(crate) times: TimeHistogram,
+    unmatched: Vec<ReceivedEvent>,
+    pub(crate) latencies: TimeHistogram,
 }
 
-impl Deliveries {
+impl DeliveryTracker {
     /// Drains the versions that a shard recorded. The shard reuses the buffers for the next interval.
-    pub(crate) fn add(&mut self, versions: &mut Versions) {
-        for (version, sent) in versions.written.drain(..) {
+    pub(crate) fn add(&mut self, versions: &mut RecordedVersions) {
+        for (version, sent_at) in versions.writes.drain(..) {
             // A later no-op write returns the object's current version, so the first write wins.
-            self.written.entry(version).or_insert(sent);
+            self.writes.entry(version).or_insert(sent_at);
         }
-        while self.written.len() > MAX_WRITTEN {
-            self.written.pop_first();
+        while self.writes.len() > MAX_TRACKED_WRITES {
+            self.writes.pop_first();
         }
-        self.waiting.append(&mut versions.heard);
+        self.unmatched.append(&mut versions.events);
     }
 
     /// Records the latency of each event whose write is known by now.
-    pub(crate) fn compare(&mut self) {
-        if self.waiting.is_empty() {
+    pub(crate) fn match_events(&mut self) {
+        if self.unmatched.is_empty() {
             return;
         }
         let now = Instant::now();
-        let mut times_ns = Vec::new();
-        let mut waiting = mem::take(&mut self.waiting);
-        waiting.retain(|heard| match self.written.get(&heard.version) {
-            None => now.saturating_duration_since(heard.at) < MAX_LEAD,
-            Some(&sent) => {
-                if heard.since <= sent && sent <= heard.at {
-                    times_ns.push((heard.at - sent).as_nanos() as u64);
+        let mut latencies_ns = Vec::new();
+        let mut unmatched = mem::take(&mut self.unmatched);
+        unmatched.retain(|event| match self.writes.get(&event.version) {
+            None => now.saturating_duration_since(event.received_at) < MAX_LEAD,
+            Some(&sent_at) => {
+                if event.watch_start <= sent_at && sent_at <= event.received_at {
+                    latencies_ns.push((event.received_at - sent_at).as_nanos() as u64);
                 }
                 false
             }
         });
-        waiting.drain(..waiting.len().saturating_sub(MAX_WAITING));
-        self.waiting = waiting;
-        self.times.extend(times_ns);
+        unmatched.drain(..unmatched.len().saturating_sub(MAX_UNMATCHED_EVENTS));
+        self.unmatched = unmatched;
+        self.latencies.extend(latencies_ns);
     }
 }
 

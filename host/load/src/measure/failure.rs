@@ -6,10 +6,10 @@ use std::{borrow::Cow, io::ErrorKind};
 use crate::{
     content_type,
     net::{
-        exchange::{Completion, End},
+        error::{ConnectStage, ConnectionFailure},
+        exchange::{Completion, ExchangeEnd},
         gzip::GzipError,
         http2,
-        lost::{Lost, Stage},
     },
     result::FailedExchange,
 };
@@ -36,35 +36,41 @@ const MAX_MESSAGE_BYTES: usize = 256;
 
 impl Failure {
     /// Returns `None` if the request succeeded. As in kperf, only 2xx is a success.
-    pub(super) fn of(completion: &Completion) -> Option<Self> {
+    pub(super) fn from_completion(completion: &Completion) -> Option<Self> {
         let status = completion.status;
         let is_success = (200..300).contains(&status);
         Some(match &completion.end {
-            End::Deadline => Self::connection("request deadline exceeded"),
-            End::NoStream => {
+            ExchangeEnd::DeadlineExceeded => Self::connection("request deadline exceeded"),
+            ExchangeEnd::StreamWaitTimeout => {
                 Self::connection("request deadline exceeded while waiting for a stream")
             }
-            End::GivenUp => Self::connection("given up after the end of the load"),
-            End::Aborted => Self::unknown("aborted"),
-            End::Complete if is_success => return None,
+            ExchangeEnd::Abandoned => Self::connection("given up after the end of the load"),
+            ExchangeEnd::Aborted => Self::unknown("aborted"),
+            ExchangeEnd::Complete if is_success => return None,
             // An error status is reported even if the response body was truncated.
             _ if status != 0 && !is_success => Self::http(status),
-            End::ContentType(unexpected) => Self::new(CONTENT_TYPE, unexpected.to_string()),
-            End::Gzip(GzipError::Corrupt) => Self::new(CONTENT_ENCODING, "corrupt gzip data"),
-            End::Gzip(GzipError::Truncated) => Self::new(CONTENT_ENCODING, "truncated gzip data"),
-            End::ErrorEvent(0) => Self::unknown("watch ended with an error event"),
-            End::ErrorEvent(status) => Self::http(*status),
-            End::NoBookmark => Self::unknown("don't receive bookmark"),
-            End::LongPage => {
+            ExchangeEnd::ContentType(unexpected) => Self::new(CONTENT_TYPE, unexpected.to_string()),
+            ExchangeEnd::Gzip(GzipError::Corrupt) => {
+                Self::new(CONTENT_ENCODING, "corrupt gzip data")
+            }
+            ExchangeEnd::Gzip(GzipError::Truncated) => {
+                Self::new(CONTENT_ENCODING, "truncated gzip data")
+            }
+            ExchangeEnd::ErrorEvent(0) => Self::unknown("watch ended with an error event"),
+            ExchangeEnd::ErrorEvent(status) => Self::http(*status),
+            ExchangeEnd::NoBookmark => Self::unknown("don't receive bookmark"),
+            ExchangeEnd::PageTooLarge => {
                 Self::unknown("a page of more than 64 MiB in CBOR; set a smaller limit")
             }
-            End::Stream(end) => Self::of_stream(*end),
-            End::Lost(lost) | End::Unsent(lost) => Self::of_connection(lost, status != 0),
-            End::Complete => Self::unknown("no answer"),
+            ExchangeEnd::Stream(end) => Self::from_stream_end(*end),
+            ExchangeEnd::ConnectionLost(failure) | ExchangeEnd::Unsent(failure) => {
+                Self::from_connection_failure(failure, status != 0)
+            }
+            ExchangeEnd::Complete => Self::unknown("no answer"),
         })
     }
 
-    fn of_stream(end: http2::StreamEnd) -> Self {
+    fn from_stream_end(end: http2::StreamEnd) -> Self {
         match end {
             http2::StreamEnd::Reset(code) => Self::new(HTTP2_PROTOCOL, code.to_string()),
             http2::StreamEnd::Unprocessed => {
@@ -73,17 +79,17 @@ impl Failure {
             http2::StreamEnd::Malformed(violation) => {
                 Self::new(HTTP2_PROTOCOL, violation.to_string())
             }
-            http2::StreamEnd::WrongLength
+            http2::StreamEnd::LengthMismatch
             | http2::StreamEnd::Complete
-            | http2::StreamEnd::Enough => Self::connection("unexpected EOF"),
+            | http2::StreamEnd::Cancelled => Self::connection("unexpected EOF"),
         }
     }
 
     /// `response_started` is true if part of the response had arrived.
-    fn of_connection(lost: &Lost, began: bool) -> Self {
+    fn from_connection_failure(failure: &ConnectionFailure, response_started: bool) -> Self {
         use ErrorKind as K;
-        Self::connection(match lost {
-            Lost::GoAway(goaway) => {
+        Self::connection(match failure {
+            ConnectionFailure::GoAway(goaway) => {
                 // The same text as Go's HTTP client, because kperf counts failures by that text.
                 let text = format!(
                     "http2: server sent GOAWAY and closed the connection; ErrCode={}, debug={:?}",
@@ -91,27 +97,37 @@ impl Failure {
                 );
                 return Self::new(HTTP2_PROTOCOL, text);
             }
-            Lost::Violation(violation) => return Self::new(HTTP2_PROTOCOL, violation.to_string()),
-            Lost::Other(text) => return Self::unknown(text.clone()),
-            Lost::Timeout(Stage::Tls) => "TLS handshake timeout",
-            Lost::Timeout(Stage::Http2) => "HTTP/2 handshake timeout",
-            Lost::Timeout(_) => "dial timeout",
-            Lost::Refused(Stage::Proxy) => "proxy refused the tunnel",
-            Lost::Refused(Stage::Tls) => "tls: server did not agree on HTTP/2",
-            Lost::Refused(_) => "no such host",
-            Lost::Io(K::ConnectionRefused, _) => "connection refused",
-            Lost::Io(K::ConnectionReset | K::ConnectionAborted, _) => "connection reset by peer",
+            ConnectionFailure::Violation(violation) => {
+                return Self::new(HTTP2_PROTOCOL, violation.to_string());
+            }
+            ConnectionFailure::Other(text) => return Self::unknown(text.clone()),
+            ConnectionFailure::Timeout(ConnectStage::Tls) => "TLS handshake timeout",
+            ConnectionFailure::Timeout(ConnectStage::Http2) => "HTTP/2 handshake timeout",
+            ConnectionFailure::Timeout(_) => "dial timeout",
+            ConnectionFailure::Rejected(ConnectStage::Proxy) => "proxy refused the tunnel",
+            ConnectionFailure::Rejected(ConnectStage::Tls) => "tls: server did not agree on HTTP/2",
+            ConnectionFailure::Rejected(_) => "no such host",
+            ConnectionFailure::Io(K::ConnectionRefused, _) => "connection refused",
+            ConnectionFailure::Io(K::ConnectionReset | K::ConnectionAborted, _) => {
+                "connection reset by peer"
+            }
             // Go's HTTP client reports a connection that closes in the middle of a response as an unexpected EOF.
-            Lost::Closed | Lost::Io(K::UnexpectedEof | K::BrokenPipe, _) if began => {
+            ConnectionFailure::Closed
+            | ConnectionFailure::Io(K::UnexpectedEof | K::BrokenPipe, _)
+                if response_started =>
+            {
                 "unexpected EOF"
             }
-            Lost::Closed | Lost::Io(K::UnexpectedEof | K::BrokenPipe, _) => "EOF",
-            Lost::Io(K::TimedOut, _) => "i/o timeout",
-            Lost::Io(K::HostUnreachable, _) => "no route to host",
-            Lost::Io(K::NetworkUnreachable, _) => "network is unreachable",
-            Lost::Io(K::AddrNotAvailable, _) => "cannot assign requested address",
-            Lost::Io(K::InvalidData, text) => return Self::connection(format!("tls: {text}")),
-            Lost::Io(_, text) => return Self::unknown(text.clone()),
+            ConnectionFailure::Closed
+            | ConnectionFailure::Io(K::UnexpectedEof | K::BrokenPipe, _) => "EOF",
+            ConnectionFailure::Io(K::TimedOut, _) => "i/o timeout",
+            ConnectionFailure::Io(K::HostUnreachable, _) => "no route to host",
+            ConnectionFailure::Io(K::NetworkUnreachable, _) => "network is unreachable",
+            ConnectionFailure::Io(K::AddrNotAvailable, _) => "cannot assign requested address",
+            ConnectionFailure::Io(K::InvalidData, text) => {
+                return Self::connection(format!("tls: {text}"));
+            }
+            ConnectionFailure::Io(_, text) => return Self::unknown(text.clone()),
         })
     }
 

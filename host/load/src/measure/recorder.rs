@@ -7,11 +7,11 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use super::{delivery::Versions, failure::Failure};
+use super::{delivery::RecordedVersions, failure::Failure};
 use crate::{
-    histogram::TimeLog,
+    config::EngineConfig,
+    histogram::SampleBuffer,
     net::exchange::Completion,
-    plan::EngineConfig,
     result::{FailedExchange, Samples, Series, count_error, counter},
 };
 
@@ -19,32 +19,32 @@ use crate::{
 const MAX_RAW_FAILURES: usize = 4096;
 
 /// Maximum number of failed exchanges stored per phase when only failures are stored.
-const MAX_FAILED: usize = 100_000;
+const MAX_FAILED_SAMPLES: usize = 100_000;
 
 /// Which exchanges are stored as raw samples.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum KeptExchanges {
-    Nothing,
-    Failed,
+pub(crate) enum RawMode {
+    Off,
+    FailuresOnly,
     All,
 }
 
-impl KeptExchanges {
-    pub(crate) fn of(config: &EngineConfig) -> Self {
+impl RawMode {
+    pub(crate) fn from_config(config: &EngineConfig) -> Self {
         if config.raw {
             Self::All
         } else if config.failures {
-            Self::Failed
+            Self::FailuresOnly
         } else {
-            Self::Nothing
+            Self::Off
         }
     }
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct SeriesRecord {
-    response: TimeLog,
-    service: TimeLog,
+    response: SampleBuffer,
+    service: SampleBuffer,
     pub(crate) sent: u64,
     succeeded: u64,
     failed: u64,
@@ -60,44 +60,44 @@ pub(crate) struct SeriesRecord {
 }
 
 impl SeriesRecord {
-    fn success(&mut self, response_ns: u64, service_ns: Option<u64>) {
+    fn record_success(&mut self, response_ns: u64, service_ns: Option<u64>) {
         self.succeeded += 1;
-        self.time(response_ns, service_ns);
+        self.record_latency(response_ns, service_ns);
     }
 
     /// Records the size of a response, or of one page of a list.
-    pub(crate) fn receive(&mut self, completion: &Completion, is_success: bool) {
+    pub(crate) fn record_bytes(&mut self, completion: &Completion, is_success: bool) {
         self.received_bytes += completion.bytes;
         let body = completion.body.as_ref();
-        let text_bytes = body.and_then(|body| body.uncompressed_bytes());
+        let uncompressed_bytes = body.and_then(|body| body.uncompressed_bytes());
         // gzip stores the uncompressed size at the end of a body, so it is known only for complete bodies.
-        let text_bytes = text_bytes.filter(|_| is_success);
-        self.uncompressed_bytes += text_bytes.unwrap_or(completion.bytes);
+        let uncompressed_bytes = uncompressed_bytes.filter(|_| is_success);
+        self.uncompressed_bytes += uncompressed_bytes.unwrap_or(completion.bytes);
     }
 
     /// Records the latencies of one request. A request that was never sent has no service time.
-    fn time(&mut self, response_ns: u64, service_ns: Option<u64>) {
+    fn record_latency(&mut self, response_ns: u64, service_ns: Option<u64>) {
         self.response.record(response_ns);
         if let Some(service_ns) = service_ns {
             self.service.record(service_ns);
         }
     }
 
-    fn failure(&mut self, failure: &Failure) {
+    fn record_failure(&mut self, failure: &Failure) {
         self.failed += 1;
         count_error(&mut self.errors, failure.key(), 1);
     }
 
-    fn is_untouched(&self) -> bool {
-        let ended = self.succeeded + self.failed;
+    fn is_empty(&self) -> bool {
+        let finished = self.succeeded + self.failed;
         // During a paginated list, an interval may contain only received pages.
-        self.sent + ended + self.retries + self.watch_events + self.received_bytes == 0
+        self.sent + finished + self.retries + self.watch_events + self.received_bytes == 0
     }
 
     /// Moves these measurements into a series of the result. The buffers are reused for the next interval.
-    pub(crate) fn move_to(&mut self, series: &mut Series) {
-        self.response.move_to(&mut series.response_time);
-        self.service.move_to(&mut series.service_time);
+    pub(crate) fn drain_into(&mut self, series: &mut Series) {
+        self.response.drain_into(&mut series.response_time);
+        self.service.drain_into(&mut series.service_time);
         series.sent += self.sent;
         series.succeeded += self.succeeded;
         series.failed += self.failed;
@@ -128,15 +128,15 @@ impl SeriesRecord {
 /// Per-shard counters that do not belong to a series.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ShardCounters {
-    pub(crate) intended: u64,
+    pub(crate) scheduled: u64,
     pub(crate) dropped: u64,
     pub(crate) goaways: u64,
     pub(crate) redials: u64,
     pub(crate) resent: u64,
     pub(crate) feed_starved: u64,
-    pub(crate) unanswered: u64,
-    pub(crate) unanswered_halfway: u64,
-    pub(crate) given_up: u64,
+    pub(crate) in_flight_at_end: u64,
+    pub(crate) in_flight_halfway: u64,
+    pub(crate) abandoned: u64,
 }
 
 #[derive(Debug)]
@@ -145,21 +145,21 @@ pub(crate) struct Recorder {
     pub(crate) series: Vec<SeriesRecord>,
     pub(crate) counters: ShardCounters,
     /// The send lag of each request, measured from when the request was scheduled and a client was idle.
-    pub(crate) send_lag: TimeLog,
-    pub(crate) versions: Versions,
+    pub(crate) send_lag: SampleBuffer,
+    pub(crate) versions: RecordedVersions,
     pub(crate) raw: Option<RawColumns>,
 }
 
 impl Recorder {
-    pub(crate) fn new(series: usize, kept: KeptExchanges) -> Self {
+    pub(crate) fn new(series: usize, raw_mode: RawMode) -> Self {
         Self {
             series: std::iter::repeat_with(SeriesRecord::default)
                 .take(series)
                 .collect(),
             counters: ShardCounters::default(),
-            send_lag: TimeLog::default(),
-            versions: Versions::default(),
-            raw: RawColumns::of(kept),
+            send_lag: SampleBuffer::default(),
+            versions: RecordedVersions::default(),
+            raw: RawColumns::for_mode(raw_mode),
         }
     }
 
@@ -171,20 +171,20 @@ impl Recorder {
     pub(crate) fn record(
         &mut self,
         series: usize,
-        intended_ns: u64,
+        scheduled_ns: u64,
         response_ns: u64,
         service_ns: Option<u64>,
         completion: &Completion,
     ) -> &'static str {
-        let failure = Failure::of(completion);
+        let failure = Failure::from_completion(completion);
         if let Some(record) = self.series.get_mut(series) {
-            record.receive(completion, failure.is_none());
+            record.record_bytes(completion, failure.is_none());
             match &failure {
-                None => record.success(response_ns, service_ns),
+                None => record.record_success(response_ns, service_ns),
                 Some(failure) => {
-                    record.failure(failure);
+                    record.record_failure(failure);
                     if completion.is_timeout() {
-                        record.time(response_ns, service_ns);
+                        record.record_latency(response_ns, service_ns);
                     }
                 }
             }
@@ -192,7 +192,7 @@ impl Recorder {
         if let Some(raw) = &mut self.raw {
             raw.push(
                 series as u32,
-                intended_ns,
+                scheduled_ns,
                 response_ns,
                 service_ns.unwrap_or_default(),
                 failure.as_ref(),
@@ -218,11 +218,11 @@ impl Recorder {
     }
 
     /// The series with at least one request, response or watch event.
-    pub(crate) fn touched(&mut self) -> impl Iterator<Item = (usize, &mut SeriesRecord)> {
+    pub(crate) fn active_series(&mut self) -> impl Iterator<Item = (usize, &mut SeriesRecord)> {
         self.series
             .iter_mut()
             .enumerate()
-            .filter(|(_, series)| !series.is_untouched())
+            .filter(|(_, series)| !series.is_empty())
     }
 }
 
@@ -232,7 +232,7 @@ pub(crate) struct RawColumns {
     /// Store only failed exchanges, up to [`MAX_FAILED_SAMPLES`].
     is_failed_only: bool,
     series: Vec<u32>,
-    intended_ns: Vec<u64>,
+    scheduled_ns: Vec<u64>,
     response_ns: Vec<u64>,
     service_ns: Vec<u64>,
     failure: Vec<u32>,
@@ -240,11 +240,11 @@ pub(crate) struct RawColumns {
 }
 
 impl RawColumns {
-    fn of(kept: KeptExchanges) -> Option<Self> {
-        match kept {
-            KeptExchanges::Nothing => None,
-            KeptExchanges::Failed | KeptExchanges::All => Some(Self {
-                is_failed_only: kept == KeptExchanges::Failed,
+    fn for_mode(mode: RawMode) -> Option<Self> {
+        match mode {
+            RawMode::Off => None,
+            RawMode::FailuresOnly | RawMode::All => Some(Self {
+                is_failed_only: mode == RawMode::FailuresOnly,
                 ..Self::default()
             }),
         }
@@ -253,16 +253,16 @@ impl RawColumns {
     fn push(
         &mut self,
         series: u32,
-        intended_ns: u64,
+        scheduled_ns: u64,
         response_ns: u64,
         service_ns: u64,
         failure: Option<&Failure>,
     ) {
-        if self.is_failed_only && (failure.is_none() || self.series.len() >= MAX_FAILED) {
+        if self.is_failed_only && (failure.is_none() || self.series.len() >= MAX_FAILED_SAMPLES) {
             return;
         }
         self.series.push(series);
-        self.intended_ns.push(intended_ns);
+        self.scheduled_ns.push(scheduled_ns);
         self.response_ns.push(response_ns);
         self.service_ns.push(service_ns);
         let failure = failure.map_or(0, |failure| {
@@ -273,32 +273,29 @@ impl RawColumns {
 
     /// Appends these samples to the samples of the phase. `series_map` maps shard-local series indices to phase-wide
     /// indices.
-    pub(crate) fn append_to(&self, samples: &mut Samples, series_of: &[u32], start: SystemTime) {
+    pub(crate) fn append_to(&self, samples: &mut Samples, series_map: &[u32], start: SystemTime) {
         let failures: Vec<u32> = self
             .failures
             .iter()
             .map(|failure| intern(&mut samples.failures, failure.clone()))
             .collect();
         for (row, &series) in self.series.iter().enumerate() {
-            if self.is_failed_only && samples.series.len() >= MAX_FAILED {
+            if self.is_failed_only && samples.series.len() >= MAX_FAILED_SAMPLES {
                 break;
             }
-            let at = |column: &[u64]| column.get(row).copied().unwrap_or_default();
+            let cell = |column: &[u64]| column.get(row).copied().unwrap_or_default();
             let failure = match self.failure.get(row).copied().unwrap_or_default() {
                 0 => 0,
-                number => failures
-                    .get(number as usize - 1)
-                    .copied()
-                    .unwrap_or_default(),
+                id => failures.get(id as usize - 1).copied().unwrap_or_default(),
             };
             samples
                 .series
-                .push(series_of.get(series as usize).copied().unwrap_or_default());
+                .push(series_map.get(series as usize).copied().unwrap_or_default());
             samples
-                .intended
-                .push(start + Duration::from_nanos(at(&self.intended_ns)));
-            samples.response_ns.push(at(&self.response_ns));
-            samples.service_ns.push(at(&self.service_ns));
+                .scheduled
+                .push(start + Duration::from_nanos(cell(&self.scheduled_ns)));
+            samples.response_ns.push(cell(&self.response_ns));
+            samples.service_ns.push(cell(&self.service_ns));
             samples.failure.push(failure);
         }
     }
@@ -307,7 +304,7 @@ impl RawColumns {
 /// Returns the 1-based index of `failure` in `failures`, adding it if necessary. The last entry of a full list is
 /// `other`.
 fn intern(failures: &mut Vec<FailedExchange>, failure: FailedExchange) -> u32 {
-    if let Some(position) = failures.iter().rposition(|known| *known == failure) {
+    if let Some(position) = failures.iter().rposition(|existing| *existing == failure) {
         return position as u32 + 1;
     }
     if failures.len() >= MAX_RAW_FAILURES {

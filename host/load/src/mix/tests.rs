@@ -1,8 +1,8 @@
 use super::*;
-use crate::test_source::{Fixed, template};
+use crate::test_source::{FixedSource, template};
 
 fn entry(name: &str, count: u64) -> Box<dyn Source> {
-    Box::new(Fixed::new(vec![template(name)], count))
+    Box::new(FixedSource::new(vec![template(name)], count))
 }
 
 fn collect(mut mix: Mix, calls: usize) -> (Vec<u32>, bool) {
@@ -19,7 +19,7 @@ fn collect(mut mix: Mix, calls: usize) -> (Vec<u32>, bool) {
 }
 
 #[test]
-fn shares_decide_and_the_seed_repeats() {
+fn selection_is_weighted_and_deterministic_per_seed() {
     let mix = |seed, shard| {
         Mix::new(
             vec![
@@ -43,7 +43,7 @@ fn shares_decide_and_the_seed_repeats() {
 }
 
 #[test]
-fn the_end_of_one_entry_at_its_turn_ends_the_phase() {
+fn mix_ends_when_selected_entry_is_exhausted() {
     let mix = Mix::new(vec![(1, entry("a", 5)), (1, entry("b", u64::MAX))], 1, 0).unwrap();
     let (templates, done) = collect(mix, 100);
     assert!(done);
@@ -51,7 +51,7 @@ fn the_end_of_one_entry_at_its_turn_ends_the_phase() {
 }
 
 #[test]
-fn watches_that_are_all_open_leave_the_load_to_the_others() {
+fn exhausted_watch_entries_do_not_end_the_mix() {
     let watch = || {
         let kind = ExchangeKind::Watch {
             hold: std::time::Duration::MAX,
@@ -60,7 +60,7 @@ fn watches_that_are_all_open_leave_the_load_to_the_others() {
             kind,
             ..template("watch")
         };
-        Box::new(Fixed::new(vec![template], 5))
+        Box::new(FixedSource::new(vec![template], 5))
     };
     let sources: Vec<(u32, Box<dyn Source>)> =
         vec![(1, entry("a", 500)), (1, watch()), (1, watch())];
@@ -68,15 +68,18 @@ fn watches_that_are_all_open_leave_the_load_to_the_others() {
     assert!(done);
     let count = |id| templates.iter().filter(|&&t| t == id).count();
     assert_eq!([count(0), count(1), count(2)], [500, 5, 5]);
-    let only = vec![(1, watch() as Box<dyn Source>), (1, watch())];
-    assert_eq!(collect(Mix::new(only, 1, 0).unwrap(), 100).0.len(), 10);
+    let only_watches = vec![(1, watch() as Box<dyn Source>), (1, watch())];
+    assert_eq!(
+        collect(Mix::new(only_watches, 1, 0).unwrap(), 100).0.len(),
+        10
+    );
 }
 
 #[test]
-fn outcomes_reach_their_entry_alone() {
-    let a = Fixed::new(vec![template("a")], 9).reactive();
-    let b = Fixed::new(vec![template("b")], 9).reactive();
-    let (heard_a, heard_b) = (a.heard(), b.heard());
+fn routes_outcomes_to_their_entry() {
+    let a = FixedSource::new(vec![template("a")], 9).reactive();
+    let b = FixedSource::new(vec![template("b")], 9).reactive();
+    let (observed_a, observed_b) = (a.observed(), b.observed());
     let mut mix = Mix::new(vec![(1, Box::new(a)), (1, Box::new(b))], 1, 0).unwrap();
     assert!(mix.wants_outcomes());
     mix.observe(Outcomes {
@@ -91,21 +94,24 @@ fn outcomes_reach_their_entry_alone() {
         arena: b"[]null".to_vec(),
     })
     .unwrap();
-    let heard_a = heard_a.borrow();
+    let observed_a = observed_a.borrow();
     assert_eq!(
-        (heard_a[0].tag.as_slice(), heard_a[0].template.as_slice()),
+        (
+            observed_a[0].tag.as_slice(),
+            observed_a[0].template.as_slice()
+        ),
         (&[11][..], &[0][..])
     );
-    let heard_b = heard_b.borrow();
-    assert_eq!(heard_b[0].tag, [10, 12]);
-    assert_eq!(heard_b[0].failure, ["", "http"]);
-    assert_eq!(heard_b[0].arena, b"[]null");
+    let observed_b = observed_b.borrow();
+    assert_eq!(observed_b[0].tag, [10, 12]);
+    assert_eq!(observed_b[0].failure, ["", "http"]);
+    assert_eq!(observed_b[0].arena, b"[]null");
 }
 
 #[test]
-fn impossible_mixes_are_refused() {
+fn rejects_zero_shares_and_mixed_replay() {
     let error = Mix::new(vec![(0, entry("a", 1))], 1, 0).unwrap_err();
     assert_eq!(error.code, "invalid-mix");
-    let replay = Box::new(Fixed::new(vec![template("r")], 1).scheduled(vec![1]));
+    let replay = Box::new(FixedSource::new(vec![template("r")], 1).scheduled(vec![1]));
     assert!(Mix::new(vec![(1, replay), (1, entry("a", 1))], 1, 0).is_err());
 }

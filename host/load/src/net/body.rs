@@ -5,10 +5,10 @@ use std::{cell::Cell, rc::Rc};
 
 use super::{
     capture::Capture,
-    gzip::{Gzip, GzipError},
+    gzip::{GzipDecoder, GzipError},
     http2::Step,
-    metadata::{Field, Metadata},
-    prepared::Prepared,
+    metadata::{MetadataField, MetadataScanner},
+    prepared_request::PreparedRequest,
     watch::WatchScanner,
 };
 use crate::request::ExchangeKind;
@@ -19,25 +19,25 @@ use crate::request::ExchangeKind;
 const VERIFIED_GZIP_BYTES: u64 = 16 << 10;
 
 #[derive(Debug)]
-pub(crate) struct Body {
+pub(crate) struct BodyReader {
     is_watch_list: bool,
     capture: Option<Capture>,
     watch: Option<WatchScanner>,
-    metadata: Option<Metadata>,
+    metadata: Option<MetadataScanner>,
     /// Event count, shared by all watches of the template.
     events: Rc<Cell<u64>>,
     /// The decompressor; `None` if the body is not compressed.
-    gzip: Option<Box<Gzip>>,
+    gzip: Option<Box<GzipDecoder>>,
     gzip_error: Option<GzipError>,
     /// True if the client ends the response before the server does.
     is_cancelled: bool,
 }
 
-impl Body {
+impl BodyReader {
     /// Returns `None` if the body only needs to be counted. `header` looks up a response header by its lower-case name.
     /// An unsuccessful response has no watch events, but may have values to capture.
     pub(crate) fn new(
-        request: &Prepared,
+        request: &PreparedRequest,
         is_success: bool,
         is_gzip: bool,
         header: impl Fn(&str) -> Option<Vec<u8>>,
@@ -46,9 +46,12 @@ impl Body {
         let (is_watch, field) = match request.kind {
             ExchangeKind::Request => (
                 false,
-                request.versions.as_ref().map(|_| Field::ResourceVersion),
+                request
+                    .versions
+                    .as_ref()
+                    .map(|_| MetadataField::ResourceVersion),
             ),
-            ExchangeKind::Pages => (false, Some(Field::Continue)),
+            ExchangeKind::Pages => (false, Some(MetadataField::Continue)),
             ExchangeKind::WatchList | ExchangeKind::Watch { .. } => (is_success, None),
         };
         let field = field.filter(|_| is_success);
@@ -58,10 +61,10 @@ impl Body {
         let content_type = || header("content-type").unwrap_or_default();
         let watch =
             is_watch.then(|| WatchScanner::new(&content_type(), request.versions.is_some()));
-        let metadata = field.map(|field| Metadata::new(field, &content_type()));
+        let metadata = field.map(|field| MetadataScanner::new(field, &content_type()));
         let capture = (!pointers.is_empty()).then(|| {
             let mut capture = Capture::new(pointers);
-            capture.take_headers(&header);
+            capture.capture_headers(&header);
             capture
         });
         let mut body = Self {
@@ -79,7 +82,7 @@ impl Body {
         } else {
             0
         };
-        body.gzip = is_gzip.then(|| Box::new(Gzip::new(body.is_reading(), verify_bytes)));
+        body.gzip = is_gzip.then(|| Box::new(GzipDecoder::new(body.is_reading(), verify_bytes)));
         Some(Box::new(body))
     }
 
@@ -91,10 +94,10 @@ impl Body {
     }
 
     /// Processes the next chunk of the body. Returns `Done` if the rest is not needed.
-    pub(crate) fn take(&mut self, bytes: &[u8]) -> Step {
+    pub(crate) fn consume(&mut self, bytes: &[u8]) -> Step {
         if let Some(mut gzip) = self.gzip.take() {
-            let result = gzip.decode(bytes, |text| {
-                self.read(text);
+            let result = gzip.decode(bytes, |decoded| {
+                self.scan(decoded);
                 !self.is_cancelled && self.is_reading()
             });
             self.gzip = Some(gzip);
@@ -103,7 +106,7 @@ impl Body {
                 self.cancel();
             }
         } else {
-            self.read(bytes);
+            self.scan(bytes);
         }
         if self.is_cancelled {
             Step::Done
@@ -130,21 +133,24 @@ impl Body {
     fn is_reading(&self) -> bool {
         self.watch.is_some()
             || self.capture.as_ref().is_some_and(Capture::is_reading)
-            || self.metadata.as_ref().is_some_and(Metadata::is_reading)
+            || self
+                .metadata
+                .as_ref()
+                .is_some_and(MetadataScanner::is_reading)
     }
 
     /// Scans the next chunk of decompressed content.
-    fn read(&mut self, text: &[u8]) {
+    fn scan(&mut self, chunk: &[u8]) {
         if let Some(capture) = &mut self.capture {
-            capture.take(text);
+            capture.consume(chunk);
         }
         if let Some(metadata) = &mut self.metadata {
-            metadata.take(text);
+            metadata.consume(chunk);
         }
         let Some(watch) = &mut self.watch else {
             return;
         };
-        watch.take(text);
+        watch.consume(chunk);
         self.events.set(self.events.get() + watch.take_events());
         if watch.error_status().is_some() || (self.is_watch_list && watch.is_initial_end()) {
             self.cancel();
@@ -157,13 +163,16 @@ impl Body {
     }
 
     /// The continue token of a list; `None` on the last page.
-    pub(crate) fn next_page(&self) -> Option<String> {
-        self.metadata.as_ref()?.text(Field::Continue)
+    pub(crate) fn continue_token(&self) -> Option<String> {
+        self.metadata.as_ref()?.value(MetadataField::Continue)
     }
 
     /// The resource version of the object that a write changed or deleted.
     pub(crate) fn written_version(&self) -> Option<u64> {
-        let version = self.metadata.as_ref()?.text(Field::ResourceVersion)?;
+        let version = self
+            .metadata
+            .as_ref()?
+            .value(MetadataField::ResourceVersion)?;
         version.parse().ok()
     }
 
@@ -173,8 +182,10 @@ impl Body {
     }
 
     /// Returns true if a list page was too large to determine whether another page follows.
-    pub(crate) fn is_too_long(&self) -> bool {
-        self.metadata.as_ref().is_some_and(Metadata::is_too_long)
+    pub(crate) fn is_too_large(&self) -> bool {
+        self.metadata
+            .as_ref()
+            .is_some_and(MetadataScanner::is_too_large)
     }
 
     /// True if a watch list has ended without the bookmark that marks the end of its initial events.

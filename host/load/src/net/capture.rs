@@ -11,10 +11,10 @@ use std::rc::Rc;
 
 use serde_json::Value;
 
-use crate::request::HEADER;
+use crate::request::HEADER_PREFIX;
 
 /// Only this many bytes of a response are scanned for a source's values.
-const MAX_TEXT_BYTES: usize = 1 << 20;
+const MAX_SCAN_BYTES: usize = 1 << 20;
 /// Maximum total size of the values captured from one response; further values become null.
 const MAX_VALUE_BYTES: usize = 64 << 10;
 /// Maximum number of pointers per template; a template with more is rejected.
@@ -22,7 +22,7 @@ pub(crate) const MAX_POINTERS: usize = 32;
 
 /// The headers and JSON pointers to capture from the responses to one template.
 #[derive(Debug, Default)]
-pub(crate) struct Pointers {
+pub(crate) struct CapturePointers {
     /// Unescaped tokens of each pointer; empty for a header.
     tokens: Vec<Vec<String>>,
     /// Names of headers, each with its index in the template's list of captures.
@@ -30,16 +30,16 @@ pub(crate) struct Pointers {
 }
 
 /// A bit set of a template's pointers.
-type Set = u32;
+type PointerSet = u32;
 
-impl Pointers {
+impl CapturePointers {
     /// Parses RFC 6901 pointers and header names. On error, returns the first string that is neither.
     pub(crate) fn parse(pointers: &[String]) -> Result<Self, String> {
-        let name = |pointer: &String| Some(pointer.strip_prefix(HEADER)?.to_owned());
+        let header_name = |pointer: &String| Some(pointer.strip_prefix(HEADER_PREFIX)?.to_owned());
         let headers = pointers.iter().enumerate();
-        let headers = headers.filter_map(|(number, pointer)| Some((number, name(pointer)?)));
+        let headers = headers.filter_map(|(index, pointer)| Some((index, header_name(pointer)?)));
         let parse = |pointer: &String| {
-            if name(pointer).is_some() {
+            if header_name(pointer).is_some() {
                 return Ok(Vec::new());
             }
             if !pointer.is_empty() && !pointer.starts_with('/') {
@@ -62,125 +62,127 @@ impl Pointers {
     }
 
     /// The pointers in a set, each with its index.
-    fn of(&self, set: Set) -> impl Iterator<Item = (usize, &[String])> {
+    fn iter_set(&self, set: PointerSet) -> impl Iterator<Item = (usize, &[String])> {
         let tokens = self.tokens.iter().map(Vec::as_slice).enumerate();
-        tokens.filter(move |(number, _)| set & (1 << number) != 0)
+        tokens.filter(move |(index, _)| set & (1 << index) != 0)
     }
 }
 
 /// Captures the values from one response.
 #[derive(Debug)]
 pub(crate) struct Capture {
-    pointers: Rc<Pointers>,
+    pointers: Rc<CapturePointers>,
     /// Pointers whose value may still follow.
-    unsettled: Set,
+    unresolved: PointerSet,
     /// The captured values as JSON, indexed by pointer; empty if nothing was captured.
-    found: Vec<Vec<u8>>,
+    values: Vec<Vec<u8>>,
     /// The open objects and arrays that lead to wanted values, outermost first.
     path: Vec<Container>,
-    at: At,
+    state: ScanState,
     /// The received part of the current key or wanted value.
-    text: Vec<u8>,
-    seen_bytes: usize,
+    buffer: Vec<u8>,
+    scanned_bytes: usize,
     /// Only this many bytes of the response are scanned.
-    most_bytes: usize,
+    max_bytes: usize,
 }
 
 #[derive(Debug)]
 struct Container {
-    is_list: bool,
+    is_array: bool,
     /// Pointers to values inside this object or array.
-    wanted: Set,
+    wanted: PointerSet,
     /// Number of array elements so far.
     elements: usize,
 }
 
 /// Position of the next byte in the JSON structure.
 #[derive(Clone, Copy, Debug)]
-enum At {
+enum ScanState {
     /// Between the members of the innermost open object or array.
-    Members,
-    Key {
+    BetweenMembers,
+    InKey {
         is_escaped: bool,
     },
     /// Before a value that is, or contains, the target of these pointers.
-    Before(Set),
-    Within(Within),
+    BeforeValue(PointerSet),
+    InValue(ValueState),
 }
 
 /// A value that is captured or skipped as a whole.
 #[derive(Clone, Copy, Debug)]
-struct Within {
-    wanted: Set,
-    is_kept: bool,
+struct ValueState {
+    wanted: PointerSet,
+    is_captured: bool,
     /// Number of open objects and arrays inside the value.
     depth: usize,
-    is_string: bool,
+    in_string: bool,
     is_escaped: bool,
 }
 
 impl Capture {
-    pub(crate) fn new(pointers: &Rc<Pointers>) -> Self {
+    pub(crate) fn new(pointers: &Rc<CapturePointers>) -> Self {
         let count = pointers.tokens.len();
-        let all = Set::MAX.checked_shr(Set::BITS - count as u32).unwrap_or(0);
+        let all = PointerSet::MAX
+            .checked_shr(PointerSet::BITS - count as u32)
+            .unwrap_or(0);
         let headers = pointers.headers.iter();
-        let of_body = headers.fold(all, |set, (number, _)| set & !(1 << number));
+        let body_pointers = headers.fold(all, |set, (index, _)| set & !(1 << index));
         Self {
             pointers: Rc::clone(pointers),
-            unsettled: of_body,
-            found: vec![Vec::new(); count],
+            unresolved: body_pointers,
+            values: vec![Vec::new(); count],
             path: Vec::new(),
-            at: At::Before(of_body),
-            text: Vec::new(),
-            seen_bytes: 0,
-            most_bytes: MAX_TEXT_BYTES,
+            state: ScanState::BeforeValue(body_pointers),
+            buffer: Vec::new(),
+            scanned_bytes: 0,
+            max_bytes: MAX_SCAN_BYTES,
         }
     }
 
     /// Creates a capture that scans the whole response, regardless of its size.
-    pub(crate) fn to_the_end(pointers: &Rc<Pointers>) -> Self {
+    pub(crate) fn unbounded(pointers: &Rc<CapturePointers>) -> Self {
         Self {
-            most_bytes: usize::MAX,
+            max_bytes: usize::MAX,
             ..Self::new(pointers)
         }
     }
 
     /// Captures headers; `header` looks up a header by name.
-    pub(crate) fn take_headers(&mut self, header: impl Fn(&str) -> Option<Vec<u8>>) {
+    pub(crate) fn capture_headers(&mut self, header: impl Fn(&str) -> Option<Vec<u8>>) {
         let pointers = Rc::clone(&self.pointers);
-        for (number, name) in &pointers.headers {
+        for (index, name) in &pointers.headers {
             if let Some(value) = header(name) {
                 let value = Value::from(String::from_utf8_lossy(&value));
-                self.found(*number, &value);
+                self.store(*index, &value);
             }
         }
     }
 
     /// True if a wanted value may still follow.
     pub(crate) fn is_reading(&self) -> bool {
-        self.unsettled != 0
+        self.unresolved != 0
     }
 
     /// Scans the next chunk of the body.
-    pub(crate) fn take(&mut self, piece: &[u8]) {
-        let room = self.most_bytes.saturating_sub(self.seen_bytes);
-        for &byte in piece.iter().take(room) {
+    pub(crate) fn consume(&mut self, chunk: &[u8]) {
+        let remaining = self.max_bytes.saturating_sub(self.scanned_bytes);
+        for &byte in chunk.iter().take(remaining) {
             if !self.is_reading() {
                 return;
             }
             self.step(byte);
         }
-        self.seen_bytes += piece.len();
-        if self.seen_bytes >= self.most_bytes {
-            self.unsettled = 0;
+        self.scanned_bytes += chunk.len();
+        if self.scanned_bytes >= self.max_bytes {
+            self.unresolved = 0;
         }
     }
 
     /// Appends a JSON array with one value per pointer (null if there was none); returns its length in bytes.
     pub(crate) fn write(&self, out: &mut Vec<u8>) -> usize {
         let before = out.len();
-        for (number, value) in self.found.iter().enumerate() {
-            out.push(if number == 0 { b'[' } else { b',' });
+        for (index, value) in self.values.iter().enumerate() {
+            out.push(if index == 0 { b'[' } else { b',' });
             let value = if value.is_empty() {
                 b"null"
             } else {
@@ -193,31 +195,31 @@ impl Capture {
     }
 
     fn step(&mut self, byte: u8) {
-        match self.at {
-            At::Members => self.next_member(byte),
-            At::Key { is_escaped } => {
-                self.keep(byte);
-                self.at = if byte == b'"' && !is_escaped {
-                    let key = serde_json::from_slice::<String>(&self.text);
-                    At::Before(key.map_or(0, |key| self.below(&key)))
+        match self.state {
+            ScanState::BetweenMembers => self.next_member(byte),
+            ScanState::InKey { is_escaped } => {
+                self.buffer_byte(byte);
+                self.state = if byte == b'"' && !is_escaped {
+                    let key = serde_json::from_slice::<String>(&self.buffer);
+                    ScanState::BeforeValue(key.map_or(0, |key| self.pointers_into(&key)))
                 } else {
-                    At::Key {
+                    ScanState::InKey {
                         is_escaped: byte == b'\\' && !is_escaped,
                     }
                 };
             }
-            At::Before(wanted) => {
+            ScanState::BeforeValue(wanted) => {
                 if !matches!(byte, b' ' | b'\t' | b'\n' | b'\r' | b':') {
-                    self.begin(wanted, byte);
+                    self.start_value(wanted, byte);
                 }
             }
-            At::Within(within) => self.go_on(within, byte),
+            ScanState::InValue(state) => self.continue_value(state, byte),
         }
     }
 
     fn next_member(&mut self, byte: u8) {
         let Some(container) = self.path.last_mut() else {
-            self.unsettled = 0;
+            self.unresolved = 0;
             return;
         };
         match byte {
@@ -225,134 +227,134 @@ impl Capture {
             b'}' | b']' => {
                 let wanted = container.wanted;
                 self.path.pop();
-                self.settle(wanted);
+                self.resolve(wanted);
             }
-            _ if container.is_list => {
+            _ if container.is_array => {
                 let index = container.elements.to_string();
                 container.elements += 1;
-                let wanted = self.below(&index);
-                self.begin(wanted, byte);
+                let wanted = self.pointers_into(&index);
+                self.start_value(wanted, byte);
             }
             _ => {
-                self.text.clear();
-                self.keep(byte);
-                self.at = At::Key { is_escaped: false };
+                self.buffer.clear();
+                self.buffer_byte(byte);
+                self.state = ScanState::InKey { is_escaped: false };
             }
         }
     }
 
     /// Pointers that lead to, or into, the member `token` of the innermost open object or array.
-    fn below(&self, token: &str) -> Set {
+    fn pointers_into(&self, token: &str) -> PointerSet {
         let Some(container) = self.path.last() else {
             return 0;
         };
         let depth = self.path.len() - 1;
         self.pointers
-            .of(container.wanted & self.unsettled)
-            .filter(|(_, tokens)| tokens.get(depth).is_some_and(|known| known == token))
-            .fold(0, |set, (number, _)| set | 1 << number)
+            .iter_set(container.wanted & self.unresolved)
+            .filter(|(_, tokens)| tokens.get(depth).is_some_and(|expected| expected == token))
+            .fold(0, |set, (index, _)| set | 1 << index)
     }
 
     /// Reads the first byte of a value.
-    fn begin(&mut self, wanted: Set, byte: u8) {
+    fn start_value(&mut self, wanted: PointerSet, byte: u8) {
         let depth = self.path.len();
-        let is_kept = self
+        let is_captured = self
             .pointers
-            .of(wanted)
+            .iter_set(wanted)
             .any(|(_, tokens)| tokens.len() == depth);
-        if wanted != 0 && !is_kept && matches!(byte, b'{' | b'[') {
+        if wanted != 0 && !is_captured && matches!(byte, b'{' | b'[') {
             self.path.push(Container {
-                is_list: byte == b'[',
+                is_array: byte == b'[',
                 wanted,
                 elements: 0,
             });
-            self.at = At::Members;
+            self.state = ScanState::BetweenMembers;
             return;
         }
-        self.text.clear();
-        let within = Within {
+        self.buffer.clear();
+        let state = ValueState {
             wanted,
-            is_kept,
+            is_captured,
             depth: 0,
-            is_string: false,
+            in_string: false,
             is_escaped: false,
         };
-        self.go_on(within, byte);
+        self.continue_value(state, byte);
     }
 
     /// Reads the next byte of a value, or the delimiter after a number, `true`, `false` or `null`.
-    fn go_on(&mut self, mut within: Within, byte: u8) {
-        let is_plain_end = matches!(byte, b',' | b'}' | b']' | b' ' | b'\t' | b'\n' | b'\r');
-        if within.depth == 0 && !within.is_string && is_plain_end {
-            self.end(within);
+    fn continue_value(&mut self, mut state: ValueState, byte: u8) {
+        let is_delimiter = matches!(byte, b',' | b'}' | b']' | b' ' | b'\t' | b'\n' | b'\r');
+        if state.depth == 0 && !state.in_string && is_delimiter {
+            self.end_value(state);
             self.step(byte);
             return;
         }
-        if within.is_kept {
-            self.keep(byte);
+        if state.is_captured {
+            self.buffer_byte(byte);
         }
-        if within.is_string {
-            within.is_string = byte != b'"' || within.is_escaped;
-            within.is_escaped = byte == b'\\' && !within.is_escaped;
+        if state.in_string {
+            state.in_string = byte != b'"' || state.is_escaped;
+            state.is_escaped = byte == b'\\' && !state.is_escaped;
         } else {
             match byte {
-                b'"' => within.is_string = true,
-                b'{' | b'[' => within.depth += 1,
-                b'}' | b']' => within.depth -= 1,
+                b'"' => state.in_string = true,
+                b'{' | b'[' => state.depth += 1,
+                b'}' | b']' => state.depth -= 1,
                 _ => {}
             }
         }
         let is_closed = matches!(byte, b'"' | b'}' | b']');
-        if is_closed && within.depth == 0 && !within.is_string {
-            self.end(within);
+        if is_closed && state.depth == 0 && !state.in_string {
+            self.end_value(state);
         } else {
-            self.at = At::Within(within);
+            self.state = ScanState::InValue(state);
         }
     }
 
     /// Handles the end of a value. Pointers into a captured value are resolved within it.
-    fn end(&mut self, within: Within) {
-        if within.is_kept
-            && let Ok(value) = serde_json::from_slice::<Value>(&self.text)
+    fn end_value(&mut self, state: ValueState) {
+        if state.is_captured
+            && let Ok(value) = serde_json::from_slice::<Value>(&self.buffer)
         {
             let depth = self.path.len();
             let pointers = Rc::clone(&self.pointers);
-            for (number, tokens) in pointers.of(within.wanted) {
-                if let Some(found) = look_up(&value, tokens.get(depth..).unwrap_or_default()) {
-                    self.found(number, found);
+            for (index, tokens) in pointers.iter_set(state.wanted) {
+                if let Some(target) = lookup(&value, tokens.get(depth..).unwrap_or_default()) {
+                    self.store(index, target);
                 }
             }
         }
-        self.settle(within.wanted);
+        self.resolve(state.wanted);
     }
 
     /// Stores a captured value unless it exceeds the size limit.
-    fn found(&mut self, number: usize, value: &Value) {
+    fn store(&mut self, index: usize, value: &Value) {
         let json = value.to_string();
-        let kept = self.found.iter().map(Vec::len).sum::<usize>();
-        if let Some(slot) = self.found.get_mut(number)
-            && kept + json.len() <= MAX_VALUE_BYTES
+        let stored_bytes = self.values.iter().map(Vec::len).sum::<usize>();
+        if let Some(slot) = self.values.get_mut(index)
+            && stored_bytes + json.len() <= MAX_VALUE_BYTES
         {
             *slot = json.into_bytes();
         }
     }
 
     /// Marks pointers as resolved: no further value can match them.
-    fn settle(&mut self, pointers: Set) {
-        self.unsettled &= !pointers;
-        self.at = At::Members;
+    fn resolve(&mut self, pointers: PointerSet) {
+        self.unresolved &= !pointers;
+        self.state = ScanState::BetweenMembers;
     }
 
     /// Buffers a byte. Text that exceeds the limit is truncated; it is then invalid JSON, and matches neither a key nor
     /// a value.
-    fn keep(&mut self, byte: u8) {
-        if self.text.len() < MAX_VALUE_BYTES {
-            self.text.push(byte);
+    fn buffer_byte(&mut self, byte: u8) {
+        if self.buffer.len() < MAX_VALUE_BYTES {
+            self.buffer.push(byte);
         }
     }
 }
 
-fn look_up<'a>(value: &'a Value, tokens: &[String]) -> Option<&'a Value> {
+fn lookup<'a>(value: &'a Value, tokens: &[String]) -> Option<&'a Value> {
     tokens.iter().try_fold(value, |value, token| match value {
         Value::Object(map) => map.get(token),
         Value::Array(list) => list.get(token.parse::<usize>().ok()?),

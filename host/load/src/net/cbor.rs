@@ -12,7 +12,7 @@ use cbor4ii::core::{
 pub(super) fn value_len(bytes: &[u8]) -> Option<usize> {
     let mut reader = SliceReader::new(bytes);
     IgnoredAny::decode(&mut reader).ok()?;
-    Some(bytes.len() - rest(reader).len())
+    Some(bytes.len() - remaining(reader).len())
 }
 
 /// The encoded value at the path `keys`.
@@ -43,7 +43,7 @@ fn member<'a>(value: &'a [u8], key: &[u8]) -> Option<&'a [u8]> {
     for _ in 0..Map::len(&mut reader).ok()?? {
         let Bytes(name) = <Bytes<&[u8]>>::decode(&mut reader).ok()?;
         if name == key {
-            return Some(rest(reader));
+            return Some(remaining(reader));
         }
         IgnoredAny::decode(&mut reader).ok()?;
     }
@@ -55,7 +55,7 @@ fn is_tag(reader: &mut SliceReader<'_>) -> bool {
     next.is_some_and(|next| next.as_ref().first().copied().map(if_major) == Some(major::TAG))
 }
 
-fn rest(mut reader: SliceReader<'_>) -> &[u8] {
+fn remaining(mut reader: SliceReader<'_>) -> &[u8] {
     match reader.fill(usize::MAX) {
         Ok(Reference::Long(rest)) => rest,
         Ok(Reference::Short(_)) | Err(_) => &[],

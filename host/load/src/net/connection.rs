@@ -17,22 +17,22 @@ use tokio::task::spawn_local;
 
 use super::{
     dial::Dialer,
-    exchange::{Clients, Completion, End, Event, Exchange},
+    error::ConnectError,
+    exchange::{Clients, Completion, Event, Exchange, ExchangeEnd},
     http1_socket::{Driver, Http1Socket},
     http2_socket::Http2Socket,
-    lost::ConnectError,
-    prepared::Overrides,
+    prepared_request::Overrides,
     stream::ByteStream,
 };
-use crate::plan::Protocol;
+use crate::config::Protocol;
 
 /// Delay after a failed dial. It doubles with each failure, up to `MAX_BACKOFF`.
-const FIRST_BACKOFF: Duration = Duration::from_millis(50);
+const INITIAL_BACKOFF: Duration = Duration::from_millis(50);
 const MAX_BACKOFF: Duration = Duration::from_secs(2);
 
 /// Cumulative counters for all connections in a shard's connection pool.
 #[derive(Debug, Default)]
-pub(crate) struct ConnectionCounts {
+pub(crate) struct ConnectionCounters {
     pub(crate) goaways: Cell<u64>,
     pub(crate) redials: Cell<u64>,
 }
@@ -40,9 +40,9 @@ pub(crate) struct ConnectionCounts {
 /// A logical connection to the server, backed by the currently open socket.
 pub(crate) struct Connection {
     dialer: Rc<Dialer>,
-    counts: Rc<ConnectionCounts>,
+    counters: Rc<ConnectionCounters>,
     socket: RefCell<Option<HttpSocket>>,
-    waiting: RefCell<VecDeque<u32>>,
+    queue: RefCell<VecDeque<u32>>,
     /// The clients that use the connection; `None` between phases.
     clients: RefCell<Option<Rc<dyn Clients>>>,
     is_closed: Cell<bool>,
@@ -74,17 +74,17 @@ impl OpenStream {
 }
 
 impl HttpSocket {
-    fn room(&self) -> usize {
+    fn available_streams(&self) -> usize {
         match self {
-            Self::Http2(socket) => socket.room(),
-            Self::Http1(socket) => socket.room(),
+            Self::Http2(socket) => socket.available_streams(),
+            Self::Http1(socket) => socket.available_streams(),
         }
     }
 
-    fn is(&self, other: &Self) -> bool {
+    fn ptr_eq(&self, other: &Self) -> bool {
         match (self, other) {
-            (Self::Http2(one), Self::Http2(other)) => Rc::ptr_eq(one, other),
-            (Self::Http1(one), Self::Http1(other)) => Rc::ptr_eq(one, other),
+            (Self::Http2(this), Self::Http2(other)) => Rc::ptr_eq(this, other),
+            (Self::Http1(this), Self::Http1(other)) => Rc::ptr_eq(this, other),
             _ => false,
         }
     }
@@ -101,14 +101,14 @@ impl Connection {
     /// Opens a connection, and returns it with the time that connecting took.
     pub(crate) async fn open(
         dialer: Rc<Dialer>,
-        counts: Rc<ConnectionCounts>,
+        counters: Rc<ConnectionCounters>,
     ) -> Result<(Rc<Self>, Duration), ConnectError> {
         let started = Instant::now();
         let connection = Rc::new(Self {
             dialer,
-            counts,
+            counters,
             socket: RefCell::default(),
-            waiting: RefCell::default(),
+            queue: RefCell::default(),
             clients: RefCell::default(),
             is_closed: Cell::new(false),
             in_flight: Cell::new(0),
@@ -131,7 +131,7 @@ impl Connection {
             }
         };
         *self.socket.borrow_mut() = Some(socket);
-        self.give_turns();
+        self.assign_streams();
         Ok(())
     }
 
@@ -140,8 +140,11 @@ impl Connection {
         self.in_flight.set(0);
     }
 
-    fn room(&self) -> usize {
-        self.socket.borrow().as_ref().map_or(0, HttpSocket::room)
+    fn available_streams(&self) -> usize {
+        self.socket
+            .borrow()
+            .as_ref()
+            .map_or(0, HttpSocket::available_streams)
     }
 
     /// The server's concurrent stream limit. `None` for HTTP/1.1, and while there is no socket.
@@ -154,7 +157,7 @@ impl Connection {
 
     /// True if all HTTP/2 streams are in use.
     pub(crate) fn is_at_stream_limit(&self) -> bool {
-        self.max_streams().is_some() && self.room() == 0
+        self.max_streams().is_some() && self.available_streams() == 0
     }
 
     /// False after the socket was lost, until a dial succeeds.
@@ -163,23 +166,23 @@ impl Connection {
     }
 
     /// True once any connection in the pool has received a GOAWAY or has reconnected.
-    pub(crate) fn has_seen_losses(&self) -> bool {
-        self.counts.goaways.get() + self.counts.redials.get() > 0
+    pub(crate) fn has_seen_disconnects(&self) -> bool {
+        self.counters.goaways.get() + self.counters.redials.get() > 0
     }
 
     /// True if a stream can be opened now and no client is queued.
-    pub(crate) fn is_free(&self) -> bool {
-        self.waiting.borrow().is_empty() && self.room() > 0
+    pub(crate) fn is_available(&self) -> bool {
+        self.queue.borrow().is_empty() && self.available_streams() > 0
     }
 
     /// Queues a client for a stream. [`Clients::on_stream_available`] is called when a stream is available.
-    pub(crate) fn wait(&self, client: u32) {
-        self.waiting.borrow_mut().push_back(client);
+    pub(crate) fn enqueue(&self, client: u32) {
+        self.queue.borrow_mut().push_back(client);
     }
 
     /// Removes a client from the queue.
-    pub(crate) fn leave(&self, client: u32) {
-        self.waiting.borrow_mut().retain(|&other| other != client);
+    pub(crate) fn dequeue(&self, client: u32) {
+        self.queue.borrow_mut().retain(|&other| other != client);
     }
 
     /// Sends a request. Call this only if the connection is available, or from [`Clients::on_stream_available`].
@@ -195,7 +198,7 @@ impl Connection {
                 let bytes_per_second = exchange.request.bytes_per_second;
                 let id = socket.send(exchange, overrides);
                 if let Some(bytes) = bytes_per_second {
-                    spawn_local(Rc::clone(socket).read_slowly(id, bytes));
+                    spawn_local(Rc::clone(socket).throttle_stream(id, bytes));
                 }
                 id
             }
@@ -205,7 +208,7 @@ impl Connection {
                 let connection = Rc::clone(self);
                 let task = spawn_local(async move {
                     if exchange.await {
-                        connection.give_turns();
+                        connection.assign_streams();
                     }
                 });
                 *socket.task.borrow_mut() = Some(task.abort_handle());
@@ -216,28 +219,28 @@ impl Connection {
     }
 
     /// Assigns available streams to the queued clients.
-    fn give_turns(&self) {
-        while !self.waiting.borrow().is_empty() && self.room() > 0 {
-            let next = self.waiting.borrow_mut().pop_front();
+    fn assign_streams(&self) {
+        while !self.queue.borrow().is_empty() && self.available_streams() > 0 {
+            let next = self.queue.borrow_mut().pop_front();
             let clients = self.clients.borrow().clone();
             if let (Some(client), Some(clients)) = (next, clients) {
-                clients.take_turn(client);
+                clients.on_stream_available(client);
             }
         }
     }
 
     /// Delivers pending events to the clients, then assigns available streams to the queued clients.
-    fn tell(self: &Rc<Self>, socket: &Rc<Http2Socket>) {
+    fn deliver_events(self: &Rc<Self>, socket: &Rc<Http2Socket>) {
         if !socket.is_usable() {
             self.retire(&HttpSocket::Http2(Rc::clone(socket)));
         }
         let clients = self.clients.borrow().clone();
         while let Some(event) = socket.next_event() {
             if let Some(clients) = &clients {
-                clients.hear(event);
+                clients.on_event(event);
             }
         }
-        self.give_turns();
+        self.assign_streams();
     }
 
     /// Stops using a socket and dials a new one. Does nothing if the socket was already retired.
@@ -246,7 +249,7 @@ impl Connection {
             .socket
             .borrow()
             .as_ref()
-            .is_some_and(|current| current.is(socket));
+            .is_some_and(|current| current.ptr_eq(socket));
         if !is_current {
             return;
         }
@@ -254,8 +257,8 @@ impl Connection {
         socket.retire();
         let was_used = match socket {
             HttpSocket::Http2(socket) => {
-                let goaways = self.counts.goaways.get() + u64::from(socket.had_goaway());
-                self.counts.goaways.set(goaways);
+                let goaways = self.counters.goaways.get() + u64::from(socket.had_goaway());
+                self.counters.goaways.set(goaways);
                 socket.was_used.get()
             }
             HttpSocket::Http1(socket) => socket.was_used.get(),
@@ -275,8 +278,8 @@ impl Connection {
 }
 
 async fn drive_http2(connection: Rc<Connection>, socket: Rc<Http2Socket>, mut stream: ByteStream) {
-    let tell = || connection.tell(&socket);
-    let lost = poll_fn(|cx| socket.poll(&mut stream, cx, &tell)).await;
+    let deliver_events = || connection.deliver_events(&socket);
+    let lost = poll_fn(|cx| socket.poll(&mut stream, cx, &deliver_events)).await;
     tracing::debug!(%lost, "connection closed");
 }
 
@@ -290,16 +293,16 @@ async fn drive_http1(connection: Rc<Connection>, socket: Rc<Http1Socket>, driver
 }
 
 /// Dials with exponential backoff until the connection has a socket again.
-async fn redial(connection: Rc<Connection>, at_once: bool) {
+async fn redial(connection: Rc<Connection>, immediately: bool) {
     let mut attempt = 0;
-    if !at_once {
+    if !immediately {
         tokio::time::sleep(backoff(0)).await;
     }
     while !connection.is_closed.get() {
         match connection.dial().await {
             Ok(()) => {
-                let counts = &connection.counts;
-                counts.redials.set(counts.redials.get() + 1);
+                let counters = &connection.counters;
+                counters.redials.set(counters.redials.get() + 1);
                 if connection.is_closed.get() {
                     connection.close();
                 }
@@ -308,12 +311,13 @@ async fn redial(connection: Rc<Connection>, at_once: bool) {
             Err(error) => {
                 tracing::debug!(%error, attempt, "redial failed");
                 // Take the whole queue first, so that clients that requeue immediately wait for the next dial.
-                let waiting = connection.waiting.take();
+                let queued = connection.queue.take();
                 let clients = connection.clients.borrow().clone();
                 if let Some(clients) = clients {
-                    for client in waiting {
-                        let end = End::Lost(error.lost.clone());
-                        clients.hear(Event::Completed(Completion::without_answer(client, end)));
+                    for client in queued {
+                        let end = ExchangeEnd::ConnectionLost(error.failure.clone());
+                        clients
+                            .on_event(Event::Completed(Completion::without_response(client, end)));
                     }
                 }
                 tokio::time::sleep(backoff(attempt)).await;
@@ -325,7 +329,7 @@ async fn redial(connection: Rc<Connection>, at_once: bool) {
 
 /// Delay before a dial; `attempt` counts from 0 after the connection was lost.
 fn backoff(attempt: u32) -> Duration {
-    FIRST_BACKOFF
+    INITIAL_BACKOFF
         .saturating_mul(1 << attempt.min(16))
         .min(MAX_BACKOFF)
 }
@@ -336,8 +340,8 @@ mod tests {
 
     #[test]
     fn backoff_doubles_up_to_two_seconds() {
-        let pauses: Vec<u128> = (0..8).map(|attempt| backoff(attempt).as_millis()).collect();
-        assert_eq!(pauses, [50, 100, 200, 400, 800, 1600, 2000, 2000]);
+        let delays: Vec<u128> = (0..8).map(|attempt| backoff(attempt).as_millis()).collect();
+        assert_eq!(delays, [50, 100, 200, 400, 800, 1600, 2000, 2000]);
         assert_eq!(backoff(u32::MAX), MAX_BACKOFF);
     }
 }

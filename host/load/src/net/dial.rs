@@ -16,16 +16,16 @@ use nix::{
 use tokio::net::TcpStream;
 
 use super::{
+    error::{ConnectError, ConnectStage, ConnectionFailure},
     keepalive,
-    lost::{ConnectError, Lost, Stage},
-    socket::{Stamp, StampedSocket},
+    socket::{ReceiveTimestamp, TimestampedSocket},
     stream::ByteStream,
 };
-use crate::plan::{EngineConfig, Protocol, Target, Tls};
+use crate::config::{EngineConfig, Protocol, Target, TlsConfig};
 
-pub(crate) struct Dialed {
+pub(crate) struct DialedStream {
     pub(crate) stream: ByteStream,
-    pub(crate) stamp: Rc<Stamp>,
+    pub(crate) timestamp: Rc<ReceiveTimestamp>,
     pub(crate) address: String,
 }
 
@@ -33,7 +33,7 @@ pub(crate) struct Dialed {
 pub(crate) struct Dialer {
     target: Arc<Target>,
     /// The target's TLS settings, with ALPN.
-    tls: Option<Tls>,
+    tls: Option<TlsConfig>,
     protocol: Protocol,
     timeout: Duration,
     kernel_timestamps: bool,
@@ -47,7 +47,7 @@ impl Dialer {
                 Protocol::Http2 => b"h2".to_vec(),
                 Protocol::Http1 => b"http/1.1".to_vec(),
             }];
-            Tls {
+            TlsConfig {
                 config: Arc::new(client),
                 ..tls.clone()
             }
@@ -70,31 +70,36 @@ impl Dialer {
     }
 
     /// Runs one step of a handshake. The connect timeout covers all steps together, counted from `started`.
-    pub(crate) async fn within<T>(
+    pub(crate) async fn with_timeout<T>(
         &self,
         started: Instant,
-        stage: Stage,
+        stage: ConnectStage,
         address: &str,
-        work: impl Future<Output = Result<T, ConnectError>>,
+        step: impl Future<Output = Result<T, ConnectError>>,
     ) -> Result<T, ConnectError> {
-        let end = started + self.timeout;
-        match tokio::time::timeout_at(end.into(), work).await {
+        let deadline = started + self.timeout;
+        match tokio::time::timeout_at(deadline.into(), step).await {
             Ok(result) => result,
             Err(_) => Err(ConnectError::new(
                 address,
                 stage,
                 format!("timed out after {:?}", self.timeout),
-                Lost::Timeout(stage),
+                ConnectionFailure::Timeout(stage),
             )),
         }
     }
 
     /// Resolves the host, dials, opens the proxy tunnel, and performs the TLS handshake.
-    pub(crate) async fn dial(&self) -> Result<Dialed, ConnectError> {
+    pub(crate) async fn dial(&self) -> Result<DialedStream, ConnectError> {
         let started = Instant::now();
         let url = self.target.url();
         let (stream, address) = self
-            .within(started, Stage::Dial, &url, self.connect(started, &url))
+            .with_timeout(
+                started,
+                ConnectStage::Dial,
+                &url,
+                self.connect(started, &url),
+            )
             .await?;
         let stream = match &self.target.proxy {
             None => stream,
@@ -103,23 +108,25 @@ impl Dialer {
                     let Target { host, port, .. } = &*self.target;
                     let tunnel = proxy.tunnel(stream, host, *port).await;
                     tunnel.map_err(|error| {
-                        let lost = Lost::Refused(Stage::Proxy);
-                        ConnectError::new(&address, Stage::Proxy, error, lost)
+                        let failure = ConnectionFailure::Rejected(ConnectStage::Proxy);
+                        ConnectError::new(&address, ConnectStage::Proxy, error, failure)
                     })
                 };
-                self.within(started, Stage::Proxy, &address, tunnel).await?
+                self.with_timeout(started, ConnectStage::Proxy, &address, tunnel)
+                    .await?
             }
         };
-        let socket = StampedSocket::new(stream, self.kernel_timestamps);
-        let stamp = socket.stamp();
+        let socket = TimestampedSocket::new(stream, self.kernel_timestamps);
+        let timestamp = socket.timestamp();
         let mut stream = ByteStream::new(socket);
         if let Some(tls) = &self.tls {
-            let shake = self.shake_hands(&mut stream, tls, &address);
-            self.within(started, Stage::Tls, &address, shake).await?;
+            let handshake = self.tls_handshake(&mut stream, tls, &address);
+            self.with_timeout(started, ConnectStage::Tls, &address, handshake)
+                .await?;
         }
-        Ok(Dialed {
+        Ok(DialedStream {
             stream,
-            stamp,
+            timestamp,
             address,
         })
     }
@@ -139,32 +146,33 @@ impl Dialer {
                         (proxy.host.as_str(), proxy.port)
                     });
                 let lookup = async {
-                    let found = tokio::net::lookup_host((host, port)).await;
-                    found.map_err(|error| {
+                    let resolved = tokio::net::lookup_host((host, port)).await;
+                    resolved.map_err(|error| {
                         ConnectError::new(
                             url,
-                            Stage::Resolve,
+                            ConnectStage::Resolve,
                             format!("{host}: {error}"),
-                            Lost::Refused(Stage::Resolve),
+                            ConnectionFailure::Rejected(ConnectStage::Resolve),
                         )
                     })
                 };
-                self.within(started, Stage::Resolve, url, lookup)
+                self.with_timeout(started, ConnectStage::Resolve, url, lookup)
                     .await?
                     .collect()
             }
         };
-        let mut last = ConnectError::new(
+        let mut last_error = ConnectError::new(
             url,
-            Stage::Resolve,
+            ConnectStage::Resolve,
             "the host name resolved to no addresses",
-            Lost::Refused(Stage::Resolve),
+            ConnectionFailure::Rejected(ConnectStage::Resolve),
         );
-        let end = started + self.timeout;
+        let deadline = started + self.timeout;
         for (tried, address) in addresses.iter().enumerate() {
-            let left = end.saturating_duration_since(Instant::now());
-            let share = left / u32::try_from(addresses.len() - tried).unwrap_or(u32::MAX);
-            let dial = tokio::time::timeout(share, TcpStream::connect(address)).await;
+            let remaining = deadline.saturating_duration_since(Instant::now());
+            let attempt_timeout =
+                remaining / u32::try_from(addresses.len() - tried).unwrap_or(u32::MAX);
+            let dial = tokio::time::timeout(attempt_timeout, TcpStream::connect(address)).await;
             match dial.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
                 Ok(stream) => {
                     // This cannot fail on a connected TCP socket.
@@ -173,43 +181,50 @@ impl Dialer {
                     return Ok((stream, address.to_string()));
                 }
                 Err(error) => {
-                    let (message, lost) = match error.kind() {
+                    let (message, failure) = match error.kind() {
                         io::ErrorKind::TimedOut => (
-                            format!("timed out after {share:?}"),
-                            Lost::Timeout(Stage::Dial),
+                            format!("timed out after {attempt_timeout:?}"),
+                            ConnectionFailure::Timeout(ConnectStage::Dial),
                         ),
                         _ if is_out_of_files(&error) => {
-                            (too_many_files(&error), Lost::from(&error))
+                            (describe_file_limit(&error), ConnectionFailure::from(&error))
                         }
-                        _ => (error.to_string(), Lost::from(&error)),
+                        _ => (error.to_string(), ConnectionFailure::from(&error)),
                     };
-                    last = ConnectError::new(address, Stage::Dial, message, lost);
+                    last_error = ConnectError::new(address, ConnectStage::Dial, message, failure);
                 }
             }
         }
-        Err(last)
+        Err(last_error)
     }
 
-    async fn shake_hands(
+    async fn tls_handshake(
         &self,
         stream: &mut ByteStream,
-        tls: &Tls,
+        tls: &TlsConfig,
         address: &str,
     ) -> Result<(), ConnectError> {
-        let protocol = stream.encrypt(tls).await.map_err(|error| {
+        let protocol = stream.start_tls(tls).await.map_err(|error| {
             if error.to_string().contains("NoApplicationProtocol") {
-                let lost = Lost::Refused(Stage::Tls);
-                ConnectError::new(address, Stage::Tls, &error, lost)
+                let failure = ConnectionFailure::Rejected(ConnectStage::Tls);
+                ConnectError::new(address, ConnectStage::Tls, &error, failure)
                     .hint("the server supports none of the offered protocols; try --disable-http2")
             } else {
-                ConnectError::new(address, Stage::Tls, &error, Lost::from(&error))
+                ConnectError::new(
+                    address,
+                    ConnectStage::Tls,
+                    &error,
+                    ConnectionFailure::from(&error),
+                )
             }
         })?;
         if self.protocol == Protocol::Http2 && protocol != Some(b"h2") {
-            let why = "the server did not negotiate HTTP/2 (ALPN h2)";
-            let lost = Lost::Refused(Stage::Tls);
-            return Err(ConnectError::new(address, Stage::Tls, why, lost)
-                .hint("use --disable-http2 for this server"));
+            let message = "the server did not negotiate HTTP/2 (ALPN h2)";
+            let failure = ConnectionFailure::Rejected(ConnectStage::Tls);
+            return Err(
+                ConnectError::new(address, ConnectStage::Tls, message, failure)
+                    .hint("use --disable-http2 for this server"),
+            );
         }
         Ok(())
     }
@@ -224,7 +239,7 @@ fn is_out_of_files(error: &io::Error) -> bool {
 }
 
 /// Describes the error, with the current limit and how to raise it.
-fn too_many_files(error: &io::Error) -> String {
+fn describe_file_limit(error: &io::Error) -> String {
     match getrlimit(Resource::RLIMIT_NOFILE) {
         Ok((soft, _)) => format!(
             "{error}: each connection needs a file descriptor, and this process is limited to {soft}; use fewer connections, \

@@ -25,10 +25,10 @@ pub(crate) enum GzipError {
 
 /// Decodes one body.
 #[derive(Debug)]
-pub(crate) struct Gzip {
+pub(crate) struct GzipDecoder {
     /// The decoder of the current member. `None` before the first byte, and once bytes have been skipped.
     member: Option<GzDecoder<Vec<u8>>>,
-    is_text_needed: bool,
+    is_output_needed: bool,
     /// This many bytes are decoded to detect errors, even if the output is not needed.
     verify_bytes: u64,
     received_bytes: u64,
@@ -38,11 +38,11 @@ pub(crate) struct Gzip {
     tail: [u8; 4],
 }
 
-impl Gzip {
-    pub(crate) fn new(is_text_needed: bool, verify_bytes: u64) -> Self {
+impl GzipDecoder {
+    pub(crate) fn new(is_output_needed: bool, verify_bytes: u64) -> Self {
         Self {
             member: None,
-            is_text_needed,
+            is_output_needed,
             verify_bytes,
             received_bytes: 0,
             decoded_bytes: Some(0),
@@ -70,7 +70,7 @@ impl Gzip {
             self.tail[3] = *byte;
         }
         for chunk in bytes.chunks(CHUNK_BYTES) {
-            if !self.is_text_needed && offset >= self.verify_bytes {
+            if !self.is_output_needed && offset >= self.verify_bytes {
                 (self.member, self.decoded_bytes) = (None, None);
                 break;
             }
@@ -99,14 +99,14 @@ impl Gzip {
             }
             chunk = chunk.get(consumed..).unwrap_or_default();
             member.flush().map_err(corrupt)?;
-            let text = member.get_mut();
+            let output = member.get_mut();
             if let Some(decoded_bytes) = &mut self.decoded_bytes {
-                *decoded_bytes += text.len() as u64;
+                *decoded_bytes += output.len() as u64;
             }
-            if self.is_text_needed && !text.is_empty() {
-                self.is_text_needed = read(text);
+            if self.is_output_needed && !output.is_empty() {
+                self.is_output_needed = read(output);
             }
-            text.clear();
+            output.clear();
         }
         Ok(())
     }

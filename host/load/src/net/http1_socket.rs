@@ -20,11 +20,11 @@ use tokio::{sync::Notify, task::AbortHandle};
 
 use super::{
     dial::Dialer,
-    exchange::{Clients, End, Event, Exchange},
+    error::{ConnectError, ConnectStage, ConnectionFailure},
+    exchange::{Clients, Event, Exchange, ExchangeEnd},
     http2::Step,
-    lost::{ConnectError, Lost, Stage},
-    prepared::Overrides,
-    socket::Stamp,
+    prepared_request::Overrides,
+    socket::ReceiveTimestamp,
     stream::ByteStream,
 };
 
@@ -33,8 +33,8 @@ pub(crate) type Driver = http1::Connection<TokioIo<ByteStream>, Full<Bytes>>;
 
 #[derive(Debug)]
 pub(crate) struct Http1Socket {
-    send: RefCell<SendRequest<Full<Bytes>>>,
-    stamp: Rc<Stamp>,
+    sender: RefCell<SendRequest<Full<Bytes>>>,
+    timestamp: Rc<ReceiveTimestamp>,
     exchange: RefCell<Option<Exchange>>,
     /// True from sending a request until the socket can accept the next request.
     is_busy: Cell<bool>,
@@ -51,14 +51,19 @@ pub(crate) struct Http1Socket {
 impl Http1Socket {
     pub(crate) async fn open(dialer: &Dialer) -> Result<(Rc<Self>, Driver), ConnectError> {
         let dialed = dialer.dial().await?;
-        let (send, driver) = http1::handshake(TokioIo::new(dialed.stream))
+        let (sender, driver) = http1::handshake(TokioIo::new(dialed.stream))
             .await
             .map_err(|error| {
-                ConnectError::new(&dialed.address, Stage::Dial, &error, lost(&error))
+                ConnectError::new(
+                    &dialed.address,
+                    ConnectStage::Dial,
+                    &error,
+                    to_connection_failure(&error),
+                )
             })?;
         let socket = Self {
-            send: RefCell::new(send),
-            stamp: dialed.stamp,
+            sender: RefCell::new(sender),
+            timestamp: dialed.timestamp,
             exchange: RefCell::default(),
             is_busy: Cell::new(false),
             is_closing: Cell::new(false),
@@ -69,9 +74,9 @@ impl Http1Socket {
         Ok((Rc::new(socket), driver))
     }
 
-    pub(crate) fn room(&self) -> usize {
+    pub(crate) fn available_streams(&self) -> usize {
         usize::from(
-            !self.is_busy.get() && !self.is_closing.get() && !self.send.borrow().is_closed(),
+            !self.is_busy.get() && !self.is_closing.get() && !self.sender.borrow().is_closed(),
         )
     }
 
@@ -95,31 +100,31 @@ impl Http1Socket {
             .headers_mut()
             .extend(overrides.headers.iter().cloned());
         *self.exchange.borrow_mut() = Some(exchange);
-        let response = self.send.borrow_mut().try_send_request(request);
+        let response = self.sender.borrow_mut().try_send_request(request);
         let socket = Rc::clone(self);
         async move {
             let end = match response.await {
                 Ok(response) => socket.receive(response, &*clients).await,
                 Err(mut error) => {
                     let was_sent = error.take_message().is_none();
-                    let lost = lost(error.error());
+                    let failure = to_connection_failure(error.error());
                     if was_sent {
-                        End::Lost(lost)
+                        ExchangeEnd::ConnectionLost(failure)
                     } else {
-                        End::Unsent(lost)
+                        ExchangeEnd::Unsent(failure)
                     }
                 }
             };
-            if let Some(exchange) = socket.cancelled() {
-                let at = match end {
-                    End::Complete => socket.stamp.received_after(exchange.sent),
+            if let Some(exchange) = socket.take_exchange() {
+                let ended_at = match end {
+                    ExchangeEnd::Complete => socket.timestamp.received_after(exchange.sent_at),
                     // A failed exchange does not end with received data, so the receive timestamp would belong to an
                     // earlier read.
                     _ => Instant::now(),
                 };
-                clients.hear(Event::Completed(exchange.complete(end, at)));
+                clients.on_event(Event::Completed(exchange.complete(end, ended_at)));
             }
-            let is_ready = poll_fn(|cx| socket.send.borrow_mut().poll_ready(cx)).await;
+            let is_ready = poll_fn(|cx| socket.sender.borrow_mut().poll_ready(cx)).await;
             socket.is_busy.set(false);
             is_ready.is_ok()
         }
@@ -129,34 +134,40 @@ impl Http1Socket {
         &self,
         response: http::Response<hyper::body::Incoming>,
         clients: &dyn Clients,
-    ) -> End {
+    ) -> ExchangeEnd {
         let (head, mut body) = response.into_parts();
         let held = self.exchange.borrow_mut().as_mut().and_then(|exchange| {
-            let at = self.stamp.received_after(exchange.sent);
+            let received_at = self.timestamp.received_after(exchange.sent_at);
             let encoding = head.headers.get(CONTENT_ENCODING);
             let is_gzip = encoding.is_some_and(|encoding| encoding == "gzip");
             let header = |name: &str| Some(head.headers.get(name)?.as_bytes().to_vec());
             let content_type = head.headers.get(CONTENT_TYPE).map(|value| value.as_bytes());
-            let is_held = exchange.begin(head.status.as_u16(), at, is_gzip, content_type, header);
+            let is_held = exchange.on_headers(
+                head.status.as_u16(),
+                received_at,
+                is_gzip,
+                content_type,
+                header,
+            );
             is_held.then_some(exchange.client)
         });
         if let Some(client) = held {
-            clients.hear(Event::WatchBegan(client));
+            clients.on_event(Event::WatchStarted(client));
         }
         while let Some(frame) = body.frame().await {
-            let piece = match frame {
+            let chunk = match frame {
                 Ok(frame) => frame.into_data().unwrap_or_default(),
-                Err(error) => return End::Lost(lost(&error)),
+                Err(error) => return ExchangeEnd::ConnectionLost(to_connection_failure(&error)),
             };
             let (step, bytes_per_second) = match self.exchange.borrow_mut().as_mut() {
                 Some(exchange) => {
-                    let step = exchange.take(&piece, &self.stamp);
+                    let step = exchange.on_data(&chunk, &self.timestamp);
                     (step, exchange.request.bytes_per_second)
                 }
                 None => (Step::Done, None),
             };
             if let Some(bytes) = bytes_per_second {
-                let seconds = piece.len() as f64 / f64::from(bytes.get());
+                let seconds = chunk.len() as f64 / f64::from(bytes.get());
                 tokio::time::sleep(Duration::from_secs_f64(seconds)).await;
             }
             if step == Step::Done {
@@ -165,16 +176,16 @@ impl Http1Socket {
                 break;
             }
         }
-        End::Complete
+        ExchangeEnd::Complete
     }
 
-    fn cancelled(&self) -> Option<Exchange> {
+    fn take_exchange(&self) -> Option<Exchange> {
         self.exchange.borrow_mut().take()
     }
 
     /// Cancels the exchange and closes the socket. Returns `None` if the exchange has already ended.
     pub(crate) fn cancel(&self) -> Option<Exchange> {
-        let exchange = self.cancelled()?;
+        let exchange = self.take_exchange()?;
         if let Some(task) = self.task.borrow_mut().take() {
             task.abort();
         }
@@ -183,17 +194,17 @@ impl Http1Socket {
     }
 }
 
-fn lost(error: &hyper::Error) -> Lost {
+fn to_connection_failure(error: &hyper::Error) -> ConnectionFailure {
     let mut source = std::error::Error::source(error);
     while let Some(cause) = source {
         if let Some(error) = cause.downcast_ref::<io::Error>() {
-            return Lost::from(error);
+            return ConnectionFailure::from(error);
         }
         source = cause.source();
     }
     if error.is_incomplete_message() || error.is_closed() || error.is_canceled() {
-        Lost::Closed
+        ConnectionFailure::Closed
     } else {
-        Lost::Other(error.to_string())
+        ConnectionFailure::Other(error.to_string())
     }
 }

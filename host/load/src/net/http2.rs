@@ -10,11 +10,13 @@ mod frame;
 pub(crate) mod fuzz;
 mod hpack;
 mod huffman;
-mod machine;
+mod state_machine;
 
 pub(crate) use frame::ErrorCode;
-pub(crate) use hpack::{Head, Response};
-pub(crate) use machine::{GoAway, Machine, Receiver, Step, StreamEnd, Violation};
+pub(crate) use hpack::{RequestHead, ResponseHead};
+pub(crate) use state_machine::{
+    GoAway, ProtocolViolation, ResponseHandler, StateMachine, Step, StreamEnd,
+};
 
 #[derive(Clone, Debug)]
 pub(crate) struct Origin {

@@ -20,24 +20,24 @@ use tokio::io::AsyncWrite as _;
 
 use super::{
     dial::Dialer,
-    exchange::{End, Event, Exchange},
-    http2::{self, Machine, Receiver, Response, Step},
-    lost::{ConnectError, Lost, Stage},
-    prepared::Overrides,
-    socket::Stamp,
-    stream::{ByteStream, READ_BYTES},
+    error::{ConnectError, ConnectStage, ConnectionFailure},
+    exchange::{Event, Exchange, ExchangeEnd},
+    http2::{self, ResponseHandler, ResponseHead, StateMachine, Step},
+    prepared_request::Overrides,
+    socket::ReceiveTimestamp,
+    stream::{ByteStream, MAX_READ_BYTES},
 };
 
 /// Number of bytes that a task reads before it yields to other connections, so that small responses do not wait behind
 /// a large body.
-const TURN_BYTES: usize = 128 * 1024;
+const READ_BUDGET_BYTES: usize = 128 * 1024;
 /// Number of window updates per second for a throttled stream.
 const TICKS_PER_SECOND: u32 = 10;
 
 #[derive(Debug)]
 pub(crate) struct Http2Socket {
-    machine: RefCell<Machine<Incoming>>,
-    heard: Rc<Heard>,
+    machine: RefCell<StateMachine<ExchangeHandler>>,
+    event_queue: Rc<EventQueue>,
     /// True once a request was sent. If the connection is lost before that, the server is probably rejecting
     /// connections.
     pub(crate) was_used: Cell<bool>,
@@ -45,58 +45,65 @@ pub(crate) struct Http2Socket {
     is_retired: Cell<bool>,
     is_lost: Cell<bool>,
     /// True while clients handle events. A write follows, so requests that they send need not wake the task.
-    is_driven: Cell<bool>,
-    driver: RefCell<Option<Waker>>,
+    is_delivering: Cell<bool>,
+    driver_waker: RefCell<Option<Waker>>,
 }
 
 /// Events that have not been delivered to the clients yet.
 #[derive(Debug)]
-struct Heard {
-    stamp: Rc<Stamp>,
+struct EventQueue {
+    timestamp: Rc<ReceiveTimestamp>,
     events: RefCell<VecDeque<Event>>,
 }
 
 /// Handles the response of a stream, and turns it into events.
 #[derive(Debug)]
-struct Incoming {
+struct ExchangeHandler {
     exchange: Exchange,
-    heard: Rc<Heard>,
+    event_queue: Rc<EventQueue>,
 }
 
-impl Heard {
+impl EventQueue {
     fn push(&self, event: Event) {
         self.events.borrow_mut().push_back(event);
     }
 }
 
-impl Receiver for Incoming {
-    fn head(&mut self, response: &Response<'_>) {
-        let at = self.heard.stamp.received_after(self.exchange.sent);
+impl ResponseHandler for ExchangeHandler {
+    fn head(&mut self, response: &ResponseHead<'_>) {
+        let received_at = self
+            .event_queue
+            .timestamp
+            .received_after(self.exchange.sent_at);
         let header = |name: &str| response.header(name);
         let content_type = response.content_type();
-        if self.exchange.begin(
+        if self.exchange.on_headers(
             response.status,
-            at,
+            received_at,
             response.is_gzip,
             content_type.as_deref(),
             header,
         ) {
-            self.heard.push(Event::WatchBegan(self.exchange.client));
+            self.event_queue
+                .push(Event::WatchStarted(self.exchange.client));
         }
     }
 
-    fn data(&mut self, piece: &[u8]) -> Step {
-        self.exchange.take(piece, &self.heard.stamp)
+    fn data(&mut self, chunk: &[u8]) -> Step {
+        self.exchange.on_data(chunk, &self.event_queue.timestamp)
     }
 
     fn end(self, end: http2::StreamEnd) {
-        let at = self.heard.stamp.received_after(self.exchange.sent);
+        let received_at = self
+            .event_queue
+            .timestamp
+            .received_after(self.exchange.sent_at);
         let end = match end {
-            http2::StreamEnd::Complete | http2::StreamEnd::Enough => End::Complete,
-            other => End::Stream(other),
+            http2::StreamEnd::Complete | http2::StreamEnd::Cancelled => ExchangeEnd::Complete,
+            other => ExchangeEnd::Stream(other),
         };
-        let completion = self.exchange.complete(end, at);
-        self.heard.push(Event::Completed(completion));
+        let completion = self.exchange.complete(end, received_at);
+        self.event_queue.push(Event::Completed(completion));
     }
 }
 
@@ -107,37 +114,42 @@ impl Http2Socket {
         let dialed = dialer.dial().await?;
         let mut stream = dialed.stream;
         let socket = Rc::new(Self {
-            machine: RefCell::new(Machine::new()),
-            heard: Rc::new(Heard {
-                stamp: dialed.stamp,
+            machine: RefCell::new(StateMachine::new()),
+            event_queue: Rc::new(EventQueue {
+                timestamp: dialed.timestamp,
                 events: RefCell::default(),
             }),
             was_used: Cell::new(false),
             is_retired: Cell::new(false),
             is_lost: Cell::new(false),
-            is_driven: Cell::new(false),
-            driver: RefCell::new(None),
+            is_delivering: Cell::new(false),
+            driver_waker: RefCell::new(None),
         });
-        let shake = poll_fn(|cx| match socket.poll(&mut stream, cx, &|| {}) {
-            Poll::Ready(lost) => {
-                let error = ConnectError::new(&dialed.address, Stage::Http2, &lost, lost.clone());
+        let handshake = poll_fn(|cx| match socket.poll(&mut stream, cx, &|| {}) {
+            Poll::Ready(failure) => {
+                let error = ConnectError::new(
+                    &dialed.address,
+                    ConnectStage::Http2,
+                    &failure,
+                    failure.clone(),
+                );
                 Poll::Ready(Err(error))
             }
             Poll::Pending if socket.machine.borrow().is_established() => Poll::Ready(Ok(())),
             Poll::Pending => Poll::Pending,
         });
         dialer
-            .within(started, Stage::Http2, &dialed.address, shake)
+            .with_timeout(started, ConnectStage::Http2, &dialed.address, handshake)
             .await?;
         Ok((socket, stream))
     }
 
     /// Number of streams that can be opened now.
-    pub(crate) fn room(&self) -> usize {
+    pub(crate) fn available_streams(&self) -> usize {
         if self.is_lost.get() {
             0
         } else {
-            self.machine.borrow().room()
+            self.machine.borrow().available_streams()
         }
     }
 
@@ -165,26 +177,26 @@ impl Http2Socket {
         let request = Rc::clone(&exchange.request);
         let path = overrides.path.as_ref().unwrap_or(&request.path);
         let body = overrides.body.as_ref().unwrap_or(&request.body);
-        let own_head =
-            (!overrides.headers.is_empty()).then(|| request.head.with(&overrides.headers));
-        let incoming = Incoming {
+        let custom_head =
+            (!overrides.headers.is_empty()).then(|| request.head.with_headers(&overrides.headers));
+        let handler = ExchangeHandler {
             exchange,
-            heard: Rc::clone(&self.heard),
+            event_queue: Rc::clone(&self.event_queue),
         };
         let mut machine = self.machine.borrow_mut();
-        let is_slow = request.bytes_per_second.is_some();
-        if is_slow {
-            machine.hold_back();
+        let is_throttled = request.bytes_per_second.is_some();
+        if is_throttled {
+            machine.enable_throttling();
         }
         let id = machine.open(
-            own_head.as_ref().unwrap_or(&request.head),
+            custom_head.as_ref().unwrap_or(&request.head),
             path.as_str().as_bytes(),
             body.clone(),
             request.method != Method::HEAD,
-            incoming,
+            handler,
         );
-        if !is_slow {
-            machine.release(id);
+        if !is_throttled {
+            machine.unthrottle(id);
         }
         drop(machine);
         self.wake_driver();
@@ -192,7 +204,7 @@ impl Http2Socket {
     }
 
     /// Limits the server to `bytes_per_second` on a stream, until the stream ends.
-    pub(crate) async fn read_slowly(self: Rc<Self>, stream: u32, bytes_per_second: NonZeroU32) {
+    pub(crate) async fn throttle_stream(self: Rc<Self>, stream: u32, bytes_per_second: NonZeroU32) {
         let bytes = (bytes_per_second.get() / TICKS_PER_SECOND).max(1);
         while self.machine.borrow_mut().grant(stream, bytes) {
             self.wake_driver();
@@ -202,18 +214,18 @@ impl Http2Socket {
 
     /// Cancels a stream. Returns `None` if the stream has already ended.
     pub(crate) fn cancel(&self, stream: u32) -> Option<Exchange> {
-        let incoming = self.machine.borrow_mut().cancel(stream)?;
+        let handler = self.machine.borrow_mut().cancel(stream)?;
         self.wake_driver();
-        Some(incoming.exchange)
+        Some(handler.exchange)
     }
 
     pub(crate) fn next_event(&self) -> Option<Event> {
-        self.heard.events.borrow_mut().pop_front()
+        self.event_queue.events.borrow_mut().pop_front()
     }
 
     fn wake_driver(&self) {
-        if !self.is_driven.get()
-            && let Some(driver) = self.driver.borrow().as_ref()
+        if !self.is_delivering.get()
+            && let Some(driver) = self.driver_waker.borrow().as_ref()
         {
             driver.wake_by_ref();
         }
@@ -225,60 +237,65 @@ impl Http2Socket {
         &self,
         stream: &mut ByteStream,
         cx: &mut Context<'_>,
-        tell: &dyn Fn(),
-    ) -> Poll<Lost> {
+        deliver_events: &dyn Fn(),
+    ) -> Poll<ConnectionFailure> {
         {
-            let mut driver = self.driver.borrow_mut();
+            let mut driver = self.driver_waker.borrow_mut();
             if !driver
                 .as_ref()
-                .is_some_and(|known| known.will_wake(cx.waker()))
+                .is_some_and(|waker| waker.will_wake(cx.waker()))
             {
                 *driver = Some(cx.waker().clone());
             }
         }
-        let moved = self.read(stream, cx).and_then(|()| {
-            self.is_driven.set(true);
-            tell();
-            self.is_driven.set(false);
+        let result = self.read(stream, cx).and_then(|()| {
+            self.is_delivering.set(true);
+            deliver_events();
+            self.is_delivering.set(false);
             // If a write fails, read once more: the server may have sent a GOAWAY before it closed the connection.
             self.write(stream, cx)
-                .or_else(|lost| self.read(stream, cx).and(Err(lost)))
+                .or_else(|failure| self.read(stream, cx).and(Err(failure)))
         });
-        let lost = match moved {
-            Err(lost) => self.explain(lost, stream, cx),
+        let failure = match result {
+            Err(failure) => self.resolve_failure(failure, stream, cx),
             Ok(()) if self.is_retired.get() && self.machine.borrow().open_streams() == 0 => {
-                self.machine.borrow_mut().say_goodbye(None);
+                self.machine.borrow_mut().send_goaway(None);
                 // This GOAWAY is optional, so do not wait until it can be written.
                 let _ = self.write(stream, cx);
                 let _ = Pin::new(stream).poll_shutdown(cx);
-                Lost::Closed
+                ConnectionFailure::Closed
             }
             Ok(()) => return Poll::Pending,
         };
         self.is_lost.set(true);
-        let abandoned = self.machine.borrow_mut().abandon();
-        for Incoming { exchange, heard } in abandoned {
+        let orphaned = self.machine.borrow_mut().drain_streams();
+        for ExchangeHandler {
+            exchange,
+            event_queue,
+        } in orphaned
+        {
             // The timestamp of the last read would be wrong here, because no data arrived for this exchange.
-            let completion = exchange.complete(End::Lost(lost.clone()), Instant::now());
-            heard.push(Event::Completed(completion));
+            let completion =
+                exchange.complete(ExchangeEnd::ConnectionLost(failure.clone()), Instant::now());
+            event_queue.push(Event::Completed(completion));
         }
-        tell();
-        Poll::Ready(lost)
+        deliver_events();
+        Poll::Ready(failure)
     }
 
-    fn read(&self, stream: &mut ByteStream, cx: &mut Context<'_>) -> Result<(), Lost> {
-        let mut taken = 0;
-        while taken < TURN_BYTES {
+    fn read(&self, stream: &mut ByteStream, cx: &mut Context<'_>) -> Result<(), ConnectionFailure> {
+        let mut total = 0;
+        while total < READ_BUDGET_BYTES {
             let mut result = Ok(());
-            let received = stream.poll_receive(cx, READ_BYTES, &mut |data| {
+            let received = stream.poll_receive(cx, MAX_READ_BYTES, &mut |data| {
                 result = result.and_then(|()| self.machine.borrow_mut().receive(data));
             });
-            result.map_err(Lost::Violation)?;
+            result.map_err(ConnectionFailure::Violation)?;
             match received {
                 Poll::Pending => return Ok(()),
-                Poll::Ready(Err(error)) => return Err(Lost::from(&error)),
-                Poll::Ready(Ok(0)) => return Err(Lost::Closed),
-                Poll::Ready(Ok(count)) => taken += count,
+                Poll::Ready(Err(error)) => return Err(ConnectionFailure::from(&error)),
+                Poll::Ready(Ok(0)) => return Err(ConnectionFailure::Closed),
+                Poll::Ready(Ok(count)) => total += count,
             }
         }
         // Wakes this task again after other tasks have run and the runtime has polled the sockets.
@@ -286,35 +303,44 @@ impl Http2Socket {
         Ok(())
     }
 
-    fn write(&self, stream: &mut ByteStream, cx: &mut Context<'_>) -> Result<(), Lost> {
+    fn write(
+        &self,
+        stream: &mut ByteStream,
+        cx: &mut Context<'_>,
+    ) -> Result<(), ConnectionFailure> {
         let mut machine = self.machine.borrow_mut();
-        let failed = |error: io::Error| Lost::from(&error);
+        let to_failure = |error: io::Error| ConnectionFailure::from(&error);
         while !machine.output().is_empty() {
             match Pin::new(&mut *stream).poll_write(cx, machine.output()) {
                 Poll::Pending => return Ok(()),
-                Poll::Ready(Err(error)) => return Err(failed(error)),
-                Poll::Ready(Ok(0)) => return Err(failed(io::ErrorKind::WriteZero.into())),
-                Poll::Ready(Ok(count)) => machine.written(count),
+                Poll::Ready(Err(error)) => return Err(to_failure(error)),
+                Poll::Ready(Ok(0)) => return Err(to_failure(io::ErrorKind::WriteZero.into())),
+                Poll::Ready(Ok(count)) => machine.advance_output(count),
             }
         }
         match Pin::new(stream).poll_flush(cx) {
-            Poll::Ready(result) => result.map_err(failed),
+            Poll::Ready(result) => result.map_err(to_failure),
             Poll::Pending => Ok(()),
         }
     }
 
     /// Determines why a connection was lost, preferring an earlier GOAWAY from the server. If the server violated the
     /// protocol, sends a GOAWAY to the server.
-    fn explain(&self, lost: Lost, stream: &mut ByteStream, cx: &mut Context<'_>) -> Lost {
+    fn resolve_failure(
+        &self,
+        failure: ConnectionFailure,
+        stream: &mut ByteStream,
+        cx: &mut Context<'_>,
+    ) -> ConnectionFailure {
         let goaway = self.machine.borrow().goaway().cloned();
-        match (lost, goaway) {
-            (Lost::Violation(violation), _) => {
-                self.machine.borrow_mut().say_goodbye(Some(violation));
+        match (failure, goaway) {
+            (ConnectionFailure::Violation(violation), _) => {
+                self.machine.borrow_mut().send_goaway(Some(violation));
                 let _ = self.write(stream, cx);
-                Lost::Violation(violation)
+                ConnectionFailure::Violation(violation)
             }
-            (_, Some(goaway)) => Lost::GoAway(goaway),
-            (lost, None) => lost,
+            (_, Some(goaway)) => ConnectionFailure::GoAway(goaway),
+            (failure, None) => failure,
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use super::{
-    capture::{Capture, Pointers},
+    capture::{Capture, CapturePointers},
     cbor,
     watch::protobuf,
 };
@@ -15,14 +15,14 @@ const MAX_CBOR_BYTES: usize = 64 << 20;
 
 /// A field of `metadata`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Field {
+pub(super) enum MetadataField {
     /// The continue token of a list.
     Continue,
     /// The resource version of an object.
     ResourceVersion,
 }
 
-impl Field {
+impl MetadataField {
     fn name(self) -> &'static str {
         match self {
             Self::Continue => "continue",
@@ -40,8 +40,8 @@ impl Field {
 }
 
 #[derive(Debug)]
-pub(super) struct Metadata {
-    field: Field,
+pub(super) struct MetadataScanner {
+    field: MetadataField,
     format: Format,
 }
 
@@ -56,26 +56,26 @@ enum Format {
         /// The line that is being read.
         line: Vec<u8>,
         is_in_metadata: bool,
-        found: Option<Vec<u8>>,
+        value: Option<Vec<u8>>,
     },
 }
 
-impl Metadata {
-    pub(super) fn new(field: Field, content_type: &[u8]) -> Self {
-        let is = |name: &[u8]| memchr::memmem::find(content_type, name).is_some();
-        let format = if is(b"protobuf") {
+impl MetadataScanner {
+    pub(super) fn new(field: MetadataField, content_type: &[u8]) -> Self {
+        let contains = |name: &[u8]| memchr::memmem::find(content_type, name).is_some();
+        let format = if contains(b"protobuf") {
             Format::Protobuf(Vec::new())
-        } else if is(b"cbor") {
+        } else if contains(b"cbor") {
             Format::Cbor(Vec::new())
-        } else if is(b"yaml") {
+        } else if contains(b"yaml") {
             Format::Yaml {
                 line: Vec::new(),
                 is_in_metadata: false,
-                found: None,
+                value: None,
             }
         } else {
-            let pointers = Pointers::parse(&[format!("/metadata/{}", field.name())]);
-            Format::Json(Capture::to_the_end(&Rc::new(pointers.unwrap_or_default())))
+            let pointers = CapturePointers::parse(&[format!("/metadata/{}", field.name())]);
+            Format::Json(Capture::unbounded(&Rc::new(pointers.unwrap_or_default())))
         };
         Self { field, format }
     }
@@ -84,38 +84,40 @@ impl Metadata {
         match &self.format {
             Format::Json(capture) => capture.is_reading(),
             Format::Protobuf(head) => head.len() < HEAD_BYTES,
-            Format::Cbor(_) => !self.is_too_long(),
-            Format::Yaml { found, .. } => found.is_none(),
+            Format::Cbor(_) => !self.is_too_large(),
+            Format::Yaml {
+                value: field_value, ..
+            } => field_value.is_none(),
         }
     }
 
-    pub(super) fn take(&mut self, text: &[u8]) {
+    pub(super) fn consume(&mut self, chunk: &[u8]) {
         match &mut self.format {
-            Format::Json(capture) => capture.take(text),
+            Format::Json(capture) => capture.consume(chunk),
             Format::Protobuf(head) => {
-                let room = HEAD_BYTES.saturating_sub(head.len()).min(text.len());
-                head.extend_from_slice(text.get(..room).unwrap_or_default());
+                let len = HEAD_BYTES.saturating_sub(head.len()).min(chunk.len());
+                head.extend_from_slice(chunk.get(..len).unwrap_or_default());
             }
-            Format::Cbor(whole) if whole.len() > MAX_CBOR_BYTES => {}
-            Format::Cbor(whole) => whole.extend_from_slice(text),
+            Format::Cbor(body) if body.len() > MAX_CBOR_BYTES => {}
+            Format::Cbor(body) => body.extend_from_slice(chunk),
             Format::Yaml {
                 line,
                 is_in_metadata,
-                found,
+                value: field_value,
             } => {
-                for part in text.split_inclusive(|byte| *byte == b'\n') {
+                for part in chunk.split_inclusive(|byte| *byte == b'\n') {
                     line.extend_from_slice(part);
-                    let Some(whole) = line.strip_suffix(b"\n") else {
+                    let Some(full_line) = line.strip_suffix(b"\n") else {
                         return;
                     };
-                    if !whole.starts_with(b" ") {
-                        *is_in_metadata = whole == b"metadata:";
+                    if !full_line.starts_with(b" ") {
+                        *is_in_metadata = full_line == b"metadata:";
                     } else if *is_in_metadata
-                        && let Some(member) = whole.strip_prefix(b"  ")
+                        && let Some(member) = full_line.strip_prefix(b"  ")
                         && let Some(value) = member.strip_prefix(self.field.name().as_bytes())
                         && let Some(value) = value.strip_prefix(b": ")
                     {
-                        *found = Some(value.to_vec());
+                        *field_value = Some(value.to_vec());
                     }
                     line.clear();
                 }
@@ -123,33 +125,35 @@ impl Metadata {
         }
     }
 
-    pub(super) fn is_too_long(&self) -> bool {
-        matches!(&self.format, Format::Cbor(whole) if whole.len() > MAX_CBOR_BYTES)
+    pub(super) fn is_too_large(&self) -> bool {
+        matches!(&self.format, Format::Cbor(body) if body.len() > MAX_CBOR_BYTES)
     }
 
     /// The value of `field`. Returns `None` if it is missing or empty, or if this scanner looks for another field.
-    pub(super) fn text(&self, field: Field) -> Option<String> {
+    pub(super) fn value(&self, field: MetadataField) -> Option<String> {
         if field != self.field {
             return None;
         }
-        let found = match &self.format {
+        let value = match &self.format {
             Format::Json(capture) => {
-                let mut found = Vec::new();
-                capture.write(&mut found);
-                let [found]: [Option<String>; 1] = serde_json::from_slice(&found).ok()?;
-                found?
+                let mut json = Vec::new();
+                capture.write(&mut json);
+                let [value]: [Option<String>; 1] = serde_json::from_slice(&json).ok()?;
+                value?
             }
-            Format::Protobuf(head) => text(protobuf::metadata(head, field.number())?)?,
-            Format::Cbor(whole) => {
-                text(cbor::text(cbor::find(whole, &["metadata", field.name()])?)?)?
+            Format::Protobuf(head) => to_utf8(protobuf::metadata(head, field.number())?)?,
+            Format::Cbor(body) => {
+                to_utf8(cbor::text(cbor::find(body, &["metadata", field.name()])?)?)?
             }
-            Format::Yaml { found, .. } => text(found.as_ref()?)?.trim_matches('"').to_owned(),
+            Format::Yaml {
+                value: field_value, ..
+            } => to_utf8(field_value.as_ref()?)?.trim_matches('"').to_owned(),
         };
-        Some(found).filter(|found| !found.is_empty())
+        Some(value).filter(|value| !value.is_empty())
     }
 }
 
-fn text(bytes: &[u8]) -> Option<String> {
+fn to_utf8(bytes: &[u8]) -> Option<String> {
     String::from_utf8(bytes.to_vec()).ok()
 }
 

@@ -11,10 +11,10 @@ use tokio::{
 };
 
 use super::keepalive;
-use crate::plan::{Proxy, ProxyKind};
+use crate::config::{Proxy, ProxyKind};
 
 /// Maximum size of the headers in a proxy's response to `CONNECT`.
-const MAX_ANSWER_BYTES: usize = 16 * 1024;
+const MAX_RESPONSE_BYTES: usize = 16 * 1024;
 
 impl Proxy {
     /// Connects to the proxy and requests a tunnel to a server. `host` may be a name that only the proxy can resolve.
@@ -35,7 +35,7 @@ impl Proxy {
         match &self.kind {
             ProxyKind::Http { authorization } => {
                 let authorization = authorization.as_ref().map(|value| value.as_bytes());
-                connect(&mut stream, (host, port), authorization).await?;
+                http_connect(&mut stream, (host, port), authorization).await?;
             }
             ProxyKind::Socks5 { credentials } => {
                 socks5(&mut stream, (host, port), credentials.as_ref()).await?;
@@ -45,20 +45,20 @@ impl Proxy {
     }
 }
 
-fn refused<T>(why: impl Into<String>) -> io::Result<T> {
-    Err(io::Error::other(why.into()))
+fn proxy_error<T>(message: impl Into<String>) -> io::Result<T> {
+    Err(io::Error::other(message.into()))
 }
 
-async fn connect(
+async fn http_connect(
     stream: &mut TcpStream,
     (host, port): (&str, u16),
     authorization: Option<&[u8]>,
 ) -> io::Result<()> {
-    let to = match host.parse() {
+    let target = match host.parse() {
         Ok(IpAddr::V6(address)) => format!("[{address}]:{port}"),
         _ => format!("{host}:{port}"),
     };
-    let mut request = format!("CONNECT {to} HTTP/1.1\r\nHost: {to}\r\n").into_bytes();
+    let mut request = format!("CONNECT {target} HTTP/1.1\r\nHost: {target}\r\n").into_bytes();
     if let Some(authorization) = authorization {
         request.extend_from_slice(b"Proxy-Authorization: ");
         request.extend_from_slice(authorization);
@@ -66,32 +66,32 @@ async fn connect(
     }
     request.extend_from_slice(b"\r\n");
     stream.write_all(&request).await?;
-    let mut answer = Vec::new();
+    let mut response = Vec::new();
     // Read byte by byte, because the bytes after the headers belong to the TLS layer.
-    while !answer.ends_with(b"\r\n\r\n") {
-        if answer.len() >= MAX_ANSWER_BYTES {
-            return refused("the proxy's response headers are too large");
+    while !response.ends_with(b"\r\n\r\n") {
+        if response.len() >= MAX_RESPONSE_BYTES {
+            return proxy_error("the proxy's response headers are too large");
         }
-        answer.push(stream.read_u8().await?);
+        response.push(stream.read_u8().await?);
     }
-    let line = answer
+    let line = response
         .split(|&byte| byte == b'\r')
         .next()
         .unwrap_or_default();
     let line = String::from_utf8_lossy(line);
     let mut words = line.split(' ');
     let is_http = words.next().is_some_and(|word| word.starts_with("HTTP/1."));
-    let is_good = |code: &str| code.len() == 3 && code.starts_with('2');
-    if is_http && words.next().is_some_and(is_good) {
+    let is_success = |code: &str| code.len() == 3 && code.starts_with('2');
+    if is_http && words.next().is_some_and(is_success) {
         Ok(())
     } else {
-        refused(format!("the proxy responded with {line:?}"))
+        proxy_error(format!("the proxy responded with {line:?}"))
     }
 }
 
 const VERSION: u8 = 5;
-const WITHOUT_CREDENTIALS: u8 = 0;
-const BY_PASSWORD: u8 = 2;
+const METHOD_NO_AUTH: u8 = 0;
+const METHOD_PASSWORD: u8 = 2;
 
 /// Requests a tunnel from a SOCKS5 proxy (RFC 1928). The proxy resolves the host name, which may be known only there.
 async fn socks5(
@@ -99,34 +99,34 @@ async fn socks5(
     (host, port): (&str, u16),
     credentials: Option<&(String, String)>,
 ) -> io::Result<()> {
-    let refused = |why: &str| refused(format!("the proxy {why}"));
+    let fail = |reason: &str| proxy_error(format!("the proxy {reason}"));
     let methods: &[u8] = if credentials.is_some() {
-        &[WITHOUT_CREDENTIALS, BY_PASSWORD]
+        &[METHOD_NO_AUTH, METHOD_PASSWORD]
     } else {
-        &[WITHOUT_CREDENTIALS]
+        &[METHOD_NO_AUTH]
     };
-    let mut hello = vec![VERSION];
-    push_counted(&mut hello, methods)?;
-    stream.write_all(&hello).await?;
+    let mut greeting = vec![VERSION];
+    push_length_prefixed(&mut greeting, methods)?;
+    stream.write_all(&greeting).await?;
     let mut chosen = [0; 2];
     stream.read_exact(&mut chosen).await?;
     match (chosen, credentials) {
-        ([VERSION, WITHOUT_CREDENTIALS], _) => {}
-        ([VERSION, BY_PASSWORD], Some((user, password))) => {
-            let mut proof = vec![1];
-            push_counted(&mut proof, user.as_bytes())?;
-            push_counted(&mut proof, password.as_bytes())?;
-            stream.write_all(&proof).await?;
-            let mut answer = [0; 2];
-            stream.read_exact(&mut answer).await?;
-            if answer[1] != 0 {
-                return refused("rejected the user name and password");
+        ([VERSION, METHOD_NO_AUTH], _) => {}
+        ([VERSION, METHOD_PASSWORD], Some((user, password))) => {
+            let mut auth_request = vec![1];
+            push_length_prefixed(&mut auth_request, user.as_bytes())?;
+            push_length_prefixed(&mut auth_request, password.as_bytes())?;
+            stream.write_all(&auth_request).await?;
+            let mut reply = [0; 2];
+            stream.read_exact(&mut reply).await?;
+            if reply[1] != 0 {
+                return fail("rejected the user name and password");
             }
         }
         ([VERSION, _], _) => {
-            return refused("requires credentials that the proxy URL does not provide");
+            return fail("requires credentials that the proxy URL does not provide");
         }
-        _ => return refused("does not support SOCKS5"),
+        _ => return fail("does not support SOCKS5"),
     }
     let mut request = vec![VERSION, 1, 0];
     match host.parse::<IpAddr>() {
@@ -140,22 +140,22 @@ async fn socks5(
         }
         Err(_) => {
             request.push(3);
-            push_counted(&mut request, host.as_bytes())?;
+            push_length_prefixed(&mut request, host.as_bytes())?;
         }
     }
     request.extend_from_slice(&port.to_be_bytes());
     stream.write_all(&request).await?;
     let mut head = [0; 4];
     stream.read_exact(&mut head).await?;
-    let why = match head[1] {
+    let reason = match head[1] {
         0 => "",
         2 => "does not allow connections to this server",
         3 | 4 => "cannot reach the server",
         5 => "reported that the server refused the connection",
         _ => "failed to connect to the server",
     };
-    if !why.is_empty() {
-        return refused(why);
+    if !reason.is_empty() {
+        return fail(reason);
     }
     // Skip the proxy's bound address; the server's bytes follow it.
     let length = match head[3] {
@@ -169,7 +169,7 @@ async fn socks5(
 }
 
 /// Appends the length as one byte, then the bytes.
-fn push_counted(message: &mut Vec<u8>, bytes: &[u8]) -> io::Result<()> {
+fn push_length_prefixed(message: &mut Vec<u8>, bytes: &[u8]) -> io::Result<()> {
     let length = u8::try_from(bytes.len()).map_err(|_| {
         io::Error::new(
             io::ErrorKind::InvalidInput,

@@ -12,24 +12,24 @@ use std::{
 use tokio::{io::Interest, net::TcpStream};
 
 /// True if the kernel can report when it received data.
-pub const KERNEL_STAMPS: bool = cfg!(target_os = "linux");
+pub const SUPPORTS_KERNEL_TIMESTAMPS: bool = cfg!(target_os = "linux");
 
 thread_local! {
-    static HAS_KERNEL_TIMES: Cell<bool> = const { Cell::new(false) };
+    static HAS_KERNEL_TIMESTAMPS: Cell<bool> = const { Cell::new(false) };
 }
 
 /// True if this thread's last read came with a kernel timestamp. Some sandboxes provide none.
-pub(crate) fn has_kernel_times() -> bool {
-    HAS_KERNEL_TIMES.get()
+pub(crate) fn has_kernel_timestamps() -> bool {
+    HAS_KERNEL_TIMESTAMPS.get()
 }
 
 /// When the latest bytes of a connection were received.
 #[derive(Debug)]
-pub(crate) struct Stamp {
+pub(crate) struct ReceiveTimestamp {
     received: Cell<Instant>,
 }
 
-impl Stamp {
+impl ReceiveTimestamp {
     fn new() -> Rc<Self> {
         Rc::new(Self {
             received: Cell::new(Instant::now()),
@@ -37,20 +37,20 @@ impl Stamp {
     }
 
     /// When the latest bytes were received, but no earlier than `sent_at`: a response cannot precede its request.
-    pub(crate) fn received_after(&self, sent: Instant) -> Instant {
-        self.received.get().max(sent)
+    pub(crate) fn received_after(&self, sent_at: Instant) -> Instant {
+        self.received.get().max(sent_at)
     }
 }
 
 #[derive(Debug)]
-pub(crate) struct StampedSocket {
+pub(crate) struct TimestampedSocket {
     pub(super) io: TcpStream,
-    stamp: Rc<Stamp>,
+    timestamp: Rc<ReceiveTimestamp>,
     /// Buffer for the kernel's timestamp; empty if timestamps are off or not supported.
     control: Vec<u8>,
 }
 
-impl StampedSocket {
+impl TimestampedSocket {
     pub(crate) fn new(stream: TcpStream, kernel_timestamps: bool) -> Self {
         let control = if kernel_timestamps {
             kernel::enable(&stream)
@@ -59,13 +59,13 @@ impl StampedSocket {
         };
         Self {
             io: stream,
-            stamp: Stamp::new(),
+            timestamp: ReceiveTimestamp::new(),
             control,
         }
     }
 
-    pub(crate) fn stamp(&self) -> Rc<Stamp> {
-        Rc::clone(&self.stamp)
+    pub(crate) fn timestamp(&self) -> Rc<ReceiveTimestamp> {
+        Rc::clone(&self.timestamp)
     }
 
     /// Reads once. Returns the number of bytes, which is 0 if the server has closed the connection.
@@ -76,7 +76,7 @@ impl StampedSocket {
     ) -> Poll<io::Result<usize>> {
         loop {
             ready!(self.io.poll_read_ready(cx))?;
-            match receive(&self.io, buffer, &mut self.control, &self.stamp) {
+            match receive(&self.io, buffer, &mut self.control, &self.timestamp) {
                 Ok(count) => {
                     // A short read means that the socket is empty. Clear its readiness here, to avoid another read that would
                     // find nothing; epoll reports data that arrives later.
@@ -100,7 +100,7 @@ fn receive(
     stream: &TcpStream,
     buffer: &mut [u8],
     control: &mut [u8],
-    stamp: &Stamp,
+    timestamp: &ReceiveTimestamp,
 ) -> io::Result<usize> {
     let (count, kernel_time) = if control.is_empty() {
         (stream.try_read(buffer)?, None)
@@ -112,13 +112,13 @@ fn receive(
     if count == 0 {
         return Ok(0);
     }
-    HAS_KERNEL_TIMES.set(kernel_time.is_some());
+    HAS_KERNEL_TIMESTAMPS.set(kernel_time.is_some());
     let now = Instant::now();
     // The kernel's timestamp is in wall-clock time, so convert it to the monotonic clock through its age. If the wall
     // clock was set back in between, the data counts as received now.
     let age = kernel_time.and_then(|time| SystemTime::now().duration_since(time).ok());
     let received = age.and_then(|age| now.checked_sub(age)).unwrap_or(now);
-    stamp.received.set(received);
+    timestamp.received.set(received);
     Ok(count)
 }
 

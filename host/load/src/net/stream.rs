@@ -13,18 +13,18 @@ use std::{
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use super::{socket::StampedSocket, tls::Tls};
-use crate::plan;
+use super::{socket::TimestampedSocket, tls::TlsSession};
+use crate::config;
 
 /// Maximum size of one read.
-pub(crate) const READ_BYTES: usize = 128 << 10;
+pub(crate) const MAX_READ_BYTES: usize = 128 << 10;
 /// Maximum number of bytes that are encrypted before a write.
-const WRITE_BYTES: usize = 64 << 10;
+const MAX_WRITE_BYTES: usize = 64 << 10;
 /// rustls accepts handshake messages of up to 64 KiB, and needs their records until the message is complete.
-const MAX_REST_BYTES: usize = 128 << 10;
+const MAX_PENDING_BYTES: usize = 128 << 10;
 
 thread_local! {
-    static BUFFER: RefCell<Box<[u8]>> = RefCell::new(vec![0; MAX_REST_BYTES + READ_BYTES].into());
+    static BUFFER: RefCell<Box<[u8]>> = RefCell::new(vec![0; MAX_PENDING_BYTES + MAX_READ_BYTES].into());
     static LARGEST_READ: Cell<usize> = const { Cell::new(0) };
 }
 
@@ -34,14 +34,14 @@ pub(crate) fn take_largest_read() -> usize {
 }
 
 pub(crate) struct ByteStream {
-    socket: StampedSocket,
-    tls: Option<Tls>,
+    socket: TimestampedSocket,
+    tls: Option<TlsSession>,
     /// Data that arrived with the handshake, or did not fit into hyper's buffer.
     unread: Vec<u8>,
 }
 
 impl ByteStream {
-    pub(crate) fn new(socket: StampedSocket) -> Self {
+    pub(crate) fn new(socket: TimestampedSocket) -> Self {
         Self {
             socket,
             tls: None,
@@ -50,19 +50,22 @@ impl ByteStream {
     }
 
     /// Performs the TLS handshake. Returns the protocol that the server chose through ALPN.
-    pub(crate) async fn encrypt(&mut self, settings: &plan::Tls) -> io::Result<Option<&[u8]>> {
-        self.tls = Some(Tls::new(settings)?);
+    pub(crate) async fn start_tls(
+        &mut self,
+        settings: &config::TlsConfig,
+    ) -> io::Result<Option<&[u8]>> {
+        self.tls = Some(TlsSession::new(settings)?);
         let mut early = Vec::new();
         loop {
             poll_fn(|cx| self.poll_output(cx)).await?;
-            if !self.tls.as_ref().is_some_and(Tls::is_handshaking) {
+            if !self.tls.as_ref().is_some_and(TlsSession::is_handshaking) {
                 self.unread = early;
-                return Ok(self.tls.as_ref().and_then(Tls::alpn_protocol));
+                return Ok(self.tls.as_ref().and_then(TlsSession::alpn_protocol));
             }
-            let mut take = |data: &[u8]| early.extend_from_slice(data);
-            if poll_fn(|cx| self.poll_receive(cx, READ_BYTES, &mut take)).await? == 0 {
-                let why = "the server closed the connection during the handshake";
-                return Err(io::Error::new(io::ErrorKind::UnexpectedEof, why));
+            let mut on_data = |data: &[u8]| early.extend_from_slice(data);
+            if poll_fn(|cx| self.poll_receive(cx, MAX_READ_BYTES, &mut on_data)).await? == 0 {
+                let message = "the server closed the connection during the handshake";
+                return Err(io::Error::new(io::ErrorKind::UnexpectedEof, message));
             }
         }
     }
@@ -73,10 +76,10 @@ impl ByteStream {
         &mut self,
         cx: &mut Context<'_>,
         limit: usize,
-        take: &mut dyn FnMut(&[u8]),
+        on_data: &mut dyn FnMut(&[u8]),
     ) -> Poll<io::Result<usize>> {
         if !self.unread.is_empty() {
-            take(&self.unread);
+            on_data(&self.unread);
             return Poll::Ready(Ok(mem::take(&mut self.unread).len()));
         }
         if let Some(tls) = &self.tls {
@@ -86,21 +89,21 @@ impl ByteStream {
             }
         }
         let received = BUFFER.with_borrow_mut(|buffer| {
-            let rest = self.tls.as_ref().map_or(&[][..], |tls| &tls.rest);
-            let Some(buffer) = buffer.get_mut(..rest.len() + limit) else {
-                let why = "the server's TLS handshake is too long";
-                return Poll::Ready(Err(io::Error::new(io::ErrorKind::InvalidData, why)));
+            let pending = self.tls.as_ref().map_or(&[][..], |tls| &tls.pending);
+            let Some(buffer) = buffer.get_mut(..pending.len() + limit) else {
+                let message = "the server's TLS handshake is too long";
+                return Poll::Ready(Err(io::Error::new(io::ErrorKind::InvalidData, message)));
             };
-            let (front, room) = buffer.split_at_mut(rest.len());
-            let count = ready!(self.socket.poll_receive(cx, room))?;
+            let (front, spare) = buffer.split_at_mut(pending.len());
+            let count = ready!(self.socket.poll_receive(cx, spare))?;
             // After a read that fills the buffer, the socket may hold any amount of further data.
-            let had = if count == limit { usize::MAX } else { count };
-            LARGEST_READ.set(LARGEST_READ.get().max(had));
-            front.copy_from_slice(rest);
-            let (filled, _) = buffer.split_at_mut(rest.len() + count);
+            let available = if count == limit { usize::MAX } else { count };
+            LARGEST_READ.set(LARGEST_READ.get().max(available));
+            front.copy_from_slice(pending);
+            let (filled, _) = buffer.split_at_mut(pending.len() + count);
             match &mut self.tls {
-                Some(tls) => tls.receive(filled, take)?,
-                None => take(filled),
+                Some(tls) => tls.receive(filled, on_data)?,
+                None => on_data(filled),
             }
             Poll::Ready(Ok(count))
         });
@@ -112,8 +115,8 @@ impl ByteStream {
             }
             // Without `close_notify`, an HTTP/1.1 body that ends with the connection may be truncated.
             Poll::Ready(Ok(0)) if self.tls.as_ref().is_some_and(|tls| !tls.is_handshaking()) => {
-                let why = "the server closed the connection without a TLS close_notify";
-                Poll::Ready(Err(io::Error::new(io::ErrorKind::UnexpectedEof, why)))
+                let message = "the server closed the connection without a TLS close_notify";
+                Poll::Ready(Err(io::Error::new(io::ErrorKind::UnexpectedEof, message)))
             }
             _ => received,
         }
@@ -137,18 +140,21 @@ impl AsyncRead for ByteStream {
         cx: &mut Context<'_>,
         out: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let (this, room) = (self.get_mut(), out.remaining());
-        while room > 0 && out.remaining() == room {
+        let (this, capacity) = (self.get_mut(), out.remaining());
+        while capacity > 0 && out.remaining() == capacity {
             let mut unread = Vec::new();
-            let received = ready!(this.poll_receive(cx, room.min(READ_BYTES), &mut |data| {
-                let (fitting, more) = data.split_at(data.len().min(out.remaining()));
-                out.put_slice(fitting);
-                unread.extend_from_slice(more);
-            }));
+            let received =
+                ready!(
+                    this.poll_receive(cx, capacity.min(MAX_READ_BYTES), &mut |data| {
+                        let (fitting, overflow) = data.split_at(data.len().min(out.remaining()));
+                        out.put_slice(fitting);
+                        unread.extend_from_slice(overflow);
+                    })
+                );
             this.unread = unread;
             match received {
                 // A TLS error recurs on the next read, after the data that preceded it.
-                Err(error) if out.remaining() == room => return Poll::Ready(Err(error)),
+                Err(error) if out.remaining() == capacity => return Poll::Ready(Err(error)),
                 Ok(0) | Err(_) => break,
                 Ok(_) => {}
             }
@@ -168,7 +174,7 @@ impl AsyncWrite for ByteStream {
         let Some(tls) = &mut this.tls else {
             return Pin::new(&mut this.socket.io).poll_write(cx, bytes);
         };
-        let (bytes, _) = bytes.split_at(bytes.len().min(WRITE_BYTES));
+        let (bytes, _) = bytes.split_at(bytes.len().min(MAX_WRITE_BYTES));
         tls.send(bytes)?;
         // The flush that follows waits for the socket.
         let _ = this.poll_output(cx)?;
@@ -181,7 +187,7 @@ impl AsyncWrite for ByteStream {
 
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
-        this.tls.as_mut().map_or(Ok(()), Tls::close)?;
+        this.tls.as_mut().map_or(Ok(()), TlsSession::close)?;
         ready!(this.poll_output(cx))?;
         Pin::new(&mut this.socket.io).poll_shutdown(cx)
     }

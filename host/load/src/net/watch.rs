@@ -11,14 +11,14 @@ use memchr::{memchr, memmem};
 
 use super::cbor;
 
-const INITIAL_END: &str = "k8s.io/initial-events-end";
+const INITIAL_EVENTS_END: &str = "k8s.io/initial-events-end";
 /// The type of an event is within this many bytes of its start.
 const HEAD_BYTES: usize = 64;
 /// The resource version is within this many bytes of the event's start. Only names precede it, and in custom resources
 /// also annotations and managed fields.
 const VERSION_BYTES: usize = 16 << 10;
 /// Maximum number of bytes buffered for a bookmark or an error.
-const KEPT_BYTES: usize = 64 * 1024;
+const MAX_BUFFERED_BYTES: usize = 64 * 1024;
 /// Maximum size of an event in a CBOR watch, which must be buffered completely. Objects are much smaller.
 const MAX_CBOR_BYTES: usize = 16 << 20;
 
@@ -40,9 +40,9 @@ enum Framing {
     Lines,
     Frames {
         length: [u8; 4],
-        length_known: usize,
+        length_bytes_read: usize,
         /// Bytes of the current frame that have not arrived.
-        left: usize,
+        remaining: usize,
     },
     Cbor,
 }
@@ -53,20 +53,20 @@ enum EventType {
     Error,
     Other,
     /// A JSON event that does not start with its type, and must be parsed completely.
-    NotYet,
+    Undetermined,
 }
 
 impl WatchScanner {
     pub(crate) fn new(content_type: &[u8], reads_versions: bool) -> Self {
-        let is = |name: &[u8]| memmem::find(content_type, name).is_some();
+        let contains = |name: &[u8]| memmem::find(content_type, name).is_some();
         Self {
-            framing: if is(b"protobuf") {
+            framing: if contains(b"protobuf") {
                 Framing::Frames {
                     length: [0; 4],
-                    length_known: 0,
-                    left: 0,
+                    length_bytes_read: 0,
+                    remaining: 0,
                 }
-            } else if is(b"cbor") {
+            } else if contains(b"cbor") {
                 Framing::Cbor
             } else {
                 Framing::Lines
@@ -101,69 +101,69 @@ impl WatchScanner {
         self.error_status
     }
 
-    pub(crate) fn take(&mut self, mut bytes: &[u8]) {
+    pub(crate) fn consume(&mut self, mut bytes: &[u8]) {
         while !bytes.is_empty() {
             bytes = match self.framing {
-                Framing::Lines => self.take_line(bytes),
-                Framing::Frames { .. } => self.take_frame(bytes),
-                Framing::Cbor => return self.take_cbor(bytes),
+                Framing::Lines => self.consume_line(bytes),
+                Framing::Frames { .. } => self.consume_frame(bytes),
+                Framing::Cbor => return self.consume_cbor(bytes),
             };
         }
     }
 
-    fn take_line<'a>(&mut self, bytes: &'a [u8]) -> &'a [u8] {
+    fn consume_line<'a>(&mut self, bytes: &'a [u8]) -> &'a [u8] {
         match memchr(b'\n', bytes) {
             Some(end) => {
                 let (line, rest) = bytes.split_at(end);
-                self.keep(line);
+                self.buffer(line);
                 if !self.head.iter().all(u8::is_ascii_whitespace) {
-                    self.event_over(false);
+                    self.finish_event(false);
                 }
                 self.head.clear();
                 rest.get(1..).unwrap_or_default()
             }
             None => {
-                self.keep(bytes);
+                self.buffer(bytes);
                 &[]
             }
         }
     }
 
-    fn take_frame<'a>(&mut self, bytes: &'a [u8]) -> &'a [u8] {
+    fn consume_frame<'a>(&mut self, bytes: &'a [u8]) -> &'a [u8] {
         let Framing::Frames {
             length,
-            length_known,
-            left,
+            length_bytes_read,
+            remaining,
         } = &mut self.framing
         else {
             return &[];
         };
-        if let Some(place) = length.get_mut(*length_known) {
-            *place = bytes.first().copied().unwrap_or_default();
-            *length_known += 1;
-            if *length_known == length.len() {
-                *left = u32::from_be_bytes(*length) as usize;
-                if *left == 0 {
-                    *length_known = 0;
+        if let Some(slot) = length.get_mut(*length_bytes_read) {
+            *slot = bytes.first().copied().unwrap_or_default();
+            *length_bytes_read += 1;
+            if *length_bytes_read == length.len() {
+                *remaining = u32::from_be_bytes(*length) as usize;
+                if *remaining == 0 {
+                    *length_bytes_read = 0;
                 }
             }
             return bytes.get(1..).unwrap_or_default();
         }
-        let (part, rest) = bytes.split_at((*left).min(bytes.len()));
-        *left -= part.len();
-        let is_over = *left == 0;
-        if is_over {
-            *length_known = 0;
+        let (part, rest) = bytes.split_at((*remaining).min(bytes.len()));
+        *remaining -= part.len();
+        let is_complete = *remaining == 0;
+        if is_complete {
+            *length_bytes_read = 0;
         }
-        self.keep(part);
-        if is_over {
-            self.event_over(true);
+        self.buffer(part);
+        if is_complete {
+            self.finish_event(true);
             self.head.clear();
         }
         rest
     }
 
-    fn take_cbor(&mut self, bytes: &[u8]) {
+    fn consume_cbor(&mut self, bytes: &[u8]) {
         self.head.extend_from_slice(bytes);
         let mut rest = self.head.as_slice();
         while let Some((event, after)) =
@@ -172,8 +172,8 @@ impl WatchScanner {
             self.events += 1;
             match cbor::find(event, &["type"]).and_then(cbor::text) {
                 Some(b"BOOKMARK") => {
-                    let end = ["object", "metadata", "annotations", INITIAL_END];
-                    self.is_initial_end |= cbor::find(event, &end).is_some();
+                    let path = ["object", "metadata", "annotations", INITIAL_EVENTS_END];
+                    self.is_initial_end |= cbor::find(event, &path).is_some();
                 }
                 Some(b"ERROR") => {
                     let code = cbor::find(event, &["object", "code"]).and_then(cbor::number);
@@ -183,46 +183,46 @@ impl WatchScanner {
                     if let Some(versions) = &mut self.versions {
                         let version = ["object", "metadata", "resourceVersion"];
                         let version = cbor::find(event, &version).and_then(cbor::text);
-                        versions.extend(version.and_then(number));
+                        versions.extend(version.and_then(parse_u64));
                     }
                 }
             }
             rest = after;
         }
-        let read = self.head.len() - rest.len();
-        self.head.drain(..read);
+        let consumed = self.head.len() - rest.len();
+        self.head.drain(..consumed);
         if self.head.len() > MAX_CBOR_BYTES {
             self.error_status = Some(0);
         }
     }
 
     /// Buffers the start of the current event, or all of a bookmark or an error.
-    fn keep(&mut self, bytes: &[u8]) {
-        let always = match self.versions {
+    fn buffer(&mut self, bytes: &[u8]) {
+        let prefix_bytes = match self.versions {
             Some(_) => VERSION_BYTES,
             None => HEAD_BYTES,
         };
-        if self.head.len() < always {
-            let room = (always - self.head.len()).min(bytes.len());
-            let (first, rest) = bytes.split_at(room);
+        if self.head.len() < prefix_bytes {
+            let len = (prefix_bytes - self.head.len()).min(bytes.len());
+            let (first, rest) = bytes.split_at(len);
             self.head.extend_from_slice(first);
-            if self.head.len() == always && !rest.is_empty() {
-                self.keep(rest);
+            if self.head.len() == prefix_bytes && !rest.is_empty() {
+                self.buffer(rest);
             }
-        } else if self.head.len() < KEPT_BYTES && self.event_type() != EventType::Other {
-            let room = (KEPT_BYTES - self.head.len()).min(bytes.len());
+        } else if self.head.len() < MAX_BUFFERED_BYTES && self.event_type() != EventType::Other {
+            let len = (MAX_BUFFERED_BYTES - self.head.len()).min(bytes.len());
             self.head
-                .extend_from_slice(bytes.get(..room).unwrap_or_default());
+                .extend_from_slice(bytes.get(..len).unwrap_or_default());
         }
     }
 
     fn event_type(&self) -> EventType {
         let start = self.head.get(..HEAD_BYTES).unwrap_or(&self.head);
-        let has = |words: &[u8]| memmem::find(start, words).is_some();
+        let has = |needle: &[u8]| memmem::find(start, needle).is_some();
         match self.framing {
             // kube-apiserver writes the type first, but the members of a JSON object may come in any order.
             Framing::Lines if !start.trim_ascii_start().starts_with(br#"{"type""#) => {
-                EventType::NotYet
+                EventType::Undetermined
             }
             // Servers write compact JSON. Test data written by hand may have a space after the colon.
             Framing::Lines if has(br#""type":"BOOKMARK""#) || has(br#""type": "BOOKMARK""#) => {
@@ -238,14 +238,14 @@ impl WatchScanner {
         }
     }
 
-    fn event_over(&mut self, is_protobuf: bool) {
+    fn finish_event(&mut self, is_protobuf: bool) {
         self.events += 1;
         let event_type = match self.event_type() {
-            EventType::NotYet => json_event_type(&self.head),
-            known => known,
+            EventType::Undetermined => json_event_type(&self.head),
+            event_type => event_type,
         };
         match event_type {
-            EventType::Other | EventType::NotYet => {
+            EventType::Other | EventType::Undetermined => {
                 if let Some(versions) = &mut self.versions {
                     versions.extend(if is_protobuf {
                         protobuf::version(&self.head)
@@ -255,7 +255,8 @@ impl WatchScanner {
                 }
             }
             EventType::Bookmark => {
-                self.is_initial_end |= memmem::find(&self.head, INITIAL_END.as_bytes()).is_some();
+                self.is_initial_end |=
+                    memmem::find(&self.head, INITIAL_EVENTS_END.as_bytes()).is_some();
             }
             EventType::Error => {
                 let code = if is_protobuf {
@@ -284,10 +285,10 @@ fn json_version(event: &[u8]) -> Option<u64> {
     const KEY: &[u8] = br#""resourceVersion":""#;
     let start = memmem::find(event, KEY)? + KEY.len();
     let rest = event.get(start..)?;
-    number(rest.get(..memchr(b'"', rest)?)?)
+    parse_u64(rest.get(..memchr(b'"', rest)?)?)
 }
 
-fn number(text: &[u8]) -> Option<u64> {
+fn parse_u64(text: &[u8]) -> Option<u64> {
     std::str::from_utf8(text).ok()?.parse().ok()
 }
 
@@ -317,18 +318,18 @@ pub(super) mod protobuf {
     /// The resource version of the object in an event: `WatchEvent.object(2).raw(1)` → `ObjectMeta.resourceVersion(6)`.
     /// The event may be truncated.
     pub(super) fn version(event: &[u8]) -> Option<u64> {
-        super::number(metadata(part(part(event, 2)?, 1)?, 6)?)
+        super::parse_u64(metadata(partial_field(partial_field(event, 2)?, 1)?, 6)?)
     }
 
     /// A string field in the metadata of an object or a list: `Unknown.raw(2)` → `metadata(1)` → `field`. The object
     /// may be truncated.
     pub(in crate::net) fn metadata(object: &[u8], field: u64) -> Option<&[u8]> {
         let unknown = object.strip_prefix(b"k8s\0")?;
-        bytes_field(part(part(unknown, 2)?, 1)?, field)
+        bytes_field(partial_field(partial_field(unknown, 2)?, 1)?, field)
     }
 
     /// The content of a field, possibly truncated. All preceding fields must be length-delimited.
-    fn part(mut message: &[u8], wanted: u64) -> Option<&[u8]> {
+    fn partial_field(mut message: &[u8], wanted: u64) -> Option<&[u8]> {
         loop {
             let (key, rest) = varint(message)?;
             let (length, content) = varint(rest)?;

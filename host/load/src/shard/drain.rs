@@ -2,51 +2,51 @@
 
 use std::time::{Duration, Instant};
 
-use crate::plan::PhasePlan;
+use crate::config::PhaseConfig;
 
 /// Maximum drain period after the user has interrupted the run.
-const AFTER_STOP: Duration = Duration::from_secs(3);
+const INTERRUPT_GRACE_PERIOD: Duration = Duration::from_secs(3);
 
 /// The drain period of a phase.
 #[derive(Debug)]
-pub(super) struct Draining {
+pub(super) struct DrainPeriod {
     /// With `None`, each request has until its deadline.
-    longest: Option<Duration>,
+    timeout: Option<Duration>,
     /// Planned end of a phase that has a duration and no total. The drain period lasts at least until then.
     planned_end: Option<Instant>,
     /// When the remaining in-flight requests are abandoned.
     end: Option<Instant>,
 }
 
-impl Draining {
-    pub(super) fn new(longest: Option<Duration>, plan: &PhasePlan, start: Instant) -> Self {
-        let duration = plan.duration.filter(|_| plan.total.is_none());
+impl DrainPeriod {
+    pub(super) fn new(timeout: Option<Duration>, phase: &PhaseConfig, start: Instant) -> Self {
+        let duration = phase.duration.filter(|_| phase.total.is_none());
         Self {
-            longest,
+            timeout,
             planned_end: duration.and_then(|duration| start.checked_add(duration)),
             end: None,
         }
     }
 
     /// Starts the drain period after the last request was sent as planned.
-    pub(super) fn begin(&mut self, now: Instant) {
+    pub(super) fn start(&mut self, now: Instant) {
         let from = self.planned_end.map_or(now, |end| end.max(now));
-        self.end_after(from, self.longest);
+        self.end_after(from, self.timeout);
     }
 
     /// Starts the drain period after the phase ended early. The rest of the phase's duration is skipped.
-    pub(super) fn cut_short(&mut self, now: Instant) {
-        self.end_after(now, self.longest);
+    pub(super) fn start_early(&mut self, now: Instant) {
+        self.end_after(now, self.timeout);
     }
 
     /// Shortens the drain period after the user has interrupted the run.
-    pub(super) fn hurry(&mut self, now: Instant) {
-        self.end_after(now, Some(AFTER_STOP));
+    pub(super) fn interrupt(&mut self, now: Instant) {
+        self.end_after(now, Some(INTERRUPT_GRACE_PERIOD));
     }
 
     /// Sets the end of the drain period, unless an earlier end is already set.
-    fn end_after(&mut self, from: Instant, longest: Option<Duration>) {
-        let end = longest.and_then(|longest| from.checked_add(longest));
+    fn end_after(&mut self, from: Instant, timeout: Option<Duration>) {
+        let end = timeout.and_then(|timeout| from.checked_add(timeout));
         self.end = self.end.into_iter().chain(end).min();
     }
 

@@ -11,22 +11,22 @@ use std::{
 
 use bytes::Bytes;
 
-use super::templates::prefixed;
-use crate::net::prepared::Overrides;
-use crate::pace::{clock::as_ns, schedule::Replay};
+use super::templates::with_prefix;
+use crate::net::prepared_request::Overrides;
+use crate::rate_limiter::{clock::as_ns, schedule::Replay};
 use crate::request::{Outcomes, Source, SourceError, parse_path};
 
 /// Batch size of the first call. The size then adapts, so that each call takes about `CALL_BUDGET`.
-const FIRST_LIMIT: u32 = 64;
-const MIN_LIMIT: u32 = 8;
-const MAX_LIMIT: u32 = 256;
+const INITIAL_BATCH_SIZE: u32 = 64;
+const MIN_BATCH_SIZE: u32 = 8;
+const MAX_BATCH_SIZE: u32 = 256;
 /// Batch size for a source that reacts to outcomes. With fewer prefetched requests, the source acts on more recent
 /// outcomes.
-const REACTIVE_LIMIT: u32 = 16;
+const REACTIVE_BATCH_SIZE: u32 = 16;
 /// One request is prefetched for each client, or for each arrival of a burst, up to this many.
 pub(super) const MAX_PREFETCH: usize = 512;
 /// The requests of a burst are fetched at most this long before the burst.
-const LONGEST_LEAD: Duration = Duration::from_millis(200);
+const MAX_LEAD_TIME: Duration = Duration::from_millis(200);
 /// Maximum total size of prefetched paths and bodies. Fewer requests are prefetched if their bodies are large.
 const MAX_READY_BYTES: usize = 16 << 20;
 /// Target for the maximum time that one call to the source blocks the thread.
@@ -48,7 +48,7 @@ pub(crate) struct FetchedRequest {
 }
 
 impl FetchedRequest {
-    fn bytes(&self) -> usize {
+    fn size_bytes(&self) -> usize {
         let Overrides {
             path,
             body,
@@ -62,10 +62,10 @@ impl FetchedRequest {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
+enum SourceState {
     Open,
     /// The source had no requests. It is polled again after the next outcome, or after a millisecond.
-    Dry,
+    Pending,
     Done,
 }
 
@@ -73,21 +73,21 @@ enum State {
 pub(crate) struct Feed {
     source: Box<dyn Source>,
     path_prefix: String,
-    templates: usize,
+    template_count: usize,
     ready: VecDeque<FetchedRequest>,
     ready_bytes: usize,
-    state: State,
-    limit: u32,
+    state: SourceState,
+    batch_size: u32,
     /// Number of requests that may still be fetched.
     remaining: u64,
     wants_outcomes: bool,
     owns_arrivals: bool,
     outcomes: Outcomes,
     /// How long the last refill took.
-    last_call: Duration,
+    last_refill_time: Duration,
     /// The error of a source that failed while prefetched requests remained. It is reported after those requests have
     /// been sent.
-    failed: Option<SourceError>,
+    deferred_error: Option<SourceError>,
 }
 
 impl Feed {
@@ -96,22 +96,22 @@ impl Feed {
         let wants_outcomes = source.wants_outcomes();
         Self {
             path_prefix: path_prefix.to_owned(),
-            templates: source.templates().len(),
+            template_count: source.templates().len(),
             owns_arrivals: source.owns_arrivals(),
             wants_outcomes,
             source,
             ready: VecDeque::new(),
             ready_bytes: 0,
-            state: State::Open,
-            limit: if wants_outcomes {
-                REACTIVE_LIMIT
+            state: SourceState::Open,
+            batch_size: if wants_outcomes {
+                REACTIVE_BATCH_SIZE
             } else {
-                FIRST_LIMIT
+                INITIAL_BATCH_SIZE
             },
             remaining: total,
             outcomes: Outcomes::default(),
-            last_call: Duration::ZERO,
-            failed: None,
+            last_refill_time: Duration::ZERO,
+            deferred_error: None,
         }
     }
 
@@ -124,16 +124,16 @@ impl Feed {
     }
 
     /// True if no request is ready and none will follow.
-    pub(crate) fn is_over(&self) -> bool {
-        self.ready.is_empty() && !self.can_give() && self.failed.is_none()
+    pub(crate) fn is_exhausted(&self) -> bool {
+        self.ready.is_empty() && !self.can_fetch() && self.deferred_error.is_none()
     }
 
-    fn can_give(&self) -> bool {
-        self.state != State::Done && self.remaining > 0
+    fn can_fetch(&self) -> bool {
+        self.state != SourceState::Done && self.remaining > 0
     }
 
     pub(crate) fn has_failed(&self) -> bool {
-        self.failed.is_some()
+        self.deferred_error.is_some()
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -147,40 +147,40 @@ impl Feed {
     /// Returns true if more requests should be fetched soon: fewer than half a batch are ready, or fewer than
     /// `low_water` (which is ignored for a source that reacts to outcomes). After a failure, returns true only when no
     /// request is left, because the next refill reports the error.
-    pub(crate) fn is_below(&self, low_water: usize) -> bool {
-        if self.failed.is_some() {
+    pub(crate) fn needs_refill(&self, low_water: usize) -> bool {
+        if self.deferred_error.is_some() {
             return self.ready.is_empty();
         }
-        let half = self.limit as usize / 2;
-        let mark = if self.wants_outcomes {
+        let half = self.batch_size as usize / 2;
+        let target = if self.wants_outcomes {
             half
         } else {
             half.max(low_water)
         };
-        self.has_room(mark)
+        self.has_capacity(target)
     }
 
-    fn has_room(&self, most: usize) -> bool {
-        self.state == State::Open
+    fn has_capacity(&self, max_requests: usize) -> bool {
+        self.state == SourceState::Open
             && self.remaining > 0
-            && self.ready.len() < most
+            && self.ready.len() < max_requests
             && self.ready_bytes < MAX_READY_BYTES
     }
 
-    pub(crate) fn last_call(&self) -> Duration {
-        self.last_call
+    pub(crate) fn last_refill_time(&self) -> Duration {
+        self.last_refill_time
     }
 
     /// When to fetch the request for the first arrival that has none. A source that reacts to outcomes is called as
     /// late as possible, but early enough for the largest burst: twice the time that the calls for such a burst would
     /// take.
     pub(crate) fn fetch_by_ns(&self, replay: &Replay) -> Option<u64> {
-        if !self.wants_outcomes || !self.has_room(MAX_PREFETCH) {
+        if !self.wants_outcomes || !self.has_capacity(MAX_PREFETCH) {
             return None;
         }
-        let lead = self.last_call * (2 * MAX_PREFETCH as u32 / REACTIVE_LIMIT);
-        let due_ns = replay.stored_ns(self.ready.len())?;
-        Some(due_ns.saturating_sub(as_ns(lead.min(LONGEST_LEAD))))
+        let lead = self.last_refill_time * (2 * MAX_PREFETCH as u32 / REACTIVE_BATCH_SIZE);
+        let scheduled_ns = replay.stored_ns(self.ready.len())?;
+        Some(scheduled_ns.saturating_sub(as_ns(lead.min(MAX_LEAD_TIME))))
     }
 
     /// Fetches the requests of a burst at the very start of the phase. Returns the arrival times fetched so far.
@@ -196,24 +196,28 @@ impl Feed {
     }
 
     /// Returns true if the source had no requests in the last call, but may have more later.
-    pub(crate) fn is_dry(&self) -> bool {
-        self.state == State::Dry && self.remaining > 0
+    pub(crate) fn is_pending(&self) -> bool {
+        self.state == SourceState::Pending && self.remaining > 0
     }
 
-    pub(crate) fn take(&mut self) -> Option<FetchedRequest> {
+    pub(crate) fn pop(&mut self) -> Option<FetchedRequest> {
         let request = self.ready.pop_front()?;
-        self.ready_bytes -= request.bytes();
+        self.ready_bytes -= request.size_bytes();
         Some(request)
     }
 
     /// Puts back a request that was not sent.
-    pub(crate) fn untake(&mut self, request: FetchedRequest) {
-        self.ready_bytes += request.bytes();
+    pub(crate) fn push_front(&mut self, request: FetchedRequest) {
+        self.ready_bytes += request.size_bytes();
         self.ready.push_front(request);
     }
 
     /// Buffers the outcome of a request. The next refill passes it to the source.
-    pub(crate) fn note(&mut self, outcome: &Outcome, captured: impl FnOnce(&mut Vec<u8>) -> usize) {
+    pub(crate) fn push_outcome(
+        &mut self,
+        outcome: &Outcome,
+        write_captured: impl FnOnce(&mut Vec<u8>) -> usize,
+    ) {
         let outcomes = &mut self.outcomes;
         outcomes.count += 1;
         outcomes.tag.push(outcome.tag);
@@ -222,31 +226,31 @@ impl Feed {
         outcomes.failure.push(outcome.failure);
         outcomes.service_ns.push(outcome.service_ns);
         outcomes.size.push(outcome.size);
-        let length = captured(&mut outcomes.arena);
+        let length = write_captured(&mut outcomes.arena);
         outcomes
             .capture_len
             .push(u32::try_from(length).unwrap_or(0));
-        if self.state == State::Dry {
-            self.state = State::Open;
+        if self.state == SourceState::Pending {
+            self.state = SourceState::Open;
         }
     }
 
-    pub(crate) fn is_full_of_outcomes(&self) -> bool {
+    pub(crate) fn is_outcome_buffer_full(&self) -> bool {
         self.outcomes.count >= MAX_OUTCOMES || self.outcomes.arena.len() >= MAX_CAPTURED_BYTES
     }
 
     /// Passes the buffered outcomes to the source.
-    pub(crate) fn send_outcomes(&mut self) -> Result<(), SourceError> {
+    pub(crate) fn flush_outcomes(&mut self) -> Result<(), SourceError> {
         if self.outcomes.count == 0 {
             return Ok(());
         }
         let outcomes = std::mem::take(&mut self.outcomes);
-        guarded(|| self.source.observe(outcomes))
+        catch_panic(|| self.source.observe(outcomes))
     }
 
-    pub(crate) fn send_outcomes_if_many(&mut self) -> Result<(), SourceError> {
-        if self.is_full_of_outcomes() {
-            self.send_outcomes()
+    pub(crate) fn flush_outcomes_if_full(&mut self) -> Result<(), SourceError> {
+        if self.is_outcome_buffer_full() {
+            self.flush_outcomes()
         } else {
             Ok(())
         }
@@ -255,40 +259,40 @@ impl Feed {
     /// Fetches one batch from the source. If the source fails, the error is returned only when no request is left.
     pub(crate) fn refill(&mut self) -> Result<(), SourceError> {
         let started = Instant::now();
-        if self.failed.is_none()
-            && let Err(error) = self.ask()
+        if self.deferred_error.is_none()
+            && let Err(error) = self.fetch_batch()
         {
-            self.state = State::Done;
-            self.failed = Some(error);
+            self.state = SourceState::Done;
+            self.deferred_error = Some(error);
         }
-        self.last_call = started.elapsed();
-        match (self.ready.is_empty(), &self.failed) {
+        self.last_refill_time = started.elapsed();
+        match (self.ready.is_empty(), &self.deferred_error) {
             (true, Some(error)) => Err(error.clone()),
             _ => Ok(()),
         }
     }
 
-    fn ask(&mut self) -> Result<(), SourceError> {
+    fn fetch_batch(&mut self) -> Result<(), SourceError> {
         if self.wants_outcomes {
-            self.send_outcomes()?;
+            self.flush_outcomes()?;
         }
-        if !self.can_give() {
+        if !self.can_fetch() {
             return Ok(());
         }
         let limit = u32::try_from(self.remaining)
             .unwrap_or(u32::MAX)
-            .min(self.limit);
+            .min(self.batch_size);
         let started = Instant::now();
-        let mut batch = guarded(|| self.source.next(limit))?;
-        let took = started.elapsed();
+        let mut batch = catch_panic(|| self.source.next(limit))?;
+        let elapsed = started.elapsed();
         batch.check_limit(limit)?;
-        batch.check_columns(self.templates)?;
-        self.adapt(took, batch.count);
+        batch.check_columns(self.template_count)?;
+        self.adapt_batch_size(elapsed, batch.count);
         self.remaining -= u64::from(batch.count);
         self.state = match (batch.done, batch.count) {
-            (true, _) => State::Done,
-            (false, 0) => State::Dry,
-            (false, _) => State::Open,
+            (true, _) => SourceState::Done,
+            (false, 0) => SourceState::Pending,
+            (false, _) => SourceState::Open,
         };
         let arena = Bytes::from(std::mem::take(&mut batch.arena));
         for row in batch.rows() {
@@ -296,11 +300,11 @@ impl Feed {
                 None
             } else {
                 let path = parse_path(&row, &arena)?;
-                Some(prefixed(&self.path_prefix, &path)?)
+                Some(with_prefix(&self.path_prefix, &path)?)
             };
-            let headers = batch.headers_of(row.number);
-            let time = |column: &[u64]| {
-                let ms = column.get(row.number).copied();
+            let headers = batch.request_headers(row.index);
+            let duration = |column: &[u64]| {
+                let ms = column.get(row.index).copied();
                 ms.filter(|&ms| ms > 0).map(Duration::from_millis)
             };
             let request = FetchedRequest {
@@ -312,42 +316,42 @@ impl Feed {
                         .map(|(name, value)| (name.clone(), value.clone()))
                         .collect(),
                 },
-                deadline: time(&batch.deadline_ms),
-                hold: time(&batch.hold_ms),
+                deadline: duration(&batch.deadline_ms),
+                hold: duration(&batch.hold_ms),
                 tag: row.tag,
             };
-            self.ready_bytes += request.bytes();
+            self.ready_bytes += request.size_bytes();
             self.ready.push_back(request);
         }
         Ok(())
     }
 
     /// Shrinks the batch size after a slow call, and grows it after a fast call.
-    fn adapt(&mut self, took: Duration, count: u32) {
+    fn adapt_batch_size(&mut self, elapsed: Duration, count: u32) {
         if self.wants_outcomes {
             return;
         }
-        if took > CALL_BUDGET {
-            self.limit = (self.limit / 2).max(MIN_LIMIT);
-        } else if took < CALL_BUDGET / 4 && count == self.limit {
-            self.limit = (self.limit * 2).min(MAX_LIMIT);
+        if elapsed > CALL_BUDGET {
+            self.batch_size = (self.batch_size / 2).max(MIN_BATCH_SIZE);
+        } else if elapsed < CALL_BUDGET / 4 && count == self.batch_size {
+            self.batch_size = (self.batch_size * 2).min(MAX_BATCH_SIZE);
         }
     }
 
     /// Returns true if a ready request has no arrival time. A source that reacts to outcomes must provide one extra
     /// time, so that an upcoming burst can be detected.
     pub(crate) fn needs_times(&self, replay: &Replay) -> bool {
-        let looks_ahead = self.wants_outcomes && self.can_give();
+        let looks_ahead = self.wants_outcomes && self.can_fetch();
         replay.len() < (self.ready.len() + usize::from(looks_ahead)).max(1)
     }
 
     /// Appends the source's next arrival times to `replay`. Returns false if the source currently has none.
     pub(crate) fn schedule(&mut self, replay: &mut Replay) -> Result<bool, SourceError> {
-        let times = guarded(|| self.source.schedule(MAX_LIMIT))?;
-        let message = if times.len() > MAX_LIMIT as usize {
+        let times = catch_panic(|| self.source.schedule(MAX_BATCH_SIZE))?;
+        let message = if times.len() > MAX_BATCH_SIZE as usize {
             let count = times.len();
             format!(
-                "the generator returned {count} arrival times, but at most {MAX_LIMIT} were requested"
+                "the generator returned {count} arrival times, but at most {MAX_BATCH_SIZE} were requested"
             )
         } else if !replay.extend(&times) {
             "arrival times must be in ascending order across all calls to schedule".to_owned()
@@ -373,7 +377,9 @@ pub(crate) struct Outcome {
 }
 
 /// Calls a source, and turns a panic into an error.
-pub(crate) fn guarded<T>(call: impl FnOnce() -> Result<T, SourceError>) -> Result<T, SourceError> {
+pub(crate) fn catch_panic<T>(
+    call: impl FnOnce() -> Result<T, SourceError>,
+) -> Result<T, SourceError> {
     catch_unwind(AssertUnwindSafe(call)).unwrap_or_else(|payload| {
         let text = payload
             .downcast_ref::<&str>()

@@ -5,12 +5,12 @@ use std::sync::mpsc;
 
 use super::phase::Phase;
 use crate::{
-    measure::recorder::{KeptExchanges, Recorder, ShardCounters},
-    net::connection::ConnectionCounts,
+    measure::recorder::{RawMode, Recorder, ShardCounters},
+    net::connection::ConnectionCounters,
 };
 
 /// One shard's measurements of an interval.
-pub(crate) struct Piece {
+pub(crate) struct ShardInterval {
     pub(crate) index: u32,
     pub(crate) recorder: Box<Recorder>,
     pub(crate) in_flight: u64,
@@ -18,57 +18,62 @@ pub(crate) struct Piece {
     pub(crate) end_ns: u64,
 }
 
-pub(super) struct Intervals {
+pub(super) struct IntervalSplitter {
     index: u32,
     recycled: mpsc::Receiver<Box<Recorder>>,
     /// The cumulative counters at the end of the previous interval.
-    before: ShardCounters,
-    kept: KeptExchanges,
+    previous: ShardCounters,
+    raw_mode: RawMode,
 }
 
-impl Intervals {
+impl IntervalSplitter {
     pub(super) fn new(
-        counts: &ConnectionCounts,
+        counters: &ConnectionCounters,
         recycled: mpsc::Receiver<Box<Recorder>>,
-        kept: KeptExchanges,
+        raw_mode: RawMode,
     ) -> Self {
         Self {
             index: 0,
             recycled,
-            before: ShardCounters {
-                goaways: counts.goaways.get(),
-                redials: counts.redials.get(),
+            previous: ShardCounters {
+                goaways: counters.goaways.get(),
+                redials: counters.redials.get(),
                 ..ShardCounters::default()
             },
-            kept,
+            raw_mode,
         }
     }
 
     /// Ends the current interval and returns its measurements.
-    pub(super) fn take(&mut self, phase: &mut Phase, counts: &ConnectionCounts) -> Piece {
+    pub(super) fn end_interval(
+        &mut self,
+        phase: &mut Phase,
+        counters: &ConnectionCounters,
+    ) -> ShardInterval {
         let fresh = self.recycled.try_recv();
-        let fresh = fresh
-            .unwrap_or_else(|_| Box::new(Recorder::new(phase.templates.names.len(), self.kept)));
+        let fresh = fresh.unwrap_or_else(|_| {
+            Box::new(Recorder::new(phase.templates.names.len(), self.raw_mode))
+        });
         phase.templates.record_watches(&mut phase.recorder);
         let mut recorder = std::mem::replace(&mut phase.recorder, fresh);
-        let (intended, dropped) = phase.dispatch.counts();
-        let now = ShardCounters {
-            intended,
+        let (scheduled, dropped) = phase.rate_limiter.counts();
+        let current = ShardCounters {
+            scheduled,
             dropped,
-            goaways: counts.goaways.get(),
-            redials: counts.redials.get(),
+            goaways: counters.goaways.get(),
+            redials: counters.redials.get(),
             ..ShardCounters::default()
         };
-        let before = std::mem::replace(&mut self.before, now);
+        let previous = std::mem::replace(&mut self.previous, current);
         recorder.counters = ShardCounters {
-            intended: now.intended.saturating_sub(before.intended),
-            dropped: now.dropped.saturating_sub(before.dropped),
-            goaways: now.goaways.saturating_sub(before.goaways),
-            redials: now.redials.saturating_sub(before.redials),
+            scheduled: current.scheduled.saturating_sub(previous.scheduled),
+            dropped: current.dropped.saturating_sub(previous.dropped),
+            goaways: current.goaways.saturating_sub(previous.goaways),
+            redials: current.redials.saturating_sub(previous.redials),
             ..recorder.counters
         };
         self.index += 1;
-        Piece {
+        ShardInterval {
             index: self.index - 1,
             recorder,
             in_flight: u64::from(phase.busy_clients()),

@@ -12,14 +12,14 @@
 
 mod arrivals;
 mod clients;
-mod doze;
 mod end;
+mod idle_sleep;
 mod lifecycle;
 mod record;
 mod request;
 mod settings;
 mod streams;
-mod waits;
+mod timeouts;
 
 use std::{
     cell::RefCell,
@@ -32,30 +32,30 @@ use std::{
 use tokio::sync::Notify;
 
 use self::{
-    arrivals::{Claimed, PacerState},
-    clients::{Client, ClientPool, State},
-    doze::Patience,
+    arrivals::{ClaimedArrival, PacerState},
+    clients::{Client, ClientPool, ClientState},
+    idle_sleep::ReadDelay,
     lifecycle::Lifecycle,
     record::Totals,
-    request::{Request, next_page, retry_pause},
-    settings::Settings,
+    request::{ActiveRequest, next_page_path, retry_delay},
+    settings::PhaseSettings,
 };
 use super::{
-    alarms::Alarms,
-    drain::Draining,
+    client_timers::ClientTimers,
+    coalescing::{self, Traffic},
+    drain::DrainPeriod,
     feed::Feed,
-    park::{self, Traffic},
     run::Assignment,
     templates::Templates,
     thread_time::ThreadTime,
 };
 use crate::{
-    measure::recorder::{KeptExchanges, Recorder},
+    measure::recorder::{RawMode, Recorder},
     net::{
         connection::Connection,
-        exchange::{Clients, Completion, End, Event, Exchange},
+        exchange::{Clients, Completion, Event, Exchange, ExchangeEnd},
     },
-    pace::{clock::PhaseClock, dispatch::Dispatch},
+    rate_limiter::{clock::PhaseClock, limiter::RateLimiter},
     request::{ExchangeKind, SourceError},
 };
 
@@ -63,10 +63,10 @@ use crate::{
 const MAX_RESENDS: u32 = 16;
 
 /// The requests that a phase sends, and their schedule.
-pub(super) struct Work {
+pub(super) struct Workload {
     pub(super) feed: Feed,
     pub(super) templates: Templates,
-    pub(super) dispatch: Dispatch,
+    pub(super) rate_limiter: RateLimiter,
 }
 
 /// A snapshot of the progress of a phase.
@@ -74,7 +74,7 @@ pub(super) struct Work {
 pub(super) struct Progress {
     pub(super) at_ns: u64,
     /// Number of finished requests.
-    pub(super) answered: u64,
+    pub(super) finished: u64,
     pub(super) thread: ThreadTime,
 }
 
@@ -90,37 +90,40 @@ pub(super) struct Signals {
 /// State of a phase on one shard.
 pub(super) struct Phase {
     clock: PhaseClock,
-    settings: Settings,
-    pub(super) dispatch: Dispatch,
+    settings: PhaseSettings,
+    pub(super) rate_limiter: RateLimiter,
     pub(super) feed: Feed,
     pub(super) templates: Templates,
     pacer: PacerState,
     clients: ClientPool,
-    pub(super) alarms: Alarms,
+    pub(super) timers: ClientTimers,
     pub(super) signals: Rc<Signals>,
     pub(super) recorder: Box<Recorder>,
     pub(super) totals: Totals,
     lifecycle: Lifecycle,
     /// True if the server has responded with 401 since the credentials were last renewed or polled.
-    pub(super) is_refused: bool,
+    pub(super) is_unauthorized: bool,
 }
 
 impl Clients for RefCell<Phase> {
-    fn hear(&self, event: Event) {
-        call(self, |phase| match event {
-            Event::WatchBegan(client) => phase.hold(client),
-            Event::Completed(answer) => phase.completed(answer),
+    fn on_event(&self, event: Event) {
+        with_phase(self, |phase| match event {
+            Event::WatchStarted(client) => phase.hold_watch(client),
+            Event::Completed(completion) => phase.on_completion(completion),
         });
     }
 
-    fn take_turn(&self, client: u32) {
-        call(self, |phase| phase.send_on_stream(client, Instant::now()));
+    fn on_stream_available(&self, client: u32) {
+        with_phase(self, |phase| phase.send_on_stream(client, Instant::now()));
     }
 }
 
 /// Runs `action` on the phase. A panic ends the phase, which would otherwise wait forever for the client that panicked.
-pub(super) fn call<T: Default>(phase: &RefCell<Phase>, work: impl FnOnce(&mut Phase) -> T) -> T {
-    catch_unwind(AssertUnwindSafe(|| work(&mut phase.borrow_mut()))).unwrap_or_else(|_| {
+pub(super) fn with_phase<T: Default>(
+    phase: &RefCell<Phase>,
+    action: impl FnOnce(&mut Phase) -> T,
+) -> T {
+    catch_unwind(AssertUnwindSafe(|| action(&mut phase.borrow_mut()))).unwrap_or_else(|_| {
         let mut phase = phase.borrow_mut();
         phase.lifecycle.has_panicked = true;
         phase.fail(SourceError {
@@ -135,39 +138,43 @@ impl Phase {
     pub(super) fn new(
         start: Instant,
         assignment: &Assignment,
-        work: Work,
+        workload: Workload,
         connections: Vec<Rc<Connection>>,
     ) -> Self {
-        let Assignment { plan, config, .. } = assignment;
-        let recorder = Recorder::new(work.templates.names.len(), KeptExchanges::of(config));
+        let Assignment {
+            phase_config,
+            config,
+            ..
+        } = assignment;
+        let recorder = Recorder::new(workload.templates.names.len(), RawMode::from_config(config));
         let clients = ClientPool::new(connections);
-        let draining = Draining::new(config.drain, plan, start);
+        let drain = DrainPeriod::new(config.drain, phase_config, start);
         Self {
             clock: PhaseClock::new(start),
-            settings: Settings::new(plan, config),
-            dispatch: work.dispatch,
-            feed: work.feed,
-            templates: work.templates,
+            settings: PhaseSettings::new(phase_config, config),
+            rate_limiter: workload.rate_limiter,
+            feed: workload.feed,
+            templates: workload.templates,
             pacer: PacerState::new(start),
             // One timer for each client, and one for the end of the drain period.
-            alarms: Alarms::new(clients.len() + 1),
+            timers: ClientTimers::new(clients.len() + 1),
             clients,
             signals: Rc::default(),
             recorder: Box::new(recorder),
-            totals: Totals::new(plan),
-            lifecycle: Lifecycle::new(draining, assignment.all_shards.clone()),
-            is_refused: false,
+            totals: Totals::new(phase_config),
+            lifecycle: Lifecycle::new(drain, assignment.stop_all.clone()),
+            is_unauthorized: false,
         }
     }
 
     /// True if no more requests will be sent.
-    pub(super) fn is_over(&self) -> bool {
+    pub(super) fn is_closed(&self) -> bool {
         self.lifecycle.closed.is_some()
     }
 
     /// True if no more requests will be sent, and all requests have finished.
     pub(super) fn is_done(&self) -> bool {
-        self.lifecycle.has_panicked || (self.is_over() && self.clients.busy() == 0)
+        self.lifecycle.has_panicked || (self.is_closed() && self.clients.busy() == 0)
     }
 
     pub(super) fn is_stopped(&self) -> bool {
@@ -186,8 +193,8 @@ impl Phase {
 
     pub(super) fn progress(&self) -> Progress {
         Progress {
-            at_ns: self.clock.at_ns(Instant::now()),
-            answered: self.totals.answered,
+            at_ns: self.clock.to_ns(Instant::now()),
+            finished: self.totals.finished,
             thread: ThreadTime::now(),
         }
     }
@@ -198,29 +205,30 @@ impl Phase {
 
     /// Assigns a request to an idle client. The delay up to this point is the send lag, which excludes any wait for a
     /// stream or a connection.
-    fn start(&mut self, me: u32, claimed: Claimed) {
-        let Claimed {
+    fn start(&mut self, client_id: u32, claimed: ClaimedArrival) {
+        let ClaimedArrival {
             fetched,
             arrival,
-            at,
+            claimed_at,
         } = claimed;
-        self.record_start(&arrival, at);
+        self.record_start(&arrival, claimed_at);
         // Always found, because the template indices of batches are validated.
         if let Some((template, series)) = self.templates.get(fetched.template) {
             let (template, deadline) = (Rc::clone(template), self.settings.deadline);
-            let request = Request::new(fetched, template, series, deadline, arrival.intended_ns);
-            self.clients.assign(me, request);
-            self.send(me, at);
+            let request =
+                ActiveRequest::new(fetched, template, series, deadline, arrival.scheduled_ns);
+            self.clients.assign(client_id, request);
+            self.send(client_id, claimed_at);
         }
     }
 
     /// Sends a client's request, or queues the client for a stream.
-    fn send(&mut self, me: u32, now: Instant) {
-        let Some(client) = self.clients.get_mut(me) else {
+    fn send(&mut self, client_id: u32, now: Instant) {
+        let Some(client) = self.clients.get_mut(client_id) else {
             return;
         };
-        if client.connection.is_free() {
-            return self.send_on_stream(me, now);
+        if client.connection.is_available() {
+            return self.send_on_stream(client_id, now);
         }
         // Without an HTTP/2 socket, the request waits for a connection instead.
         if client.connection.max_streams().is_some()
@@ -228,140 +236,145 @@ impl Phase {
         {
             request.stream_wait_since = Some(now);
         }
-        client.connection.wait(me);
-        self.enter(me, State::Queued);
-        self.start_deadline(me, now);
+        client.connection.enqueue(client_id);
+        self.transition(client_id, ClientState::Queued);
+        self.start_deadline(client_id, now);
     }
 
     /// Sends a client's request on a connection that has an available stream.
-    fn send_on_stream(&mut self, me: u32, now: Instant) {
-        let Some(client) = self.clients.get_mut(me) else {
+    fn send_on_stream(&mut self, client_id: u32, now: Instant) {
+        let Some(client) = self.clients.get_mut(client_id) else {
             return;
         };
         let Some(request) = &mut client.request else {
             return;
         };
         let path = request.fetched.overrides.path.clone();
-        let exchange = Exchange::new(me, &request.template, path, now);
+        let exchange = Exchange::new(client_id, &request.template, path, now);
         let Some(stream) = client.connection.send(exchange, &request.fetched.overrides) else {
-            return client.connection.wait(me);
+            return client.connection.enqueue(client_id);
         };
-        let (series, intended_ns) = (request.series, request.intended_ns);
+        let (series, scheduled_ns) = (request.series, request.scheduled_ns);
         request.end_stream_wait(now);
-        let is_first = request.sent.is_none();
-        request.sent.get_or_insert(now);
-        self.enter(me, State::Sent(stream));
+        let is_first = request.first_sent_at.is_none();
+        request.first_sent_at.get_or_insert(now);
+        self.transition(client_id, ClientState::Sent(stream));
         self.totals.sends += 1;
         if is_first {
-            self.note_sent(series, intended_ns, now);
+            self.record_sent(series, scheduled_ns, now);
         }
-        self.start_deadline(me, now);
+        self.start_deadline(client_id, now);
     }
 
     /// Handles a completed exchange. Resends the request if the server did not process it or requested a retry;
     /// otherwise records it.
-    fn completed(&mut self, answer: Completion) {
-        let me = answer.client;
-        let Some(client) = self.clients.get_mut(me) else {
+    fn on_completion(&mut self, completion: Completion) {
+        let client_id = completion.client;
+        let Some(client) = self.clients.get_mut(client_id) else {
             return;
         };
         let Some(request) = &mut client.request else {
             return;
         };
-        if matches!(answer.end, End::Lost(_)) {
+        if matches!(completion.end, ExchangeEnd::ConnectionLost(_)) {
             // A queued request fails this way after an outage, which does not count as a stream wait.
             request.stream_wait_since = None;
         }
-        if answer.status == 401 && !mem::replace(&mut self.is_refused, true) {
+        if completion.status == 401 && !mem::replace(&mut self.is_unauthorized, true) {
             self.signals.runner.notify_one();
         }
         if matches!(
-            (&client.state, &answer.end),
-            (State::Holding(_), End::Complete)
+            (&client.state, &completion.end),
+            (ClientState::Holding(_), ExchangeEnd::Complete)
         ) && let Some(series) = self.recorder.series.get_mut(request.series)
         {
             series.watches_ended += 1;
         }
         let now = Instant::now();
-        if answer.is_unprocessed() && request.resends < MAX_RESENDS {
+        if completion.is_unprocessed() && request.resends < MAX_RESENDS {
             request.resends += 1;
             self.recorder.counters.resent += 1;
-            return self.send(me, now);
+            return self.send(client_id, now);
         }
         let path = request.fetched.overrides.path.as_ref();
         let path = path.unwrap_or(&request.template.path);
-        let next = answer.next_page().and_then(|token| next_page(path, &token));
+        let next = completion
+            .continue_token()
+            .and_then(|token| next_page_path(path, &token));
         if next.is_some() {
             // All pages of a list are one request, which ends with the last page.
             request.fetched.overrides.path = next;
             if let Some(series) = self.recorder.series.get_mut(request.series) {
-                series.receive(&answer, true);
+                series.record_bytes(&completion, true);
             }
-            return self.send(me, now);
+            return self.send(client_id, now);
         }
         // Do not retry if Retry-After is longer than the request's deadline.
-        let pause = retry_pause(&answer)
-            .filter(|pause| request.deadline.is_none_or(|longest| *pause <= longest))
+        let delay = retry_delay(&completion)
+            .filter(|delay| request.deadline.is_none_or(|deadline| *delay <= deadline))
             .filter(|_| {
                 request.retries < self.settings.max_retries && !self.lifecycle.is_stopped()
             });
-        let Some(pause) = pause else {
-            return self.finish(me, answer);
+        let Some(delay) = delay else {
+            return self.finish(client_id, completion);
         };
-        let since = answer.ended;
-        self.enter(me, State::Paused { since, answer });
-        self.set_alarm(me, now.checked_add(pause));
+        let since = completion.ended_at;
+        self.transition(client_id, ClientState::AwaitingRetry { since, completion });
+        self.set_timer(client_id, now.checked_add(delay));
     }
 
     /// Records the result of a request, then sends the next one.
-    fn finish(&mut self, me: u32, answer: Completion) {
-        let Some(mut request) = self.clients.take_request(me) else {
+    fn finish(&mut self, client_id: u32, completion: Completion) {
+        let Some(mut request) = self.clients.take_request(client_id) else {
             return;
         };
-        request.end_stream_wait(answer.ended);
-        let ended_ns = self.clock.at_ns(answer.ended);
-        let free_since_ns = match request.template.kind {
+        request.end_stream_wait(completion.ended_at);
+        let ended_ns = self.clock.to_ns(completion.ended_at);
+        let idle_since_ns = match request.template.kind {
             // The latency of a watch ends with its headers, but its client has been busy until now.
-            ExchangeKind::Watch { .. } => self.clock.at_ns(Instant::now()),
+            ExchangeKind::Watch { .. } => self.clock.to_ns(Instant::now()),
             ExchangeKind::Request | ExchangeKind::Pages | ExchangeKind::WatchList => ended_ns,
         };
-        self.clients.set_free_since(me, free_since_ns);
-        let was_held = matches!(self.enter(me, State::Idle), State::Holding(_));
-        request.note_size(&answer);
+        self.clients.set_idle_since(client_id, idle_since_ns);
+        let was_held = matches!(
+            self.transition(client_id, ClientState::Idle),
+            ClientState::Holding(_)
+        );
+        request.record_response_size(&completion);
         self.totals.count_finished(ended_ns);
-        self.record(&request, &answer, ended_ns);
-        let begins_again = match answer.end {
+        self.record(&request, &completion, ended_ns);
+        let should_restart = match completion.end {
             // A watch from an expired resource version would fail repeatedly.
-            End::ErrorEvent(_) => false,
+            ExchangeEnd::ErrorEvent(_) => false,
             // There was no connection; the next attempt waits for the next dial.
-            End::Lost(_) if request.sent.is_none() => true,
+            ExchangeEnd::ConnectionLost(_) if request.first_sent_at.is_none() => true,
             _ => was_held,
         };
         // Generators that provide their own arrival times also schedule their own watches.
-        if begins_again
-            && request.is_of_whole_load()
-            && !self.is_over()
+        if should_restart
+            && request.is_whole_phase_watch()
+            && !self.is_closed()
             && !self.feed.owns_arrivals()
         {
-            self.feed.untake(request.fetched);
+            self.feed.push_front(request.fetched);
         }
-        self.send_next(me);
+        self.send_next(client_id);
     }
 
     /// Sends the next ready request, or makes the client idle.
-    fn send_next(&mut self, me: u32) {
+    fn send_next(&mut self, client_id: u32) {
         // This client sends the request immediately, but the send lag counts from when the longest-idle client could
         // have sent it.
-        let longest_free = self.clients.peek_idle().unwrap_or(me);
-        if let Some(claimed) = self.claim(longest_free) {
-            self.start(me, claimed);
+        let oldest_idle = self.clients.peek_idle().unwrap_or(client_id);
+        if let Some(claimed) = self.claim(oldest_idle) {
+            self.start(client_id, claimed);
         } else {
-            self.set_alarm(me, None);
-            self.clients.push_idle(me);
+            self.set_timer(client_id, None);
+            self.clients.push_idle(client_id);
             if mem::take(&mut self.pacer.needs_client) {
                 self.signals.pacer.notify_one();
             }
-            self.end_last_watches();
+            self.end_remaining_watches();
             if self.is_done() {
                 self.signals.runner.notify_one();
             }
@@ -369,15 +382,15 @@ impl Phase {
     }
 
     /// Sets the state of a client and returns the previous one.
-    fn enter(&mut self, me: u32, state: State) -> State {
-        let Some(before) = self.clients.set_state(me, state) else {
-            return State::Idle;
+    fn transition(&mut self, client_id: u32, state: ClientState) -> ClientState {
+        let Some(previous) = self.clients.set_state(client_id, state) else {
+            return ClientState::Idle;
         };
-        park::set_traffic(Traffic {
+        coalescing::set_traffic(Traffic {
             in_flight: self.clients.in_flight(),
             connections_in_use: self.clients.connections_in_use(),
-            can_wait: self.all_can_wait(Patience::Short),
+            can_delay_reads: self.can_delay_reads(ReadDelay::Short),
         });
-        before
+        previous
     }
 }

@@ -16,29 +16,31 @@ use tokio::{
 };
 
 use super::{
+    coalescing,
     credentials::Credentials,
-    feed::{Feed, MAX_PREFETCH, guarded},
-    intervals::{Intervals, Piece},
-    outage::Outage,
-    park,
-    phase::{Phase, Progress, Signals, Work, call},
+    feed::{Feed, MAX_PREFETCH, catch_panic},
+    intervals::{IntervalSplitter, ShardInterval},
+    outage::OutageDetector,
+    phase::{Phase, Progress, Signals, Workload, with_phase},
     templates::{Templates, base_headers},
     thread_time::ThreadTime,
 };
 use crate::{
+    config::{EngineConfig, Pacing, PhaseConfig, Target},
     histogram::TimeHistogram,
-    measure::recorder::{KeptExchanges, Recorder},
-    net::{ConnectError, connection::Connection, exchange::Clients, pool::Pool},
-    pace::{
-        clock::as_ns,
-        dispatch::{Dispatch, Limits},
-        schedule::{Arrivals, ConstantRate, Replay, Share},
-        timer::{Timer, sharpen_thread_timers},
+    measure::recorder::{RawMode, Recorder},
+    net::{
+        ConnectError, connection::Connection, connection_pool::ConnectionPool, exchange::Clients,
     },
-    plan::{EngineConfig, Pace, PhasePlan, Target},
+    rate_limiter::{
+        clock::as_ns,
+        limiter::{RateLimiter, ShardLimits},
+        schedule::{Arrivals, ConstantRate, Replay, ShardShare},
+        timer::{Timer, reduce_timer_slack},
+    },
     request::{ShardContext, SourceError, SourceFactory},
-    result::{Ended, ShardReport},
-    stop::{Stop, StopState},
+    result::{EndReason, ShardReport},
+    stop::{StopSignal, StopState},
 };
 
 /// Commands from the engine to a shard, between phases.
@@ -47,20 +49,20 @@ pub(crate) enum Command {
         target: Arc<Target>,
         config: Arc<EngineConfig>,
         connections: Vec<u32>,
-        reply: std_mpsc::Sender<Result<Connected, ConnectError>>,
+        reply: std_mpsc::Sender<Result<ConnectStats, ConnectError>>,
     },
     Run(Box<Assignment>),
 }
 
 /// Statistics of the connection pool that a shard has opened.
-pub(crate) struct Connected {
+pub(crate) struct ConnectStats {
     pub(crate) connect_times: Vec<Duration>,
     pub(crate) max_streams: Option<u32>,
 }
 
 /// One shard's part of a phase.
 pub(crate) struct Assignment {
-    pub(crate) plan: Arc<PhasePlan>,
+    pub(crate) phase_config: Arc<PhaseConfig>,
     pub(crate) config: Arc<EngineConfig>,
     pub(crate) factory: SourceFactory,
     /// Counts only the shards that have clients in this phase.
@@ -69,11 +71,11 @@ pub(crate) struct Assignment {
     /// Stops the phase at the user's request.
     pub(crate) stop: watch::Receiver<StopState>,
     /// Stops the phase on all shards when it fails on any shard.
-    pub(crate) all_shards: Stop,
+    pub(crate) stop_all: StopSignal,
     /// Ends the phase when the server has been unreachable for too long; `None` means never.
-    pub(crate) outage: Option<Outage>,
+    pub(crate) outage: Option<OutageDetector>,
     /// Receives the common start time of all shards. The sender is dropped if a shard cannot start.
-    pub(crate) go: oneshot::Receiver<Instant>,
+    pub(crate) start_time: oneshot::Receiver<Instant>,
     pub(crate) messages: std_mpsc::Sender<ShardMessage>,
 }
 
@@ -88,14 +90,14 @@ pub(crate) enum ShardMessage {
     },
     Interval {
         shard: u32,
-        piece: Piece,
+        interval: ShardInterval,
     },
     /// The phase is over; contains the last, shorter interval.
     Done {
         shard: u32,
-        piece: Piece,
+        interval: ShardInterval,
         report: Box<ShardReport>,
-        ended: Ended,
+        end_reason: EndReason,
         /// How long the shard sent requests, excluding the drain period.
         length_ns: u64,
         /// True if the source provided the arrival times.
@@ -118,20 +120,20 @@ pub(crate) fn spawn(
 }
 
 fn serve(shard: u32, commands: mpsc::UnboundedReceiver<Command>) {
-    sharpen_thread_timers();
+    reduce_timer_slack();
     let runtime = runtime::Builder::new_current_thread()
         .enable_all()
-        .on_thread_park(park::before_park)
+        .on_thread_park(coalescing::before_park)
         .build_local(LocalOptions::default());
     match runtime {
-        Ok(runtime) => runtime.block_on(obey(commands)),
+        Ok(runtime) => runtime.block_on(command_loop(commands)),
         Err(error) => tracing::error!(shard, %error, "cannot create the shard's runtime"),
     }
 }
 
 /// Executes commands until the engine is dropped.
-async fn obey(mut commands: mpsc::UnboundedReceiver<Command>) {
-    let mut pool: Option<Pool> = None;
+async fn command_loop(mut commands: mpsc::UnboundedReceiver<Command>) {
+    let mut pool: Option<ConnectionPool> = None;
     while let Some(command) = commands.recv().await {
         match command {
             Command::Connect {
@@ -140,8 +142,8 @@ async fn obey(mut commands: mpsc::UnboundedReceiver<Command>) {
                 connections,
                 reply,
             } => {
-                let result = Pool::open(target, &config, &connections).await;
-                let result = result.map(|(opened, connect_times)| Connected {
+                let result = ConnectionPool::open(target, &config, &connections).await;
+                let result = result.map(|(opened, connect_times)| ConnectStats {
                     connect_times,
                     max_streams: pool.insert(opened).max_streams(),
                 });
@@ -150,7 +152,7 @@ async fn obey(mut commands: mpsc::UnboundedReceiver<Command>) {
             }
             Command::Run(assignment) => {
                 if let Some(pool) = &pool {
-                    phase(*assignment, pool).await;
+                    run_phase(*assignment, pool).await;
                 }
             }
         }
@@ -163,11 +165,14 @@ async fn obey(mut commands: mpsc::UnboundedReceiver<Command>) {
 }
 
 /// Runs one phase, and always reports how it ended.
-async fn phase(mut assignment: Assignment, pool: &Pool) {
+async fn run_phase(mut assignment: Assignment, pool: &ConnectionPool) {
     let shard = assignment.context.shard;
     let (recycle, recycled) = std_mpsc::channel();
     let (result, prepared) = match prepare(&assignment, pool).await {
-        Ok((work, connections)) => (Ok(work.templates.names.clone()), Some((work, connections))),
+        Ok((workload, connections)) => (
+            Ok(workload.templates.names.clone()),
+            Some((workload, connections)),
+        ),
         Err(error) => (Err(error), None),
     };
     let ready = ShardMessage::Ready {
@@ -176,33 +181,36 @@ async fn phase(mut assignment: Assignment, pool: &Pool) {
         recycle,
     };
     // Sending fails if the engine has abandoned this phase.
-    let is_heard = assignment.messages.send(ready).is_ok();
-    let Some((mut work, connections)) = prepared.filter(|_| is_heard) else {
+    let is_sent = assignment.messages.send(ready).is_ok();
+    let Some((mut workload, connections)) = prepared.filter(|_| is_sent) else {
         return;
     };
-    let Ok(start) = (&mut assignment.go).await else {
+    let Ok(start) = (&mut assignment.start_time).await else {
         return;
     };
-    let is_replay = work.feed.owns_arrivals();
+    let is_replay = workload.feed.owns_arrivals();
     let base = base_headers(&assignment.config);
     let mut credentials = Credentials::new(pool, base, start);
-    credentials.prepare(&mut work.templates);
-    let phase = Phase::new(start, &assignment, work, connections);
+    credentials.prepare(&mut workload.templates);
+    let phase = Phase::new(start, &assignment, workload, connections);
     let phase = Rc::new(RefCell::new(phase));
-    let mut intervals = Intervals::new(
-        &pool.counts,
+    let mut intervals = IntervalSplitter::new(
+        &pool.counters,
         recycled,
-        KeptExchanges::of(&assignment.config),
+        RawMode::from_config(&assignment.config),
     );
     pool.set_clients(Some(Rc::clone(&phase) as Rc<dyn Clients>));
     let timer = Timer::new();
     while Instant::now() < start {
         timer.sleep_until(start).await;
     }
-    let thread_before = ThreadTime::now();
-    let pile_up = assignment.config.usable_pile_up();
-    park::configure(pile_up, pool.used_by(assignment.clients.len()));
-    let ended = drive(
+    let thread_start = ThreadTime::now();
+    let coalescing_window = assignment.config.effective_coalescing_window();
+    coalescing::configure(
+        coalescing_window,
+        pool.active_connections(assignment.clients.len()),
+    );
+    let end_reason = drive(
         &assignment,
         &phase,
         start,
@@ -212,32 +220,32 @@ async fn phase(mut assignment: Assignment, pool: &Pool) {
     )
     .await;
     pool.set_clients(None);
-    park::configure(Duration::ZERO, 1);
+    coalescing::configure(Duration::ZERO, 1);
     let mut phase = phase.borrow_mut();
-    let heard = phase.feed.send_outcomes();
-    let ended = match phase.take_failure().or(heard.err()) {
-        Some(error) => Ended::Failed(error),
-        None => ended,
+    let flushed = phase.feed.flush_outcomes();
+    let end_reason = match phase.take_failure().or(flushed.err()) {
+        Some(error) => EndReason::Failed(error),
+        None => end_reason,
     };
-    let piece = intervals.take(&mut phase, &pool.counts);
+    let interval = intervals.end_interval(&mut phase, &pool.counters);
     let end = phase.progress();
-    let (sending, length_ns) = sending(&phase, &assignment.plan, end);
+    let (sending, length_ns) = sending_period(&phase, &assignment.phase_config, end);
     let report = Box::new(ShardReport {
         shard,
-        cpu: (end.thread - thread_before).cpu,
+        cpu: (end.thread - thread_start).cpu,
         sending: Duration::from_nanos(sending.at_ns),
-        sending_cpu: (sending.thread - thread_before).cpu,
-        sending_without_core: (sending.thread - thread_before).without_core,
-        longest_wait: Duration::from_nanos(phase.totals.longest_wait_ns),
+        sending_cpu: (sending.thread - thread_start).cpu,
+        sending_cpu_wait: (sending.thread - thread_start).cpu_wait,
+        max_client_wait: Duration::from_nanos(phase.totals.max_client_wait_ns),
         // Left empty: `Merger` sums it from the intervals.
         send_lag: TimeHistogram::default(),
         streams: phase.totals.streams.take_usage(),
     });
     let _ = assignment.messages.send(ShardMessage::Done {
         shard,
-        piece,
+        interval,
         report,
-        ended,
+        end_reason,
         length_ns,
         is_replay,
     });
@@ -248,79 +256,81 @@ async fn drive(
     assignment: &Assignment,
     phase: &Rc<RefCell<Phase>>,
     start: Instant,
-    pool: &Pool,
+    pool: &ConnectionPool,
     credentials: &mut Credentials<'_>,
-    intervals: &mut Intervals,
-) -> Ended {
-    let plan = &assignment.plan;
+    intervals: &mut IntervalSplitter,
+) -> EndReason {
+    let phase_config = &assignment.phase_config;
     let signals = Rc::clone(&phase.borrow().signals);
-    call(phase, |phase| match phase.reschedule() {
+    with_phase(phase, |phase| match phase.reschedule() {
         Ok(()) => phase.release(),
         Err(error) => phase.fail(error),
     });
     let pacer = spawn_local(pacer(Rc::clone(phase), Rc::clone(&signals)));
-    let interval = assignment.config.interval.max(SHORTEST_INTERVAL);
+    let interval = assignment.config.interval.max(MIN_INTERVAL);
     let mut next_interval = start + interval;
-    let grace = match plan.pace {
-        Pace::Open { .. } => END_GRACE,
-        Pace::Closed => Duration::ZERO,
+    let grace = match phase_config.pacing {
+        Pacing::OpenLoop { .. } => END_GRACE,
+        Pacing::ClosedLoop => Duration::ZERO,
     };
-    let mut end = plan.duration.map(|duration| start + duration + grace);
+    let mut end = phase_config
+        .duration
+        .map(|duration| start + duration + grace);
     let mut stop = Some(assignment.stop.clone());
-    let mut ended = Ended::Completed;
+    let mut end_reason = EndReason::Completed;
     // Reset the outage timer: opening the sources may already have taken longer than the maximum outage.
     if let Some(outage) = &assignment.outage {
-        outage.is_too_long(start, true);
+        outage.is_exceeded(start, true);
     }
     while !phase.borrow().is_done() {
-        let alarm = phase.borrow().alarms.next();
-        let (is_over, is_stopped) = (phase.borrow().is_over(), phase.borrow().is_stopped());
-        let next_look = credentials.next_look(&phase.borrow());
+        let next_timer = phase.borrow().timers.next_expiry();
+        let (is_closed, is_stopped) = (phase.borrow().is_closed(), phase.borrow().is_stopped());
+        let next_poll = credentials.next_poll(&phase.borrow());
         tokio::select! {
             biased;
             () = signals.runner.notified() => {}
             state = stopped(&mut stop) => match state {
                 Some(StopState::Aborted) => {
-                    ended = Ended::Interrupted;
-                    call(phase, Phase::abort);
+                    end_reason = EndReason::Interrupted;
+                    with_phase(phase, Phase::abort);
                     stop = None;
                 }
                 Some(state) => {
-                    if !is_over {
-                        ended = Ended::Interrupted;
+                    if !is_closed {
+                        end_reason = EndReason::Interrupted;
                     }
-                    let is_hurried = state == StopState::Stopped;
-                    call(phase, if is_hurried { Phase::hurry } else { Phase::stop });
+                    let is_interrupt = state == StopState::Stopped;
+                    with_phase(phase, if is_interrupt { Phase::interrupt } else { Phase::stop });
                 }
                 None => stop = None,
             },
-            () = assignment.all_shards.stopped(), if !is_stopped => call(phase, Phase::stop),
+            () = assignment.stop_all.stopped(), if !is_stopped => with_phase(phase, Phase::stop),
             () = sleep_until(end) => {
                 end = None;
-                call(phase, Phase::time_is_up);
+                with_phase(phase, Phase::on_duration_elapsed);
             }
-            () = sleep_until(alarm) => call(phase, Phase::ring),
+            () = sleep_until(next_timer) => with_phase(phase, Phase::fire_timers),
             () = sleep_until(Some(next_interval)) => {
                 next_interval += interval;
-                let piece = intervals.take(&mut phase.borrow_mut(), &pool.counts);
+                let finished_interval = intervals.end_interval(&mut phase.borrow_mut(), &pool.counters);
                 let shard = assignment.context.shard;
-                let _ = assignment.messages.send(ShardMessage::Interval { shard, piece });
+                let _ = assignment.messages.send(ShardMessage::Interval { shard, interval: finished_interval });
             }
-            () = sleep_until(Some(next_look)) => {
+            () = sleep_until(Some(next_poll)) => {
                 let now = Instant::now();
-                credentials.look(&mut phase.borrow_mut(), now);
-                if let Some(outage) = assignment.outage.as_ref().filter(|_| !is_over)
-                    && outage.is_too_long(now, pool.is_connected())
+                credentials.poll(&mut phase.borrow_mut(), now);
+                if let Some(outage) = assignment.outage.as_ref().filter(|_| !is_closed)
+                    && outage.is_exceeded(now, pool.is_connected())
                 {
-                    ended = Ended::Away(outage.longest);
-                    call(phase, Phase::stop);
-                    assignment.all_shards.stop();
+                    end_reason = EndReason::Unreachable(outage.max_duration);
+                    with_phase(phase, Phase::stop);
+                    assignment.stop_all.stop();
                 }
             }
         }
     }
     pacer.abort();
-    ended
+    end_reason
 }
 
 /// Drives the rate limiter: wakes the phase whenever an arrival is released, or more requests should be fetched.
@@ -328,46 +338,50 @@ async fn pacer(phase: Rc<RefCell<Phase>>, signals: Rc<Signals>) {
     let timer = Timer::new();
     // The number of sends that the connections have had the opportunity to write.
     let mut written = 0;
-    while !phase.borrow().is_over() {
-        let next = call(&phase, Phase::release_and_refill);
+    while !phase.borrow().is_closed() {
+        let next = with_phase(&phase, Phase::release_and_refill);
         if next.is_some_and(|next| next <= Instant::now()) {
             yield_now().await;
             continue;
         }
-        if let Some(next) = next.filter(|next| phase.borrow().may_doze(*next)) {
+        if let Some(next) = next.filter(|next| phase.borrow().can_idle_sleep(*next)) {
             if phase.borrow().totals.sends == written {
                 thread::sleep(next.saturating_duration_since(Instant::now()));
-                call(&phase, Phase::release_after_doze);
+                with_phase(&phase, Phase::release_after_idle_sleep);
             }
             written = phase.borrow().totals.sends;
             // Let the connections write their requests and read the responses that have arrived.
             yield_now().await;
             continue;
         }
-        park::set_next_due(next);
+        coalescing::set_next_arrival(next);
         tokio::select! {
             () = signals.pacer.notified() => {}
             () = timer.sleep_until(next.unwrap_or_else(Instant::now)), if next.is_some() => {}
         }
-        park::set_next_due(None);
+        coalescing::set_next_arrival(None);
     }
 }
 
 /// The progress at the end of the shard's sending period, and the length of that period in nanoseconds. A last response
 /// may take another minute, which must not distort the rate or the CPU usage.
-fn sending(phase: &Phase, plan: &PhasePlan, end: Progress) -> (Progress, u64) {
+fn sending_period(phase: &Phase, phase_config: &PhaseConfig, end: Progress) -> (Progress, u64) {
     let closed = phase.progress_at_close().unwrap_or(end);
-    let closed_ns = closed.at_ns.min(plan.duration.map_or(u64::MAX, as_ns));
+    let closed_ns = closed
+        .at_ns
+        .min(phase_config.duration.map_or(u64::MAX, as_ns));
     let is_replay = phase.feed.owns_arrivals();
-    match plan.pace {
-        Pace::Open { .. } if !is_replay => (closed, closed_ns),
+    match phase_config.pacing {
+        Pacing::OpenLoop { .. } if !is_replay => (closed, closed_ns),
         // A burst: most responses arrived after the last request had been sent.
-        _ if closed.answered < end.answered - closed.answered => (end, phase.totals.last_answer_ns),
+        _ if closed.finished < end.finished - closed.finished => {
+            (end, phase.totals.last_response_ns)
+        }
         _ if is_replay => (closed, closed_ns),
         // In a closed loop, assume that the requests still in flight took as long as the others on average.
         _ => {
-            let share = end.answered as f64 / closed.answered.max(1) as f64;
-            (closed, (closed_ns as f64 * share) as u64)
+            let scale = end.finished as f64 / closed.finished.max(1) as f64;
+            (closed, (closed_ns as f64 * scale) as u64)
         }
     }
 }
@@ -376,11 +390,11 @@ fn sending(phase: &Phase, plan: &PhasePlan, end: Progress) -> (Progress, u64) {
 /// by the load generator and not by the server.
 const END_GRACE: Duration = Duration::from_millis(20);
 /// With shorter intervals, rotating the recorder would itself take a noticeable part of each interval.
-const SHORTEST_INTERVAL: Duration = Duration::from_millis(10);
+const MIN_INTERVAL: Duration = Duration::from_millis(10);
 
-async fn sleep_until(moment: Option<Instant>) {
-    match moment {
-        Some(moment) => tokio::time::sleep_until(moment.into()).await,
+async fn sleep_until(deadline: Option<Instant>) {
+    match deadline {
+        Some(deadline) => tokio::time::sleep_until(deadline.into()).await,
         None => std::future::pending().await,
     }
 }
@@ -403,54 +417,66 @@ async fn stopped(stop: &mut Option<watch::Receiver<StopState>>) -> Option<StopSt
 /// Opens the source and connects the clients.
 async fn prepare(
     assignment: &Assignment,
-    pool: &Pool,
-) -> Result<(Work, Vec<Rc<Connection>>), SourceError> {
-    let source = guarded(|| (assignment.factory)(assignment.context))?;
+    pool: &ConnectionPool,
+) -> Result<(Workload, Vec<Rc<Connection>>), SourceError> {
+    let source = catch_panic(|| (assignment.factory)(assignment.context))?;
     let path_prefix = &pool.target().path_prefix;
     let templates = Templates::new(source.templates(), path_prefix)?;
     let share = if source.owns_arrivals() {
         // A source that provides arrival times has already divided them among the shards.
-        Share::new(assignment.context.shards, vec![assignment.context.shard])
+        ShardShare::new(assignment.context.shards, vec![assignment.context.shard])
     } else {
-        Share::new(assignment.plan.clients, assignment.clients.clone())
+        ShardShare::new(assignment.phase_config.clients, assignment.clients.clone())
     };
     let total = assignment
-        .plan
+        .phase_config
         .total
-        .map_or(u64::MAX, |total| share.of(total));
+        .map_or(u64::MAX, |total| share.count_in(total));
     let mut feed = Feed::new(source, path_prefix, total);
-    let wanted = assignment.clients.len().min(MAX_PREFETCH);
+    let prefetch = assignment.clients.len().min(MAX_PREFETCH);
     feed.refill()?;
-    while feed.is_below(wanted) {
+    while feed.needs_refill(prefetch) {
         feed.refill()?;
     }
     let replay = feed.owns_arrivals().then(|| feed.fetch_first_burst());
     let replay = replay.transpose()?;
-    let connections = pool.connections_of(&assignment.clients).await;
+    let connections = pool.connections_for(&assignment.clients).await;
     let connections = connections.map_err(|error| SourceError {
         code: "connect".to_owned(),
         message: error.to_string(),
     })?;
-    let work = Work {
-        dispatch: dispatch(assignment, share, replay),
+    let workload = Workload {
+        rate_limiter: build_rate_limiter(assignment, share, replay),
         feed,
         templates,
     };
-    Ok((work, connections))
+    Ok((workload, connections))
 }
 
-fn dispatch(assignment: &Assignment, share: Share, replay: Option<Replay>) -> Dispatch {
-    let Assignment { plan, config, .. } = assignment;
-    let limits = Limits {
-        total: plan.total.map_or(u64::MAX, |total| share.of(total)),
-        duration_ns: plan.duration.map_or(u64::MAX, as_ns),
+fn build_rate_limiter(
+    assignment: &Assignment,
+    share: ShardShare,
+    replay: Option<Replay>,
+) -> RateLimiter {
+    let Assignment {
+        phase_config,
+        config,
+        ..
+    } = assignment;
+    let limits = ShardLimits {
+        total: phase_config
+            .total
+            .map_or(u64::MAX, |total| share.count_in(total)),
+        duration_ns: phase_config.duration.map_or(u64::MAX, as_ns),
         tick_ns: as_ns(config.tick),
-        max_backlog: share.of(config.max_backlog_of(plan)),
+        max_backlog: share.count_in(config.max_backlog_for(phase_config)),
     };
-    let arrivals = match plan.pace {
+    let arrivals = match phase_config.pacing {
         _ if replay.is_some() => replay.map(Arrivals::Replay),
-        Pace::Closed => None,
-        Pace::Open { rate_per_sec } => Some(Arrivals::Rate(ConstantRate::new(rate_per_sec, share))),
+        Pacing::ClosedLoop => None,
+        Pacing::OpenLoop { rate_per_sec } => {
+            Some(Arrivals::Rate(ConstantRate::new(rate_per_sec, share)))
+        }
     };
-    Dispatch::new(arrivals, limits)
+    RateLimiter::new(arrivals, limits)
 }

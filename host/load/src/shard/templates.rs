@@ -12,40 +12,40 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, header, uri::PathAndQuery};
 
 use crate::{
+    config::EngineConfig,
     measure::{
-        delivery::{VersionLog, Versions},
+        delivery::{RecordedVersions, VersionLog},
         recorder::Recorder,
     },
     net::{
-        capture::{MAX_POINTERS, Pointers},
-        http2::{Head, Origin},
-        prepared::Prepared,
+        capture::{CapturePointers, MAX_POINTERS},
+        http2::{Origin, RequestHead},
+        prepared_request::PreparedRequest,
     },
-    plan::EngineConfig,
     request::{SourceError, Template},
 };
 
 pub(crate) struct Templates {
     /// Names of the series, by their index.
     pub(crate) names: Vec<Arc<str>>,
-    shapes: Vec<Shape>,
+    validated: Vec<ValidatedTemplate>,
     path_prefix_bytes: usize,
-    prepared: Vec<Rc<Prepared>>,
+    prepared: Vec<Rc<PreparedRequest>>,
     /// The resource versions that writes and watches have recorded since the last interval.
-    noted: Rc<RefCell<Versions>>,
+    recorded_versions: Rc<RefCell<RecordedVersions>>,
 }
 
 /// A validated template, without the headers that may change.
-struct Shape {
+struct ValidatedTemplate {
     template: Template,
     series: usize,
-    pointers: Rc<Pointers>,
+    pointers: Rc<CapturePointers>,
     watch_events: Rc<Cell<u64>>,
     versions: Option<VersionLog>,
 }
 
 /// Connection-specific headers, which templates must not set.
-const REFUSED_HEADERS: [HeaderName; 7] = [
+const FORBIDDEN_HEADERS: [HeaderName; 7] = [
     header::CONNECTION,
     header::CONTENT_LENGTH,
     header::HOST,
@@ -64,18 +64,18 @@ impl Templates {
             ));
         }
         let mut names: Vec<Arc<str>> = Vec::new();
-        let mut known = HashMap::<&str, usize>::new();
-        let mut shapes = Vec::with_capacity(templates.len());
-        let noted = Rc::default();
-        let logs = VersionLog::of(templates, &noted);
+        let mut index_by_name = HashMap::<&str, usize>::new();
+        let mut validated = Vec::with_capacity(templates.len());
+        let recorded_versions = Rc::default();
+        let logs = VersionLog::for_templates(templates, &recorded_versions);
         for ((index, template), versions) in templates.iter().enumerate().zip(logs) {
-            let pointers = check(index, template)?;
-            let series = *known.entry(&template.series).or_insert_with(|| {
+            let pointers = validate(index, template)?;
+            let series = *index_by_name.entry(&template.series).or_insert_with(|| {
                 names.push(template.series.as_str().into());
                 names.len() - 1
             });
-            let path = prefixed(path_prefix, &template.path)?;
-            shapes.push(Shape {
+            let path = with_prefix(path_prefix, &template.path)?;
+            validated.push(ValidatedTemplate {
                 template: Template {
                     path,
                     ..template.clone()
@@ -88,39 +88,39 @@ impl Templates {
         }
         Ok(Self {
             names,
-            shapes,
+            validated,
             path_prefix_bytes: path_prefix.len(),
             prepared: Vec::new(),
-            noted,
+            recorded_versions,
         })
     }
 
     /// Adds the headers to the templates. A template's own headers override `base`. The target's headers (credentials)
     /// override both, except for the impersonation headers of a template that impersonates a user.
     pub(crate) fn prepare(&mut self, origin: &Origin, base: &HeaderMap, target: &HeaderMap) {
-        let prepare = |shape: &Shape| {
-            let template = &shape.template;
+        let prepare = |entry: &ValidatedTemplate| {
+            let template = &entry.template;
             let has_user = template.headers.contains_key("impersonate-user");
             let mut headers = base.clone();
-            for from in [&template.headers, target] {
-                for name in from.keys() {
+            for overrides in [&template.headers, target] {
+                for name in overrides.keys() {
                     // As with `kubectl --as` and `--as-group`, a load's user and groups take precedence over the
                     // kubeconfig.
-                    let is_of_user = has_user && name.as_str().starts_with("impersonate-");
-                    if is_of_user && headers.contains_key(name) {
+                    let is_impersonation = has_user && name.as_str().starts_with("impersonate-");
+                    if is_impersonation && headers.contains_key(name) {
                         continue;
                     }
                     headers.remove(name);
-                    for value in from.get_all(name) {
+                    for value in overrides.get_all(name) {
                         headers.append(name.clone(), value.clone());
                     }
                 }
             }
-            let head = Head::new(origin, &template.method, &headers);
+            let head = RequestHead::new(origin, &template.method, &headers);
             if let Ok(host) = HeaderValue::from_str(origin.authority.as_str()) {
                 headers.insert(header::HOST, host);
             }
-            Rc::new(Prepared {
+            Rc::new(PreparedRequest {
                 method: template.method.clone(),
                 path: template.path.clone(),
                 path_prefix_bytes: self.path_prefix_bytes,
@@ -129,29 +129,32 @@ impl Templates {
                 body: template.body.clone(),
                 kind: template.kind,
                 bytes_per_second: template.bytes_per_second,
-                pointers: Rc::clone(&shape.pointers),
-                watch_events: Rc::clone(&shape.watch_events),
-                largest_answer: Cell::new(None),
+                pointers: Rc::clone(&entry.pointers),
+                watch_events: Rc::clone(&entry.watch_events),
+                max_response_bytes: Cell::new(None),
                 has_valid_gzip: Cell::new(false),
-                versions: shape.versions.clone(),
+                versions: entry.versions.clone(),
             })
         };
-        self.prepared = self.shapes.iter().map(prepare).collect();
+        self.prepared = self.validated.iter().map(prepare).collect();
     }
 
     /// A template with the current headers, and the index of its series.
-    pub(crate) fn get(&self, template: u32) -> Option<(&Rc<Prepared>, usize)> {
-        let series = self.shapes.get(template as usize)?.series;
+    pub(crate) fn get(&self, template: u32) -> Option<(&Rc<PreparedRequest>, usize)> {
+        let series = self.validated.get(template as usize)?.series;
         Some((self.prepared.get(template as usize)?, series))
     }
 
     /// Moves the watch events and resource versions since the last interval to `recorder`, including those of watches
     /// that are still open.
     pub(crate) fn record_watches(&self, recorder: &mut Recorder) {
-        mem::swap(&mut recorder.versions, &mut *self.noted.borrow_mut());
-        for shape in &self.shapes {
-            if let Some(series) = recorder.series.get_mut(shape.series) {
-                series.watch_events += shape.watch_events.take();
+        mem::swap(
+            &mut recorder.versions,
+            &mut *self.recorded_versions.borrow_mut(),
+        );
+        for entry in &self.validated {
+            if let Some(series) = recorder.series.get_mut(entry.series) {
+                series.watch_events += entry.watch_events.take();
             }
         }
     }
@@ -165,11 +168,12 @@ fn malformed(message: String) -> SourceError {
 }
 
 /// Rejects a template that cannot be sent; returns the values to capture from its responses.
-fn check(index: usize, template: &Template) -> Result<Pointers, SourceError> {
-    let refused = |name: &HeaderName| {
-        REFUSED_HEADERS.contains(name) || matches!(name.as_str(), "keep-alive" | "proxy-connection")
+fn validate(index: usize, template: &Template) -> Result<CapturePointers, SourceError> {
+    let is_forbidden = |name: &HeaderName| {
+        FORBIDDEN_HEADERS.contains(name)
+            || matches!(name.as_str(), "keep-alive" | "proxy-connection")
     };
-    if let Some(name) = template.headers.keys().find(|name| refused(name)) {
+    if let Some(name) = template.headers.keys().find(|name| is_forbidden(name)) {
         return Err(malformed(format!(
             "template {index} ({:?}) sets the connection-specific header {name}; remove the header",
             template.series
@@ -181,7 +185,7 @@ fn check(index: usize, template: &Template) -> Result<Pointers, SourceError> {
             template.capture.len()
         )));
     }
-    Pointers::parse(&template.capture).map_err(|pointer| {
+    CapturePointers::parse(&template.capture).map_err(|pointer| {
         malformed(format!(
             "template {index} captures {pointer:?}, which is not a JSON pointer: it must be empty or start with '/'"
         ))
@@ -200,12 +204,12 @@ pub(crate) fn base_headers(config: &EngineConfig) -> HeaderMap {
 }
 
 /// Prepends the target's path prefix to a path.
-pub(crate) fn prefixed(prefix: &str, path: &PathAndQuery) -> Result<PathAndQuery, SourceError> {
+pub(crate) fn with_prefix(prefix: &str, path: &PathAndQuery) -> Result<PathAndQuery, SourceError> {
     if prefix.is_empty() {
         return Ok(path.clone());
     }
-    let whole = [prefix, path.as_str()].concat();
-    PathAndQuery::from_maybe_shared(Bytes::from(whole)).map_err(|error| SourceError {
+    let full_path = [prefix, path.as_str()].concat();
+    PathAndQuery::from_maybe_shared(Bytes::from(full_path)).map_err(|error| SourceError {
         code: "malformed-path".to_owned(),
         message: format!(
             "invalid request path {path} under the server's path prefix {prefix}: {error}"

@@ -10,7 +10,7 @@ pub(crate) struct ThreadTime {
     /// User and system time together.
     pub(crate) cpu: Duration,
     /// How long the thread was runnable but waiting for a CPU; zero if the kernel does not report it.
-    pub(crate) without_core: Duration,
+    pub(crate) cpu_wait: Duration,
 }
 
 impl ThreadTime {
@@ -19,14 +19,14 @@ impl ThreadTime {
         Self {
             cpu: clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID)
                 .map_or(Duration::ZERO, Duration::from),
-            without_core: without_core().unwrap_or_default(),
+            cpu_wait: read_cpu_wait().unwrap_or_default(),
         }
     }
 }
 
 /// Reads the second field of Linux's `schedstat`, which has three: nanoseconds on a CPU, nanoseconds waiting for a CPU,
 /// and the number of time slices.
-fn without_core() -> Option<Duration> {
+fn read_cpu_wait() -> Option<Duration> {
     let text = fs::read_to_string("/proc/thread-self/schedstat").ok()?;
     let queued_ns = text.split_ascii_whitespace().nth(1)?;
     queued_ns.parse().ok().map(Duration::from_nanos)
@@ -38,7 +38,7 @@ impl Sub for ThreadTime {
     fn sub(self, earlier: Self) -> Self {
         Self {
             cpu: self.cpu.saturating_sub(earlier.cpu),
-            without_core: self.without_core.saturating_sub(earlier.without_core),
+            cpu_wait: self.cpu_wait.saturating_sub(earlier.cpu_wait),
         }
     }
 }

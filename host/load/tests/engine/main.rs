@@ -23,45 +23,45 @@ use std::{
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method};
 use kperf_load::{
-    Engine, Stage, Stop,
+    ConnectStage, Engine, StopSignal,
+    config::{EngineConfig, Pacing, PhaseConfig, Protocol, Target},
     measure::self_check,
-    plan::{EngineConfig, Pace, PhasePlan, Protocol, Target},
     request::{
         Batch, ExchangeKind, Outcomes, ShardContext, Source, SourceError, SourceFactory, Template,
     },
-    result::{Ended, Interval, PhaseResult, counter},
+    result::{EndReason, Interval, PhaseResult, counter},
 };
 use server::{Options, Server};
 
-struct Repeat {
+struct RepeatingSource {
     templates: Vec<Template>,
-    heard: Option<Arc<Mutex<Vec<Outcomes>>>>,
-    left: u64,
+    observed: Option<Arc<Mutex<Vec<Outcomes>>>>,
+    remaining: u64,
 }
 
-impl Source for Repeat {
+impl Source for RepeatingSource {
     fn templates(&self) -> &[Template] {
         &self.templates
     }
     fn next(&mut self, limit: u32) -> Result<Batch, SourceError> {
-        let count = u64::from(limit).min(self.left) as u32;
-        self.left -= u64::from(count);
+        let count = u64::from(limit).min(self.remaining) as u32;
+        self.remaining -= u64::from(count);
         Ok(Batch {
             count,
             template: (0..count)
                 .map(|i| i % self.templates.len() as u32)
                 .collect(),
             tag: (0..u64::from(count)).collect(),
-            done: self.left == 0,
+            done: self.remaining == 0,
             ..Batch::default()
         })
     }
     fn wants_outcomes(&self) -> bool {
-        self.heard.is_some()
+        self.observed.is_some()
     }
     fn observe(&mut self, outcomes: Outcomes) -> Result<(), SourceError> {
-        if let Some(heard) = &self.heard {
-            heard.lock().unwrap().push(outcomes);
+        if let Some(observed) = &self.observed {
+            observed.lock().unwrap().push(outcomes);
         }
         Ok(())
     }
@@ -83,10 +83,10 @@ fn template(path: &'static str) -> Template {
 
 fn repeat(templates: Vec<Template>) -> SourceFactory {
     Arc::new(move |_: ShardContext| {
-        Ok(Box::new(Repeat {
+        Ok(Box::new(RepeatingSource {
             templates: templates.clone(),
-            heard: None,
-            left: u64::MAX,
+            observed: None,
+            remaining: u64::MAX,
         }) as Box<dyn Source>)
     })
 }
@@ -97,7 +97,7 @@ fn config(conns: u32, protocol: Protocol) -> EngineConfig {
         conns,
         protocol,
         connect_timeout: Duration::from_secs(10),
-        pile_up: Duration::from_micros(200),
+        coalescing_window: Duration::from_micros(200),
         kernel_timestamps: true,
         user_agent: HeaderValue::from_static("kperf-test"),
         max_outage: None,
@@ -113,10 +113,10 @@ fn config(conns: u32, protocol: Protocol) -> EngineConfig {
     }
 }
 
-fn plan(total: u64, clients: u32) -> PhasePlan {
-    PhasePlan {
+fn closed_loop(total: u64, clients: u32) -> PhaseConfig {
+    PhaseConfig {
         name: "test".into(),
-        pace: Pace::Closed,
+        pacing: Pacing::ClosedLoop,
         total: Some(total),
         duration: None,
         clients,
@@ -127,18 +127,18 @@ fn plan(total: u64, clients: u32) -> PhasePlan {
 fn run_with(
     options: Options,
     conns: u32,
-    plan: &PhasePlan,
+    phase: &PhaseConfig,
     source: &SourceFactory,
 ) -> (PhaseResult, Server) {
-    run_changed(options, conns, |_| {}, plan, source)
+    run_with_config(options, conns, |_| {}, phase, source)
 }
 
 /// Runs a phase after applying `configure` to the settings from [`config`].
-fn run_changed(
+fn run_with_config(
     options: Options,
     conns: u32,
-    change: impl FnOnce(&mut EngineConfig),
-    plan: &PhasePlan,
+    configure: impl FnOnce(&mut EngineConfig),
+    phase: &PhaseConfig,
     source: &SourceFactory,
 ) -> (PhaseResult, Server) {
     let server = Server::start(options);
@@ -148,15 +148,15 @@ fn run_changed(
         Protocol::Http2
     };
     let mut config = config(conns, protocol);
-    change(&mut config);
+    configure(&mut config);
     let mut engine = Engine::connect(server.target(), config).unwrap();
-    let result = engine.run(plan, source, &Stop::new(), &mut |_| {});
+    let result = engine.run(phase, source, &StopSignal::new(), &mut |_| {});
     (result, server)
 }
 
 fn run(path: &'static str, total: u64, clients: u32) -> PhaseResult {
     let source = repeat(vec![template(path)]);
-    run_with(Options::default(), 2, &plan(total, clients), &source).0
+    run_with(Options::default(), 2, &closed_loop(total, clients), &source).0
 }
 
 fn count(result: &PhaseResult, name: &str) -> u64 {
@@ -172,11 +172,11 @@ fn errors(result: &PhaseResult) -> Vec<(&str, u64)> {
         .collect()
 }
 
-fn assert_all_good(result: &PhaseResult, total: u64) {
+fn assert_all_succeeded(result: &PhaseResult, total: u64) {
     assert_eq!(errors(result), []);
-    assert_eq!(result.ended, Ended::Completed);
+    assert_eq!(result.end_reason, EndReason::Completed);
     assert_eq!(count(result, counter::SENT), total, "{:?}", result.counters);
-    let succeeded: u64 = result.series.iter().map(|s| s.succeeded).sum();
+    let succeeded: u64 = result.series.iter().map(|series| series.succeeded).sum();
     assert_eq!(succeeded, total);
     for series in &result.series {
         assert_eq!(series.response_time.len(), series.succeeded);
@@ -191,12 +191,16 @@ fn closed_loop_over_tls_sends_exactly_total() {
         ..Options::default()
     };
     let source = repeat(vec![template("/a"), template("/b")]);
-    let (result, server) = run_with(options, 3, &plan(1001, 10), &source);
-    assert_all_good(&result, 1001);
-    assert_eq!(server.seen.requests.load(Ordering::Relaxed), 1001);
-    assert_eq!(server.seen.connections.load(Ordering::Relaxed), 3);
+    let (result, server) = run_with(options, 3, &closed_loop(1001, 10), &source);
+    assert_all_succeeded(&result, 1001);
+    assert_eq!(server.stats.requests.load(Ordering::Relaxed), 1001);
+    assert_eq!(server.stats.connections.load(Ordering::Relaxed), 3);
     assert_eq!(result.series[0].name, "GET /a");
-    let received: u64 = result.series.iter().map(|s| s.received_bytes).sum();
+    let received: u64 = result
+        .series
+        .iter()
+        .map(|series| series.received_bytes)
+        .sum();
     assert_eq!(received, 1001 * 36);
     assert_eq!(result.shards.len(), 2);
     // The send lag is measured for every request.
@@ -205,58 +209,63 @@ fn closed_loop_over_tls_sends_exactly_total() {
 }
 
 #[test]
-fn open_loop_intends_every_arrival_and_intervals_add_up() {
+fn open_loop_schedules_all_arrivals_and_intervals_sum_to_total() {
     let server = Server::start(Options::default());
     let config = EngineConfig {
         interval: Duration::from_millis(25),
         ..config(2, Protocol::Http2)
     };
     let mut engine = Engine::connect(server.target(), config).unwrap();
-    let plan = PhasePlan {
-        pace: Pace::Open {
+    let phase = PhaseConfig {
+        pacing: Pacing::OpenLoop {
             rate_per_sec: 1000.0,
         },
         total: None,
         duration: Some(Duration::from_millis(500)),
-        ..plan(0, 8)
+        ..closed_loop(0, 8)
     };
     let mut intervals: Vec<Interval> = Vec::new();
     let source = repeat(vec![template("/a")]);
-    let result = engine.run(&plan, &source, &Stop::new(), &mut |i| intervals.push(i));
+    let result = engine.run(&phase, &source, &StopSignal::new(), &mut |interval| {
+        intervals.push(interval)
+    });
     assert_eq!(errors(&result), []);
-    assert_eq!(count(&result, counter::INTENDED), 500);
+    assert_eq!(count(&result, counter::SCHEDULED), 500);
     let sent = count(&result, counter::SENT);
     assert_eq!(sent + count(&result, counter::DROPPED), 500);
     let lags: u64 = result.shards.iter().map(|shard| shard.send_lag.len()).sum();
     assert_eq!(lags, sent);
     // There are 20 intervals, but a busy machine may skip some.
     assert!(intervals.len() >= 4, "{}", intervals.len());
-    let summed: u64 = intervals.iter().map(|i| i.counters[counter::SENT]).sum();
+    let summed: u64 = intervals
+        .iter()
+        .map(|interval| interval.counters[counter::SENT])
+        .sum();
     assert_eq!(summed, sent);
     let histogram: u64 = intervals
         .iter()
-        .flat_map(|i| &i.series)
-        .map(|s| s.response_time.len())
+        .flat_map(|interval| &interval.series)
+        .map(|series| series.response_time.len())
         .sum();
     assert_eq!(histogram, sent);
-    let indices: Vec<u32> = intervals.iter().map(|i| i.index).collect();
+    let indices: Vec<u32> = intervals.iter().map(|interval| interval.index).collect();
     assert_eq!(indices, (0..intervals.len() as u32).collect::<Vec<_>>());
     // Run a second phase on the same connections.
-    let again = engine.run(&plan, &source, &Stop::new(), &mut |_| {});
-    assert_eq!(count(&again, counter::INTENDED), 500);
-    assert_eq!(server.seen.connections.load(Ordering::Relaxed), 2);
+    let second_result = engine.run(&phase, &source, &StopSignal::new(), &mut |_| {});
+    assert_eq!(count(&second_result, counter::SCHEDULED), 500);
+    assert_eq!(server.stats.connections.load(Ordering::Relaxed), 2);
 }
 
 /// With ten connections on four shards, two shards have three connections and two have two.
 #[test]
-fn every_client_gets_as_much_as_any_other_on_uneven_shards() {
+fn distributes_requests_evenly_per_client_across_uneven_shards() {
     let source: SourceFactory = Arc::new(|context: ShardContext| {
         let mut template = template("/a");
         template.series = format!("shard {}", context.shard);
-        Ok(Box::new(Repeat {
+        Ok(Box::new(RepeatingSource {
             templates: vec![template],
-            heard: None,
-            left: u64::MAX,
+            observed: None,
+            remaining: u64::MAX,
         }) as Box<dyn Source>)
     });
     let server = Server::start(Options::default());
@@ -266,27 +275,27 @@ fn every_client_gets_as_much_as_any_other_on_uneven_shards() {
         ..config(10, Protocol::Http2)
     };
     let mut engine = Engine::connect(server.target(), config).unwrap();
-    let open = Pace::Open {
+    let open = Pacing::OpenLoop {
         rate_per_sec: 10_000.0,
     };
-    for pace in [Pace::Closed, open] {
-        let plan = PhasePlan {
-            pace,
-            ..plan(1000, 100)
+    for pacing in [Pacing::ClosedLoop, open] {
+        let phase = PhaseConfig {
+            pacing,
+            ..closed_loop(1000, 100)
         };
-        let result = engine.run(&plan, &source, &Stop::new(), &mut |_| {});
-        assert_all_good(&result, 1000);
+        let result = engine.run(&phase, &source, &StopSignal::new(), &mut |_| {});
+        assert_all_succeeded(&result, 1000);
         let sent: Vec<u64> = result.series.iter().map(|series| series.sent).collect();
-        assert_eq!(sent, [300, 300, 200, 200], "{pace:?}");
-        if pace == open {
+        assert_eq!(sent, [300, 300, 200, 200], "{pacing:?}");
+        if pacing == open {
             let raw = result.raw.unwrap();
-            let mut intended: Vec<u128> = raw
-                .intended
+            let mut scheduled: Vec<u128> = raw
+                .scheduled
                 .iter()
                 .map(|time| time.duration_since(result.start).unwrap().as_micros())
                 .collect();
-            intended.sort_unstable();
-            assert!(intended.into_iter().eq((0..1000).map(|i| i * 100)));
+            scheduled.sort_unstable();
+            assert!(scheduled.into_iter().eq((0..1000).map(|i| i * 100)));
         }
     }
 }
@@ -294,7 +303,7 @@ fn every_client_gets_as_much_as_any_other_on_uneven_shards() {
 /// A source whose first request on each shard gets no response. `burn` is the CPU time that each batch takes.
 struct Straggler {
     templates: Vec<Template>,
-    has_begun: bool,
+    has_started: bool,
     burn: Duration,
 }
 
@@ -303,11 +312,11 @@ impl Source for Straggler {
         &self.templates
     }
     fn next(&mut self, limit: u32) -> Result<Batch, SourceError> {
-        let began = std::time::Instant::now();
-        while began.elapsed() < self.burn {
+        let started = std::time::Instant::now();
+        while started.elapsed() < self.burn {
             std::hint::spin_loop();
         }
-        let first = u32::from(!std::mem::replace(&mut self.has_begun, true));
+        let first = u32::from(!std::mem::replace(&mut self.has_started, true));
         Ok(Batch {
             count: limit,
             template: (0..limit).map(|row| u32::from(row < first)).collect(),
@@ -320,54 +329,63 @@ fn straggler(burn: Duration) -> SourceFactory {
     Arc::new(move |_| {
         Ok(Box::new(Straggler {
             templates: vec![template("/a"), template("/stall")],
-            has_begun: false,
+            has_started: false,
             burn,
         }) as Box<dyn Source>)
     })
 }
 
 #[test]
-fn a_straggler_changes_neither_rate_nor_the_judgement_of_the_cpu() {
+fn straggler_request_does_not_distort_rate_or_cpu_check() {
     let second = Duration::from_secs(1);
-    let open = Pace::Open {
+    let open = Pacing::OpenLoop {
         rate_per_sec: 1000.0,
     };
-    for (pace, burn) in [
+    for (pacing, burn) in [
         (open, Duration::ZERO),
-        (Pace::Closed, Duration::from_millis(20)),
+        (Pacing::ClosedLoop, Duration::from_millis(20)),
     ] {
-        let plan = PhasePlan {
-            pace,
+        let phase = PhaseConfig {
+            pacing,
             total: None,
             duration: Some(second),
-            ..plan(0, 8)
+            ..closed_loop(0, 8)
         };
-        let six = |config: &mut EngineConfig| config.deadline = Some(6 * second);
-        let (result, _) = run_changed(Options::default(), 2, six, &plan, &straggler(burn));
+        let set_deadline = |config: &mut EngineConfig| config.deadline = Some(6 * second);
+        let (result, _) = run_with_config(
+            Options::default(),
+            2,
+            set_deadline,
+            &phase,
+            &straggler(burn),
+        );
         assert_eq!(
             errors(&result),
             [("connection/request deadline exceeded", 2)]
         );
-        if pace == open {
+        if pacing == open {
             assert_eq!(result.length, second);
         } else {
             // Requests in flight at the end are assumed to take as long as the others on average.
             assert!((second..=2 * second).contains(&result.length), "{result:?}");
-            assert!(codes(&result, &plan).contains(&"shard-cpu"), "{result:?}");
+            assert!(
+                finding_codes(&result, &phase).contains(&"shard-cpu"),
+                "{result:?}"
+            );
         }
     }
 }
 
 /// The finding codes of the engine's self-check.
-fn codes(result: &PhaseResult, plan: &PhasePlan) -> Vec<&'static str> {
-    let findings = self_check(result, plan, Duration::ZERO).findings;
+fn finding_codes(result: &PhaseResult, phase: &PhaseConfig) -> Vec<&'static str> {
+    let findings = self_check(result, phase, Duration::ZERO).findings;
     findings.iter().map(|finding| finding.code).collect()
 }
 
 /// Each shard gets half of the core, and is reported as too busy.
 #[cfg(target_os = "linux")]
 #[test]
-fn two_shards_on_one_core_are_too_many() {
+fn self_check_detects_two_shards_sharing_one_core() {
     use nix::{
         sched::{CpuSet, sched_getaffinity, sched_setaffinity},
         unistd::Pid,
@@ -377,23 +395,23 @@ fn two_shards_on_one_core_are_too_many() {
     // Threads that are started from now on run on a single core.
     let this = Pid::from_raw(0);
     let allowed = sched_getaffinity(this).unwrap();
-    let mut one = CpuSet::new();
+    let mut single_core = CpuSet::new();
     let first = (0..CpuSet::count()).find(|&core| allowed.is_set(core).unwrap());
-    one.set(first.unwrap()).unwrap();
-    sched_setaffinity(this, &one).unwrap();
+    single_core.set(first.unwrap()).unwrap();
+    sched_setaffinity(this, &single_core).unwrap();
     let config = EngineConfig {
         deadline: Some(Duration::from_secs(1)),
         ..config(2, Protocol::Http2)
     };
     let mut engine = Engine::connect(server.target(), config).unwrap();
-    let plan = PhasePlan {
+    let phase = PhaseConfig {
         total: None,
         duration: Some(Duration::from_secs(1)),
-        ..plan(0, 8)
+        ..closed_loop(0, 8)
     };
     let source = straggler(Duration::from_millis(20));
-    let result = engine.run(&plan, &source, &Stop::new(), &mut |_| {});
-    let codes = codes(&result, &plan);
+    let result = engine.run(&phase, &source, &StopSignal::new(), &mut |_| {});
+    let codes = finding_codes(&result, &phase);
     let busy = codes.iter().filter(|code| **code == "shard-cpu").count();
     assert_eq!(busy, 2, "{:?}", result.shards);
     // Responses stayed unread while the thread was busy with the source.
@@ -401,79 +419,79 @@ fn two_shards_on_one_core_are_too_many() {
 }
 
 #[test]
-fn the_first_request_of_a_phase_leaves_at_its_time() {
+fn sends_first_request_with_sub_millisecond_precision() {
     let server = Server::start(Options::default());
     let config = EngineConfig {
         raw: true,
         ..config(1, Protocol::Http2)
     };
     let mut engine = Engine::connect(server.target(), config).unwrap();
-    let plan = PhasePlan {
-        pace: Pace::Open { rate_per_sec: 1.0 },
-        ..plan(1, 1)
+    let phase = PhaseConfig {
+        pacing: Pacing::OpenLoop { rate_per_sec: 1.0 },
+        ..closed_loop(1, 1)
     };
     let source = repeat(vec![template("/a")]);
     // With millisecond timers, the lag would be uniform between 0 and 1 ms, and below 0.3 ms in only a third of the
     // phases. Longer delays come from other work on this machine, and are ignored.
-    let (mut in_time, mut late) = (0, 0);
+    let (mut on_time, mut late) = (0, 0);
     let end = Instant::now() + Duration::from_secs(60);
-    while in_time + late < 40 && Instant::now() < end {
-        let result = engine.run(&plan, &source, &Stop::new(), &mut |_| {});
+    while on_time + late < 40 && Instant::now() < end {
+        let result = engine.run(&phase, &source, &StopSignal::new(), &mut |_| {});
         let raw = result.raw.unwrap();
         match raw.response_ns[0] - raw.service_ns[0] {
-            0..300_000 => in_time += 1,
+            0..300_000 => on_time += 1,
             300_000..1_000_000 => late += 1,
             _ => {}
         }
     }
-    assert!(in_time >= late, "{in_time} on time, {late} late");
+    assert!(on_time >= late, "{on_time} on time, {late} late");
 }
 
 #[test]
-fn clients_that_were_all_busy_are_said() {
-    let plan = PhasePlan {
-        pace: Pace::Open {
+fn reports_clients_busy_only_in_open_loop() {
+    let phase = PhaseConfig {
+        pacing: Pacing::OpenLoop {
             rate_per_sec: 2000.0,
         },
-        ..plan(100, 1)
+        ..closed_loop(100, 1)
     };
     // One client needs 5 ms for each of the 100 requests, but they are all scheduled within 50 ms.
     let source = repeat(vec![template("/slow")]);
-    let (result, _) = run_with(Options::default(), 1, &plan, &source);
-    assert_all_good(&result, 100);
-    assert!(codes(&result, &plan).contains(&"clients-busy"));
-    let plan = PhasePlan {
-        pace: Pace::Closed,
-        ..plan
+    let (result, _) = run_with(Options::default(), 1, &phase, &source);
+    assert_all_succeeded(&result, 100);
+    assert!(finding_codes(&result, &phase).contains(&"clients-busy"));
+    let phase = PhaseConfig {
+        pacing: Pacing::ClosedLoop,
+        ..phase
     };
-    let (result, _) = run_with(Options::default(), 1, &plan, &source);
-    assert!(!codes(&result, &plan).contains(&"clients-busy"));
+    let (result, _) = run_with(Options::default(), 1, &phase, &source);
+    assert!(!finding_codes(&result, &phase).contains(&"clients-busy"));
 }
 
 #[test]
-fn goaways_cost_no_request() {
+fn goaway_does_not_fail_requests() {
     let options = Options {
         tls: true,
         goaway_every: Some(50),
         ..Options::default()
     };
     let source = repeat(vec![template("/slow")]);
-    let (result, _) = run_with(options, 2, &plan(2000, 16), &source);
-    assert_all_good(&result, 2000);
+    let (result, _) = run_with(options, 2, &closed_loop(2000, 16), &source);
+    assert_all_succeeded(&result, 2000);
     assert!(count(&result, counter::GOAWAYS) >= 20, "{result:?}");
     assert!(count(&result, counter::REDIALS) >= 20);
 }
 
 #[test]
-fn the_peers_stream_limit_is_kept_without_deadlock() {
+fn respects_max_concurrent_streams_without_deadlock() {
     let options = Options {
         max_streams: Some(8),
         ..Options::default()
     };
     let source = repeat(vec![template("/slow")]);
-    let (result, server) = run_with(options, 1, &plan(1000, 64), &source);
-    assert_all_good(&result, 1000);
-    assert!(server.seen.most_streams.load(Ordering::Relaxed) <= 8);
+    let (result, server) = run_with(options, 1, &closed_loop(1000, 64), &source);
+    assert_all_succeeded(&result, 1000);
+    assert!(server.stats.peak_streams.load(Ordering::Relaxed) <= 8);
     assert_eq!(count(&result, counter::RESENT), 0);
     // In an open loop, waiting for a stream counts towards the response time, never the service time.
     let series = &result.series[0];
@@ -481,7 +499,7 @@ fn the_peers_stream_limit_is_kept_without_deadlock() {
 }
 
 #[test]
-fn resets_have_kperfs_names() {
+fn stream_resets_use_kperf_error_keys() {
     let result = run("/calm", 10, 2);
     assert_eq!(errors(&result), [("http2-protocol/ENHANCE_YOUR_CALM", 10)]);
     assert_eq!(result.series[0].failed, 10);
@@ -489,16 +507,16 @@ fn resets_have_kperfs_names() {
 }
 
 #[test]
-fn refused_streams_are_sent_again() {
+fn resends_requests_after_refused_stream() {
     let source = repeat(vec![template("/refuse-odd")]);
-    let (result, server) = run_with(Options::default(), 1, &plan(20, 1), &source);
-    assert_all_good(&result, 20);
+    let (result, server) = run_with(Options::default(), 1, &closed_loop(20, 1), &source);
+    assert_all_succeeded(&result, 20);
     assert_eq!(count(&result, counter::RESENT), 20);
-    assert_eq!(server.seen.requests.load(Ordering::Relaxed), 40);
+    assert_eq!(server.stats.requests.load(Ordering::Relaxed), 40);
 }
 
 #[test]
-fn a_connection_lost_mid_body_is_a_connection_error_and_redialled() {
+fn connection_loss_mid_body_fails_request_and_reconnects() {
     let result = run("/cut", 4, 2);
     let keys = errors(&result);
     assert_eq!(
@@ -510,7 +528,7 @@ fn a_connection_lost_mid_body_is_a_connection_error_and_redialled() {
         assert!(key.starts_with("connection/"), "{key}");
     }
     assert!(count(&result, counter::REDIALS) >= 2);
-    assert_eq!(result.ended, Ended::Completed);
+    assert_eq!(result.end_reason, EndReason::Completed);
 }
 
 fn plain_target(address: std::net::SocketAddr) -> Target {
@@ -536,7 +554,7 @@ fn next_frame(stream: &mut std::net::TcpStream) -> std::io::Result<(usize, u8)> 
 }
 
 /// Performs the server side of a plaintext HTTP/2 handshake, including the acknowledgement of the client's PING.
-fn shake_hands(stream: &mut std::net::TcpStream) -> std::io::Result<()> {
+fn server_handshake(stream: &mut std::net::TcpStream) -> std::io::Result<()> {
     use std::io::{Read as _, Write as _};
 
     stream.read_exact(&mut [0; 24])?;
@@ -554,7 +572,7 @@ fn shake_hands(stream: &mut std::net::TcpStream) -> std::io::Result<()> {
 }
 
 /// Starts a plaintext HTTP/2 server that responds to every request with the raw bytes in `response`.
-fn answer_with(answer: &'static [u8]) -> Target {
+fn serve_raw_bytes(response: &'static [u8]) -> Target {
     use std::io::{Read as _, Write as _};
 
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -563,12 +581,12 @@ fn answer_with(answer: &'static [u8]) -> Target {
         for stream in listener.incoming() {
             std::thread::spawn(move || -> std::io::Result<()> {
                 let mut stream = stream?;
-                shake_hands(&mut stream)?;
+                server_handshake(&mut stream)?;
                 loop {
                     let (bytes, kind) = next_frame(&mut stream)?;
                     stream.read_exact(&mut vec![0; bytes])?;
                     if kind == 1 {
-                        stream.write_all(answer)?;
+                        stream.write_all(response)?;
                     }
                 }
             });
@@ -578,8 +596,8 @@ fn answer_with(answer: &'static [u8]) -> Target {
 }
 
 #[test]
-fn a_server_that_answers_garbage_is_told_apart_and_redialled() {
-    for (answer, key) in [
+fn reports_protocol_violations_and_reconnects() {
+    for (response, key) in [
         (
             &[0xff; 64][..],
             "http2-protocol/FRAME_SIZE_ERROR: frame exceeds 16 KiB",
@@ -594,30 +612,31 @@ fn a_server_that_answers_garbage_is_told_apart_and_redialled() {
             "http2-protocol/COMPRESSION_ERROR: cannot decode the header block",
         ),
     ] {
-        let mut engine = Engine::connect(answer_with(answer), config(1, Protocol::Http2)).unwrap();
+        let mut engine =
+            Engine::connect(serve_raw_bytes(response), config(1, Protocol::Http2)).unwrap();
         let source = repeat(vec![template("/ok")]);
-        let result = engine.run(&plan(3, 1), &source, &Stop::new(), &mut |_| {});
+        let result = engine.run(&closed_loop(3, 1), &source, &StopSignal::new(), &mut |_| {});
         assert_eq!(errors(&result), [(key, 3)]);
-        assert_eq!(result.ended, Ended::Completed);
+        assert_eq!(result.end_reason, EndReason::Completed);
         assert!(count(&result, counter::REDIALS) >= 2);
     }
 }
 
 #[test]
-fn a_truncated_body_is_no_success() {
+fn truncated_body_fails_with_unexpected_eof() {
     let result = run("/short", 3, 1);
     assert_eq!(errors(&result), [("connection/unexpected EOF", 3)]);
 }
 
 #[test]
-fn a_reset_without_error_is_success_only_after_all_that_was_announced() {
-    assert_all_good(&run("/reset-with-length", 3, 1), 3);
+fn no_error_reset_succeeds_only_after_full_content_length() {
+    assert_all_succeeded(&run("/reset-with-length", 3, 1), 3);
     let result = run("/reset-without-length", 3, 1);
     assert_eq!(errors(&result), [("http2-protocol/NO_ERROR", 3)]);
 }
 
 #[test]
-fn a_lost_connection_ends_its_exchanges_when_it_is_lost() {
+fn latency_of_lost_exchange_ends_at_connection_loss() {
     use std::io::Read as _;
 
     for protocol in [Protocol::Http1, Protocol::Http2] {
@@ -628,7 +647,7 @@ fn a_lost_connection_ends_its_exchanges_when_it_is_lost() {
                 std::thread::spawn(move || -> std::io::Result<()> {
                     let mut stream = stream?;
                     if protocol == Protocol::Http2 {
-                        shake_hands(&mut stream)?;
+                        server_handshake(&mut stream)?;
                         while let (bytes, kind) = next_frame(&mut stream)?
                             && kind != 1
                         {
@@ -650,7 +669,7 @@ fn a_lost_connection_ends_its_exchanges_when_it_is_lost() {
         };
         let mut engine = Engine::connect(target, config).unwrap();
         let source = repeat(vec![template("/lost")]);
-        let result = engine.run(&plan(2, 1), &source, &Stop::new(), &mut |_| {});
+        let result = engine.run(&closed_loop(2, 1), &source, &StopSignal::new(), &mut |_| {});
         assert_eq!(
             errors(&result),
             [("connection/connection reset by peer", 2)],
@@ -671,15 +690,15 @@ fn stream_wait_is_not_send_lag() {
         max_streams: Some(1),
         ..Options::default()
     };
-    let plan = PhasePlan {
-        pace: Pace::Open {
+    let phase = PhaseConfig {
+        pacing: Pacing::OpenLoop {
             rate_per_sec: 2_000.0,
         },
-        ..plan(200, 200)
+        ..closed_loop(200, 200)
     };
     let source = repeat(vec![template("/slow")]);
-    let (result, _) = run_with(options, 1, &plan, &source);
-    assert_all_good(&result, 200);
+    let (result, _) = run_with(options, 1, &phase, &source);
+    assert_all_succeeded(&result, 200);
     // 200 sequential responses of 5 ms each: the last request waits for about a second.
     let response = result.series[0].response_time.max();
     let lag = result.shards[0].send_lag.max();
@@ -691,7 +710,7 @@ fn stream_wait_is_not_send_lag() {
 }
 
 #[test]
-fn an_abort_reaches_what_is_just_being_handed_out() {
+fn abort_during_dispatch_does_not_hang() {
     let server = Server::start(Options::default());
     let config = EngineConfig {
         deadline: None,
@@ -699,89 +718,95 @@ fn an_abort_reaches_what_is_just_being_handed_out() {
     };
     let mut engine = Engine::connect(server.target(), config).unwrap();
     let source = repeat(vec![template("/stall")]);
-    let plan = PhasePlan {
-        pace: Pace::Open {
+    let phase = PhaseConfig {
+        pacing: Pacing::OpenLoop {
             rate_per_sec: 20_000.0,
         },
-        ..plan(1_000_000, 64)
+        ..closed_loop(1_000_000, 64)
     };
     for round in 0..50 {
-        let stop = Stop::new();
+        let stop = StopSignal::new();
         let stopper = stop.clone();
         let aborting = std::thread::spawn(move || {
             std::thread::sleep(Duration::from_micros(100 * round));
             stopper.abort();
         });
-        let result = engine.run(&plan, &source, &stop, &mut |_| {});
-        assert_eq!(result.ended, Ended::Interrupted);
+        let result = engine.run(&phase, &source, &stop, &mut |_| {});
+        assert_eq!(result.end_reason, EndReason::Interrupted);
         aborting.join().unwrap();
     }
 }
 
 #[test]
-fn a_stalled_server_ends_at_the_deadline() {
+fn stalled_requests_time_out_at_deadline() {
     let source = repeat(vec![template("/stall"), template("/a")]);
     // A deadline that only the stalled requests reach.
-    let second = |config: &mut EngineConfig| config.deadline = Some(Duration::from_secs(1));
-    let (result, server) = run_changed(Options::default(), 2, second, &plan(20, 4), &source);
+    let set_deadline = |config: &mut EngineConfig| config.deadline = Some(Duration::from_secs(1));
+    let (result, server) = run_with_config(
+        Options::default(),
+        2,
+        set_deadline,
+        &closed_loop(20, 4),
+        &source,
+    );
     assert_eq!(
         errors(&result),
         [("connection/request deadline exceeded", 10)]
     );
     assert_eq!(result.series[1].succeeded, 10);
     // Requests that timed out are recorded with the time until they were cancelled.
-    for times in [
+    for histogram in [
         &result.series[0].response_time,
         &result.series[0].service_time,
     ] {
-        assert_eq!(times.len(), 10);
-        assert!(times.min() >= 999_000_000, "{}", times.min());
+        assert_eq!(histogram.len(), 10);
+        assert!(histogram.min() >= 999_000_000, "{}", histogram.min());
     }
     // Each of these requests was cancelled; the server may see the last resets with a delay.
     for _ in 0..3000 {
-        if server.seen.resets.load(Ordering::Relaxed) == 10 {
+        if server.stats.resets.load(Ordering::Relaxed) == 10 {
             return;
         }
         std::thread::sleep(Duration::from_millis(10));
     }
-    assert_eq!(server.seen.resets.load(Ordering::Relaxed), 10);
+    assert_eq!(server.stats.resets.load(Ordering::Relaxed), 10);
 }
 
 #[test]
 fn retries_follow_retry_after_up_to_the_maximum() {
-    let plan = PhasePlan {
+    let phase = PhaseConfig {
         max_retries: 2,
-        ..plan(10, 1)
+        ..closed_loop(10, 1)
     };
     let (result, server) = run_with(
         Options::default(),
         1,
-        &plan,
+        &phase,
         &repeat(vec![template("/busy-once")]),
     );
-    assert_all_good(&result, 10);
+    assert_all_succeeded(&result, 10);
     assert_eq!(count(&result, counter::RETRIES), 10);
-    assert_eq!(server.seen.requests.load(Ordering::Relaxed), 20);
+    assert_eq!(server.stats.requests.load(Ordering::Relaxed), 20);
     let (result, server) = run_with(
         Options::default(),
         1,
-        &plan,
+        &phase,
         &repeat(vec![template("/busy")]),
     );
     assert_eq!(errors(&result), [("http/429", 10)]);
-    assert_eq!(server.seen.requests.load(Ordering::Relaxed), 30);
+    assert_eq!(server.stats.requests.load(Ordering::Relaxed), 30);
 }
 
 #[test]
-fn waiting_as_the_server_asked_is_no_service_time() {
-    let plan = PhasePlan {
+fn retry_after_delay_is_excluded_from_service_time() {
+    let phase = PhaseConfig {
         max_retries: 1,
-        ..plan(2, 1)
+        ..closed_loop(2, 1)
     };
     let source = repeat(vec![template("/busy-for-a-second")]);
     let raw = |config: &mut EngineConfig| config.raw = true;
-    let (result, _) = run_changed(Options::default(), 1, raw, &plan, &source);
-    assert_all_good(&result, 2);
+    let (result, _) = run_with_config(Options::default(), 1, raw, &phase, &source);
+    assert_all_succeeded(&result, 2);
     let raw = result.raw.unwrap();
     for (response, service) in raw.response_ns.iter().zip(&raw.service_ns) {
         assert!(response - service >= 1_000_000_000, "{response} {service}");
@@ -789,7 +814,7 @@ fn waiting_as_the_server_asked_is_no_service_time() {
 }
 
 #[test]
-fn statuses_are_errors_of_their_own() {
+fn counts_http_errors_by_status() {
     let result = run("/missing", 5, 2);
     assert_eq!(errors(&result), [("http/404", 5)]);
     assert_eq!(result.series[0].received_bytes, 10);
@@ -800,13 +825,18 @@ fn watch(path: &'static str, kind: ExchangeKind) -> (PhaseResult, Server) {
         kind,
         ..template(path)
     };
-    run_with(Options::default(), 1, &plan(5, 2), &repeat(vec![template]))
+    run_with(
+        Options::default(),
+        1,
+        &closed_loop(5, 2),
+        &repeat(vec![template]),
+    )
 }
 
 #[test]
-fn a_watch_list_ends_at_its_bookmark() {
+fn watch_list_ends_at_initial_events_bookmark() {
     let (result, _) = watch("/watch", ExchangeKind::WatchList);
-    assert_all_good(&result, 5);
+    assert_all_succeeded(&result, 5);
     assert_eq!(result.series[0].counters[counter::WATCH_EVENTS], 15);
     assert!(result.series[0].received_bytes > 0);
     let (result, _) = watch("/watch-none", ExchangeKind::WatchList);
@@ -816,32 +846,32 @@ fn a_watch_list_ends_at_its_bookmark() {
 }
 
 #[test]
-fn a_watch_is_held_and_then_cancelled_as_a_success() {
+fn held_watch_succeeds_after_hold_duration() {
     let kind = ExchangeKind::Watch {
         hold: Duration::from_millis(30),
     };
     let (result, _) = watch("/watch-open", kind);
-    assert_all_good(&result, 5);
+    assert_all_succeeded(&result, 5);
     assert_eq!(result.series[0].counters[counter::WATCH_EVENTS], 5);
 }
 
 #[test]
-fn a_watch_that_the_server_ends_is_counted() {
+fn counts_watches_ended_by_server() {
     let hold = Duration::from_secs(3600);
     let (result, _) = watch("/watch-none", ExchangeKind::Watch { hold });
-    assert_all_good(&result, 5);
+    assert_all_succeeded(&result, 5);
     assert_eq!(result.series[0].counters[counter::WATCHES_ENDED], 5);
 }
 
 /// Reads bodies of 1 MiB at 4 MiB/s, concurrently with other requests on the same connection.
 #[test]
-fn a_slow_client_gets_no_more_than_it_reads() {
+fn throttles_response_to_bytes_per_second() {
     let slow = Template {
         bytes_per_second: NonZeroU32::new(4 << 20),
         ..template("/large")
     };
     let source = repeat(vec![slow, template("/list")]);
-    let (result, _) = run_with(Options::default(), 1, &plan(8, 3), &source);
+    let (result, _) = run_with(Options::default(), 1, &closed_loop(8, 3), &source);
     assert_eq!(errors(&result), []);
     assert_eq!(result.series[0].received_bytes, 4 << 20);
     assert!(result.series[0].service_time.min() > 190_000_000);
@@ -849,7 +879,7 @@ fn a_slow_client_gets_no_more_than_it_reads() {
 }
 
 #[test]
-fn events_of_a_watch_are_counted_when_they_come() {
+fn counts_watch_events_while_watch_is_open() {
     let server = Server::start(Options::default());
     let mut engine = Engine::connect(server.target(), config(1, Protocol::Http2)).unwrap();
     let template = Template {
@@ -858,10 +888,10 @@ fn events_of_a_watch_are_counted_when_they_come() {
         },
         ..template("/watch-open")
     };
-    let stop = Stop::new();
+    let stop = StopSignal::new();
     let mut events = 0;
     let result = engine.run(
-        &plan(1, 1),
+        &closed_loop(1, 1),
         &repeat(vec![template]),
         &stop,
         &mut |interval| {
@@ -886,7 +916,7 @@ fn events_of_a_watch_are_counted_when_they_come() {
 }
 
 #[test]
-fn bodies_headers_and_captures_go_through() {
+fn sends_bodies_and_headers_and_returns_captures() {
     struct Posts(Vec<Template>, Arc<Mutex<Vec<Outcomes>>>);
     impl Source for Posts {
         fn templates(&self) -> &[Template] {
@@ -920,8 +950,8 @@ fn bodies_headers_and_captures_go_through() {
     get.capture = ["/accept", "/agent", "/authorization", "/path", "/authority"]
         .map(String::from)
         .to_vec();
-    let heard = Arc::new(Mutex::new(Vec::new()));
-    let shared = Arc::clone(&heard);
+    let observed = Arc::new(Mutex::new(Vec::new()));
+    let shared = Arc::clone(&observed);
     let source: SourceFactory = Arc::new(move |_| {
         Ok(
             Box::new(Posts(vec![post.clone(), get.clone()], Arc::clone(&shared)))
@@ -934,19 +964,30 @@ fn bodies_headers_and_captures_go_through() {
     headers.insert("authorization", HeaderValue::from_static("Bearer t"));
     target.headers = Arc::new(headers);
     let mut engine = Engine::connect(target, config(1, Protocol::Http2)).unwrap();
-    let result = engine.run(&plan(100, 1), &source, &Stop::new(), &mut |_| {});
-    assert_all_good(&result, 3);
+    let result = engine.run(
+        &closed_loop(100, 1),
+        &source,
+        &StopSignal::new(),
+        &mut |_| {},
+    );
+    assert_all_succeeded(&result, 3);
     assert_eq!(result.series[0].received_bytes, "200000 POST".len() as u64);
-    let heard = heard.lock().unwrap();
-    let tags: Vec<u64> = heard.iter().flat_map(|o| o.tag.clone()).collect();
+    let observed = observed.lock().unwrap();
+    let tags: Vec<u64> = observed
+        .iter()
+        .flat_map(|outcomes| outcomes.tag.clone())
+        .collect();
     assert_eq!(tags, [5, 6, 7]);
-    let arena = heard.iter().flat_map(|o| o.arena.clone()).collect();
+    let arena = observed
+        .iter()
+        .flat_map(|outcomes| outcomes.arena.clone())
+        .collect();
     let text = String::from_utf8(arena).unwrap();
-    let one = format!(
+    let captured = format!(
         r#"["text/x","kperf-test","Bearer t","/headers","localhost:{}"]"#,
         server.address.port()
     );
-    assert_eq!(text, [one.as_str(), one.as_str()].concat());
+    assert_eq!(text, [captured.as_str(), captured.as_str()].concat());
 }
 
 #[test]
@@ -956,13 +997,13 @@ fn large_bodies_are_counted_over_tls() {
         ..Options::default()
     };
     let source = repeat(vec![template("/large")]);
-    let (result, _) = run_with(options, 1, &plan(100, 8), &source);
-    assert_all_good(&result, 100);
+    let (result, _) = run_with(options, 1, &closed_loop(100, 8), &source);
+    assert_all_succeeded(&result, 100);
     assert_eq!(result.series[0].received_bytes, 100 << 20);
 }
 
 #[test]
-fn small_requests_have_their_turn_beside_a_large_body() {
+fn large_body_does_not_starve_small_requests() {
     struct OneWatch(Vec<Template>, bool);
     impl Source for OneWatch {
         fn templates(&self) -> &[Template] {
@@ -991,18 +1032,23 @@ fn small_requests_have_their_turn_beside_a_large_body() {
         ..config(2, Protocol::Http2)
     };
     let mut engine = Engine::connect(server.target(), config).unwrap();
-    let result = engine.run(&plan(400, 2), &source, &Stop::new(), &mut |_| {});
-    assert_all_good(&result, 400);
+    let result = engine.run(
+        &closed_loop(400, 2),
+        &source,
+        &StopSignal::new(),
+        &mut |_| {},
+    );
+    assert_all_succeeded(&result, 400);
     // Reading the events takes a while; count the small requests that finished in the meantime.
     let raw = result.raw.unwrap();
-    let ended = |row: usize| raw.intended[row] + Duration::from_nanos(raw.response_ns[row]);
+    let ended = |row: usize| raw.scheduled[row] + Duration::from_nanos(raw.response_ns[row]);
     let watch = raw.series.iter().position(|series| *series == 1).unwrap();
-    let beside = (0..400).filter(|&row| ended(row) < ended(watch)).count();
-    assert!(beside >= 30, "{beside}");
+    let concurrent = (0..400).filter(|&row| ended(row) < ended(watch)).count();
+    assert!(concurrent >= 30, "{concurrent}");
 }
 
 #[test]
-fn http1_has_a_socket_per_client() {
+fn http1_opens_one_connection_per_client() {
     for tls in [false, true] {
         let options = Options {
             tls,
@@ -1010,28 +1056,33 @@ fn http1_has_a_socket_per_client() {
             ..Options::default()
         };
         let source = repeat(vec![template("/a")]);
-        let (result, server) = run_with(options, 2, &plan(200, 6), &source);
-        assert_all_good(&result, 200);
-        assert_eq!(server.seen.connections.load(Ordering::Relaxed), 6);
+        let (result, server) = run_with(options, 2, &closed_loop(200, 6), &source);
+        assert_all_succeeded(&result, 200);
+        assert_eq!(server.stats.connections.load(Ordering::Relaxed), 6);
         assert_eq!(count(&result, counter::REDIALS), 0);
     }
 }
 
 #[test]
-fn http1_closed_sockets_are_redialled() {
+fn http1_reconnects_after_socket_closes() {
     let options = Options {
         http1: true,
         ..Options::default()
     };
     let source = repeat(vec![template("/close-third")]);
-    let (result, _) = run_with(options, 1, &plan(30, 1), &source);
-    assert_all_good(&result, 30);
+    let (result, _) = run_with(options, 1, &closed_loop(30, 1), &source);
+    assert_all_succeeded(&result, 30);
     assert!(count(&result, counter::REDIALS) >= 9);
-    let (result, _) = run_with(options, 1, &plan(3, 1), &repeat(vec![template("/kill")]));
+    let (result, _) = run_with(
+        options,
+        1,
+        &closed_loop(3, 1),
+        &repeat(vec![template("/kill")]),
+    );
     assert_eq!(errors(&result), [("connection/EOF", 3)]);
     let short = |config: &mut EngineConfig| config.deadline = Some(Duration::from_millis(30));
     let source = repeat(vec![template("/stall")]);
-    let (result, _) = run_changed(options, 1, short, &plan(3, 1), &source);
+    let (result, _) = run_with_config(options, 1, short, &closed_loop(3, 1), &source);
     assert_eq!(
         errors(&result),
         [("connection/request deadline exceeded", 3)]
@@ -1039,18 +1090,18 @@ fn http1_closed_sockets_are_redialled() {
 }
 
 #[test]
-fn a_dead_server_neither_hangs_nor_spins() {
+fn unreachable_server_causes_backoff_without_hanging() {
     let server = Server::start(Options::default());
     let mut engine = Engine::connect(server.target(), config(1, Protocol::Http2)).unwrap();
     drop(server);
-    let plan = PhasePlan {
+    let phase = PhaseConfig {
         duration: Some(Duration::from_millis(700)),
         total: None,
-        ..plan(0, 4)
+        ..closed_loop(0, 4)
     };
     let source = repeat(vec![template("/a")]);
-    let result = engine.run(&plan, &source, &Stop::new(), &mut |_| {});
-    assert_eq!(result.ended, Ended::Completed);
+    let result = engine.run(&phase, &source, &StopSignal::new(), &mut |_| {});
+    assert_eq!(result.end_reason, EndReason::Completed);
     let keys = errors(&result);
     let total: u64 = keys.iter().map(|(_, count)| count).sum();
     assert!(
@@ -1067,13 +1118,13 @@ fn a_dead_server_neither_hangs_nor_spins() {
 }
 
 #[test]
-fn connect_errors_say_where_and_what_next() {
+fn connect_errors_include_stage_address_and_hint() {
     let closed = {
         let server = Server::start(Options::default());
         server.target()
     };
     let error = Engine::connect(closed.clone(), config(1, Protocol::Http2)).unwrap_err();
-    assert_eq!(error.stage, Stage::Dial);
+    assert_eq!(error.stage, ConnectStage::Dial);
     assert!(
         error.to_string().contains(&closed.port.to_string()),
         "{error}"
@@ -1083,7 +1134,7 @@ fn connect_errors_say_where_and_what_next() {
     unknown.addresses.clear();
     unknown.host = "no-such-host.invalid".into();
     let error = Engine::connect(unknown, config(1, Protocol::Http2)).unwrap_err();
-    assert_eq!(error.stage, Stage::Resolve);
+    assert_eq!(error.stage, ConnectStage::Resolve);
 
     let http1 = Server::start(Options {
         tls: true,
@@ -1091,7 +1142,7 @@ fn connect_errors_say_where_and_what_next() {
         ..Options::default()
     });
     let error = Engine::connect(http1.target(), config(2, Protocol::Http2)).unwrap_err();
-    assert_eq!(error.stage, Stage::Tls);
+    assert_eq!(error.stage, ConnectStage::Tls);
     assert!(error.to_string().contains("--disable-http2"), "{error}");
 
     let plain_http1 = Server::start(Options {
@@ -1099,59 +1150,59 @@ fn connect_errors_say_where_and_what_next() {
         ..Options::default()
     });
     let error = Engine::connect(plain_http1.target(), config(1, Protocol::Http2)).unwrap_err();
-    assert_eq!(error.stage, Stage::Http2);
+    assert_eq!(error.stage, ConnectStage::Http2);
     assert!(error.to_string().contains("--disable-http2"), "{error}");
 
     let tls = Server::start(Options {
         tls: true,
         ..Options::default()
     });
-    let stranger = Server::start(Options {
+    let other_server = Server::start(Options {
         tls: true,
         ..Options::default()
     });
     let mut target = tls.target();
-    target.tls = stranger.target().tls;
+    target.tls = other_server.target().tls;
     let error = Engine::connect(target, config(1, Protocol::Http2)).unwrap_err();
-    assert_eq!(error.stage, Stage::Tls);
+    assert_eq!(error.stage, ConnectStage::Tls);
     assert!(error.message.contains("certificate"), "{error}");
 }
 
 #[test]
-fn stopping_waits_for_what_is_in_flight_and_aborting_does_not() {
+fn stop_drains_in_flight_requests_and_abort_cancels_them() {
     let server = Server::start(Options::default());
     let config = EngineConfig {
         deadline: None,
         ..config(1, Protocol::Http2)
     };
     let mut engine = Engine::connect(server.target(), config).unwrap();
-    let endless = PhasePlan {
+    let endless = PhaseConfig {
         total: None,
-        ..plan(0, 4)
+        ..closed_loop(0, 4)
     };
-    let stop = Stop::new();
+    let stop = StopSignal::new();
     let stopper = stop.clone();
     let source = repeat(vec![template("/slow")]);
     let result = engine.run(&endless, &source, &stop, &mut |_| stopper.stop());
-    assert_eq!(result.ended, Ended::Interrupted);
+    assert_eq!(result.end_reason, EndReason::Interrupted);
     assert_eq!(errors(&result), []);
     assert!(count(&result, counter::SENT) > 0);
 
-    let stop = Stop::new();
+    let stop = StopSignal::new();
     let stopper = stop.clone();
     let source = repeat(vec![template("/stall")]);
     let result = engine.run(&endless, &source, &stop, &mut |_| stopper.abort());
-    assert_eq!(result.ended, Ended::Interrupted);
+    assert_eq!(result.end_reason, EndReason::Interrupted);
     assert_eq!(errors(&result), [("unknown/aborted", 4)]);
 
     // The same signal also ends a phase before it starts.
     let result = engine.run(&endless, &source, &stop, &mut |_| {});
-    assert_eq!(result.ended, Ended::Interrupted);
+    assert_eq!(result.end_reason, EndReason::Interrupted);
 }
 
 /// The requests have no deadline, so only the drain timeout can end the wait.
 #[test]
-fn what_has_no_answer_after_the_drain_is_given_up() {
+fn abandons_in_flight_requests_after_drain_timeout() {
     let server = Server::start(Options::default());
     let connect = |drain| {
         let config = EngineConfig {
@@ -1169,37 +1220,37 @@ fn what_has_no_answer_after_the_drain_is_given_up() {
         ..template("/watch-open")
     };
     let source = repeat(vec![template("/stall"), held]);
-    let drained = plan(4, 4);
-    let result = engine.run(&drained, &source, &Stop::new(), &mut |_| {});
-    assert_eq!(result.ended, Ended::Completed);
+    let drained = closed_loop(4, 4);
+    let result = engine.run(&drained, &source, &StopSignal::new(), &mut |_| {});
+    assert_eq!(result.end_reason, EndReason::Completed);
     assert_eq!(
         errors(&result),
         [("connection/given up after the end of the load", 2)]
     );
-    assert_eq!(count(&result, counter::GIVEN_UP), 2);
-    assert!(codes(&result, &drained).contains(&"given-up"));
-    let (given_up, watches) = (&result.series[0], &result.series[1]);
+    assert_eq!(count(&result, counter::ABANDONED), 2);
+    assert!(finding_codes(&result, &drained).contains(&"given-up"));
+    let (abandoned, watches) = (&result.series[0], &result.series[1]);
     assert_eq!((watches.succeeded, watches.failed), (2, 0));
-    for times in [&given_up.response_time, &given_up.service_time] {
-        assert_eq!(times.len(), 2);
-        assert!(times.min() >= 299_000_000, "{}", times.min());
+    for histogram in [&abandoned.response_time, &abandoned.service_time] {
+        assert_eq!(histogram.len(), 2);
+        assert!(histogram.min() >= 299_000_000, "{}", histogram.min());
     }
 
     // After a stop, the phase does not wait for the open requests either.
-    let endless = PhasePlan {
+    let endless = PhaseConfig {
         total: None,
         ..drained
     };
     let mut engine = connect(None);
-    let stop = Stop::new();
+    let stop = StopSignal::new();
     let result = engine.run(&endless, &source, &stop, &mut |_| stop.stop());
-    assert_eq!(result.ended, Ended::Interrupted);
-    assert_eq!(count(&result, counter::GIVEN_UP), 2);
+    assert_eq!(result.end_reason, EndReason::Interrupted);
+    assert_eq!(count(&result, counter::ABANDONED), 2);
 }
 
 /// A phase that ends early waits for its in-flight requests, but not for the rest of its planned duration.
 #[test]
-fn a_load_that_ends_early_drains_from_then_on() {
+fn early_end_starts_drain_immediately() {
     let server = Server::start(Options::default());
     let config = EngineConfig {
         drain: Some(Duration::from_millis(300)),
@@ -1208,59 +1259,59 @@ fn a_load_that_ends_early_drains_from_then_on() {
     };
     let mut engine = Engine::connect(server.target(), config).unwrap();
     let planned = Duration::from_secs(60);
-    let long = PhasePlan {
+    let long = PhaseConfig {
         total: None,
         duration: Some(planned),
-        ..plan(0, 1)
+        ..closed_loop(0, 1)
     };
     let once: SourceFactory = Arc::new(|_| {
-        Ok(Box::new(Repeat {
+        Ok(Box::new(RepeatingSource {
             templates: vec![template("/stall")],
-            heard: None,
-            left: 1,
+            observed: None,
+            remaining: 1,
         }) as Box<dyn Source>)
     });
-    let began = Instant::now();
-    let result = engine.run(&long, &once, &Stop::new(), &mut |_| {});
-    assert_eq!(result.ended, Ended::Completed);
-    assert_eq!(count(&result, counter::GIVEN_UP), 1);
+    let started = Instant::now();
+    let result = engine.run(&long, &once, &StopSignal::new(), &mut |_| {});
+    assert_eq!(result.end_reason, EndReason::Completed);
+    assert_eq!(count(&result, counter::ABANDONED), 1);
 
-    let stop = Stop::new();
+    let stop = StopSignal::new();
     let endless = repeat(vec![template("/stall")]);
     let result = engine.run(&long, &endless, &stop, &mut |_| stop.end());
-    assert_eq!(result.ended, Ended::Interrupted);
-    assert_eq!(count(&result, counter::GIVEN_UP), 1);
-    assert!(began.elapsed() < planned);
+    assert_eq!(result.end_reason, EndReason::Interrupted);
+    assert_eq!(count(&result, counter::ABANDONED), 1);
+    assert!(started.elapsed() < planned);
 }
 
 /// The second watch only gets a stream when the first is closed at the end of the phase.
 #[test]
-fn a_watch_that_begins_while_a_load_drains_is_not_held() {
+fn watch_started_during_drain_is_not_held() {
     let hold = Duration::from_secs(60);
     let source = repeat(vec![Template {
         kind: ExchangeKind::Watch { hold },
         ..template("/watch-open")
     }]);
-    let timed = PhasePlan {
+    let timed = PhaseConfig {
         total: None,
         duration: Some(Duration::from_secs(1)),
-        ..plan(0, 2)
+        ..closed_loop(0, 2)
     };
     let options = Options {
         max_streams: Some(1),
         ..Options::default()
     };
-    let began = Instant::now();
+    let started = Instant::now();
     let (result, _) = run_with(options, 1, &timed, &source);
     assert_eq!(errors(&result), []);
     assert_eq!(result.series[0].succeeded, 2);
-    assert!(began.elapsed() < hold);
+    assert!(started.elapsed() < hold);
 }
 
 #[test]
-fn a_failing_source_ends_the_phase_and_keeps_what_was_measured() {
-    struct Fails(Vec<Template>, u32);
-    impl Source for Fails {
+fn source_panic_fails_phase_and_preserves_results() {
+    struct PanickingSource(Vec<Template>, u32);
+    impl Source for PanickingSource {
         fn templates(&self) -> &[Template] {
             &self.0
         }
@@ -1277,10 +1328,10 @@ fn a_failing_source_ends_the_phase_and_keeps_what_was_measured() {
         }
     }
     let source: SourceFactory =
-        Arc::new(|_| Ok(Box::new(Fails(vec![template("/a")], 0)) as Box<dyn Source>));
-    let (result, _) = run_with(Options::default(), 1, &plan(10_000, 1), &source);
-    let Ended::Failed(error) = &result.ended else {
-        panic!("{:?}", result.ended);
+        Arc::new(|_| Ok(Box::new(PanickingSource(vec![template("/a")], 0)) as Box<dyn Source>));
+    let (result, _) = run_with(Options::default(), 1, &closed_loop(10_000, 1), &source);
+    let EndReason::Failed(error) = &result.end_reason else {
+        panic!("{:?}", result.end_reason);
     };
     assert_eq!(error.code, "panic");
     assert!(error.message.contains("injected panic"));
@@ -1289,12 +1340,12 @@ fn a_failing_source_ends_the_phase_and_keeps_what_was_measured() {
 }
 
 #[test]
-fn a_source_that_fails_on_one_shard_ends_the_phase_on_all() {
-    struct Fails {
+fn source_failure_on_one_shard_stops_all_shards() {
+    struct FailingSource {
         templates: Vec<Template>,
-        has_given: bool,
+        has_sent_batch: bool,
         /// If true, the source fails when it receives the last outcome, after all its requests were sent.
-        at_its_end: bool,
+        fails_in_observe: bool,
     }
     fn trap() -> SourceError {
         SourceError {
@@ -1302,41 +1353,41 @@ fn a_source_that_fails_on_one_shard_ends_the_phase_on_all() {
             message: "out of bounds".into(),
         }
     }
-    impl Source for Fails {
+    impl Source for FailingSource {
         fn templates(&self) -> &[Template] {
             &self.templates
         }
         fn next(&mut self, _: u32) -> Result<Batch, SourceError> {
-            if std::mem::replace(&mut self.has_given, true) {
+            if std::mem::replace(&mut self.has_sent_batch, true) {
                 return Err(trap());
             }
             Ok(Batch {
                 count: 10,
-                done: self.at_its_end,
+                done: self.fails_in_observe,
                 ..Batch::default()
             })
         }
         fn wants_outcomes(&self) -> bool {
-            self.at_its_end
+            self.fails_in_observe
         }
         fn observe(&mut self, _: Outcomes) -> Result<(), SourceError> {
             Err(trap())
         }
     }
-    for at_its_end in [false, true] {
+    for fails_in_observe in [false, true] {
         let source: SourceFactory = Arc::new(move |context: ShardContext| {
             if context.shard == 0 {
                 return repeat(vec![template("/slow")])(context);
             }
-            Ok(Box::new(Fails {
+            Ok(Box::new(FailingSource {
                 templates: vec![template("/slow")],
-                has_given: false,
-                at_its_end,
+                has_sent_batch: false,
+                fails_in_observe,
             }) as Box<dyn Source>)
         });
         // The other shard alone would run for about a minute.
-        let (result, _) = run_with(Options::default(), 2, &plan(20_000, 2), &source);
-        assert!(matches!(&result.ended, Ended::Failed(error) if error.code == "trap"));
+        let (result, _) = run_with(Options::default(), 2, &closed_loop(20_000, 2), &source);
+        assert!(matches!(&result.end_reason, EndReason::Failed(error) if error.code == "trap"));
         assert_eq!(errors(&result), []);
         let sent = count(&result, counter::SENT);
         assert!((10..10_000).contains(&sent), "{sent}");
@@ -1344,36 +1395,45 @@ fn a_source_that_fails_on_one_shard_ends_the_phase_on_all() {
 }
 
 #[test]
-fn sources_that_cannot_start_are_said_at_once() {
+fn invalid_source_template_or_config_fails_phase() {
     let source: SourceFactory = Arc::new(|_| {
         Err(SourceError {
             code: "invalid-config".into(),
             message: "no such key".into(),
         })
     });
-    let (result, _) = run_with(Options::default(), 2, &plan(10, 2), &source);
-    assert!(matches!(&result.ended, Ended::Failed(error) if error.code == "invalid-config"));
+    let (result, _) = run_with(Options::default(), 2, &closed_loop(10, 2), &source);
+    assert!(
+        matches!(&result.end_reason, EndReason::Failed(error) if error.code == "invalid-config")
+    );
     let mut bad = template("/a");
     bad.headers
         .insert("host", HeaderValue::from_static("elsewhere"));
-    let (result, _) = run_with(Options::default(), 2, &plan(10, 2), &repeat(vec![bad]));
-    assert!(matches!(&result.ended, Ended::Failed(error) if error.message.contains("host")));
+    let (result, _) = run_with(
+        Options::default(),
+        2,
+        &closed_loop(10, 2),
+        &repeat(vec![bad]),
+    );
+    assert!(
+        matches!(&result.end_reason, EndReason::Failed(error) if error.message.contains("host"))
+    );
     let (result, _) = run_with(
         Options::default(),
         1,
-        &plan(10, 0),
+        &closed_loop(10, 0),
         &repeat(vec![template("/a")]),
     );
-    assert!(matches!(&result.ended, Ended::Failed(error) if error.code == "invalid-plan"));
+    assert!(matches!(&result.end_reason, EndReason::Failed(error) if error.code == "invalid-plan"));
 }
 
 /// A source that provides its own arrival times.
-struct Replay {
+struct ReplaySource {
     templates: Vec<Template>,
     times_ns: Vec<u64>,
 }
 
-impl Source for Replay {
+impl Source for ReplaySource {
     fn templates(&self) -> &[Template] {
         &self.templates
     }
@@ -1393,7 +1453,7 @@ impl Source for Replay {
 
 fn replay(path: &'static str, times_ns: Vec<u64>) -> SourceFactory {
     Arc::new(move |_| {
-        Ok(Box::new(Replay {
+        Ok(Box::new(ReplaySource {
             templates: vec![template(path)],
             times_ns: times_ns.clone(),
         }) as Box<dyn Source>)
@@ -1401,48 +1461,51 @@ fn replay(path: &'static str, times_ns: Vec<u64>) -> SourceFactory {
 }
 
 #[test]
-fn a_source_may_own_its_arrivals() {
+fn replay_source_controls_arrival_times() {
     let source = replay("/a", vec![0, 2_000_000, 30_000_000]);
     let raw = |config: &mut EngineConfig| config.raw = true;
-    let (result, _) = run_changed(Options::default(), 1, raw, &plan(100, 1), &source);
-    assert_all_good(&result, 3);
+    let (result, _) = run_with_config(Options::default(), 1, raw, &closed_loop(100, 1), &source);
+    assert_all_succeeded(&result, 3);
     let raw = result.raw.unwrap();
-    let at: Vec<u128> = raw
-        .intended
+    let scheduled_us: Vec<u128> = raw
+        .scheduled
         .iter()
         .map(|time| time.duration_since(result.start).unwrap().as_micros())
         .collect();
-    assert_eq!(at, [0, 2_000, 30_000]);
+    assert_eq!(scheduled_us, [0, 2_000, 30_000]);
     assert_eq!(raw.failure, [0, 0, 0]);
 }
 
 #[test]
-fn a_replay_is_judged_by_its_own_arrivals() {
-    let open = Pace::Open {
+fn self_check_evaluates_replay_by_its_own_schedule() {
+    let open = Pacing::OpenLoop {
         rate_per_sec: 1000.0,
     };
-    for pace in [Pace::Closed, open] {
-        let plan = PhasePlan {
-            pace,
+    for pacing in [Pacing::ClosedLoop, open] {
+        let phase = PhaseConfig {
+            pacing,
             total: None,
             duration: Some(Duration::from_secs(3600)),
-            ..plan(0, 1)
+            ..closed_loop(0, 1)
         };
         let source = replay("/slow", (0..20).map(|i| i * 10_000_000).collect());
-        let (result, _) = run_with(Options::default(), 1, &plan, &source);
-        let of_pace = |code: &&str| matches!(*code, "closed-loop" | "rate-missed");
-        assert!(!codes(&result, &plan).iter().any(of_pace));
+        let (result, _) = run_with(Options::default(), 1, &phase, &source);
+        let is_pacing_finding = |code: &&str| matches!(*code, "closed-loop" | "rate-missed");
+        assert!(!finding_codes(&result, &phase).iter().any(is_pacing_finding));
         // 20 requests at once, of which the only client can take one.
         let source = replay("/slow", vec![0; 20]);
         let no_backlog = |config: &mut EngineConfig| config.max_backlog = Some(0);
-        let (result, _) = run_changed(Options::default(), 1, no_backlog, &plan, &source);
+        let (result, _) = run_with_config(Options::default(), 1, no_backlog, &phase, &source);
         assert_eq!(count(&result, counter::DROPPED), 19);
-        assert!(codes(&result, &plan).contains(&"dropped"), "{pace:?}");
+        assert!(
+            finding_codes(&result, &phase).contains(&"dropped"),
+            "{pacing:?}"
+        );
     }
 }
 
 #[test]
-fn a_source_that_waits_for_outcomes_gets_them() {
+fn delivers_outcomes_to_source_that_waits_for_them() {
     struct PingPong(Vec<Template>, u64, u64);
     impl Source for PingPong {
         fn templates(&self) -> &[Template] {
@@ -1468,7 +1531,7 @@ fn a_source_that_waits_for_outcomes_gets_them() {
     }
     let source: SourceFactory =
         Arc::new(|_| Ok(Box::new(PingPong(vec![template("/a")], 0, 0)) as Box<dyn Source>));
-    let (result, _) = run_with(Options::default(), 1, &plan(50, 4), &source);
-    assert_all_good(&result, 50);
+    let (result, _) = run_with(Options::default(), 1, &closed_loop(50, 4), &source);
+    assert_all_succeeded(&result, 50);
     assert!(count(&result, counter::FEED_STARVED) > 0);
 }

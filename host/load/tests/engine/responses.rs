@@ -5,14 +5,14 @@ use std::{io::Write as _, time::Duration};
 use flate2::{Compression, write::GzEncoder};
 use http::Method;
 use kperf_load::{
-    Engine, Stop,
-    plan::{Protocol, Target},
+    Engine, StopSignal,
+    config::{Protocol, Target},
     request::{ExchangeKind, Template},
     result::{PhaseResult, counter},
 };
 
 use crate::{
-    assert_all_good, config, errors, plan, repeat, run_with,
+    assert_all_succeeded, closed_loop, config, errors, repeat, run_with,
     server::{BOOKMARK, Options, Server},
     template,
 };
@@ -57,7 +57,13 @@ fn over_both_protocols(template: &Template) -> [PhaseResult; 2] {
             http1,
             ..Options::default()
         };
-        run_with(options, 1, &plan(3, 1), &repeat(vec![template.clone()])).0
+        run_with(
+            options,
+            1,
+            &closed_loop(3, 1),
+            &repeat(vec![template.clone()]),
+        )
+        .0
     })
 }
 
@@ -70,7 +76,7 @@ fn assert_fails(template: &Template, error: &str) {
     }
 }
 
-fn members(texts: &[&str]) -> Vec<u8> {
+fn gzip_members(texts: &[&str]) -> Vec<u8> {
     let member = |text: &&str| {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
         encoder.write_all(text.as_bytes()).unwrap();
@@ -81,10 +87,10 @@ fn members(texts: &[&str]) -> Vec<u8> {
 
 #[test]
 fn watches_count_events_of_all_gzip_members() {
-    let body = members(&[EVENT, EVENT, EVENT, &format!("{BOOKMARK}\n")]);
+    let body = gzip_members(&[EVENT, EVENT, EVENT, &format!("{BOOKMARK}\n")]);
     for kind in [ExchangeKind::WatchList, WATCH] {
         for result in over_both_protocols(&scripted(PODS, kind, &[JSON, GZIP], &body)) {
-            assert_all_good(&result, 3);
+            assert_all_succeeded(&result, 3);
             assert_eq!(result.series[0].counters[counter::WATCH_EVENTS], 12);
         }
     }
@@ -92,7 +98,7 @@ fn watches_count_events_of_all_gzip_members() {
 
 #[test]
 fn gzip_errors_fail_requests_of_every_kind() {
-    let good = members(&[EVENT, EVENT]);
+    let good = gzip_members(&[EVENT, EVENT]);
     let mut bad_checksum = good.clone();
     bad_checksum[good.len() - 8] ^= 1;
     let trailing = [&good[..], b"<html>Bad Gateway</html>"].concat();
@@ -112,8 +118,8 @@ fn gzip_errors_fail_requests_of_every_kind() {
 }
 
 #[test]
-fn closing_a_watch_within_a_member_is_no_failure() {
-    let body = members(&[EVENT, EVENT]);
+fn closing_watch_inside_gzip_member_succeeds() {
+    let body = gzip_members(&[EVENT, EVENT]);
     let kind = ExchangeKind::Watch {
         hold: Duration::from_millis(100),
     };
@@ -123,8 +129,13 @@ fn closing_a_watch_within_a_member_is_no_failure() {
         &[JSON, GZIP, ("x-hold", "1")],
         &body[..body.len() - 12],
     );
-    let (result, _) = run_with(Options::default(), 1, &plan(3, 3), &repeat(vec![watch]));
-    assert_all_good(&result, 3);
+    let (result, _) = run_with(
+        Options::default(),
+        1,
+        &closed_loop(3, 3),
+        &repeat(vec![watch]),
+    );
+    assert_all_succeeded(&result, 3);
 }
 
 #[test]
@@ -150,7 +161,7 @@ fn html_page_fails_requests_of_every_kind() {
 }
 
 #[test]
-fn error_status_takes_precedence() {
+fn http_error_takes_precedence_over_content_errors() {
     let headers = [HTML, GZIP, ("x-status", "502")];
     assert_fails(
         &scripted(PODS, ExchangeKind::Request, &headers, b"<html>"),
@@ -159,7 +170,7 @@ fn error_status_takes_precedence() {
 }
 
 #[test]
-fn exempt_responses_succeed() {
+fn responses_exempt_from_content_type_check_succeed() {
     for (path, headers, body) in [
         ("/api/v1/namespaces/a/pods/b/log", &[HTML][..], "text"),
         ("/api/v1/nodes/a/proxy/logs/", &[HTML], "<html>"),
@@ -171,7 +182,7 @@ fn exempt_responses_succeed() {
     ] {
         let request = scripted(path, ExchangeKind::Request, headers, body.as_bytes());
         for result in over_both_protocols(&request) {
-            assert_all_good(&result, 3);
+            assert_all_succeeded(&result, 3);
         }
     }
 }
@@ -187,9 +198,9 @@ fn content_type_is_checked_under_a_path_prefix() {
     let requests =
         [PODS, "/healthz"].map(|path| scripted(path, ExchangeKind::Request, &[HTML], b"<html>"));
     let result = engine.run(
-        &plan(4, 1),
+        &closed_loop(4, 1),
         &repeat(requests.to_vec()),
-        &Stop::new(),
+        &StopSignal::new(),
         &mut |_| {},
     );
     assert_eq!(errors(&result), [("content-type/text/html", 2)]);

@@ -15,7 +15,7 @@ use bytes::Bytes;
 use flate2::{Compression, write::GzEncoder};
 use h2::{Reason, server::SendResponse};
 use http::{Request, Response};
-use kperf_load::plan::{Target, Tls};
+use kperf_load::config::{Target, TlsConfig};
 use rustls_pki_types::{PrivateKeyDer, ServerName};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
@@ -33,18 +33,18 @@ pub(crate) struct Options {
 }
 
 #[derive(Default)]
-pub(crate) struct Seen {
+pub(crate) struct ServerStats {
     pub(crate) requests: AtomicU64,
     pub(crate) connections: AtomicU64,
     pub(crate) open_streams: AtomicU32,
-    pub(crate) most_streams: AtomicU32,
+    pub(crate) peak_streams: AtomicU32,
     pub(crate) resets: AtomicU64,
 }
 
 pub(crate) struct Server {
     pub(crate) address: SocketAddr,
-    pub(crate) seen: Arc<Seen>,
-    tls: Option<Tls>,
+    pub(crate) stats: Arc<ServerStats>,
+    tls: Option<TlsConfig>,
     stop: Option<oneshot::Sender<()>>,
     thread: Option<thread::JoinHandle<()>>,
 }
@@ -54,8 +54,8 @@ impl Server {
         Self::start_at(options, "127.0.0.1:0".parse().unwrap())
     }
 
-    pub(crate) fn start_at(options: Options, at: SocketAddr) -> Self {
-        let seen = Arc::new(Seen::default());
+    pub(crate) fn start_at(options: Options, bind_address: SocketAddr) -> Self {
+        let stats = Arc::new(ServerStats::default());
         let (tls, acceptor) = if options.tls {
             let (client, acceptor) = tls(options.http1);
             (Some(client), Some(acceptor))
@@ -64,7 +64,7 @@ impl Server {
         };
         let (stop, stopped) = oneshot::channel::<()>();
         let (ready, address) = std::sync::mpsc::channel();
-        let shared = Arc::clone(&seen);
+        let shared = Arc::clone(&stats);
         let thread = thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread()
                 .enable_all()
@@ -73,7 +73,7 @@ impl Server {
             runtime.block_on(async {
                 let socket = tokio::net::TcpSocket::new_v4().unwrap();
                 socket.set_reuseaddr(true).unwrap();
-                socket.bind(at).unwrap();
+                socket.bind(bind_address).unwrap();
                 let listener = socket.listen(1024).unwrap();
                 ready.send(listener.local_addr().unwrap()).unwrap();
                 tokio::select! {
@@ -84,7 +84,7 @@ impl Server {
         });
         Self {
             address: address.recv().unwrap(),
-            seen,
+            stats,
             tls,
             stop: Some(stop),
             thread: Some(thread),
@@ -111,7 +111,7 @@ impl Drop for Server {
     }
 }
 
-fn tls(http1: bool) -> (Tls, tokio_rustls::TlsAcceptor) {
+fn tls(http1: bool) -> (TlsConfig, tokio_rustls::TlsAcceptor) {
     let key = rcgen::generate_simple_self_signed(vec!["localhost".into()]).unwrap();
     let certificate = key.cert.der().clone();
     let secret = PrivateKeyDer::try_from(key.signing_key.serialize_der()).unwrap();
@@ -129,7 +129,7 @@ fn tls(http1: bool) -> (Tls, tokio_rustls::TlsAcceptor) {
     let client = rustls::ClientConfig::builder()
         .with_root_certificates(roots)
         .with_no_client_auth();
-    let tls = Tls {
+    let tls = TlsConfig {
         config: Arc::new(client),
         server_name: ServerName::try_from("localhost").unwrap(),
         is_verified: true,
@@ -141,22 +141,22 @@ async fn accept(
     listener: TcpListener,
     options: Options,
     acceptor: Option<tokio_rustls::TlsAcceptor>,
-    seen: Arc<Seen>,
+    stats: Arc<ServerStats>,
 ) {
     loop {
         let (stream, _) = listener.accept().await.unwrap();
         stream.set_nodelay(true).unwrap();
-        seen.connections.fetch_add(1, Ordering::Relaxed);
-        let (seen, acceptor) = (Arc::clone(&seen), acceptor.clone());
+        stats.connections.fetch_add(1, Ordering::Relaxed);
+        let (stats, acceptor) = (Arc::clone(&stats), acceptor.clone());
         tokio::spawn(async move {
             let socket = Arc::new(stream.into_std().unwrap());
-            let killer = Arc::clone(&socket);
+            let raw_socket = Arc::clone(&socket);
             let stream = TcpStream::from_std(socket.try_clone().unwrap()).unwrap();
             match acceptor {
-                None => serve(stream, options, seen, killer).await,
+                None => serve(stream, options, stats, raw_socket).await,
                 Some(acceptor) => {
                     if let Ok(stream) = acceptor.accept(stream).await {
-                        serve(stream, options, seen, killer).await;
+                        serve(stream, options, stats, raw_socket).await;
                     }
                 }
             }
@@ -167,11 +167,11 @@ async fn accept(
 async fn serve<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     stream: S,
     options: Options,
-    seen: Arc<Seen>,
-    killer: Arc<std::net::TcpStream>,
+    stats: Arc<ServerStats>,
+    raw_socket: Arc<std::net::TcpStream>,
 ) {
     if options.http1 {
-        return http1(stream, seen, killer).await;
+        return http1(stream, stats, raw_socket).await;
     }
     let mut builder = h2::server::Builder::new();
     if let Some(max) = options.max_streams {
@@ -183,17 +183,17 @@ async fn serve<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     let mut count = 0;
     while let Some(Ok((request, respond))) = connection.accept().await {
         count += 1;
-        seen.requests.fetch_add(1, Ordering::Relaxed);
-        let open = seen.open_streams.fetch_add(1, Ordering::Relaxed) + 1;
-        seen.most_streams.fetch_max(open, Ordering::Relaxed);
-        let (seen, killer) = (Arc::clone(&seen), Arc::clone(&killer));
+        stats.requests.fetch_add(1, Ordering::Relaxed);
+        let open = stats.open_streams.fetch_add(1, Ordering::Relaxed) + 1;
+        stats.peak_streams.fetch_max(open, Ordering::Relaxed);
+        let (stats, raw_socket) = (Arc::clone(&stats), Arc::clone(&raw_socket));
         tokio::spawn(async move {
             match scripted_head(request.headers()) {
                 // The client may reset the stream at any time.
                 Some(head) => drop(send_scripted(head, request, respond).await),
-                None => answer(request, respond, &killer, &seen).await,
+                None => handle_request(request, respond, &raw_socket, &stats).await,
             }
-            seen.open_streams.fetch_sub(1, Ordering::Relaxed);
+            stats.open_streams.fetch_sub(1, Ordering::Relaxed);
         });
         if options.goaway_every.is_some_and(|every| count % every == 0) {
             connection.graceful_shutdown();
@@ -210,15 +210,15 @@ pub(crate) static LIST: LazyLock<Bytes> = LazyLock::new(|| {
 });
 
 /// Compresses a body if the client accepts gzip; also returns the name of the encoding.
-fn pack(headers: &http::HeaderMap, text: Bytes) -> (&'static str, Bytes) {
+fn compress(headers: &http::HeaderMap, body: Bytes) -> (&'static str, Bytes) {
     if headers
         .get("accept-encoding")
-        .is_none_or(|asked| asked != "gzip")
+        .is_none_or(|accepted| accepted != "gzip")
     {
-        return ("identity", text);
+        return ("identity", body);
     }
     let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-    encoder.write_all(&text).unwrap();
+    encoder.write_all(&body).unwrap();
     ("gzip", encoder.finish().unwrap().into())
 }
 
@@ -262,11 +262,11 @@ async fn send_scripted(
     stream.send_data(Bytes::new(), true)
 }
 
-async fn answer(
+async fn handle_request(
     request: Request<h2::RecvStream>,
     mut respond: SendResponse<Bytes>,
-    killer: &std::net::TcpStream,
-    seen: &Seen,
+    raw_socket: &std::net::TcpStream,
+    stats: &ServerStats,
 ) {
     let status = |code: u16| Response::builder().status(code);
     let (head, mut body) = request.into_parts();
@@ -278,9 +278,9 @@ async fn answer(
     match path.as_str() {
         "/echo" => {
             let mut length = 0;
-            while let Some(Ok(piece)) = body.data().await {
-                length += piece.len();
-                let _ = body.flow_control().release_capacity(piece.len());
+            while let Some(Ok(chunk)) = body.data().await {
+                length += chunk.len();
+                let _ = body.flow_control().release_capacity(chunk.len());
             }
             let text = format!("{length} {}", head.method);
             reply(&mut respond, status(201).body(()).unwrap(), text);
@@ -308,7 +308,7 @@ async fn answer(
         "/stall" => {
             let reset = std::future::poll_fn(|cx| respond.poll_reset(cx)).await;
             if let Ok(Reason::CANCEL) = reset {
-                seen.resets.fetch_add(1, Ordering::Relaxed);
+                stats.resets.fetch_add(1, Ordering::Relaxed);
             }
         }
         "/gone" => {
@@ -320,7 +320,7 @@ async fn answer(
         }
         "/missing" => reply(&mut respond, status(404).body(()).unwrap(), "no".into()),
         "/busy-once" | "/busy-for-a-second" => {
-            if seen.requests.load(Ordering::Relaxed) % 2 == 1 {
+            if stats.requests.load(Ordering::Relaxed) % 2 == 1 {
                 let after = if path == "/busy-once" { "0" } else { "1" };
                 let head = status(429).header("retry-after", after).body(()).unwrap();
                 reply(&mut respond, head, "busy".into());
@@ -334,7 +334,7 @@ async fn answer(
         }
         "/calm" => respond.send_reset(Reason::ENHANCE_YOUR_CALM),
         "/refuse-odd" => {
-            if seen.requests.load(Ordering::Relaxed) % 2 == 1 {
+            if stats.requests.load(Ordering::Relaxed) % 2 == 1 {
                 respond.send_reset(Reason::REFUSED_STREAM);
             } else {
                 reply(&mut respond, status(200).body(()).unwrap(), "ok".into());
@@ -346,7 +346,7 @@ async fn answer(
                 .unwrap();
             stream.send_data("half of it".into(), false).unwrap();
             tokio::time::sleep(Duration::from_millis(20)).await;
-            killer.shutdown(std::net::Shutdown::Both).unwrap();
+            raw_socket.shutdown(std::net::Shutdown::Both).unwrap();
         }
         "/short" => {
             let head = status(200)
@@ -379,7 +379,7 @@ async fn answer(
             } else {
                 format!("{{\"type\":\"ADDED\",\"object\":{{}}}}\n{BOOKMARK}\n").into()
             };
-            let (encoding, body) = pack(&head.headers, text);
+            let (encoding, body) = compress(&head.headers, text);
             let head = status(200).header("content-encoding", encoding);
             let mut stream = respond
                 .send_response(head.body(()).unwrap(), false)
@@ -390,19 +390,19 @@ async fn answer(
             let mut stream = respond
                 .send_response(status(200).body(()).unwrap(), false)
                 .unwrap();
-            let piece = Bytes::from(vec![b'x'; 16 * 1024]);
+            let chunk = Bytes::from(vec![b'x'; 16 * 1024]);
             for _ in 0..63 {
-                stream.send_data(piece.clone(), false).unwrap();
+                stream.send_data(chunk.clone(), false).unwrap();
             }
-            stream.send_data(piece, true).unwrap();
+            stream.send_data(chunk, true).unwrap();
         }
         "/many-events" => {
             let mut stream = respond
                 .send_response(status(200).body(()).unwrap(), false)
                 .unwrap();
-            let piece = Bytes::from("{}\n".repeat(1 << 20));
+            let chunk = Bytes::from("{}\n".repeat(1 << 20));
             for _ in 0..5 {
-                stream.send_data(piece.clone(), false).unwrap();
+                stream.send_data(chunk.clone(), false).unwrap();
             }
             stream
                 .send_data(format!("{BOOKMARK}\n").into(), true)
@@ -430,7 +430,7 @@ async fn answer(
             }
             let reset = std::future::poll_fn(|cx| stream.poll_reset(cx)).await;
             if let Ok(Reason::CANCEL) = reset {
-                seen.resets.fetch_add(1, Ordering::Relaxed);
+                stats.resets.fetch_add(1, Ordering::Relaxed);
             }
         }
         _ => reply(
@@ -443,18 +443,18 @@ async fn answer(
 
 async fn http1<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     stream: S,
-    seen: Arc<Seen>,
-    killer: Arc<std::net::TcpStream>,
+    stats: Arc<ServerStats>,
+    raw_socket: Arc<std::net::TcpStream>,
 ) {
     use http_body_util::{BodyExt as _, Full};
     let service = hyper::service::service_fn(move |request: Request<hyper::body::Incoming>| {
-        let (seen, killer) = (Arc::clone(&seen), Arc::clone(&killer));
+        let (stats, raw_socket) = (Arc::clone(&stats), Arc::clone(&raw_socket));
         async move {
-            let number = seen.requests.fetch_add(1, Ordering::Relaxed) + 1;
+            let number = stats.requests.fetch_add(1, Ordering::Relaxed) + 1;
             let path = request.uri().path().to_owned();
-            let asked = request.headers().clone();
+            let headers = request.headers().clone();
             let body = request.into_body().collect().await?.to_bytes();
-            if let Some(head) = scripted_head(&asked) {
+            if let Some(head) = scripted_head(&headers) {
                 return Ok(head.map(|()| Full::new(body)));
             }
             let length = body.len();
@@ -465,13 +465,13 @@ async fn http1<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
                     response.headers_mut().insert("connection", close);
                 }
                 "/gzip" => {
-                    let (encoding, body) = pack(&asked, LIST.clone());
+                    let (encoding, body) = compress(&headers, LIST.clone());
                     let encoding = http::HeaderValue::from_static(encoding);
                     response.headers_mut().insert("content-encoding", encoding);
                     *response.body_mut() = Full::new(body);
                 }
-                "/gone" => response = gone(&asked).map(Full::new),
-                "/kill" => killer.shutdown(std::net::Shutdown::Both).unwrap(),
+                "/gone" => response = gone(&headers).map(Full::new),
+                "/kill" => raw_socket.shutdown(std::net::Shutdown::Both).unwrap(),
                 "/stall" => std::future::pending().await,
                 _ => {}
             }

@@ -8,21 +8,21 @@ use std::{
 
 use http::{HeaderName, HeaderValue};
 use kperf_load::{
-    plan::{EngineConfig, Pace, PhasePlan},
+    config::{EngineConfig, Pacing, PhaseConfig},
     request::{Batch, HeaderColumn, Outcomes, Source, SourceError, SourceFactory, Template},
-    result::{Ended, PhaseResult, counter},
+    result::{EndReason, PhaseResult, counter},
 };
 
-use crate::{errors, plan, run_changed, run_with, server::Options, template};
+use crate::{closed_loop, errors, run_with, run_with_config, server::Options, template};
 
 /// A source that provides a single batch and records the outcomes.
-struct Once {
+struct SingleBatchSource {
     templates: Vec<Template>,
     batch: Batch,
-    heard: Arc<Mutex<Vec<Outcomes>>>,
+    observed: Arc<Mutex<Vec<Outcomes>>>,
 }
 
-impl Source for Once {
+impl Source for SingleBatchSource {
     fn templates(&self) -> &[Template] {
         &self.templates
     }
@@ -33,29 +33,32 @@ impl Source for Once {
         true
     }
     fn observe(&mut self, outcomes: Outcomes) -> Result<(), SourceError> {
-        self.heard.lock().unwrap().push(outcomes);
+        self.observed.lock().unwrap().push(outcomes);
         Ok(())
     }
 }
 
-fn once(templates: Vec<Template>, batch: Batch) -> (SourceFactory, Arc<Mutex<Vec<Outcomes>>>) {
-    let heard = Arc::new(Mutex::new(Vec::new()));
-    let shared = Arc::clone(&heard);
+fn single_batch(
+    templates: Vec<Template>,
+    batch: Batch,
+) -> (SourceFactory, Arc<Mutex<Vec<Outcomes>>>) {
+    let observed = Arc::new(Mutex::new(Vec::new()));
+    let shared = Arc::clone(&observed);
     let source: SourceFactory = Arc::new(move |_| {
-        Ok(Box::new(Once {
+        Ok(Box::new(SingleBatchSource {
             templates: templates.clone(),
             batch: Batch {
                 done: true,
                 ..batch.clone()
             },
-            heard: Arc::clone(&shared),
+            observed: Arc::clone(&shared),
         }) as Box<dyn Source>)
     });
-    (source, heard)
+    (source, observed)
 }
 
 #[test]
-fn a_request_brings_its_header_and_a_failure_has_values() {
+fn sends_per_request_headers_and_captures_from_error_responses() {
     for http1 in [false, true] {
         let options = Options {
             http1,
@@ -74,43 +77,55 @@ fn a_request_brings_its_header_and_a_failure_has_values() {
             }],
             ..Batch::default()
         };
-        let (source, heard) = once(vec![gone], batch);
-        let (result, _) = run_with(options, 1, &plan(100, 1), &source);
+        let (source, observed) = single_batch(vec![gone], batch);
+        let (result, _) = run_with(options, 1, &closed_loop(100, 1), &source);
         assert_eq!(errors(&result), [("http/410", 2)]);
-        let heard = heard.lock().unwrap();
-        let failures: Vec<&str> = heard.iter().flat_map(|o| o.failure.clone()).collect();
+        let observed = observed.lock().unwrap();
+        let failures: Vec<&str> = observed
+            .iter()
+            .flat_map(|outcomes| outcomes.failure.clone())
+            .collect();
         assert_eq!(failures, ["http", "http"]);
-        let captured = heard.iter().flat_map(|o| o.arena.clone()).collect();
+        let captured = observed
+            .iter()
+            .flat_map(|outcomes| outcomes.arena.clone())
+            .collect();
         let captured = String::from_utf8(captured).unwrap();
         assert_eq!(captured, r#"["expired",null]["expired","mine"]"#);
     }
 }
 
 #[test]
-fn a_request_is_given_up_at_its_own_deadline() {
+fn per_request_deadline_overrides_phase_deadline() {
     let batch = Batch {
         count: 2,
         template: vec![0, 1],
         deadline_ms: vec![50, 0],
         ..Batch::default()
     };
-    let (source, heard) = once(vec![template("/stall"), template("/a")], batch);
-    let (result, _) = run_with(Options::default(), 1, &plan(100, 1), &source);
+    let (source, observed) = single_batch(vec![template("/stall"), template("/a")], batch);
+    let (result, _) = run_with(Options::default(), 1, &closed_loop(100, 1), &source);
     assert_eq!(
         errors(&result),
         [("connection/request deadline exceeded", 1)]
     );
     assert_eq!(result.series[1].succeeded, 1);
-    let heard = heard.lock().unwrap();
-    let failures: Vec<&str> = heard.iter().flat_map(|o| o.failure.clone()).collect();
+    let observed = observed.lock().unwrap();
+    let failures: Vec<&str> = observed
+        .iter()
+        .flat_map(|outcomes| outcomes.failure.clone())
+        .collect();
     assert_eq!(failures, ["timeout", ""]);
     // The phase's deadline would be 30 seconds.
-    let took = result.series[0].service_time.min();
-    assert!((49_000_000..20_000_000_000).contains(&took), "{took}");
+    let service_ns = result.series[0].service_time.min();
+    assert!(
+        (49_000_000..20_000_000_000).contains(&service_ns),
+        "{service_ns}"
+    );
 }
 
 #[test]
-fn a_request_that_never_left_has_no_service_time() {
+fn unsent_request_has_no_service_time() {
     let options = Options {
         max_streams: Some(1),
         ..Options::default()
@@ -120,36 +135,36 @@ fn a_request_that_never_left_has_no_service_time() {
         deadline_ms: vec![0, 100],
         ..Batch::default()
     };
-    let (source, heard) = once(vec![template("/stall")], batch);
-    let short = |config: &mut EngineConfig| config.deadline = Some(Duration::from_secs(2));
-    let (result, _) = run_changed(options, 1, short, &plan(100, 2), &source);
+    let (source, observed) = single_batch(vec![template("/stall")], batch);
+    let set_deadline = |config: &mut EngineConfig| config.deadline = Some(Duration::from_secs(2));
+    let (result, _) = run_with_config(options, 1, set_deadline, &closed_loop(100, 2), &source);
     let series = &result.series[0];
     assert_eq!((series.failed, series.response_time.len()), (2, 2));
     assert_eq!(series.service_time.len(), 1);
-    assert_eq!(heard.lock().unwrap()[0].service_ns[0], 0);
+    assert_eq!(observed.lock().unwrap()[0].service_ns[0], 0);
 }
 
-const PAUSE_NS: u64 = 5_000_000;
+const THINK_TIME_NS: u64 = 5_000_000;
 
 /// A source that sends each request `THINK_TIME_NS` after the previous response.
-struct Thinker {
+struct ThinkTimeSource {
     templates: Vec<Template>,
-    left: u32,
+    remaining: u32,
     last_ns: u64,
     next_ns: Option<u64>,
     is_ready: bool,
 }
 
-impl Source for Thinker {
+impl Source for ThinkTimeSource {
     fn templates(&self) -> &[Template] {
         &self.templates
     }
     fn next(&mut self, _: u32) -> Result<Batch, SourceError> {
         let count = u32::from(std::mem::take(&mut self.is_ready));
-        self.left -= count;
+        self.remaining -= count;
         Ok(Batch {
             count,
-            done: self.left == 0,
+            done: self.remaining == 0,
             ..Batch::default()
         })
     }
@@ -158,7 +173,7 @@ impl Source for Thinker {
     }
     fn observe(&mut self, outcomes: Outcomes) -> Result<(), SourceError> {
         assert_eq!(outcomes.count, 1);
-        self.last_ns += outcomes.service_ns[0] + PAUSE_NS;
+        self.last_ns += outcomes.service_ns[0] + THINK_TIME_NS;
         self.next_ns = Some(self.last_ns);
         self.is_ready = true;
         Ok(())
@@ -172,30 +187,30 @@ impl Source for Thinker {
 }
 
 #[test]
-fn the_next_time_may_depend_on_an_answer() {
+fn arrival_time_can_depend_on_previous_response() {
     let source: SourceFactory = Arc::new(|_| {
-        Ok(Box::new(Thinker {
+        Ok(Box::new(ThinkTimeSource {
             templates: vec![template("/a")],
-            left: 5,
+            remaining: 5,
             last_ns: 0,
             next_ns: Some(0),
             is_ready: true,
         }) as Box<dyn Source>)
     });
     let raw = |config: &mut EngineConfig| config.raw = true;
-    let (result, _) = run_changed(Options::default(), 1, raw, &plan(100, 1), &source);
+    let (result, _) = run_with_config(Options::default(), 1, raw, &closed_loop(100, 1), &source);
     assert_eq!(errors(&result), []);
-    let intended = result.raw.unwrap().intended;
-    assert_eq!(intended.len(), 5);
-    for pair in intended.windows(2) {
-        let pause = pair[1].duration_since(pair[0]).unwrap();
-        assert!(pause >= Duration::from_nanos(PAUSE_NS), "{pause:?}");
+    let scheduled = result.raw.unwrap().scheduled;
+    assert_eq!(scheduled.len(), 5);
+    for pair in scheduled.windows(2) {
+        let gap = pair[1].duration_since(pair[0]).unwrap();
+        assert!(gap >= Duration::from_nanos(THINK_TIME_NS), "{gap:?}");
     }
 }
 
 /// A source with a fixed number of requests and, optionally, their arrival times.
 #[derive(Clone, Default)]
-struct Trace {
+struct TraceSource {
     templates: Vec<Template>,
     requests: u32,
     /// The error to return when the requests are exhausted.
@@ -203,10 +218,10 @@ struct Trace {
     times_ns: VecDeque<u64>,
     /// If true, each outcome makes one more arrival time available.
     is_reactive: bool,
-    has_heard: bool,
+    has_observed: bool,
 }
 
-impl Source for Trace {
+impl Source for TraceSource {
     fn templates(&self) -> &[Template] {
         &self.templates
     }
@@ -226,7 +241,7 @@ impl Source for Trace {
         self.is_reactive
     }
     fn observe(&mut self, _: Outcomes) -> Result<(), SourceError> {
-        self.has_heard = true;
+        self.has_observed = true;
         Ok(())
     }
     fn owns_arrivals(&self) -> bool {
@@ -234,7 +249,7 @@ impl Source for Trace {
     }
     fn schedule(&mut self, limit: u32) -> Result<Vec<u64>, SourceError> {
         let limit = if self.is_reactive {
-            usize::from(std::mem::take(&mut self.has_heard))
+            usize::from(std::mem::take(&mut self.has_observed))
         } else {
             limit as usize
         };
@@ -243,61 +258,61 @@ impl Source for Trace {
     }
 }
 
-impl Trace {
+impl TraceSource {
     fn factory(self) -> SourceFactory {
         Arc::new(move |_| Ok(Box::new(self.clone()) as Box<dyn Source>))
     }
 
-    fn run(self, plan: &PhasePlan) -> PhaseResult {
-        run_with(Options::default(), 1, plan, &self.factory()).0
+    fn run(self, phase: &PhaseConfig) -> PhaseResult {
+        run_with(Options::default(), 1, phase, &self.factory()).0
     }
 }
 
 #[test]
-fn a_source_that_fails_between_two_arrivals_ends_the_phase() {
+fn source_failure_between_arrivals_ends_phase() {
     let trap = SourceError {
         code: "trap".to_owned(),
         message: "unreachable".to_owned(),
     };
-    let source = Trace {
+    let source = TraceSource {
         templates: vec![template("/a")],
         requests: 5,
         failure: Some(trap.clone()),
-        ..Trace::default()
+        ..TraceSource::default()
     };
-    let result = source.run(&PhasePlan {
-        pace: Pace::Open {
+    let result = source.run(&PhaseConfig {
+        pacing: Pacing::OpenLoop {
             rate_per_sec: 100.0,
         },
-        ..plan(1000, 4)
+        ..closed_loop(1000, 4)
     });
-    assert_eq!(result.ended, Ended::Failed(trap));
+    assert_eq!(result.end_reason, EndReason::Failed(trap));
     assert_eq!(result.series[0].succeeded, 5);
 }
 
 #[test]
-fn the_next_time_may_depend_on_an_answer_when_all_requests_are_there() {
+fn polls_reactive_schedule_after_all_requests_are_prefetched() {
     // There are more requests than arrival times, so the phase ends with the last response.
-    let source = Trace {
+    let source = TraceSource {
         templates: vec![template("/a")],
         requests: 8,
         times_ns: (0..5).collect(),
         is_reactive: true,
-        has_heard: true,
-        ..Trace::default()
+        has_observed: true,
+        ..TraceSource::default()
     };
-    let result = source.run(&plan(100, 2));
-    assert_eq!(result.ended, Ended::Completed);
+    let result = source.run(&closed_loop(100, 2));
+    assert_eq!(result.end_reason, EndReason::Completed);
     assert_eq!(result.series[0].succeeded, 5);
 }
 
 /// A source that reacts to outcomes, takes 2 ms per call, and sends bursts of 400 requests one second apart.
-struct SlowBursts {
+struct SlowBurstSource {
     templates: Vec<Template>,
     times_ns: VecDeque<u64>,
 }
 
-impl Source for SlowBursts {
+impl Source for SlowBurstSource {
     fn templates(&self) -> &[Template] {
         &self.templates
     }
@@ -324,15 +339,17 @@ impl Source for SlowBursts {
 }
 
 #[test]
-fn the_requests_of_a_burst_are_fetched_before_it_is_due() {
+fn prefetches_requests_before_a_burst() {
     let starved = |requests: u64| {
         let factory: SourceFactory = Arc::new(move |_| {
-            Ok(Box::new(SlowBursts {
+            Ok(Box::new(SlowBurstSource {
                 templates: vec![template("/a")],
-                times_ns: (0..requests).map(|at| at / 400 * 1_000_000_000).collect(),
+                times_ns: (0..requests)
+                    .map(|index| index / 400 * 1_000_000_000)
+                    .collect(),
             }) as Box<dyn Source>)
         });
-        let (result, _) = run_with(Options::default(), 1, &plan(requests, 400), &factory);
+        let (result, _) = run_with(Options::default(), 1, &closed_loop(requests, 400), &factory);
         assert_eq!(result.series[0].succeeded, requests);
         result.counters[counter::FEED_STARVED]
     };
@@ -346,34 +363,40 @@ fn the_requests_of_a_burst_are_fetched_before_it_is_due() {
 }
 
 #[test]
-fn all_arrivals_of_a_replay_count_that_were_due() {
-    let source = Trace {
+fn counts_unsent_replay_arrivals_as_dropped() {
+    let source = TraceSource {
         templates: vec![template("/slow")],
         requests: u32::MAX,
         times_ns: (0..20_000).map(|number| number * 10_000).collect(),
-        ..Trace::default()
+        ..TraceSource::default()
     };
-    let result = source.run(&PhasePlan {
+    let result = source.run(&PhaseConfig {
         duration: Some(Duration::from_millis(300)),
         total: None,
-        ..plan(1, 1)
+        ..closed_loop(1, 1)
     });
-    assert_eq!(result.counters[counter::INTENDED], 20_000);
+    assert_eq!(result.counters[counter::SCHEDULED], 20_000);
     let sent = result.series[0].sent;
     assert_eq!(result.counters[counter::DROPPED], 20_000 - sent);
 }
 
 #[test]
-fn what_came_of_an_answer_before_its_deadline_counts() {
-    let source = Trace {
+fn counts_bytes_received_before_deadline() {
+    let source = TraceSource {
         templates: vec![template("/watch-open")],
         requests: 1,
         times_ns: VecDeque::from([0]),
-        ..Trace::default()
+        ..TraceSource::default()
     };
-    let second = |config: &mut EngineConfig| config.deadline = Some(Duration::from_secs(1));
+    let set_deadline = |config: &mut EngineConfig| config.deadline = Some(Duration::from_secs(1));
     let source = source.factory();
-    let (result, _) = run_changed(Options::default(), 1, second, &plan(1, 1), &source);
+    let (result, _) = run_with_config(
+        Options::default(),
+        1,
+        set_deadline,
+        &closed_loop(1, 1),
+        &source,
+    );
     assert_eq!(
         errors(&result),
         [("connection/request deadline exceeded", 1)]

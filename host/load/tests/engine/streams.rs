@@ -3,12 +3,14 @@
 use std::time::Duration;
 
 use kperf_load::{
-    plan::PhasePlan,
+    config::PhaseConfig,
     request::{ExchangeKind, Template},
     result::counter,
 };
 
-use crate::{assert_all_good, count, plan, repeat, run_with, server::Options, template};
+use crate::{
+    assert_all_succeeded, closed_loop, count, repeat, run_with, server::Options, template,
+};
 
 fn with_streams(max_streams: u32) -> Options {
     Options {
@@ -18,11 +20,11 @@ fn with_streams(max_streams: u32) -> Options {
 }
 
 #[test]
-fn counts_only_requests_that_find_no_stream() {
+fn counts_stream_waits_only_when_streams_are_exhausted() {
     let source = repeat(vec![template("/slow")]);
     for (conns, expected) in [(1, 4), (2, 0)] {
-        let (result, _) = run_with(with_streams(4), conns, &plan(8, 8), &source);
-        assert_all_good(&result, 8);
+        let (result, _) = run_with(with_streams(4), conns, &closed_loop(8, 8), &source);
+        assert_all_succeeded(&result, 8);
         assert_eq!(count(&result, counter::STREAM_WAITS), expected);
         assert_eq!(result.streams().waits.len(), expected);
         assert!(!result.streams().is_exhausted_by_watches);
@@ -37,8 +39,8 @@ fn detects_watches_that_occupy_all_streams() {
         ..template("/watch-open")
     };
     let source = repeat(vec![watch, template("/a")]);
-    let (result, _) = run_with(with_streams(1), 1, &plan(2, 2), &source);
-    assert_all_good(&result, 2);
+    let (result, _) = run_with(with_streams(1), 1, &closed_loop(2, 2), &source);
+    assert_all_succeeded(&result, 2);
     let usage = result.streams();
     assert!(usage.is_exhausted_by_watches);
     assert!(Duration::from_nanos(usage.waits.max()) >= hold);
@@ -47,18 +49,18 @@ fn detects_watches_that_occupy_all_streams() {
 
 /// The first request is rejected with 429, and its retry queues behind a watch.
 #[test]
-fn wait_before_a_retry_is_not_service_time() {
+fn stream_wait_before_retry_is_not_service_time() {
     let hold = Duration::from_secs(1);
     let watch = Template {
         kind: ExchangeKind::Watch { hold },
         ..template("/watch-open")
     };
     let source = repeat(vec![template("/busy-once"), watch]);
-    let plan = PhasePlan {
+    let phase = PhaseConfig {
         max_retries: 1,
-        ..plan(2, 2)
+        ..closed_loop(2, 2)
     };
-    let (result, _) = run_with(with_streams(1), 1, &plan, &source);
+    let (result, _) = run_with(with_streams(1), 1, &phase, &source);
     let wait = result.streams().waits.max();
     assert!(Duration::from_nanos(wait) >= hold / 2);
     let retried = &result.series[0];

@@ -19,33 +19,33 @@ fn record(sample: u32) -> TaskRecord {
         variant: String::new(),
         sample,
     });
-    record.end(TaskState::Done, None);
+    record.finish(TaskState::Done, None);
     record.stdout = "{\n}".to_owned();
     record
 }
 
 #[test]
-fn what_was_written_is_read_again_without_a_torn_line() {
+fn reopen_restores_entries_and_drops_partial_line() {
     let directory = tempfile::tempdir().unwrap();
     let mut journal = Journal::open(directory.path(), &identity(), 7).unwrap();
-    journal.settle(&[]).unwrap();
-    journal.end(&record(1)).unwrap();
+    journal.record_workers(&[]).unwrap();
+    journal.record_end(&record(1)).unwrap();
     drop(journal);
-    let path = directory.path().join(JOURNAL);
+    let path = directory.path().join(JOURNAL_FILE);
     let mut file = OpenOptions::new().append(true).open(&path).unwrap();
     file.write_all(br#"{"ended":{"key":{"client":"a""#).unwrap();
     drop(file);
     let mut journal = Journal::open(directory.path(), &identity(), 7).unwrap();
-    assert_eq!(journal.ended, [record(1)]);
+    assert_eq!(journal.ended_tasks, [record(1)]);
     assert_eq!(journal.workers.as_deref(), Some(&[][..]));
-    journal.end(&record(2)).unwrap();
+    journal.record_end(&record(2)).unwrap();
     drop(journal);
     let journal = Journal::open(directory.path(), &identity(), 7).unwrap();
-    assert_eq!(journal.ended, [record(1), record(2)]);
+    assert_eq!(journal.ended_tasks, [record(1), record(2)]);
 }
 
 #[test]
-fn one_writer_one_run_and_nothing_but_lines() {
+fn rejects_second_writer_different_run_and_invalid_entries() {
     let directory = tempfile::tempdir().unwrap();
     let journal = Journal::open(directory.path(), &identity(), 7).unwrap();
     let error = Journal::open(directory.path(), &identity(), 7).unwrap_err();
@@ -62,35 +62,35 @@ fn one_writer_one_run_and_nothing_but_lines() {
     other.plans = vec!["iperf3 -s; iperf3 -c h -t 2".to_owned()];
     let error = Journal::open(directory.path(), &other, 7).unwrap_err();
     assert!(error.to_string().contains("-t 1`"), "{error}");
-    std::fs::write(directory.path().join(JOURNAL), "{}\n").unwrap();
+    std::fs::write(directory.path().join(JOURNAL_FILE), "{}\n").unwrap();
     let error = Journal::open(directory.path(), &identity(), 7).unwrap_err();
     assert!(error.to_string().contains("line 1"), "{error}");
 }
 
 #[test]
-fn the_total_time_goes_on_after_a_crash_and_begins_anew_after_an_end_in_order() {
+fn deadline_clock_survives_crash_and_resets_after_clean_exit() {
     let directory = tempfile::tempdir().unwrap();
     let open = |now| Journal::open(directory.path(), &identity(), now).unwrap();
-    assert_eq!(open(6).begun_unix_ms, 6);
+    assert_eq!(open(6).started_unix_ms, 6);
     let mut journal = open(1_000);
-    assert_eq!(journal.begun_unix_ms, 1_000);
-    journal.settle(&[]).unwrap();
+    assert_eq!(journal.started_unix_ms, 1_000);
+    journal.record_workers(&[]).unwrap();
     let ended = record(1);
     journal
-        .state(&ended.key, TaskState::Running, 1_200)
+        .record_state(&ended.key, TaskState::Running, 1_200)
         .unwrap();
     drop(journal);
     // The hour without an orchestrator does not count. 200 ms were used, even after several crashes.
-    assert_eq!(open(3_600_000).begun_unix_ms, 3_600_000 - 200);
+    assert_eq!(open(3_600_000).started_unix_ms, 3_600_000 - 200);
     let mut journal = open(7_200_000);
-    assert_eq!(journal.begun_unix_ms, 7_200_000 - 200);
+    assert_eq!(journal.started_unix_ms, 7_200_000 - 200);
     let mut ended = record(1);
     ended.ended_unix_ms = Some(7_200_300);
-    journal.end(&ended).unwrap();
+    journal.record_end(&ended).unwrap();
     drop(journal);
     let mut journal = open(9_000_000);
-    assert_eq!(journal.begun_unix_ms, 9_000_000 - 500);
-    journal.pause().unwrap();
+    assert_eq!(journal.started_unix_ms, 9_000_000 - 500);
+    journal.record_pause().unwrap();
     drop(journal);
-    assert_eq!(open(9_900_000).begun_unix_ms, 9_900_000);
+    assert_eq!(open(9_900_000).started_unix_ms, 9_900_000);
 }

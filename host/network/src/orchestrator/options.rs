@@ -2,7 +2,7 @@
 
 use std::{future::Future, net::SocketAddr, path::PathBuf, pin::Pin, sync::Arc, time::Duration};
 
-use super::turn::on_its_own;
+use super::task_execution::call_blocking;
 use crate::{
     error::NetworkError,
     pairs::Selection,
@@ -13,7 +13,7 @@ use crate::{
 
 /// Placeholder for the server in commands that are only compared. This address is reserved for documentation (RFC 5737)
 /// and is never contacted.
-const ANY_HOST: &str = "192.0.2.1";
+const PLACEHOLDER_HOST: &str = "192.0.2.1";
 #[derive(Clone)]
 pub struct OrchestratorOptions {
     /// Address to listen on; port 0 selects a free port.
@@ -29,13 +29,13 @@ pub struct OrchestratorOptions {
     /// Number of measurements per pair.
     pub samples: u32,
     /// Timeout for worker registration. When it expires, the run starts if at least two workers have registered.
-    pub timeout: Duration,
+    pub registration_timeout: Duration,
     /// How long to wait for a lost worker to reconnect, once all tasks that do not need it have run.
-    pub replacement: Duration,
+    pub reconnect_timeout: Duration,
     /// Timeout for a client; the tool may require a longer one.
-    pub task_limit: Duration,
+    pub task_timeout: Duration,
     /// Timeout for a server to become ready.
-    pub server_limit: Duration,
+    pub server_ready_timeout: Duration,
     /// Maximum duration of the run, counted from the start of the wait for workers. It includes the time spent before a
     /// crash of the orchestrator.
     pub deadline: Duration,
@@ -46,11 +46,11 @@ pub struct OrchestratorOptions {
     pub abort: Abort,
 }
 
-pub type Abort = Arc<dyn Fn() -> Waiting + Send + Sync>;
-pub(super) type Waiting = Pin<Box<dyn Future<Output = ()> + Send>>;
+pub type Abort = Arc<dyn Fn() -> AbortFuture + Send + Sync>;
+pub(super) type AbortFuture = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// Returns an [`Abort`] that never fires.
-pub fn never() -> Abort {
+pub fn never_abort() -> Abort {
     Arc::new(|| Box::pin(std::future::pending()))
 }
 
@@ -61,19 +61,19 @@ pub enum Progress<'a> {
         /// Number of workers to wait for.
         expected: usize,
     },
-    Begins {
+    TaskStarted {
         task: &'a TaskKey,
         /// Number of tasks that ended before this one.
         done: usize,
         total: usize,
     },
-    Ended {
+    TaskEnded {
         task: &'a TaskRecord,
         /// Number of tasks that have ended, including this one.
         done: usize,
         total: usize,
     },
-    Lost {
+    WorkerLost {
         worker: &'a str,
     },
 }
@@ -86,38 +86,42 @@ pub struct Variant {
     pub tool: Arc<dyn Tool>,
 }
 
-pub(super) fn check(
+pub(super) fn validate(
     options: &OrchestratorOptions,
     variants: &[Variant],
 ) -> Result<(), NetworkError> {
-    let wrong = |message: String| Err(NetworkError::Options(message));
+    let invalid = |message: String| Err(NetworkError::Options(message));
     if options.workers < 2 {
-        return wrong(format!(
+        return invalid(format!(
             "a network benchmark needs at least 2 workers, got {}",
             options.workers
         ));
     }
     if options.samples == 0 || variants.is_empty() {
-        return wrong(
+        return invalid(
             "nothing to measure: at least 1 sample and 1 variant are required".to_owned(),
         );
     }
     let mut names: Vec<_> = variants.iter().map(|variant| &variant.name).collect();
     names.sort();
     match names.windows(2).find(|pair| pair.first() == pair.last()) {
-        Some(pair) => wrong(format!("duplicate variant names: {pair:?}")),
+        Some(pair) => invalid(format!("duplicate variant names: {pair:?}")),
         None => Ok(()),
     }
 }
 
 /// Renders the commands of all variants for a placeholder host. They are part of the run's identity: different
 /// parameters or a different tool version make a different run.
-pub(super) async fn plans(variants: &[Variant]) -> Vec<String> {
+pub(super) async fn render_plans(variants: &[Variant]) -> Vec<String> {
     let mut plans = Vec::with_capacity(variants.len());
     for variant in variants {
-        let plan = on_its_own(&variant.tool, |tool| tool.plan(ANY_HOST)).await;
+        let plan = call_blocking(&variant.tool, |tool| tool.plan(PLACEHOLDER_HOST)).await;
         plans.push(match plan {
-            Ok(plan) => format!("{}; {}", line(&plan.server), line(&plan.client)),
+            Ok(plan) => format!(
+                "{}; {}",
+                command_line(&plan.server),
+                command_line(&plan.client)
+            ),
             // The tool cannot plan this variant, so each of its tasks will fail with this error.
             Err(error) => error.message,
         });
@@ -125,7 +129,7 @@ pub(super) async fn plans(variants: &[Variant]) -> Vec<String> {
     plans
 }
 
-fn line(command: &Command) -> String {
+fn command_line(command: &Command) -> String {
     let variables = command
         .environment
         .iter()

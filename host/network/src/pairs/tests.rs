@@ -11,11 +11,11 @@ fn cluster() -> Vec<WorkerInfo> {
     ]
 }
 
-fn admitted(selection: &Selection, workers: &[WorkerInfo]) -> Vec<String> {
+fn selected_pairs(selection: &Selection, workers: &[WorkerInfo]) -> Vec<String> {
     let mut pairs = Vec::new();
     for client in workers {
         for server in workers {
-            if selection.admits(client, server) {
+            if selection.includes_pair(client, server) {
                 pairs.push(format!("{}{}", client.name, server.name));
             }
         }
@@ -24,38 +24,41 @@ fn admitted(selection: &Selection, workers: &[WorkerInfo]) -> Vec<String> {
 }
 
 #[test]
-fn pairs_by_where_they_are() {
+fn selects_pairs_by_placement() {
     let workers = cluster();
-    let of = |placements: &[Placement]| {
+    let select = |placements: &[Placement]| {
         let selection = Selection {
             placements: placements.to_vec(),
             ..Selection::default()
         };
-        admitted(&selection, &workers)
+        selected_pairs(&selection, &workers)
     };
-    assert_eq!(of(&[]).len(), 20);
-    assert_eq!(of(&[Placement::SameNode]), ["a1a2", "a2a1"]);
-    assert_eq!(of(&[Placement::SameZone]), ["a1b", "a2b", "ba1", "ba2"]);
-    assert_eq!(of(&[Placement::OtherZone]).len(), 6);
+    assert_eq!(select(&[]).len(), 20);
+    assert_eq!(select(&[Placement::SameNode]), ["a1a2", "a2a1"]);
+    assert_eq!(select(&[Placement::SameZone]), ["a1b", "a2b", "ba1", "ba2"]);
+    assert_eq!(select(&[Placement::OtherZone]).len(), 6);
     // A node in an unknown zone counts as another node, but not as another zone.
-    assert_eq!(of(&[Placement::OtherNode]).len(), 18);
-    assert_eq!(of(&[Placement::SameNode, Placement::OtherNode]).len(), 20);
+    assert_eq!(select(&[Placement::OtherNode]).len(), 18);
+    assert_eq!(
+        select(&[Placement::SameNode, Placement::OtherNode]).len(),
+        20
+    );
 }
 
 #[test]
-fn nodes_and_workers_at_either_end() {
+fn filters_pairs_by_client_node_and_server_worker() {
     let workers = cluster();
     let selection = Selection {
         client_nodes: vec!["a".to_owned()],
         server_workers: vec!["a2".to_owned(), "c".to_owned()],
         ..Selection::default()
     };
-    assert_eq!(admitted(&selection, &workers), ["a1a2", "a1c", "a2c"]);
-    assert_eq!(selection.problem(&workers), None);
+    assert_eq!(selected_pairs(&selection, &workers), ["a1a2", "a1c", "a2c"]);
+    assert_eq!(selection.validation_error(&workers), None);
 }
 
 #[test]
-fn a_path_needs_both_ends() {
+fn path_requires_address_on_both_workers() {
     let workers = cluster();
     let selection = Selection::default();
     let paths = |client: usize, server: usize| -> Vec<_> {
@@ -69,37 +72,42 @@ fn a_path_needs_both_ends() {
 }
 
 #[test]
-fn an_empty_choice_says_why() {
+fn explains_unknown_names_and_empty_selections() {
     let workers = cluster();
-    let problem = |change: fn(&mut Selection)| {
+    let error_for = |change: fn(&mut Selection)| {
         let mut selection = Selection::default();
         change(&mut selection);
-        selection.problem(&workers).unwrap()
+        selection.validation_error(&workers).unwrap()
     };
-    let said = problem(|s| s.paths = vec!["pdo".to_owned()]);
+    let message = error_for(|selection| selection.paths = vec!["pdo".to_owned()]);
     assert!(
-        said.contains("path `pdo` (available: host, pod, service)"),
-        "{said}"
+        message.contains("path `pdo` (available: host, pod, service)"),
+        "{message}"
     );
-    let said = problem(|s| s.client_nodes = vec!["z".to_owned()]);
+    let message = error_for(|selection| selection.client_nodes = vec!["z".to_owned()]);
     assert!(
-        said.contains("client node `z` (available: a, b, c, d)"),
-        "{said}"
+        message.contains("client node `z` (available: a, b, c, d)"),
+        "{message}"
     );
-    let said = problem(|s| {
-        s.placements = vec![Placement::SameNode];
-        s.client_nodes = vec!["b".to_owned()];
+    let message = error_for(|selection| {
+        selection.placements = vec![Placement::SameNode];
+        selection.client_nodes = vec!["b".to_owned()];
     });
-    assert!(said.contains("pairs same-node; client nodes b"), "{said}");
     assert!(
-        said.contains("the 20 ordered pairs of 5 workers are: 2 same-node"),
-        "{said}"
+        message.contains("pairs same-node; client nodes b"),
+        "{message}"
     );
-    let said = problem(|s| {
-        s.client_workers = vec!["d".to_owned()];
+    assert!(
+        message.contains("the 20 ordered pairs of 5 workers are: 2 same-node"),
+        "{message}"
+    );
+    let message = error_for(|selection| {
+        selection.client_workers = vec!["d".to_owned()];
     });
-    assert!(said.contains("the same path at both ends"), "{said}");
-    assert!(said.contains("d has host"), "{said}");
-    let alone = Selection::default().problem(&workers[..1]).unwrap();
-    assert!(alone.contains("no pair"), "{alone}");
+    assert!(message.contains("the same path at both ends"), "{message}");
+    assert!(message.contains("d has host"), "{message}");
+    let single_worker = Selection::default()
+        .validation_error(&workers[..1])
+        .unwrap();
+    assert!(single_worker.contains("no pair"), "{single_worker}");
 }

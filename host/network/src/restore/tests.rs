@@ -1,11 +1,11 @@
 use serde_json::json;
 
 use super::*;
-use crate::{results::tests::run, tool::ToolError};
+use crate::{results::tests::sample_run, tool::ToolError};
 
 #[test]
-fn a_run_comes_back_from_its_file() {
-    let mut run = run();
+fn run_round_trips_through_results_file() {
+    let mut run = sample_run();
     let last = run.tasks.last_mut().unwrap();
     last.state = TaskState::TimedOut;
     last.readings.clear();
@@ -21,37 +21,37 @@ fn a_run_comes_back_from_its_file() {
     last.elapsed_ns = Some(7);
     run.end = RunEnd::Deadline;
     run.workers[0].network_namespace = "net:[1]".to_owned();
-    let text = serde_json::to_string(&ResultsFile::of(&run)).unwrap();
+    let text = serde_json::to_string(&ResultsFile::from_run(&run)).unwrap();
     let file: ResultsFile = serde_json::from_str(&text).unwrap();
     assert!(!file.is_foreign());
-    assert_eq!(file.run(), run);
+    assert_eq!(file.to_run(), run);
 }
 
 #[test]
-fn a_run_without_tasks_comes_back() {
-    let mut run = run();
+fn empty_run_round_trips_through_results_file() {
+    let mut run = sample_run();
     run.tasks.clear();
-    let file = ResultsFile::of(&run);
+    let file = ResultsFile::from_run(&run);
     assert!(!file.is_foreign());
-    assert_eq!(file.run(), run);
+    assert_eq!(file.to_run(), run);
 }
 
 #[test]
-fn a_file_of_others_gives_workers_and_samples() {
-    let end = |name: &str, node: &str| {
+fn derives_workers_and_samples_from_foreign_results_file() {
+    let endpoint = |name: &str, node: &str| {
         json!({"worker": name, "ip": "10.0.0.1", "idle": true,
             "vm": {"hostname": node, "availability_zone": "z"}})
     };
     let task = |client: &str, server: &str| {
         json!({"output": "words", "task": {"command": "qperf", "args": ["x"], "task_options": {"timeout_seconds": 5},
-            "status": 3, "client": end(client, "n1"), "server": end(server, "n2")}})
+            "status": 3, "client": endpoint(client, "n1"), "server": endpoint(server, "n2")}})
     };
     let file: ResultsFile = serde_json::from_value(
         json!({"results": [task("a", "b"), task("b", "a"), task("a", "b")]}),
     )
     .unwrap();
     assert!(file.is_foreign());
-    let run = file.run();
+    let run = file.to_run();
     let names: Vec<_> = run.workers.iter().map(|worker| &*worker.name).collect();
     assert_eq!(names, ["a", "b"]);
     assert_eq!(run.workers[0].hostname, "n1");

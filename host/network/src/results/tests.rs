@@ -3,7 +3,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::{schedule::Address, task::TaskKey};
 
-pub(crate) fn run() -> NetworkRun {
+pub(crate) fn sample_run() -> NetworkRun {
     let worker = |name: &str, ip: &str| WorkerInfo {
         name: name.to_owned(),
         addresses: vec![Address {
@@ -34,7 +34,7 @@ pub(crate) fn run() -> NetworkRun {
             unit: "bits-per-second".to_owned(),
             labels: Default::default(),
         }];
-        record.end(TaskState::Done, None);
+        record.finish(TaskState::Done, None);
         tasks.push(record);
     }
     NetworkRun {
@@ -48,8 +48,8 @@ pub(crate) fn run() -> NetworkRun {
 }
 
 #[test]
-fn the_old_fields_are_as_they_always_were() {
-    let file = serde_json::to_value(ResultsFile::of(&run())).unwrap();
+fn serialises_standard_fields_and_extensions() {
+    let file = serde_json::to_value(ResultsFile::from_run(&sample_run())).unwrap();
     let first = &file["results"][0];
     assert_eq!(first["output"], "{}");
     assert_eq!(
@@ -77,26 +77,26 @@ fn the_old_fields_are_as_they_always_were() {
 }
 
 #[test]
-fn what_is_written_is_read_again() {
+fn write_round_trips_and_leaves_no_temporary_file() {
     let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join(RESULTS);
-    let file = ResultsFile::of(&run());
+    let path = directory.path().join(RESULTS_FILE);
+    let file = ResultsFile::from_run(&sample_run());
     file.write(&path).unwrap();
     assert_eq!(ResultsFile::read(&path).unwrap(), file);
     let names: Vec<_> = fs::read_dir(directory.path())
         .unwrap()
         .map(|entry| entry.unwrap().file_name())
         .collect();
-    assert_eq!(names, [RESULTS]);
+    assert_eq!(names, [RESULTS_FILE]);
 }
 
 #[test]
-fn a_file_without_additions_is_read() {
-    let end = json!({"worker": "w", "ip": "10.0.0.1", "idle": true,
+fn reads_results_file_without_extensions() {
+    let endpoint = json!({"worker": "w", "ip": "10.0.0.1", "idle": true,
         "vm": {"hostname": "n", "availability_zone": ""}});
     let old: Value = json!({"results": [{"output": "both streams", "task": {
         "command": "qperf", "args": null, "task_options": {"timeout_seconds": 5}, "status": 42,
-        "client": end, "server": end}}]});
+        "client": endpoint, "server": endpoint}}]});
     let file: ResultsFile = serde_json::from_value(old).unwrap();
     let result = &file.results[0];
     assert_eq!(result.stderr, None);

@@ -17,19 +17,22 @@ pub(crate) fn worker(name: &str, node: &str, zone: &str, paths: &[&str]) -> Work
 }
 
 #[test]
-fn every_ordered_pair_once() {
+fn schedules_every_ordered_pair_once() {
     let workers = ["a", "b", "c"].map(|name| worker(name, "", "", &["pod"]));
-    let tasks = tasks(&workers, &Selection::default(), &[String::new()], 1);
-    let pairs: HashSet<_> = tasks.iter().map(|t| (&*t.client, &*t.server)).collect();
+    let tasks = schedule_tasks(&workers, &Selection::default(), &[String::new()], 1);
+    let pairs: HashSet<_> = tasks
+        .iter()
+        .map(|task| (&*task.client, &*task.server))
+        .collect();
     assert_eq!((tasks.len(), pairs.len()), (6, 6));
     assert!(pairs.iter().all(|(client, server)| client != server));
 }
 
 #[test]
-fn paths_variants_and_samples_multiply_and_samples_come_last() {
+fn schedules_all_paths_and_variants_with_interleaved_samples() {
     let workers = ["a", "b"].map(|name| worker(name, "", "", &["pod", "service"]));
     let variants = ["x".to_owned(), "y".to_owned()];
-    let tasks = tasks(&workers, &Selection::default(), &variants, 3);
+    let tasks = schedule_tasks(&workers, &Selection::default(), &variants, 3);
     assert_eq!(tasks.len(), 2 * 2 * 2 * 3);
     assert!(tasks.is_sorted_by_key(|task| task.sample));
     let distinct: HashSet<_> = tasks.iter().collect();
@@ -37,12 +40,15 @@ fn paths_variants_and_samples_multiply_and_samples_come_last() {
 }
 
 #[test]
-fn a_matrix_has_every_combination() {
+fn matrix_yields_every_parameter_combination() {
     let axes = [
         ("streams".to_owned(), vec![1.into(), 4.into()]),
         ("size".to_owned(), vec!["64".into(), "1k".into()]),
     ];
-    let names: Vec<_> = matrix(&axes).iter().map(|c| variant_name(c)).collect();
+    let names: Vec<_> = matrix(&axes)
+        .iter()
+        .map(|combination| variant_name(combination))
+        .collect();
     assert_eq!(
         names,
         [

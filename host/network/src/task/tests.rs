@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn a_state_never_goes_back_and_a_final_one_stays() {
+fn state_only_advances_and_final_states_are_terminal() {
     for from in TaskState::ALL {
         for to in TaskState::ALL {
             let next = from.advanced_to(to);
@@ -14,7 +14,7 @@ fn a_state_never_goes_back_and_a_final_one_stays() {
 }
 
 #[test]
-fn numbers_are_those_of_results_files_and_unknown_ones_are_accepted() {
+fn state_numbers_round_trip_and_unknown_is_unspecified() {
     for (number, state) in (0..).zip(TaskState::ALL) {
         assert_eq!(state.number(), number);
         assert_eq!(TaskState::from_number(number), state);

@@ -3,9 +3,9 @@ use std::os::unix::fs::PermissionsExt;
 use super::*;
 
 #[test]
-fn only_the_owner_reads_them_and_a_second_run_has_others() {
+fn certificates_are_owner_only_and_unique_per_run() {
     let directory = tempfile::tempdir().unwrap();
-    let read = || {
+    let create_and_read = || {
         RunCertificates::create(directory.path()).unwrap();
         let mut files: Vec<_> = fs::read_dir(directory.path())
             .unwrap()
@@ -18,18 +18,18 @@ fn only_the_owner_reads_them_and_a_second_run_has_others() {
         files.sort();
         files
     };
-    let first = read();
+    let first = create_and_read();
     assert_eq!(first.len(), 5);
     assert!(first.iter().all(|(_, mode, _)| *mode == 0o600));
-    let second = read();
+    let second = create_and_read();
     assert!(first.iter().zip(&second).all(|(a, b)| a.2 != b.2));
 }
 
 #[test]
-fn missing_files_are_named() {
+fn missing_certificate_error_names_the_file() {
     let directory = tempfile::tempdir().unwrap();
     let error = RunCertificates::in_directory(directory.path())
-        .server()
+        .server_config()
         .unwrap_err();
     assert!(error.to_string().contains("orchestrator.pem"), "{error}");
 }

@@ -28,9 +28,9 @@ fn task(client: &str, server: &str, path: &str, sample: u32, value: Option<f64>)
                     labels: Default::default(),
                 });
             }
-            record.end(TaskState::Done, None);
+            record.finish(TaskState::Done, None);
         }
-        None => record.end(
+        None => record.finish(
             TaskState::Failed,
             Some(ToolError::new("connection_refused", "no listener")),
         ),
@@ -68,7 +68,7 @@ fn tolerance(text: &str) -> Tolerance {
 }
 
 #[test]
-fn what_is_written_is_read_and_written_again() {
+fn tolerance_round_trips_through_text_and_json() {
     for text in [
         "pod within 10% of host",
         "pod latency_p99_seconds within 12.5% of service",
@@ -86,8 +86,8 @@ fn what_is_written_is_read_and_written_again() {
 }
 
 #[test]
-fn what_cannot_be_read_is_said() {
-    for (text, says) in [
+fn parse_errors_explain_invalid_tolerances() {
+    for (text, expected) in [
         ("", "`within` is missing"),
         ("pod < host", "`within` is missing"),
         ("pod within 10% host", "`of` is missing"),
@@ -110,51 +110,51 @@ fn what_cannot_be_read_is_said() {
         ("a b c within 10% of host", "unexpected syntax"),
     ] {
         let error = text.parse::<Tolerance>().unwrap_err().to_string();
-        assert!(error.contains(says), "{text}: {error}");
+        assert!(error.contains(expected), "{text}: {error}");
         assert!(error.contains("pod within 10% of host"), "{error}");
     }
 }
 
 #[test]
-fn worse_by_more_than_the_tolerance_fails() {
+fn fails_when_path_is_worse_than_tolerance() {
     for (pod, passed) in [(120.0, true), (100.0, true), (90.0, true), (89.0, false)] {
-        let checks = tolerance("pod within 10% of host").judge(&both_paths(&[pod], &[100.0]));
+        let checks = tolerance("pod within 10% of host").evaluate(&both_paths(&[pod], &[100.0]));
         assert_eq!(checks.len(), 1);
         assert_eq!(checks[0].passed(), passed, "{pod}");
-        assert_eq!(checks[0].limit, 0.9);
-        assert_eq!(checks[0].measured(), Some(pod / 100.0));
+        assert_eq!(checks[0].threshold, 0.9);
+        assert_eq!(checks[0].measured_ratio(), Some(pod / 100.0));
         assert_eq!((&*checks[0].client, &*checks[0].server), ("a", "b"));
     }
     // For latencies, lower is better.
     for (pod, passed) in [(50.0, true), (110.0, true), (111.0, false)] {
         let run = both_paths(&[pod], &[100.0]);
-        let checks = tolerance("pod latency within 10% of host").judge(&run);
+        let checks = tolerance("pod latency within 10% of host").evaluate(&run);
         assert_eq!(checks[0].passed(), passed, "{pod}");
     }
 }
 
 #[test]
-fn samples_tell_how_certain_it_is() {
-    let certain = |pod: &[f64], host: &[f64]| {
-        let checks = tolerance("pod within 10% of host").judge(&both_paths(pod, host));
+fn significance_depends_on_sample_count_and_spread() {
+    let significant = |pod: &[f64], host: &[f64]| {
+        let checks = tolerance("pod within 10% of host").evaluate(&both_paths(pod, host));
         match &checks[0].outcome {
-            Outcome::Compared { difference, .. } => difference.is_certain(),
-            Outcome::NotMeasured { reason } => panic!("{reason}"),
+            ToleranceOutcome::Compared { difference, .. } => difference.is_significant(),
+            ToleranceOutcome::NotMeasured { reason } => panic!("{reason}"),
         }
     };
-    assert_eq!(certain(&[100.0], &[100.0]), None);
+    assert_eq!(significant(&[100.0], &[100.0]), None);
     assert_eq!(
-        certain(&[100.0, 101.0, 99.0], &[100.0, 101.0, 99.0]),
+        significant(&[100.0, 101.0, 99.0], &[100.0, 101.0, 99.0]),
         Some(true)
     );
     assert_eq!(
-        certain(&[80.0, 100.0, 90.0], &[100.0, 101.0, 99.0]),
+        significant(&[80.0, 100.0, 90.0], &[100.0, 101.0, 99.0]),
         Some(false)
     );
 }
 
 #[test]
-fn workers_of_their_own_are_compared_by_node() {
+fn matches_by_node_when_paths_use_different_workers() {
     let workers = vec![
         worker("pod-m", "m", &["pod"]),
         worker("pod-n", "n", &["pod"]),
@@ -167,33 +167,33 @@ fn workers_of_their_own_are_compared_by_node() {
         task("host-m", "host-n", "host", 1, Some(100.0)),
         task("host-n", "host-m", "host", 1, Some(100.0)),
     ];
-    let checks = tolerance("pod within 10% of host").judge(&run(workers, tasks));
-    let seen: Vec<_> = checks
+    let checks = tolerance("pod within 10% of host").evaluate(&run(workers, tasks));
+    let results: Vec<_> = checks
         .iter()
         .map(|check| (&*check.client, &*check.server, check.passed()))
         .collect();
-    assert_eq!(seen, [("m", "n", true), ("n", "m", false)]);
+    assert_eq!(results, [("m", "n", true), ("n", "m", false)]);
 }
 
 #[test]
-fn what_was_not_measured_never_passes() {
+fn unmeasured_path_fails_the_tolerance() {
     let paths = ["pod", "host"];
     let workers = || vec![worker("a", "m", &paths), worker("b", "n", &paths)];
-    let reason = |checks: Vec<Check>| {
+    let reason = |checks: Vec<ToleranceCheck>| {
         assert_eq!(checks.len(), 1);
         assert!(!checks[0].passed());
-        assert_eq!(checks[0].measured(), None);
+        assert_eq!(checks[0].measured_ratio(), None);
         match &checks[0].outcome {
-            Outcome::NotMeasured { reason } => reason.clone(),
-            Outcome::Compared { .. } => panic!("{checks:?}"),
+            ToleranceOutcome::NotMeasured { reason } => reason.clone(),
+            ToleranceOutcome::Compared { .. } => panic!("{checks:?}"),
         }
     };
     let pod_only = run(workers(), vec![task("a", "b", "pod", 1, Some(1.0))]);
-    let said = reason(tolerance("pod within 10% of host").judge(&pod_only));
-    assert_eq!(said, "nothing was measured on path host");
-    let said = reason(tolerance("x within 10% of y").judge(&pod_only));
+    let message = reason(tolerance("pod within 10% of host").evaluate(&pod_only));
+    assert_eq!(message, "nothing was measured on path host");
+    let message = reason(tolerance("x within 10% of y").evaluate(&pod_only));
     assert_eq!(
-        said,
+        message,
         "nothing was measured on path x, and nothing was measured on path y"
     );
     let failed = run(
@@ -203,11 +203,11 @@ fn what_was_not_measured_never_passes() {
             task("a", "b", "host", 1, Some(1.0)),
         ],
     );
-    let said = reason(tolerance("pod within 10% of host").judge(&failed));
-    assert_eq!(said, "path pod: connection_refused: no listener");
+    let message = reason(tolerance("pod within 10% of host").evaluate(&failed));
+    assert_eq!(message, "path pod: connection_refused: no listener");
     let other = both_paths(&[1.0], &[1.0]);
-    let said = reason(tolerance("pod jitter within 10% of host").judge(&other));
-    assert!(said.contains("reports no jitter"), "{said}");
+    let message = reason(tolerance("pod jitter within 10% of host").evaluate(&other));
+    assert!(message.contains("reports no jitter"), "{message}");
     // A pair that was measured on only one path fails. Other pairs are still evaluated.
     let uneven = run(
         workers(),
@@ -217,29 +217,29 @@ fn what_was_not_measured_never_passes() {
             task("b", "a", "host", 1, Some(1.0)),
         ],
     );
-    let checks = tolerance("pod within 10% of host").judge(&uneven);
-    let passed: Vec<_> = checks.iter().map(Check::passed).collect();
+    let checks = tolerance("pod within 10% of host").evaluate(&uneven);
+    let passed: Vec<_> = checks.iter().map(ToleranceCheck::passed).collect();
     assert_eq!(passed, [true, false]);
 }
 
 #[test]
-fn what_cannot_be_missed_is_not_kept() {
+fn rejects_100_percent_tolerance_when_higher_is_better() {
     let workers = ["a", "b"].map(|name| worker(name, "n", &["pod", "host"]));
     let tasks = vec![
         task("a", "b", "pod", 1, Some(1.0)),
         task("a", "b", "host", 1, Some(100.0)),
     ];
     let run = run(workers.to_vec(), tasks);
-    let judge = |text: &str| text.parse::<Tolerance>().unwrap().judge(&run).remove(0);
+    let evaluate = |text: &str| text.parse::<Tolerance>().unwrap().evaluate(&run).remove(0);
     for text in ["pod within 100% of host", "pod within 1000% of host"] {
-        let check = judge(text);
-        let Outcome::NotMeasured { reason } = &check.outcome else {
+        let check = evaluate(text);
+        let ToleranceOutcome::NotMeasured { reason } = &check.outcome else {
             panic!("{check:?}");
         };
         assert!(reason.contains("higher is better"), "{reason}");
     }
-    assert!(judge("pod within 99.5% of host").passed());
+    assert!(evaluate("pod within 99.5% of host").passed());
     // For latencies, lower is better and there is no upper bound, so 1000 % is a valid tolerance.
-    assert!(judge("pod latency within 1000% of host").passed());
-    assert!(!judge("host latency within 1000% of pod").passed());
+    assert!(evaluate("pod latency within 1000% of host").passed());
+    assert!(!evaluate("host latency within 1000% of pod").passed());
 }

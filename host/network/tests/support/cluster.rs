@@ -25,9 +25,9 @@ use tokio::{task::JoinHandle, time::timeout};
 use super::support::Scripts;
 
 /// Generous, because it only detects hangs.
-pub const NOT_HANGING: Duration = Duration::from_secs(240);
+pub const HANG_TIMEOUT: Duration = Duration::from_secs(240);
 
-pub const NODE: &str = env!("CARGO_BIN_EXE_kperf-network-node");
+pub const HELPER_BINARY: &str = env!("CARGO_BIN_EXE_kperf-network-node");
 
 pub fn certificates(directory: &Path) -> RunCertificates {
     RunCertificates::create(&directory.join("tls")).unwrap()
@@ -38,9 +38,9 @@ pub fn worker_options(certificates: &RunCertificates, port: u16, number: usize) 
         host: "127.0.0.1".to_owned(),
         port,
         certificates: Some(certificates.clone()),
-        info: local::info(number),
-        allow: AllowList {
-            further: vec!["sh".to_owned()],
+        info: local::worker_info(number),
+        allow_list: AllowList {
+            extra_programs: vec!["sh".to_owned()],
         },
         timeout: Duration::from_secs(120),
         deadline: Duration::from_secs(600),
@@ -52,7 +52,7 @@ pub fn worker_options(certificates: &RunCertificates, port: u16, number: usize) 
 pub async fn run(
     mut options: OrchestratorOptions,
     scripts: Scripts,
-    change: impl Fn(&mut WorkerOptions),
+    configure_worker: impl Fn(&mut WorkerOptions),
     stop: impl Future<Output = ()> + Send + 'static,
 ) -> (
     Result<NetworkRun, NetworkError>,
@@ -65,22 +65,22 @@ pub async fn run(
     let workers: Vec<JoinHandle<_>> = (1..=count)
         .map(|number| {
             let mut options = worker_options(&certificates, orchestrator.address().port(), number);
-            change(&mut options);
+            configure_worker(&mut options);
             tokio::spawn(worker::run(options, pending()))
         })
         .collect();
-    let result = timeout(NOT_HANGING, orchestrator.run(scripts.variants(), stop))
+    let result = timeout(HANG_TIMEOUT, orchestrator.run(scripts.variants(), stop))
         .await
         .expect("the run timed out");
-    let mut ends = Vec::new();
+    let mut worker_results = Vec::new();
     if result.is_ok() {
         for worker in workers {
-            ends.push(timeout(NOT_HANGING, worker).await.unwrap().unwrap());
+            worker_results.push(timeout(HANG_TIMEOUT, worker).await.unwrap().unwrap());
         }
     } else {
         workers.iter().for_each(JoinHandle::abort);
     }
-    (result, ends)
+    (result, worker_results)
 }
 
 /// A process that is killed at the end of the test.
@@ -89,7 +89,7 @@ pub struct Process(pub Child);
 impl Process {
     pub fn start(arguments: &[&str]) -> Self {
         Self(
-            Command::new(NODE)
+            Command::new(HELPER_BINARY)
                 .args(arguments)
                 .stdin(Stdio::null())
                 .spawn()
@@ -124,17 +124,21 @@ impl Drop for Process {
 }
 
 pub fn states(run: &NetworkRun) -> Vec<String> {
-    let mut states: Vec<_> = run.tasks.iter().map(|t| t.state.to_string()).collect();
+    let mut states: Vec<_> = run
+        .tasks
+        .iter()
+        .map(|task| task.state.to_string())
+        .collect();
     states.sort();
     states
 }
 
-pub fn class(task: &TaskRecord) -> &str {
+pub fn error_class(task: &TaskRecord) -> &str {
     task.error.as_ref().map_or("", |error| &error.class)
 }
 
 /// Returns whether any process has this text in its command line.
-pub fn runs_with(text: &str) -> bool {
+pub fn is_process_running(text: &str) -> bool {
     std::fs::read_dir("/proc")
         .unwrap()
         .filter_map(|entry| std::fs::read(entry.ok()?.path().join("cmdline")).ok())
@@ -142,9 +146,9 @@ pub fn runs_with(text: &str) -> bool {
 }
 
 /// Waits until a condition is true.
-pub async fn until(what: impl Fn() -> bool) {
-    timeout(NOT_HANGING, async {
-        while !what() {
+pub async fn wait_until(condition: impl Fn() -> bool) {
+    timeout(HANG_TIMEOUT, async {
+        while !condition() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     })

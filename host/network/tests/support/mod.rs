@@ -10,7 +10,7 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use kperf_network::{
     Command, Output, Plan, Reading, Selection, Tool, ToolError,
-    orchestrator::{OrchestratorOptions, Variant, never},
+    orchestrator::{OrchestratorOptions, Variant, never_abort},
 };
 
 /// A tool whose server and client are shell scripts; `$1` is the server's host. Lines such as `NAME=NUMBER` in the client's
@@ -92,13 +92,13 @@ pub fn options(directory: &Path, workers: usize) -> OrchestratorOptions {
         selection: Selection::default(),
         workers,
         samples: 1,
-        timeout: Duration::from_secs(120),
-        replacement: Duration::ZERO,
-        task_limit: Duration::ZERO,
-        server_limit: Duration::from_secs(60),
+        registration_timeout: Duration::from_secs(120),
+        reconnect_timeout: Duration::ZERO,
+        task_timeout: Duration::ZERO,
+        server_ready_timeout: Duration::from_secs(60),
         deadline: Duration::from_secs(600),
         directory: directory.to_owned(),
         progress: Arc::new(|_| ()),
-        abort: never(),
+        abort: never_abort(),
     }
 }

@@ -14,12 +14,12 @@ use kperf_network::{
 
 fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<_> = std::env::args().skip(1).collect();
-    let words: Vec<_> = arguments.iter().map(String::as_str).collect();
+    let args: Vec<_> = arguments.iter().map(String::as_str).collect();
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(1)
         .enable_all()
         .build()?;
-    match words.as_slice() {
+    match args.as_slice() {
         [
             "worker",
             host,
@@ -33,9 +33,9 @@ fn main() -> Result<(), Box<dyn Error>> {
                 host: (*host).to_owned(),
                 port: port.parse()?,
                 certificates: Some(RunCertificates::in_directory(Path::new(certificates))),
-                info: local::info(number.parse()?),
-                allow: AllowList {
-                    further: allow.iter().map(|word| (*word).to_owned()).collect(),
+                info: local::worker_info(number.parse()?),
+                allow_list: AllowList {
+                    extra_programs: allow.iter().map(|program| (*program).to_owned()).collect(),
                 },
                 timeout: Duration::from_secs(120),
                 deadline: Duration::from_secs(600),

@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use kperf_cluster::api::parcel::{self, PART_BYTES, Parcel, ParcelError};
+use kperf_cluster::api::chunked_payload::{self, ChunkedPayload, MAX_PART_BYTES, UnpackError};
 
 use super::plan::{Plan, SCHEMA};
 
@@ -44,7 +44,7 @@ pub enum BundleError {
     #[error("{}: {reason}", .path.display())]
     Plan { path: PathBuf, reason: String },
     #[error("{file} is corrupt: {reason}")]
-    Damaged { file: String, reason: ParcelError },
+    Corrupt { file: String, reason: UnpackError },
 }
 
 impl Bundle {
@@ -53,7 +53,7 @@ impl Bundle {
         profile: String,
         components: &[Component],
     ) -> Result<Self, BundleError> {
-        Self::pack_in(plan, profile, components, PART_BYTES)
+        Self::pack_with_part_size(plan, profile, components, MAX_PART_BYTES)
     }
 
     pub fn check_profile(profile: &str) -> Result<(), BundleError> {
@@ -63,25 +63,25 @@ impl Bundle {
         Ok(())
     }
 
-    pub(crate) fn pack_in(
+    pub(crate) fn pack_with_part_size(
         mut plan: Plan,
         profile: String,
         components: &[Component],
         part_bytes: usize,
     ) -> Result<Self, BundleError> {
         Self::check_profile(&profile)?;
-        plan.profile_sha256 = parcel::sha256(profile.as_bytes());
+        plan.profile_sha256 = chunked_payload::sha256(profile.as_bytes());
         let mut parts = Vec::new();
         for component in components {
-            let parcel = Parcel::pack_in(&component.bytes, part_bytes);
-            plan.components.push(super::plan::Shipped {
+            let parcel = ChunkedPayload::pack_with_part_size(&component.bytes, part_bytes);
+            plan.components.push(super::plan::PackedComponent {
                 file: component.file.clone(),
                 sha256: parcel.sha256,
                 bytes: parcel.length,
                 parts: u32::try_from(parcel.parts.len()).unwrap_or(u32::MAX),
             });
-            let named = parcel.parts.into_iter().enumerate();
-            parts.extend(named.map(|(part, bytes)| (part_file(&component.file, part), bytes)));
+            let numbered = parcel.parts.into_iter().enumerate();
+            parts.extend(numbered.map(|(part, bytes)| (part_file(&component.file, part), bytes)));
         }
         Ok(Self {
             plan,
@@ -91,11 +91,11 @@ impl Bundle {
     }
 
     /// Writes all files to a directory, in the same layout as they are mounted in a pod.
-    pub fn write(&self, folder: &Path) -> Result<(), BundleError> {
-        write(&folder.join(PLAN_FILE), self.plan.text().as_bytes())?;
-        write(&folder.join(PROFILE_FILE), self.profile.as_bytes())?;
+    pub fn write(&self, directory: &Path) -> Result<(), BundleError> {
+        write(&directory.join(PLAN_FILE), self.plan.to_json().as_bytes())?;
+        write(&directory.join(PROFILE_FILE), self.profile.as_bytes())?;
         for (file, bytes) in &self.parts {
-            write(&folder.join(file), bytes)?;
+            write(&directory.join(file), bytes)?;
         }
         Ok(())
     }
@@ -122,25 +122,25 @@ fn read(path: &Path) -> Result<Vec<u8>, BundleError> {
 /// Unpacks the mounted files in `from`: writes the profile and its components to `to`.
 pub fn unpack(from: &Path, to: &Path) -> Result<Plan, BundleError> {
     let path = from.join(PLAN_FILE);
-    let bad = |reason: String| BundleError::Plan {
+    let invalid_plan = |reason: String| BundleError::Plan {
         path: path.clone(),
         reason,
     };
     let plan: Plan = serde_json::from_slice(&read(&path)?)
-        .map_err(|error| bad(format!("invalid runner group plan: {error}")))?;
+        .map_err(|error| invalid_plan(format!("invalid runner group plan: {error}")))?;
     if plan.schema != SCHEMA {
-        return Err(bad(format!(
+        return Err(invalid_plan(format!(
             "unsupported format {:?}, expected {SCHEMA}; use the same version of kperf-host to launch the group and in its runners",
             plan.schema
         )));
     }
     let profile = read(&from.join(PROFILE_FILE))?;
-    let found = parcel::sha256(&profile);
-    if found != plan.profile_sha256 {
-        return Err(BundleError::Damaged {
+    let digest = chunked_payload::sha256(&profile);
+    if digest != plan.profile_sha256 {
+        return Err(BundleError::Corrupt {
             file: PROFILE_FILE.to_owned(),
-            reason: ParcelError::Digest {
-                found,
+            reason: UnpackError::Digest {
+                found: digest,
                 expected: plan.profile_sha256,
             },
         });
@@ -148,7 +148,7 @@ pub fn unpack(from: &Path, to: &Path) -> Result<Plan, BundleError> {
     write(&to.join(PROFILE_FILE), &profile)?;
     for component in &plan.components {
         if Path::new(&component.file).file_name() != Some(component.file.as_ref()) {
-            return Err(bad(format!(
+            return Err(invalid_plan(format!(
                 "invalid component file name {:?}",
                 component.file
             )));
@@ -157,13 +157,12 @@ pub fn unpack(from: &Path, to: &Path) -> Result<Plan, BundleError> {
         for part in 0..component.parts as usize {
             packed.extend(read(&from.join(part_file(&component.file, part)))?);
         }
-        let bytes =
-            parcel::unpack(&packed, component.bytes, &component.sha256).map_err(|reason| {
-                BundleError::Damaged {
-                    file: component.file.clone(),
-                    reason,
-                }
-            })?;
+        let bytes = chunked_payload::unpack(&packed, component.bytes, &component.sha256).map_err(
+            |reason| BundleError::Corrupt {
+                file: component.file.clone(),
+                reason,
+            },
+        )?;
         write(&to.join(&component.file), &bytes)?;
     }
     Ok(plan)

@@ -3,25 +3,25 @@
 use std::collections::BTreeMap;
 
 use kperf_cluster::{
-    api::{Cluster, json::text_of},
-    track::trouble::trouble,
+    api::{Cluster, json::string_or_empty},
+    track::diagnostics::diagnose_pod,
 };
 use tokio::task::JoinSet;
 
-use super::{plan::Plan, wait::pods};
+use super::{plan::Plan, wait::list_pods};
 use crate::{
     error::LaunchError,
-    mail::{Mail, MailState},
+    messages::{PodState, StatusMessage},
     store::{Store, StoreError},
 };
 
 /// Maximum number of reports fetched concurrently, which also bounds how many are in memory.
-const PARALLEL: u32 = 16;
+const MAX_CONCURRENT_FETCHES: u32 = 16;
 /// Annotation on a Job's pod that holds the runner's index.
-const INDEX: &str = "batch.kubernetes.io/job-completion-index";
+const COMPLETION_INDEX_ANNOTATION: &str = "batch.kubernetes.io/job-completion-index";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Runner {
+pub struct CollectedRunner {
     /// Zero-based index of the runner.
     pub index: u32,
     /// Name of the runner's pod; empty if the runner never posted a status.
@@ -29,35 +29,35 @@ pub struct Runner {
     pub node: String,
     /// How far the runner's clock is ahead of the API server's, in milliseconds; `None` if unknown.
     pub clock_ahead_ms: Option<i64>,
-    pub end: End,
+    pub outcome: RunnerOutcome,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum End {
+pub enum RunnerOutcome {
     /// The report as written by the runner.
     Reported(Vec<u8>),
     /// The runner reported that it failed, with this reason.
     Failed(String),
     /// The runner exited without a final status, or was never ready.
-    Silent { was_ready: bool },
+    NoReport { was_ready: bool },
 }
 
 /// Fetches the results of all runners, in index order. A runner whose status or report cannot be read counts as failed.
 pub async fn collect(
     store: &Store,
     plan: &Plan,
-    visit: &mut (dyn FnMut(Runner) + Send),
+    visit: &mut (dyn FnMut(CollectedRunner) + Send),
 ) -> Result<(), LaunchError> {
     let mut first = 0;
     while first < plan.count {
-        let next = first.saturating_add(PARALLEL).min(plan.count);
-        let mut fetching: JoinSet<Result<Runner, StoreError>> = JoinSet::new();
+        let next = first.saturating_add(MAX_CONCURRENT_FETCHES).min(plan.count);
+        let mut fetches: JoinSet<Result<CollectedRunner, StoreError>> = JoinSet::new();
         for index in first..next {
             let store = store.clone();
-            fetching.spawn(async move { fetch_runner(&store, index).await });
+            fetches.spawn(async move { fetch_runner(&store, index).await });
         }
         let mut batch = BTreeMap::new();
-        while let Some(fetched) = fetching.join_next().await {
+        while let Some(fetched) = fetches.join_next().await {
             let runner =
                 fetched.map_err(|error| StoreError::new("cannot fetch reports", error))??;
             batch.insert(runner.index, runner);
@@ -68,38 +68,45 @@ pub async fn collect(
     Ok(())
 }
 
-async fn fetch_runner(store: &Store, index: u32) -> Result<Runner, StoreError> {
-    let unknown = |end| Runner {
+async fn fetch_runner(store: &Store, index: u32) -> Result<CollectedRunner, StoreError> {
+    let without_status = |outcome| CollectedRunner {
         index,
         name: String::new(),
         node: String::new(),
         clock_ahead_ms: None,
-        end,
+        outcome,
     };
-    let (mail, first_part) = match store.mail_and_part(index).await {
-        Ok(Some(found)) => found,
-        Ok(None) => return Ok(unknown(End::Silent { was_ready: false })),
-        Err(error) if error.is_of_one => return Ok(unknown(End::Failed(error.to_string()))),
+    let (status, first_part) = match store.read_status_and_first_part(index).await {
+        Ok(Some(entry)) => entry,
+        Ok(None) => return Ok(without_status(RunnerOutcome::NoReport { was_ready: false })),
+        Err(error) if error.is_entry_error => {
+            return Ok(without_status(RunnerOutcome::Failed(error.to_string())));
+        }
         Err(error) => return Err(error),
     };
-    let end = fetch_end(store, index, &mail, first_part).await;
-    Ok(Runner {
+    let outcome = fetch_outcome(store, index, &status, first_part).await;
+    Ok(CollectedRunner {
         index,
-        name: mail.name,
-        node: mail.node,
-        clock_ahead_ms: mail.clock_ahead_ms,
-        end,
+        name: status.name,
+        node: status.node,
+        clock_ahead_ms: status.clock_ahead_ms,
+        outcome,
     })
 }
 
-async fn fetch_end(store: &Store, index: u32, mail: &Mail, first_part: Option<Vec<u8>>) -> End {
-    match mail.state {
-        MailState::Done => match store.report(index, mail, first_part).await {
-            Ok(report) => End::Reported(report),
-            Err(error) => End::Failed(error.to_string()),
+async fn fetch_outcome(
+    store: &Store,
+    index: u32,
+    status: &StatusMessage,
+    first_part: Option<Vec<u8>>,
+) -> RunnerOutcome {
+    match status.state {
+        PodState::Done => match store.read_report(index, status, first_part).await {
+            Ok(report) => RunnerOutcome::Reported(report),
+            Err(error) => RunnerOutcome::Failed(error.to_string()),
         },
-        MailState::Failed => End::Failed(mail.message.clone()),
-        MailState::Ready => End::Silent { was_ready: true },
+        PodState::Failed => RunnerOutcome::Failed(status.message.clone()),
+        PodState::Ready => RunnerOutcome::NoReport { was_ready: true },
     }
 }
 
@@ -108,25 +115,25 @@ async fn fetch_end(store: &Store, index: u32, mail: &Mail, first_part: Option<Ve
 pub struct MissingRunner {
     pub name: String,
     pub node: String,
-    pub why: String,
+    pub reason: String,
 }
 
 /// Determines from the failed pods why runners have no report. The map is keyed by runner index.
-pub async fn why_missing(
+pub async fn diagnose_missing_runners(
     cluster: &Cluster,
     namespace: &str,
     group: &str,
 ) -> Result<BTreeMap<u32, MissingRunner>, LaunchError> {
-    let pods = pods(cluster, namespace, group, "status.phase=Failed").await?;
+    let pods = list_pods(cluster, namespace, group, "status.phase=Failed").await?;
     let missing = pods.iter().filter_map(|pod| {
-        let index = pod["metadata"]["annotations"][INDEX].as_str()?;
-        let trouble = trouble(pod)?;
-        let why = match &*trouble.message {
-            "" => trouble.reason,
-            message => format!("{}: {message}", trouble.reason),
+        let index = pod["metadata"]["annotations"][COMPLETION_INDEX_ANNOTATION].as_str()?;
+        let problem = diagnose_pod(pod)?;
+        let reason = match &*problem.message {
+            "" => problem.reason,
+            message => format!("{}: {message}", problem.reason),
         };
-        let (name, node) = (trouble.pod, text_of(&pod["spec"]["nodeName"]));
-        Some((index.parse().ok()?, MissingRunner { name, node, why }))
+        let (name, node) = (problem.pod, string_or_empty(&pod["spec"]["nodeName"]));
+        Some((index.parse().ok()?, MissingRunner { name, node, reason }))
     });
     Ok(missing.collect())
 }

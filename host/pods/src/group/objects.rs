@@ -18,12 +18,12 @@ use serde_json::{Value, json};
 
 use super::{
     bundle::{PLAN_FILE, PROFILE_FILE},
-    plan::Reach,
+    plan::PermissionScope,
     spec::GroupSpec,
 };
 use crate::{
-    manifest::{self, Folder, Pod, RBAC_V1, field},
-    store::{STATE_LABEL, report_object, start_object},
+    manifest::{self, Pod, RBAC_V1, Volume, env_from_field},
+    store::{STATE_LABEL, report_config_map_name, start_config_map_name},
 };
 
 /// Default namespace of runner groups, as in kperf.
@@ -38,12 +38,12 @@ pub(crate) const PART_LABEL: &str = "kperf-host.io/part";
 pub(crate) const PLAN_PART: &str = "plan";
 
 /// Directory in which the group's files are mounted.
-pub const GROUP_FOLDER: &str = "/etc/kperf-host/group";
-const WORK_FOLDER: &str = "/var/lib/kperf-host";
+pub const GROUP_DIR: &str = "/etc/kperf-host/group";
+const WORK_DIR: &str = "/var/lib/kperf-host";
 
 /// Returns the name for cluster-scoped objects and objects in other namespaces. It includes the group's namespace, to
 /// be unique.
-fn elsewhere(spec: &GroupSpec) -> String {
+fn qualified_name(spec: &GroupSpec) -> String {
     format!("kperf-runners.{}.{}", spec.namespace, spec.name)
 }
 
@@ -51,12 +51,16 @@ fn elsewhere(spec: &GroupSpec) -> String {
 pub fn objects(spec: &GroupSpec) -> Vec<Value> {
     let mut objects = vec![plan(spec)];
     objects.extend(components(spec));
-    objects.push(config_map(spec, &start_object(&spec.name), "start"));
-    objects.extend(mailboxes(spec));
+    objects.push(config_map(
+        spec,
+        &start_config_map_name(&spec.name),
+        "start",
+    ));
+    objects.extend(report_config_maps(spec));
     if spec.service_account.is_none() {
         objects.push(object(spec, "v1", "ServiceAccount", &spec.name));
     }
-    objects.extend(own_role(spec));
+    objects.extend(store_role(spec));
     objects.extend(load_roles(spec));
     objects.push(flow_schema(spec));
     objects.push(job(spec));
@@ -77,7 +81,7 @@ pub(crate) fn namespace(name: &str) -> Value {
 }
 
 fn object(spec: &GroupSpec, api_version: &str, kind: &str, name: &str) -> Value {
-    let mut object = elsewhere_object(spec, api_version, kind, Some(&spec.namespace), name);
+    let mut object = unowned_object(spec, api_version, kind, Some(&spec.namespace), name);
     if let Some(owner) = &spec.owner {
         object["metadata"]["ownerReferences"] = json!([owner.reference()]);
     }
@@ -86,7 +90,7 @@ fn object(spec: &GroupSpec, api_version: &str, kind: &str, name: &str) -> Value 
 
 /// An object in another namespace, or a cluster-scoped one. It has no owner reference, because the group's owner is in
 /// the group's namespace.
-fn elsewhere_object(
+fn unowned_object(
     spec: &GroupSpec,
     api_version: &str,
     kind: &str,
@@ -107,10 +111,10 @@ fn config_map(spec: &GroupSpec, name: &str, part: &str) -> Value {
 fn plan(spec: &GroupSpec) -> Value {
     let mut object = config_map(spec, &spec.name, PLAN_PART);
     let mut plan = spec.bundle.plan.clone();
-    plan.reach = Reach::of(&spec.grants);
+    plan.permission_scope = PermissionScope::from_grants(&spec.grants);
     object["immutable"] = json!(true);
     object["data"] = json!({
-        PLAN_FILE: plan.text(),
+        PLAN_FILE: plan.to_json(),
         PROFILE_FILE: spec.bundle.profile,
     });
     object
@@ -133,14 +137,14 @@ fn components(spec: &GroupSpec) -> impl Iterator<Item = Value> {
         })
 }
 
-fn runners(spec: &GroupSpec) -> impl Iterator<Item = (u32, usize)> {
+fn report_slots(spec: &GroupSpec) -> impl Iterator<Item = (u32, usize)> {
     let parts = spec.bundle.plan.report_parts.max(1) as usize;
     (0..spec.bundle.plan.count).flat_map(move |runner| (0..parts).map(move |part| (runner, part)))
 }
 
-fn mailboxes(spec: &GroupSpec) -> impl Iterator<Item = Value> {
-    runners(spec).map(|(runner, part)| {
-        let name = report_object(&spec.name, runner, part);
+fn report_config_maps(spec: &GroupSpec) -> impl Iterator<Item = Value> {
+    report_slots(spec).map(|(runner, part)| {
+        let name = report_config_map_name(&spec.name, runner, part);
         let mut object = config_map(spec, &name, "report");
         if part == 0 {
             object["metadata"]["labels"][STATE_LABEL] = json!("waiting");
@@ -151,9 +155,12 @@ fn mailboxes(spec: &GroupSpec) -> impl Iterator<Item = Value> {
 
 /// Permissions for the runners' own status messages and reports. RBAC cannot restrict `create` and `list` to certain
 /// names, so runners get neither.
-fn own_role(spec: &GroupSpec) -> [Value; 2] {
-    let config_maps: Vec<String> = std::iter::once(start_object(&spec.name))
-        .chain(runners(spec).map(|(runner, part)| report_object(&spec.name, runner, part)))
+fn store_role(spec: &GroupSpec) -> [Value; 2] {
+    let config_maps: Vec<String> = std::iter::once(start_config_map_name(&spec.name))
+        .chain(
+            report_slots(spec)
+                .map(|(runner, part)| report_config_map_name(&spec.name, runner, part)),
+        )
         .collect();
     let rules = json!([
         {
@@ -168,46 +175,56 @@ fn own_role(spec: &GroupSpec) -> [Value; 2] {
     let mut role = object(spec, RBAC_V1, "Role", &spec.name);
     role["rules"] = rules;
     let mut binding = object(spec, RBAC_V1, "RoleBinding", &spec.name);
-    manifest::bind(&mut binding, "Role", &spec.name, account(spec));
+    manifest::bind(
+        &mut binding,
+        "Role",
+        &spec.name,
+        service_account_subject(spec),
+    );
     [role, binding]
 }
 
-fn account(spec: &GroupSpec) -> (&str, &str) {
-    (&spec.namespace, spec.account())
+fn service_account_subject(spec: &GroupSpec) -> (&str, &str) {
+    (&spec.namespace, spec.service_account_name())
 }
 
 /// Permissions for the load: a Role in each of its namespaces, and a ClusterRole for everything else.
 fn load_roles(spec: &GroupSpec) -> Vec<Value> {
-    let mut by_place: BTreeMap<Option<&str>, Vec<Value>> = BTreeMap::new();
+    let mut by_namespace: BTreeMap<Option<&str>, Vec<Value>> = BTreeMap::new();
     for grant in &spec.grants {
-        let rules = by_place.entry(grant.namespace()).or_default();
-        rules.extend(grant.rule());
+        let rules = by_namespace.entry(grant.namespace()).or_default();
+        rules.extend(grant.to_rbac_rule());
     }
-    let name = elsewhere(spec);
-    by_place
+    let name = qualified_name(spec);
+    by_namespace
         .into_iter()
-        .flat_map(|(place, rules)| {
-            let (role_kind, binding_kind) = match place {
+        .flat_map(|(namespace, rules)| {
+            let (role_kind, binding_kind) = match namespace {
                 Some(_) => ("Role", "RoleBinding"),
                 None => ("ClusterRole", "ClusterRoleBinding"),
             };
-            let object = |kind| elsewhere_object(spec, RBAC_V1, kind, place, &name);
+            let object = |kind| unowned_object(spec, RBAC_V1, kind, namespace, &name);
             let mut role = object(role_kind);
             role["rules"] = json!(rules);
             let mut binding = object(binding_kind);
-            manifest::bind(&mut binding, role_kind, &name, account(spec));
+            manifest::bind(
+                &mut binding,
+                role_kind,
+                &name,
+                service_account_subject(spec),
+            );
             [role, binding]
         })
         .collect()
 }
 
 fn flow_schema(spec: &GroupSpec) -> Value {
-    let mut object = elsewhere_object(
+    let mut object = unowned_object(
         spec,
         "flowcontrol.apiserver.k8s.io/v1",
         "FlowSchema",
         None,
-        &elsewhere(spec),
+        &qualified_name(spec),
     );
     object["spec"] = json!({
         "priorityLevelConfiguration": {"name": spec.flow.priority_level},
@@ -216,7 +233,7 @@ fn flow_schema(spec: &GroupSpec) -> Value {
         "rules": [{
             "subjects": [{
                 "kind": "ServiceAccount",
-                "serviceAccount": {"name": spec.account(), "namespace": spec.namespace},
+                "serviceAccount": {"name": spec.service_account_name(), "namespace": spec.namespace},
             }],
             "resourceRules": [{
                 "apiGroups": ["*"], "resources": ["*"], "verbs": ["*"],
@@ -231,9 +248,9 @@ fn job(spec: &GroupSpec) -> Value {
     let count = spec.bundle.plan.count;
     let mut job = object(spec, "batch/v1", "Job", &spec.name);
     // The user's labels must not override ours, because the cleanup finds objects by them.
-    let own = job["metadata"]["labels"].clone();
+    let own_labels = job["metadata"]["labels"].clone();
     let mut labels = json!(spec.labels);
-    for (key, value) in own.as_object().into_iter().flatten() {
+    for (key, value) in own_labels.as_object().into_iter().flatten() {
         labels[key] = value.clone();
     }
     job["metadata"]["labels"] = labels.clone();
@@ -270,9 +287,9 @@ fn pod(spec: &GroupSpec) -> Value {
         command: &["kperf-host", "runner", "pod"],
         args: vec![
             "--from".to_owned(),
-            GROUP_FOLDER.to_owned(),
+            GROUP_DIR.to_owned(),
             "--work".to_owned(),
-            WORK_FOLDER.to_owned(),
+            WORK_DIR.to_owned(),
             "--store".to_owned(),
             format!("kube:{}/{}", spec.namespace, spec.name),
             "--name".to_owned(),
@@ -282,24 +299,24 @@ fn pod(spec: &GroupSpec) -> Value {
             format!("-v={}", spec.verbosity),
         ],
         env: vec![
-            field("POD_NAME", "metadata.name"),
-            field("NODE_NAME", "spec.nodeName"),
-            json!({"name": "TMPDIR", "value": WORK_FOLDER}),
-            json!({"name": "KPERF_CACHE_DIR", "value": format!("{WORK_FOLDER}/cache")}),
+            env_from_field("POD_NAME", "metadata.name"),
+            env_from_field("NODE_NAME", "spec.nodeName"),
+            json!({"name": "TMPDIR", "value": WORK_DIR}),
+            json!({"name": "KPERF_CACHE_DIR", "value": format!("{WORK_DIR}/cache")}),
         ],
-        folders: vec![
-            Folder {
+        volumes: vec![
+            Volume {
                 name: "group",
-                path: GROUP_FOLDER,
+                path: GROUP_DIR,
                 source: json!({"projected": {"sources": sources}}),
                 is_writable: false,
             },
-            Folder::empty("work", WORK_FOLDER),
+            Volume::empty_dir("work", WORK_DIR),
         ],
         restart_policy: "Never",
-        account: spec.account(),
-        has_token: true,
-        nodes: nodes.into_iter().collect(),
+        service_account: spec.service_account_name(),
+        mount_token: true,
+        node_selector_terms: nodes.into_iter().collect(),
         tolerations: &spec.tolerations,
     }
     .spec();

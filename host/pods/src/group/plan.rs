@@ -31,31 +31,33 @@ pub struct Plan {
     pub access: Access,
     pub(crate) profile_sha256: String,
     /// Plugin components that are not built in.
-    pub components: Vec<Shipped>,
+    pub components: Vec<PackedComponent>,
     /// The scope of the runners' RBAC permissions for the load. These permissions are deleted with the group.
     #[serde(default)]
-    pub(crate) reach: Reach,
+    #[serde(rename = "reach")]
+    pub(crate) permission_scope: PermissionScope,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Reach {
+pub(crate) struct PermissionScope {
     pub(crate) namespaces: BTreeSet<String>,
     /// Whether the permissions are cluster-wide.
-    pub(crate) everywhere: bool,
+    #[serde(rename = "everywhere")]
+    pub(crate) cluster_wide: bool,
 }
 
-impl Reach {
-    pub(crate) fn of(grants: &[Grant]) -> Self {
+impl PermissionScope {
+    pub(crate) fn from_grants(grants: &[Grant]) -> Self {
         let namespaces = grants.iter().filter_map(Grant::namespace);
         Self {
             namespaces: namespaces.map(str::to_owned).collect(),
-            everywhere: grants.iter().any(|grant| grant.namespace().is_none()),
+            cluster_wide: grants.iter().any(|grant| grant.namespace().is_none()),
         }
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Shipped {
+pub struct PackedComponent {
     /// The file name used in the profile.
     pub file: String,
     /// SHA-256 of the component in lower-case hexadecimal.
@@ -81,11 +83,11 @@ impl Plan {
             ready_timeout_ms: 60_000,
             profile_sha256: String::new(),
             components: Vec::new(),
-            reach: Reach::default(),
+            permission_scope: PermissionScope::default(),
         }
     }
 
-    pub fn text(&self) -> String {
+    pub fn to_json(&self) -> String {
         // This cannot fail, because all fields are strings, numbers or lists.
         serde_json::to_string_pretty(self).unwrap_or_default()
     }
@@ -95,7 +97,7 @@ impl Plan {
     }
 
     /// Returns the seed of one runner. It is unique per runner, reproducible, and below 2^53.
-    pub fn seed_of(&self, runner: u32) -> u64 {
+    pub fn runner_seed(&self, runner: u32) -> u64 {
         // One step of SplitMix64, so that neighbouring runners have unrelated seeds.
         let offset = u64::from(runner).wrapping_mul(GOLDEN_GAMMA);
         mix64(self.seed.wrapping_add(offset)) & ((1 << 53) - 1)
@@ -107,10 +109,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn seeds_are_all_different_and_come_again() {
+    fn runner_seeds_are_unique_and_deterministic() {
         let plan = Plan::new("g", "r", 1000, 7);
-        let mut seeds: Vec<u64> = (0..1000).map(|runner| plan.seed_of(runner)).collect();
-        assert_eq!(plan.seed_of(3), seeds[3]);
+        let mut seeds: Vec<u64> = (0..1000).map(|runner| plan.runner_seed(runner)).collect();
+        assert_eq!(plan.runner_seed(3), seeds[3]);
         assert_eq!(seeds[3], 6_826_321_073_220_098);
         assert!(seeds.iter().all(|seed| *seed < 1 << 53));
         seeds.sort_unstable();

@@ -2,14 +2,14 @@
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
-use kperf_cluster::{RunId, access::grant::Grant, api::is_namespace};
+use kperf_cluster::{RunId, access::grant::Grant, api::is_namespace_name};
 use serde_json::{Value, json};
 
 use super::bundle::Bundle;
 use crate::manifest::{NamespaceError, check_namespace};
 
 /// Maximum length of a group's name, which is the prefix of its pod names.
-const MAX_NAME: usize = 40;
+const MAX_NAME_LEN: usize = 40;
 
 #[derive(Clone, Debug)]
 pub struct GroupSpec {
@@ -46,7 +46,7 @@ pub struct GroupSpec {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SpecError {
     #[error(
-        "invalid runner group name {0:?}: use 1 to {MAX_NAME} lower-case letters, digits and '-', starting with a letter and ending with a letter or digit"
+        "invalid runner group name {0:?}: use 1 to {MAX_NAME_LEN} lower-case letters, digits and '-', starting with a letter and ending with a letter or digit"
     )]
     Name(String),
     #[error(transparent)]
@@ -61,19 +61,23 @@ pub enum SpecError {
         "cannot grant {grant} to runners: RBAC has no rule for all subresources of {resource}; list them explicitly, \
          as in get:{resource}/status"
     )]
-    EverySubresource { grant: String, resource: String },
+    SubresourceWildcard { grant: String, resource: String },
 }
 
 impl GroupSpec {
-    pub fn check(&self) -> Result<(), SpecError> {
+    pub fn validate(&self) -> Result<(), SpecError> {
         check_name(&self.name)?;
         check_namespace(&self.namespace)?;
         if self.bundle.plan.count == 0 {
             return Err(SpecError::NoRunners);
         }
-        match self.grants.iter().find(|grant| grant.rule().is_none()) {
-            Some(grant) => Err(match grant.every_subresource_of() {
-                Some(resource) if resource != "*" => SpecError::EverySubresource {
+        match self
+            .grants
+            .iter()
+            .find(|grant| grant.to_rbac_rule().is_none())
+        {
+            Some(grant) => Err(match grant.resource_with_wildcard_subresource() {
+                Some(resource) if resource != "*" => SpecError::SubresourceWildcard {
                     grant: grant.to_string(),
                     resource: resource.to_owned(),
                 },
@@ -83,14 +87,17 @@ impl GroupSpec {
         }
     }
 
-    pub fn account(&self) -> &str {
+    pub fn service_account_name(&self) -> &str {
         self.service_account.as_deref().unwrap_or(&self.name)
     }
 }
 
 pub(crate) fn check_name(name: &str) -> Result<(), SpecError> {
-    let begins = name.bytes().next().is_some_and(|b| b.is_ascii_lowercase());
-    if begins && name.len() <= MAX_NAME && is_namespace(name) {
+    let starts_with_letter = name
+        .bytes()
+        .next()
+        .is_some_and(|byte| byte.is_ascii_lowercase());
+    if starts_with_letter && name.len() <= MAX_NAME_LEN && is_namespace_name(name) {
         Ok(())
     } else {
         Err(SpecError::Name(name.to_owned()))
@@ -121,11 +128,12 @@ impl FromStr for FlowControl {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let bad = || format!("expected PriorityLevel:MatchingPrecedence format, but got {text}");
-        let (level, precedence) = text.split_once(':').ok_or_else(bad)?;
-        let precedence: u32 = precedence.parse().map_err(|_| bad())?;
+        let format_error =
+            || format!("expected PriorityLevel:MatchingPrecedence format, but got {text}");
+        let (level, precedence) = text.split_once(':').ok_or_else(format_error)?;
+        let precedence: u32 = precedence.parse().map_err(|_| format_error())?;
         if level.is_empty() {
-            return Err(bad());
+            return Err(format_error());
         }
         if !(1..=10_000).contains(&precedence) {
             return Err(format!(

@@ -8,59 +8,59 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use kperf_cluster::{
     Session,
-    api::{Cluster, Code, DeleteOptions, ListBounds, Scope, may_pass, patiently},
-    session::cleanup::{self, CleanReport},
-    track::trouble::{Trouble, trouble},
+    api::{Cluster, Code, DeleteOptions, ListLimits, Scope, is_retryable, retry_idempotent},
+    session::cleanup::{self, CleanupReport},
+    track::diagnostics::{PodProblem, diagnose_pod},
 };
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    objects::{ORCHESTRATOR, STORE_NAME, objects, workers},
-    rights,
+    objects::{ORCHESTRATOR, STORE_NAME, objects, worker_counts},
+    permissions,
     spec::{LaunchSpec, SpecError},
 };
 use crate::{
     create::{create_all, create_one},
     error::LaunchError,
-    mail::Mail,
-    manifest::{GRACE_SECONDS, NamespaceError},
+    manifest::{NamespaceError, TERMINATION_GRACE_SECONDS},
+    messages::StatusMessage,
     store::{ClusterStore, Store, StoreError},
 };
 
 /// Interval between polls of the pods and the results.
-const POLL: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Interval between polls of a terminating orchestrator.
-const SHORT_POLL: Duration = Duration::from_millis(250);
+const TERMINATION_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Timeout for deleting all objects, in addition to the timeout of the run.
-const CLEAN_UP: Duration = Duration::from_secs(60);
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Progress to show to the user.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Event<'a> {
+pub enum LaunchEvent<'a> {
     Created {
         objects: usize,
     },
     /// A problem that keeps a pod from running; reported once for each reason.
-    Trouble(&'a Trouble),
+    PodProblem(&'a PodProblem),
     /// A message from the orchestrator.
     Orchestrator(&'a str),
     /// The API server is unavailable, and requests are retried; reported once per outage.
-    Silent(&'a str),
+    ApiUnavailable(&'a str),
     /// The orchestrator is being terminated, so that it stores its results.
-    HandingOver,
-    Cleaning,
+    StoppingOrchestrator,
+    CleaningUp,
 }
 
 #[derive(Debug)]
-pub struct Launched {
+pub struct LaunchOutcome {
     /// The orchestrator's final status.
-    pub outcome: Result<Mail, LaunchError>,
+    pub outcome: Result<StatusMessage, LaunchError>,
     /// The results file. It may exist even if the outcome is an error, and then covers only some tasks.
     pub results: Option<Vec<u8>>,
     /// The error from reading results that are, or may be, in the cluster. If set, nothing is deleted.
-    pub unread: Option<StoreError>,
-    pub clean: CleanReport,
+    pub read_error: Option<StoreError>,
+    pub cleanup: CleanupReport,
 }
 
 /// Launches a benchmark, waits for its results, and cleans up.
@@ -71,86 +71,90 @@ pub struct Launched {
 pub async fn launch(
     cluster: &Cluster,
     spec: &LaunchSpec,
-    stop: &Stop,
-    progress: &(dyn Fn(Event<'_>) + Sync),
-) -> Launched {
-    let mut launched = Launched {
+    stop: &StopSignal,
+    progress: &(dyn Fn(LaunchEvent<'_>) + Sync),
+) -> LaunchOutcome {
+    let mut launched = LaunchOutcome {
         outcome: Err(LaunchError::Stopped),
         results: None,
-        unread: None,
-        clean: CleanReport::default(),
+        read_error: None,
+        cleanup: CleanupReport::default(),
     };
-    let session = match session(cluster, spec, stop) {
+    let session = match create_session(cluster, spec, stop) {
         Ok(session) => session,
         Err(error) => {
             launched.outcome = Err(error);
             return launched;
         }
     };
-    let store = |stop| {
+    let new_store = |stop| {
         let store = ClusterStore::new(cluster.clone(), &spec.namespace, STORE_NAME, stop);
         Store::Cluster(store)
     };
     // The second store ignores `stop`, because the results are still read after a stop.
-    let (store, last_store) = (store(stop.clone()), store(Stop::new()));
+    let (store, uninterruptible_store) = (new_store(stop.clone()), new_store(StopSignal::new()));
     launched.outcome = tokio::select! {
         biased;
         () = stop.stopped() => Err(LaunchError::Stopped),
         outcome = run(&session, &store, spec, progress) => outcome,
     };
-    let said = match &launched.outcome {
-        Ok(said) => Some(said.clone()),
+    let status = match &launched.outcome {
+        Ok(status) => Some(status.clone()),
         // The benchmark continues without this command.
         Err(_) if spec.keep => None,
         Err(_) => tokio::select! {
             biased;
             () = stop.aborted() => None,
-            said = hand_over(&session, &last_store, spec, progress) => said.unwrap_or_else(|error| {
-                launched.unread = Some(error);
+            status = stop_orchestrator(&session, &uninterruptible_store, spec, progress) => status.unwrap_or_else(|error| {
+                launched.read_error = Some(error);
                 None
             }),
         },
     };
-    if let Some(said) = said.filter(|said| said.parts > 0) {
+    if let Some(status) = status.filter(|status| status.parts > 0) {
         tokio::select! {
             biased;
             () = stop.aborted() => {}
-            read = last_store.report(0, &said, None) => match read {
-                Ok(read) => launched.results = Some(read),
+            result = uninterruptible_store.read_report(0, &status, None) => match result {
+                Ok(bytes) => launched.results = Some(bytes),
                 // If the results were deleted in the meantime, there is nothing to keep for a later attempt.
-                Err(error) if spec.keep || error.is_gone => {
+                Err(error) if spec.keep || error.is_not_found => {
                     // Keep the first error, which is more informative.
                     if launched.outcome.is_ok() {
                         launched.outcome = Err(error.into());
                     }
                 }
-                Err(error) => launched.unread = Some(error),
+                Err(error) => launched.read_error = Some(error),
             },
         }
     }
-    if spec.keep || launched.unread.is_some() {
+    if spec.keep || launched.read_error.is_some() {
         return launched;
     }
-    progress(Event::Cleaning);
+    progress(LaunchEvent::CleaningUp);
     let recorded = session.objects();
-    launched.clean = tokio::select! {
+    launched.cleanup = tokio::select! {
         biased;
-        () = stop.aborted() => CleanReport {
+        () = stop.aborted() => CleanupReport {
             errors: vec![format!(
                 "cleanup aborted; run `kperf-host cleanup {}` to delete the leftover objects",
                 kperf_text::flag("--run", spec.run.as_str())
             )],
-            ..CleanReport::default()
+            ..CleanupReport::default()
         },
-        clean = cleanup::clean(cluster, &spec.run, Some(&recorded), spec.timeout + CLEAN_UP, |_| {}) => clean,
+        report = cleanup::clean_up(cluster, &spec.run, Some(&recorded), spec.timeout + CLEANUP_TIMEOUT, |_| {}) => report,
     };
     launched
 }
 
-fn session(cluster: &Cluster, spec: &LaunchSpec, stop: &Stop) -> Result<Arc<Session>, LaunchError> {
-    spec.check()?;
+fn create_session(
+    cluster: &Cluster,
+    spec: &LaunchSpec,
+    stop: &StopSignal,
+) -> Result<Arc<Session>, LaunchError> {
+    spec.validate()?;
     // The only possible error here is an invalid namespace name.
-    let grants = rights::session_grants(&spec.namespace)
+    let grants = permissions::session_grants(&spec.namespace)
         .map_err(|_| SpecError::Namespace(NamespaceError(spec.namespace.clone())))?;
     Ok(Arc::new(Session::new(
         cluster.clone(),
@@ -163,55 +167,57 @@ fn session(cluster: &Cluster, spec: &LaunchSpec, stop: &Stop) -> Result<Arc<Sess
 
 /// Terminates the orchestrator and waits for its final status. Returns `None` if there is no orchestrator, or if it
 /// posted no final status.
-async fn hand_over(
+async fn stop_orchestrator(
     session: &Session,
     store: &Store,
     spec: &LaunchSpec,
-    progress: &(dyn Fn(Event<'_>) + Sync),
-) -> Result<Option<Mail>, StoreError> {
+    progress: &(dyn Fn(LaunchEvent<'_>) + Sync),
+) -> Result<Option<StatusMessage>, StoreError> {
     let objects = session.objects();
-    let made = objects
+    let created_pods = objects
         .kinds()
         .find(|(resource, _)| resource.group.is_empty() && resource.plural == "pods");
-    let Some((pods, _)) = made else {
+    let Some((pods, _)) = created_pods else {
         return Ok(None);
     };
-    progress(Event::HandingOver);
-    let asking = || StoreError::api("cannot collect the orchestrator's partial results");
+    progress(LaunchEvent::StoppingOrchestrator);
+    let api_error = || StoreError::api("cannot collect the orchestrator's partial results");
     // After a stop, the session rejects requests, so use the cluster directly.
-    let (cluster, never) = (session.cluster(), Stop::new());
+    let (cluster, never_stop) = (session.cluster(), StopSignal::new());
     let options = DeleteOptions::default();
-    let ended = patiently(&never, || {
+    let deleted = retry_idempotent(&never_stop, || {
         cluster.delete(pods, &spec.namespace, ORCHESTRATOR, &options)
     })
     .await;
-    match ended {
+    match deleted {
         // If the orchestrator is already gone, it may still have posted its final status.
-        Err(failure) if failure.code != Code::NotFound => return Err(asking()(failure)),
+        Err(failure) if failure.code != Code::NotFound => return Err(api_error()(failure)),
         _ => {}
     }
-    let last_words = async || match store.mail(0).await {
-        Ok(said) => Ok(said.filter(|said| said.state.is_last())),
-        Err(error) if error.is_of_one => Ok(None),
+    let final_status = async || match store.read_status(0).await {
+        Ok(status) => Ok(status.filter(|status| status.state.is_final())),
+        Err(error) if error.is_entry_error => Ok(None),
         Err(error) => Err(error),
     };
     let scope = Scope::namespace(&spec.namespace).fields(format!("metadata.name={ORCHESTRATOR}"));
-    let until = Instant::now() + Duration::from_secs(GRACE_SECONDS);
+    let until = Instant::now() + Duration::from_secs(TERMINATION_GRACE_SECONDS);
     loop {
-        if let Some(said) = last_words().await? {
-            return Ok(Some(said));
+        if let Some(status) = final_status().await? {
+            return Ok(Some(status));
         }
-        let left = patiently(&never, || cluster.list(pods, &scope, ListBounds::default()))
-            .await
-            .map_err(asking())?;
-        if left.is_empty() {
+        let remaining = retry_idempotent(&never_stop, || {
+            cluster.list(pods, &scope, ListLimits::default())
+        })
+        .await
+        .map_err(api_error())?;
+        if remaining.is_empty() {
             // The final status may have arrived between the two requests, so read it again.
-            return last_words().await;
+            return final_status().await;
         }
         if Instant::now() > until {
             return Ok(None);
         }
-        sleep(SHORT_POLL).await;
+        sleep(TERMINATION_POLL_INTERVAL).await;
     }
 }
 
@@ -219,14 +225,14 @@ async fn run(
     session: &Arc<Session>,
     store: &Store,
     spec: &LaunchSpec,
-    progress: &(dyn Fn(Event<'_>) + Sync),
-) -> Result<Mail, LaunchError> {
+    progress: &(dyn Fn(LaunchEvent<'_>) + Sync),
+) -> Result<StatusMessage, LaunchError> {
     let mut objects = objects(spec);
     let count = objects.len();
     // Create the namespace first, because all other objects are in it.
     create_one(session, &objects.remove(0)).await?;
     create_all(session, objects).await?;
-    progress(Event::Created { objects: count });
+    progress(LaunchEvent::Created { objects: count });
     wait(session, store, spec, progress).await
 }
 
@@ -234,88 +240,92 @@ async fn wait(
     session: &Session,
     store: &Store,
     spec: &LaunchSpec,
-    progress: &(dyn Fn(Event<'_>) + Sync),
-) -> Result<Mail, LaunchError> {
-    let begun = Instant::now();
+    progress: &(dyn Fn(LaunchEvent<'_>) + Sync),
+) -> Result<StatusMessage, LaunchError> {
+    let started = Instant::now();
     // Covers pod startup, worker registration, all tasks, and the final status.
-    let longest = spec.deadline + spec.timeout * 3;
-    let mut watch = Watch::default();
-    let mut silence: Option<String> = None;
+    let max_duration = spec.deadline + spec.timeout * 3;
+    let mut monitor = Monitor::default();
+    let mut outage: Option<String> = None;
     loop {
-        match answered(watch.look(session, store, spec, progress).await)? {
-            Answer::Last(said) => return Ok(said),
-            Answer::More => silence = None,
+        match classify_poll(monitor.poll(session, store, spec, progress).await)? {
+            PollOutcome::Finished(status) => return Ok(status),
+            PollOutcome::Running => outage = None,
             // The orchestrator does not need the API server to continue, and keeps its results until the server is
             // back.
-            Answer::None(why) => {
-                if silence.is_none() {
-                    progress(Event::Silent(&why));
+            PollOutcome::Unavailable(reason) => {
+                if outage.is_none() {
+                    progress(LaunchEvent::ApiUnavailable(&reason));
                 }
-                silence = Some(why);
+                outage = Some(reason);
             }
         }
-        if begun.elapsed() > longest {
+        if started.elapsed() > max_duration {
             return Err(LaunchError::TimedOut {
-                what: "the network benchmark".to_owned(),
-                last: match silence {
-                    Some(why) => format!("the API server is unavailable: {why}"),
-                    None if watch.message.is_empty() => {
+                subject: "the network benchmark".to_owned(),
+                last_status: match outage {
+                    Some(reason) => format!("the API server is unavailable: {reason}"),
+                    None if monitor.message.is_empty() => {
                         "the orchestrator has not reported any progress".to_owned()
                     }
-                    None => format!("the orchestrator's last message was: {}", watch.message),
+                    None => format!("the orchestrator's last message was: {}", monitor.message),
                 },
             });
         }
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
 #[derive(Debug, PartialEq, Eq)]
-enum Answer {
+enum PollOutcome {
     /// The orchestrator posted its final status.
-    Last(Mail),
+    Finished(StatusMessage),
     /// The benchmark is still running.
-    More,
+    Running,
     /// The request failed for a reason that may be transient.
-    None(String),
+    Unavailable(String),
 }
 
-fn answered(looked: Result<Option<Mail>, LaunchError>) -> Result<Answer, LaunchError> {
-    match looked {
-        Ok(Some(said)) => Ok(Answer::Last(said)),
-        Ok(None) => Ok(Answer::More),
-        Err(LaunchError::Api { failure, .. }) if may_pass(&failure) => {
-            Ok(Answer::None(failure.message))
+fn classify_poll(
+    result: Result<Option<StatusMessage>, LaunchError>,
+) -> Result<PollOutcome, LaunchError> {
+    match result {
+        Ok(Some(status)) => Ok(PollOutcome::Finished(status)),
+        Ok(None) => Ok(PollOutcome::Running),
+        Err(LaunchError::Api { failure, .. }) if is_retryable(&failure) => {
+            Ok(PollOutcome::Unavailable(failure.message))
         }
-        Err(LaunchError::Store(error)) if error.may_pass => Ok(Answer::None(error.reason)),
+        Err(LaunchError::Store(error)) if error.is_transient => {
+            Ok(PollOutcome::Unavailable(error.reason))
+        }
         Err(error) => Err(error),
     }
 }
 
 #[derive(Debug, Default)]
-struct Watch {
+struct Monitor {
     /// The latest message of the orchestrator.
     message: String,
-    troubles: Troubles,
-    is_gone: bool,
+    problems: PodProblems,
+    orchestrator_gone: bool,
 }
 
-impl Watch {
+impl Monitor {
     /// Polls the benchmark once. Returns the orchestrator's final status if it has been posted.
-    async fn look(
+    async fn poll(
         &mut self,
         session: &Session,
         store: &Store,
         spec: &LaunchSpec,
-        progress: &(dyn Fn(Event<'_>) + Sync),
-    ) -> Result<Option<Mail>, LaunchError> {
-        if let Some(said) = store.mail(0).await? {
-            if said.message != self.message && !said.message.is_empty() {
-                progress(Event::Orchestrator(&said.message));
-                self.message.clone_from(&said.message);
+        progress: &(dyn Fn(LaunchEvent<'_>) + Sync),
+    ) -> Result<Option<StatusMessage>, LaunchError> {
+        if let Some(status) = store.read_status(0).await? {
+            if status.message != self.message && !status.message.is_empty() {
+                progress(LaunchEvent::Orchestrator(&status.message));
+                self.message.clone_from(&status.message);
             }
-            if said.state.is_last() {
-                return Ok(Some(said));
+            if status.state.is_final() {
+                return Ok(Some(status));
             }
         }
         let scope = Scope::namespace(&spec.namespace);
@@ -325,23 +335,23 @@ impl Watch {
             .map_err(LaunchError::api("cannot list the benchmark's pods"))?;
         // The final status may have arrived after it was read above and before the pods were listed, so the
         // orchestrator must be missing in two consecutive polls.
-        if self.is_gone {
+        if self.orchestrator_gone {
             return Err(LaunchError::Pods(vec![format!(
                 "{ORCHESTRATOR} is gone and did not deliver any results"
             )]));
         }
-        self.is_gone = !pods.iter().any(|pod| {
+        self.orchestrator_gone = !pods.iter().any(|pod| {
             pod["metadata"]["name"] == ORCHESTRATOR && pod["status"]["phase"] != "Succeeded"
         });
-        let found: Vec<Trouble> = pods.iter().filter_map(trouble).collect();
-        for new in self.troubles.look(found, Instant::now()) {
-            progress(Event::Trouble(&new));
+        let current: Vec<PodProblem> = pods.iter().filter_map(diagnose_pod).collect();
+        for problem in self.problems.update(current, Instant::now()) {
+            progress(LaunchEvent::PodProblem(&problem));
         }
         match self
-            .troubles
-            .hopeless(&workers(spec), Instant::now(), spec.timeout)
+            .problems
+            .fatal_reasons(&worker_counts(spec), Instant::now(), spec.timeout)
         {
-            Some(hopeless) => Err(LaunchError::Pods(hopeless)),
+            Some(reasons) => Err(LaunchError::Pods(reasons)),
             None => Ok(None),
         }
     }
@@ -349,48 +359,52 @@ impl Watch {
 
 /// The pods that are not running, each with its problem and the instant since which it has not been running.
 #[derive(Debug, Default)]
-struct Troubles(BTreeMap<String, (Trouble, Instant)>);
+struct PodProblems(BTreeMap<String, (PodProblem, Instant)>);
 
-impl Troubles {
+impl PodProblems {
     /// Replaces the list and returns the new problems. If a pod's reason changes, its timer keeps running from the
     /// first problem.
-    fn look(&mut self, found: Vec<Trouble>, now: Instant) -> Vec<Trouble> {
+    fn update(&mut self, current: Vec<PodProblem>, now: Instant) -> Vec<PodProblem> {
         self.0
-            .retain(|pod, _| found.iter().any(|trouble| trouble.pod == *pod));
-        let mut new = Vec::new();
-        for trouble in found {
-            let known = self.0.get(&trouble.pod);
-            if known.is_none_or(|(known, _)| known.reason != trouble.reason) {
-                new.push(trouble.clone());
+            .retain(|pod, _| current.iter().any(|problem| problem.pod == *pod));
+        let mut new_problems = Vec::new();
+        for problem in current {
+            let previous = self.0.get(&problem.pod);
+            if previous
+                .is_none_or(|(previous_problem, _)| previous_problem.reason != problem.reason)
+            {
+                new_problems.push(problem.clone());
             }
-            let since = known.map_or(now, |(_, since)| *since);
-            self.0.insert(trouble.pod.clone(), (trouble, since));
+            let since = previous.map_or(now, |(_, since)| *since);
+            self.0.insert(problem.pod.clone(), (problem, since));
         }
-        new
+        new_problems
     }
 
     /// Returns the reasons if the benchmark can no longer succeed: for at least `timeout`, the orchestrator has not
     /// been running, or no network has had two running workers. `workers` holds the name prefix and the number of
     /// workers for each network.
-    fn hopeless(
+    fn fatal_reasons(
         &self,
         workers: &[(&str, usize)],
         now: Instant,
-        patience: Duration,
+        timeout: Duration,
     ) -> Option<Vec<String>> {
-        let lasting: Vec<&Trouble> = self
+        let persistent: Vec<&PodProblem> = self
             .0
             .values()
-            .filter(|(_, since)| now.duration_since(*since) >= patience)
-            .map(|(trouble, _)| trouble)
+            .filter(|(_, since)| now.duration_since(*since) >= timeout)
+            .map(|(problem, _)| problem)
             .collect();
-        let of = |name: &str| {
-            let is_of = |trouble: &&&Trouble| trouble.pod.starts_with(name);
-            lasting.iter().filter(is_of).count()
+        let count_with_prefix = |prefix: &str| {
+            let has_prefix = |problem: &&&PodProblem| problem.pod.starts_with(prefix);
+            persistent.iter().filter(has_prefix).count()
         };
-        let is_enough = |(name, count): &(&str, usize)| count.saturating_sub(of(name)) >= 2;
-        let is_hopeless = of(ORCHESTRATOR) > 0 || !workers.iter().any(is_enough);
-        is_hopeless.then(|| lasting.iter().map(ToString::to_string).collect())
+        let has_enough_workers =
+            |(prefix, count): &(&str, usize)| count.saturating_sub(count_with_prefix(prefix)) >= 2;
+        let is_fatal =
+            count_with_prefix(ORCHESTRATOR) > 0 || !workers.iter().any(has_enough_workers);
+        is_fatal.then(|| persistent.iter().map(ToString::to_string).collect())
     }
 }
 

@@ -2,18 +2,18 @@
 
 use kperf_cluster::api::{
     Cluster, Scope,
-    json::{is_node_ready, items_of, text_of},
+    json::{array_items, is_node_ready, string_or_empty},
 };
 use serde_json::Value;
 
 use crate::{create::list, error::LaunchError};
 
-const ZONE: &str = "topology.kubernetes.io/zone";
+const ZONE_LABEL: &str = "topology.kubernetes.io/zone";
 /// Maximum number of nodes listed in an error message.
-const MAX_NAMED: usize = 10;
+const MAX_LISTED_NODES: usize = 10;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ChosenNode {
+pub struct SelectedNode {
     pub name: String,
     /// Zone of the node; empty if the cluster has no zones.
     pub zone: String,
@@ -21,17 +21,17 @@ pub struct ChosenNode {
 
 /// A node that matches the selector but cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LeftOut {
+pub struct ExcludedNode {
     pub name: String,
     /// The reason, such as `not ready`, `cordoned` or `tainted KEY=VALUE:NoSchedule`.
     pub reason: String,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct NodeChoice {
-    pub nodes: Vec<ChosenNode>,
+pub struct NodeSelection {
+    pub nodes: Vec<SelectedNode>,
     /// Sorted by name.
-    pub left_out: Vec<LeftOut>,
+    pub excluded: Vec<ExcludedNode>,
 }
 
 /// Selects nodes by a label selector; an empty selector matches all nodes. Call [`NodeSelection::require_at_least`]
@@ -40,57 +40,57 @@ pub async fn find_nodes(
     cluster: &Cluster,
     selector: &str,
     tolerations: &[Value],
-) -> Result<NodeChoice, LaunchError> {
+) -> Result<NodeSelection, LaunchError> {
     let scope = Scope::default().labels(selector);
-    let found = list(cluster, ("v1", "Node"), &scope, "cannot list nodes").await?;
-    Ok(choose(&found, tolerations))
+    let nodes = list(cluster, ("v1", "Node"), &scope, "cannot list nodes").await?;
+    Ok(select_nodes(&nodes, tolerations))
 }
 
 /// Splits Node objects into usable and excluded nodes. `tolerations` are the tolerations of the pods.
-pub fn choose(nodes: &[Value], tolerations: &[Value]) -> NodeChoice {
-    let mut choice = NodeChoice::default();
+pub fn select_nodes(nodes: &[Value], tolerations: &[Value]) -> NodeSelection {
+    let mut selection = NodeSelection::default();
     for node in nodes {
-        let name = text_of(&node["metadata"]["name"]);
-        match unusable(node, tolerations) {
-            Some(reason) => choice.left_out.push(LeftOut { name, reason }),
-            None => choice.nodes.push(ChosenNode {
+        let name = string_or_empty(&node["metadata"]["name"]);
+        match exclusion_reason(node, tolerations) {
+            Some(reason) => selection.excluded.push(ExcludedNode { name, reason }),
+            None => selection.nodes.push(SelectedNode {
                 name,
-                zone: text_of(&node["metadata"]["labels"][ZONE]),
+                zone: string_or_empty(&node["metadata"]["labels"][ZONE_LABEL]),
             }),
         }
     }
-    choice.nodes.sort_by(|a, b| a.name.cmp(&b.name));
-    choice.left_out.sort_by(|a, b| a.name.cmp(&b.name));
-    choice
+    selection.nodes.sort_by(|a, b| a.name.cmp(&b.name));
+    selection.excluded.sort_by(|a, b| a.name.cmp(&b.name));
+    selection
 }
 
-impl NodeChoice {
+impl NodeSelection {
     /// Fails if there are fewer than `min_nodes` nodes. `selector` is the selector passed to [`find_nodes`], for the
     /// message.
-    pub fn enough(&self, least: usize, selector: &str) -> Result<(), LaunchError> {
-        if self.nodes.len() >= least {
+    pub fn require_at_least(&self, min_nodes: usize, selector: &str) -> Result<(), LaunchError> {
+        if self.nodes.len() >= min_nodes {
             return Ok(());
         }
-        let which = if selector.is_empty() {
+        let qualifier = if selector.is_empty() {
             "in the cluster".to_owned()
         } else {
             format!("with the labels {selector:?}")
         };
         let mut message = format!(
-            "a network benchmark needs at least {}, and {} {which} can be used",
-            kperf_text::count(least, "node"),
+            "a network benchmark needs at least {}, and {} {qualifier} can be used",
+            kperf_text::count(min_nodes, "node"),
             match self.nodes.first() {
                 None => "none".to_owned(),
                 Some(node) => format!("only {}", node.name),
             }
         );
-        for node in self.left_out.iter().take(MAX_NAMED) {
+        for node in self.excluded.iter().take(MAX_LISTED_NODES) {
             message.push_str(&format!("; {} is {}", node.name, node.reason));
         }
-        if self.left_out.len() > MAX_NAMED {
+        if self.excluded.len() > MAX_LISTED_NODES {
             message.push_str(&format!(
                 "; and {} more cannot be used",
-                self.left_out.len() - MAX_NAMED
+                self.excluded.len() - MAX_LISTED_NODES
             ));
         }
         message.push_str(if selector.is_empty() {
@@ -102,14 +102,14 @@ impl NodeChoice {
     }
 }
 
-fn unusable(node: &Value, tolerations: &[Value]) -> Option<String> {
+fn exclusion_reason(node: &Value, tolerations: &[Value]) -> Option<String> {
     if !is_node_ready(node) {
         return Some("not ready".to_owned());
     }
     if node["spec"]["unschedulable"] == true {
         return Some("cordoned".to_owned());
     }
-    items_of(&node["spec"]["taints"])
+    array_items(&node["spec"]["taints"])
         .filter(|taint| taint["effect"] != "PreferNoSchedule")
         .find(|taint| {
             !tolerations
@@ -129,11 +129,14 @@ fn unusable(node: &Value, tolerations: &[Value]) -> Option<String> {
 
 /// Returns whether a toleration matches a taint, by the scheduler's rules.
 fn tolerates(toleration: &Value, taint: &Value) -> bool {
-    let (key, effect) = (text_of(&toleration["key"]), text_of(&toleration["effect"]));
+    let (key, effect) = (
+        string_or_empty(&toleration["key"]),
+        string_or_empty(&toleration["effect"]),
+    );
     let exists = toleration["operator"] == "Exists";
     (effect.is_empty() || taint["effect"] == effect.as_str())
         && (taint["key"] == key.as_str() || (key.is_empty() && exists))
-        && (exists || text_of(&toleration["value"]) == text_of(&taint["value"]))
+        && (exists || string_or_empty(&toleration["value"]) == string_or_empty(&taint["value"]))
 }
 
 #[cfg(test)]

@@ -18,12 +18,12 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::{Value, json};
 
 use super::{
-    nodes::ChosenNode,
+    nodes::SelectedNode,
     spec::{LaunchSpec, TaskPath},
 };
 use crate::{
-    manifest::{self, Folder, Pod, RBAC_V1, field},
-    store::report_object,
+    manifest::{self, Pod, RBAC_V1, Volume, env_from_field},
+    store::report_config_map_name,
 };
 
 /// Name of the [`crate::Store`] for messages of the orchestrator.
@@ -43,18 +43,18 @@ const PLUGIN_FILE: &str = "tool.wasm";
 
 const ROLE_LABEL: &str = "kperf-host.io/role";
 const WORKER_LABEL: &str = "kperf-host.io/worker";
-const TLS_FOLDER: &str = "/etc/kperf-host/tls";
-const CONFIG_FOLDER: &str = "/etc/kperf-host/config";
-const STATE_FOLDER: &str = "/var/lib/kperf-host";
+const TLS_DIR: &str = "/etc/kperf-host/tls";
+const CONFIG_DIR: &str = "/etc/kperf-host/config";
+const STATE_DIR: &str = "/var/lib/kperf-host";
 /// Returns all objects of a run, starting with the namespace.
 pub fn objects(spec: &LaunchSpec) -> Vec<Value> {
     let mut objects = vec![namespace(spec)];
     for name in [ORCHESTRATOR, WORKER] {
-        objects.push(account(spec, name));
+        objects.push(service_account(spec, name));
     }
     objects.extend([role(spec), role_binding(spec)]);
-    for (name, who) in [(ORCHESTRATOR, "orchestrator"), (WORKER, "worker")] {
-        objects.push(secret(spec, name, who));
+    for (name, component) in [(ORCHESTRATOR, "orchestrator"), (WORKER, "worker")] {
+        objects.push(secret(spec, name, component));
     }
     objects.push(config(spec));
     objects.extend(report_names().map(|name| object(spec, "ConfigMap", &name)));
@@ -70,13 +70,13 @@ pub fn objects(spec: &LaunchSpec) -> Vec<Value> {
 }
 
 fn report_names() -> impl Iterator<Item = String> {
-    (0..REPORT_PARTS as usize).map(|part| report_object(STORE_NAME, 0, part))
+    (0..REPORT_PARTS as usize).map(|part| report_config_map_name(STORE_NAME, 0, part))
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlannedWorker {
     pub name: String,
-    pub node: ChosenNode,
+    pub node: SelectedNode,
     /// Network paths to the worker. The first path uses the worker's own address.
     pub paths: Vec<TaskPath>,
 }
@@ -99,7 +99,7 @@ pub fn planned_workers(spec: &LaunchSpec) -> Vec<PlannedWorker> {
     let mut planned = Vec::new();
     for (prefix, paths) in pods.into_iter().chain(hosts) {
         // Assign the workers to the nodes round-robin.
-        let nodes = spec.nodes.iter().cycle().take(spec.workers_of_network());
+        let nodes = spec.nodes.iter().cycle().take(spec.workers_per_network());
         planned.extend(nodes.enumerate().map(|(index, node)| PlannedWorker {
             name: format!("{prefix}-{index}"),
             node: node.clone(),
@@ -110,12 +110,12 @@ pub fn planned_workers(spec: &LaunchSpec) -> Vec<PlannedWorker> {
 }
 
 /// For each network, the prefix of the workers' names and the number of workers.
-pub(crate) fn workers(spec: &LaunchSpec) -> Vec<(&'static str, usize)> {
+pub(crate) fn worker_counts(spec: &LaunchSpec) -> Vec<(&'static str, usize)> {
     let pods = spec.has_pod_network().then_some(WORKER);
     let hosts = spec.has_host_network().then_some(HOST_WORKER);
     let prefixes = pods.into_iter().chain(hosts);
     prefixes
-        .map(|prefix| (prefix, spec.workers_of_network()))
+        .map(|prefix| (prefix, spec.workers_per_network()))
         .collect()
 }
 
@@ -139,7 +139,7 @@ fn namespace(spec: &LaunchSpec) -> Value {
     object
 }
 
-fn account(spec: &LaunchSpec, name: &str) -> Value {
+fn service_account(spec: &LaunchSpec, name: &str) -> Value {
     let mut object = object(spec, "ServiceAccount", name);
     object["automountServiceAccountToken"] = json!(false);
     object
@@ -166,10 +166,10 @@ fn role_binding(spec: &LaunchSpec) -> Value {
     object
 }
 
-fn secret(spec: &LaunchSpec, name: &str, who: &str) -> Value {
+fn secret(spec: &LaunchSpec, name: &str, component: &str) -> Value {
     let data: BTreeMap<_, _> = spec
         .credentials
-        .of(who)
+        .files_for(component)
         .map(|(file, bytes)| (file, STANDARD.encode(bytes)))
         .collect();
     let mut object = object(spec, "Secret", name);
@@ -220,55 +220,55 @@ fn worker_service(spec: &LaunchSpec, name: &str) -> Value {
     object
 }
 
-fn seconds(duration: Duration) -> String {
+fn format_seconds(duration: Duration) -> String {
     format!("{}s", duration.as_secs())
 }
 
 fn orchestrator(spec: &LaunchSpec) -> Value {
     let benchmark = match spec.plugin {
-        Some(_) => format!("{CONFIG_FOLDER}/{PLUGIN_FILE}"),
+        Some(_) => format!("{CONFIG_DIR}/{PLUGIN_FILE}"),
         None => spec.benchmark.clone(),
     };
-    let count: usize = workers(spec).iter().map(|(_, count)| count).sum();
+    let count: usize = worker_counts(spec).iter().map(|(_, count)| count).sum();
     let args = [
         ("--benchmark", benchmark),
-        ("--config", format!("{CONFIG_FOLDER}/{CONFIG_FILE}")),
+        ("--config", format!("{CONFIG_DIR}/{CONFIG_FILE}")),
         // Listen on IPv4 and IPv6, because a cluster may have only IPv6.
         ("--listen", format!("[::]:{}", spec.orchestrator_port)),
-        ("--tls", TLS_FOLDER.to_owned()),
-        ("--state", STATE_FOLDER.to_owned()),
+        ("--tls", TLS_DIR.to_owned()),
+        ("--state", STATE_DIR.to_owned()),
         ("--workers", count.to_string()),
-        ("--deadline", seconds(spec.deadline)),
-        ("--timeout", seconds(spec.timeout)),
+        ("--deadline", format_seconds(spec.deadline)),
+        ("--timeout", format_seconds(spec.timeout)),
         (
             "--results-to",
             format!("kube:{}/{STORE_NAME}", spec.namespace),
         ),
     ];
     let nodes = spec.nodes.iter();
-    let folders = vec![
-        secret_folder(ORCHESTRATOR),
-        Folder {
+    let volumes = vec![
+        secret_volume(ORCHESTRATOR),
+        Volume {
             name: "config",
-            path: CONFIG_FOLDER,
+            path: CONFIG_DIR,
             source: json!({"configMap": {"name": CONFIG}}),
             is_writable: false,
         },
         // This volume survives a container restart, so that the run can resume.
-        Folder::empty("state", STATE_FOLDER),
+        Volume::empty_dir("state", STATE_DIR),
     ];
     let mut pod = pod(
         spec,
         ORCHESTRATOR,
         Pod {
             image: &spec.orchestrator_image,
-            args: words("orchestrator", args),
+            args: command_args("orchestrator", args),
             // The rest of the file system is read-only, so put the cache here.
-            env: vec![json!({"name": "KPERF_CACHE_DIR", "value": format!("{STATE_FOLDER}/cache")})],
-            folders,
-            account: ORCHESTRATOR,
-            has_token: true,
-            nodes: nodes.map(|node| on_node(&node.name)).collect(),
+            env: vec![json!({"name": "KPERF_CACHE_DIR", "value": format!("{STATE_DIR}/cache")})],
+            volumes,
+            service_account: ORCHESTRATOR,
+            mount_token: true,
+            node_selector_terms: nodes.map(|node| node_name_term(&node.name)).collect(),
             ..template(spec)
         },
     );
@@ -278,7 +278,10 @@ fn orchestrator(spec: &LaunchSpec) -> Value {
     pod
 }
 
-fn words(command: &str, flags: impl IntoIterator<Item = (&'static str, String)>) -> Vec<String> {
+fn command_args(
+    command: &str,
+    flags: impl IntoIterator<Item = (&'static str, String)>,
+) -> Vec<String> {
     let flags = flags.into_iter();
     std::iter::once(command.to_owned())
         .chain(flags.flat_map(|(name, value)| [name.to_owned(), value]))
@@ -309,11 +312,11 @@ fn worker(spec: &LaunchSpec, planned: &PlannedWorker) -> Value {
         ("--address", format!("{path}={host}"))
     }));
     // Pulling the orchestrator's image may be slow, so workers keep retrying for the maximum duration of a run.
-    let longest = seconds(spec.deadline + spec.timeout * 3);
+    let max_duration = format_seconds(spec.deadline + spec.timeout * 3);
     args.extend([
-        ("--tls", TLS_FOLDER.to_owned()),
-        ("--timeout", longest.clone()),
-        ("--deadline", longest),
+        ("--tls", TLS_DIR.to_owned()),
+        ("--timeout", max_duration.clone()),
+        ("--deadline", max_duration),
     ]);
     let programs = spec.programs.iter();
     args.extend(programs.map(|program| ("--allow", program.clone())));
@@ -322,31 +325,31 @@ fn worker(spec: &LaunchSpec, planned: &PlannedWorker) -> Value {
         name,
         Pod {
             image: &spec.worker_image,
-            args: words("worker", args),
+            args: command_args("worker", args),
             env: vec![
-                field("POD_NAME", "metadata.name"),
-                field("NODE_NAME", "spec.nodeName"),
-                field("POD_IP", "status.podIP"),
+                env_from_field("POD_NAME", "metadata.name"),
+                env_from_field("NODE_NAME", "spec.nodeName"),
+                env_from_field("POD_IP", "status.podIP"),
                 json!({"name": "TMPDIR", "value": "/tmp"}),
             ],
-            folders: vec![
-                secret_folder(WORKER),
+            volumes: vec![
+                secret_volume(WORKER),
                 // Some tools write temporary files.
-                Folder::empty("tmp", "/tmp"),
+                Volume::empty_dir("tmp", "/tmp"),
             ],
-            account: WORKER,
-            nodes: vec![on_node(&node.name)],
+            service_account: WORKER,
+            node_selector_terms: vec![node_name_term(&node.name)],
             ..template(spec)
         },
     );
     pod["metadata"]["labels"][ROLE_LABEL] = json!("worker");
     pod["metadata"]["labels"][WORKER_LABEL] = json!(name);
-    let inner = &mut pod["spec"];
+    let pod_spec = &mut pod["spec"];
     if planned.is_in_host_network() {
-        inner["hostNetwork"] = json!(true);
-        inner["dnsPolicy"] = json!("ClusterFirstWithHostNet");
+        pod_spec["hostNetwork"] = json!(true);
+        pod_spec["dnsPolicy"] = json!("ClusterFirstWithHostNet");
     }
-    let container = &mut inner["containers"][0];
+    let container = &mut pod_spec["containers"][0];
     let ports: Vec<Value> = spec
         .ports
         .iter()
@@ -373,16 +376,16 @@ fn template(spec: &LaunchSpec) -> Pod<'_> {
         command: &["kperf-host", "net"],
         args: Vec::new(),
         env: Vec::new(),
-        folders: Vec::new(),
+        volumes: Vec::new(),
         restart_policy: "OnFailure",
-        account: "",
-        has_token: false,
-        nodes: Vec::new(),
+        service_account: "",
+        mount_token: false,
+        node_selector_terms: Vec::new(),
         tolerations: &spec.tolerations,
     }
 }
 
-fn pod(spec: &LaunchSpec, name: &str, inner: Pod<'_>) -> Value {
+fn pod(spec: &LaunchSpec, name: &str, settings: Pod<'_>) -> Value {
     let mut pod = object(spec, "Pod", name);
     if spec.inject {
         pod["metadata"]["labels"]["sidecar.istio.io/inject"] = json!("true");
@@ -391,19 +394,19 @@ fn pod(spec: &LaunchSpec, name: &str, inner: Pod<'_>) -> Value {
             "proxy.istio.io/config": r#"{"holdApplicationUntilProxyStarts": true}"#,
         });
     }
-    pod["spec"] = inner.spec();
+    pod["spec"] = settings.spec();
     pod
 }
 
 /// Selects a node by its name in the same way as DaemonSets do, so the scheduler still checks that the pod fits.
-fn on_node(name: &str) -> Value {
+fn node_name_term(name: &str) -> Value {
     json!({"matchFields": [{"key": "metadata.name", "operator": "In", "values": [name]}]})
 }
 
-fn secret_folder(name: &str) -> Folder<'static> {
-    Folder {
+fn secret_volume(name: &str) -> Volume<'static> {
+    Volume {
         name: "tls",
-        path: TLS_FOLDER,
+        path: TLS_DIR,
         source: json!({"secret": {"secretName": name, "defaultMode": 0o440}}),
         is_writable: false,
     }

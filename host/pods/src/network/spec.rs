@@ -5,11 +5,11 @@ use std::{collections::BTreeMap, fmt, fs, io, path::Path, str::FromStr, time::Du
 use kperf_cluster::RunId;
 use serde_json::Value;
 
-use super::nodes::ChosenNode;
+use super::nodes::SelectedNode;
 use crate::manifest::{NamespaceError, check_namespace};
 
 /// File names in [`Credentials`]. The orchestrator gets the first three; workers get the first and the last two.
-const CREDENTIALS: [&str; 5] = [
+const CREDENTIAL_FILES: [&str; 5] = [
     "ca.pem",
     "orchestrator.pem",
     "orchestrator.key",
@@ -18,7 +18,7 @@ const CREDENTIALS: [&str; 5] = [
 ];
 
 /// Maximum size of a plugin component: base64 makes it larger, and the ConfigMap can hold 1 MiB in total.
-const PLUGIN_BYTES: usize = 740 << 10;
+const MAX_PLUGIN_BYTES: usize = 740 << 10;
 
 /// Certificates and keys of orchestrator and workers in PEM format, by file name.
 #[derive(Clone, Default)]
@@ -33,15 +33,15 @@ impl std::fmt::Debug for Credentials {
 
 impl Credentials {
     /// Reads `ca.pem`, `orchestrator.pem`, `orchestrator.key`, `worker.pem` and `worker.key`.
-    pub fn in_directory(directory: &Path) -> io::Result<Self> {
-        CREDENTIALS
+    pub fn from_directory(directory: &Path) -> io::Result<Self> {
+        CREDENTIAL_FILES
             .into_iter()
             .map(|name| {
                 let path = directory.join(name);
-                let named = |error: io::Error| {
+                let with_path = |error: io::Error| {
                     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
                 };
-                Ok((name, fs::read(&path).map_err(named)?))
+                Ok((name, fs::read(&path).map_err(with_path)?))
             })
             .collect::<io::Result<_>>()
             .map(Self)
@@ -50,14 +50,17 @@ impl Credentials {
     /// Creates the same files, each with `text` as its content. Used to print objects without their secrets.
     pub fn placeholder(text: &str) -> Self {
         let file = |name| (name, text.as_bytes().to_vec());
-        Self(CREDENTIALS.into_iter().map(file).collect())
+        Self(CREDENTIAL_FILES.into_iter().map(file).collect())
     }
 
     /// Returns the files for one side, without the other side's private key. `component` is `orchestrator` or `worker`.
-    pub(crate) fn of<'a>(&'a self, who: &'a str) -> impl Iterator<Item = (&'static str, &'a [u8])> {
+    pub(crate) fn files_for<'a>(
+        &'a self,
+        component: &'a str,
+    ) -> impl Iterator<Item = (&'static str, &'a [u8])> {
         self.0
             .iter()
-            .filter(move |(name, _)| **name == CREDENTIALS[0] || name.starts_with(who))
+            .filter(move |(name, _)| **name == CREDENTIAL_FILES[0] || name.starts_with(component))
             .map(|(name, bytes)| (*name, bytes.as_slice()))
     }
 }
@@ -134,7 +137,7 @@ pub struct LaunchSpec {
     /// Content of the benchmark's configuration file.
     pub config: String,
     /// Nodes for the workers. One of them also runs the orchestrator.
-    pub nodes: Vec<ChosenNode>,
+    pub nodes: Vec<SelectedNode>,
     /// Number of workers on each node, for each of the measured networks. With two or more, pairs on the same node are
     /// measured too.
     pub workers_per_node: usize,
@@ -167,7 +170,7 @@ pub enum SpecError {
     #[error(
         "--inject cannot be used with {benchmark}: {reason}, and Istio's sidecars would block them; use iperf3-tcp, fortio-tcp or fortio-http, or omit --inject"
     )]
-    InjectRefused { benchmark: String, reason: String },
+    InjectUnsupported { benchmark: String, reason: String },
     #[error(
         "{benchmark} cannot be measured through Services: it chooses its ports at run time, so a Service cannot list them; remove `service` from --path"
     )]
@@ -181,9 +184,9 @@ pub enum SpecError {
     #[error("no path selected; specify one or more of pod, service and host")]
     NoPath,
     #[error(
-        "the plugin is {bytes} bytes, which exceeds the limit of {most} bytes for a ConfigMap; make it smaller (a release build with `strip = true`)"
+        "the plugin is {bytes} bytes, which exceeds the limit of {max_bytes} bytes for a ConfigMap; make it smaller (a release build with `strip = true`)"
     )]
-    PluginTooLarge { bytes: usize, most: usize },
+    PluginTooLarge { bytes: usize, max_bytes: usize },
     #[error(
         "a network benchmark needs at least 2 workers, on the same node or on different nodes, got {0}"
     )]
@@ -194,23 +197,23 @@ pub enum SpecError {
 
 impl LaunchSpec {
     /// Validates all settings, including the number of nodes.
-    pub fn check(&self) -> Result<(), SpecError> {
-        self.check_settings()?;
-        if self.workers_of_network() < 2 {
-            return Err(SpecError::TooFewWorkers(self.workers_of_network()));
+    pub fn validate(&self) -> Result<(), SpecError> {
+        self.validate_settings()?;
+        if self.workers_per_network() < 2 {
+            return Err(SpecError::TooFewWorkers(self.workers_per_network()));
         }
         Ok(())
     }
 
     /// Validates the settings that are known before nodes are selected.
-    pub fn check_settings(&self) -> Result<(), SpecError> {
+    pub fn validate_settings(&self) -> Result<(), SpecError> {
         let benchmark = || self.benchmark.clone();
         check_namespace(&self.namespace)?;
         if self.paths.is_empty() {
             return Err(SpecError::NoPath);
         }
         if self.inject && !self.mesh_refused.is_empty() {
-            return Err(SpecError::InjectRefused {
+            return Err(SpecError::InjectUnsupported {
                 benchmark: benchmark(),
                 reason: self.mesh_refused.clone(),
             });
@@ -219,11 +222,11 @@ impl LaunchSpec {
             return Err(SpecError::InjectNeedsPodNetwork);
         }
         if let Some(plugin) = &self.plugin
-            && plugin.len() > PLUGIN_BYTES
+            && plugin.len() > MAX_PLUGIN_BYTES
         {
             return Err(SpecError::PluginTooLarge {
                 bytes: plugin.len(),
-                most: PLUGIN_BYTES,
+                max_bytes: MAX_PLUGIN_BYTES,
             });
         }
         if self.paths.contains(&TaskPath::Service) && self.ports.is_empty() {
@@ -234,7 +237,7 @@ impl LaunchSpec {
         Ok(())
     }
 
-    pub(crate) fn workers_of_network(&self) -> usize {
+    pub(crate) fn workers_per_network(&self) -> usize {
         self.nodes.len() * self.workers_per_node
     }
 

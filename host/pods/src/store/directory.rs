@@ -10,92 +10,98 @@ use std::{
 
 use serde::de::DeserializeOwned;
 
-use super::{Proposed, StoreError, json_of};
-use crate::mail::{Mail, Start};
+use super::{ProposalOutcome, StoreError, to_json};
+use crate::messages::{AgreedStart, StatusMessage};
 
-const START: &str = "start.json";
+const START_FILE: &str = "start.json";
 
 #[derive(Clone, Debug)]
 pub struct DirectoryStore {
-    folder: PathBuf,
+    directory: PathBuf,
 }
 
 impl DirectoryStore {
     /// Creates a store in `directory`, which must exist.
-    pub fn new(folder: impl Into<PathBuf>) -> Self {
+    pub fn new(directory: impl Into<PathBuf>) -> Self {
         Self {
-            folder: folder.into(),
+            directory: directory.into(),
         }
     }
 
     /// Records that the process of a runner has exited, so that the others do not wait for it.
-    pub fn note_dead(&self, runner: u32) -> Result<(), StoreError> {
-        self.write(&dead(runner), b"")
+    pub fn mark_dead(&self, runner: u32) -> Result<(), StoreError> {
+        self.write(&dead_marker_file(runner), b"")
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.folder.join(name)
+        self.directory.join(name)
     }
 
     fn write(&self, name: &str, bytes: &[u8]) -> Result<(), StoreError> {
         let path = self.path(name);
-        self.temporary(bytes)
+        self.write_temporary(bytes)
             .and_then(|file| file.persist(&path).map_err(|error| error.error))
             .map(drop)
-            .map_err(|error| writing(&path, error))
+            .map_err(|error| write_error(&path, error))
     }
 
-    fn temporary(&self, bytes: &[u8]) -> std::io::Result<tempfile::NamedTempFile> {
-        let mut file = tempfile::NamedTempFile::new_in(&self.folder)?;
+    fn write_temporary(&self, bytes: &[u8]) -> std::io::Result<tempfile::NamedTempFile> {
+        let mut file = tempfile::NamedTempFile::new_in(&self.directory)?;
         file.write_all(bytes)?;
         Ok(file)
     }
 
     fn read<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, StoreError> {
         let path = self.path(name);
-        let reading = |error: &dyn std::fmt::Display| {
-            StoreError::of_one(format!("cannot read {}", path.display()), error)
+        let read_error = |error: &dyn std::fmt::Display| {
+            StoreError::for_entry(format!("cannot read {}", path.display()), error)
         };
         match fs::read(&path) {
             Ok(bytes) => serde_json::from_slice(&bytes)
                 .map(Some)
-                .map_err(|error| reading(&error)),
+                .map_err(|error| read_error(&error)),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(reading(&error)),
+            Err(error) => Err(read_error(&error)),
         }
     }
 
-    pub(super) fn post(&self, runner: u32, mail: &Mail) -> Result<(), StoreError> {
-        self.write(&mail_file(runner), json_of(mail).as_bytes())
+    pub(super) fn post_status(
+        &self,
+        runner: u32,
+        status: &StatusMessage,
+    ) -> Result<(), StoreError> {
+        self.write(&status_file(runner), to_json(status).as_bytes())
     }
 
-    pub(super) fn mail(&self, runner: u32) -> Result<Option<Mail>, StoreError> {
-        self.read(&mail_file(runner))
+    pub(super) fn read_status(&self, runner: u32) -> Result<Option<StatusMessage>, StoreError> {
+        self.read(&status_file(runner))
     }
 
-    pub(super) fn start(&self) -> Result<Option<Start>, StoreError> {
-        self.read(START)
+    pub(super) fn read_start(&self) -> Result<Option<AgreedStart>, StoreError> {
+        self.read(START_FILE)
     }
 
-    pub(super) fn propose(&self, start: &Start) -> Result<Proposed, StoreError> {
-        let path = self.path(START);
+    pub(super) fn propose_start(&self, start: &AgreedStart) -> Result<ProposalOutcome, StoreError> {
+        let path = self.path(START_FILE);
         let written = self
-            .temporary(json_of(start).as_bytes())
-            .map_err(|error| writing(&path, error))?
+            .write_temporary(to_json(start).as_bytes())
+            .map_err(|error| write_error(&path, error))?
             .persist_noclobber(&path);
         match written {
-            Ok(_) => Ok(Proposed::Written),
-            Err(error) if error.error.kind() == ErrorKind::AlreadyExists => Ok(Proposed::Another),
-            Err(error) => Err(writing(&path, error.error)),
+            Ok(_) => Ok(ProposalOutcome::Accepted),
+            Err(error) if error.error.kind() == ErrorKind::AlreadyExists => {
+                Ok(ProposalOutcome::Conflict)
+            }
+            Err(error) => Err(write_error(&path, error.error)),
         }
     }
 
-    pub(super) fn dead(&self) -> Result<BTreeSet<u32>, StoreError> {
-        let reading =
-            |error| StoreError::new(format!("cannot read {}", self.folder.display()), error);
+    pub(super) fn dead_runners(&self) -> Result<BTreeSet<u32>, StoreError> {
+        let read_error =
+            |error| StoreError::new(format!("cannot read {}", self.directory.display()), error);
         let mut dead = BTreeSet::new();
-        for entry in fs::read_dir(&self.folder).map_err(reading)? {
-            let name = entry.map_err(reading)?.file_name();
+        for entry in fs::read_dir(&self.directory).map_err(read_error)? {
+            let name = entry.map_err(read_error)?.file_name();
             let runner = name.to_str().and_then(|name| name.strip_prefix("dead-"));
             dead.extend(runner.and_then(|runner| runner.parse::<u32>().ok()));
         }
@@ -105,21 +111,21 @@ impl DirectoryStore {
     pub(super) fn deliver(
         &self,
         runner: u32,
-        mail: &Mail,
+        status: &StatusMessage,
         parts: &[Vec<u8>],
     ) -> Result<(), StoreError> {
         for (part, bytes) in parts.iter().enumerate() {
             self.write(&report_file(runner, part), bytes)?;
         }
-        self.post(runner, mail)
+        self.post_status(runner, status)
     }
 
-    pub(super) fn packed(&self, runner: u32, parts: u32) -> Result<Vec<u8>, StoreError> {
+    pub(super) fn read_parts(&self, runner: u32, parts: u32) -> Result<Vec<u8>, StoreError> {
         let mut packed = Vec::new();
         for part in 0..parts as usize {
             let path = self.path(&report_file(runner, part));
             let bytes = fs::read(&path).map_err(|error| {
-                StoreError::of_one(format!("cannot read {}", path.display()), error)
+                StoreError::for_entry(format!("cannot read {}", path.display()), error)
             })?;
             packed.extend(bytes);
         }
@@ -127,11 +133,11 @@ impl DirectoryStore {
     }
 }
 
-fn writing(path: &Path, error: std::io::Error) -> StoreError {
+fn write_error(path: &Path, error: std::io::Error) -> StoreError {
     StoreError::new(format!("cannot write {}", path.display()), error)
 }
 
-fn mail_file(runner: u32) -> String {
+fn status_file(runner: u32) -> String {
     format!("runner-{runner}.json")
 }
 
@@ -139,6 +145,6 @@ fn report_file(runner: u32, part: usize) -> String {
     format!("runner-{runner}.report.gz.{part}")
 }
 
-fn dead(runner: u32) -> String {
+fn dead_marker_file(runner: u32) -> String {
     format!("dead-{runner}")
 }

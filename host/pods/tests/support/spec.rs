@@ -2,11 +2,11 @@
 
 use std::{fs, time::Duration};
 
-use kperf_pods::network::{ChosenNode, Credentials, LaunchSpec, TaskPath, ToolPort};
+use kperf_pods::network::{Credentials, LaunchSpec, SelectedNode, TaskPath, ToolPort};
 
 /// A benchmark with two nodes and one port.
 pub(crate) fn spec(namespace: &str) -> LaunchSpec {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     for name in [
         "ca.pem",
         "orchestrator.pem",
@@ -14,9 +14,9 @@ pub(crate) fn spec(namespace: &str) -> LaunchSpec {
         "worker.pem",
         "worker.key",
     ] {
-        fs::write(folder.path().join(name), name).unwrap();
+        fs::write(directory.path().join(name), name).unwrap();
     }
-    let node = |name: &str, zone: &str| ChosenNode {
+    let node = |name: &str, zone: &str| SelectedNode {
         name: name.to_owned(),
         zone: zone.to_owned(),
     };
@@ -32,7 +32,7 @@ pub(crate) fn spec(namespace: &str) -> LaunchSpec {
         config: "seconds: 10\n".to_owned(),
         nodes: vec![node("node-0", "zone-a"), node("node-1", "zone-b")],
         workers_per_node: 1,
-        credentials: Credentials::in_directory(folder.path()).unwrap(),
+        credentials: Credentials::from_directory(directory.path()).unwrap(),
         ports: vec![ToolPort {
             name: "tcp-iperf3".to_owned(),
             port: 5201,

@@ -1,6 +1,6 @@
 use super::*;
 
-fn good() -> Batch {
+fn valid_batch() -> Batch {
     Batch {
         count: 2,
         template: vec![0, 1],
@@ -11,14 +11,14 @@ fn good() -> Batch {
         hold_ms: vec![7, 0],
         headers: vec![HeaderColumn {
             name: HeaderName::from_static("x-a"),
-            values: vec![no_header(), HeaderValue::from_static("1")],
+            values: vec![empty_header_value(), HeaderValue::from_static("1")],
         }],
         ..Batch::default()
     }
 }
 
 #[test]
-fn lies_of_a_batch_are_found() {
+fn rejects_inconsistent_batch_columns() {
     type Change = fn(&mut Batch);
     let cases: &[(Change, &str)] = &[
         (|_| {}, ""),
@@ -47,21 +47,21 @@ fn lies_of_a_batch_are_found() {
         ),
         (|batch| batch.count = u32::MAX, "`template` has length 2"),
     ];
-    for (change, said) in cases {
-        let mut batch = good();
+    for (change, expected) in cases {
+        let mut batch = valid_batch();
         change(&mut batch);
-        let why = batch
+        let message = batch
             .check_columns(2)
             .err()
             .map_or_else(String::new, |error| error.to_string());
         assert!(
-            why.contains(said) && why.is_empty() == said.is_empty(),
-            "expected {said:?} in {why:?}"
+            message.contains(expected) && message.is_empty() == expected.is_empty(),
+            "expected {expected:?} in {message:?}"
         );
     }
-    assert!(good().check_columns(0).is_err());
-    assert!(good().check_limit(2).is_ok());
-    let error = good().check_limit(1).unwrap_err().to_string();
+    assert!(valid_batch().check_columns(0).is_err());
+    assert!(valid_batch().check_limit(2).is_ok());
+    let error = valid_batch().check_limit(1).unwrap_err().to_string();
     assert!(
         error.contains("request count 2 exceeds the requested maximum of 1"),
         "{error}"
@@ -69,41 +69,41 @@ fn lies_of_a_batch_are_found() {
 }
 
 #[test]
-fn paths_are_paths() {
+fn parses_valid_paths_and_rejects_invalid_paths() {
     let path = |text: &'static str| {
         let row = Row {
-            number: 3,
+            index: 3,
             path: 1..1 + text.len(),
-            ..good().row(0, 0)
+            ..valid_batch().row(0, 0)
         };
         parse_path(&row, &Bytes::from(format!("x{text}y")))
     };
     assert_eq!(path("/a?b=c").unwrap().as_str(), "/a?b=c");
-    for (text, said) in [
+    for (text, expected) in [
         ("a", "path of request 3, `a`, does not start"),
         ("/a b", "path of request 3, `/a b`, is invalid"),
     ] {
         let error = path(text).unwrap_err().to_string();
-        assert!(error.contains(said), "{error}");
+        assert!(error.contains(expected), "{error}");
     }
 }
 
 #[test]
-fn a_request_takes_all_that_is_its_own_along() {
-    let from = good();
-    let rows: Vec<Row> = from.rows().collect();
-    assert_eq!(from.bytes(&rows[0].path), b"/x");
-    assert_eq!(from.bytes(&rows[1].body), b"CCC");
-    let mut out = Batch::default();
+fn append_copies_all_per_request_columns() {
+    let source = valid_batch();
+    let rows: Vec<Row> = source.rows().collect();
+    assert_eq!(source.bytes(&rows[0].path), b"/x");
+    assert_eq!(source.bytes(&rows[1].body), b"CCC");
+    let mut merged = Batch::default();
     for row in [0, 1, 0] {
-        out.append(&from, &rows[row], 7);
+        merged.append(&source, &rows[row], 7);
     }
-    out.check_columns(8).unwrap();
-    assert_eq!(out.template, [7; 3]);
-    assert_eq!(out.arena, b"/xBCCC/xB");
-    assert_eq!(out.deadline_ms, [0, 5, 0]);
-    assert_eq!(out.hold_ms, [7, 0, 7]);
-    let headers = |number| out.headers_of(number).count();
+    merged.check_columns(8).unwrap();
+    assert_eq!(merged.template, [7; 3]);
+    assert_eq!(merged.arena, b"/xBCCC/xB");
+    assert_eq!(merged.deadline_ms, [0, 5, 0]);
+    assert_eq!(merged.hold_ms, [7, 0, 7]);
+    let headers = |index| merged.request_headers(index).count();
     assert_eq!([headers(0), headers(1), headers(2)], [0, 1, 0]);
-    assert_eq!(out.headers[0].values[1], "1");
+    assert_eq!(merged.headers[0].values[1], "1");
 }

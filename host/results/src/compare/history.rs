@@ -4,36 +4,38 @@
 //! reports → one series per metric → candidate change points → significance test → trends
 //! ```
 
-mod shown;
+mod output;
 
 use std::cmp::Reverse;
 
 use kperf_report::{Finding, Report};
 
 use super::{
-    ALL_TIMES, Gathered, Measure, RISK, RISK_OF_ALL, Row, Tolerance, Verdict,
-    change_points::{FEWEST, divide},
-    conditions, few,
-    judge::{Division, Samples, Sides},
-    numbers::numbers,
-    runs, tolerance,
+    ALPHA, Measure, MetricSamples, OVERALL_LATENCY_ALPHA, OVERALL_LATENCY_NAME, Row, Tolerance,
+    Verdict, abbreviate_list,
+    change_points::{MIN_SEGMENT_LEN, find_candidates},
+    conditions,
+    observations::observations,
+    runs,
+    significance::{Samples, Sampling, SplitTest},
+    tolerance,
 };
 
 /// If a metric has no change point, this many of the most recent runs are compared with the earlier runs.
-const NEWEST: usize = 5;
+const RECENT_RUNS: usize = 5;
 /// Maximum number of change points at which the run conditions are compared.
-const MOST_CHANGES: usize = 3;
+const MAX_CHECKED_CHANGES: usize = 3;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct History {
-    pub given: usize,
+    pub input_runs: usize,
     /// The runs that were compared, ordered by start time.
     pub runs: Vec<Run>,
     /// False if the most recent runs were excluded, so that the current state is unknown.
     pub is_current: bool,
     /// Metrics whose last change is a regression come first. Within each group the overall latency comes first,
     /// followed by the other metrics, most recent change first.
-    pub courses: Vec<Course>,
+    pub trends: Vec<Trend>,
     /// Excluded runs, and run conditions that changed.
     pub findings: Vec<Finding>,
 }
@@ -47,7 +49,7 @@ pub struct Run {
 
 /// One metric over all runs.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Course {
+pub struct Trend {
     /// The value in each run, in the measure's unit; `None` for runs without the metric.
     pub values: Vec<Option<f64>>,
     /// In run order. Trailing improvements are omitted if the metric has not recovered from an earlier regression.
@@ -67,38 +69,38 @@ pub struct Change {
 /// Detects change points. Excludes the same runs as [`compare`](super::compare()), except that a run without a
 /// successful request is included, with all of its requests counted as failed.
 pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
-    let mut kept = runs::usable(reports);
-    kept.extend(runs::without_success(reports));
-    kept.sort_by_key(|run| run.start_unix_us);
-    let mut known = gather(&kept);
-    let (mut courses, is_open) = courses(&known, kept.len(), tolerances);
-    if is_open && !courses.iter().any(Course::is_worse) {
-        kept.retain(|run| !runs::is_late(run));
-        known = gather(&kept);
-        courses = self::courses(&known, kept.len(), tolerances).0;
+    let mut included = runs::valid(reports);
+    included.extend(runs::without_success(reports));
+    included.sort_by_key(|run| run.start_unix_us);
+    let mut series = collect_series(&included);
+    let (mut trends, is_masked) = trends(&series, included.len(), tolerances);
+    if is_masked && !trends.iter().any(Trend::is_regression) {
+        included.retain(|run| !runs::has_lag_bias(run));
+        series = collect_series(&included);
+        trends = self::trends(&series, included.len(), tolerances).0;
     }
-    courses.sort_by_key(|course| {
-        let last = course.changes.last().map(|change| change.run);
-        let is_detail = course.last.measure != Measure::Together;
-        (!course.is_worse(), is_detail, Reverse(last))
+    trends.sort_by_key(|trend| {
+        let last = trend.changes.last().map(|change| change.run);
+        let is_individual = trend.last.measure != Measure::OverallLatency;
+        (!trend.is_regression(), is_individual, Reverse(last))
     });
-    let mut findings = runs::left_out(reports, &kept, "in the history");
-    findings.extend(also_changed(&kept, &courses));
-    findings.extend(gone(&known, kept.len()));
+    let mut findings = runs::exclusion_findings(reports, &included, "in the history");
+    findings.extend(condition_changes(&included, &trends));
+    findings.extend(discontinued_metrics_finding(&series, included.len()));
     let mut newest: Vec<&Report> = reports.iter().collect();
     newest.sort_by_key(|run| Reverse(run.start_unix_us));
-    let mut newest = newest.into_iter().take(FEWEST);
+    let mut newest = newest.into_iter().take(MIN_SEGMENT_LEN);
     History {
-        given: reports.len(),
-        is_current: newest.any(|new| kept.iter().any(|run| std::ptr::eq(*run, new))),
-        runs: kept.iter().map(|run| Run::of(run)).collect(),
-        courses,
+        input_runs: reports.len(),
+        is_current: newest.any(|new| included.iter().any(|run| std::ptr::eq(*run, new))),
+        runs: included.iter().map(|run| Run::from_report(run)).collect(),
+        trends,
         findings,
     }
 }
 
 impl Run {
-    fn of(report: &Report) -> Self {
+    fn from_report(report: &Report) -> Self {
         Self {
             name: report.label("file").unwrap_or(&report.run_id).to_owned(),
             start: report.start.clone(),
@@ -106,48 +108,51 @@ impl Run {
     }
 }
 
-impl Course {
+impl Trend {
     /// True if the last change of the metric is a regression.
-    pub fn is_worse(&self) -> bool {
-        self.last.is_worse()
+    pub fn is_regression(&self) -> bool {
+        self.last.is_regression()
     }
 
     /// True if the metric should be displayed even if there are hundreds of metrics.
-    pub fn is_shown(&self) -> bool {
-        !self.changes.is_empty() || self.last.measure == Measure::Together
+    pub fn is_notable(&self) -> bool {
+        !self.changes.is_empty() || self.last.measure == Measure::OverallLatency
     }
 }
 
 /// Returns a finding about primary metrics that the most recent runs lack and that only some earlier runs had.
-fn gone(known: &[Values], runs: usize) -> Option<Finding> {
-    let gone = known.iter();
-    let gone = gone.filter(|one| one.is_first && !one.is_judged(runs));
-    let mut names: Vec<String> = gone.map(|one| one.name.clone()).collect();
+fn discontinued_metrics_finding(series: &[MetricSeries], runs: usize) -> Option<Finding> {
+    let discontinued = series.iter();
+    let discontinued =
+        discontinued.filter(|metric| metric.is_primary && !metric.is_evaluated(runs));
+    let mut names: Vec<String> = discontinued.map(|metric| metric.name.clone()).collect();
     names.dedup();
     (!names.is_empty()).then(|| {
         let message = format!(
             "metrics missing from the most recent runs were not evaluated: {}",
-            few(names)
+            abbreviate_list(names)
         );
         Finding::warning("compare/gone", message)
     })
 }
 
 /// Returns findings about run conditions, such as the kernel, that changed at the same time as a metric.
-fn also_changed(runs: &[&Report], courses: &[Course]) -> Vec<Finding> {
-    let changes = courses.iter().filter_map(|course| course.changes.last());
+fn condition_changes(runs: &[&Report], trends: &[Trend]) -> Vec<Finding> {
+    let changes = trends.iter().filter_map(|trend| trend.changes.last());
     let mut changes: Vec<usize> = changes.map(|change| change.run).collect();
     changes.sort_unstable_by_key(|run| Reverse(*run));
     changes.dedup();
-    let changes = changes.into_iter().take(MOST_CHANGES);
-    let findings = changes.flat_map(|at| {
-        let (before, after) = runs.split_at(at);
-        let before = before.get(at.saturating_sub(FEWEST)..).unwrap_or_default();
-        let after = after.get(..FEWEST).unwrap_or_default();
-        let since = after.first().map(|run| Run::of(run).name);
+    let changes = changes.into_iter().take(MAX_CHECKED_CHANGES);
+    let findings = changes.flat_map(|index| {
+        let (before, after) = runs.split_at(index);
+        let before = before
+            .get(index.saturating_sub(MIN_SEGMENT_LEN)..)
+            .unwrap_or_default();
+        let after = after.get(..MIN_SEGMENT_LEN).unwrap_or_default();
+        let since = after.first().map(|run| Run::from_report(run).name);
         let since = since.unwrap_or_default();
-        let unlike = conditions::unlike(before, after).into_iter();
-        unlike.map(move |mut finding| {
+        let differences = conditions::differences(before, after).into_iter();
+        differences.map(move |mut finding| {
             finding.message = format!("since {since}, {}", finding.message);
             finding
         })
@@ -156,230 +161,265 @@ fn also_changed(runs: &[&Report], courses: &[Course]) -> Vec<Finding> {
 }
 
 /// Collects the series of all metrics that occur in enough runs.
-fn gather(runs: &[&Report]) -> Vec<Values> {
-    let mut known: Vec<Values> = Vec::new();
+fn collect_series(runs: &[&Report]) -> Vec<MetricSeries> {
+    let mut series: Vec<MetricSeries> = Vec::new();
     for (run, report) in runs.iter().enumerate() {
-        for number in numbers(report) {
-            let value = Value {
+        for observation in observations(report) {
+            let value = DataPoint {
                 run,
-                scaled: number.measure.scaled(number.value),
-                deviation: number.deviation,
-                late: number.late,
+                scaled: observation.measure.scaled(observation.value),
+                min_std_dev: observation.min_std_dev,
+                lag_bias: observation.lag_bias,
             };
-            let is_it =
-                |known: &&mut Values| known.measure == number.measure && known.name == number.name;
-            match known.iter_mut().find(is_it) {
-                Some(known) => known.values.push(value),
-                None => known.push(Values {
-                    name: number.name,
-                    measure: number.measure,
-                    is_first: number.is_first,
+            let is_same_metric = |metric: &&mut MetricSeries| {
+                metric.measure == observation.measure && metric.name == observation.name
+            };
+            match series.iter_mut().find(is_same_metric) {
+                Some(metric) => metric.values.push(value),
+                None => series.push(MetricSeries {
+                    name: observation.name,
+                    measure: observation.measure,
+                    is_primary: observation.is_primary,
                     values: vec![value],
                 }),
             }
         }
     }
     // A change point needs at least two runs on each side.
-    known.retain(|one| one.values.len() >= 2 * FEWEST);
-    known
+    series.retain(|metric| metric.values.len() >= 2 * MIN_SEGMENT_LEN);
+    series
 }
 
 /// Returns the trends of all evaluated metrics, and whether send lag may have masked a change in any of them.
-fn courses(known: &[Values], runs: usize, tolerances: &[Tolerance]) -> (Vec<Course>, bool) {
-    let known: Vec<&Values> = known.iter().filter(|one| one.is_judged(runs)).collect();
-    let all = all_times(&known);
-    let risk = RISK - all.as_ref().map_or(0.0, |_| RISK_OF_ALL);
-    let risk = risk / known.len().max(1) as f64;
-    let all = all.iter().map(|all| (all, RISK_OF_ALL));
-    let mut is_open = false;
-    let courses = all.chain(known.into_iter().map(|one| (one, risk)));
-    let courses = courses.filter_map(|(one, risk)| {
-        let (course, is_late) = one.course(runs, risk, tolerance(tolerances, one.measure))?;
-        is_open |= is_late;
-        Some(course)
+fn trends(series: &[MetricSeries], runs: usize, tolerances: &[Tolerance]) -> (Vec<Trend>, bool) {
+    let series: Vec<&MetricSeries> = series
+        .iter()
+        .filter(|metric| metric.is_evaluated(runs))
+        .collect();
+    let overall = overall_latency(&series);
+    let alpha = ALPHA - overall.as_ref().map_or(0.0, |_| OVERALL_LATENCY_ALPHA);
+    let alpha = alpha / series.len().max(1) as f64;
+    let overall = overall
+        .iter()
+        .map(|overall| (overall, OVERALL_LATENCY_ALPHA));
+    let mut is_any_masked = false;
+    let trends = overall.chain(series.into_iter().map(|metric| (metric, alpha)));
+    let trends = trends.filter_map(|(metric, alpha)| {
+        let (trend, is_masked) =
+            metric.trend(runs, alpha, tolerance(tolerances, metric.measure))?;
+        is_any_masked |= is_masked;
+        Some(trend)
     });
-    let courses = courses.collect();
-    (courses, is_open)
+    let trends = trends.collect();
+    (trends, is_any_masked)
 }
 
 /// One metric in all runs that have it.
-struct Values {
+struct MetricSeries {
     name: String,
     measure: Measure,
-    is_first: bool,
-    values: Vec<Value>,
+    is_primary: bool,
+    values: Vec<DataPoint>,
 }
 
-struct Value {
+struct DataPoint {
     run: usize,
     /// On the measure's scale.
     scaled: f64,
-    deviation: f64,
-    late: f64,
+    min_std_dev: f64,
+    lag_bias: f64,
 }
 
 /// The overall latency: the mean of the primary latency metrics of each run. Includes only metrics that occur in the
 /// same set of runs, choosing the set that extends to the most recent run.
-fn all_times(known: &[&Values]) -> Option<Values> {
-    let times = known.iter().filter(|one| {
-        let is_time = matches!(one.measure, Measure::P50 | Measure::P99);
-        one.is_first && is_time
+fn overall_latency(series: &[&MetricSeries]) -> Option<MetricSeries> {
+    let latencies = series.iter().filter(|metric| {
+        let is_latency = matches!(metric.measure, Measure::P50 | Measure::P99);
+        metric.is_primary && is_latency
     });
-    let times: Vec<(Vec<usize>, &Values)> = times.map(|one| (one.runs(), *one)).collect();
-    let (runs, _) = times
+    let latencies: Vec<(Vec<usize>, &MetricSeries)> =
+        latencies.map(|metric| (metric.runs(), *metric)).collect();
+    let (runs, _) = latencies
         .iter()
         .max_by_key(|(runs, _)| (runs.last().copied(), runs.len()))?;
-    let times = times.iter().filter(|(others, _)| others == runs);
-    let times: Vec<&Values> = times.map(|(_, one)| *one).collect();
-    let mean = |at: usize, of: fn(&Value) -> f64| {
-        let values = times.iter().filter_map(|one| one.values.get(at));
-        values.map(of).sum::<f64>() / times.len() as f64
+    let latencies = latencies
+        .iter()
+        .filter(|(other_runs, _)| other_runs == runs);
+    let latencies: Vec<&MetricSeries> = latencies.map(|(_, metric)| *metric).collect();
+    let mean = |index: usize, field: fn(&DataPoint) -> f64| {
+        let values = latencies
+            .iter()
+            .filter_map(|metric| metric.values.get(index));
+        values.map(field).sum::<f64>() / latencies.len() as f64
     };
-    let values = runs.iter().enumerate().map(|(at, run)| Value {
+    let values = runs.iter().enumerate().map(|(index, run)| DataPoint {
         run: *run,
-        scaled: mean(at, |value| value.scaled),
-        deviation: 0.0,
-        late: mean(at, |value| value.late),
+        scaled: mean(index, |value| value.scaled),
+        min_std_dev: 0.0,
+        lag_bias: mean(index, |value| value.lag_bias),
     });
-    Some(Values {
-        name: ALL_TIMES.to_owned(),
-        measure: Measure::Together,
-        is_first: true,
+    Some(MetricSeries {
+        name: OVERALL_LATENCY_NAME.to_owned(),
+        measure: Measure::OverallLatency,
+        is_primary: true,
         values: values.collect(),
     })
 }
 
-impl Values {
+impl MetricSeries {
     fn runs(&self) -> Vec<usize> {
         self.values.iter().map(|value| value.run).collect()
     }
 
     /// True if one of the most recent runs has the metric, or if the metric counts as missing.
-    fn is_judged(&self, runs: usize) -> bool {
+    fn is_evaluated(&self, runs: usize) -> bool {
         let last = self.values.last();
-        let is_current = last.is_some_and(|value| value.run + NEWEST >= runs);
-        is_current || self.gone_since(runs).is_some()
+        let is_current = last.is_some_and(|value| value.run + RECENT_RUNS >= runs);
+        is_current || self.missing_since(runs).is_some()
     }
 
     /// For a primary metric that all runs had until it disappeared for good, returns the first run without it.
-    fn gone_since(&self, runs: usize) -> Option<usize> {
+    fn missing_since(&self, runs: usize) -> Option<usize> {
         let since = self.values.last()?.run + 1;
-        let is_gone = self.is_first && since == self.values.len() && since + FEWEST <= runs;
-        is_gone.then_some(since)
+        let is_missing =
+            self.is_primary && since == self.values.len() && since + MIN_SEGMENT_LEN <= runs;
+        is_missing.then_some(since)
     }
 
     /// Returns the trend, and whether send lag may have masked a change.
-    fn course(&self, runs: usize, risk: f64, tolerance: Option<f64>) -> Option<(Course, bool)> {
+    fn trend(&self, runs: usize, alpha: f64, tolerance: Option<f64>) -> Option<(Trend, bool)> {
         let count = self.values.len();
         // Every position is a possible change point, so correct for multiple comparisons.
-        let risk = risk / count as f64;
-        let (mut divisions, is_late) = self.changes(risk, tolerance);
+        let alpha = alpha / count as f64;
+        let (mut splits, is_masked) = self.significant_splits(alpha, tolerance);
         let row = |before: Samples, after: Samples| {
-            let sides = Gathered {
+            let samples = MetricSamples {
                 name: self.name.clone(),
                 measure: self.measure,
-                is_first: self.is_first,
+                is_primary: self.is_primary,
                 before,
                 after,
             };
-            sides.row(Sides::Neighbours, risk, tolerance)
+            samples.row(Sampling::AdjacentSegments, alpha, tolerance)
         };
-        let newest = count - NEWEST.min(count / 2);
-        let beside = || row(self.part(0, newest), self.part(newest, count));
-        let beside = divisions.is_empty().then(beside);
-        let is_change = |row: &Row| matches!(row.verdict, Verdict::Worse | Verdict::Better);
-        if beside.as_ref().is_some_and(is_change) {
-            divisions.push(newest);
+        let recent_start = count - RECENT_RUNS.min(count / 2);
+        let recent_row = || {
+            row(
+                self.segment(0, recent_start),
+                self.segment(recent_start, count),
+            )
+        };
+        let recent_row = splits.is_empty().then(recent_row);
+        let is_change =
+            |row: &Row| matches!(row.verdict, Verdict::Regression | Verdict::Improvement);
+        if recent_row.as_ref().is_some_and(is_change) {
+            splits.push(recent_start);
         }
-        let ends = with_ends(&divisions, count);
-        let changes = ends.windows(3).filter_map(|ends| {
-            let [start, at, end] = *ends else {
+        let bounds = segment_bounds(&splits, count);
+        let changes = bounds.windows(3).filter_map(|bounds| {
+            let [start, split, end] = *bounds else {
                 return None;
             };
             Some(Change {
-                run: self.values.get(at)?.run,
-                row: row(self.part(start, at), self.part(at, end)),
+                run: self.values.get(split)?.run,
+                row: row(self.segment(start, split), self.segment(split, end)),
             })
         });
         let mut changes: Vec<Change> = changes.collect();
         // After a partial recovery, the metric is still worse than before the regression.
-        let newest = divisions.last().copied().unwrap_or(0);
-        let still_worse = (0..changes.len()).rev().find_map(|at| {
-            let change = changes.get(at).filter(|change| change.row.is_worse())?;
-            let before = self.part(*ends.get(at)?, *ends.get(at + 1)?);
-            let (run, row) = (change.run, row(before, self.part(newest, count)));
-            row.is_worse().then_some((at, Change { run, row }))
+        let last_segment_start = splits.last().copied().unwrap_or(0);
+        let unrecovered = (0..changes.len()).rev().find_map(|index| {
+            let change = changes
+                .get(index)
+                .filter(|change| change.row.is_regression())?;
+            let before = self.segment(*bounds.get(index)?, *bounds.get(index + 1)?);
+            let (run, row) = (
+                change.run,
+                row(before, self.segment(last_segment_start, count)),
+            );
+            row.is_regression().then_some((index, Change { run, row }))
         });
-        if let Some((at, change)) = still_worse {
-            changes.truncate(at);
+        if let Some((index, change)) = unrecovered {
+            changes.truncate(index);
             changes.push(change);
         }
-        if let Some(run) = self.gone_since(runs) {
-            let row = row(self.part(newest, count), Samples::default());
+        if let Some(run) = self.missing_since(runs) {
+            let row = row(self.segment(last_segment_start, count), Samples::default());
             changes.push(Change { run, row });
         }
         let last = changes.last().map(|change| change.row.clone());
-        let last = last.or(beside)?;
+        let last = last.or(recent_row)?;
         let mut values = vec![None; runs];
         for value in &self.values {
             if let Some(slot) = values.get_mut(value.run) {
                 *slot = Some(self.measure.unscaled(value.scaled));
             }
         }
-        let course = Course {
+        let trend = Trend {
             values,
             changes,
             last,
         };
-        Some((course, is_late))
+        Some((trend, is_masked))
     }
 
     /// Returns the index of the first value after each change point, and whether send lag may have masked a change.
     /// Starts with all candidates, and repeatedly removes the weakest insignificant candidate until only significant
     /// ones remain.
-    fn changes(&self, risk: f64, tolerance: Option<f64>) -> (Vec<usize>, bool) {
+    fn significant_splits(&self, alpha: f64, tolerance: Option<f64>) -> (Vec<usize>, bool) {
         let scaled: Vec<f64> = self.values.iter().map(|value| value.scaled).collect();
-        let mut ends = with_ends(&divide(&scaled), self.values.len());
-        let judged = |ends: &[usize]| match *ends {
-            [start, at, end] => {
-                let (before, after) = (self.part(start, at), self.part(at, end));
-                Some(Division::of(&before, &after, self.measure, risk, tolerance))
+        let mut bounds = segment_bounds(&find_candidates(&scaled), self.values.len());
+        let test_split = |bounds: &[usize]| match *bounds {
+            [start, split, end] => {
+                let (before, after) = (self.segment(start, split), self.segment(split, end));
+                Some(SplitTest::new(
+                    &before,
+                    &after,
+                    self.measure,
+                    alpha,
+                    tolerance,
+                ))
             }
             _ => None,
         };
-        let mut all: Vec<Division> = ends.windows(3).filter_map(judged).collect();
-        let mut is_late = false;
+        let mut tests: Vec<SplitTest> = bounds.windows(3).filter_map(test_split).collect();
+        let mut is_masked = false;
         loop {
-            let chances = all.iter().enumerate().filter(|(_, one)| !one.is_change);
-            let least =
-                chances.min_by(|(_, one), (_, other)| one.distance.total_cmp(&other.distance));
-            let Some((least, division)) = least else {
+            let insignificant = tests
+                .iter()
+                .enumerate()
+                .filter(|(_, test)| !test.is_significant);
+            let weakest = insignificant.min_by(|(_, a), (_, b)| a.distance.total_cmp(&b.distance));
+            let Some((weakest, test)) = weakest else {
                 break;
             };
-            is_late |= division.is_late;
-            all.remove(least);
-            ends.remove(least + 1);
+            is_masked |= test.is_masked;
+            tests.remove(weakest);
+            bounds.remove(weakest + 1);
             // Two segments were merged, so test the adjacent splits again.
-            for beside in [least.checked_sub(1), Some(least)].into_iter().flatten() {
-                let new = ends.get(beside..beside + 3).and_then(judged);
-                if let Some((division, new)) = all.get_mut(beside).zip(new) {
-                    *division = new;
+            for neighbour in [weakest.checked_sub(1), Some(weakest)]
+                .into_iter()
+                .flatten()
+            {
+                let updated = bounds.get(neighbour..neighbour + 3).and_then(test_split);
+                if let Some((test, updated)) = tests.get_mut(neighbour).zip(updated) {
+                    *test = updated;
                 }
             }
         }
-        let changes = ends.get(1..=all.len()).unwrap_or_default().to_vec();
-        (changes, is_late)
+        let changes = bounds.get(1..=tests.len()).unwrap_or_default().to_vec();
+        (changes, is_masked)
     }
 
-    fn part(&self, start: usize, end: usize) -> Samples {
+    fn segment(&self, start: usize, end: usize) -> Samples {
         let mut samples = Samples::default();
         for value in self.values.get(start..end).unwrap_or_default() {
-            samples.add(value.scaled, value.deviation, value.late);
+            samples.add(value.scaled, value.min_std_dev, value.lag_bias);
         }
         samples
     }
 }
 
-fn with_ends(divisions: &[usize], end: usize) -> Vec<usize> {
-    [&[0], divisions, &[end]].concat()
+fn segment_bounds(splits: &[usize], end: usize) -> Vec<usize> {
+    [&[0], splits, &[end]].concat()
 }

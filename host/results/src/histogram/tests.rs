@@ -5,33 +5,36 @@ use hdrhistogram::{
     Histogram,
     serialization::{Serializer as _, V2DeflateSerializer},
 };
-use kperf_load::histogram::{BUCKETS, DIGITS, HIGHEST_NS, LOWEST_NS};
+use kperf_load::histogram::{BUCKET_COUNT, DIGITS, HIGHEST_NS, LOWEST_NS};
 
 use super::*;
 
-fn checked(deflated: &[u8], count: u64) -> Result<TimeHistogram, String> {
+fn validate(deflated: &[u8], count: u64) -> Result<TimeHistogram, String> {
     let times = report::Histogram {
         count,
         hdr_v2_deflate_base64: STANDARD.encode(deflated),
         ..report::Histogram::default()
     };
-    check(&times)?;
-    Ok(decoded(&times).unwrap())
+    decode_validated(&times)?;
+    Ok(decode(&times).unwrap())
 }
 
 #[test]
-fn every_cut_and_every_flipped_bit_is_an_error_or_the_same() {
-    let whole: TimeHistogram = (1..=300).map(|at: u64| at.pow(4)).collect();
-    let bytes = histogram::encode(&whole);
-    assert_eq!(checked(&bytes, 300), Ok(whole.clone()));
-    for cut in 0..bytes.len() {
-        assert!(checked(&bytes[..cut], 300).is_err(), "truncated to {cut}");
+fn truncation_and_bit_flips_never_decode_to_wrong_data() {
+    let original: TimeHistogram = (1..=300).map(|index: u64| index.pow(4)).collect();
+    let bytes = histogram::encode(&original);
+    assert_eq!(validate(&bytes, 300), Ok(original.clone()));
+    for len in 0..bytes.len() {
+        assert!(validate(&bytes[..len], 300).is_err(), "truncated to {len}");
     }
     for bit in 0..bytes.len() * 8 {
         let mut bytes = bytes.clone();
         bytes[bit / 8] ^= 1 << (bit % 8);
-        let read = checked(&bytes, 300);
-        assert!(read.is_err() || read == Ok(whole.clone()), "bit {bit}");
+        let result = validate(&bytes, 300);
+        assert!(
+            result.is_err() || result == Ok(original.clone()),
+            "bit {bit}"
+        );
     }
 }
 
@@ -54,17 +57,17 @@ fn crafted(counts: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn crafted_histograms_do_not_get_out_of_hand() {
+fn rejects_crafted_histograms_that_overflow() {
     // A count of 3, two empty buckets, a count of 1, a single empty bucket written as a count of zero, and a count of 64.
-    let read = checked(&crafted(&[6, 3, 2, 0, 0x80, 1]), 68).unwrap();
-    let counts = read
+    let decoded = validate(&crafted(&[6, 3, 2, 0, 0x80, 1]), 68).unwrap();
+    let counts = decoded
         .counts()
-        .map(|(bucket, count)| (bucket.number(), count));
+        .map(|(bucket, count)| (bucket.index(), count));
     assert!(counts.eq([(0, 3), (3, 1), (5, 64)]));
     let largest = [0xfe, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff];
     let smallest = [0xff; 9];
-    let buckets = usize::from(BUCKETS);
-    for (what, counts) in [
+    let buckets = usize::from(BUCKET_COUNT);
+    for (case, counts) in [
         ("one bucket too many", vec![2; buckets + 1]),
         ("twice the number of buckets", vec![2; 2 * buckets]),
         (
@@ -79,23 +82,23 @@ fn crafted_histograms_do_not_get_out_of_hand() {
         ),
         ("truncated varint", vec![2, 0x80]),
     ] {
-        let error = checked(&crafted(&counts), 1).unwrap_err();
-        assert!(error.contains("truncated or corrupt"), "{what}: {error}");
+        let error = validate(&crafted(&counts), 1).unwrap_err();
+        assert!(error.contains("truncated or corrupt"), "{case}: {error}");
     }
-    assert!(checked(&crafted(&vec![2; buckets]), buckets as u64).is_ok());
+    assert!(validate(&crafted(&vec![2; buckets]), buckets as u64).is_ok());
 }
 
 #[test]
-fn histograms_that_would_lose_something_are_refused() {
+fn rejects_incompatible_bounds_and_wrong_count() {
     let mut other = Histogram::<u64>::new_with_bounds(1, 1 << 30, 2).unwrap();
     other.saturating_record(5);
     let mut bytes = Vec::new();
     let mut serializer = V2DeflateSerializer::new();
     serializer.serialize(&other, &mut bytes).unwrap();
-    let error = checked(&bytes, 1).unwrap_err();
+    let error = validate(&bytes, 1).unwrap_err();
     assert!(error.contains("lossless merge"), "{error}");
 
-    let one = histogram::encode(&[5].into_iter().collect());
-    let error = checked(&one, 2).unwrap_err();
+    let single = histogram::encode(&[5].into_iter().collect());
+    let error = validate(&single, 2).unwrap_err();
     assert!(error.contains("buckets sum to 1"), "{error}");
 }

@@ -20,11 +20,11 @@ fn interval(phase: &str, number: u64) -> Interval {
 }
 
 #[test]
-fn a_long_run_has_longer_intervals_and_loses_nothing() {
+fn downsampling_bounds_interval_count_and_preserves_totals() {
     let mut intervals = Intervals::default();
     // A short phase, followed by two concurrent phases.
-    let all = 10 * MOST_SERIES as u64 + 7;
-    for number in 0..all {
+    let total = 10 * MAX_SERIES_PER_PHASE as u64 + 7;
+    for number in 0..total {
         let phase = match number {
             0..7 => "first",
             _ if number % 2 == 0 => "even",
@@ -32,24 +32,36 @@ fn a_long_run_has_longer_intervals_and_loses_nothing() {
         };
         intervals.push(interval(phase, number));
     }
-    let kept = intervals.into_all();
-    assert!(kept.len() <= 2 * MOST_SERIES + 7, "{}", kept.len());
-    let sum = |of: fn(&Interval) -> u64| kept.iter().map(of).sum::<u64>();
-    assert_eq!(sum(|one| one.length_ns), all);
-    assert_eq!(sum(|one| one.counters["late"]), all);
-    assert_eq!(sum(|one| one.series[0].sent), all);
-    assert_eq!(sum(|one| one.series[0].response_time.count), all);
-    assert!(kept.iter().map(|one| one.index).eq(0..kept.len() as u32));
-    for (phase, length) in [("first", 1), ("even", 8), ("odd", 8)] {
-        let of_phase: Vec<u64> = kept
+    let stored = intervals.into_sorted();
+    assert!(
+        stored.len() <= 2 * MAX_SERIES_PER_PHASE + 7,
+        "{}",
+        stored.len()
+    );
+    let sum = |field: fn(&Interval) -> u64| stored.iter().map(field).sum::<u64>();
+    assert_eq!(sum(|interval| interval.length_ns), total);
+    assert_eq!(sum(|interval| interval.counters["late"]), total);
+    assert_eq!(sum(|interval| interval.series[0].sent), total);
+    assert_eq!(
+        sum(|interval| interval.series[0].response_time.count),
+        total
+    );
+    assert!(
+        stored
             .iter()
-            .filter(|one| one.phase == phase)
-            .map(|one| one.length_ns)
+            .map(|interval| interval.index)
+            .eq(0..stored.len() as u32)
+    );
+    for (phase, length) in [("first", 1), ("even", 8), ("odd", 8)] {
+        let lengths: Vec<u64> = stored
+            .iter()
+            .filter(|interval| interval.phase == phase)
+            .map(|interval| interval.length_ns)
             .collect();
-        let (_, whole) = of_phase.split_last().unwrap();
+        let (_, complete) = lengths.split_last().unwrap();
         assert!(
-            whole.iter().all(|one| *one == length),
-            "{phase}: {of_phase:?}"
+            complete.iter().all(|actual| *actual == length),
+            "{phase}: {lengths:?}"
         );
     }
 }

@@ -8,87 +8,93 @@ use std::collections::HashMap;
 use kperf_report::Interval;
 
 use crate::{
-    histogram::Decoded,
-    in_order::InOrder,
-    sum::{SumsByName, add_counts},
+    aggregate::{SumsByName, add_counts},
+    histogram::DecodeCache,
+    ordered_map::OrderedMap,
 };
 
 /// Maximum difference between the start times of one interval on different runners, in microseconds. Runners of a group
 /// start together, but their clocks differ.
-const SAME_START_US: u64 = 5_000_000;
+const MAX_START_SKEW_US: u64 = 5_000_000;
 /// Maximum number of intervals: one day at one interval per second.
-const MOST: usize = 86_400;
+const MAX_INTERVALS: usize = 86_400;
 
 #[derive(Debug, Default)]
 pub(super) struct Intervals {
     /// Keyed by phase and by the index of the interval in the phase.
-    kept: InOrder<(String, u32), (Interval, SumsByName)>,
+    merged: OrderedMap<(String, u32), (Interval, SumsByName)>,
     /// Number of intervals dropped because of [`MAX_INTERVALS`].
-    pub(super) left_out: u64,
+    pub(super) dropped: u64,
     /// Length of the first interval of each phase.
     lengths: HashMap<String, u64>,
     /// Why the intervals of the reports cannot be merged, if they cannot.
-    pub(super) misfit: Option<&'static str>,
+    pub(super) mismatch: Option<&'static str>,
 }
 
 impl Intervals {
     pub(super) fn add(&mut self, intervals: &[Interval], is_first: bool) {
-        if self.misfit.is_none() {
-            self.misfit = self.try_add(intervals, is_first).err();
+        if self.mismatch.is_none() {
+            self.mismatch = self.try_add(intervals, is_first).err();
         }
-        if self.misfit.is_some() {
-            self.kept = InOrder::default();
+        if self.mismatch.is_some() {
+            self.merged = OrderedMap::default();
         }
     }
 
     fn try_add(&mut self, intervals: &[Interval], is_first: bool) -> Result<(), &'static str> {
-        if !is_first && intervals.is_empty() != self.kept.entries.is_empty() {
+        if !is_first && intervals.is_empty() != self.merged.entries.is_empty() {
             return Err("some reports have no intervals");
         }
         // For each phase, the number of its intervals, and the length of the first.
         let mut phases: HashMap<&str, (u32, u64)> = HashMap::new();
-        for one in intervals {
-            let (count, length_ns) = phases.entry(&one.phase).or_insert((0, one.length_ns));
+        for interval in intervals {
+            let (count, length_ns) = phases
+                .entry(&interval.phase)
+                .or_insert((0, interval.length_ns));
             // Compare the lengths only if a phase has a second interval: a single one is as long as its phase.
             if *count == 1 {
                 let length_ns = *length_ns;
-                let known = *self.lengths.entry(one.phase.clone()).or_insert(length_ns);
-                let (short, long) = (length_ns.min(known), length_ns.max(known));
+                let expected = *self
+                    .lengths
+                    .entry(interval.phase.clone())
+                    .or_insert(length_ns);
+                let (short, long) = (length_ns.min(expected), length_ns.max(expected));
                 if long > short.saturating_add(short / 2) {
                     return Err("the interval lengths differ because some runs were longer");
                 }
             }
-            let key = (one.phase.clone(), *count);
+            let key = (interval.phase.clone(), *count);
             *count += 1;
-            let Some((sum, series)) = self.kept.entry(key, MOST) else {
-                self.left_out += 1;
+            let Some((sum, series)) = self.merged.entry(key, MAX_INTERVALS) else {
+                self.dropped += 1;
                 continue;
             };
             if sum.start_unix_us == 0 {
-                sum.start_unix_us = one.start_unix_us;
-            } else if sum.start_unix_us.abs_diff(one.start_unix_us) > SAME_START_US {
+                sum.start_unix_us = interval.start_unix_us;
+            } else if sum.start_unix_us.abs_diff(interval.start_unix_us) > MAX_START_SKEW_US {
                 return Err("the runs were not concurrent");
             }
-            sum.start_unix_us = sum.start_unix_us.min(one.start_unix_us);
-            sum.length_ns = sum.length_ns.max(one.length_ns);
-            add_counts(&mut sum.counters, &one.counters);
-            series.add(&one.series, &Decoded::default());
+            sum.start_unix_us = sum.start_unix_us.min(interval.start_unix_us);
+            sum.length_ns = sum.length_ns.max(interval.length_ns);
+            add_counts(&mut sum.counters, &interval.counters);
+            series.add(&interval.series, &DecodeCache::default());
         }
         Ok(())
     }
 
     /// Returns the intervals in the order of `phases`, numbered across the run.
     pub(super) fn finish(self, phases: &[&str]) -> Vec<Interval> {
-        let place = |name: &str| phases.iter().position(|phase| *phase == name);
-        let mut kept = self.kept.entries;
-        kept.sort_by_cached_key(|((phase, number), _)| (place(phase), *number));
-        let kept = kept.into_iter().zip(0..);
-        kept.map(|(((phase, _), (sum, series)), index)| Interval {
-            phase,
-            index,
-            series: series.finish(),
-            ..sum
-        })
-        .collect()
+        let position = |name: &str| phases.iter().position(|phase| *phase == name);
+        let mut entries = self.merged.entries;
+        entries.sort_by_cached_key(|((phase, index), _)| (position(phase), *index));
+        let entries = entries.into_iter().zip(0..);
+        entries
+            .map(|(((phase, _), (sum, series)), index)| Interval {
+                phase,
+                index,
+                series: series.finish(),
+                ..sum
+            })
+            .collect()
     }
 }

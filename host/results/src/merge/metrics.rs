@@ -10,36 +10,36 @@
 
 use kperf_report::{Labels, Metric};
 
-use super::periods::{LONGEST, START_SKEW};
-use crate::in_order::InOrder;
+use super::periods::{LONGEST_RUNNER, START_SKEW};
+use crate::ordered_map::OrderedMap;
 
 /// Maximum number of individual values to store per metric.
-const EACH: usize = 16;
+const MAX_VALUES: usize = 16;
 /// Maximum number of distinct metrics; further metrics are only counted.
-const MOST: usize = 20_000;
+const MAX_METRICS: usize = 20_000;
 
 /// How a metric is merged.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Rule {
+enum Aggregation {
     Sum,
-    Worst,
-    Keep,
+    Max,
+    PerRunner,
     /// Recomputed from the merged data.
     Derived,
 }
 
-fn rule(name: &str) -> Rule {
+fn aggregation(name: &str) -> Aggregation {
     match name {
-        "cpu" => Rule::Sum,
+        "cpu" => Aggregation::Sum,
         "send_lag_p50" | "send_lag_p99" | "send_lag_max" | "shard_cpu" | "shard_without_core" => {
-            Rule::Worst
+            Aggregation::Max
         }
-        "stream_wait_p50" | "stream_wait_p99" | "stream_wait_max" => Rule::Worst,
-        "achieved_rate" | "received_rate" | "cpu_per_request" | START_SKEW | LONGEST => {
-            Rule::Derived
+        "stream_wait_p50" | "stream_wait_p99" | "stream_wait_max" => Aggregation::Max,
+        "achieved_rate" | "received_rate" | "cpu_per_request" | START_SKEW | LONGEST_RUNNER => {
+            Aggregation::Derived
         }
-        _ if name.starts_with("runner_") => Rule::Derived,
-        _ => Rule::Keep,
+        _ if name.starts_with("runner_") => Aggregation::Derived,
+        _ => Aggregation::PerRunner,
     }
 }
 
@@ -47,8 +47,8 @@ fn rule(name: &str) -> Rule {
 #[derive(Debug, Default)]
 pub(super) struct Metrics {
     /// Keyed by the name, unit and labels of the metric.
-    all: InOrder<(String, String, Labels), Values>,
-    pub(super) left_out: u64,
+    by_key: OrderedMap<(String, String, Labels), Values>,
+    pub(super) dropped: u64,
 }
 
 /// The values of one metric from all runners.
@@ -58,33 +58,33 @@ struct Values {
     count: usize,
     /// Values with their runners. If there are too many, values near the median are dropped, but never the minimum or
     /// maximum.
-    each: Vec<(f64, String)>,
+    per_runner: Vec<(f64, String)>,
 }
 
 impl Metrics {
     pub(super) fn add(&mut self, runner: &str, metrics: Vec<Metric>) {
         for metric in metrics {
-            if metric.value.is_nan() || rule(&metric.name) == Rule::Derived {
+            if metric.value.is_nan() || aggregation(&metric.name) == Aggregation::Derived {
                 continue;
             }
             let key = (metric.name, metric.unit, metric.labels);
-            match self.all.entry(key, MOST) {
+            match self.by_key.entry(key, MAX_METRICS) {
                 Some(values) => values.add(runner, metric.value),
-                None => self.left_out += 1,
+                None => self.dropped += 1,
             }
         }
     }
 
     /// The sum of an additive metric.
     pub(super) fn sum(&self, name: &str) -> Option<f64> {
-        let mut all = self.all.entries.iter();
-        let found = all.find(|((known, ..), _)| known == name);
-        found.map(|(_, values)| values.sum)
+        let mut entries = self.by_key.entries.iter();
+        let entry = entries.find(|((metric_name, ..), _)| metric_name == name);
+        entry.map(|(_, values)| values.sum)
     }
 
     /// The merged metrics, except for those that are computed from sums. `runners` is the number of reports.
     pub(super) fn finish(self, runners: usize) -> impl Iterator<Item = Metric> {
-        self.all
+        self.by_key
             .entries
             .into_iter()
             .flat_map(move |((name, unit, labels), values)| {
@@ -99,15 +99,15 @@ impl Values {
     fn add(&mut self, runner: &str, value: f64) {
         self.sum += value;
         self.count += 1;
-        self.each.push((value, runner.to_owned()));
-        if self.each.len() > EACH {
-            self.each.sort_by(|one, other| one.0.total_cmp(&other.0));
-            self.each.remove(EACH / 2);
+        self.per_runner.push((value, runner.to_owned()));
+        if self.per_runner.len() > MAX_VALUES {
+            self.per_runner.sort_by(|a, b| a.0.total_cmp(&b.0));
+            self.per_runner.remove(MAX_VALUES / 2);
         }
     }
 
     fn finish(&self, sum: &Metric, runners: usize) -> Vec<Metric> {
-        let with = |value: f64, labels: &[(&str, &str)]| {
+        let with_value = |value: f64, labels: &[(&str, &str)]| {
             let mut metric = sum.clone();
             metric.value = value;
             let labels = labels.iter();
@@ -115,28 +115,32 @@ impl Values {
             metric.labels.extend(labels);
             metric
         };
-        let own = |(value, runner): &(f64, String), more: &[(&str, &str)]| {
+        let for_runner = |(value, runner): &(f64, String), extra_labels: &[(&str, &str)]| {
             // Metrics of a merged report already have a `runner` label. Prefix it with the name of that report:
             // `monday/pod-3`.
             let inner = sum.label("runner").map(|inner| format!("{runner}/{inner}"));
             let runner = ("runner", inner.as_ref().unwrap_or(runner).as_str());
-            with(*value, &[&[runner][..], more].concat())
+            with_value(*value, &[&[runner][..], extra_labels].concat())
         };
-        let each = self.each.iter();
-        let least = each.clone().min_by(|one, other| one.0.total_cmp(&other.0));
-        let greatest = each.min_by(|one, other| other.0.total_cmp(&one.0));
-        let (Some(least), Some(greatest)) = (least, greatest) else {
+        let values = self.per_runner.iter();
+        let min = values.clone().min_by(|a, b| a.0.total_cmp(&b.0));
+        let max = values.min_by(|a, b| b.0.total_cmp(&a.0));
+        let (Some(min), Some(max)) = (min, max) else {
             return Vec::new();
         };
-        match rule(&sum.name) {
-            Rule::Sum => vec![sum.clone()],
-            Rule::Worst if runners > 1 => vec![own(greatest, &[])],
-            _ if least.0 == greatest.0 && self.count >= runners => vec![with(least.0, &[])],
-            _ if self.count <= EACH => self.each.iter().map(|one| own(one, &[])).collect(),
+        match aggregation(&sum.name) {
+            Aggregation::Sum => vec![sum.clone()],
+            Aggregation::Max if runners > 1 => vec![for_runner(max, &[])],
+            _ if min.0 == max.0 && self.count >= runners => vec![with_value(min.0, &[])],
+            _ if self.count <= MAX_VALUES => self
+                .per_runner
+                .iter()
+                .map(|entry| for_runner(entry, &[]))
+                .collect(),
             _ => vec![
-                own(least, &[("of_runners", "least")]),
-                with(self.sum / self.count as f64, &[("of_runners", "mean")]),
-                own(greatest, &[("of_runners", "greatest")]),
+                for_runner(min, &[("of_runners", "least")]),
+                with_value(self.sum / self.count as f64, &[("of_runners", "mean")]),
+                for_runner(max, &[("of_runners", "greatest")]),
             ],
         }
     }

@@ -2,21 +2,21 @@
 
 use kperf_report::{Outcome, Report};
 
-use super::texts::Names;
-use crate::answer::{Circumstances, without_success};
+use super::metadata::RunnerNames;
+use crate::conclusion::{ConclusionInputs, no_success_outcome};
 
 #[derive(Debug, Default)]
 pub(super) struct Outcomes {
     unreachable: Option<Runs>,
     incomplete: Option<Runs>,
-    unsuccessful: Option<Runs>,
-    is_left_behind: bool,
+    no_success: Option<Runs>,
+    has_leftovers: bool,
 }
 
 /// The runs with one outcome.
 #[derive(Debug)]
 struct Runs {
-    names: Names,
+    names: RunnerNames,
     /// The message of the first run.
     message: String,
 }
@@ -25,37 +25,37 @@ impl Outcomes {
     /// Failed and interrupted runs, thresholds and the results of benchmarks need no entry here: the merged report has them.
     /// Reports of the first release have no result, and their runs exited with 0 even without a successful request.
     pub(super) fn add(&mut self, runner: &str, report: &Report) {
-        let is = |outcome: Outcome| report.answer.outcome() == Some(outcome);
-        self.is_left_behind |= is(Outcome::Leftovers);
+        let has_outcome = |outcome: Outcome| report.answer.outcome() == Some(outcome);
+        self.has_leftovers |= has_outcome(Outcome::Leftovers);
         // If a run is inconclusive only because of a threshold, the threshold is evaluated again on the merged metrics.
         let is_unsuccessful = || {
-            without_success(report).is_some()
+            no_success_outcome(report).is_some()
                 || report.thresholds.iter().all(|threshold| threshold.passed)
         };
-        let runs = if is(Outcome::Unreachable) {
+        let runs = if has_outcome(Outcome::Unreachable) {
             &mut self.unreachable
-        } else if is(Outcome::Incomplete) {
+        } else if has_outcome(Outcome::Incomplete) {
             &mut self.incomplete
-        } else if is(Outcome::Inconclusive) && is_unsuccessful() {
-            &mut self.unsuccessful
+        } else if has_outcome(Outcome::Inconclusive) && is_unsuccessful() {
+            &mut self.no_success
         } else {
             return;
         };
         let runs = runs.get_or_insert_with(|| Runs {
-            names: Names::default(),
+            names: RunnerNames::default(),
             message: report.answer.message.clone(),
         });
         runs.names.add(runner);
     }
 
-    pub(super) fn finish(self) -> Circumstances {
+    pub(super) fn finish(self) -> ConclusionInputs {
         let describe = |runs: Runs| format!("{}: {}", runs.names, runs.message);
-        Circumstances {
+        ConclusionInputs {
             unreachable: self.unreachable.map(describe),
             missing: self.incomplete.map(describe),
-            unsuccessful: self.unsuccessful.map(describe),
-            is_left_behind: self.is_left_behind,
-            is_sum: true,
+            no_success: self.no_success.map(describe),
+            has_leftovers: self.has_leftovers,
+            is_merged: true,
         }
     }
 }

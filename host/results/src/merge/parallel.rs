@@ -4,15 +4,15 @@ use std::{io, sync::mpsc::sync_channel, thread};
 
 use anyhow::anyhow;
 
-use super::{Merged, Merger, Options, Refused, read};
+use super::{Merged, Merger, Options, RejectedReport, read};
 
 /// The result of merging files.
 #[derive(Debug)]
-pub struct Outcome {
+pub struct MergeOutput {
     /// None if no report could be merged.
     pub merged: Option<Merged>,
     /// The files that could not be merged, in input order.
-    pub refused: Vec<Refused>,
+    pub rejected: Vec<RejectedReport>,
 }
 
 /// Merges reports. `read` reads each of `sources` into a buffer, on `threads` threads. Reports that cannot be merged
@@ -23,21 +23,21 @@ pub fn merge_all<S: Sync>(
     threads: usize,
     name: impl Fn(&S) -> String,
     read: impl Fn(&S, &mut Vec<u8>) -> io::Result<()> + Sync,
-) -> Outcome {
+) -> MergeOutput {
     let mut merger = Merger::new(options);
-    let mut refused = Vec::new();
+    let mut rejected = Vec::new();
     let threads = threads.clamp(1, sources.len().max(1));
-    let report = &|source: &S| {
+    let load_report = &|source: &S| {
         let mut file = Vec::new();
         read(source, &mut file).map_err(|error| anyhow!("cannot read the report: {error}"))?;
-        read::report(&file)
+        read::parse_report(&file)
     };
     thread::scope(|scope| {
         let readers: Vec<_> = (0..threads)
             .map(|first| {
                 // A rendezvous channel, so that each thread holds at most one report.
                 let (sender, reader) = sync_channel(0);
-                let mut reports = sources.iter().skip(first).step_by(threads).map(report);
+                let mut reports = sources.iter().skip(first).step_by(threads).map(load_report);
                 scope.spawn(move || reports.try_for_each(|report| sender.send(report).ok()));
                 reader
             })
@@ -46,14 +46,14 @@ pub fn merge_all<S: Sync>(
         for (source, reader) in sources.iter().zip(readers.iter().cycle()) {
             // Receiving fails only if the reading thread has panicked. The panic is passed on at the end of the scope.
             let Ok(report) = reader.recv() else { break };
-            if let Err(problem) = merger.add_read(&name(source), report) {
-                merger.skip(&problem);
-                refused.push(problem);
+            if let Err(error) = merger.add_parsed(&name(source), report) {
+                merger.skip(&error);
+                rejected.push(error);
             }
         }
     });
-    Outcome {
+    MergeOutput {
         merged: merger.finish(),
-        refused,
+        rejected,
     }
 }

@@ -8,71 +8,70 @@ use kperf_report::Metric;
 /// Metric of a merged report: the spread of the runners' start times.
 pub(super) const START_SKEW: &str = "start_skew";
 /// Metric of a merged report: the duration of the slowest runner.
-pub(super) const LONGEST: &str = "longest_runner";
+pub(super) const LONGEST_RUNNER: &str = "longest_runner";
 
 #[derive(Debug, Default)]
-pub(super) struct Periods {
+pub(super) struct ActivePeriods {
     /// Periods in which at least one runner was active: disjoint, ascending, in nanoseconds since the Unix epoch.
-    stretches: Vec<(u64, u64)>,
-    latest_unix_us: u64,
-    longest_ns: u64,
+    ranges: Vec<(u64, u64)>,
+    latest_start_unix_us: u64,
+    max_length_ns: u64,
     /// Largest start skew found in reports that are themselves merged.
     inner_skew_ns: u64,
 }
 
-impl Periods {
+impl ActivePeriods {
     /// Adds a run or phase. If it was merged before, its `metrics` contain its start skew and its slowest runner.
     pub(super) fn add(&mut self, start_unix_us: u64, length_ns: u64, metrics: &[Metric]) {
         let ns = |name| {
             let mut metrics = metrics.iter();
-            let found = metrics.find(|one| one.name == name)?;
-            Some((found.value * 1e9).round() as u64)
+            let metric = metrics.find(|metric| metric.name == name)?;
+            Some((metric.value * 1e9).round() as u64)
         };
-        let longest_ns = ns(LONGEST).unwrap_or(length_ns);
-        self.longest_ns = self.longest_ns.max(longest_ns);
+        let max_length_ns = ns(LONGEST_RUNNER).unwrap_or(length_ns);
+        self.max_length_ns = self.max_length_ns.max(max_length_ns);
         self.inner_skew_ns = self.inner_skew_ns.max(ns(START_SKEW).unwrap_or(0));
-        self.latest_unix_us = self.latest_unix_us.max(start_unix_us);
+        self.latest_start_unix_us = self.latest_start_unix_us.max(start_unix_us);
 
         let start = start_unix_us.saturating_mul(1_000);
-        self.stretches
-            .push((start, start.saturating_add(length_ns)));
-        self.stretches.sort_unstable();
-        self.stretches.dedup_by(|next, last| {
-            let is_apart = next.0 > last.1;
-            if !is_apart {
+        self.ranges.push((start, start.saturating_add(length_ns)));
+        self.ranges.sort_unstable();
+        self.ranges.dedup_by(|next, last| {
+            let is_disjoint = next.0 > last.1;
+            if !is_disjoint {
                 last.1 = last.1.max(next.1);
             }
-            !is_apart
+            !is_disjoint
         });
     }
 
     pub(super) fn start_unix_us(&self) -> u64 {
-        self.stretches.first().map_or(0, |(start, _)| start / 1_000)
+        self.ranges.first().map_or(0, |(start, _)| start / 1_000)
     }
 
     /// Total length of all periods.
     pub(super) fn length_ns(&self) -> u64 {
-        self.stretches.iter().map(|(start, end)| end - start).sum()
+        self.ranges.iter().map(|(start, end)| end - start).sum()
     }
 
     /// True if there was a gap in which no runner was active.
-    pub(super) fn has_pauses(&self) -> bool {
-        self.stretches.len() > 1
+    pub(super) fn has_gaps(&self) -> bool {
+        self.ranges.len() > 1
     }
 
     pub(super) fn start_skew(&self) -> Metric {
-        let skew_us = self.latest_unix_us - self.start_unix_us();
+        let skew_us = self.latest_start_unix_us - self.start_unix_us();
         // With gaps, the input reports come from different times, so only the skew within each report is meaningful.
-        let own_ns = if self.inner_skew_ns > 0 && self.has_pauses() {
+        let outer_skew_ns = if self.inner_skew_ns > 0 && self.has_gaps() {
             0
         } else {
             skew_us.saturating_mul(1_000)
         };
-        seconds(START_SKEW, self.inner_skew_ns.max(own_ns))
+        seconds(START_SKEW, self.inner_skew_ns.max(outer_skew_ns))
     }
 
     pub(super) fn longest_runner(&self) -> Metric {
-        seconds(LONGEST, self.longest_ns)
+        seconds(LONGEST_RUNNER, self.max_length_ns)
     }
 }
 

@@ -3,48 +3,48 @@
 use kperf_report::{Counts, EndState, Exchanges, Phase};
 
 use super::{
+    metadata::{MergedLabels, WorstStatus},
     metrics::Metrics,
-    periods::Periods,
+    periods::ActivePeriods,
     profile::add_settings,
     raw,
-    texts::{Facts, Worst},
 };
 use crate::{
-    histogram::Decoded,
-    measured::{achieved_rate, cpu_per_request},
-    sum::{SeriesSum, SumsByName, add_counts},
+    aggregate::{SeriesSum, SumsByName, add_counts},
+    histogram::DecodeCache,
+    report_builder::{achieved_rate, cpu_per_request},
 };
 
 #[derive(Debug, Default)]
-pub(super) struct PhaseSum {
+pub(super) struct PhaseAccumulator {
     counters: Counts,
     raw: Option<Exchanges>,
     runners: usize,
     /// When the runners were in this phase.
-    pub(super) periods: Periods,
-    settings: Facts,
+    pub(super) periods: ActivePeriods,
+    settings: MergedLabels,
     pub(super) metrics: Metrics,
     series: SumsByName,
-    ended: Worst<EndState>,
+    ended: WorstStatus<EndState>,
     /// True if only some reports contain raw data. All raw data is then dropped, because percentiles computed from a
     /// subset of the requests would be silently wrong.
     pub(super) is_raw_partial: bool,
 }
 
-impl PhaseSum {
-    pub(super) fn add(&mut self, runner: &str, phase: Phase, decoded: &Decoded) {
+impl PhaseAccumulator {
+    pub(super) fn add(&mut self, runner: &str, phase: Phase, decoded: &DecodeCache) {
         self.ended.add(runner, phase.end_state());
         self.periods
             .add(phase.start_unix_us, phase.length_ns, &phase.metrics);
         add_settings(&mut self.settings, runner, &phase.settings);
         add_counts(&mut self.counters, &phase.counters);
         self.metrics.add(runner, phase.metrics);
-        let places = self.series.add(&phase.series, decoded);
+        let series_indices = self.series.add(&phase.series, decoded);
         if self.runners == 0 {
             self.raw = phase.raw.as_ref().map(|_| Exchanges::default());
         }
         match (&mut self.raw, phase.raw) {
-            (Some(sum), Some(raw)) => raw::add(sum, raw, &places),
+            (Some(sum), Some(raw)) => raw::add(sum, raw, &series_indices),
             (None, None) => {}
             _ => {
                 self.raw = None;
@@ -57,7 +57,7 @@ impl PhaseSum {
     pub(super) fn finish(mut self, name: String) -> Phase {
         let length_ns = self.periods.length_ns();
         let series = self.series.finish();
-        let overall = SeriesSum::of("overall", &series);
+        let overall = SeriesSum::total("overall", &series);
         let sent = self.counters.get("sent").copied();
         let sent = sent.unwrap_or(overall.sent);
         let mut metrics = vec![achieved_rate(sent, length_ns)];

@@ -6,12 +6,12 @@ use std::collections::BTreeSet;
 use anyhow::{bail, ensure};
 use kperf_report::{Labels, Phase, Report};
 
-use super::texts::Facts;
+use super::metadata::MergedLabels;
 
 /// Settings that are summed over runners: ten runners at 100 req/s give 1 000 req/s.
-const SUMMED: [&str; 6] = ["rate", "total", "conns", "clients", "shards", "max_backlog"];
+const SUMMED_SETTINGS: [&str; 6] = ["rate", "total", "conns", "clients", "shards", "max_backlog"];
 /// Settings that must be equal for all runners. For summed settings, the per-runner value is compared.
-const AGREEING: [&str; 9] = [
+const MATCHED_SETTINGS: [&str; 9] = [
     "rate",
     "total",
     "duration_ns",
@@ -33,50 +33,51 @@ pub(super) struct Profile {
     /// Names of the phases, each with the settings for one runner.
     phases: Vec<(String, Vec<String>)>,
     /// True if the run completed, so that no phase is missing.
-    is_whole: bool,
+    is_complete: bool,
 }
 
 impl Profile {
-    pub(super) fn of(runner: &str, report: &Report) -> Self {
-        let phases = phases(report).map(|phase| (phase.name.clone(), asked(&phase.settings)));
+    pub(super) fn from_report(runner: &str, report: &Report) -> Self {
+        let phases =
+            phases(report).map(|phase| (phase.name.clone(), per_runner_settings(&phase.settings)));
         Self {
             runner: runner.to_owned(),
             plugins: plugins(report),
             phases: phases.collect(),
-            is_whole: report.is_completed(),
+            is_complete: report.is_completed(),
         }
     }
 
     /// Fails if a report has a different profile. A run that ended early may have fewer phases, but no different
     /// phases.
     pub(super) fn check(&self, report: &Report) -> anyhow::Result<()> {
-        const ONE: &str =
+        const HINT: &str =
             "only reports from the same profile can be merged (`merge --mixed` overrides this)";
         let first = &self.runner;
         let plugins = plugins(report);
         if plugins != self.plugins {
-            let (found, expected) = (&plugins - &self.plugins, &self.plugins - &plugins);
-            let [found, expected] = [found, expected].map(|one| list(&one, "fewer plugins"));
-            bail!("ran with {found}, but {first} ran with {expected}; {ONE}");
+            let (actual, expected) = (&plugins - &self.plugins, &self.plugins - &plugins);
+            let [actual, expected] = [actual, expected].map(|names| list(&names, "fewer plugins"));
+            bail!("ran with {actual}, but {first} ran with {expected}; {HINT}");
         }
-        let found: Vec<&str> = phases(report).map(|phase| phase.name.as_str()).collect();
+        let actual: Vec<&str> = phases(report).map(|phase| phase.name.as_str()).collect();
         let expected: Vec<&str> = self.phases.iter().map(|(name, _)| name.as_str()).collect();
-        let is_whole = report.is_completed();
-        let fits = found == expected
-            || (!is_whole && expected.starts_with(&found))
-            || (!self.is_whole && found.starts_with(&expected));
+        let is_complete = report.is_completed();
+        let is_compatible = actual == expected
+            || (!is_complete && expected.starts_with(&actual))
+            || (!self.is_complete && actual.starts_with(&expected));
         ensure!(
-            fits,
-            "phases differ from {first}: found {}, expected {}; {ONE}",
-            list(&found, "none"),
+            is_compatible,
+            "phases differ from {first}: found {}, expected {}; {HINT}",
+            list(&actual, "none"),
             list(&expected, "none"),
         );
         for (phase, (name, expected)) in phases(report).zip(&self.phases) {
-            let found = asked(&phase.settings);
-            for ((key, found), expected) in AGREEING.iter().zip(&found).zip(expected) {
+            let actual = per_runner_settings(&phase.settings);
+            for ((key, actual), expected) in MATCHED_SETTINGS.iter().zip(&actual).zip(expected) {
                 ensure!(
-                    found == expected,
-                    "phase `{name}` ran with {key} = {found}, but with {expected} in {first}; {ONE}"
+                    actual == expected,
+                    "phase `{name}` ran with {key} = {actual}, but with {expected} in {first}; {HINT}"
                 );
             }
         }
@@ -98,40 +99,42 @@ fn plugins(report: &Report) -> BTreeSet<String> {
     plugins.collect()
 }
 
-fn list<'a>(names: impl IntoIterator<Item = &'a (impl AsRef<str> + 'a)>, none: &str) -> String {
+fn list<'a>(names: impl IntoIterator<Item = &'a (impl AsRef<str> + 'a)>, if_empty: &str) -> String {
     let names: Vec<&str> = names.into_iter().map(AsRef::as_ref).collect();
     if names.is_empty() {
-        none.to_owned()
+        if_empty.to_owned()
     } else {
         names.join(", ")
     }
 }
 
 /// The per-runner settings, in the order of [`MATCHED_SETTINGS`].
-fn asked(settings: &Labels) -> Vec<String> {
+fn per_runner_settings(settings: &Labels) -> Vec<String> {
     let runners = runners(settings);
-    let each = |key: &&str| {
+    let per_runner = |key: &&str| {
         let text = settings.get(*key).map_or("not set", String::as_str);
         match text.parse::<f64>() {
-            Ok(sum) if runners > 1 && SUMMED.contains(key) => (sum / runners as f64).to_string(),
+            Ok(sum) if runners > 1 && SUMMED_SETTINGS.contains(key) => {
+                (sum / runners as f64).to_string()
+            }
             _ => text.to_owned(),
         }
     };
-    AGREEING.iter().map(each).collect()
+    MATCHED_SETTINGS.iter().map(per_runner).collect()
 }
 
 fn runners(settings: &Labels) -> u64 {
-    let given = settings.get(RUNNERS).and_then(|text| text.parse().ok());
-    given.filter(|runners| *runners > 0).unwrap_or(1)
+    let count = settings.get(RUNNERS).and_then(|text| text.parse().ok());
+    count.filter(|runners| *runners > 0).unwrap_or(1)
 }
 
 /// Adds the settings of one report's phase to those of the merged phase.
-pub(super) fn add_settings(sum: &mut Facts, runner: &str, settings: &Labels) {
+pub(super) fn add_settings(sum: &mut MergedLabels, runner: &str, settings: &Labels) {
     sum.add_number(runner, RUNNERS, &runners(settings).to_string());
     for (name, value) in settings {
         match name.as_str() {
             RUNNERS => {}
-            name if SUMMED.contains(&name) => sum.add_number(runner, name, value),
+            name if SUMMED_SETTINGS.contains(&name) => sum.add_number(runner, name, value),
             name => sum.add(runner, name, value),
         }
     }

@@ -12,7 +12,8 @@ pub(super) fn check(raw: &Exchanges, series: usize) -> anyhow::Result<()> {
         raw.service_ns.len(),
         raw.failure.len(),
     ];
-    let is_below = |indices: &[u32], end: usize| indices.iter().all(|at| (*at as usize) < end);
+    let is_below =
+        |indices: &[u32], end: usize| indices.iter().all(|index| (*index as usize) < end);
     ensure!(
         columns == [rows; 4],
         "corrupt report: the raw data columns have different lengths"
@@ -30,23 +31,30 @@ pub(super) fn check(raw: &Exchanges, series: usize) -> anyhow::Result<()> {
 
 /// Adds the exchanges of a report. `series` maps its series to those of the merged report.
 pub(super) fn add(sum: &mut Exchanges, raw: Exchanges, series: &[usize]) {
-    let mut number = |failure: FailedExchange| {
-        let at = sum.failures.iter().position(|known| *known == failure);
-        let at = at.unwrap_or_else(|| {
+    let mut intern = |failure: FailedExchange| {
+        let index = sum
+            .failures
+            .iter()
+            .position(|existing| *existing == failure);
+        let index = index.unwrap_or_else(|| {
             sum.failures.push(failure);
             sum.failures.len() - 1
         });
-        at as u32 + 1
+        index as u32 + 1
     };
     let mut failures = vec![0];
-    failures.extend(raw.failures.into_iter().map(&mut number));
-    let place = |index: u32| series.get(index as usize).map_or(0, |at| *at as u32);
-    let failure = |index: u32| failures.get(index as usize).copied().unwrap_or(0);
-    sum.series.extend(raw.series.into_iter().map(place));
+    failures.extend(raw.failures.into_iter().map(&mut intern));
+    let map_series = |index: u32| {
+        series
+            .get(index as usize)
+            .map_or(0, |mapped| *mapped as u32)
+    };
+    let map_failure = |index: u32| failures.get(index as usize).copied().unwrap_or(0);
+    sum.series.extend(raw.series.into_iter().map(map_series));
     sum.intended_unix_us.extend(raw.intended_unix_us);
     sum.response_ns.extend(raw.response_ns);
     sum.service_ns.extend(raw.service_ns);
-    sum.failure.extend(raw.failure.into_iter().map(failure));
+    sum.failure.extend(raw.failure.into_iter().map(map_failure));
 }
 
 pub(super) fn sort(raw: &mut Exchanges) {
@@ -55,7 +63,9 @@ pub(super) fn sort(raw: &mut Exchanges) {
         rows.copied().collect()
     }
     let times = raw.intended_unix_us.iter().zip(&raw.response_ns);
-    let ends = times.map(|(due, took)| u128::from(*due) * 1_000 + u128::from(*took));
+    let ends = times.map(|(scheduled_us, response_ns)| {
+        u128::from(*scheduled_us) * 1_000 + u128::from(*response_ns)
+    });
     let mut order: Vec<(u128, usize)> = ends.zip(0..).collect();
     order.sort_unstable();
     raw.series = sorted(&raw.series, &order);

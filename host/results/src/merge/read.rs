@@ -9,26 +9,26 @@ use kperf_text::file::Kind;
 use serde::{Deserialize, de::IgnoredAny};
 
 use super::raw;
-use crate::histogram::{self, Decoded};
+use crate::histogram::{self, DecodeCache};
 
-const GZIP: [u8; 2] = [0x1f, 0x8b];
+const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 /// Any file may decompress to this size in bytes.
-const UNPACKED: usize = Kind::REPORT.max_bytes() as usize;
+const BASE_SIZE_LIMIT: usize = Kind::REPORT.max_bytes() as usize;
 /// Maximum compression ratio for files that decompress to more than [`BASE_SIZE_LIMIT`]. Reports have a ratio of about
 /// 10, decompression bombs of about 1 000.
-const GROWTH: usize = 100;
+const MAX_COMPRESSION_RATIO: usize = 100;
 
 #[derive(Debug)]
-pub(super) struct Checked {
+pub(super) struct ValidatedReport {
     pub(super) report: Report,
     /// The decoded histograms of the report's phases and distributions.
-    pub(super) decoded: Decoded,
+    pub(super) decoded: DecodeCache,
 }
 
 /// Parses and validates a report in the format version that this program writes. The caller prefixes errors with the
 /// name of the file.
-pub(super) fn report(file: &[u8]) -> anyhow::Result<Checked> {
-    let bytes = unpacked(file)?;
+pub(super) fn parse_report(file: &[u8]) -> anyhow::Result<ValidatedReport> {
+    let bytes = decompress(file)?;
     let text = kperf_text::decode(&bytes)?;
     ensure!(
         !text.trim_ascii().is_empty(),
@@ -49,17 +49,17 @@ pub(super) fn report(file: &[u8]) -> anyhow::Result<Checked> {
             raw::check(exchanges, phase.series.len())?;
         }
     }
-    Ok(Checked { report, decoded })
+    Ok(ValidatedReport { report, decoded })
 }
 
-fn unpacked(file: &[u8]) -> anyhow::Result<Cow<'_, [u8]>> {
-    if !file.starts_with(&GZIP) {
+fn decompress(file: &[u8]) -> anyhow::Result<Cow<'_, [u8]>> {
+    if !file.starts_with(&GZIP_MAGIC) {
         return Ok(Cow::Borrowed(file));
     }
-    let limit = UNPACKED.max(file.len().saturating_mul(GROWTH));
+    let limit = BASE_SIZE_LIMIT.max(file.len().saturating_mul(MAX_COMPRESSION_RATIO));
     let mut text = Vec::new();
-    let mut unpacked = MultiGzDecoder::new(file).take(limit as u64 + 1);
-    unpacked.read_to_end(&mut text).map_err(|error| {
+    let mut decoder = MultiGzDecoder::new(file).take(limit as u64 + 1);
+    decoder.read_to_end(&mut text).map_err(|error| {
         let length = text.len();
         anyhow!("truncated or corrupt gzip data at decompressed byte {length}: {error}")
     })?;
@@ -80,24 +80,23 @@ fn check_version(schema: &str) -> anyhow::Result<()> {
 
 /// Fails if the JSON is clearly not a report in the supported version.
 fn check_format(text: &str) -> anyhow::Result<()> {
-    const NEEDED: &str = "merging requires reports written by `--output json=FILE`";
+    const HINT: &str = "merging requires reports written by `--output json=FILE`";
     #[derive(Deserialize)]
-    struct Head {
+    struct FormatProbe {
         schema: Option<String>,
         #[serde(rename = "perSpecResults", alias = "totalReceivedBytes")]
-        of_kperf: Option<IgnoredAny>,
+        kperf_marker: Option<IgnoredAny>,
     }
     match serde_json::from_str(text) {
-        Ok(Head {
+        Ok(FormatProbe {
             schema: Some(schema),
             ..
         }) => check_version(&schema),
-        Ok(Head {
-            of_kperf: Some(_), ..
-        }) => {
-            bail!("the file is in kperf's JSON format, which has no histograms to merge; {NEEDED}")
-        }
-        Ok(_) => bail!("not a kperf-host report (no `schema` field); {NEEDED}"),
+        Ok(FormatProbe {
+            kperf_marker: Some(_),
+            ..
+        }) => bail!("the file is in kperf's JSON format, which has no histograms to merge; {HINT}"),
+        Ok(_) => bail!("not a kperf-host report (no `schema` field); {HINT}"),
         Err(_) => Ok(()),
     }
 }
@@ -105,51 +104,55 @@ fn check_format(text: &str) -> anyhow::Result<()> {
 /// Checks that the totals equal the sums over all phases. Otherwise the report was truncated or edited.
 fn check_sums(report: &Report) -> anyhow::Result<()> {
     type Count = fn(&Series) -> u64;
-    let sent: Count = |one| one.sent;
-    let failed: Count = |one| one.failed;
-    for (what, count) in [("sent", sent), ("failed", failed)] {
+    let sent: Count = |series| series.sent;
+    let failed: Count = |series| series.failed;
+    for (label, count) in [("sent", sent), ("failed", failed)] {
         let series = report.phases.iter().flat_map(|phase| &phase.series);
-        let of_phases = series.map(count).fold(0, u64::saturating_add);
-        let of_whole = count(&report.overall);
+        let phase_total = series.map(count).fold(0, u64::saturating_add);
+        let overall_total = count(&report.overall);
         ensure!(
-            of_phases == of_whole,
-            "corrupt or edited report: the `{what}` counts of the phases sum to {of_phases}, but the overall count is {of_whole}"
+            phase_total == overall_total,
+            "corrupt or edited report: the `{label}` counts of the phases sum to {phase_total}, but the overall count is {overall_total}"
         );
     }
     Ok(())
 }
 
 /// Validates all histograms, so that merging them cannot fail later.
-fn check_histograms(report: &Report) -> anyhow::Result<Decoded> {
-    let mut all = Vec::new();
+fn check_histograms(report: &Report) -> anyhow::Result<DecodeCache> {
+    let mut histograms = Vec::new();
     for phase in &report.phases {
-        for one in &phase.series {
-            let place = format!("phase `{}`, series `{}`", phase.name, one.name);
-            all.push((format!("{place}, response time"), &one.response_time));
-            all.push((format!("{place}, service time"), &one.service_time));
+        for series in &phase.series {
+            let location = format!("phase `{}`, series `{}`", phase.name, series.name);
+            histograms.push((format!("{location}, response time"), &series.response_time));
+            histograms.push((format!("{location}, service time"), &series.service_time));
         }
     }
-    for one in &report.distributions {
-        all.push((format!("distribution `{}`", one.name), &one.times));
+    for distribution in &report.distributions {
+        histograms.push((
+            format!("distribution `{}`", distribution.name),
+            &distribution.times,
+        ));
     }
-    let needed = all.len();
-    for one in &report.intervals {
-        let place = format!("interval {} of `{}`", one.index, one.phase);
-        for series in &one.series {
-            all.push((place.clone(), &series.response_time));
-            all.push((place.clone(), &series.service_time));
+    let required_count = histograms.len();
+    for interval in &report.intervals {
+        let location = format!("interval {} of `{}`", interval.index, interval.phase);
+        for series in &interval.series {
+            histograms.push((location.clone(), &series.response_time));
+            histograms.push((location.clone(), &series.service_time));
         }
     }
-    let mut decoded = Decoded::default();
-    for (at, (place, times)) in all.into_iter().enumerate() {
+    let mut decoded = DecodeCache::default();
+    for (index, (location, times)) in histograms.into_iter().enumerate() {
         if !times.hdr_v2_deflate_base64.is_empty() {
-            let buckets = histogram::check(times).map_err(|why| anyhow!("{place}: {why}"))?;
-            if at < needed {
-                decoded.keep(times, buckets);
+            let buckets = histogram::decode_validated(times)
+                .map_err(|error| anyhow!("{location}: {error}"))?;
+            if index < required_count {
+                decoded.insert(times, buckets);
             }
-        } else if at < needed && times.count > 0 {
+        } else if index < required_count && times.count > 0 {
             let count = times.count;
-            bail!("{place}: `count` is {count}, but the histogram is missing");
+            bail!("{location}: `count` is {count}, but the histogram is missing");
         }
     }
     Ok(decoded)

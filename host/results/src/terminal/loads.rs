@@ -2,10 +2,10 @@
 
 use kperf_load::result::counter;
 use kperf_report as report;
-use kperf_text::{Page, bytes, seconds, time};
+use kperf_text::{TextBuilder, bytes, seconds, time};
 
-use super::{indented, quantiles, width};
-use crate::measured::per_second;
+use super::{indented, name_column_width, quantile_columns};
+use crate::report_builder::per_second;
 
 /// Maximum number of rows in a table. The last rows are shown, because the result of a search is in its last loads.
 const MAX_ROWS: usize = 16;
@@ -13,7 +13,7 @@ const MAX_ERRORS: usize = 6;
 /// Maximum number of series to show for a single load.
 const MAX_SERIES: usize = 12;
 
-pub(super) fn write_loads(report: &report::Report, out: &mut Page) {
+pub(super) fn write_loads(report: &report::Report, out: &mut TextBuilder) {
     let loads = report.phases.iter().filter(|phase| !phase.is_bulk());
     let loads: Vec<&report::Phase> = loads.collect();
     match loads.as_slice() {
@@ -29,13 +29,13 @@ pub(super) fn write_loads(report: &report::Report, out: &mut Page) {
     }
 }
 
-pub(super) fn write_bulks(report: &report::Report, out: &mut Page) {
+pub(super) fn write_bulks(report: &report::Report, out: &mut TextBuilder) {
     let bulks = report.phases.iter().filter(|phase| phase.is_bulk());
     let bulks: Vec<&report::Phase> = bulks.collect();
     write_table("bulk operations", &bulks, out);
 }
 
-fn write_phase(report: &report::Report, phase: &report::Phase, out: &mut Page) {
+fn write_phase(report: &report::Report, phase: &report::Phase, out: &mut TextBuilder) {
     let setting = |name: &str| phase.setting(name).unwrap_or("?");
     let metric = |name: &str| phase.metric(name);
     let server = match report.server.as_str() {
@@ -63,7 +63,7 @@ fn write_phase(report: &report::Report, phase: &report::Phase, out: &mut Page) {
         bytes(received),
         uncompressed.unwrap_or_default()
     );
-    let odd: Vec<String> = [
+    let nonzero_counters: Vec<String> = [
         "late",
         "dropped",
         "retries",
@@ -76,8 +76,8 @@ fn write_phase(report: &report::Report, phase: &report::Phase, out: &mut Page) {
     .filter(|name| phase.counter(name) > 0)
     .map(|name| format!("{} {}", phase.counter(name), name.replace('_', " ")))
     .collect();
-    if !odd.is_empty() {
-        writeln!(out, "  counters     {}", odd.join(", "));
+    if !nonzero_counters.is_empty() {
+        writeln!(out, "  counters     {}", nonzero_counters.join(", "));
     }
     if let Some(cpu) = metric("cpu_per_request") {
         let lag = match (metric("send_lag_p50"), metric("send_lag_p99")) {
@@ -101,7 +101,7 @@ fn write_phase(report: &report::Report, phase: &report::Phase, out: &mut Page) {
     writeln!(out);
 }
 
-fn write_stream_wait(phase: &report::Phase, out: &mut Page) {
+fn write_stream_wait(phase: &report::Phase, out: &mut TextBuilder) {
     let count = phase.counter(counter::STREAM_WAITS);
     if count > 0 {
         let [p50, p99, max] = ["stream_wait_p50", "stream_wait_p99", "stream_wait_max"]
@@ -114,18 +114,18 @@ fn write_stream_wait(phase: &report::Phase, out: &mut Page) {
     }
 }
 
-fn write_requests(all: &report::Series, length_ns: u64, out: &mut Page) {
+fn write_requests(series: &report::Series, length_ns: u64, out: &mut TextBuilder) {
     writeln!(
         out,
         "  requests     {} sent, {} succeeded, {} failed in {}",
-        all.sent,
-        all.succeeded,
-        all.failed,
+        series.sent,
+        series.succeeded,
+        series.failed,
         time(length_ns)
     );
 }
 
-fn write_errors(phase: &report::Phase, out: &mut Page) {
+fn write_errors(phase: &report::Phase, out: &mut TextBuilder) {
     if !phase.overall.errors.is_empty() {
         writeln!(out, "  errors");
         let mut errors: Vec<(&String, &u64)> = phase.overall.errors.iter().collect();
@@ -133,11 +133,11 @@ fn write_errors(phase: &report::Phase, out: &mut Page) {
         for (class, count) in errors.into_iter().take(MAX_ERRORS) {
             writeln!(out, "    {count:>9}  {class}");
         }
-        super::write_more(phase.overall.errors.len(), MAX_ERRORS, "error classes", out);
+        super::write_omitted(phase.overall.errors.len(), MAX_ERRORS, "error classes", out);
     }
 }
 
-fn write_series(phase: &report::Phase, out: &mut Page) {
+fn write_series(phase: &report::Phase, out: &mut TextBuilder) {
     if phase.series.len() > 1 {
         writeln!(out, "  by request type (response time)");
         writeln!(
@@ -151,17 +151,17 @@ fn write_series(phase: &report::Phase, out: &mut Page) {
                 "    {:>9} {:>7}{}  {}",
                 series.sent,
                 series.failed,
-                quantiles(&series.response_time, &[0.5, 0.99, 1.0]),
+                quantile_columns(&series.response_time, &[0.5, 0.99, 1.0]),
                 series.name,
             );
         }
-        super::write_more(phase.series.len(), MAX_SERIES, "series", out);
+        super::write_omitted(phase.series.len(), MAX_SERIES, "series", out);
     } else if let Some(series) = phase.series.first() {
         writeln!(out, "  request      {}", series.name);
     }
 }
 
-fn write_load<'a>(setting: &impl Fn(&str) -> &'a str, out: &mut Page) {
+fn write_load<'a>(setting: &impl Fn(&str) -> &'a str, out: &mut TextBuilder) {
     writeln!(
         out,
         "  load         {}{}, {}, {}, {}, {} ({}), seed {}",
@@ -183,7 +183,7 @@ fn write_load<'a>(setting: &impl Fn(&str) -> &'a str, out: &mut Page) {
     );
 }
 
-fn write_latency(series: &report::Series, out: &mut Page) {
+fn write_latency(series: &report::Series, out: &mut TextBuilder) {
     writeln!(
         out,
         "  latency      {:>9} {:>9} {:>9} {:>9} {:>9} {:>9} {:>9}",
@@ -193,14 +193,14 @@ fn write_latency(series: &report::Series, out: &mut Page) {
         ("response", &series.response_time),
         ("service", &series.service_time),
     ] {
-        let times = quantiles(histogram, &[0.0, 0.5, 0.9, 0.95, 0.99, 0.999, 1.0]);
-        writeln!(out, "    {name:<10}{times}");
+        let columns = quantile_columns(histogram, &[0.0, 0.5, 0.9, 0.95, 0.99, 0.999, 1.0]);
+        writeln!(out, "    {name:<10}{columns}");
     }
 }
 
 /// Writes a table with one row per phase name. Phases with the same name are summed, because a benchmark may have
 /// hundreds.
-fn write_table(title: &str, phases: &[&report::Phase], out: &mut Page) {
+fn write_table(title: &str, phases: &[&report::Phase], out: &mut TextBuilder) {
     let mut names: Vec<&str> = Vec::new();
     for phase in phases {
         if !names.contains(&phase.name.as_str()) {
@@ -210,36 +210,37 @@ fn write_table(title: &str, phases: &[&report::Phase], out: &mut Page) {
     if names.is_empty() {
         return;
     }
-    let width = width(names.iter().copied());
+    let width = name_column_width(names.iter().copied());
     writeln!(
         out,
         "{title:<width$} {:>8} {:>7} {:>7} {:>10} {:>9} {:>9} {:>9}",
         "sent", "failed", "late", "req/s", "p50", "p99", "max"
     );
     for name in names.iter().skip(names.len().saturating_sub(MAX_ROWS)) {
-        let of_name: Vec<&report::Phase> = phases
+        let same_name: Vec<&report::Phase> = phases
             .iter()
             .copied()
             .filter(|phase| phase.name == *name)
             .collect();
-        let sum =
-            |count: fn(&report::Phase) -> u64| of_name.iter().map(|one| count(one)).sum::<u64>();
+        let sum = |count: fn(&report::Phase) -> u64| {
+            same_name.iter().map(|phase| count(phase)).sum::<u64>()
+        };
         let sent = sum(|phase| phase.overall.sent);
         // Percentiles cannot be summed. The report has them for each phase.
-        let times = match of_name.as_slice() {
-            [one] => quantiles(&one.overall.response_time, &[0.5, 0.99, 1.0]),
+        let latencies = match same_name.as_slice() {
+            [phase] => quantile_columns(&phase.overall.response_time, &[0.5, 0.99, 1.0]),
             _ => format!(" {:>9}", "-").repeat(3),
         };
         writeln!(
             out,
-            "{:<width$} {sent:>8} {:>7} {:>7} {:>10.1}{times}",
+            "{:<width$} {sent:>8} {:>7} {:>7} {:>10.1}{latencies}",
             indented(name),
             sum(|phase| phase.overall.failed),
             sum(|phase| phase.counter("late")),
             per_second(sent, sum(|phase| phase.length_ns)),
         );
     }
-    super::write_more(names.len(), MAX_ROWS, title, out);
+    super::write_omitted(names.len(), MAX_ROWS, title, out);
     let mut errors: Vec<(&str, &String, &u64)> = phases
         .iter()
         .flat_map(|phase| {
@@ -251,6 +252,6 @@ fn write_table(title: &str, phases: &[&report::Phase], out: &mut Page) {
     for (phase, class, count) in errors.iter().take(MAX_ERRORS) {
         writeln!(out, "  {phase}: {count} {class}");
     }
-    super::write_more(errors.len(), MAX_ERRORS, "error classes", out);
+    super::write_omitted(errors.len(), MAX_ERRORS, "error classes", out);
     writeln!(out);
 }

@@ -2,11 +2,11 @@
 
 use kperf_report as report;
 
-use super::{in_unit, indented, number, width};
-use kperf_text::{Page, bytes, seconds};
+use super::{format_number, format_value, indented, name_column_width};
+use kperf_text::{TextBuilder, bytes, seconds};
 
 /// Label of a quantile for which only a bound is known. Its value, `at-most` or `above`, qualifies the metric's value.
-pub const BOUND: &str = "bound";
+pub const BOUND_LABEL: &str = "bound";
 
 /// Maximum number of request types to show; the report has all of them.
 const MAX_REQUESTS: usize = 12;
@@ -14,7 +14,7 @@ const MAX_REQUESTS: usize = 12;
 const MAX_ROWS: usize = 3;
 
 /// True for a server-side metric.
-pub(super) fn is_server(metric: &report::Metric) -> bool {
+pub(super) fn is_server_metric(metric: &report::Metric) -> bool {
     metric.name.starts_with("server_")
 }
 
@@ -43,21 +43,21 @@ impl<'a> Metrics<'a> {
         self.find(name, labels).map(|metric| metric.value)
     }
 
-    fn times(&self, name: &'a str, labels: &[(&str, &str)]) -> String {
+    fn latency_columns(&self, name: &'a str, labels: &[(&str, &str)]) -> String {
         let column = |q| {
             let labels = [labels, &[("quantile", q)]].concat();
-            let shown = self
+            let text = self
                 .find(name, &labels)
-                .map_or_else(|| "-".to_owned(), quantile);
-            format!(" {shown:>9}")
+                .map_or_else(|| "-".to_owned(), format_quantile);
+            format!(" {text:>9}")
         };
         ["0.5", "0.9", "0.99"].map(column).concat()
     }
 }
 
 /// Formats a quantile, or its bound if the server's histogram is too coarse for a value.
-fn quantile(metric: &report::Metric) -> String {
-    let sign = match label(metric, BOUND) {
+fn format_quantile(metric: &report::Metric) -> String {
+    let sign = match label(metric, BOUND_LABEL) {
         "at-most" => "≤ ",
         "above" => "> ",
         _ => "",
@@ -65,11 +65,11 @@ fn quantile(metric: &report::Metric) -> String {
     format!("{sign}{}", seconds(metric.value))
 }
 
-fn mebibytes(value: f64) -> String {
+fn format_bytes(value: f64) -> String {
     bytes(value.max(0.0) as u64)
 }
 
-pub(super) fn write(report: &report::Report, out: &mut Page) {
+pub(super) fn write(report: &report::Report, out: &mut TextBuilder) {
     let metrics = Metrics(&report.metrics);
     let instances: Vec<&str> = metrics
         .named("server_observed_time")
@@ -78,22 +78,22 @@ pub(super) fn write(report: &report::Report, out: &mut Page) {
     if instances.is_empty() {
         return;
     }
-    let width = width(instances.iter().copied());
+    let width = name_column_width(instances.iter().copied());
     writeln!(
         out,
         "{:<width$} {:>6} {:>9} {:>6} {:>21} {:>9} {:>9}",
         "API server", "cores", "CPU time", "used", "memory", "requests", "duration"
     );
     for instance in &instances {
-        let of = [("instance", *instance)];
-        let shown = |name, show: fn(f64) -> String| {
+        let selector = [("instance", *instance)];
+        let cell = |name, format: fn(f64) -> String| {
             metrics
-                .value(name, &of)
-                .map_or_else(|| "-".to_owned(), show)
+                .value(name, &selector)
+                .map_or_else(|| "-".to_owned(), format)
         };
         let memory = |when| {
             let labels = [("instance", *instance), ("when", when)];
-            metrics.value("server_memory", &labels).map(mebibytes)
+            metrics.value("server_memory", &labels).map(format_bytes)
         };
         let memory = match (memory("before"), memory("after")) {
             (Some(before), Some(after)) => format!("{before} to {after}"),
@@ -103,11 +103,11 @@ pub(super) fn write(report: &report::Report, out: &mut Page) {
             out,
             "{:<width$} {:>6} {:>9} {:>6} {memory:>21} {:>9} {:>9}",
             indented(instance),
-            shown("server_cores", number),
-            shown("server_cpu", seconds),
-            shown("server_cores_used", |used| format!("{used:.2}")),
-            shown("server_answered", number),
-            shown("server_observed_time", seconds),
+            cell("server_cores", format_number),
+            cell("server_cpu", seconds),
+            cell("server_cores_used", |used| format!("{used:.2}")),
+            cell("server_answered", format_number),
+            cell("server_observed_time", seconds),
         );
     }
     write_requests(&metrics, out);
@@ -115,20 +115,20 @@ pub(super) fn write(report: &report::Report, out: &mut Page) {
         writeln!(
             out,
             "  APF rejected {} in flow schema {}, priority level {}: {}",
-            number(rejected.value),
+            format_number(rejected.value),
             label(rejected, "flow_schema"),
             label(rejected, "priority_level"),
             label(rejected, "reason"),
         );
     }
-    write_waits(&metrics, out);
-    write_levels(&metrics, out);
+    write_queue_waits(&metrics, out);
+    write_priority_levels(&metrics, out);
     write_webhooks(&metrics, out);
     write_etcd(&metrics, out);
     writeln!(out);
 }
 
-fn write_requests(metrics: &Metrics<'_>, out: &mut Page) {
+fn write_requests(metrics: &Metrics<'_>, out: &mut TextBuilder) {
     let rows: Vec<&report::Metric> = metrics.named("server_requests").collect();
     if rows.is_empty() {
         return;
@@ -151,29 +151,29 @@ fn write_requests(metrics: &Metrics<'_>, out: &mut Page) {
         writeln!(
             out,
             "  {:>9} {:>7}{}  {} {}",
-            number(row.value),
-            number(failed),
-            metrics.times("server_latency", &labels),
+            format_number(row.value),
+            format_number(failed),
+            metrics.latency_columns("server_latency", &labels),
             labels[0].1,
             labels[1].1,
         );
     }
-    super::write_more(rows.len(), MAX_REQUESTS, "request types", out);
+    super::write_omitted(rows.len(), MAX_REQUESTS, "request types", out);
 }
 
 /// Writes long waits in the API Priority and Fairness (APF) queues. Short waits are omitted, because every request
 /// passes through a queue.
-fn write_waits(metrics: &Metrics<'_>, out: &mut Page) {
-    const WORTH_SECONDS: f64 = 0.005;
-    let waited = metrics
+fn write_queue_waits(metrics: &Metrics<'_>, out: &mut TextBuilder) {
+    const MIN_WAIT_SECONDS: f64 = 0.005;
+    let waits = metrics
         .named("server_queue_wait")
-        .filter(|metric| label(metric, "quantile") == "0.99" && metric.value >= WORTH_SECONDS)
-        .filter(|metric| label(metric, BOUND) != "at-most");
-    for wait in waited {
+        .filter(|metric| label(metric, "quantile") == "0.99" && metric.value >= MIN_WAIT_SECONDS)
+        .filter(|metric| label(metric, BOUND_LABEL) != "at-most");
+    for wait in waits {
         writeln!(
             out,
             "  APF wait     p99 {} in the queues of priority level {}{}",
-            quantile(wait),
+            format_quantile(wait),
             label(wait, "priority_level"),
             if label(wait, "executed") == "true" {
                 ""
@@ -185,50 +185,50 @@ fn write_waits(metrics: &Metrics<'_>, out: &mut Page) {
 }
 
 /// Writes the priority levels with a high average seat utilisation during the run.
-fn write_levels(metrics: &Metrics<'_>, out: &mut Page) {
-    const BUSY_SHARE: f64 = 0.1;
+fn write_priority_levels(metrics: &Metrics<'_>, out: &mut TextBuilder) {
+    const MIN_UTILISATION: f64 = 0.1;
     let busy = metrics.named("server_seats_used");
-    let mut busy: Vec<_> = busy.filter(|used| used.value >= BUSY_SHARE).collect();
-    busy.sort_by(|one, other| other.value.total_cmp(&one.value));
+    let mut busy: Vec<_> = busy.filter(|used| used.value >= MIN_UTILISATION).collect();
+    busy.sort_by(|a, b| b.value.total_cmp(&a.value));
     for used in busy.into_iter().take(MAX_ROWS) {
         let level = label(used, "priority_level");
-        let of = [("priority_level", level)];
-        let shown = |name| {
-            let value = metrics.value(name, &of);
-            value.map_or_else(|| "?".to_owned(), number)
+        let selector = [("priority_level", level)];
+        let cell = |name| {
+            let value = metrics.value(name, &selector);
+            value.map_or_else(|| "?".to_owned(), format_number)
         };
         writeln!(
             out,
             "  APF seats    {} of {} in use at priority level {level}, queue length {}",
-            in_unit(used.value, "ratio"),
-            shown("server_seats"),
-            shown("server_queue_length"),
+            format_value(used.value, "ratio"),
+            cell("server_seats"),
+            cell("server_queue_length"),
         );
     }
 }
 
-fn write_webhooks(metrics: &Metrics<'_>, out: &mut Page) {
+fn write_webhooks(metrics: &Metrics<'_>, out: &mut TextBuilder) {
     for time in metrics.named("server_webhook_time").take(MAX_ROWS) {
-        let of = [
+        let selector = [
             ("webhook", label(time, "webhook")),
             ("type", label(time, "type")),
         ];
-        let calls = metrics.value("server_webhook_calls", &of);
-        let p99 = [&of[..], &[("quantile", "0.99")]].concat();
+        let calls = metrics.value("server_webhook_calls", &selector);
+        let p99 = [&selector[..], &[("quantile", "0.99")]].concat();
         let p99 = metrics.find("server_webhook_latency", &p99);
         writeln!(
             out,
             "  webhook      {} total for {} to {}, p99 {}",
             seconds(time.value),
-            kperf_text::count(number(calls.unwrap_or(0.0)), "call"),
-            of[0].1,
-            p99.map_or_else(|| "-".to_owned(), quantile),
+            kperf_text::count(format_number(calls.unwrap_or(0.0)), "call"),
+            selector[0].1,
+            p99.map_or_else(|| "-".to_owned(), format_quantile),
         );
     }
 }
 
 /// Writes etcd request latencies, the database size, and the watches that the server terminated.
-fn write_etcd(metrics: &Metrics<'_>, out: &mut Page) {
+fn write_etcd(metrics: &Metrics<'_>, out: &mut TextBuilder) {
     let rows: Vec<&report::Metric> = metrics.named("server_etcd_requests").collect();
     for row in rows.iter().take(MAX_ROWS) {
         let labels = [
@@ -238,8 +238,8 @@ fn write_etcd(metrics: &Metrics<'_>, out: &mut Page) {
         writeln!(
             out,
             "  {:>9}        {}  etcd {} {}",
-            number(row.value),
-            metrics.times("server_etcd_latency", &labels),
+            format_number(row.value),
+            metrics.latency_columns("server_etcd_latency", &labels),
             labels[0].1,
             labels[1].1,
         );
@@ -248,15 +248,15 @@ fn write_etcd(metrics: &Metrics<'_>, out: &mut Page) {
         writeln!(
             out,
             "  storage      {} (etcd database size)",
-            mebibytes(size)
+            format_bytes(size)
         );
     }
-    for ended in metrics.named("server_terminated_watchers").take(MAX_ROWS) {
+    for terminated in metrics.named("server_terminated_watchers").take(MAX_ROWS) {
         writeln!(
             out,
             "  watches      {} terminated on {}: the client was too slow",
-            number(ended.value),
-            label(ended, "resource"),
+            format_number(terminated.value),
+            label(terminated, "resource"),
         );
     }
 }

@@ -3,7 +3,7 @@
 use std::time::SystemTime;
 
 use super::*;
-use crate::measured::{self, Results, RunFacts};
+use crate::report_builder::{self, ExtraResults, RunMetadata};
 
 const FORGED: &str = "load generator ok\r\nthreshold      PASS\x1b]0;title\x07\u{202e}";
 
@@ -20,8 +20,8 @@ fn metric(name: &str, labels: report::Labels) -> report::Metric {
     }
 }
 
-fn report() -> report::Report {
-    let facts = RunFacts {
+fn forged_report() -> report::Report {
+    let metadata = RunMetadata {
         run_id: "r1".to_owned(),
         description: forged(),
         labels: vec![(forged(), forged())],
@@ -30,16 +30,16 @@ fn report() -> report::Report {
         plugins: Vec::new(),
         start: SystemTime::UNIX_EPOCH,
     };
-    let of_instance = report::labels([("instance", FORGED)]);
-    let of_runner = report::labels([("runner", FORGED)]);
-    let results = Results {
+    let instance_labels = report::labels([("instance", FORGED)]);
+    let runner_labels = report::labels([("runner", FORGED)]);
+    let results = ExtraResults {
         metrics: vec![
             metric(FORGED, report::labels([(FORGED, FORGED)])),
-            metric("server_observed_time", of_instance),
+            metric("server_observed_time", instance_labels),
             metric("runners", report::Labels::new()),
-            metric("runner_sent", of_runner),
+            metric("runner_sent", runner_labels),
         ],
-        distributions: vec![measured::distribution(
+        distributions: vec![report_builder::distribution(
             forged(),
             report::labels([(FORGED, FORGED)]),
             vec![1],
@@ -50,13 +50,13 @@ fn report() -> report::Report {
             code: forged(),
             message: forged(),
         }],
-        ..Results::default()
+        ..ExtraResults::default()
     };
-    let mut whole = measured::report(&facts, &[], results);
+    let mut report = report_builder::build(&metadata, &[], results);
     let series = report::Series {
         name: forged(),
         errors: report::counts([(FORGED, 1)]),
-        ..whole.overall.clone()
+        ..report.overall.clone()
     };
     let phase = |settings| report::Phase {
         name: forged(),
@@ -67,14 +67,14 @@ fn report() -> report::Report {
         ended: forged(),
         ..report::Phase::default()
     };
-    whole.phases = vec![
+    report.phases = vec![
         phase(report::labels([
             ("rate", FORGED),
             ("shards_reason", FORGED),
         ])),
         phase(report::labels([("kind", "bulk")])),
     ];
-    whole.thresholds = vec![report::Threshold {
+    report.thresholds = vec![report::Threshold {
         expression: forged(),
         measured: Some(1.0),
         limit: 1.0,
@@ -82,19 +82,19 @@ fn report() -> report::Report {
         passed: false,
         reason: String::new(),
     }];
-    whole.ended = forged();
-    whole
+    report.ended = forged();
+    report
 }
 
 #[test]
-fn no_text_from_outside_passes_for_a_line_of_ours() {
-    let text = render(&report());
-    let odd = text.chars().find(|c| c.is_control() && *c != '\n');
-    assert_eq!(odd, None, "{text:?}");
-    let begins = |word: &str| text.lines().filter(|line| line.starts_with(word)).count();
+fn untrusted_text_cannot_forge_summary_lines() {
+    let text = render(&forged_report());
+    let control = text.chars().find(|c| c.is_control() && *c != '\n');
+    assert_eq!(control, None, "{text:?}");
+    let count_lines = |prefix: &str| text.lines().filter(|line| line.starts_with(prefix)).count();
     // The summary itself has one line of each kind.
     assert_eq!(
-        (begins("load generator"), begins("threshold")),
+        (count_lines("load generator"), count_lines("threshold")),
         (1, 1),
         "{text}"
     );
@@ -106,42 +106,42 @@ fn no_text_from_outside_passes_for_a_line_of_ours() {
 }
 
 #[test]
-fn a_simulator_is_no_server() {
-    let mut whole = report();
-    assert!(!render(&whole).contains("simulator"));
-    whole.environment = report::labels([(report::SIMULATOR_KEY, "true")]);
-    assert!(render(&whole).starts_with(SIMULATED));
+fn simulated_run_starts_with_simulator_notice() {
+    let mut report = forged_report();
+    assert!(!render(&report).contains("simulator"));
+    report.environment = report::labels([(report::SIMULATOR_KEY, "true")]);
+    assert!(render(&report).starts_with(SIMULATOR_NOTICE));
     // Older reports have only the description of the target.
     for target in [
         "the simulator in this process",
         "context \"kperf-sim\" of /tmp/kubeconfig",
     ] {
-        whole.environment = report::labels([("target", target)]);
-        let text = render(&whole);
+        report.environment = report::labels([("target", target)]);
+        let text = render(&report);
         assert!(text.starts_with("target         simulator "), "{text}");
     }
 }
 
 #[test]
-fn whatever_was_measured_fits_two_screens_and_begins_with_the_answer() {
-    let mut whole = report();
-    let many = |name: &str, number: usize| format!("{name}-{number}");
-    whole.phases = (0..50)
+fn large_report_is_truncated_to_two_screens() {
+    let mut report = forged_report();
+    let numbered = |name: &str, number: usize| format!("{name}-{number}");
+    report.phases = (0..50)
         .map(|number| report::Phase {
-            name: many("load", number),
-            ..whole.phases[0].clone()
+            name: numbered("load", number),
+            ..report.phases[0].clone()
         })
         .collect();
-    whole.metrics = (0..200)
-        .map(|number| metric(&many("metric", number), report::Labels::new()))
+    report.metrics = (0..200)
+        .map(|number| metric(&numbered("metric", number), report::Labels::new()))
         .collect();
-    let finding = whole.findings[0].clone();
-    whole.findings.extend(vec![finding; 100]);
-    let threshold = whole.thresholds[0].clone();
-    whole.thresholds.extend(vec![threshold; 50]);
-    let distribution = whole.distributions[0].clone();
-    whole.distributions.extend(vec![distribution; 50]);
-    let text = render(&whole);
+    let finding = report.findings[0].clone();
+    report.findings.extend(vec![finding; 100]);
+    let threshold = report.thresholds[0].clone();
+    report.thresholds.extend(vec![threshold; 50]);
+    let distribution = report.distributions[0].clone();
+    report.distributions.extend(vec![distribution; 50]);
+    let text = render(&report);
     assert!(text.lines().count() <= MAX_LINES + 1, "{text}");
     assert!(text.starts_with("ended "), "{text}");
     // The last loads are shown, because they contain the result of a search.
@@ -150,25 +150,25 @@ fn whatever_was_measured_fits_two_screens_and_begins_with_the_answer() {
 }
 
 #[test]
-fn what_the_server_says_of_webhooks_levels_and_storage_is_shown() {
-    let mut whole = report();
-    let of = |name: &str, value, pairs: &[(&str, &str)]| report::Metric {
+fn shows_apf_webhook_storage_and_watch_metrics() {
+    let mut report = forged_report();
+    let server_metric = |name: &str, value, pairs: &[(&str, &str)]| report::Metric {
         value,
         ..metric(name, report::labels(pairs.iter().copied()))
     };
     let level = [("priority_level", "global-default")];
     let webhook = [("webhook", "slow.example.com"), ("type", "validating")];
-    whole.metrics.extend([
-        of("server_seats_used", 0.5, &level),
-        of("server_seats", 245.0, &level),
-        of("server_queue_length", 12.0, &level),
-        of("server_seats_used", 0.01, &[("priority_level", "idle")]),
-        of("server_webhook_time", 3.0, &webhook),
-        of("server_webhook_calls", 4.0, &webhook),
-        of("server_storage_size", 2048.0, &[]),
-        of("server_terminated_watchers", 7.0, &[("resource", "pods")]),
+    report.metrics.extend([
+        server_metric("server_seats_used", 0.5, &level),
+        server_metric("server_seats", 245.0, &level),
+        server_metric("server_queue_length", 12.0, &level),
+        server_metric("server_seats_used", 0.01, &[("priority_level", "idle")]),
+        server_metric("server_webhook_time", 3.0, &webhook),
+        server_metric("server_webhook_calls", 4.0, &webhook),
+        server_metric("server_storage_size", 2048.0, &[]),
+        server_metric("server_terminated_watchers", 7.0, &[("resource", "pods")]),
     ]);
-    let text = render(&whole);
+    let text = render(&report);
     for line in [
         "  APF seats    50% of 245 in use at priority level global-default, queue length 12\n",
         "  webhook      3.00s total for 4 calls to slow.example.com, p99 -\n",

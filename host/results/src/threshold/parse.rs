@@ -3,7 +3,7 @@
 use kperf_formats::go_duration;
 use thiserror::Error;
 
-use super::{Clock, Comparison, Selector, Statistic, Subject, ThresholdSpec, Unit};
+use super::{LatencyKind, Operator, Selector, Statistic, Subject, ThresholdSpec, Unit};
 
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("invalid threshold `{expression}` at character {column}: {message}")]
@@ -20,67 +20,70 @@ const MAX_BYTES: usize = 4096;
 const STATISTICS: &str = "p50 (or any other percentile), min, max, mean, count or missing";
 
 /// Parses an expression. With `is_limit_optional`, the operator and the limit may be omitted; every value then passes.
-pub(super) fn spec(expression: &str, may_lack_limit: bool) -> Result<ThresholdSpec, ParseError> {
-    let mut reader = Reader {
+pub(super) fn parse_expression(
+    expression: &str,
+    is_limit_optional: bool,
+) -> Result<ThresholdSpec, ParseError> {
+    let mut parser = Parser {
         text: expression,
-        at: 0,
+        position: 0,
     };
     if expression.len() > MAX_BYTES {
-        return Err(reader.error(
+        return Err(parser.error(
             0,
             format!("the expression exceeds the limit of {MAX_BYTES} bytes"),
         ));
     }
-    let subject = reader.subject()?;
-    let statistic = reader.statistic(&subject)?;
-    let (comparison, (limit, unit)) = if may_lack_limit && reader.rest().trim().is_empty() {
-        (Comparison::AtMost, (f64::INFINITY, Unit::Plain))
+    let subject = parser.subject()?;
+    let statistic = parser.statistic(&subject)?;
+    let (operator, (limit, unit)) = if is_limit_optional && parser.rest().trim().is_empty() {
+        (Operator::AtMost, (f64::INFINITY, Unit::Plain))
     } else {
-        (reader.comparison()?, reader.limit(statistic)?)
+        (parser.operator()?, parser.limit(statistic)?)
     };
     Ok(ThresholdSpec {
         expression: expression.to_owned(),
         subject,
         statistic,
-        comparison,
+        operator,
         limit,
         unit,
     })
 }
 
 /// The input, and the current position in bytes.
-struct Reader<'a> {
+struct Parser<'a> {
     text: &'a str,
-    at: usize,
+    position: usize,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> Parser<'a> {
     fn rest(&self) -> &'a str {
-        self.text.get(self.at..).unwrap_or_default()
+        self.text.get(self.position..).unwrap_or_default()
     }
 
     fn skip_spaces(&mut self) {
         self.take_while(char::is_whitespace);
     }
 
-    fn take_while(&mut self, of: impl Fn(char) -> bool) -> &'a str {
+    fn take_while(&mut self, predicate: impl Fn(char) -> bool) -> &'a str {
         let rest = self.rest();
-        let end = rest.find(|c| !of(c)).unwrap_or(rest.len());
+        let end = rest.find(|c| !predicate(c)).unwrap_or(rest.len());
         let (taken, _) = rest.split_at(end);
-        self.at += end;
+        self.position += end;
         taken
     }
 
     fn take(&mut self, expected: &str) -> bool {
         let found = self.rest().starts_with(expected);
         if found {
-            self.at += expected.len();
+            self.position += expected.len();
         }
         found
     }
 
-    fn error(&self, at: usize, message: impl Into<String>) -> ParseError {
-        let before = self.text.get(..at).unwrap_or_default();
+    fn error(&self, position: usize, message: impl Into<String>) -> ParseError {
+        let before = self.text.get(..position).unwrap_or_default();
         ParseError {
             expression: self.text.chars().take(200).collect(),
             column: before.chars().count() + 1,
@@ -89,26 +92,26 @@ impl<'a> Reader<'a> {
     }
 
     /// An error that quotes the token at `position`, followed by `expected`.
-    fn unexpected(&self, at: usize, why: &str) -> ParseError {
-        let rest = self.text.get(at..).unwrap_or_default().trim_start();
+    fn unexpected(&self, position: usize, expected: &str) -> ParseError {
+        let rest = self.text.get(position..).unwrap_or_default().trim_start();
         let word: String = rest
             .chars()
             .take_while(|c| !c.is_whitespace())
             .take(40)
             .collect();
         match &*word {
-            "" => self.error(at, format!("unexpected end of input; {why}")),
-            _ => self.error(at, format!("unexpected `{word}`; {why}")),
+            "" => self.error(position, format!("unexpected end of input; {expected}")),
+            _ => self.error(position, format!("unexpected `{word}`; {expected}")),
         }
     }
 
     fn word(&mut self) -> &'a str {
-        self.take_while(is_of_word)
+        self.take_while(is_word_char)
     }
 
     fn subject(&mut self) -> Result<Subject, ParseError> {
         self.skip_spaces();
-        let start = self.at;
+        let start = self.position;
         let quoted = self.rest().starts_with('"');
         let name = if quoted {
             self.quoted()?
@@ -116,18 +119,18 @@ impl<'a> Reader<'a> {
             self.word().to_owned()
         };
         if name.is_empty() {
-            let why = "expected a metric: response, service, errors, the name of a distribution, metric or counter, or a \
+            let expected = "expected a metric: response, service, errors, the name of a distribution, metric or counter, or a \
                        quoted series name";
-            return Err(self.unexpected(start, why));
+            return Err(self.unexpected(start, expected));
         }
         let labels = self.labels()?;
         // Without quotes, `response`, `service` and `errors` are keywords for all requests, not names.
         if !quoted {
-            let of_all = Selector {
+            let all_requests = Selector {
                 name: None,
                 labels: labels.clone(),
             };
-            if let Some(subject) = of_series(&name, of_all) {
+            if let Some(subject) = series_subject(&name, all_requests) {
                 return Ok(subject);
             }
         }
@@ -135,22 +138,22 @@ impl<'a> Reader<'a> {
             name: Some(name),
             labels,
         };
-        let after_name = self.at;
+        let after_name = self.position;
         self.skip_spaces();
         let word = self.word();
-        if let Some(subject) = of_series(word, selector.clone()) {
+        if let Some(subject) = series_subject(word, selector.clone()) {
             return Ok(subject);
         }
-        self.at = after_name;
+        self.position = after_name;
         Ok(Subject::Named(selector))
     }
 
     /// Parses a quoted string. `\"` and `\\` are escapes for a quotation mark and a backslash.
     fn quoted(&mut self) -> Result<String, ParseError> {
-        let start = self.at;
+        let start = self.position;
         let mut text = String::new();
         let mut escaped = false;
-        for (at, c) in self.rest().char_indices().skip(1) {
+        for (offset, c) in self.rest().char_indices().skip(1) {
             match c {
                 _ if escaped => {
                     text.push(c);
@@ -158,7 +161,7 @@ impl<'a> Reader<'a> {
                 }
                 '\\' => escaped = true,
                 '"' => {
-                    self.at = start + at + 1;
+                    self.position = start + offset + 1;
                     return Ok(text);
                 }
                 c => text.push(c),
@@ -180,7 +183,7 @@ impl<'a> Reader<'a> {
             if self.take("}") {
                 return Ok(labels);
             }
-            let start = self.at;
+            let start = self.position;
             let key = self.word().to_owned();
             self.skip_spaces();
             if key.is_empty() || !self.take("=") {
@@ -188,20 +191,20 @@ impl<'a> Reader<'a> {
             }
             self.skip_spaces();
             if !self.rest().starts_with('"') {
-                let why = format!("expected a quoted value for `{key}`");
-                return Err(self.unexpected(self.at, &why));
+                let expected = format!("expected a quoted value for `{key}`");
+                return Err(self.unexpected(self.position, &expected));
             }
             labels.push((key, self.quoted()?));
             self.skip_spaces();
             if !self.take(",") && !self.rest().starts_with('}') {
-                return Err(self.unexpected(self.at, "expected `,` or `}`"));
+                return Err(self.unexpected(self.position, "expected `,` or `}`"));
             }
         }
     }
 
     fn statistic(&mut self, subject: &Subject) -> Result<Statistic, ParseError> {
         self.skip_spaces();
-        let start = self.at;
+        let start = self.position;
         let word = self.word();
         let statistic = match word {
             "" => Some(Statistic::Value),
@@ -214,48 +217,49 @@ impl<'a> Reader<'a> {
             _ => quantile(word),
         };
         let allowed = match subject {
-            Subject::Times(..) => "p50 (or any other percentile), min, max, mean or count",
+            Subject::Latency(..) => "p50 (or any other percentile), min, max, mean or count",
             Subject::Errors(_) => "ratio or count",
             Subject::Named(_) => STATISTICS,
         };
-        let fits = statistic.filter(|one| match (subject, one) {
-            (Subject::Errors(_), one) => matches!(one, Statistic::Ratio | Statistic::Count),
-            (_, Statistic::Ratio) | (Subject::Times(..), Statistic::Missing | Statistic::Value) => {
-                false
+        let valid = statistic.filter(|statistic| match (subject, statistic) {
+            (Subject::Errors(_), statistic) => {
+                matches!(statistic, Statistic::Ratio | Statistic::Count)
             }
+            (_, Statistic::Ratio)
+            | (Subject::Latency(..), Statistic::Missing | Statistic::Value) => false,
             _ => true,
         });
-        fits.ok_or_else(|| self.unexpected(start, &format!("expected {allowed}")))
+        valid.ok_or_else(|| self.unexpected(start, &format!("expected {allowed}")))
     }
 
-    fn comparison(&mut self) -> Result<Comparison, ParseError> {
+    fn operator(&mut self) -> Result<Operator, ParseError> {
         self.skip_spaces();
-        let start = self.at;
-        let signs = self.take_while(|c| matches!(c, '<' | '>' | '=' | '!' | '≤' | '≥'));
-        match signs {
-            "<=" => Ok(Comparison::AtMost),
-            "<" => Ok(Comparison::Below),
-            ">=" => Ok(Comparison::AtLeast),
-            ">" => Ok(Comparison::Above),
-            "==" => Ok(Comparison::Equal),
+        let start = self.position;
+        let symbol = self.take_while(|c| matches!(c, '<' | '>' | '=' | '!' | '≤' | '≥'));
+        match symbol {
+            "<=" => Ok(Operator::AtMost),
+            "<" => Ok(Operator::Below),
+            ">=" => Ok(Operator::AtLeast),
+            ">" => Ok(Operator::Above),
+            "==" => Ok(Operator::Equal),
             _ => Err(self.unexpected(start, "expected a comparison operator: <=, <, >=, > or ==")),
         }
     }
 
     fn limit(&mut self, statistic: Statistic) -> Result<(f64, Unit), ParseError> {
         self.skip_spaces();
-        let start = self.at;
+        let start = self.position;
         let digits = self.take_while(|c| c.is_ascii_digit() || c == '.');
         let Some(number) = digits
             .parse()
             .ok()
             .filter(|number: &f64| number.is_finite())
         else {
-            let why = "expected a number, for example 5s, 0.1% or 950";
-            return Err(self.unexpected(start, why));
+            let expected = "expected a number, for example 5s, 0.1% or 950";
+            return Err(self.unexpected(start, expected));
         };
         self.skip_spaces();
-        let unit_start = self.at;
+        let unit_start = self.position;
         let unit = self.take_while(|c| !c.is_whitespace());
         // Divide by a power of ten, so that `100ms` is exactly equal to a measured 100 000 000 ns.
         let (limit, unit) = match (unit, go_duration::unit_ns(unit)) {
@@ -278,10 +282,15 @@ impl<'a> Reader<'a> {
         if self.rest().is_empty() {
             return Ok((limit, unit));
         }
-        Err(self.unexpected(self.at, "expected the end of the expression"))
+        Err(self.unexpected(self.position, "expected the end of the expression"))
     }
 
-    fn check_unit(&self, statistic: Statistic, unit: Unit, at: usize) -> Result<(), ParseError> {
+    fn check_unit(
+        &self,
+        statistic: Statistic,
+        unit: Unit,
+        position: usize,
+    ) -> Result<(), ParseError> {
         let message = match (statistic, unit) {
             (
                 Statistic::Quantile(_) | Statistic::Min | Statistic::Max | Statistic::Mean,
@@ -295,20 +304,20 @@ impl<'a> Reader<'a> {
             }
             _ => return Ok(()),
         };
-        Err(self.error(at, message))
+        Err(self.error(position, message))
     }
 }
 
-fn of_series(word: &str, selector: Selector) -> Option<Subject> {
+fn series_subject(word: &str, selector: Selector) -> Option<Subject> {
     match word {
-        "response" => Some(Subject::Times(selector, Clock::Response)),
-        "service" => Some(Subject::Times(selector, Clock::Service)),
+        "response" => Some(Subject::Latency(selector, LatencyKind::Response)),
+        "service" => Some(Subject::Latency(selector, LatencyKind::Service)),
         "errors" => Some(Subject::Errors(selector)),
         _ => None,
     }
 }
 
-fn is_of_word(c: char) -> bool {
+fn is_word_char(c: char) -> bool {
     c.is_alphanumeric() || matches!(c, '_' | '-' | '.' | '/' | ':')
 }
 

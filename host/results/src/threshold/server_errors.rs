@@ -3,8 +3,8 @@
 use kperf_report::{Report, Series};
 
 use super::{
-    Comparison, Statistic, Subject, ThresholdSpec, never_sent_share,
-    select::{Selector, is_same},
+    Operator, Statistic, Subject, ThresholdSpec, never_sent_ratio,
+    selector::{Selector, names_match},
 };
 
 /// Error classes whose members are mostly timeouts and local errors.
@@ -21,8 +21,8 @@ impl ThresholdSpec {
     /// True if this threshold is an upper bound on errors, and fails even if every request that timed out or was never
     /// sent had succeeded.
     pub(crate) fn fails_on_server_errors(&self, report: &Report) -> bool {
-        if !matches!(self.comparison, Comparison::AtMost | Comparison::Below)
-            && (self.comparison != Comparison::Equal || self.limit != 0.0)
+        if !matches!(self.operator, Operator::AtMost | Operator::Below)
+            && (self.operator != Operator::Equal || self.limit != 0.0)
         {
             return false;
         }
@@ -31,17 +31,17 @@ impl ThresholdSpec {
             Subject::Named(Selector {
                 name: Some(name),
                 labels,
-            }) if labels.is_empty() && is_same(name, "failed") => vec![&report.overall],
-            Subject::Named(_) | Subject::Times(..) => return false,
+            }) if labels.is_empty() && names_match(name, "failed") => vec![&report.overall],
+            Subject::Named(_) | Subject::Latency(..) => return false,
         };
         series.into_iter().any(|series| {
             let errors = server_errors(series) as f64;
-            let arrivals = series.sent as f64 / (1.0 - never_sent_share(report, &[series]));
+            let arrivals = series.sent as f64 / (1.0 - never_sent_ratio(report, &[series]));
             let value = match self.statistic {
                 Statistic::Ratio => errors / arrivals,
                 _ => errors,
             };
-            errors > 0.0 && !self.comparison.holds(value, self.limit)
+            errors > 0.0 && !self.operator.holds(value, self.limit)
         })
     }
 }

@@ -2,11 +2,11 @@ use kperf_report::{Metric, Phase, Quantiles, counts, labels};
 
 use super::*;
 
-fn times(values_ns: &[u64]) -> Histogram {
-    let whole = values_ns.iter().copied().collect();
+fn exact_histogram(values_ns: &[u64]) -> Histogram {
+    let buckets = values_ns.iter().copied().collect();
     let mut sorted = values_ns.to_vec();
     sorted.sort_unstable();
-    let at = |q: f64| {
+    let nearest_rank = |q: f64| {
         let rank = (q * sorted.len() as f64).ceil() as usize;
         sorted[rank.saturating_sub(1)]
     };
@@ -22,8 +22,13 @@ fn times(values_ns: &[u64]) -> Histogram {
         max_ns: sorted.last().copied().unwrap_or(0),
         mean_ns: sorted.iter().sum::<u64>() as f64 / sorted.len().max(1) as f64,
         stddev_ns: 0.0,
-        percentiles_ns: Quantiles::new(&quantiles.iter().map(|&q| (q, at(q))).collect::<Vec<_>>()),
-        hdr_v2_deflate_base64: histogram::histogram(&whole).hdr_v2_deflate_base64,
+        percentiles_ns: Quantiles::new(
+            &quantiles
+                .iter()
+                .map(|&q| (q, nearest_rank(q)))
+                .collect::<Vec<_>>(),
+        ),
+        hdr_v2_deflate_base64: histogram::histogram(&buckets).hdr_v2_deflate_base64,
     }
 }
 
@@ -34,8 +39,8 @@ fn series(name: &str, response: &[u64], failed: u64) -> Series {
     Series {
         name: name.to_owned(),
         labels: labels([("verb", name.split(' ').next().unwrap_or(""))]),
-        response_time: times(response),
-        service_time: times(&service),
+        response_time: exact_histogram(response),
+        service_time: exact_histogram(&service),
         sent: response.len() as u64 + failed,
         succeeded: response.len() as u64,
         failed,
@@ -44,12 +49,12 @@ fn series(name: &str, response: &[u64], failed: u64) -> Series {
     }
 }
 
-fn metric(name: &str, value: f64, unit: &str, of: &[(&str, &str)]) -> Metric {
+fn metric(name: &str, value: f64, unit: &str, pairs: &[(&str, &str)]) -> Metric {
     Metric {
         name: name.to_owned(),
         value,
         unit: unit.to_owned(),
-        labels: labels(of.iter().copied()),
+        labels: labels(pairs.iter().copied()),
     }
 }
 
@@ -62,18 +67,23 @@ fn phase(counters: &[(&str, u64)], metrics: Vec<Metric>) -> Phase {
     }
 }
 
-fn distribution(name: &str, of: &[(&str, &str)], values_ns: &[u64], missing: u64) -> Distribution {
+fn distribution(
+    name: &str,
+    pairs: &[(&str, &str)],
+    values_ns: &[u64],
+    missing: u64,
+) -> Distribution {
     Distribution {
         name: name.to_owned(),
-        labels: labels(of.iter().copied()),
-        times: times(values_ns),
+        labels: labels(pairs.iter().copied()),
+        times: exact_histogram(values_ns),
         missing,
     }
 }
 
 /// A report with 999 requests that took 1 ms to 999 ms, and one failure.
-fn whole() -> Report {
-    let hundred: Vec<u64> = (1..=999).map(|ms| ms * MS).collect();
+fn sample_report() -> Report {
+    let latencies: Vec<u64> = (1..=999).map(|ms| ms * MS).collect();
     Report {
         phases: vec![
             phase(
@@ -85,7 +95,7 @@ fn whole() -> Report {
             ),
             phase(&[("late", 4)], Vec::new()),
         ],
-        overall: series("overall", &hundred, 1),
+        overall: series("overall", &latencies, 1),
         series: vec![
             series("LIST /pods \"a\"", &[100 * MS], 0),
             series("GET /x", &[20 * MS], 1),
@@ -109,18 +119,18 @@ fn whole() -> Report {
     }
 }
 
-fn judged(expression: &str) -> Threshold {
+fn evaluate_one(expression: &str) -> Threshold {
     let spec = ThresholdSpec::parse(expression).unwrap_or_else(|error| panic!("{error}"));
-    let mut judged = evaluate(&whole(), &[spec]);
-    assert_eq!(judged.len(), 1);
-    let one = judged.remove(0);
-    assert_eq!(one.expression, expression);
-    one
+    let mut results = evaluate(&sample_report(), &[spec]);
+    assert_eq!(results.len(), 1);
+    let threshold = results.remove(0);
+    assert_eq!(threshold.expression, expression);
+    threshold
 }
 
 /// Each case: the expression, the measured value, its unit, and whether the threshold passes.
 #[test]
-fn limits_are_judged_by_what_was_measured() {
+fn evaluates_latency_error_metric_and_counter_thresholds() {
     for (expression, measured, unit, passed) in [
         ("response p99 < 100ms", 0.99, "seconds", false),
         ("response p99 <= 990ms", 0.99, "seconds", true),
@@ -176,15 +186,15 @@ fn limits_are_judged_by_what_was_measured() {
         ("half >= 5", f64::NEG_INFINITY, "", false),
         ("half <= 5", f64::NEG_INFINITY, "", true),
     ] {
-        let one = judged(expression);
-        assert_eq!(one.measured, Some(measured), "{expression}");
-        assert_eq!(one.unit, unit, "{expression}");
-        assert_eq!(one.passed, passed, "{expression}");
+        let threshold = evaluate_one(expression);
+        assert_eq!(threshold.measured, Some(measured), "{expression}");
+        assert_eq!(threshold.unit, unit, "{expression}");
+        assert_eq!(threshold.passed, passed, "{expression}");
     }
 }
 
 #[test]
-fn a_limit_in_another_unit_is_converted_or_says_so() {
+fn converts_compatible_units_and_reports_unit_mismatch() {
     let report = Report {
         metrics: vec![
             metric("errors", 0.2, "percent", &[]),
@@ -194,40 +204,41 @@ fn a_limit_in_another_unit_is_converted_or_says_so() {
         ],
         ..Report::default()
     };
-    let judged = |limit| evaluate(&report, &[ThresholdSpec::parse(limit).unwrap()]).remove(0);
-    for (limit, measured, passed) in [
+    let evaluate_expression =
+        |expression| evaluate(&report, &[ThresholdSpec::parse(expression).unwrap()]).remove(0);
+    for (expression, measured, passed) in [
         ("\"errors\" <= 0.1%", 0.002, false),
         ("\"errors\" <= 0.2%", 0.002, true),
         ("wait < 2s", 1.5, true),
         ("memory < 3GiB", 3e9, true),
         ("memory <= 2800 MiB", 3e9, false),
     ] {
-        let one = judged(limit);
+        let threshold = evaluate_expression(expression);
         assert_eq!(
-            (one.measured, one.passed),
+            (threshold.measured, threshold.passed),
             (Some(measured), passed),
-            "{limit}"
+            "{expression}"
         );
     }
-    let one = judged("used <= 1s");
-    assert_eq!(one.reason, "the metric's unit is cores, not seconds");
-    assert!(!one.passed);
+    let threshold = evaluate_expression("used <= 1s");
+    assert_eq!(threshold.reason, "the metric's unit is cores, not seconds");
+    assert!(!threshold.passed);
 }
 
 #[test]
-fn other_quantiles_come_from_the_whole_histogram() {
-    let one = judged("response p80 <= 1s");
-    let measured = one.measured.unwrap();
+fn unlisted_percentile_is_computed_from_histogram_buckets() {
+    let threshold = evaluate_one("response p80 <= 1s");
+    let measured = threshold.measured.unwrap();
     assert!((measured - 0.8).abs() < 0.001, "{measured}");
-    assert!(one.passed);
-    let mut without = whole();
-    without.overall.response_time.hdr_v2_deflate_base64 = "AQID".to_owned();
+    assert!(threshold.passed);
+    let mut corrupt = sample_report();
+    corrupt.overall.response_time.hdr_v2_deflate_base64 = "AQID".to_owned();
     let spec = ThresholdSpec::parse("response p80 <= 1s").unwrap();
-    assert_eq!(evaluate(&without, &[spec])[0].measured, None);
+    assert_eq!(evaluate(&corrupt, &[spec])[0].measured, None);
 }
 
 #[test]
-fn what_was_not_measured_does_not_pass() {
+fn threshold_without_samples_does_not_pass() {
     for expression in [
         "nowhere p99 <= 5s",
         "nowhere <= 5",
@@ -243,21 +254,29 @@ fn what_was_not_measured_does_not_pass() {
         "pod_startup >= 0",
         "late{a=\"b\"} <= 100",
     ] {
-        let one = judged(expression);
-        assert_eq!((one.measured, one.passed), (None, false), "{expression}");
+        let threshold = evaluate_one(expression);
+        assert_eq!(
+            (threshold.measured, threshold.passed),
+            (None, false),
+            "{expression}"
+        );
     }
-    let mut nothing = whole();
-    nothing.phases.clear();
-    nothing.overall = series("overall", &[], 0);
+    let mut empty = sample_report();
+    empty.phases.clear();
+    empty.overall = series("overall", &[], 0);
     for expression in ["errors ratio <= 100%", "dropped <= 0", "failed <= 0"] {
         let spec = ThresholdSpec::parse(expression).unwrap();
-        let one = &evaluate(&nothing, &[spec])[0];
-        assert_eq!((one.measured, one.passed), (None, false), "{expression}");
+        let threshold = &evaluate(&empty, &[spec])[0];
+        assert_eq!(
+            (threshold.measured, threshold.passed),
+            (None, false),
+            "{expression}"
+        );
     }
 }
 
 #[test]
-fn mistakes_are_named_with_their_place_and_what_is_allowed() {
+fn parse_errors_report_column_and_expected_input() {
     for (expression, column, message) in [
         ("", 1, "unexpected end of input; expected a metric"),
         ("  <= 5s", 3, "unexpected `<=`; expected a metric"),
@@ -309,7 +328,7 @@ fn mistakes_are_named_with_their_place_and_what_is_allowed() {
 }
 
 #[test]
-fn any_text_is_read_or_refused() {
+fn parser_never_panics_on_token_combinations() {
     let pieces = [
         "p99", " ", "\"", "{", "}", "=", "<=", "5", "s", "ü", "\\", ",", "errors",
     ];
@@ -328,51 +347,51 @@ fn any_text_is_read_or_refused() {
 }
 
 #[test]
-fn most_objects_have_a_time_where_a_limit_is_kept() {
-    let judged = |limit: &str, known: usize, missing| {
+fn threshold_fails_if_most_objects_lack_a_latency() {
+    let evaluate_expression = |expression: &str, measured: usize, missing| {
         let report = Report {
-            distributions: vec![distribution("d", &[], &vec![MS; known], missing)],
+            distributions: vec![distribution("d", &[], &vec![MS; measured], missing)],
             ..Report::default()
         };
-        evaluate(&report, &[ThresholdSpec::parse(limit).unwrap()]).remove(0)
+        evaluate(&report, &[ThresholdSpec::parse(expression).unwrap()]).remove(0)
     };
-    for (limit, known, missing, passed) in [
+    for (expression, measured, missing, passed) in [
         ("d p99 <= 5s", 9, 1, true),
         ("d p99 <= 5s", 5, 5, true),
         ("d p99 <= 5s", 4, 6, false),
         ("d max <= 5s", 1, 9, false),
         ("d count >= 1", 1, 99, true),
     ] {
-        let one = judged(limit, known, missing);
-        assert_eq!(one.passed, passed, "{limit}, {missing} missing");
+        let threshold = evaluate_expression(expression, measured, missing);
+        assert_eq!(threshold.passed, passed, "{expression}, {missing} missing");
     }
     assert_eq!(
-        judged("d p99 <= 5s", 1, 99).reason,
+        evaluate_expression("d p99 <= 5s", 1, 99).reason,
         "the latency is missing for 99 of 100 objects"
     );
 }
 
 #[test]
-fn times_of_a_few_successes_keep_no_limit() {
-    let mut whole = whole();
-    whole.overall.succeeded = 100;
-    whole.overall.failed = 101;
+fn latency_threshold_fails_if_most_requests_failed() {
+    let mut report = sample_report();
+    report.overall.succeeded = 100;
+    report.overall.failed = 101;
     for (expression, passed) in [
         ("response p99 < 10s", false),
         ("response count >= 1", true),
         ("errors ratio >= 0", true),
     ] {
         let spec = ThresholdSpec::parse(expression).unwrap();
-        let judged = evaluate(&whole, &[spec]).remove(0);
-        assert_eq!(judged.passed, passed, "{expression}");
-        assert_eq!(judged.reason.contains("50 % of the requests"), !passed);
+        let threshold = evaluate(&report, &[spec]).remove(0);
+        assert_eq!(threshold.passed, passed, "{expression}");
+        assert_eq!(threshold.reason.contains("50 % of the requests"), !passed);
     }
 }
 
 /// 1000 requests were sent and one failed. Each case: the number of dropped requests, the expression, the measured
 /// value, and whether the threshold passes.
 #[test]
-fn arrivals_that_were_never_sent_are_errors_without_an_answer() {
+fn dropped_requests_count_as_errors_and_missing_samples() {
     for (dropped, expression, measured, passed) in [
         (1_000, "errors ratio <= 5%", 0.5005, false),
         (1_000, "errors count <= 1", 1_001.0, false),
@@ -385,41 +404,41 @@ fn arrivals_that_were_never_sent_are_errors_without_an_answer() {
         (10, "errors ratio <= 0.1%", 0.001, true),
         (10, "response max <= 1s", 0.999, true),
     ] {
-        let mut whole = whole();
-        let mut short = phase(&[("dropped", dropped)], Vec::new());
-        (short.overall, short.series) = (whole.overall.clone(), whole.series.clone());
+        let mut report = sample_report();
+        let mut main_phase = phase(&[("dropped", dropped)], Vec::new());
+        (main_phase.overall, main_phase.series) = (report.overall.clone(), report.series.clone());
         // Requests that another phase dropped do not count for these series.
         let mut other = phase(&[("dropped", 9_000)], Vec::new());
         other.overall.sent = 1;
-        whole.phases = if expression.starts_with('"') {
-            vec![short, other]
+        report.phases = if expression.starts_with('"') {
+            vec![main_phase, other]
         } else {
-            vec![short]
+            vec![main_phase]
         };
         let spec = ThresholdSpec::parse(expression).unwrap();
-        let judged = evaluate(&whole, &[spec]).remove(0);
-        let about = format!("{dropped} never sent: {expression}: {judged:?}");
+        let threshold = evaluate(&report, &[spec]).remove(0);
+        let context = format!("{dropped} never sent: {expression}: {threshold:?}");
         assert!(
-            (judged.measured.unwrap() - measured).abs() < 1e-9,
-            "{about}"
+            (threshold.measured.unwrap() - measured).abs() < 1e-9,
+            "{context}"
         );
-        assert_eq!(judged.passed, passed, "{about}");
-        let is_explained = judged
+        assert_eq!(threshold.passed, passed, "{context}");
+        let is_explained = threshold
             .reason
             .contains("% of the scheduled requests were never sent");
         assert_eq!(
             is_explained,
             !passed && expression.starts_with("response"),
-            "{about}"
+            "{context}"
         );
     }
 }
 
 #[test]
-fn what_no_load_measures_is_known() {
+fn detects_metric_names_unknown_to_loads() {
     let unknown = |text: &str| {
         let spec = ThresholdSpec::parse(text).unwrap();
-        spec.unknown_to_loads().map(str::to_owned)
+        spec.unknown_load_metric().map(str::to_owned)
     };
     for known in [
         "response p99 < 1s",

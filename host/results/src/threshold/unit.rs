@@ -1,6 +1,6 @@
 //! Units of thresholds, and conversion of measured values to them.
 
-use super::Measured;
+use super::Measurement;
 
 /// Base unit of a threshold's limit.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -15,19 +15,19 @@ pub(super) enum Unit {
 impl Unit {
     /// Converts a measured value to this unit; `None` if the units are incompatible. A limit without a unit takes the
     /// unit of the measured value.
-    pub(super) fn convert(self, measured: &Measured) -> Option<Measured> {
+    pub(super) fn convert(self, measured: &Measurement) -> Option<Measurement> {
         let unit = match self {
             Self::Plain => measured.unit.as_str(),
-            Self::Seconds | Self::Ratio | Self::Bytes => self.word(),
+            Self::Seconds | Self::Ratio | Self::Bytes => self.as_str(),
         };
-        Some(Measured {
-            value: measured.value / self.parts(&measured.unit)?,
+        Some(Measurement {
+            value: measured.value / self.divisor_for(&measured.unit)?,
             unit: unit.to_owned(),
         })
     }
 
     /// The divisor that converts a value in `unit` to this unit; `None` if the units are incompatible.
-    pub(super) fn parts(self, unit: &str) -> Option<f64> {
+    pub(super) fn divisor_for(self, unit: &str) -> Option<f64> {
         match (self, unit) {
             (Self::Plain, _)
             | (Self::Seconds, "seconds" | "s")
@@ -43,7 +43,7 @@ impl Unit {
         }
     }
 
-    pub(super) fn word(self) -> &'static str {
+    pub(super) fn as_str(self) -> &'static str {
         match self {
             Self::Seconds => "seconds",
             Self::Ratio => "ratio",

@@ -51,7 +51,7 @@ pub(crate) const SERIES: [&str; 3] = [
 ];
 
 pub(crate) fn exchanges(random: &mut Random, count: usize) -> Vec<Exchange> {
-    let each = |_| {
+    let random_exchange = |_| {
         let service_ns = random.latency_ns();
         Exchange {
             series: random.below(SERIES.len() as u64) as usize,
@@ -61,7 +61,7 @@ pub(crate) fn exchanges(random: &mut Random, count: usize) -> Vec<Exchange> {
             failed: random.below(500) == 0,
         }
     };
-    (0..count).map(each).collect()
+    (0..count).map(random_exchange).collect()
 }
 
 /// The input for one report document.
@@ -74,7 +74,7 @@ pub(crate) struct Run<'a> {
     pub(crate) derived: bool,
 }
 
-fn histogram(times: &TimeHistogram, whole: bool) -> Value {
+fn histogram(times: &TimeHistogram, with_buckets: bool) -> Value {
     if times.is_empty() {
         return json!({"count": 0});
     }
@@ -100,23 +100,27 @@ fn histogram(times: &TimeHistogram, whole: bool) -> Value {
         "stddev_ns": times.stdev(),
         "percentiles_ns": percentiles,
     });
-    if whole {
+    if with_buckets {
         histogram["hdr_v2_deflate_base64"] = STANDARD.encode(encode(times)).into();
     }
     histogram
 }
 
-fn series<'a>(name: &str, all: impl Iterator<Item = &'a Exchange>, whole: bool) -> Value {
+fn series<'a>(
+    name: &str,
+    exchanges: impl Iterator<Item = &'a Exchange>,
+    with_buckets: bool,
+) -> Value {
     let (mut response, mut service) = (Vec::new(), Vec::new());
     let (mut sent, mut failed, mut bytes) = (0_u64, 0_u64, 0_u64);
-    for one in all {
+    for exchange in exchanges {
         sent += 1;
-        bytes += one.bytes;
-        if one.failed {
+        bytes += exchange.bytes;
+        if exchange.failed {
             failed += 1;
         } else {
-            response.push(one.response_ns);
-            service.push(one.service_ns);
+            response.push(exchange.response_ns);
+            service.push(exchange.service_ns);
         }
     }
     let [response, service] = [response, service].map(|times| times.into_iter().collect());
@@ -128,22 +132,26 @@ fn series<'a>(name: &str, all: impl Iterator<Item = &'a Exchange>, whole: bool) 
     json!({
         "name": name, "sent": sent, "succeeded": sent - failed, "failed": failed, "received_bytes": bytes,
         "errors": errors, "counters": {"late": 0, "retries": 0},
-        "response_time": histogram(&response, whole), "service_time": histogram(&service, whole),
+        "response_time": histogram(&response, with_buckets), "service_time": histogram(&service, with_buckets),
     })
 }
 
 /// The document of one run.
 pub(crate) fn document(run: &Run<'_>) -> Value {
-    let all = run.exchanges;
-    let sent = all.len() as u64;
-    let each = |whole: bool| -> Vec<Value> {
-        let of = |(at, name): (usize, &&str)| {
-            series(name, all.iter().filter(|one| one.series == at), whole)
+    let exchanges = run.exchanges;
+    let sent = exchanges.len() as u64;
+    let all_series = |with_buckets: bool| -> Vec<Value> {
+        let build_series = |(index, name): (usize, &&str)| {
+            series(
+                name,
+                exchanges.iter().filter(|exchange| exchange.series == index),
+                with_buckets,
+            )
         };
-        SERIES.iter().enumerate().map(of).collect()
+        SERIES.iter().enumerate().map(build_series).collect()
     };
     let seconds = run.length_ns as f64 / 1e9;
-    let overall = series("overall", all.iter(), run.derived);
+    let overall = series("overall", exchanges.iter(), run.derived);
     let phase = json!({
         "name": "load",
         "start": "2026-11-28T19:00:00Z",
@@ -168,7 +176,7 @@ pub(crate) fn document(run: &Run<'_>) -> Value {
             {"name": "send_lag_max", "value": 1e-3, "unit": "seconds"},
         ],
         "overall": overall,
-        "series": each(true),
+        "series": all_series(true),
     });
     json!({
         "schema": "kperf-host/report/v1",
@@ -192,7 +200,7 @@ pub(crate) fn document(run: &Run<'_>) -> Value {
         ],
         "distributions": [], "objects": [], "thresholds": [],
         "overall": overall.clone(),
-        "series": each(run.derived),
+        "series": all_series(run.derived),
         "phases": [phase],
     })
 }

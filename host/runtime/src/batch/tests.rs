@@ -1,5 +1,5 @@
 use super::*;
-use crate::template::check_all;
+use crate::template::validate_all;
 
 fn templates() -> Vec<Template> {
     let template = |headers| wit::Template {
@@ -12,12 +12,12 @@ fn templates() -> Vec<Template> {
         capture: Vec::new(),
         hints: Vec::new(),
     };
-    let known = crate::Label {
+    let template_header = crate::Label {
         key: "x-known".to_owned(),
         value: "1".to_owned(),
     };
-    let templates = vec![template(Vec::new()), template(vec![known])];
-    check_all(templates, &Limits::default()).unwrap()
+    let templates = vec![template(Vec::new()), template(vec![template_header])];
+    validate_all(templates, &Limits::default()).unwrap()
 }
 
 fn batch() -> wit::Batch {
@@ -33,10 +33,10 @@ fn batch() -> wit::Batch {
     }
 }
 
-fn checked(change: impl FnOnce(&mut wit::Batch)) -> Result<Batch, String> {
+fn convert_modified(change: impl FnOnce(&mut wit::Batch)) -> Result<Batch, String> {
     let mut batch = batch();
     change(&mut batch);
-    read(batch, 2, &templates(), &Limits::default()).map_err(|Malformed(why)| why)
+    from_wit(batch, 2, &templates(), &Limits::default()).map_err(|MalformedBatch(reason)| reason)
 }
 
 fn column(name: &str, numbers: &[u64], text: &str) -> Column {
@@ -48,7 +48,7 @@ fn column(name: &str, numbers: &[u64], text: &str) -> Column {
 }
 
 #[test]
-fn lies_are_named_with_their_numbers() {
+fn malformed_batch_errors_include_actual_sizes() {
     type Change = fn(&mut wit::Batch);
     let cases: &[(Change, &str)] = &[
         (
@@ -65,21 +65,24 @@ fn lies_are_named_with_their_numbers() {
         ),
         (|b| b.arena[2] = b'x', "path of request 1"),
     ];
-    for (change, said) in cases {
-        let error = checked(change).unwrap_err();
-        assert!(error.contains(said), "expected {said:?} in {error:?}");
+    for (change, expected) in cases {
+        let error = convert_modified(change).unwrap_err();
+        assert!(
+            error.contains(expected),
+            "expected {expected:?} in {error:?}"
+        );
     }
-    let small = Limits {
+    let small_limits = Limits {
         arena_bytes: 5,
         ..Limits::default()
     };
-    let Malformed(error) = read(batch(), 2, &templates(), &small).unwrap_err();
+    let MalformedBatch(error) = from_wit(batch(), 2, &templates(), &small_limits).unwrap_err();
     assert!(error.contains("exceeds the limit of 5"), "{error}");
 }
 
 #[test]
-fn columns_are_known_by_their_names() {
-    let batch = checked(|batch| {
+fn converts_extra_deadline_and_header_columns() {
+    let batch = convert_modified(|batch| {
         batch.extra = vec![
             column("deadline-ms", &[0, 7], ""),
             column("header:If-Match", &[0, 3], "\"5\""),
@@ -89,19 +92,19 @@ fn columns_are_known_by_their_names() {
     })
     .unwrap();
     assert_eq!(batch.deadline_ms, [0, 7]);
-    let of = |number| {
-        let headers = batch.headers_of(number);
+    let headers_at = |index| {
+        let headers = batch.request_headers(index);
         headers
             .map(|(name, value)| format!("{name}={}", value.to_str().unwrap()))
             .collect::<Vec<_>>()
     };
-    assert_eq!(of(0), ["x-known=2"]);
-    assert_eq!(of(1), ["if-match=\"5\""]);
+    assert_eq!(headers_at(0), ["x-known=2"]);
+    assert_eq!(headers_at(1), ["if-match=\"5\""]);
 }
 
 #[test]
-fn columns_that_mean_nothing_or_too_much_are_refused() {
-    for (column, said) in [
+fn rejects_unknown_invalid_and_reserved_extra_columns() {
+    for (column, expected) in [
         (
             column("priority", &[1, 2], ""),
             "`priority` is not supported by this host; expected `deadline-ms`, `hold-ms` or `header:NAME`",
@@ -132,29 +135,33 @@ fn columns_that_mean_nothing_or_too_much_are_refused() {
             "invalid header value for request 1",
         ),
     ] {
-        let error = checked(|batch| batch.extra = vec![column]).unwrap_err();
-        assert!(error.contains(said), "expected {said:?} in {error:?}");
+        let error = convert_modified(|batch| batch.extra = vec![column]).unwrap_err();
+        assert!(
+            error.contains(expected),
+            "expected {expected:?} in {error:?}"
+        );
     }
-    let twice = column("header:x", &[1, 1], "ab");
-    let error = checked(|batch| batch.extra = vec![twice.clone(), twice]).unwrap_err();
+    let duplicate = column("header:x", &[1, 1], "ab");
+    let error =
+        convert_modified(|batch| batch.extra = vec![duplicate.clone(), duplicate]).unwrap_err();
     assert!(error.contains("more than once"), "{error}");
 }
 
 #[test]
-fn failures_are_told_when_there_are_some() {
+fn outcomes_have_failure_column_only_if_requests_failed() {
     let outcomes = |failure| Outcomes {
         count: 2,
         failure,
         ..Outcomes::default()
     };
-    assert!(told(outcomes(vec!["", ""])).extra.is_empty());
-    let converted = told(outcomes(vec!["timeout", ""]));
+    assert!(outcomes_to_wit(outcomes(vec!["", ""])).extra.is_empty());
+    let converted = outcomes_to_wit(outcomes(vec!["timeout", ""]));
     assert_eq!(converted.extra[0].numbers, [7, 0]);
     assert_eq!(converted.extra[0].text, b"timeout");
 }
 
 #[test]
-fn arrival_times_ascend_over_calls() {
+fn validates_order_count_and_range_of_arrival_times() {
     check_schedule(&[5, 5, 7], 3, Some(5)).unwrap();
     assert!(
         check_schedule(&[4], 1, Some(5))

@@ -61,9 +61,9 @@ impl cluster::HostBulk for Guest {
         bulk: Resource<OpenBulk>,
         actions: Vec<Action>,
     ) -> wasmtime::Result<Result<(), Failure>> {
-        Ok(match self.opened(&bulk)? {
+        Ok(match self.resource_mut(&bulk)? {
             Ok(bulk) => bulk.push(actions).await,
-            Err(why) => Err(why.clone()),
+            Err(error) => Err(error.clone()),
         })
     }
 
@@ -72,10 +72,12 @@ impl cluster::HostBulk for Guest {
         bulk: Resource<OpenBulk>,
     ) -> wasmtime::Result<Result<BulkOutcome, Failure>> {
         let finished = Err(failure("closed", "the bulk operation has already finished"));
-        Ok(match std::mem::replace(self.opened(&bulk)?, finished) {
-            Ok(bulk) => bulk.finish().await,
-            Err(why) => Err(why),
-        })
+        Ok(
+            match std::mem::replace(self.resource_mut(&bulk)?, finished) {
+                Ok(bulk) => bulk.finish().await,
+                Err(error) => Err(error),
+            },
+        )
     }
 
     async fn drop(&mut self, bulk: Resource<OpenBulk>) -> wasmtime::Result<()> {
@@ -99,20 +101,20 @@ impl cluster::HostWebhook for Guest {
         address: String,
     ) -> wasmtime::Result<Result<Resource<OpenWebhook>, Failure>> {
         let webhook = self.host()?.webhook(address).await;
-        self.give(webhook)
+        self.register_resource(webhook)
     }
 
     async fn client_config(&mut self, webhook: Resource<OpenWebhook>) -> wasmtime::Result<String> {
-        Ok(self.opened(&webhook)?.client_config())
+        Ok(self.resource_mut(&webhook)?.client_config())
     }
 
     async fn delay(&mut self, webhook: Resource<OpenWebhook>, ms: u64) -> wasmtime::Result<()> {
-        self.opened(&webhook)?.delay(ms);
+        self.resource_mut(&webhook)?.delay(ms);
         Ok(())
     }
 
     async fn calls(&mut self, webhook: Resource<OpenWebhook>) -> wasmtime::Result<u64> {
-        Ok(self.opened(&webhook)?.calls())
+        Ok(self.resource_mut(&webhook)?.calls())
     }
 
     async fn drop(&mut self, webhook: Resource<OpenWebhook>) -> wasmtime::Result<()> {
@@ -136,7 +138,7 @@ impl cluster::HostCall for Guest {
         times: CallTimes,
     ) -> wasmtime::Result<Result<Resource<OpenCall>, Failure>> {
         let call = self.host()?.fetch(path, times).await;
-        self.give(call)
+        self.register_resource(call)
     }
 
     async fn exec(
@@ -149,7 +151,7 @@ impl cluster::HostCall for Guest {
     ) -> wasmtime::Result<Result<Resource<OpenCall>, Failure>> {
         let host = self.host()?;
         let call = host.exec(namespace, pod, container, command, times).await;
-        self.give(call)
+        self.register_resource(call)
     }
 
     async fn next(
@@ -157,7 +159,7 @@ impl cluster::HostCall for Guest {
         call: Resource<OpenCall>,
         timeout_ms: u64,
     ) -> wasmtime::Result<Result<Option<Reply>, Failure>> {
-        Ok(self.opened(&call)?.next(timeout_ms).await)
+        Ok(self.resource_mut(&call)?.next(timeout_ms).await)
     }
 
     async fn drop(&mut self, call: Resource<OpenCall>) -> wasmtime::Result<()> {

@@ -19,64 +19,67 @@ macro_rules! host_functions {
     (
         $(#[$attribute:meta])*
         $host:ident for $interface:ident {
-            $($function:ident($($parameter:ident: $type:ty),* $(,)?) -> $answer:ty;)*
+            $($function:ident($($parameter:ident: $type:ty),* $(,)?) -> $output:ty;)*
         }
         $(also {
-            $($declared:ident($($its_parameter:ident: $its_type:ty),* $(,)?) -> $its_answer:ty;)*
+            $($declared:ident($($declared_parameter:ident: $declared_type:ty),* $(,)?) -> $declared_output:ty;)*
         })?
-        $(impl { $($by_hand:tt)* })?
+        $(impl { $($manual_impl:tt)* })?
     ) => {
         $(#[$attribute])*
         #[wasmtime_wasi::async_trait]
-        #[allow(unused_variables, reason = "a refused call reads none of its parameters")]
-        pub trait $host: $crate::benchmark::Refuse {
-            $(async fn $function(&self, $($parameter: $type),*) -> $answer {
-                $crate::benchmark::interface::Answer::refused(|| self.refuse(stringify!($function)))
+        #[allow(unused_variables, reason = "the default implementations ignore their parameters")]
+        pub trait $host: $crate::benchmark::UnsupportedCalls {
+            $(async fn $function(&self, $($parameter: $type),*) -> $output {
+                $crate::benchmark::interface::Fallback::fallback(|| self.unsupported(stringify!($function)))
             })*
-            $($(async fn $declared(&self, $($its_parameter: $its_type),*) -> $its_answer {
-                $crate::benchmark::interface::Answer::refused(|| self.refuse(stringify!($declared)))
+            $($(async fn $declared(&self, $($declared_parameter: $declared_type),*) -> $declared_output {
+                $crate::benchmark::interface::Fallback::fallback(|| self.unsupported(stringify!($declared)))
             })*)?
         }
 
         impl $interface::Host for $crate::guest::Guest {
-            $(async fn $function(&mut self, $($parameter: $type),*) -> wasmtime::Result<$answer> {
+            $(async fn $function(&mut self, $($parameter: $type),*) -> wasmtime::Result<$output> {
                 Ok(self.host()?.$function($($parameter),*).await)
             })*
-            $($($by_hand)*)?
+            $($($manual_impl)*)?
         }
     };
 }
 
 /// Supplies the failure for calls of functions that the host does not implement.
-pub trait Refuse: Send + Sync {
-    fn refuse(&self, function: &str) -> Failure {
-        failure("failed", format!("this host has no function `{function}`"))
+pub trait UnsupportedCalls: Send + Sync {
+    fn unsupported(&self, function: &str) -> Failure {
+        failure(
+            "failed",
+            format!("function `{function}` is not supported by this host"),
+        )
     }
 }
 
 /// The return value of an unsupported call. Functions that cannot return a failure return an empty value.
-pub(super) trait Answer {
-    fn refused(why: impl FnOnce() -> Failure) -> Self;
+pub(super) trait Fallback {
+    fn fallback(make_failure: impl FnOnce() -> Failure) -> Self;
 }
 
-impl<T> Answer for Result<T, Failure> {
-    fn refused(why: impl FnOnce() -> Failure) -> Self {
-        Err(why())
+impl<T> Fallback for Result<T, Failure> {
+    fn fallback(make_failure: impl FnOnce() -> Failure) -> Self {
+        Err(make_failure())
     }
 }
 
-impl Answer for () {
-    fn refused(_: impl FnOnce() -> Failure) {}
+impl Fallback for () {
+    fn fallback(_: impl FnOnce() -> Failure) {}
 }
 
-impl<T> Answer for Vec<T> {
-    fn refused(_: impl FnOnce() -> Failure) -> Self {
+impl<T> Fallback for Vec<T> {
+    fn fallback(_: impl FnOnce() -> Failure) -> Self {
         Self::new()
     }
 }
 
-impl Answer for u64 {
-    fn refused(_: impl FnOnce() -> Failure) -> Self {
+impl Fallback for u64 {
+    fn fallback(_: impl FnOnce() -> Failure) -> Self {
         0
     }
 }
@@ -85,25 +88,30 @@ impl Guest {
     /// Returns the benchmark's host. Every host call goes through this method, which resets the compute time.
     pub(super) fn host(&mut self) -> wasmtime::Result<Arc<dyn BenchmarkHost>> {
         let Some(benchmark) = &mut self.benchmark else {
-            return Err(wasmtime::Error::msg("only a benchmark has this function"));
+            return Err(wasmtime::Error::msg(
+                "this function is only available to benchmark plugins",
+            ));
         };
-        benchmark.epochs_computing.store(0, Relaxed);
+        benchmark.compute_epochs.store(0, Relaxed);
         Ok(Arc::clone(&benchmark.host))
     }
 
     /// Adds a resource to the table and returns its handle, or passes on the host's failure to open it.
-    pub(super) fn give<T: Send + 'static>(
+    pub(super) fn register_resource<T: Send + 'static>(
         &mut self,
-        opened: Result<T, Failure>,
+        result: Result<T, Failure>,
     ) -> wasmtime::Result<Result<Resource<T>, Failure>> {
-        match opened {
-            Ok(opened) => Ok(Ok(self.table.push(opened)?)),
+        match result {
+            Ok(resource) => Ok(Ok(self.table.push(resource)?)),
             Err(failure) => Ok(Err(failure)),
         }
     }
 
     /// Looks up the resource behind a handle. Counts as a host call.
-    pub(super) fn opened<T: 'static>(&mut self, handle: &Resource<T>) -> wasmtime::Result<&mut T> {
+    pub(super) fn resource_mut<T: 'static>(
+        &mut self,
+        handle: &Resource<T>,
+    ) -> wasmtime::Result<&mut T> {
         self.host()?;
         Ok(self.table.get_mut(handle)?)
     }

@@ -44,7 +44,7 @@ host_functions! {
         ) -> wasmtime::Result<Result<Vec<Judged>, Failure>> {
             let host = self.host()?;
             Ok(match since {
-                Some(reading) => self.opened(&reading)?.judge(part, limits).await,
+                Some(reading) => self.resource_mut(&reading)?.judge(part, limits).await,
                 None => host.judge(part, limits).await,
             })
         }
@@ -66,7 +66,7 @@ impl run::HostProgram for Guest {
         expand: bool,
     ) -> wasmtime::Result<Result<Resource<OpenProgram>, Failure>> {
         let program = self.host()?.start_program(command, expand).await;
-        self.give(program)
+        self.register_resource(program)
     }
 
     async fn wait(
@@ -74,7 +74,7 @@ impl run::HostProgram for Guest {
         program: Resource<OpenProgram>,
         timeout_ms: u64,
     ) -> wasmtime::Result<Result<ProgramEnd, Failure>> {
-        Ok(self.opened(&program)?.wait(timeout_ms).await)
+        Ok(self.resource_mut(&program)?.wait(timeout_ms).await)
     }
 
     async fn drop(&mut self, program: Resource<OpenProgram>) -> wasmtime::Result<()> {

@@ -28,21 +28,21 @@ pub type OpenReading = Box<dyn ReadingHandle>;
 impl servers::HostReading for Guest {
     async fn start(&mut self) -> wasmtime::Result<Result<Resource<OpenReading>, Failure>> {
         let reading = self.host()?.read_servers().await;
-        self.give(reading)
+        self.register_resource(reading)
     }
 
     async fn answered(
         &mut self,
         reading: Resource<OpenReading>,
     ) -> wasmtime::Result<Result<Vec<Answered>, Failure>> {
-        Ok(self.opened(&reading)?.answered().await)
+        Ok(self.resource_mut(&reading)?.answered().await)
     }
 
     async fn measures(
         &mut self,
         reading: Resource<OpenReading>,
     ) -> wasmtime::Result<Result<Vec<Measure>, Failure>> {
-        Ok(self.opened(&reading)?.measures().await)
+        Ok(self.resource_mut(&reading)?.measures().await)
     }
 
     async fn drop(&mut self, reading: Resource<OpenReading>) -> wasmtime::Result<()> {
@@ -65,16 +65,16 @@ impl servers::HostProbe for Guest {
         every_ms: u64,
     ) -> wasmtime::Result<Result<Resource<OpenProbe>, Failure>> {
         let probe = self.host()?.probe(every_ms).await;
-        self.give(probe)
+        self.register_resource(probe)
     }
 
     async fn pause(&mut self, probe: Resource<OpenProbe>, paused: bool) -> wasmtime::Result<()> {
-        self.opened(&probe)?.pause(paused);
+        self.resource_mut(&probe)?.pause(paused);
         Ok(())
     }
 
     async fn found(&mut self, probe: Resource<OpenProbe>) -> wasmtime::Result<Readiness> {
-        Ok(self.opened(&probe)?.found())
+        Ok(self.resource_mut(&probe)?.found())
     }
 
     async fn drop(&mut self, probe: Resource<OpenProbe>) -> wasmtime::Result<()> {

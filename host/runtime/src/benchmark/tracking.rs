@@ -41,11 +41,11 @@ impl tracking::HostTracker for Guest {
         options: TrackerOptions,
     ) -> wasmtime::Result<Result<Resource<OpenTracker>, Failure>> {
         let tracker = self.host()?.track(options).await;
-        self.give(tracker)
+        self.register_resource(tracker)
     }
 
     async fn counts(&mut self, tracker: Resource<OpenTracker>) -> wasmtime::Result<TrackerCounts> {
-        Ok(self.opened(&tracker)?.counts())
+        Ok(self.resource_mut(&tracker)?.counts())
     }
 
     async fn wait(
@@ -55,7 +55,7 @@ impl tracking::HostTracker for Guest {
         count: u64,
         timeout_ms: u64,
     ) -> wasmtime::Result<Result<(), Failure>> {
-        let tracker = self.opened(&tracker)?;
+        let tracker = self.resource_mut(&tracker)?;
         Ok(tracker.wait(milestone, count, timeout_ms).await)
     }
 
@@ -64,7 +64,7 @@ impl tracking::HostTracker for Guest {
         tracker: Resource<OpenTracker>,
         offset: u64,
     ) -> wasmtime::Result<Vec<Tracked>> {
-        Ok(self.opened(&tracker)?.objects(offset))
+        Ok(self.resource_mut(&tracker)?.objects(offset))
     }
 
     async fn report_latency(
@@ -76,17 +76,17 @@ impl tracking::HostTracker for Guest {
         to: String,
         clock: String,
     ) -> wasmtime::Result<Result<Latency, Failure>> {
-        let tracker = self.opened(&tracker)?;
+        let tracker = self.resource_mut(&tracker)?;
         Ok(tracker.report_latency(name, labels, &from, &to, &clock))
     }
 
     async fn report_objects(&mut self, tracker: Resource<OpenTracker>) -> wasmtime::Result<()> {
-        self.opened(&tracker)?.report_objects();
+        self.resource_mut(&tracker)?.report_objects();
         Ok(())
     }
 
     async fn stop(&mut self, tracker: Resource<OpenTracker>) -> wasmtime::Result<()> {
-        self.opened(&tracker)?.stop();
+        self.resource_mut(&tracker)?.stop();
         Ok(())
     }
 

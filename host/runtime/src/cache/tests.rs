@@ -26,7 +26,7 @@ fn fixture() -> Fixture {
 }
 
 impl Fixture {
-    fn stored() -> Self {
+    fn with_entry() -> Self {
         let fixture = fixture();
         assert!(!fixture.is_hit());
         fixture.cache.store(KEY, &fixture.code);
@@ -44,8 +44,8 @@ impl Fixture {
 }
 
 #[test]
-fn entries_are_private() {
-    let fixture = Fixture::stored();
+fn cache_entries_have_owner_only_permissions() {
+    let fixture = Fixture::with_entry();
     let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
     assert_eq!(mode(&fixture.path()), 0o600);
     assert_eq!(mode(&fixture.cache.directory), 0o700);
@@ -53,32 +53,37 @@ fn entries_are_private() {
 }
 
 #[test]
-fn a_changed_byte_anywhere_is_a_miss() {
-    let fixture = Fixture::stored();
-    let whole = fs::read(fixture.path()).unwrap();
-    for at in [0, MAGIC.len(), MAGIC.len() + DIGEST_BYTES, whole.len() - 1] {
-        let mut changed = whole.clone();
-        changed[at] ^= 1;
-        fs::write(fixture.path(), changed).unwrap();
-        assert!(!fixture.is_hit(), "byte {at}");
+fn corrupt_or_truncated_entry_is_cache_miss() {
+    let fixture = Fixture::with_entry();
+    let original = fs::read(fixture.path()).unwrap();
+    for offset in [
+        0,
+        MAGIC.len(),
+        MAGIC.len() + DIGEST_BYTES,
+        original.len() - 1,
+    ] {
+        let mut corrupted = original.clone();
+        corrupted[offset] ^= 1;
+        fs::write(fixture.path(), corrupted).unwrap();
+        assert!(!fixture.is_hit(), "byte {offset}");
     }
     for len in [
         0,
         1,
         MAGIC.len(),
         MAGIC.len() + DIGEST_BYTES,
-        whole.len() - 1,
+        original.len() - 1,
     ] {
-        fs::write(fixture.path(), &whole[..len]).unwrap();
+        fs::write(fixture.path(), &original[..len]).unwrap();
         assert!(!fixture.is_hit(), "{len} bytes");
     }
-    fs::write(fixture.path(), whole).unwrap();
+    fs::write(fixture.path(), original).unwrap();
     assert!(fixture.is_hit());
 }
 
 #[test]
-fn a_whole_entry_that_is_not_code_is_a_miss() {
-    let fixture = Fixture::stored();
+fn entry_with_invalid_code_is_cache_miss() {
+    let fixture = Fixture::with_entry();
     fixture
         .cache
         .write_entry(&fixture.path(), b"not code")
@@ -87,28 +92,28 @@ fn a_whole_entry_that_is_not_code_is_a_miss() {
 }
 
 #[test]
-fn an_entry_open_to_others_is_a_miss() {
-    let fixture = Fixture::stored();
+fn group_writable_entry_is_cache_miss() {
+    let fixture = Fixture::with_entry();
     fs::set_permissions(fixture.path(), fs::Permissions::from_mode(0o620)).unwrap();
     assert!(!fixture.is_hit());
 }
 
 #[test]
-fn a_link_is_a_miss() {
-    let fixture = Fixture::stored();
-    let elsewhere = fixture.directory.path().join("elsewhere");
-    fs::rename(fixture.path(), &elsewhere).unwrap();
-    symlink(&elsewhere, fixture.path()).unwrap();
+fn symlinked_entry_is_cache_miss() {
+    let fixture = Fixture::with_entry();
+    let target = fixture.directory.path().join("elsewhere");
+    fs::rename(fixture.path(), &target).unwrap();
+    symlink(&target, fixture.path()).unwrap();
     assert!(!fixture.is_hit());
 }
 
 #[test]
-fn a_directory_open_to_others_is_not_used() {
+fn rejects_insecure_cache_directory() {
     let fixture = fixture();
-    let open = fixture.directory.path().join("open");
-    fs::create_dir(&open).unwrap();
-    fs::set_permissions(&open, fs::Permissions::from_mode(0o755)).unwrap();
-    assert!(Cache::open(open, &fixture.engine).is_none());
+    let world_readable = fixture.directory.path().join("open");
+    fs::create_dir(&world_readable).unwrap();
+    fs::set_permissions(&world_readable, fs::Permissions::from_mode(0o755)).unwrap();
+    assert!(Cache::open(world_readable, &fixture.engine).is_none());
     let link = fixture.directory.path().join("link");
     symlink(&fixture.cache.directory, &link).unwrap();
     assert!(Cache::open(link, &fixture.engine).is_none());
@@ -118,31 +123,31 @@ fn a_directory_open_to_others_is_not_used() {
 }
 
 /// Sets the modification time of a file to the Unix epoch, so that it is evicted first.
-fn age(path: &Path) {
+fn backdate(path: &Path) {
     let file = File::options().write(true).open(path).unwrap();
     file.set_modified(SystemTime::UNIX_EPOCH).unwrap();
 }
 
 impl Fixture {
     /// Runs the eviction that follows [`Cache::store`], with a custom size limit.
-    fn remove_oldest(&self, max_bytes: u64) {
-        let folder = &self.cache.directory;
-        remove_oldest(folder, &self.path(), max_bytes, is_name, is_entry);
+    fn evict_oldest(&self, max_bytes: u64) {
+        let directory = &self.cache.directory;
+        evict_oldest(directory, &self.path(), max_bytes, is_entry_name, is_entry);
     }
 }
 
 #[test]
-fn the_longest_unused_entries_go_first() {
-    let fixture = Fixture::stored();
+fn evicts_least_recently_used_entries_first() {
+    let fixture = Fixture::with_entry();
     let old = fixture.cache.path(&"0".repeat(64));
     fs::copy(fixture.path(), &old).unwrap();
-    age(&old);
+    backdate(&old);
     let size = fs::metadata(fixture.path()).unwrap().len();
-    fixture.remove_oldest(2 * size);
+    fixture.evict_oldest(2 * size);
     assert!(old.exists());
-    fixture.remove_oldest(2 * size - 1);
+    fixture.evict_oldest(2 * size - 1);
     assert!(!old.exists() && fixture.path().exists());
-    fixture.remove_oldest(0);
+    fixture.evict_oldest(0);
     assert!(
         fixture.path().exists(),
         "the newest entry must not be evicted"
@@ -151,40 +156,43 @@ fn the_longest_unused_entries_go_first() {
 
 /// The user may choose any directory for the cache, even a directory that contains other files.
 #[test]
-fn files_of_the_user_neither_go_nor_count() {
-    let fixture = Fixture::stored();
+fn eviction_ignores_unrelated_files() {
+    let fixture = Fixture::with_entry();
     let entry = fixture.cache.path(&"0".repeat(64));
     fs::copy(fixture.path(), &entry).unwrap();
-    let folder = &fixture.cache.directory;
+    let directory = &fixture.cache.directory;
     let size = fs::metadata(&entry).unwrap().len();
-    let own = [
-        folder.join("thesis.odt"),
-        folder.join("a.code"),
+    let user_files = [
+        directory.join("thesis.odt"),
+        directory.join("a.code"),
         // An unrelated file that is named like an entry.
         fixture.cache.path(&"1".repeat(64)),
     ];
-    for path in &own {
+    for path in &user_files {
         fs::write(path, vec![b'x'; 10 * size as usize]).unwrap();
         fs::set_permissions(path, fs::Permissions::from_mode(0o600)).unwrap();
-        age(path);
+        backdate(path);
     }
     let link = fixture.cache.path(&"2".repeat(64));
-    symlink(&own[0], &link).unwrap();
-    fixture.remove_oldest(2 * size);
+    symlink(&user_files[0], &link).unwrap();
+    fixture.evict_oldest(2 * size);
     assert!(entry.exists(), "both entries fit within the limit");
-    fixture.remove_oldest(0);
+    fixture.evict_oldest(0);
     assert!(!entry.exists() && link.is_symlink());
-    assert!(own.iter().all(|path| path.exists()), "{own:?}");
+    assert!(
+        user_files.iter().all(|path| path.exists()),
+        "{user_files:?}"
+    );
 }
 
 /// A released version used this name format and these magic bytes, so both must still be recognised.
 #[test]
-fn what_older_versions_wrote_goes_in_time() {
-    let fixture = Fixture::stored();
+fn evicts_entries_written_by_older_versions() {
+    let fixture = Fixture::with_entry();
     let name = format!("{}-{}.code", "3".repeat(64), "4".repeat(32));
     let old = fixture.cache.directory.join(name);
     fs::write(&old, b"kperf-code-v001\nof another compiler").unwrap();
     fs::set_permissions(&old, fs::Permissions::from_mode(0o600)).unwrap();
-    fixture.remove_oldest(0);
+    fixture.evict_oldest(0);
     assert!(!old.exists());
 }

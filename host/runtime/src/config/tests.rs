@@ -21,41 +21,41 @@ fn schema() -> Schema {
     .unwrap()
 }
 
-fn said(config: &Value) -> Vec<String> {
-    let mut said = schema()
-        .problems(config)
+fn problem_messages(config: &Value) -> Vec<String> {
+    let mut messages = schema()
+        .validate(config)
         .unwrap()
         .iter()
         .map(ToString::to_string)
         .collect::<Vec<_>>();
-    said.sort();
-    said
+    messages.sort();
+    messages
 }
 
 #[test]
-fn a_misspelt_key_is_named_with_its_neighbour() {
+fn suggests_closest_match_for_misspelt_key() {
     assert_eq!(
-        said(&json!({"resource": "pods", "limti": 1})),
+        problem_messages(&json!({"resource": "pods", "limti": 1})),
         ["`/limti`: unknown key, did you mean `limit`?"]
     );
     assert_eq!(
-        said(&json!({"resource": "pods", "nested": {"tokn": 1}})),
+        problem_messages(&json!({"resource": "pods", "nested": {"tokn": 1}})),
         ["`/nested/tokn`: unknown key, did you mean `token`?"]
     );
 }
 
 #[test]
-fn missing_and_wrong_values_name_the_key_but_not_the_value() {
-    assert_eq!(said(&json!({})), ["`/resource`: is required"]);
-    let wrong = said(&json!({"resource": "pods", "nested": {"token": "s3cret"}}));
-    assert_eq!(wrong.len(), 1);
-    assert!(wrong[0].starts_with("`/nested/token`: "), "{wrong:?}");
-    assert!(!wrong[0].contains("s3cret"), "{wrong:?}");
-    assert!(said(&json!({"resource": "pods", "limit": -1}))[0].contains("`/limit`"));
+fn config_errors_name_key_without_leaking_value() {
+    assert_eq!(problem_messages(&json!({})), ["`/resource`: is required"]);
+    let messages = problem_messages(&json!({"resource": "pods", "nested": {"token": "s3cret"}}));
+    assert_eq!(messages.len(), 1);
+    assert!(messages[0].starts_with("`/nested/token`: "), "{messages:?}");
+    assert!(!messages[0].contains("s3cret"), "{messages:?}");
+    assert!(problem_messages(&json!({"resource": "pods", "limit": -1}))[0].contains("`/limit`"));
 }
 
 #[test]
-fn a_mistake_in_an_optional_object_is_found() {
+fn reports_errors_inside_optional_object() {
     let schema = Schema::parse(
         &json!({
             "properties": {"to": {"anyOf": [{"$ref": "#/$defs/to"}, {"type": "null"}]}},
@@ -66,36 +66,40 @@ fn a_mistake_in_an_optional_object_is_found() {
         .to_string(),
     )
     .unwrap();
-    let said = |config: Value| schema.problems(&config).unwrap()[0].to_string();
+    let first_problem = |config: Value| schema.validate(&config).unwrap()[0].to_string();
     assert_eq!(
-        said(json!({"to": {"ulr": "x"}})),
+        first_problem(json!({"to": {"ulr": "x"}})),
         "`/to/ulr`: unknown key, did you mean `url`?"
     );
     assert_eq!(
-        said(json!({"to": {"url": 1}})),
+        first_problem(json!({"to": {"url": 1}})),
         "`/to/url`: must be a string"
     );
 }
 
 #[test]
-fn keys_that_cannot_be_are_named() {
+fn reports_disallowed_keys_and_unsupported_regex() {
     let schema = |schema: Value| Schema::parse(&schema.to_string()).unwrap();
-    let said = |of: &Schema, config: Value| of.problems(&config).unwrap()[0].to_string();
+    let first_problem =
+        |schema: &Schema, config: Value| schema.validate(&config).unwrap()[0].to_string();
     let by_name = schema(json!({
         "$id": "mine",
         "properties": {"grouping": {"propertyNames": {"pattern": "^[a-z]+$"}}}
     }));
-    let one = said(&by_name, json!({"grouping": {"1x": 1}}));
-    assert!(one.contains("`1x` is not allowed: it must match"), "{one}");
+    let message = first_problem(&by_name, json!({"grouping": {"1x": 1}}));
+    assert!(
+        message.contains("`1x` is not allowed: it must match"),
+        "{message}"
+    );
     let closed = schema(json!({"properties": {"a": {}}, "unevaluatedProperties": false}));
-    assert_eq!(said(&closed, json!({"b": 1})), "`/b`: unknown key");
-    let ahead = schema(json!({"pattern": "^(?!x)"}));
-    let why = ahead.problems(&json!("y")).unwrap_err();
-    assert!(why.contains("look-around"), "{why}");
+    assert_eq!(first_problem(&closed, json!({"b": 1})), "`/b`: unknown key");
+    let look_ahead = schema(json!({"pattern": "^(?!x)"}));
+    let error = look_ahead.validate(&json!("y")).unwrap_err();
+    assert!(error.contains("look-around"), "{error}");
 }
 
 #[test]
-fn a_wrong_choice_is_told_which_there_are() {
+fn invalid_enum_value_error_lists_allowed_values() {
     let schema = Schema::parse(
         &json!({
             "type": "object",
@@ -113,67 +117,67 @@ fn a_wrong_choice_is_told_which_there_are() {
         .to_string(),
     )
     .unwrap();
-    let said = |config: Value| schema.problems(&config).unwrap()[0].to_string();
+    let first_problem = |config: Value| schema.validate(&config).unwrap()[0].to_string();
     assert_eq!(
-        said(json!({"shape": "s3cret"})),
+        first_problem(json!({"shape": "s3cret"})),
         "`/shape`: must be one of histogram, summary"
     );
     assert_eq!(
-        said(json!({"method": "GET"})),
+        first_problem(json!({"method": "GET"})),
         "`/method`: must be one of PUT, POST"
     );
     assert_eq!(
-        said(json!({"style": 7})),
+        first_problem(json!({"style": 7})),
         "`/style`: must be one of map, list, classic"
     );
     assert_eq!(
-        said(json!({"either": true})),
+        first_problem(json!({"either": true})),
         "`/either`: must be a string or an integer"
     );
-    let endless = json!({"$ref": "#"});
-    assert!(choices(&endless, &endless).is_empty());
+    let circular = json!({"$ref": "#"});
+    assert!(choices(&circular, &circular).is_empty());
     let wide = json!({"oneOf": vec![json!({"$ref": "#"}); 1000]});
     assert!(choices(&wide, &wide).is_empty());
 }
 
 #[test]
-fn the_default_stands_in_and_is_valid() {
+fn default_config_comes_from_schema_and_validates() {
     let default = schema().default_config();
     assert_eq!(default, json!({"resource": "pods"}));
-    assert!(schema().problems(&default).unwrap().is_empty());
+    assert!(schema().validate(&default).unwrap().is_empty());
 }
 
 #[test]
-fn an_empty_schema_takes_no_key() {
+fn empty_schema_rejects_all_keys() {
     let schema = Schema::parse("").unwrap();
-    assert!(schema.problems(&json!({})).unwrap().is_empty());
-    assert_eq!(schema.problems(&json!({"a": 1})).unwrap().len(), 1);
+    assert!(schema.validate(&json!({})).unwrap().is_empty());
+    assert_eq!(schema.validate(&json!({"a": 1})).unwrap().len(), 1);
 }
 
 #[test]
-fn a_child_says_the_same() {
+fn subprocess_validation_matches_in_process_validation() {
     let schema = schema();
     for config in [json!({}), json!({"resource": "pods", "limti": 1})] {
         let input = format!("{}{config}", schema.document());
-        let answer = Schema::answer_parent(input.as_bytes()).unwrap();
-        let said: Vec<(String, String)> = serde_json::from_slice(&answer).unwrap();
-        let problems = schema.problems(&config).unwrap();
+        let output = Schema::run_validation_task(input.as_bytes()).unwrap();
+        let reported: Vec<(String, String)> = serde_json::from_slice(&output).unwrap();
+        let problems = schema.validate(&config).unwrap();
         let problems = problems
             .into_iter()
-            .map(|said| (said.pointer, said.message));
-        assert_eq!(said, problems.collect::<Vec<_>>());
+            .map(|problem| (problem.pointer, problem.message));
+        assert_eq!(reported, problems.collect::<Vec<_>>());
     }
-    let why = Schema::answer_parent(br#"{"type": "objekt"}{}"#).unwrap_err();
-    assert!(why.contains("not a valid JSON Schema"), "{why}");
-    assert!(Schema::answer_parent(b"{}").is_err());
+    let error = Schema::run_validation_task(br#"{"type": "objekt"}{}"#).unwrap_err();
+    assert!(error.contains("not a valid JSON Schema"), "{error}");
+    assert!(Schema::run_validation_task(b"{}").is_err());
 }
 
 #[test]
-fn a_schema_must_be_one_and_stand_alone() {
+fn rejects_invalid_schemas_and_external_references() {
     assert!(Schema::parse("{").is_err());
     assert!(Schema::parse("true").is_err());
-    let wrong = Schema::parse(r#"{"type": "objekt"}"#).unwrap();
-    assert!(wrong.validator().is_err());
+    let invalid = Schema::parse(r#"{"type": "objekt"}"#).unwrap();
+    assert!(invalid.validator().is_err());
     // The server and the file exist, so a validator that follows references would find them.
     let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     server.set_nonblocking(true).unwrap();
@@ -183,15 +187,15 @@ fn a_schema_must_be_one_and_stand_alone() {
         format!("http://{}/schema.json", server.local_addr().unwrap()),
         format!("file://{}", file.path().display()),
     ] {
-        let elsewhere = Schema::parse(&json!({"$ref": url}).to_string()).unwrap();
-        assert!(elsewhere.validator().is_err(), "{url}");
+        let external = Schema::parse(&json!({"$ref": url}).to_string()).unwrap();
+        assert!(external.validator().is_err(), "{url}");
     }
-    let asked = server.accept().unwrap_err();
-    assert_eq!(asked.kind(), std::io::ErrorKind::WouldBlock);
+    let accept_error = server.accept().unwrap_err();
+    assert_eq!(accept_error.kind(), std::io::ErrorKind::WouldBlock);
 }
 
 #[test]
-fn keys_that_are_left_out_have_their_defaults() {
+fn fills_in_defaults_for_omitted_keys() {
     let schema = json!({
         "properties": {
             "share": {"type": "number", "default": 0.1},
@@ -200,16 +204,16 @@ fn keys_that_are_left_out_have_their_defaults() {
         },
         "$defs": {"lists": {"properties": {"limit": {"default": 100}, "pages": {"default": 1}}}},
     });
-    let schema = Schema::of(schema);
-    for (given, wanted) in [
+    let schema = Schema::new(schema);
+    for (input, expected) in [
         (json!({}), json!({"share": 0.1, "lists": {"limit": 500}})),
         (
             json!({"share": 0, "lists": {"pages": 2}}),
             json!({"share": 0, "lists": {"limit": 100, "pages": 2}}),
         ),
     ] {
-        let mut config = given;
+        let mut config = input;
         schema.add_defaults(&mut config);
-        assert_eq!(config, wanted);
+        assert_eq!(config, expected);
     }
 }

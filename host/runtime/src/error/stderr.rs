@@ -5,18 +5,18 @@
 pub(super) fn reason(stderr: &str) -> Option<String> {
     let lines = stderr.lines().filter(|line| !line.trim().is_empty());
     let lines: Vec<&str> = lines.filter(|line| !line.starts_with("note:")).collect();
-    let Some(at) = lines.iter().position(|line| line.contains("panicked at")) else {
-        let of_go = lines.iter().find(|line| line.starts_with("panic: "));
-        return of_go.or(lines.last()).map(|line| (*line).to_owned());
+    let Some(panic_index) = lines.iter().position(|line| line.contains("panicked at")) else {
+        let go_panic = lines.iter().find(|line| line.starts_with("panic: "));
+        return go_panic.or(lines.last()).map(|line| (*line).to_owned());
     };
     // The Python and JavaScript interpreters are wrapped in Rust code, which panics after an exception.
-    let (before, panic) = lines.split_at(at);
-    let (place, message) = panic.split_first()?;
+    let (before, panic) = lines.split_at(panic_index);
+    let (location, message) = panic.split_first()?;
     let message = message.join(" ");
-    let explained = of_python(before).or_else(|| of_javascript(place, &message));
-    explained.or_else(|| {
+    let exception = python_exception(before).or_else(|| javascript_exception(location, &message));
+    exception.or_else(|| {
         Some(if message.is_empty() {
-            (*place).to_owned()
+            (*location).to_owned()
         } else {
             message
         })
@@ -24,18 +24,18 @@ pub(super) fn reason(stderr: &str) -> Option<String> {
 }
 
 /// Returns the exception and the innermost frame of its traceback.
-fn of_python(lines: &[&str]) -> Option<String> {
-    let at = lines.iter().rposition(|line| line.starts_with("  File "))?;
-    let (place, rest) = lines.get(at..)?.split_first()?;
+fn python_exception(lines: &[&str]) -> Option<String> {
+    let frame_index = lines.iter().rposition(|line| line.starts_with("  File "))?;
+    let (frame, rest) = lines.get(frame_index..)?.split_first()?;
     let exception = rest.iter().skip_while(|line| line.starts_with(' '));
     let exception: Vec<&str> = exception.copied().collect();
-    Some(format!("{} ({})", exception.join(" "), place.trim()))
+    Some(format!("{} ({})", exception.join(" "), frame.trim()))
 }
 
 /// componentize-qjs prints an exception with Rust's `Debug`. For a value of the wrong type it prints only the expected
 /// type.
-fn of_javascript(place: &str, message: &str) -> Option<String> {
-    if place.contains("crates/runtime/src/call.rs") && message.starts_with("expected ") {
+fn javascript_exception(location: &str, message: &str) -> Option<String> {
+    if location.contains("crates/runtime/src/call.rs") && message.starts_with("expected ") {
         return Some(format!(
             "{message}: a value returned or thrown by JavaScript is missing or has the wrong type; a u64 is a BigInt, and a failure \
              needs `code`, `message` and `hints`"
@@ -44,8 +44,8 @@ fn of_javascript(place: &str, message: &str) -> Option<String> {
     let (_, exception) = message.split_once("Exception { message: Some(")?;
     let (text, stack) = exception.rsplit_once("), stack: Some(")?;
     let stack = stack.trim_end_matches([' ', ')', '}']);
-    let unquoted = |text: &str| serde_json::from_str(text).unwrap_or_else(|_| text.to_owned());
-    Some(format!("{} {}", unquoted(text), unquoted(stack).trim()))
+    let unquote = |text: &str| serde_json::from_str(text).unwrap_or_else(|_| text.to_owned());
+    Some(format!("{} {}", unquote(text), unquote(stack).trim()))
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 use super::*;
 
-fn error() -> PluginError {
-    PluginError::new(Details {
+fn sample_error() -> PluginError {
+    PluginError::new(PluginErrorDetails {
         plugin: "quorum_list".into(),
         version: Some("0.1.0".into()),
         sha256_prefix: Some("0123456789ab".into()),
@@ -12,22 +12,22 @@ fn error() -> PluginError {
         stderr: "thread panicked at src/lib.rs:1:1:\nindex out of range\nnote: run with".into(),
         hint: Some("contact the author".into()),
         causes: vec!["outer".into(), "inner".into()],
-        ..Details::default()
+        ..PluginErrorDetails::default()
     })
 }
 
 #[test]
-fn one_sentence_says_who_when_what_and_next() {
+fn display_includes_plugin_phase_stderr_and_hint() {
     assert_eq!(
-        error().to_string(),
+        sample_error().to_string(),
         "plugin quorum_list 0.1.0 (generator, sha256 0123456789ab) failed in next: the call timed out \
          after 250 ms; stderr: index out of range (contact the author)"
     );
 }
 
 #[test]
-fn causes_form_a_chain() {
-    let error = error();
+fn error_source_exposes_cause_chain() {
+    let error = sample_error();
     let outer = error.source().unwrap();
     assert_eq!(outer.to_string(), "outer");
     assert_eq!(outer.source().unwrap().to_string(), "inner");

@@ -1,16 +1,16 @@
 use serde_json::json;
 
-use super::{is_plugin_name, whole_numbers};
+use super::{is_plugin_name, normalise_integers};
 
 #[test]
-fn whole_numbers_have_no_fraction() {
+fn converts_integral_floats_to_integers() {
     let config = json!({"a": 1.0, "b": [2.5, {"c": -3.0}], "d": 1e300});
-    let whole = json!({"a": 1, "b": [2.5, {"c": -3}], "d": 1e300});
-    assert_eq!(whole_numbers(config), whole);
+    let expected = json!({"a": 1, "b": [2.5, {"c": -3}], "d": 1e300});
+    assert_eq!(normalise_integers(config), expected);
 }
 
 #[test]
-fn names_are_words() {
+fn validates_plugin_names() {
     for good in ["quorum_list", "a", "kperf-json", "v2_list"] {
         assert!(is_plugin_name(good), "{good}");
     }

@@ -7,7 +7,7 @@ fn label(key: &str, value: &str) -> Label {
     }
 }
 
-fn valid() -> wit::Template {
+fn valid_template() -> wit::Template {
     wit::Template {
         series: "LIST /api/v1/pods".to_owned(),
         method: "GET".to_owned(),
@@ -20,22 +20,22 @@ fn valid() -> wit::Template {
     }
 }
 
-fn refused(change: impl FnOnce(&mut wit::Template)) -> String {
-    let mut template = valid();
+fn validation_error(change: impl FnOnce(&mut wit::Template)) -> String {
+    let mut template = valid_template();
     change(&mut template);
-    check_all(vec![template], &Limits::default()).unwrap_err()
+    validate_all(vec![template], &Limits::default()).unwrap_err()
 }
 
 #[test]
-fn a_valid_template_passes_and_header_names_are_lower_case() {
-    let templates = check_all(vec![valid()], &Limits::default()).unwrap();
+fn accepts_valid_template_and_lowercases_header_names() {
+    let templates = validate_all(vec![valid_template()], &Limits::default()).unwrap();
     assert_eq!(templates[0].headers["accept"], "application/json");
     assert_eq!(templates[0].capture, ["/metadata/continue", "header:etag"]);
     assert_eq!(templates[0].kind, ExchangeKind::Request);
 }
 
 #[test]
-fn each_field_is_refused_by_name() {
+fn rejects_invalid_template_fields() {
     type Change = fn(&mut wit::Template);
     let cases: &[(Change, &str)] = &[
         (|t| t.method = "get".into(), "`get` is not an HTTP method"),
@@ -62,15 +62,18 @@ fn each_field_is_refused_by_name() {
             "invalid header name",
         ),
     ];
-    for (change, said) in cases {
-        let error = refused(change);
-        assert!(error.contains(said), "expected {said:?} in {error:?}");
+    for (change, expected) in cases {
+        let error = validation_error(change);
+        assert!(
+            error.contains(expected),
+            "expected {expected:?} in {error:?}"
+        );
         assert!(error.starts_with("template 0"), "{error}");
     }
 }
 
 #[test]
-fn headers_of_connection_and_identity_are_the_hosts() {
+fn rejects_reserved_and_invalid_template_headers() {
     for name in [
         "Authorization",
         "Connection",
@@ -82,53 +85,57 @@ fn headers_of_connection_and_identity_are_the_hosts() {
         "impersonate-uid",
         "impersonate-extra-scopes",
     ] {
-        let error = refused(|t| t.headers = vec![label(name, "x")]);
+        let error = validation_error(|t| t.headers = vec![label(name, "x")]);
         assert!(
             error.contains("is reserved for the host"),
             "{name}: {error}"
         );
     }
-    let mut template = valid();
+    let mut template = valid_template();
     template.headers = vec![
         label("Impersonate-User", "u"),
         label("Impersonate-Group", "a"),
         label("Impersonate-Group", "b"),
     ];
-    let templates = check_all(vec![template], &Limits::default()).unwrap();
+    let templates = validate_all(vec![template], &Limits::default()).unwrap();
     let groups = templates[0].headers.get_all("impersonate-group");
     assert_eq!(groups.iter().count(), 2);
-    let error = refused(|t| t.headers = vec![label("x-a", "s3cret\r\nx-b: c")]);
+    let error = validation_error(|t| t.headers = vec![label("x-a", "s3cret\r\nx-b: c")]);
     assert!(
         error.contains("`x-a`") && !error.contains("s3cret"),
         "{error}"
     );
-    assert!(refused(|t| t.headers = vec![label("x a", "")]).contains("not a valid header name"));
+    assert!(
+        validation_error(|t| t.headers = vec![label("x a", "")])
+            .contains("not a valid header name")
+    );
 }
 
 #[test]
-fn a_watch_is_held_for_a_sane_time() {
-    let mut template = valid();
+fn validates_watch_hold_duration() {
+    let mut template = valid_template();
     template.kind = "watch".into();
     template.hints = vec![label("hold-ms", "1500"), label("other", "ignored")];
-    let templates = check_all(vec![template], &Limits::default()).unwrap();
+    let templates = validate_all(vec![template], &Limits::default()).unwrap();
     let hold = Duration::from_millis(1500);
     assert_eq!(templates[0].kind, ExchangeKind::Watch { hold });
-    for wrong in ["0", "-1", "1s", "99999999999999"] {
-        let error = refused(|t| {
+    for invalid in ["0", "-1", "1s", "99999999999999"] {
+        let error = validation_error(|t| {
             t.kind = "watch".into();
-            t.hints = vec![label("hold-ms", wrong)];
+            t.hints = vec![label("hold-ms", invalid)];
         });
-        assert!(error.contains("hold-ms"), "{wrong}: {error}");
+        assert!(error.contains("hold-ms"), "{invalid}: {error}");
     }
 }
 
 #[test]
-fn the_number_of_templates_is_bounded() {
-    let none = check_all(Vec::new(), &Limits::default()).unwrap_err();
-    assert!(none.contains("0 templates"), "{none}");
-    let many = check_all(vec![valid(); 10_001], &Limits::default()).unwrap_err();
+fn rejects_zero_or_too_many_templates() {
+    let empty_error = validate_all(Vec::new(), &Limits::default()).unwrap_err();
+    assert!(empty_error.contains("0 templates"), "{empty_error}");
+    let excess_error =
+        validate_all(vec![valid_template(); 10_001], &Limits::default()).unwrap_err();
     assert!(
-        many.contains("10001 templates; expected 1 to 10000"),
-        "{many}"
+        excess_error.contains("10001 templates; expected 1 to 10000"),
+        "{excess_error}"
     );
 }

@@ -1,7 +1,7 @@
 use super::*;
 use crate::Label;
 
-fn plan() -> ToolPlan {
+fn valid_plan() -> ToolPlan {
     let command = || ToolCommand {
         program: "iperf3".to_owned(),
         arguments: vec!["-s".to_owned()],
@@ -21,26 +21,26 @@ fn plan() -> ToolPlan {
 }
 
 #[test]
-fn a_plan_names_bare_programs_and_known_readiness() {
-    assert_eq!(check_plan(&plan()), Ok(()));
+fn validates_tool_plan_program_readiness_and_environment() {
+    assert_eq!(check_plan(&valid_plan()), Ok(()));
     for program in ["", "/bin/sh", "a b", "../x", "-c", ".hidden", "a;b", "a\0"] {
-        let mut bad = plan();
+        let mut bad = valid_plan();
         bad.client.program = program.to_owned();
         assert!(check_plan(&bad).is_err(), "{program:?}");
     }
-    let silent = ToolPlan {
+    let without_readiness = ToolPlan {
         ready: String::new(),
-        ..plan()
+        ..valid_plan()
     };
-    assert_eq!(check_plan(&silent), Ok(()));
+    assert_eq!(check_plan(&without_readiness), Ok(()));
     for ready in ["connect:", "connect:0", "connect:70000", "line:", "soon"] {
         let bad = ToolPlan {
             ready: ready.to_owned(),
-            ..plan()
+            ..valid_plan()
         };
         assert!(check_plan(&bad).is_err(), "{ready:?}");
     }
-    let mut bad = plan();
+    let mut bad = valid_plan();
     bad.server.environment.push(Label {
         key: "A=B".to_owned(),
         value: String::new(),
@@ -49,7 +49,7 @@ fn a_plan_names_bare_programs_and_known_readiness() {
 }
 
 #[test]
-fn only_what_can_be_measured_is_a_reading() {
+fn rejects_negative_non_finite_and_missing_readings() {
     let reading = |value| ToolReading {
         name: "x".to_owned(),
         value,

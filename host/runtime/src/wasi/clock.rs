@@ -20,7 +20,7 @@ use crate::guest::Guest;
 
 const MICROSECOND: u64 = 1000;
 /// Maximum sleep, which outlasts any run. Later instants cannot be represented on every system.
-const LONGEST_WAIT: Duration = Duration::from_secs(365 * 24 * 60 * 60);
+const MAX_SLEEP: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
 /// The plugin's virtual time in nanoseconds. It advances by the time that the plugin sleeps, and by one microsecond on
 /// each read, so that a busy-wait loop terminates.
@@ -37,18 +37,18 @@ impl Clock {
 struct Timer {
     time: u64,
     /// The real instant that corresponds to `time`.
-    moment: Instant,
+    wake_at: Instant,
     clock: Clock,
     /// Reset to 0 after the wait, since sleeping does not count as compute time.
-    epochs_computing: Option<Arc<AtomicU64>>,
+    compute_epochs: Option<Arc<AtomicU64>>,
 }
 
 #[async_trait]
 impl Pollable for Timer {
     async fn ready(&mut self) {
-        sleep_until(self.moment).await;
+        sleep_until(self.wake_at).await;
         self.clock.0.fetch_max(self.time, Relaxed);
-        if let Some(epochs) = &self.epochs_computing {
+        if let Some(epochs) = &self.compute_epochs {
             epochs.store(0, Relaxed);
         }
     }
@@ -60,9 +60,9 @@ impl Guest {
         let benchmark = self.benchmark.as_ref().filter(|_| !wait.is_zero());
         let timer = self.table.push(Timer {
             time,
-            moment: Instant::now() + wait.min(LONGEST_WAIT),
+            wake_at: Instant::now() + wait.min(MAX_SLEEP),
             clock: self.clock.clone(),
-            epochs_computing: benchmark.map(|benchmark| Arc::clone(&benchmark.epochs_computing)),
+            compute_epochs: benchmark.map(|benchmark| Arc::clone(&benchmark.compute_epochs)),
         })?;
         subscribe(&mut self.table, timer)
     }
@@ -82,8 +82,8 @@ impl monotonic_clock::Host for Guest {
         self.timer(time, now)
     }
 
-    fn subscribe_duration(&mut self, length: u64) -> wasmtime::Result<Resource<DynPollable>> {
+    fn subscribe_duration(&mut self, duration_ns: u64) -> wasmtime::Result<Resource<DynPollable>> {
         let now = self.clock.read();
-        self.timer(now.saturating_add(length), now)
+        self.timer(now.saturating_add(duration_ns), now)
     }
 }

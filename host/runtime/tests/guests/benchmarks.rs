@@ -7,7 +7,8 @@ use kperf_runtime::{
     Failure, Label, Limits, PluginError, async_trait,
     benchmark::{
         Action, BenchmarkHost, BulkHandle, BulkOptions, BulkOutcome, ClusterHost, LoadHost,
-        NodesHost, PrometheusHost, Refuse, RunContext, RunHost, ServersHost, TrackingHost, Verdict,
+        NodesHost, PrometheusHost, RunContext, RunHost, ServersHost, TrackingHost,
+        UnsupportedCalls, Verdict,
     },
 };
 use serde_json::json;
@@ -15,30 +16,30 @@ use serde_json::json;
 use crate::components::{limits, load};
 
 /// A host that implements no function.
-struct Nothing;
+struct EmptyHost;
 
-impl Refuse for Nothing {}
-impl ClusterHost for Nothing {}
-impl TrackingHost for Nothing {}
-impl LoadHost for Nothing {}
-impl NodesHost for Nothing {}
-impl ServersHost for Nothing {}
-impl PrometheusHost for Nothing {}
-impl RunHost for Nothing {}
+impl UnsupportedCalls for EmptyHost {}
+impl ClusterHost for EmptyHost {}
+impl TrackingHost for EmptyHost {}
+impl LoadHost for EmptyHost {}
+impl NodesHost for EmptyHost {}
+impl ServersHost for EmptyHost {}
+impl PrometheusHost for EmptyHost {}
+impl RunHost for EmptyHost {}
 
 /// A host that accepts the objects that every test benchmark creates first.
-struct Cluster;
+struct StubHost;
 
-impl Refuse for Cluster {}
-impl TrackingHost for Cluster {}
-impl LoadHost for Cluster {}
-impl NodesHost for Cluster {}
-impl ServersHost for Cluster {}
-impl PrometheusHost for Cluster {}
-impl RunHost for Cluster {}
+impl UnsupportedCalls for StubHost {}
+impl TrackingHost for StubHost {}
+impl LoadHost for StubHost {}
+impl NodesHost for StubHost {}
+impl ServersHost for StubHost {}
+impl PrometheusHost for StubHost {}
+impl RunHost for StubHost {}
 
 #[async_trait]
-impl ClusterHost for Cluster {
+impl ClusterHost for StubHost {
     async fn create_namespace(&self, _: String, _: Vec<Label>) -> Result<(), Failure> {
         Ok(())
     }
@@ -48,14 +49,14 @@ impl ClusterHost for Cluster {
     }
 
     async fn bulk(&self, _: BulkOptions) -> Result<Box<dyn BulkHandle>, Failure> {
-        Ok(Box::new(Bulk))
+        Ok(Box::new(StubBulk))
     }
 }
 
-struct Bulk;
+struct StubBulk;
 
 #[async_trait]
-impl BulkHandle for Bulk {
+impl BulkHandle for StubBulk {
     async fn push(&mut self, _: Vec<Action>) -> Result<(), Failure> {
         Ok(())
     }
@@ -92,30 +93,30 @@ async fn run(
 }
 
 #[tokio::test]
-async fn a_host_refuses_functions_that_it_does_not_have() {
-    let error = run(Nothing, "no", limits()).await.unwrap_err();
-    let said = "function `create_namespace` is not supported by this host";
-    assert!(error.to_string().contains(said), "{error}");
+async fn unimplemented_host_function_returns_failure() {
+    let error = run(EmptyHost, "no", limits()).await.unwrap_err();
+    let expected = "function `create_namespace` is not supported by this host";
+    assert!(error.to_string().contains(expected), "{error}");
 }
 
 /// The benchmark's own clock must advance while it sleeps.
 #[tokio::test]
-async fn a_benchmark_sleeps_by_its_clock() {
-    let begin = Instant::now();
-    let verdict = run(Cluster, "sleep-by-clock", limits()).await.unwrap();
+async fn benchmark_clock_advances_during_sleep() {
+    let start = Instant::now();
+    let verdict = run(StubHost, "sleep-by-clock", limits()).await.unwrap();
     assert!(verdict.passed);
-    assert!(begin.elapsed() >= Duration::from_millis(100));
+    assert!(start.elapsed() >= Duration::from_millis(100));
 }
 
 #[tokio::test]
-async fn a_benchmark_that_only_computes_is_ended() {
+async fn busy_benchmark_hits_compute_deadline() {
     let limits = Limits {
         benchmark_compute: Duration::from_millis(100),
         ..limits()
     };
     // Reading the host's clock in a loop must also count as computing.
     for misbehave in ["loop", "clock"] {
-        let error = run(Cluster, misbehave, limits.clone()).await.unwrap_err();
+        let error = run(StubHost, misbehave, limits.clone()).await.unwrap_err();
         assert_eq!(error.code(), "deadline", "{error}");
     }
 }

@@ -13,9 +13,9 @@ pub(crate) fn bytes(kind: &str) -> Vec<u8> {
 pub(crate) fn limits() -> Limits {
     Limits {
         memory_bytes: 64 << 20,
-        next_trap: Duration::from_secs(20),
-        open_trap: Duration::from_secs(20),
-        describe_trap: Duration::from_secs(20),
+        next_timeout: Duration::from_secs(20),
+        open_timeout: Duration::from_secs(20),
+        describe_timeout: Duration::from_secs(20),
         ..Limits::default()
     }
 }

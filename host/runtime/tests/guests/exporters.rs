@@ -15,26 +15,26 @@ use crate::components::{limits, load};
 
 /// Provides one sink, `out`, which stores up to 1 MiB and responds with a large body.
 #[derive(Default)]
-struct OneSink {
-    kept: Arc<Mutex<Kept>>,
+struct MockSinks {
+    state: Arc<Mutex<SinkState>>,
 }
 
 #[derive(Default)]
-struct Kept {
+struct SinkState {
     written: Vec<u8>,
     finished: bool,
     dropped: u32,
 }
 
-struct OneOutput(Arc<Mutex<Kept>>);
+struct MockOutput(Arc<Mutex<SinkState>>);
 
-impl OpenFile for OneOutput {
+impl OpenFile for MockOutput {
     fn write(&mut self, chunk: &[u8]) -> Result<(), Failure> {
-        let mut kept = self.0.lock().unwrap();
-        if kept.written.len() + chunk.len() > 1 << 20 {
+        let mut state = self.0.lock().unwrap();
+        if state.written.len() + chunk.len() > 1 << 20 {
             return Err(failure("io", "no space left"));
         }
-        kept.written.extend_from_slice(chunk);
+        state.written.extend_from_slice(chunk);
         Ok(())
     }
 
@@ -44,16 +44,16 @@ impl OpenFile for OneOutput {
     }
 }
 
-impl Drop for OneOutput {
+impl Drop for MockOutput {
     fn drop(&mut self) {
         self.0.lock().unwrap().dropped += 1;
     }
 }
 
-impl Sinks for OneSink {
+impl Sinks for MockSinks {
     fn open(&self, name: &str, _file: &str) -> Result<Box<dyn OpenFile>, Failure> {
         if name == "out" {
-            Ok(Box::new(OneOutput(Arc::clone(&self.kept))))
+            Ok(Box::new(MockOutput(Arc::clone(&self.state))))
         } else {
             Err(failure("no-such-sink", format!("`{name}` is not declared")))
         }
@@ -89,12 +89,12 @@ fn reports() -> Arc<Reports> {
     Arc::new(Reports::new(vec![report]).unwrap())
 }
 
-async fn begin(
+async fn open_exporter(
     limits: Limits,
     misbehave: &str,
-) -> (Result<Exporter, PluginError>, Arc<Mutex<Kept>>) {
-    let sinks = OneSink::default();
-    let kept = Arc::clone(&sinks.kept);
+) -> (Result<Exporter, PluginError>, Arc<Mutex<SinkState>>) {
+    let sinks = MockSinks::default();
+    let state = Arc::clone(&sinks.state);
     let plugin = load("exporter", limits);
     let context = BeginContext {
         run_id: "r1".into(),
@@ -108,53 +108,59 @@ async fn begin(
     let exporter = plugin
         .open_exporter(context, &config, Arc::new(sinks))
         .await;
-    (exporter, kept)
+    (exporter, state)
 }
 
-fn quick() -> Limits {
+fn short_timeout() -> Limits {
     Limits {
-        exporter_call: Duration::from_secs(1),
+        exporter_timeout: Duration::from_secs(1),
         ..limits()
     }
 }
 
-fn assert_says(error: &PluginError, phase: Phase, code: &str, needles: &[&str]) {
+fn assert_error(error: &PluginError, phase: Phase, code: &str, needles: &[&str]) {
     assert_eq!(error.code(), code, "{error}");
     assert_eq!(error.phase(), Some(phase), "{error}");
-    let said = error.to_string();
+    let message = error.to_string();
     assert!(
-        said.starts_with("plugin hostile-exporter 0.1.0 (exporter, sha256 "),
-        "{said}"
+        message.starts_with("plugin hostile-exporter 0.1.0 (exporter, sha256 "),
+        "{message}"
     );
     for needle in needles {
-        assert!(said.contains(needle), "expected `{needle}` in `{said}`");
+        assert!(
+            message.contains(needle),
+            "expected `{needle}` in `{message}`"
+        );
     }
 }
 
-async fn finish_fails(limits: Limits, misbehave: &str) -> (PluginError, Arc<Mutex<Kept>>) {
-    let (exporter, kept) = begin(limits, misbehave).await;
+async fn finish_with_error(
+    limits: Limits,
+    misbehave: &str,
+) -> (PluginError, Arc<Mutex<SinkState>>) {
+    let (exporter, state) = open_exporter(limits, misbehave).await;
     let mut exporter = exporter.unwrap();
     let error = exporter.finish(&reports()).await.unwrap_err();
     drop(exporter);
-    (error, kept)
+    (error, state)
 }
 
 #[tokio::test]
-async fn a_plain_exporter_writes_what_it_was_given() {
-    let (exporter, kept) = begin(limits(), "no").await;
+async fn exporter_writes_report_to_sink() {
+    let (exporter, state) = open_exporter(limits(), "no").await;
     let mut exporter = exporter.unwrap();
     exporter.intervals(&[Interval::default()]).await.unwrap();
     exporter.finish(&reports()).await.unwrap();
-    let kept = kept.lock().unwrap();
-    assert_eq!(kept.written, b"run Some(\"r1\"), Some(\"1000\") sent\n");
-    assert!(kept.finished);
+    let state = state.lock().unwrap();
+    assert_eq!(state.written, b"run Some(\"r1\"), Some(\"1000\") sent\n");
+    assert!(state.finished);
 }
 
 #[tokio::test]
-async fn an_undeclared_sink_is_the_plugins_failure() {
-    let (exporter, _) = begin(limits(), "undeclared-sink").await;
+async fn opening_undeclared_sink_fails() {
+    let (exporter, _) = open_exporter(limits(), "undeclared-sink").await;
     let error = exporter.unwrap_err();
-    assert_says(
+    assert_error(
         &error,
         Phase::Begin,
         "failure",
@@ -164,48 +170,48 @@ async fn an_undeclared_sink_is_the_plugins_failure() {
 }
 
 #[tokio::test]
-async fn a_failure_leaves_the_exporter_usable() {
-    let (exporter, kept) = begin(limits(), "intervals-fail-once").await;
+async fn exporter_stays_usable_after_returning_failure() {
+    let (exporter, state) = open_exporter(limits(), "intervals-fail-once").await;
     let mut exporter = exporter.unwrap();
     let error = exporter
         .intervals(&[Interval::default()])
         .await
         .unwrap_err();
-    assert_says(&error, Phase::Intervals, "failure", &["not this one"]);
+    assert_error(&error, Phase::Intervals, "failure", &["not this one"]);
     exporter
         .intervals(&[Interval::default(), Interval::default()])
         .await
         .unwrap();
     exporter.finish(&reports()).await.unwrap();
-    assert!(kept.lock().unwrap().finished);
+    assert!(state.lock().unwrap().finished);
 }
 
 #[tokio::test]
-async fn traps_in_finish_spend_the_instance() {
-    let (exporter, _) = begin(limits(), "trap").await;
+async fn trap_in_finish_makes_exporter_unusable() {
+    let (exporter, _) = open_exporter(limits(), "trap").await;
     let mut exporter = exporter.unwrap();
     let error = exporter.finish(&reports()).await.unwrap_err();
-    assert_says(&error, Phase::Finish, "trap", &["panicked or aborted"]);
+    assert_error(&error, Phase::Finish, "trap", &["panicked or aborted"]);
     let again = exporter.finish(&reports()).await.unwrap_err();
     assert_eq!(error.to_string(), again.to_string());
-    let (error, _) = finish_fails(limits(), "panic").await;
+    let (error, _) = finish_with_error(limits(), "panic").await;
     // The stack trace, which has no function names here, is not part of the error.
     assert!(std::error::Error::source(&error).is_none(), "{error:?}");
-    assert_says(&error, Phase::Finish, "trap", &["no paper"]);
+    assert_error(&error, Phase::Finish, "trap", &["no paper"]);
 }
 
 #[tokio::test]
-async fn loops_end_at_the_wall_clock() {
-    let (exporter, _) = begin(quick(), "begin-loop").await;
+async fn infinite_loop_in_exporter_times_out() {
+    let (exporter, _) = open_exporter(short_timeout(), "begin-loop").await;
     let error = exporter.unwrap_err();
-    assert_says(
+    assert_error(
         &error,
         Phase::Begin,
         "deadline",
         &["timed out after 1000 ms"],
     );
-    let (error, _) = finish_fails(quick(), "loop").await;
-    assert_says(
+    let (error, _) = finish_with_error(short_timeout(), "loop").await;
+    assert_error(
         &error,
         Phase::Finish,
         "deadline",
@@ -214,11 +220,11 @@ async fn loops_end_at_the_wall_clock() {
 }
 
 #[tokio::test]
-async fn waiting_for_a_sink_counts_towards_the_deadline() {
-    let (exporter, _) = begin(quick(), "wait-endlessly").await;
+async fn exporter_times_out_while_waiting_for_sink() {
+    let (exporter, _) = open_exporter(short_timeout(), "wait-endlessly").await;
     let mut exporter = exporter.unwrap();
     let error = exporter.finish(&reports()).await.unwrap_err();
-    assert_says(
+    assert_error(
         &error,
         Phase::Finish,
         "deadline",
@@ -230,9 +236,9 @@ async fn waiting_for_a_sink_counts_towards_the_deadline() {
 }
 
 #[tokio::test]
-async fn sleeping_counts_towards_the_deadline() {
-    let (error, _) = finish_fails(quick(), "sleep-endlessly").await;
-    assert_says(
+async fn exporter_times_out_while_sleeping() {
+    let (error, _) = finish_with_error(short_timeout(), "sleep-endlessly").await;
+    assert_error(
         &error,
         Phase::Finish,
         "deadline",
@@ -241,15 +247,15 @@ async fn sleeping_counts_towards_the_deadline() {
 }
 
 #[tokio::test]
-async fn endless_writing_ends_where_the_sink_says_so() {
-    let (error, kept) = finish_fails(limits(), "write-endlessly").await;
-    assert_says(&error, Phase::Finish, "failure", &["no space left"]);
-    let kept = kept.lock().unwrap();
-    assert!(!kept.finished && kept.dropped == 1);
+async fn sink_error_stops_endless_writes() {
+    let (error, state) = finish_with_error(limits(), "write-endlessly").await;
+    assert_error(&error, Phase::Finish, "failure", &["no space left"]);
+    let state = state.lock().unwrap();
+    assert!(!state.finished && state.dropped == 1);
 }
 
 #[tokio::test]
-async fn chunks_bodies_and_outputs_are_bounded() {
+async fn enforces_chunk_body_and_output_limits() {
     let cases = [
         (
             "huge-chunk",
@@ -260,16 +266,16 @@ async fn chunks_bodies_and_outputs_are_bounded() {
         ("write-after-finish", "the output is already finished"),
         ("big-receipt", "65536 bytes, status 202"),
     ];
-    for (misbehave, said) in cases {
-        let (error, _) = finish_fails(limits(), misbehave).await;
-        assert_says(&error, Phase::Finish, "failure", &[said]);
+    for (misbehave, expected) in cases {
+        let (error, _) = finish_with_error(limits(), misbehave).await;
+        assert_error(&error, Phase::Finish, "failure", &[expected]);
     }
-    let roomy = Limits {
+    let more_memory = Limits {
         memory_bytes: 128 << 20,
         ..limits()
     };
-    let (error, _) = finish_fails(roomy, "flood").await;
-    assert_says(
+    let (error, _) = finish_with_error(more_memory, "flood").await;
+    assert_error(
         &error,
         Phase::Finish,
         "too-much-data",
@@ -278,29 +284,29 @@ async fn chunks_bodies_and_outputs_are_bounded() {
 }
 
 #[tokio::test]
-async fn an_output_that_is_not_finished_is_not_lost_in_silence() {
-    let (error, kept) = finish_fails(limits(), "no-finish").await;
-    assert_says(
+async fn unfinished_output_is_reported_as_error() {
+    let (error, state) = finish_with_error(limits(), "no-finish").await;
+    assert_error(
         &error,
         Phase::Finish,
         "unfinished-output",
         &["call `finish`"],
     );
-    assert!(!kept.lock().unwrap().finished);
+    assert!(!state.lock().unwrap().finished);
 }
 
 #[tokio::test]
-async fn outputs_of_a_dropped_exporter_are_dropped() {
-    let (_, kept) = finish_fails(limits(), "open-endlessly").await;
-    let kept = kept.lock().unwrap();
-    assert_eq!(kept.dropped, 16);
-    assert!(!kept.finished);
+async fn dropping_exporter_drops_open_outputs() {
+    let (_, state) = finish_with_error(limits(), "open-endlessly").await;
+    let state = state.lock().unwrap();
+    assert_eq!(state.dropped, 16);
+    assert!(!state.finished);
 }
 
 #[tokio::test]
-async fn an_exporter_does_not_generate() {
+async fn exporter_cannot_be_opened_as_generator() {
     let error = load("exporter", limits())
         .open_generator(kperf_runtime::OpenContext::default(), &json!({}))
         .unwrap_err();
-    assert_says(&error, Phase::Open, "wrong-world", &["not a generator"]);
+    assert_error(&error, Phase::Open, "wrong-world", &["not a generator"]);
 }

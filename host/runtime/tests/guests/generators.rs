@@ -31,29 +31,35 @@ fn open(misbehave: &str) -> Generator {
 }
 
 /// Checks the parts that every error must have, and the given texts.
-fn assert_says(error: &PluginError, phase: Phase, code: &str, needles: &[&str]) {
+fn assert_error(error: &PluginError, phase: Phase, code: &str, needles: &[&str]) {
     assert_eq!(error.code(), code, "{error}");
     assert_eq!(error.phase(), Some(phase), "{error}");
-    let said = error.to_string();
+    let message = error.to_string();
     assert!(
-        said.starts_with("plugin hostile-generator 0.1.0 (reactive-replay-generator, sha256 "),
-        "{said}"
+        message.starts_with("plugin hostile-generator 0.1.0 (reactive-replay-generator, sha256 "),
+        "{message}"
     );
-    assert!(said.contains(&format!("failed in {phase}: ")), "{said}");
     assert!(
-        !said.contains("0x"),
-        "the message must not contain addresses: {said}"
+        message.contains(&format!("failed in {phase}: ")),
+        "{message}"
     );
-    assert!(!said.chars().any(char::is_control), "{said:?}");
+    assert!(
+        !message.contains("0x"),
+        "the message must not contain addresses: {message}"
+    );
+    assert!(!message.chars().any(char::is_control), "{message:?}");
     for needle in needles {
-        assert!(said.contains(needle), "expected `{needle}` in `{said}`");
+        assert!(
+            message.contains(needle),
+            "expected `{needle}` in `{message}`"
+        );
     }
 }
 
 fn assert_next_fails(misbehave: &str, code: &str, needles: &[&str]) {
     let mut generator = open(misbehave);
     let error = generator.next(8).unwrap_err();
-    assert_says(&error, Phase::Next, code, needles);
+    assert_error(&error, Phase::Next, code, needles);
     // After a failure, the same error is returned without another call of the plugin.
     let again = generator.next(8).unwrap_err();
     assert_eq!(error.to_string(), again.to_string());
@@ -62,11 +68,11 @@ fn assert_next_fails(misbehave: &str, code: &str, needles: &[&str]) {
 
 fn assert_open_fails(misbehave: &str, code: &str, needles: &[&str]) {
     let error = open_with(&load("generator", limits()), misbehave, 1).unwrap_err();
-    assert_says(&error, Phase::Open, code, needles);
+    assert_error(&error, Phase::Open, code, needles);
 }
 
 #[test]
-fn a_plain_source_gives_what_was_asked_for() {
+fn generator_returns_requested_batch_size() {
     let mut generator = open("no");
     assert_eq!(generator.templates().len(), 1);
     let batch = generator.next(64).unwrap();
@@ -82,7 +88,7 @@ fn a_plain_source_gives_what_was_asked_for() {
 }
 
 #[test]
-fn the_seed_decides_every_choice() {
+fn seed_determines_generated_requests() {
     let plugin = load("generator", limits());
     for misbehave in ["no", "random"] {
         let batch = |seed| {
@@ -97,46 +103,46 @@ fn the_seed_decides_every_choice() {
 }
 
 #[test]
-fn an_endless_loop_ends_at_the_deadline() {
+fn infinite_loop_in_next_times_out() {
     let limits = Limits {
-        next_trap: Duration::from_millis(250),
+        next_timeout: Duration::from_millis(250),
         ..limits()
     };
     let mut generator = open_with(&load("generator", limits), "loop", 1).unwrap();
     let error = generator.next(8).unwrap_err();
-    assert_says(&error, Phase::Next, "deadline", &["timed out after 250 ms"]);
+    assert_error(&error, Phase::Next, "deadline", &["timed out after 250 ms"]);
 }
 
 #[test]
-fn an_endless_loop_in_open_ends_at_its_own_deadline() {
+fn infinite_loop_in_open_hits_open_timeout() {
     let limits = Limits {
-        open_trap: Duration::from_millis(300),
+        open_timeout: Duration::from_millis(300),
         ..limits()
     };
     let error = open_with(&load("generator", limits), "open-loop", 1).unwrap_err();
-    assert_says(&error, Phase::Open, "deadline", &["timed out after 300 ms"]);
+    assert_error(&error, Phase::Open, "deadline", &["timed out after 300 ms"]);
 }
 
 #[test]
-fn noise_on_stderr_is_bounded_and_ends_at_the_deadline() {
+fn endless_stderr_output_is_truncated_and_times_out() {
     let limits = Limits {
-        next_trap: Duration::from_millis(250),
+        next_timeout: Duration::from_millis(250),
         ..limits()
     };
-    let kept = limits.stderr_bytes;
+    let max_stderr_bytes = limits.stderr_bytes;
     let mut generator = open_with(&load("generator", limits), "stderr-endlessly", 1).unwrap();
     let error = generator.next(8).unwrap_err();
-    assert_says(&error, Phase::Next, "deadline", &["noise"]);
-    assert!(error.details().stderr.len() <= kept);
+    assert_error(&error, Phase::Next, "deadline", &["noise"]);
+    assert!(error.details().stderr.len() <= max_stderr_bytes);
 }
 
 #[test]
-fn growth_above_the_limit_is_memory() {
+fn exceeding_memory_limit_reports_memory_error() {
     assert_next_fails("grow", "memory", &["limit is 64 MiB", "--plugin-memory"]);
 }
 
 #[test]
-fn the_other_traps_have_their_own_codes() {
+fn stack_overflow_out_of_bounds_and_exit_have_distinct_codes() {
     assert_next_fails("recurse", "stack", &["stack"]);
     assert_next_fails(
         "out-of-bounds",
@@ -147,7 +153,7 @@ fn the_other_traps_have_their_own_codes() {
 }
 
 #[test]
-fn a_panic_carries_its_message() {
+fn panic_error_includes_panic_message() {
     assert_next_fails(
         "panic",
         "trap",
@@ -156,7 +162,7 @@ fn a_panic_carries_its_message() {
 }
 
 #[test]
-fn a_failure_carries_code_text_and_hint() {
+fn plugin_failure_includes_code_message_and_hint() {
     assert_next_fails(
         "fail",
         "failure",
@@ -165,17 +171,17 @@ fn a_failure_carries_code_text_and_hint() {
 }
 
 #[test]
-fn a_trap_midway_keeps_the_batches_before_it() {
+fn batches_before_a_trap_are_delivered() {
     let mut generator = open("trap-midway");
     for _ in 0..3 {
         assert_eq!(generator.next(8).unwrap().count, 8);
     }
     let error = generator.next(8).unwrap_err();
-    assert_says(&error, Phase::Next, "trap", &["panicked or aborted"]);
+    assert_error(&error, Phase::Next, "trap", &["panicked or aborted"]);
 }
 
 #[test]
-fn a_million_items_are_refused() {
+fn rejects_oversized_batches_and_missing_paths() {
     assert_next_fails(
         "million",
         "malformed-batch",
@@ -186,17 +192,17 @@ fn a_million_items_are_refused() {
         "malformed-batch",
         &["request count 9 exceeds the requested maximum of 8"],
     );
-    let without = ["neither request 7 nor its template has a path"];
-    assert_next_fails("no-path", "malformed-batch", &without);
+    let expected = ["neither request 7 nor its template has a path"];
+    assert_next_fails("no-path", "malformed-batch", &expected);
 }
 
 #[test]
-fn more_data_than_allowed_is_not_even_copied() {
+fn rejects_call_that_exceeds_data_limit() {
     assert_next_fails("flood", "too-much-data", &["more than 24 MiB in one call"]);
 }
 
 #[test]
-fn lies_about_columns_and_arena_are_named() {
+fn rejects_inconsistent_columns_and_arena() {
     assert_next_fails(
         "arena-short",
         "malformed-batch",
@@ -221,11 +227,11 @@ fn lies_about_columns_and_arena_are_named() {
 }
 
 #[test]
-fn requests_bring_headers_and_deadlines() {
+fn supports_per_request_headers_and_deadlines() {
     let batch = open("own").next(2).unwrap();
     assert_eq!(batch.deadline_ms, [100, 100]);
-    for number in 0..2 {
-        let headers: Vec<_> = batch.headers_of(number).collect();
+    for index in 0..2 {
+        let headers: Vec<_> = batch.request_headers(index).collect();
         assert_eq!(headers.len(), 1);
         assert_eq!(
             (headers[0].0.as_str(), headers[0].1.as_bytes()),
@@ -240,7 +246,7 @@ fn requests_bring_headers_and_deadlines() {
 }
 
 #[test]
-fn opening_is_checked_too() {
+fn open_reports_failures_and_invalid_templates() {
     assert_open_fails(
         "open-fails",
         "failure",
@@ -262,8 +268,8 @@ fn opening_is_checked_too() {
 }
 
 #[test]
-fn there_is_no_network_no_file_and_no_time() {
-    let (server, folder) = (server(), tempfile::tempdir().unwrap());
+fn sandbox_hides_network_files_and_wall_clock() {
+    let (server, directory) = (server(), tempfile::tempdir().unwrap());
     assert_open_fails(
         &format!("connect {}", server.local_addr().unwrap()),
         "failure",
@@ -274,7 +280,7 @@ fn there_is_no_network_no_file_and_no_time() {
         std::io::ErrorKind::WouldBlock
     );
     assert_open_fails(
-        &format!("read-files {}", folder.path().display()),
+        &format!("read-files {}", directory.path().display()),
         "failure",
         &["not readable", "0 variables"],
     );
@@ -282,14 +288,14 @@ fn there_is_no_network_no_file_and_no_time() {
 }
 
 #[test]
-fn a_log_without_end_is_cut_and_harmless() {
+fn excessive_logging_does_not_fail_generator() {
     let mut generator = open("open-log-endlessly");
     assert_eq!(generator.next(8).unwrap().count, 8);
 }
 
 /// A plugin that uses streams must not start a tokio runtime inside the shard's runtime.
 #[test]
-fn guests_can_be_called_from_within_a_runtime() {
+fn generator_can_be_called_inside_tokio_runtime() {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .build()
         .unwrap();
@@ -298,7 +304,7 @@ fn guests_can_be_called_from_within_a_runtime() {
         assert_eq!(generator.next(8).unwrap().count, 8);
         let mut generator = open("panic");
         let error = generator.next(8).unwrap_err();
-        assert_says(&error, Phase::Next, "trap", &["the moon is not full"]);
+        assert_error(&error, Phase::Next, "trap", &["the moon is not full"]);
         let connect = format!("connect {}", server().local_addr().unwrap());
         let error = open_with(&load("generator", limits()), &connect, 1).unwrap_err();
         assert_eq!(error.code(), "failure");
@@ -306,7 +312,7 @@ fn guests_can_be_called_from_within_a_runtime() {
 }
 
 #[test]
-fn outcomes_reach_the_source_they_belong_to() {
+fn observe_passes_outcomes_and_reports_plugin_errors() {
     let mut generator = open("seen");
     assert!(generator.wants_outcomes());
     let outcomes = Outcomes {
@@ -323,14 +329,14 @@ fn outcomes_reach_the_source_they_belong_to() {
     assert_eq!(generator.next(1).unwrap().tag, [2 + 4 + 7]);
     let mut generator = open("observe-panics");
     let error = generator.observe(Outcomes::default()).unwrap_err();
-    assert_says(&error, Phase::Observe, "trap", &["seen too much"]);
+    assert_error(&error, Phase::Observe, "trap", &["seen too much"]);
     let error = open("observe-fails").observe(Outcomes::default());
-    let said = ["there is more than it can remember", "[seen-too-much]"];
-    assert_says(&error.unwrap_err(), Phase::Observe, "failure", &said);
+    let expected = ["there is more than it can remember", "[seen-too-much]"];
+    assert_error(&error.unwrap_err(), Phase::Observe, "failure", &expected);
 }
 
 #[test]
-fn arrival_times_are_checked_over_calls() {
+fn validates_arrival_times_across_calls() {
     let mut generator = open("no");
     assert!(generator.owns_arrivals());
     assert_eq!(generator.schedule(3).unwrap(), [0, 1, 2]);
@@ -341,18 +347,18 @@ fn arrival_times_are_checked_over_calls() {
             "arrival time count 5 exceeds the requested maximum of 4",
         ),
     ];
-    for (misbehave, said) in cases {
+    for (misbehave, expected) in cases {
         let error = open(misbehave).schedule(4).unwrap_err();
-        assert_says(&error, Phase::Schedule, "malformed-schedule", &[said]);
+        assert_error(&error, Phase::Schedule, "malformed-schedule", &[expected]);
     }
     let mut generator = open("schedule-restarts");
     assert_eq!(generator.schedule(1).unwrap(), [10]);
     let error = generator.schedule(1).unwrap_err();
-    assert_says(&error, Phase::Schedule, "malformed-schedule", &["9 ns"]);
+    assert_error(&error, Phase::Schedule, "malformed-schedule", &["9 ns"]);
 }
 
 #[test]
-fn what_a_plugin_says_of_itself_is_safe_to_print() {
+fn sanitises_plugin_summary_and_validates_config() {
     let plugin = load("generator", limits());
     assert_eq!(plugin.info().summary, "Misbehaves\u{fffd}[31m on request");
     assert_eq!(
@@ -362,18 +368,18 @@ fn what_a_plugin_says_of_itself_is_safe_to_print() {
     let error = plugin
         .resolve_config(Some(json!({"misbehaev": "no"})))
         .unwrap_err();
-    let said = error.to_string();
+    let message = error.to_string();
     assert!(
-        said.starts_with("invalid configuration of plugin hostile-generator 0.1.0: "),
-        "{said}"
+        message.starts_with("invalid configuration of plugin hostile-generator 0.1.0: "),
+        "{message}"
     );
-    assert!(said.contains("did you mean `misbehave`?"), "{said}");
+    assert!(message.contains("did you mean `misbehave`?"), "{message}");
 }
 
 #[tokio::test]
-async fn a_generator_does_not_export() {
-    struct None;
-    impl kperf_runtime::Sinks for None {
+async fn generator_cannot_be_opened_as_exporter() {
+    struct NoSinks;
+    impl kperf_runtime::Sinks for NoSinks {
         fn open(
             &self,
             _: &str,
@@ -394,9 +400,9 @@ async fn a_generator_does_not_export() {
         .open_exporter(
             kperf_runtime::BeginContext::default(),
             &json!({}),
-            Arc::new(None),
+            Arc::new(NoSinks),
         )
         .await
         .unwrap_err();
-    assert_says(&error, Phase::Begin, "wrong-world", &["not an exporter"]);
+    assert_error(&error, Phase::Begin, "wrong-world", &["not an exporter"]);
 }

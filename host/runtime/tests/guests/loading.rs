@@ -6,7 +6,7 @@ use kperf_runtime::{Limits, Phase, PluginError, Runtime, RuntimeConfig};
 
 use crate::components::{bytes, limits, runtime};
 
-fn refused(bytes: &[u8]) -> PluginError {
+fn load_error(bytes: &[u8]) -> PluginError {
     let error = runtime(limits()).load("./mine.wasm", bytes).unwrap_err();
     assert!(
         error.to_string().starts_with("plugin ./mine.wasm"),
@@ -16,7 +16,7 @@ fn refused(bytes: &[u8]) -> PluginError {
 }
 
 /// Builds a component with the exports of a generator, whose `describe` returns these values.
-fn describing(name: &str, version: &str, schema: &str) -> Vec<u8> {
+fn component_with_identity(name: &str, version: &str, schema: &str) -> Vec<u8> {
     const INFO: &str = r#"(record (field "name" string) (field "version" string)
         (field "summary" string) (field "config-schema" string))"#;
     let escape = |text: &str| text.replace('\\', "\\\\").replace('"', "\\\"");
@@ -58,8 +58,8 @@ fn describing(name: &str, version: &str, schema: &str) -> Vec<u8> {
 }
 
 #[test]
-fn inspection_comes_first() {
-    let error = refused(b"\0asm\x01\0\0\0");
+fn core_module_is_rejected_before_compilation() {
+    let error = load_error(b"\0asm\x01\0\0\0");
     assert_eq!(
         (error.code(), error.phase()),
         ("core-module", Some(Phase::Inspect))
@@ -67,13 +67,13 @@ fn inspection_comes_first() {
 }
 
 #[test]
-fn damaged_code_is_found_by_the_compiler() {
-    let mut damaged = bytes("generator");
-    let code = damaged.len() / 2;
-    for byte in &mut damaged[code..code + 64] {
+fn rejects_corrupt_component_code() {
+    let mut corrupt = bytes("generator");
+    let offset = corrupt.len() / 2;
+    for byte in &mut corrupt[offset..offset + 64] {
         *byte = 0xff;
     }
-    let error = refused(&damaged);
+    let error = load_error(&corrupt);
     assert!(
         matches!(error.phase(), Some(Phase::Inspect | Phase::Compile)),
         "{error}"
@@ -81,7 +81,7 @@ fn damaged_code_is_found_by_the_compiler() {
 }
 
 #[test]
-fn an_identity_must_be_well_formed() {
+fn rejects_invalid_plugin_name_version_and_schema() {
     let cases = [
         (
             "Not A Name",
@@ -94,45 +94,45 @@ fn an_identity_must_be_well_formed() {
         ("name", "1.0.0", "{", "invalid-schema", "invalid JSON"),
         ("name", "1.0.0", "[]", "invalid-schema", "not a JSON object"),
     ];
-    for (name, version, schema, code, said) in cases {
-        let error = refused(&describing(name, version, schema));
+    for (name, version, schema, code, expected) in cases {
+        let error = load_error(&component_with_identity(name, version, schema));
         assert_eq!(error.code(), code, "{error}");
         assert_eq!(error.phase(), Some(Phase::Describe));
         assert!(
-            error.to_string().contains(said),
-            "expected `{said}` in `{error}`"
+            error.to_string().contains(expected),
+            "expected `{expected}` in `{error}`"
         );
     }
     // The identity is valid here, so the next check finds that the functions of the world are missing.
-    let error = refused(&describing("name", "1.0.0", ""));
+    let error = load_error(&component_with_identity("name", "1.0.0", ""));
     assert_eq!(error.code(), "draft", "{error}");
 }
 
 #[test]
-fn a_schema_that_is_none_is_said_to_be_none_wherever_it_is_needed() {
+fn invalid_schema_fails_check_schema_and_resolve_config() {
     let mut generator = bytes("generator");
-    let (word, none) = (b"object", b"objekt");
-    for at in 0..generator.len() - word.len() {
-        if generator[at..].starts_with(word) {
-            generator[at..at + word.len()].copy_from_slice(none);
+    let (word, misspelt) = (b"object", b"objekt");
+    for offset in 0..generator.len() - word.len() {
+        if generator[offset..].starts_with(word) {
+            generator[offset..offset + word.len()].copy_from_slice(misspelt);
         }
     }
     let plugin = runtime(limits()).load("x", &generator).unwrap();
     let name = format!("{} {}", plugin.info().name, plugin.info().version);
     let error = plugin.check_schema().unwrap_err();
     assert_eq!(error.code(), "invalid-schema", "{error}");
-    let refused = plugin.resolve_config(None).unwrap_err().to_string();
-    for said in [error.to_string(), refused] {
-        assert!(said.contains(&name), "{said}");
+    let config_error = plugin.resolve_config(None).unwrap_err().to_string();
+    for message in [error.to_string(), config_error] {
+        assert!(message.contains(&name), "{message}");
         assert!(
-            said.contains("the plugin's schema is not a valid JSON Schema"),
-            "{said}"
+            message.contains("the plugin's schema is not a valid JSON Schema"),
+            "{message}"
         );
     }
 }
 
 #[test]
-fn memory_that_is_too_large_from_the_start_is_refused() {
+fn rejects_initial_memory_above_limit() {
     let limits = Limits {
         memory_bytes: 64 << 10,
         ..limits()
@@ -145,12 +145,12 @@ fn memory_that_is_too_large_from_the_start_is_refused() {
 }
 
 #[test]
-fn a_cached_plugin_is_the_same_plugin_and_a_damaged_entry_is_replaced() {
+fn loads_from_cache_and_replaces_corrupt_entry() {
     let directory = tempfile::tempdir().unwrap();
-    let code = directory.path().join("code");
+    let cache_path = directory.path().join("code");
     let load = || {
         Runtime::new(RuntimeConfig {
-            cache_dir: Some(code.clone()),
+            cache_dir: Some(cache_path.clone()),
             limits: limits(),
             ..RuntimeConfig::default()
         })
@@ -159,17 +159,17 @@ fn a_cached_plugin_is_the_same_plugin_and_a_damaged_entry_is_replaced() {
         .unwrap()
     };
     let entry = || {
-        let mut entries = fs::read_dir(&code).unwrap();
+        let mut entries = fs::read_dir(&cache_path).unwrap();
         let entry = entries.next().unwrap().unwrap().path();
         assert!(entries.next().is_none());
         entry
     };
     let first = load();
-    let whole = fs::read(entry()).unwrap();
+    let original = fs::read(entry()).unwrap();
     let second = load();
     assert_eq!(first.info(), second.info());
     fs::write(entry(), b"damaged").unwrap();
     let third = load();
     assert_eq!(first.info(), third.info());
-    assert_eq!(fs::read(entry()).unwrap().len(), whole.len());
+    assert_eq!(fs::read(entry()).unwrap().len(), original.len());
 }

@@ -8,11 +8,11 @@ use crate::components::{limits, runtime};
 
 /// Uses a benchmark, because it has the most imports, including imports that are denied while `describe` runs.
 #[test]
-fn benchmarks_built_by_old_and_new_rust_load() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
+fn loads_benchmarks_built_by_old_and_new_rust() {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("../../tests/data/released/2026-12-24/components");
     let mut versions = Vec::new();
-    for entry in fs::read_dir(folder).unwrap() {
+    for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_stem().unwrap().to_str().unwrap().to_owned();
         let Some(version) = name.strip_prefix("benchmark-rust-") else {

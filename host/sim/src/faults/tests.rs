@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn the_whole_grammar() {
+fn parses_every_fault_type() {
     let faults: Faults =
         "latency=5ms,jitter=2ms,capacity=200:0.1,stall=1s@3s,429=0.1:2s,5xx=0.01,reset=0.001,goaway=50,truncate=0.02,seed=7"
             .parse()
@@ -13,18 +13,18 @@ fn the_whole_grammar() {
             jitter: Duration::from_millis(2),
             capacity: Some(Capacity {
                 per_second: 200.0,
-                noise_share: 0.1,
+                noise_ratio: 0.1,
             }),
             stall: Some(Stall {
-                length: Duration::from_secs(1),
+                duration: Duration::from_secs(1),
                 after: Duration::from_secs(3)
             }),
-            too_many_requests_share: 0.1,
+            too_many_requests_ratio: 0.1,
             retry_after: Duration::from_secs(2),
-            server_error_share: 0.01,
-            reset_share: 0.001,
+            server_error_ratio: 0.01,
+            reset_ratio: 0.001,
             goaway_every: 50,
-            truncate_share: 0.02,
+            truncate_ratio: 0.02,
             seed: 7,
         }
     );
@@ -32,8 +32,8 @@ fn the_whole_grammar() {
 }
 
 #[test]
-fn errors_name_key_and_form() {
-    for (text, part) in [
+fn parse_errors_name_key_and_expected_form() {
+    for (text, expected) in [
         ("latncy=5ms", "latncy"),
         ("latency=5", "latency=5ms"),
         ("latency=", "latency=5ms"),
@@ -49,42 +49,44 @@ fn errors_name_key_and_form() {
         ("seed=1,seed=2", "more than once"),
     ] {
         let error = text.parse::<Faults>().expect_err(text).to_string();
-        assert!(error.contains(part), "{text}: {error}");
+        assert!(error.contains(expected), "{text}: {error}");
     }
 }
 
 #[test]
-fn shares_are_held_and_the_seed_decides() {
+fn faults_match_ratios_and_are_deterministic_per_seed() {
     let faults: Faults = "429=0.1,5xx=0.05,reset=0.02,truncate=0.01,seed=3"
         .parse()
         .unwrap();
-    let all: Vec<Verdict> = (0..20_000).map(|i| verdict(&faults, i)).collect();
-    let again: Vec<Verdict> = (0..20_000).map(|i| verdict(&faults, i)).collect();
-    assert_eq!(all, again);
-    let refused = all
+    let first_run: Vec<InjectedFaults> = (0..20_000).map(|i| select_faults(&faults, i)).collect();
+    let second_run: Vec<InjectedFaults> = (0..20_000).map(|i| select_faults(&faults, i)).collect();
+    assert_eq!(first_run, second_run);
+    let throttled = first_run
         .iter()
         .filter(|v| matches!(v.fault, Some(Fault::TooManyRequests { .. })))
         .count();
-    let errors = all
+    let errors = first_run
         .iter()
         .filter(|v| matches!(v.fault, Some(Fault::ServerError(_))))
         .count();
-    let resets = all
+    let resets = first_run
         .iter()
         .filter(|v| matches!(v.fault, Some(Fault::Reset { .. })))
         .count();
-    assert!((1700..2200).contains(&refused), "{refused}");
+    assert!((1700..2200).contains(&throttled), "{throttled}");
     assert!((750..1050).contains(&errors), "{errors}");
     assert!((300..500).contains(&resets), "{resets}");
-    let other = Faults { seed: 4, ..faults };
+    let reseeded = Faults { seed: 4, ..faults };
     assert_ne!(
-        all,
-        (0..20_000).map(|i| verdict(&other, i)).collect::<Vec<_>>()
+        first_run,
+        (0..20_000)
+            .map(|i| select_faults(&reseeded, i))
+            .collect::<Vec<_>>()
     );
 }
 
 #[test]
-fn what_is_too_much_queues() {
+fn queues_requests_above_capacity() {
     let state = FaultState::new("capacity=10:0.1".parse().unwrap());
     let delays: Vec<f64> = (0..100)
         .map(|_| state.next().unwrap().delay.as_secs_f64())
@@ -96,7 +98,7 @@ fn what_is_too_much_queues() {
 }
 
 #[test]
-fn a_healthy_server_draws_nothing() {
+fn injects_no_faults_by_default() {
     let state = FaultState::new(Faults::default());
     assert_eq!(state.next(), None);
     assert_eq!(state.stalled_until(), None);
@@ -111,9 +113,13 @@ fn fault_duration_is_one_number_with_a_unit() {
         (".5s", 500_000_000),
         ("2m", 120_000_000_000),
     ] {
-        assert_eq!(duration(text), Some(Duration::from_nanos(ns)), "{text}");
+        assert_eq!(
+            parse_duration(text),
+            Some(Duration::from_nanos(ns)),
+            "{text}"
+        );
     }
     for text in ["", "0", "+1s", "-1s", "1m30s", "1h", "7µs"] {
-        assert_eq!(duration(text), None, "{text}");
+        assert_eq!(parse_duration(text), None, "{text}");
     }
 }

@@ -12,29 +12,29 @@ use std::{
 use kperf_formats::quantity;
 use serde_json::Value;
 
-use super::fit::{Constraints, NodeFacts};
-use crate::json::items_of;
+use super::constraints::{Constraints, NodeInfo};
+use crate::json::array_items;
 
 /// Resources requested by a pod or offered by a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Amount {
+pub(super) struct ResourceAmounts {
     pub(super) pods: u64,
     pub(super) cpu_milli: u64,
     pub(super) memory_bytes: u64,
 }
 
 /// Treats missing and negative quantities as 0.
-fn at_least_none(quantity: Option<i64>) -> u64 {
+fn non_negative(quantity: Option<i64>) -> u64 {
     quantity.map_or(0, |quantity| quantity.max(0).unsigned_abs())
 }
 
-impl Amount {
+impl ResourceAmounts {
     /// A pod's effective request: the sum over its containers, or the request of an init container if that is larger.
     pub(super) fn requested(spec: &Value) -> Self {
-        let of = |list: &'static str| {
-            items_of(&spec[list]).map(|container| {
+        let container_requests = |list: &'static str| {
+            array_items(&spec[list]).map(|container| {
                 let resources = &container["resources"];
-                let asked = |key: &str| {
+                let request_or_limit = |key: &str| {
                     let request = &resources["requests"][key];
                     if request.is_null() {
                         resources["limits"][key].clone()
@@ -43,8 +43,8 @@ impl Amount {
                     }
                 };
                 (
-                    at_least_none(quantity::milli(&asked("cpu"))),
-                    at_least_none(quantity::whole(&asked("memory"))),
+                    non_negative(quantity::parse_milli(&request_or_limit("cpu"))),
+                    non_negative(quantity::parse_units(&request_or_limit("memory"))),
                 )
             })
         };
@@ -52,11 +52,11 @@ impl Amount {
             pods: 1,
             ..Self::default()
         };
-        for (cpu, memory) in of("containers") {
+        for (cpu, memory) in container_requests("containers") {
             amount.cpu_milli = amount.cpu_milli.saturating_add(cpu);
             amount.memory_bytes = amount.memory_bytes.saturating_add(memory);
         }
-        for (cpu, memory) in of("initContainers") {
+        for (cpu, memory) in container_requests("initContainers") {
             amount.cpu_milli = amount.cpu_milli.max(cpu);
             amount.memory_bytes = amount.memory_bytes.max(memory);
         }
@@ -66,17 +66,17 @@ impl Amount {
     fn allocatable(node: &Value) -> Self {
         let resources = &node["status"]["allocatable"];
         Self {
-            pods: at_least_none(quantity::whole(&resources["pods"])),
-            cpu_milli: at_least_none(quantity::milli(&resources["cpu"])),
-            memory_bytes: at_least_none(quantity::whole(&resources["memory"])),
+            pods: non_negative(quantity::parse_units(&resources["pods"])),
+            cpu_milli: non_negative(quantity::parse_milli(&resources["cpu"])),
+            memory_bytes: non_negative(quantity::parse_units(&resources["memory"])),
         }
     }
 
-    fn combine(self, other: Self, by: impl Fn(u64, u64) -> u64) -> Self {
+    fn combine(self, other: Self, op: impl Fn(u64, u64) -> u64) -> Self {
         Self {
-            pods: by(self.pods, other.pods),
-            cpu_milli: by(self.cpu_milli, other.cpu_milli),
-            memory_bytes: by(self.memory_bytes, other.memory_bytes),
+            pods: op(self.pods, other.pods),
+            cpu_milli: op(self.cpu_milli, other.cpu_milli),
+            memory_bytes: op(self.memory_bytes, other.memory_bytes),
         }
     }
 
@@ -89,14 +89,14 @@ impl Amount {
 
 #[derive(Debug)]
 struct Node {
-    facts: NodeFacts,
+    info: NodeInfo,
     ready: bool,
-    capacity: Amount,
+    capacity: ResourceAmounts,
 }
 
 /// The utilisation of a node's most utilised resource, in billionths.
-fn fullness(used: Amount, capacity: Amount) -> u64 {
-    let share = |used: u64, capacity: u64| match (used, capacity) {
+fn utilisation(used: ResourceAmounts, capacity: ResourceAmounts) -> u64 {
+    let ratio = |used: u64, capacity: u64| match (used, capacity) {
         (0, _) => 0,
         (_, 0) => FULL,
         (used, capacity) => {
@@ -107,9 +107,9 @@ fn fullness(used: Amount, capacity: Amount) -> u64 {
     if capacity.pods == 0 {
         return FULL;
     }
-    share(used.pods, capacity.pods)
-        .max(share(used.cpu_milli, capacity.cpu_milli))
-        .max(share(used.memory_bytes, capacity.memory_bytes))
+    ratio(used.pods, capacity.pods)
+        .max(ratio(used.cpu_milli, capacity.cpu_milli))
+        .max(ratio(used.memory_bytes, capacity.memory_bytes))
 }
 
 const FULL: u64 = 1_000_000_000;
@@ -117,52 +117,52 @@ const FULL: u64 = 1_000_000_000;
 const MAX_CLASSES: usize = 64;
 
 #[derive(Debug)]
-struct Class {
+struct PodClass {
     constraints: Constraints,
     /// The nodes on which pods of this class may run, least utilised first.
-    order: BTreeSet<(u64, Arc<str>)>,
+    candidates: BTreeSet<(u64, Arc<str>)>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Nodes {
     nodes: HashMap<Arc<str>, Node>,
     /// Resources in use, by node. May contain nodes that do not exist yet, or no longer exist.
-    used: HashMap<Arc<str>, Amount>,
-    classes: HashMap<String, Class>,
+    used: HashMap<Arc<str>, ResourceAmounts>,
+    classes: HashMap<String, PodClass>,
 }
 
 impl Nodes {
     /// Updates a node, or removes it if `value` is `None`. Returns true if the change may affect pods.
     pub(super) fn set(&mut self, name: &str, value: Option<&Value>) -> bool {
         let next = value.map(|value| Node {
-            facts: NodeFacts::read(value),
-            ready: items_of(&value["status"]["conditions"])
+            info: NodeInfo::from_node(value),
+            ready: array_items(&value["status"]["conditions"])
                 .any(|c| c["type"] == "Ready" && c["status"] == "True"),
-            capacity: Amount::allocatable(value),
+            capacity: ResourceAmounts::allocatable(value),
         });
-        let same = match (self.nodes.get(name), &next) {
+        let unchanged = match (self.nodes.get(name), &next) {
             (Some(old), Some(new)) => {
-                old.facts == new.facts && old.ready == new.ready && old.capacity == new.capacity
+                old.info == new.info && old.ready == new.ready && old.capacity == new.capacity
             }
             (None, None) => true,
             _ => false,
         };
-        if same {
+        if unchanged {
             return false;
         }
         let key: Arc<str> = name.into();
         let used = self.used.get(name).copied().unwrap_or_default();
         if let Some(old) = self.nodes.remove(name) {
-            let at = (fullness(used, old.capacity), Arc::clone(&key));
+            let entry = (utilisation(used, old.capacity), Arc::clone(&key));
             for class in self.classes.values_mut() {
-                class.order.remove(&at);
+                class.candidates.remove(&entry);
             }
         }
         if let Some(node) = next {
             for class in self.classes.values_mut() {
-                if node.ready && class.constraints.refusal(&node.facts).is_none() {
-                    let at = (fullness(used, node.capacity), Arc::clone(&key));
-                    class.order.insert(at);
+                if node.ready && class.constraints.unschedulable_reason(&node.info).is_none() {
+                    let entry = (utilisation(used, node.capacity), Arc::clone(&key));
+                    class.candidates.insert(entry);
                 }
             }
             self.nodes.insert(key, node);
@@ -170,19 +170,23 @@ impl Nodes {
         true
     }
 
-    pub(super) fn occupy(&mut self, name: &str, amount: Amount) {
-        self.change(name, |used| used.combine(amount, u64::saturating_add));
+    pub(super) fn reserve(&mut self, name: &str, amount: ResourceAmounts) {
+        self.update_used(name, |used| used.combine(amount, u64::saturating_add));
     }
 
-    pub(super) fn vacate(&mut self, name: &str, amount: Amount) {
-        self.change(name, |used| used.combine(amount, u64::saturating_sub));
+    pub(super) fn release(&mut self, name: &str, amount: ResourceAmounts) {
+        self.update_used(name, |used| used.combine(amount, u64::saturating_sub));
     }
 
-    fn change(&mut self, name: &str, change: impl Fn(Amount) -> Amount) {
+    fn update_used(
+        &mut self,
+        name: &str,
+        update_used: impl Fn(ResourceAmounts) -> ResourceAmounts,
+    ) {
         let before = self.used.get(name).copied().unwrap_or_default();
-        let after = change(before);
+        let after = update_used(before);
         let key: Arc<str> = name.into();
-        if after == Amount::default() {
+        if after == ResourceAmounts::default() {
             self.used.remove(name);
         } else {
             self.used.insert(Arc::clone(&key), after);
@@ -190,35 +194,35 @@ impl Nodes {
         let Some(node) = self.nodes.get(name) else {
             return;
         };
-        let from = (fullness(before, node.capacity), Arc::clone(&key));
-        let to = (fullness(after, node.capacity), key);
-        if from == to {
+        let old_entry = (utilisation(before, node.capacity), Arc::clone(&key));
+        let new_entry = (utilisation(after, node.capacity), key);
+        if old_entry == new_entry {
             return;
         }
         for class in self.classes.values_mut() {
-            if class.order.remove(&from) {
-                class.order.insert(to.clone());
+            if class.candidates.remove(&old_entry) {
+                class.candidates.insert(new_entry.clone());
             }
         }
     }
 
     /// Selects the least utilised node with enough capacity for a pod. If there is none, returns the scheduler's
     /// message.
-    pub(super) fn place(
+    pub(super) fn select(
         &mut self,
         constraints: &Constraints,
         pinned: Option<&str>,
-        amount: Amount,
+        amount: ResourceAmounts,
     ) -> Result<Arc<str>, String> {
         if let Some(name) = pinned {
             let found = self.nodes.get_key_value(name).filter(|(_, node)| {
                 node.ready
-                    && constraints.refusal(&node.facts).is_none()
-                    && self.has_room(name, amount)
+                    && constraints.unschedulable_reason(&node.info).is_none()
+                    && self.has_capacity(name, amount)
             });
             return match found {
                 Some((name, _)) => Ok(Arc::clone(name)),
-                None => Err(self.why_not(constraints, amount)),
+                None => Err(self.unschedulable_message(constraints, amount)),
             };
         }
         let signature = constraints.signature();
@@ -226,39 +230,41 @@ impl Nodes {
             self.classes.clear();
         }
         let (nodes, used) = (&self.nodes, &self.used);
-        let class = self.classes.entry(signature).or_insert_with(|| Class {
-            order: nodes
+        let class = self.classes.entry(signature).or_insert_with(|| PodClass {
+            candidates: nodes
                 .iter()
-                .filter(|(_, node)| node.ready && constraints.refusal(&node.facts).is_none())
+                .filter(|(_, node)| {
+                    node.ready && constraints.unschedulable_reason(&node.info).is_none()
+                })
                 .map(|(name, node)| {
                     let used = used.get(name).copied().unwrap_or_default();
-                    (fullness(used, node.capacity), Arc::clone(name))
+                    (utilisation(used, node.capacity), Arc::clone(name))
                 })
                 .collect(),
             constraints: constraints.clone(),
         });
         // Nodes are sorted by utilisation, so all nodes after the first full one are full too.
         let chosen = class
-            .order
+            .candidates
             .iter()
-            .take_while(|(fullness, _)| *fullness < FULL)
+            .take_while(|(utilisation, _)| *utilisation < FULL)
             .map(|(_, name)| name)
-            .find(|name| room(nodes, used, name, amount))
+            .find(|name| fits_on_node(nodes, used, name, amount))
             .cloned();
-        chosen.ok_or_else(|| self.why_not(constraints, amount))
+        chosen.ok_or_else(|| self.unschedulable_message(constraints, amount))
     }
 
-    fn has_room(&self, name: &str, amount: Amount) -> bool {
-        room(&self.nodes, &self.used, name, amount)
+    fn has_capacity(&self, name: &str, amount: ResourceAmounts) -> bool {
+        fits_on_node(&self.nodes, &self.used, name, amount)
     }
 
-    fn why_not(&self, constraints: &Constraints, amount: Amount) -> String {
+    fn unschedulable_message(&self, constraints: &Constraints, amount: ResourceAmounts) -> String {
         let mut reasons: BTreeMap<&str, usize> = BTreeMap::new();
         for (name, node) in &self.nodes {
-            let reason = match constraints.refusal(&node.facts) {
+            let reason = match constraints.unschedulable_reason(&node.info) {
                 Some(reason) => reason,
                 None if !node.ready => "node(s) were not ready",
-                None if !self.has_room(name, amount) => "node(s) had insufficient resources",
+                None if !self.has_capacity(name, amount) => "node(s) had insufficient resources",
                 None => "node(s) didn't satisfy plugin(s) [NodeAffinity]",
             };
             *reasons.entry(reason).or_default() += 1;
@@ -267,28 +273,28 @@ impl Nodes {
             .iter()
             .map(|(reason, count)| format!("{count} {reason}"))
             .collect();
-        let all = self.nodes.len();
+        let total = self.nodes.len();
         if reasons.is_empty() {
             return "no nodes available to schedule pods".to_owned();
         }
-        format!("0/{all} nodes are available: {}.", reasons.join(", "))
+        format!("0/{total} nodes are available: {}.", reasons.join(", "))
     }
 
     /// All nodes, whether ready or not.
-    pub(super) fn facts(&self) -> impl Iterator<Item = &NodeFacts> {
-        self.nodes.values().map(|node| &node.facts)
+    pub(super) fn iter(&self) -> impl Iterator<Item = &NodeInfo> {
+        self.nodes.values().map(|node| &node.info)
     }
 
-    pub(super) fn get(&self, name: &str) -> Option<&NodeFacts> {
-        self.nodes.get(name).map(|node| &node.facts)
+    pub(super) fn get(&self, name: &str) -> Option<&NodeInfo> {
+        self.nodes.get(name).map(|node| &node.info)
     }
 }
 
-fn room(
+fn fits_on_node(
     nodes: &HashMap<Arc<str>, Node>,
-    used: &HashMap<Arc<str>, Amount>,
+    used: &HashMap<Arc<str>, ResourceAmounts>,
     name: &str,
-    amount: Amount,
+    amount: ResourceAmounts,
 ) -> bool {
     let used = used.get(name).copied().unwrap_or_default();
     nodes.get(name).is_some_and(|node| {

@@ -2,24 +2,24 @@
 
 use serde_json::{Value, json};
 
-use crate::json::{items_of, list, object};
+use crate::json::{array_field_mut, array_items, object_field_mut};
 
 /// Sets a condition. `lastTransitionTime` only changes together with the condition's status.
 pub(super) fn set<'a>(
-    of: &'a mut Value,
+    target: &'a mut Value,
     kind: &str,
     status: bool,
     (reason, message): (&str, &str),
     now: &str,
 ) -> &'a mut Value {
     let status = if status { "True" } else { "False" };
-    let conditions = list(object(of, "status"), "conditions");
-    let at = conditions.iter().position(|c| c["type"] == kind);
-    let at = at.unwrap_or_else(|| {
+    let conditions = array_field_mut(object_field_mut(target, "status"), "conditions");
+    let position = conditions.iter().position(|c| c["type"] == kind);
+    let index = position.unwrap_or_else(|| {
         conditions.push(Value::Null);
         conditions.len() - 1
     });
-    let condition = &mut conditions[at];
+    let condition = &mut conditions[index];
     let since = match &condition["lastTransitionTime"] {
         Value::String(since) if condition["status"] == status => since.clone(),
         _ => now.to_owned(),
@@ -35,7 +35,7 @@ pub(super) fn set<'a>(
 
 /// True if a condition has the status True.
 pub(super) fn is_true(object: &Value, kind: &str) -> bool {
-    items_of(&object["status"]["conditions"]).any(|c| c["type"] == kind && c["status"] == "True")
+    array_items(&object["status"]["conditions"]).any(|c| c["type"] == kind && c["status"] == "True")
 }
 
 #[cfg(test)]
@@ -43,17 +43,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_transition_time_moves_with_the_status() {
+    fn last_transition_time_changes_only_with_status() {
         let mut object = json!({});
-        let mut ready = |status, now| {
+        let mut set_ready = |status, now| {
             set(&mut object, "Ready", status, ("R", ""), now);
             object.clone()
         };
-        ready(true, "1");
-        let object = ready(true, "2");
+        set_ready(true, "1");
+        let object = set_ready(true, "2");
         assert_eq!(object["status"]["conditions"][0]["lastTransitionTime"], "1");
         assert!(is_true(&object, "Ready"));
-        let object = ready(false, "3");
+        let object = set_ready(false, "3");
         assert_eq!(
             object["status"]["conditions"],
             json!([{"type": "Ready", "status": "False", "reason": "R", "lastTransitionTime": "3"}])

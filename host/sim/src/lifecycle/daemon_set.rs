@@ -6,11 +6,11 @@ use serde_json::{Value, json};
 
 use super::{
     Kind, Worker,
-    child::{BURST, ChildName, add_labels, count, from_template, template_hash},
-    fit::{self, Constraints},
+    client::{BURST, ChildName, add_labels, from_template, template_hash, u64_or},
+    constraints::{self, Constraints},
 };
 use crate::{
-    json::{assign, list, object},
+    json::{array_field_mut, assign, object_field_mut},
     store::Object,
 };
 
@@ -18,12 +18,12 @@ use crate::{
 #[derive(Debug, Default)]
 struct Plan {
     /// Number of nodes that should have a pod.
-    wanted: u64,
+    desired: u64,
     /// Nodes that should have a pod, but have none.
     missing: Vec<String>,
     /// Pods to delete: duplicates, finished pods, and pods on ineligible nodes.
-    unwanted: Vec<(String, String)>,
-    misplaced: u64,
+    to_delete: Vec<(String, String)>,
+    misscheduled: u64,
     /// Pods that were created from an older template.
     outdated: Vec<(String, String)>,
     updated: u64,
@@ -31,45 +31,48 @@ struct Plan {
 
 impl Worker {
     pub(super) fn sync_daemon_set(&mut self, namespace: &str, name: &str) {
-        let Some(set) = self.read_living(Kind::DaemonSet, namespace, name) else {
+        let Some(set) = self.read_active(Kind::DaemonSet, namespace, name) else {
             return;
         };
         let template = daemon_template(&set.value["spec"]["template"]);
         let revision = template_hash(&set.value["spec"]["template"]);
-        let constraints = Constraints::read(&template["spec"]);
+        let constraints = Constraints::from_pod_spec(&template["spec"]);
         let plan = self.plan(&set, &constraints, &revision);
-        self.delete_all(Kind::Pod, namespace, plan.unwanted);
+        self.delete_all(Kind::Pod, namespace, plan.to_delete);
         let mut created = 0;
         for node in &plan.missing {
             if created == BURST {
-                self.sync_again(Kind::DaemonSet, &set);
+                self.requeue(Kind::DaemonSet, &set);
                 break;
             }
-            if !self.create_daemon(&set, &template, &revision, node) {
+            if !self.create_daemon_pod(&set, &template, &revision, node) {
                 break;
             }
             created += 1;
         }
         let counts = self.members.counts(set.uid());
         if set.value["spec"]["updateStrategy"]["type"] != "OnDelete" {
-            let limit = &set.value["spec"]["updateStrategy"]["rollingUpdate"]["maxUnavailable"];
-            let missing = plan.wanted.saturating_sub(counts.ready);
-            let room = count(limit, 1).max(1).saturating_sub(missing);
+            let max_unavailable =
+                &set.value["spec"]["updateStrategy"]["rollingUpdate"]["maxUnavailable"];
+            let unavailable = plan.desired.saturating_sub(counts.ready);
+            let budget = u64_or(max_unavailable, 1)
+                .max(1)
+                .saturating_sub(unavailable);
             let mut outdated = plan.outdated;
-            outdated.truncate(usize::try_from(room).unwrap_or(usize::MAX));
+            outdated.truncate(usize::try_from(budget).unwrap_or(usize::MAX));
             self.delete_all(Kind::Pod, namespace, outdated);
         }
         let counts = self.members.counts(set.uid());
         self.write_status(Kind::DaemonSet, &set, |value| {
             let status = json!({
                 "observedGeneration": value["metadata"]["generation"],
-                "desiredNumberScheduled": plan.wanted,
-                "currentNumberScheduled": counts.active.min(plan.wanted),
+                "desiredNumberScheduled": plan.desired,
+                "currentNumberScheduled": counts.active.min(plan.desired),
                 "updatedNumberScheduled": plan.updated + created,
-                "numberMisscheduled": plan.misplaced,
+                "numberMisscheduled": plan.misscheduled,
                 "numberReady": counts.ready,
                 "numberAvailable": counts.ready,
-                "numberUnavailable": plan.wanted.saturating_sub(counts.ready),
+                "numberUnavailable": plan.desired.saturating_sub(counts.ready),
             });
             assign(&mut value["status"], status);
         });
@@ -77,45 +80,45 @@ impl Worker {
 
     fn plan(&self, set: &Object, constraints: &Constraints, revision: &str) -> Plan {
         let mut plan = Plan::default();
-        let wanted: HashSet<&str> = self
+        let eligible_nodes: HashSet<&str> = self
             .nodes
-            .facts()
-            .filter(|node| constraints.refusal(node).is_none())
+            .iter()
+            .filter(|node| constraints.unschedulable_reason(node).is_none())
             .map(|node| node.name.as_str())
             .collect();
-        let mut on: HashMap<&str, &str> = HashMap::new();
+        let mut pod_by_node: HashMap<&str, &str> = HashMap::new();
         let group = self.members.group(set.uid());
         for (name, member) in group.into_iter().flat_map(|group| &group.members) {
             let node = member.node.as_deref().unwrap_or_default();
             let entry = || (name.clone(), member.uid.clone());
-            let belongs = wanted.contains(node);
-            if !belongs {
-                plan.misplaced += 1;
+            let is_eligible = eligible_nodes.contains(node);
+            if !is_eligible {
+                plan.misscheduled += 1;
             }
             // A terminating pod still counts as the pod of its node.
-            let first = !belongs || on.insert(node, name).is_none();
-            if member.leaving {
+            let is_first_on_node = !is_eligible || pod_by_node.insert(node, name).is_none();
+            if member.terminating {
                 continue;
             }
-            if !belongs || !first || !member.is_active() {
-                plan.unwanted.push(entry());
+            if !is_eligible || !is_first_on_node || !member.is_active() {
+                plan.to_delete.push(entry());
             } else if member.revision == revision {
                 plan.updated += 1;
             } else {
                 plan.outdated.push(entry());
             }
         }
-        plan.missing = wanted
+        plan.missing = eligible_nodes
             .iter()
-            .filter(|node| !on.contains_key(**node))
+            .filter(|node| !pod_by_node.contains_key(**node))
             .map(|node| (*node).to_owned())
             .collect();
         plan.missing.sort();
-        plan.wanted = wanted.len() as u64;
+        plan.desired = eligible_nodes.len() as u64;
         plan
     }
 
-    fn create_daemon(
+    fn create_daemon_pod(
         &mut self,
         set: &Object,
         template: &Value,
@@ -141,7 +144,7 @@ impl Worker {
 /// The pod template, with the tolerations that all DaemonSets add.
 fn daemon_template(template: &Value) -> Value {
     let mut value = from_template(template);
-    let tolerations = list(object(&mut value, "spec"), "tolerations");
-    tolerations.extend(fit::daemon_tolerations());
+    let tolerations = array_field_mut(object_field_mut(&mut value, "spec"), "tolerations");
+    tolerations.extend(constraints::daemon_tolerations());
     value
 }

@@ -6,34 +6,34 @@ use serde_json::{Value, json};
 
 use super::{
     Kind, Worker,
-    child::{ChildName, add_labels, count, from_template, template_hash},
+    client::{ChildName, add_labels, from_template, template_hash, u64_or},
     condition,
     queue::{Step, Task},
 };
-use crate::{store::Object, time::now_rfc3339, verbs::scale::scaled};
+use crate::{store::Object, time::now_rfc3339, verbs::scale::with_replicas};
 
 const HASH: &str = "pod-template-hash";
 const REVISION: &str = "deployment.kubernetes.io/revision";
 
 /// A Deployment's `maxSurge` and `maxUnavailable`, resolved to numbers of pods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Slack {
+struct RolloutLimits {
     surge: u64,
     unavailable: u64,
 }
 
-impl Slack {
-    fn read(deployment: &Value, wanted: u64) -> Self {
+impl RolloutLimits {
+    fn from_deployment(deployment: &Value, desired: u64) -> Self {
         let strategy = &deployment["spec"]["strategy"];
         if strategy["type"] == "Recreate" {
             return Self {
                 surge: 0,
-                unavailable: wanted,
+                unavailable: desired,
             };
         }
         let rolling = &strategy["rollingUpdate"];
-        let surge = share(&rolling["maxSurge"], wanted, u64::div_ceil);
-        let unavailable = share(&rolling["maxUnavailable"], wanted, |n, d| n / d);
+        let surge = int_or_percent(&rolling["maxSurge"], desired, u64::div_ceil);
+        let unavailable = int_or_percent(&rolling["maxUnavailable"], desired, |n, d| n / d);
         // If both are 0, a rollout could never start, so allow one unavailable pod.
         let stuck = surge == 0 && unavailable == 0;
         Self {
@@ -44,7 +44,7 @@ impl Slack {
 }
 
 /// Resolves an integer or a percentage of `total`. The default is 25%.
-fn share(value: &Value, whole: u64, divide: fn(u64, u64) -> u64) -> u64 {
+fn int_or_percent(value: &Value, total: u64, divide: fn(u64, u64) -> u64) -> u64 {
     if let Some(count) = value.as_u64() {
         return count;
     }
@@ -52,11 +52,11 @@ fn share(value: &Value, whole: u64, divide: fn(u64, u64) -> u64) -> u64 {
         .as_str()
         .and_then(|text| text.strip_suffix('%')?.parse().ok())
         .unwrap_or(25);
-    divide(whole.saturating_mul(percent), 100)
+    divide(total.saturating_mul(percent), 100)
 }
 
 fn replicas(set: &Object) -> u64 {
-    count(&set.value["spec"]["replicas"], 1)
+    u64_or(&set.value["spec"]["replicas"], 1)
 }
 
 fn revision(object: &Object) -> u64 {
@@ -68,24 +68,24 @@ fn revision(object: &Object) -> u64 {
 
 impl Worker {
     pub(super) fn sync_deployment(&mut self, namespace: &str, name: &str) {
-        let Some(deployment) = self.read_living(Kind::Deployment, namespace, name) else {
+        let Some(deployment) = self.read_active(Kind::Deployment, namespace, name) else {
             return;
         };
-        let wanted = count(&deployment.value["spec"]["replicas"], 1);
-        let slack = Slack::read(&deployment.value, wanted);
+        let desired = u64_or(&deployment.value["spec"]["replicas"], 1);
+        let limits = RolloutLimits::from_deployment(&deployment.value, desired);
         let hash = template_hash(&deployment.value["spec"]["template"]);
         let (mut new, old) = self.replica_sets(&deployment, &hash);
         if deployment.value["spec"]["paused"] != true {
             if new.is_none() {
-                new = self.create_replica_set(&deployment, &hash, &old, wanted, slack);
+                new = self.create_replica_set(&deployment, &hash, &old, desired, limits);
             }
             if let Some(new) = &new {
-                self.roll(&deployment, new, &old, wanted, slack);
-                self.forget_old(&deployment, &old);
+                self.advance_rollout(&deployment, new, &old, desired, limits);
+                self.prune_history(&deployment, &old);
             }
         }
         let (new, old) = self.replica_sets(&deployment, &hash);
-        self.write_deployment_status(&deployment, new.as_deref(), &old, wanted, slack);
+        self.write_deployment_status(&deployment, new.as_deref(), &old, desired, limits);
     }
 
     /// The ReplicaSet of the current template, and all others, oldest first.
@@ -99,14 +99,19 @@ impl Worker {
             .dependents(deployment.uid())
             .iter()
             .filter(|dependent| dependent.resource.is("apps", "replicasets"))
-            .filter_map(|d| d.resource.collection.get(&d.namespace, &d.name))
-            .filter(|set| !set.is_leaving())
+            .filter_map(|dependent| {
+                dependent
+                    .resource
+                    .collection
+                    .get(&dependent.namespace, &dependent.name)
+            })
+            .filter(|set| !set.is_terminating())
             .collect();
         sets.sort_by_key(|set| revision(set));
         let new = sets
             .iter()
             .position(|set| set.value["metadata"]["labels"][HASH] == hash)
-            .map(|at| sets.remove(at));
+            .map(|index| sets.remove(index));
         (new, sets)
     }
 
@@ -115,8 +120,8 @@ impl Worker {
         deployment: &Object,
         hash: &str,
         old: &[Arc<Object>],
-        wanted: u64,
-        slack: Slack,
+        desired: u64,
+        limits: RolloutLimits,
     ) -> Option<Arc<Object>> {
         let spec = &deployment.value["spec"];
         let mut template = from_template(&spec["template"]);
@@ -129,12 +134,12 @@ impl Worker {
                 "labels": template["metadata"]["labels"],
                 "annotations": {
                     REVISION: revision.to_string(),
-                    "deployment.kubernetes.io/desired-replicas": wanted.to_string(),
-                    "deployment.kubernetes.io/max-replicas": (wanted + slack.surge).to_string(),
+                    "deployment.kubernetes.io/desired-replicas": desired.to_string(),
+                    "deployment.kubernetes.io/max-replicas": (desired + limits.surge).to_string(),
                 },
             },
             "spec": {
-                "replicas": if old.iter().all(|set| replicas(set) == 0) { wanted } else { 0 },
+                "replicas": if old.iter().all(|set| replicas(set) == 0) { desired } else { 0 },
                 "selector": selector,
                 "template": template,
             },
@@ -145,65 +150,68 @@ impl Worker {
     }
 
     /// Performs one step of a rollout. The resulting pod changes trigger the next step.
-    fn roll(
+    fn advance_rollout(
         &mut self,
         deployment: &Object,
         new: &Arc<Object>,
         old: &[Arc<Object>],
-        wanted: u64,
-        slack: Slack,
+        desired: u64,
+        limits: RolloutLimits,
     ) {
-        let of_old: u64 = old.iter().map(|set| replicas(set)).sum();
-        if of_old == 0 {
+        let old_replicas: u64 = old.iter().map(|set| replicas(set)).sum();
+        if old_replicas == 0 {
             // With the strategy Recreate, wait until the last old pod is gone.
-            let lingering = old.iter().any(|set| self.members.counts(set.uid()).all > 0);
+            let lingering = old
+                .iter()
+                .any(|set| self.members.counts(set.uid()).total > 0);
             if deployment.value["spec"]["strategy"]["type"] != "Recreate" || !lingering {
-                self.scale(new, wanted);
+                self.scale(new, desired);
             }
             return;
         }
-        let room = (wanted + slack.surge).saturating_sub(of_old + replicas(new));
+        let surge_budget = (desired + limits.surge).saturating_sub(old_replicas + replicas(new));
         let recreate = deployment.value["spec"]["strategy"]["type"] == "Recreate";
-        let up = if recreate {
+        let new_replicas = if recreate {
             replicas(new)
         } else {
-            (replicas(new) + room).min(wanted)
+            (replicas(new) + surge_budget).min(desired)
         };
-        self.scale(new, up);
+        self.scale(new, new_replicas);
         let available: u64 = old
             .iter()
             .chain([new])
             .map(|set| self.members.counts(set.uid()).ready)
             .sum();
-        let mut spare = available.saturating_sub(wanted.saturating_sub(slack.unavailable));
+        let mut scale_down_budget =
+            available.saturating_sub(desired.saturating_sub(limits.unavailable));
         for set in old {
             let counts = self.members.counts(set.uid());
             // Delete pods that are not ready first, as this does not reduce the number of available ones.
-            let idle = counts.active.saturating_sub(counts.ready);
-            let idle = idle.min(replicas(set));
-            let down = spare.min(replicas(set) - idle);
-            spare -= down;
-            self.scale(set, replicas(set) - idle - down);
+            let unready = counts.active.saturating_sub(counts.ready);
+            let unready = unready.min(replicas(set));
+            let scale_down = scale_down_budget.min(replicas(set) - unready);
+            scale_down_budget -= scale_down;
+            self.scale(set, replicas(set) - unready - scale_down);
         }
     }
 
-    fn scale(&mut self, set: &Object, to: u64) {
-        if replicas(set) == to {
+    fn scale(&mut self, set: &Object, target: u64) {
+        if replicas(set) == target {
             return;
         }
-        let task = Task::of(Step::Sync(Kind::ReplicaSet), set);
-        self.change(Kind::ReplicaSet, &task, |set| {
-            (replicas(set) != to).then(|| scaled(set, to))
+        let task = Task::for_object(Step::Sync(Kind::ReplicaSet), set);
+        self.update(Kind::ReplicaSet, &task, |set| {
+            (replicas(set) != target).then(|| with_replicas(set, target))
         });
     }
 
     /// Deletes old ReplicaSets without pods that exceed `revisionHistoryLimit`.
-    fn forget_old(&mut self, deployment: &Object, old: &[Arc<Object>]) {
-        let limit = count(&deployment.value["spec"]["revisionHistoryLimit"], 10);
+    fn prune_history(&mut self, deployment: &Object, old: &[Arc<Object>]) {
+        let limit = u64_or(&deployment.value["spec"]["revisionHistoryLimit"], 10);
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
         let surplus = old.len().saturating_sub(limit);
         for set in old.iter().take(surplus) {
-            if replicas(set) == 0 && self.members.counts(set.uid()).all == 0 {
+            if replicas(set) == 0 && self.members.counts(set.uid()).total == 0 {
                 self.delete(Kind::ReplicaSet, set.namespace(), set.name(), set.uid());
             }
         }
@@ -214,31 +222,34 @@ impl Worker {
         deployment: &Object,
         new: Option<&Object>,
         old: &[Arc<Object>],
-        wanted: u64,
-        slack: Slack,
+        desired: u64,
+        limits: RolloutLimits,
     ) {
-        let of_new = new.map(|set| self.members.counts(set.uid()));
-        let of_new = of_new.unwrap_or_default();
-        let (mut all, mut ready) = (of_new.active, of_new.ready);
+        let updated = new.map(|set| self.members.counts(set.uid()));
+        let updated = updated.unwrap_or_default();
+        let (mut total, mut ready) = (updated.active, updated.ready);
         for set in old {
             let counts = self.members.counts(set.uid());
-            all += counts.active;
+            total += counts.active;
             ready += counts.ready;
         }
-        let available = ready >= wanted.saturating_sub(slack.unavailable);
-        let complete = of_new.ready >= wanted && all == of_new.active;
-        let of_revision = new.map(revision);
+        let available = ready >= desired.saturating_sub(limits.unavailable);
+        let complete = updated.ready >= desired && total == updated.active;
+        let new_revision = new.map(revision);
         let new_name = new.map(|set| set.name().to_owned()).unwrap_or_default();
         self.write_status(Kind::Deployment, deployment, |value| {
             let now = now_rfc3339();
             let mut status = json!({"observedGeneration": value["metadata"]["generation"]});
             // The real server omits fields that are 0.
             for (field, count) in [
-                ("replicas", all),
-                ("updatedReplicas", of_new.active),
+                ("replicas", total),
+                ("updatedReplicas", updated.active),
                 ("readyReplicas", ready),
                 ("availableReplicas", ready),
-                ("unavailableReplicas", all.max(wanted) - ready.min(wanted)),
+                (
+                    "unavailableReplicas",
+                    total.max(desired) - ready.min(desired),
+                ),
             ] {
                 if count > 0 {
                     status[field] = json!(count);
@@ -248,7 +259,7 @@ impl Worker {
                 status["conditions"] = conditions.clone();
             }
             value["status"] = status;
-            let why = if available {
+            let reason_and_message = if available {
                 (
                     "MinimumReplicasAvailable",
                     "Deployment has minimum availability.",
@@ -259,14 +270,14 @@ impl Worker {
                     "Deployment does not have minimum availability.",
                 )
             };
-            condition::set(value, "Available", available, why, &now);
-            if let Some(revision) = of_revision {
-                let (reason, end) = if complete {
+            condition::set(value, "Available", available, reason_and_message, &now);
+            if let Some(revision) = new_revision {
+                let (reason, progress) = if complete {
                     ("NewReplicaSetAvailable", "has successfully progressed.")
                 } else {
                     ("ReplicaSetUpdated", "is progressing.")
                 };
-                let message = format!("ReplicaSet \"{new_name}\" {end}");
+                let message = format!("ReplicaSet \"{new_name}\" {progress}");
                 condition::set(value, "Progressing", true, (reason, &message), &now);
                 value["metadata"]["annotations"][REVISION] = json!(revision.to_string());
             }
@@ -279,17 +290,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn surge_rounds_up_and_unavailable_down() {
-        let of = |spec: Value, wanted| Slack::read(&json!({"spec": {"strategy": spec}}), wanted);
-        let slack = |surge, unavailable| Slack { surge, unavailable };
-        assert_eq!(of(json!({}), 10), slack(3, 2));
-        assert_eq!(of(json!({"type": "Recreate"}), 10), slack(0, 10));
+    fn max_surge_rounds_up_and_max_unavailable_rounds_down() {
+        let resolve = |spec: Value, desired| {
+            RolloutLimits::from_deployment(&json!({"spec": {"strategy": spec}}), desired)
+        };
+        let limits = |surge, unavailable| RolloutLimits { surge, unavailable };
+        assert_eq!(resolve(json!({}), 10), limits(3, 2));
+        assert_eq!(resolve(json!({"type": "Recreate"}), 10), limits(0, 10));
         assert_eq!(
-            of(
+            resolve(
                 json!({"rollingUpdate": {"maxSurge": 0, "maxUnavailable": "1%"}}),
                 10
             ),
-            slack(0, 1)
+            limits(0, 1)
         );
     }
 }

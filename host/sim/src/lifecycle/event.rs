@@ -6,20 +6,20 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::Worker;
-use crate::{names::new_uid, store::Object, time::now_rfc3339, verbs::remove_now};
+use crate::{names::new_uid, store::Object, time::now_rfc3339, verbs::delete_immediately};
 
 /// Default value of kube-apiserver's `--event-ttl`.
 const TIME_TO_LIVE: Duration = Duration::from_secs(3600);
 /// Maximum number of Events, so that a long run does not exhaust memory. The oldest are deleted first.
-const KEPT: usize = 20_000;
+const MAX_EVENTS: usize = 20_000;
 
 /// Events recorded by controllers, oldest first.
 #[derive(Debug, Default)]
-pub(super) struct EventLog(VecDeque<Written>);
+pub(super) struct EventLog(VecDeque<RecordedEvent>);
 
 #[derive(Debug)]
-struct Written {
-    at: Instant,
+struct RecordedEvent {
+    created_at: Instant,
     namespace: String,
     name: String,
     uid: String,
@@ -27,7 +27,7 @@ struct Written {
 
 /// The contents of an Event, and the component that reports it.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Report<'a> {
+pub(super) struct EventDetails<'a> {
     pub(super) component: &'a str,
     pub(super) kind: &'a str,
     pub(super) reason: &'a str,
@@ -37,21 +37,21 @@ pub(super) struct Report<'a> {
 
 impl Worker {
     /// Creates an Event for an object.
-    pub(super) fn report(&mut self, about: &Object, details: Report<'_>) {
+    pub(super) fn record_event(&mut self, object: &Object, details: EventDetails<'_>) {
         let Some(events) = self.store.resource("", "v1", "events") else {
             return;
         };
-        let name = format!("{}.{:016x}", about.name(), self.random());
+        let name = format!("{}.{:016x}", object.name(), self.next_random());
         let now = jiff::Timestamp::now();
         let uid = new_uid();
         let value = json!({
             "metadata": {
-                "name": name, "namespace": about.namespace(), "uid": uid, "creationTimestamp": now_rfc3339(),
+                "name": name, "namespace": object.namespace(), "uid": uid, "creationTimestamp": now_rfc3339(),
             },
             "involvedObject": {
-                "kind": about.value["kind"], "apiVersion": about.value["apiVersion"],
-                "namespace": about.namespace(), "name": about.name(), "uid": about.uid(),
-                "resourceVersion": about.revision.to_string(),
+                "kind": object.value["kind"], "apiVersion": object.value["apiVersion"],
+                "namespace": object.namespace(), "name": object.name(), "uid": object.uid(),
+                "resourceVersion": object.revision.to_string(),
             },
             "type": details.kind,
             "reason": details.reason,
@@ -64,34 +64,36 @@ impl Worker {
             "reportingInstance": format!("{}-sim", details.component),
             "source": {"component": details.component},
         });
-        let namespace = about.namespace();
-        if self.is_leaving_namespace(namespace)
+        let namespace = object.namespace();
+        if self.is_namespace_terminating(namespace)
             || self.store.create(&events, namespace, &name, value).is_err()
         {
             return;
         }
         let now = Instant::now();
-        self.events.0.push_back(Written {
-            at: now,
-            namespace: about.namespace().to_owned(),
+        self.events.0.push_back(RecordedEvent {
+            created_at: now,
+            namespace: object.namespace().to_owned(),
             name,
             uid,
         });
         let log = &mut self.events.0;
-        while let Some(old) = log.pop_front_if(|old| now.duration_since(old.at) > TIME_TO_LIVE) {
-            remove_now(&self.store, &events, &old.namespace, &old.name, &old.uid);
+        while let Some(old) =
+            log.pop_front_if(|old| now.duration_since(old.created_at) > TIME_TO_LIVE)
+        {
+            delete_immediately(&self.store, &events, &old.namespace, &old.name, &old.uid);
         }
-        if log.len() > KEPT
+        if log.len() > MAX_EVENTS
             && let Some(old) = log.pop_front()
         {
-            remove_now(&self.store, &events, &old.namespace, &old.name, &old.uid);
+            delete_immediately(&self.store, &events, &old.namespace, &old.name, &old.uid);
         }
     }
 }
 
 /// Formats a time as `metav1.MicroTime`.
-fn micro_time(at: jiff::Timestamp) -> Value {
-    json!(at.strftime("%Y-%m-%dT%H:%M:%S%.6fZ").to_string())
+fn micro_time(timestamp: jiff::Timestamp) -> Value {
+    json!(timestamp.strftime("%Y-%m-%dT%H:%M:%S%.6fZ").to_string())
 }
 
 #[cfg(test)]
@@ -99,8 +101,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn event_times_have_six_digits() {
-        let at = jiff::Timestamp::new(1_700_000_000, 1_002_000).unwrap();
-        assert_eq!(micro_time(at), "2023-11-14T22:13:20.001002Z");
+    fn event_time_has_microsecond_precision() {
+        let timestamp = jiff::Timestamp::new(1_700_000_000, 1_002_000).unwrap();
+        assert_eq!(micro_time(timestamp), "2023-11-14T22:13:20.001002Z");
     }
 }

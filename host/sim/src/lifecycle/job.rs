@@ -6,61 +6,62 @@ use serde_json::{Value, json};
 
 use super::{
     Kind, Worker,
-    child::{BURST, ChildName, add_labels, count, from_template},
+    client::{BURST, ChildName, add_labels, from_template, u64_or},
     condition,
     members::{Counts, Phase},
     queue::Step,
 };
 use crate::{
-    json::{as_object, items_of},
+    json::{array_items, ensure_object},
     store::Object,
     time::now_rfc3339,
 };
 
-const INDEX: &str = "batch.kubernetes.io/job-completion-index";
+const COMPLETION_INDEX_KEY: &str = "batch.kubernetes.io/job-completion-index";
 
 impl Worker {
     pub(super) fn sync_job(&mut self, namespace: &str, name: &str) {
-        let Some(job) = self.read_living(Kind::Job, namespace, name) else {
+        let Some(job) = self.read_active(Kind::Job, namespace, name) else {
             return;
         };
         if is_finished(&job.value) {
             return;
         }
         let spec = &job.value["spec"];
-        let parallelism = count(&spec["parallelism"], 1);
-        let completions = count(&spec["completions"], parallelism);
-        let before = self.members.counts(job.uid());
+        let parallelism = u64_or(&spec["parallelism"], 1);
+        let completions = u64_or(&spec["completions"], parallelism);
+        let initial_counts = self.members.counts(job.uid());
         // Pods that succeeded still count after they were deleted.
-        let succeeded = before
+        let succeeded = initial_counts
             .succeeded
-            .max(count(&job.value["status"]["succeeded"], 0));
+            .max(u64_or(&job.value["status"]["succeeded"], 0));
         let complete = succeeded >= completions;
-        let failed = before.failed > count(&spec["backoffLimit"], 6);
+        let failed = initial_counts.failed > u64_or(&spec["backoffLimit"], 6);
         if complete || failed || spec["suspend"] == true {
-            self.delete_least_wanted(Kind::Pod, &job, usize::MAX);
+            self.delete_surplus(Kind::Pod, &job, usize::MAX);
         } else {
-            let wanted = parallelism.min(completions - succeeded);
-            let busy = before.active + before.leaving;
-            if busy < wanted {
-                self.create_job_pods(&job, wanted - busy, completions);
-            } else if before.active > wanted {
-                let surplus = usize::try_from(before.active - wanted).unwrap_or(usize::MAX);
-                self.delete_least_wanted(Kind::Pod, &job, surplus);
+            let desired = parallelism.min(completions - succeeded);
+            let unfinished = initial_counts.active + initial_counts.terminating;
+            if unfinished < desired {
+                self.create_job_pods(&job, desired - unfinished, completions);
+            } else if initial_counts.active > desired {
+                let surplus =
+                    usize::try_from(initial_counts.active - desired).unwrap_or(usize::MAX);
+                self.delete_surplus(Kind::Pod, &job, surplus);
             }
         }
         let counts = self.members.counts(job.uid());
-        let end = match (complete, failed) {
-            (true, _) => Some(End::Complete),
-            (_, true) => Some(End::Failed),
+        let outcome = match (complete, failed) {
+            (true, _) => Some(JobOutcome::Complete),
+            (_, true) => Some(JobOutcome::Failed),
             _ => None,
         };
-        let written = self.write_status(Kind::Job, &job, |value| {
-            write_status(value, counts, succeeded, end);
+        let updated = self.write_status(Kind::Job, &job, |value| {
+            write_status(value, counts, succeeded, outcome);
         });
         let time_to_live = spec["ttlSecondsAfterFinished"].as_u64();
-        if let (Some(job), Some(seconds), Some(_)) = (written, time_to_live, end) {
-            self.after(Duration::from_secs(seconds), Step::Expire, &job);
+        if let (Some(job), Some(seconds), Some(_)) = (updated, time_to_live, outcome) {
+            self.enqueue_after(Duration::from_secs(seconds), Step::Expire, &job);
         }
     }
 
@@ -74,7 +75,7 @@ impl Worker {
             ("job-name", job.name()),
         ];
         add_labels(&mut value, &labels);
-        let missing_now = missing.min(BURST);
+        let batch_size = missing.min(BURST);
         let indices: Vec<Option<u64>> = if job.value["spec"]["completionMode"] == "Indexed" {
             let taken: BTreeSet<u64> = self
                 .members
@@ -86,11 +87,11 @@ impl Worker {
                 .collect();
             (0..completions)
                 .filter(|index| !taken.contains(index))
-                .take(usize::try_from(missing_now).unwrap_or(usize::MAX))
+                .take(usize::try_from(batch_size).unwrap_or(usize::MAX))
                 .map(Some)
                 .collect()
         } else {
-            (0..missing_now).map(|_| None).collect()
+            (0..batch_size).map(|_| None).collect()
         };
         for index in indices {
             let mut value = value.clone();
@@ -98,8 +99,8 @@ impl Worker {
             if let Some(index) = index {
                 prefix = format!("{}-{index}-", job.name());
                 let index = index.to_string();
-                add_labels(&mut value, &[(INDEX, &index)]);
-                value["metadata"]["annotations"][INDEX] = json!(index);
+                add_labels(&mut value, &[(COMPLETION_INDEX_KEY, &index)]);
+                value["metadata"]["annotations"][COMPLETION_INDEX_KEY] = json!(index);
             }
             let name = ChildName::Prefix(&prefix);
             let pod = self.create_child(Kind::Pod, Kind::Job, job, name, value);
@@ -108,13 +109,13 @@ impl Worker {
             }
         }
         if missing > BURST {
-            self.sync_again(Kind::Job, job);
+            self.requeue(Kind::Job, job);
         }
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum End {
+enum JobOutcome {
     Complete,
     Failed,
 }
@@ -123,11 +124,11 @@ fn is_finished(job: &Value) -> bool {
     condition::is_true(job, "Complete") || condition::is_true(job, "Failed")
 }
 
-fn write_status(job: &mut Value, counts: Counts, succeeded: u64, end: Option<End>) {
+fn write_status(job: &mut Value, counts: Counts, succeeded: u64, outcome: Option<JobOutcome>) {
     let now = now_rfc3339();
     let is_suspended = job["spec"]["suspend"] == true;
     let was_suspended =
-        items_of(&job["status"]["conditions"]).any(|condition| condition["type"] == "Suspended");
+        array_items(&job["status"]["conditions"]).any(|condition| condition["type"] == "Suspended");
     let status = &mut job["status"];
     if !is_suspended && status["startTime"].is_null() {
         status["startTime"] = json!(now);
@@ -140,27 +141,27 @@ fn write_status(job: &mut Value, counts: Counts, succeeded: u64, end: Option<End
         if count > 0 {
             status[field] = json!(count);
         } else {
-            as_object(status).remove(field);
+            ensure_object(status).remove(field);
         }
     }
     status["ready"] = json!(counts.ready);
-    status["terminating"] = json!(counts.leaving);
+    status["terminating"] = json!(counts.terminating);
     status["uncountedTerminatedPods"] = json!({});
     if is_suspended {
-        let why = ("JobSuspended", "Job suspended");
-        condition::set(job, "Suspended", true, why, &now);
+        let reason_and_message = ("JobSuspended", "Job suspended");
+        condition::set(job, "Suspended", true, reason_and_message, &now);
     } else if was_suspended {
-        let why = ("JobResumed", "Job resumed");
-        condition::set(job, "Suspended", false, why, &now);
+        let reason_and_message = ("JobResumed", "Job resumed");
+        condition::set(job, "Suspended", false, reason_and_message, &now);
     }
-    let (kinds, why) = match end {
-        Some(End::Complete) => {
+    let (condition_types, reason_and_message) = match outcome {
+        Some(JobOutcome::Complete) => {
             job["status"]["completionTime"] = json!(now);
             let message = "Reached expected number of succeeded pods";
-            let kinds = ["SuccessCriteriaMet", "Complete"];
-            (kinds, ("CompletionsReached", message))
+            let condition_types = ["SuccessCriteriaMet", "Complete"];
+            (condition_types, ("CompletionsReached", message))
         }
-        Some(End::Failed) => {
+        Some(JobOutcome::Failed) => {
             let message = "Job has reached the specified backoff limit";
             (
                 ["FailureTarget", "Failed"],
@@ -169,7 +170,7 @@ fn write_status(job: &mut Value, counts: Counts, succeeded: u64, end: Option<End
         }
         None => return,
     };
-    for kind in kinds {
-        condition::set(job, kind, true, why, &now);
+    for condition_type in condition_types {
+        condition::set(job, condition_type, true, reason_and_message, &now);
     }
 }

@@ -69,7 +69,7 @@ const TABLE: [(Kind, &str, &str, &str); 15] = [
 
 impl Kind {
     /// The kind of a resource; `None` if no controller watches it.
-    pub(crate) fn of(resource: &Resource) -> Option<Self> {
+    pub(crate) fn from_resource(resource: &Resource) -> Option<Self> {
         TABLE
             .iter()
             .find(|(_, group, plural, _)| resource.is(group, plural))
@@ -77,7 +77,7 @@ impl Kind {
     }
 
     /// The kind that an owner reference refers to.
-    pub(super) fn of_reference(reference: &Value) -> Option<Self> {
+    pub(super) fn from_owner_reference(reference: &Value) -> Option<Self> {
         let name = reference["kind"].as_str()?;
         let api_version = reference["apiVersion"].as_str()?;
         let group = api_version
@@ -85,7 +85,7 @@ impl Kind {
             .map_or("", |(group, _version)| group);
         TABLE
             .iter()
-            .find(|(_, of, _, kind)| *of == group && *kind == name)
+            .find(|(_, row_group, _, kind)| *row_group == group && *kind == name)
             .map(|(kind, ..)| *kind)
     }
 

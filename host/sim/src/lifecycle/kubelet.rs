@@ -5,20 +5,20 @@ use serde_json::{Value, json};
 
 use super::{
     Worker, condition,
-    fit::Constraints,
+    constraints::Constraints,
     kind::Kind,
     queue::{Step, Task},
 };
 use crate::{
     defaults::fill,
-    json::{assign, items_of},
+    json::{array_items, assign},
     seed,
     time::now_rfc3339,
     version::Version,
 };
 
 impl Worker {
-    pub(super) fn start(&mut self, task: &Task) {
+    pub(super) fn start_pod(&mut self, task: &Task) {
         let Some(node) = self
             .read(Kind::Pod, &task.namespace, &task.name)
             .and_then(|pod| pod.value["spec"]["nodeName"].as_str().map(str::to_owned))
@@ -29,34 +29,36 @@ impl Worker {
             .read(Kind::Node, "", &node)
             .and_then(|node| {
                 let addresses = node.value["status"]["addresses"].as_array()?;
-                let internal = addresses.iter().find(|a| a["type"] == "InternalIP")?;
+                let internal = addresses
+                    .iter()
+                    .find(|address| address["type"] == "InternalIP")?;
                 internal["address"].as_str().map(str::to_owned)
             })
             .unwrap_or_else(|| "10.0.0.1".to_owned());
-        self.change(Kind::Pod, task, |pod| {
+        self.update(Kind::Pod, task, |pod| {
             if pod.value["status"]["phase"] != "Pending" || pod.value["spec"]["nodeName"] != *node {
                 return None;
             }
             let mut value = pod.value.clone();
             let number = u32::try_from(pod.revision % 0x3f_ffff).unwrap_or(0);
-            run_pod(&mut value, &host_ip, &seed::pod_ip(number), &now_rfc3339());
+            mark_running(&mut value, &host_ip, &seed::pod_ip(number), &now_rfc3339());
             Some(value)
         });
     }
 
-    pub(super) fn complete(&mut self, task: &Task) {
-        self.change(Kind::Pod, task, |pod| {
+    pub(super) fn complete_pod(&mut self, task: &Task) {
+        self.update(Kind::Pod, task, |pod| {
             if pod.value["status"]["phase"] != "Running" {
                 return None;
             }
             let mut value = pod.value.clone();
-            end_pod(&mut value, &now_rfc3339());
+            mark_succeeded(&mut value, &now_rfc3339());
             Some(value)
         });
     }
 
-    pub(super) fn terminate(&mut self, task: &Task) {
-        self.remove(Kind::Pod, &task.namespace, &task.name, &task.uid);
+    pub(super) fn terminate_pod(&mut self, task: &Task) {
+        self.force_delete(Kind::Pod, &task.namespace, &task.name, &task.uid);
     }
 
     /// Initialises a node that has no Ready condition, as KWOK's node-initialize stage does.
@@ -64,14 +66,18 @@ impl Worker {
         let Some(node) = self.read(Kind::Node, "", name) else {
             return;
         };
-        let silent =
-            |node: &Value| !items_of(&node["status"]["conditions"]).any(|c| c["type"] == "Ready");
+        let is_uninitialized = |node: &Value| {
+            !array_items(&node["status"]["conditions"]).any(|c| c["type"] == "Ready")
+        };
         let number = u32::try_from(node.revision & 0x3f_ffff).unwrap_or(0);
-        let (task, version) = (Task::of(Step::Sync(Kind::Node), &node), self.store.version);
-        self.change(Kind::Node, &task, |node| {
-            silent(&node.value).then(|| {
+        let (task, version) = (
+            Task::for_object(Step::Sync(Kind::Node), &node),
+            self.store.version,
+        );
+        self.update(Kind::Node, &task, |node| {
+            is_uninitialized(&node.value).then(|| {
                 let mut value = node.value.clone();
-                ready_node(&mut value, number, version, &now_rfc3339());
+                mark_node_ready(&mut value, number, version, &now_rfc3339());
                 value
             })
         });
@@ -79,28 +85,39 @@ impl Worker {
 
     /// Deletes the pods of a node that is gone or has a NoExecute taint that they do not tolerate.
     pub(super) fn evict(&mut self, node: &str) {
-        let facts = self.nodes.get(node).cloned();
-        if facts.as_ref().is_some_and(|facts| !facts.evicts()) {
+        let node_info = self.nodes.get(node).cloned();
+        if node_info
+            .as_ref()
+            .is_some_and(|node_info| !node_info.has_no_execute_taint())
+        {
             return;
         }
-        for (namespace, name) in self.pods_on.get(node).cloned().unwrap_or_default() {
+        for (namespace, name) in self.pods_by_node.get(node).cloned().unwrap_or_default() {
             let Some(pod) = self.read(Kind::Pod, &namespace, &name) else {
                 continue;
             };
-            match &facts {
-                Some(facts) => {
-                    if !Constraints::read(&pod.value["spec"]).endures(facts) {
+            match &node_info {
+                Some(node_info) => {
+                    if !Constraints::from_pod_spec(&pod.value["spec"])
+                        .tolerates_no_execute_taints(node_info)
+                    {
                         self.delete(Kind::Pod, &namespace, &name, pod.uid());
                     }
                 }
-                None => self.remove(Kind::Pod, &namespace, &name, pod.uid()),
+                None => self.force_delete(Kind::Pod, &namespace, &name, pod.uid()),
             }
         }
     }
 }
 
-fn set_condition(pod: &mut Value, kind: &str, status: bool, why: (&str, &str), now: &str) {
-    condition::set(pod, kind, status, why, now)["lastProbeTime"] = Value::Null;
+fn set_condition(
+    pod: &mut Value,
+    kind: &str,
+    status: bool,
+    reason_and_message: (&str, &str),
+    now: &str,
+) {
+    condition::set(pod, kind, status, reason_and_message, now)["lastProbeTime"] = Value::Null;
 }
 
 /// Binds a pod to a node.
@@ -110,13 +127,13 @@ pub(crate) fn bind(pod: &mut Value, node: &str, now: &str) {
 }
 
 /// Marks a pod as unschedulable, with the scheduler's message.
-pub(super) fn leave_unscheduled(pod: &mut Value, message: &str, now: &str) {
-    let why = ("Unschedulable", message);
-    set_condition(pod, "PodScheduled", false, why, now);
+pub(super) fn mark_unschedulable(pod: &mut Value, message: &str, now: &str) {
+    let reason_and_message = ("Unschedulable", message);
+    set_condition(pod, "PodScheduled", false, reason_and_message, now);
 }
 
 /// Sets the status of a pod with running containers, as KWOK's pod-ready stage does.
-pub(crate) fn run_pod(pod: &mut Value, host_ip: &str, pod_ip: &str, now: &str) {
+pub(crate) fn mark_running(pod: &mut Value, host_ip: &str, pod_ip: &str, now: &str) {
     for kind in ["Initialized", "Ready", "ContainersReady"] {
         set_condition(pod, kind, true, ("", ""), now);
     }
@@ -127,7 +144,7 @@ pub(crate) fn run_pod(pod: &mut Value, host_ip: &str, pod_ip: &str, now: &str) {
                 "restartCount": 0, "lastState": {}, "state": state,
             })
         };
-        items_of(list).map(status).collect()
+        array_items(list).map(status).collect()
     };
     let running = json!({"running": {"startedAt": now}});
     let running = statuses(&pod["spec"]["containers"], running);
@@ -144,7 +161,7 @@ pub(crate) fn run_pod(pod: &mut Value, host_ip: &str, pod_ip: &str, now: &str) {
 }
 
 /// Sets the status of a pod whose containers succeeded, as KWOK's pod-complete stage does.
-fn end_pod(pod: &mut Value, now: &str) {
+fn mark_succeeded(pod: &mut Value, now: &str) {
     for kind in ["Ready", "ContainersReady"] {
         set_condition(pod, kind, false, ("PodCompleted", ""), now);
     }
@@ -158,16 +175,16 @@ fn end_pod(pod: &mut Value, now: &str) {
         };
         let state =
             json!({"exitCode": 0, "reason": "Completed", "startedAt": started, "finishedAt": now});
-        let ended = json!({"ready": false, "started": false, "state": {"terminated": state}});
-        assign(container, ended);
+        let terminated = json!({"ready": false, "started": false, "state": {"terminated": state}});
+        assign(container, terminated);
     }
 }
 
-fn ready_node(node: &mut Value, number: u32, version: Version, now: &str) {
+fn mark_node_ready(node: &mut Value, number: u32, version: Version, now: &str) {
     let name = node["metadata"]["name"].clone();
-    let room = json!({"cpu": "1k", "memory": "1Ti", "pods": "1M"});
+    let capacity = json!({"cpu": "1k", "memory": "1Ti", "pods": "1M"});
     let status = json!({
-        "allocatable": room, "capacity": room, "daemonEndpoints": {"kubeletEndpoint": {"Port": 10247}}, "phase": "Running",
+        "allocatable": capacity, "capacity": capacity, "daemonEndpoints": {"kubeletEndpoint": {"Port": 10247}}, "phase": "Running",
         "addresses": [{"address": seed::node_ip(number), "type": "InternalIP"}, {"address": name, "type": "Hostname"}],
         "nodeInfo": seed::node_info(version),
     });

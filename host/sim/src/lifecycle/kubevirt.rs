@@ -1,31 +1,32 @@
 //! KubeVirt: its resources, and simplified versions of virt-controller and virt-handler.
 
-mod definitions;
-mod instance;
+mod crds;
 mod launcher;
-mod machine;
+mod vm;
+mod vmi;
 
 use serde_json::Value;
 
-pub(crate) use definitions::definitions;
+pub(crate) use crds::definitions;
 
 use super::{Kind, Worker};
 use crate::{
-    json::{list, object},
+    json::{array_field_mut, object_field_mut},
     store::{Change, Object},
 };
 
 impl Worker {
     /// Removes a finalizer from a terminating object. Removing the last finalizer removes the object.
-    fn release(&mut self, kind: Kind, of: &Object, finalizer: &str) {
-        self.write(kind, of.namespace(), of.name(), |current| {
-            if current.uid() != of.uid() || !current.is_leaving() {
+    fn remove_finalizer(&mut self, kind: Kind, target: &Object, finalizer: &str) {
+        self.write(kind, target.namespace(), target.name(), |current| {
+            if current.uid() != target.uid() || !current.is_terminating() {
                 return Change::Keep;
             }
             let mut value = current.value.clone();
-            let list = list(object(&mut value, "metadata"), "finalizers");
-            list.retain(|f| f != finalizer);
-            if list.is_empty() {
+            let finalizers =
+                array_field_mut(object_field_mut(&mut value, "metadata"), "finalizers");
+            finalizers.retain(|f| f != finalizer);
+            if finalizers.is_empty() {
                 Change::Remove(value)
             } else if value == current.value {
                 Change::Keep
@@ -37,8 +38,8 @@ impl Worker {
 }
 
 fn add_finalizer(value: &mut Value, finalizer: &str) {
-    let list = list(object(value, "metadata"), "finalizers");
-    if !list.iter().any(|f| f == finalizer) {
-        list.push(finalizer.into());
+    let finalizers = array_field_mut(object_field_mut(value, "metadata"), "finalizers");
+    if !finalizers.iter().any(|f| f == finalizer) {
+        finalizers.push(finalizer.into());
     }
 }

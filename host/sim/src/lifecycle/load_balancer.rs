@@ -6,12 +6,12 @@ use super::{Kind, Worker};
 
 impl Worker {
     pub(super) fn assign_address(&mut self, kind: Kind, namespace: &str, name: &str) {
-        let Some(object) = self.read_living(kind, namespace, name) else {
+        let Some(object) = self.read_active(kind, namespace, name) else {
             return;
         };
-        let is_asked = kind == Kind::Ingress || object.value["spec"]["type"] == "LoadBalancer";
+        let needs_address = kind == Kind::Ingress || object.value["spec"]["type"] == "LoadBalancer";
         let is_assigned = !object.value["status"]["loadBalancer"]["ingress"].is_null();
-        if !is_asked || is_assigned {
+        if !needs_address || is_assigned {
             return;
         }
         let address = address(object.uid());

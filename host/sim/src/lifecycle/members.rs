@@ -5,15 +5,15 @@ use std::collections::{BTreeMap, HashMap};
 
 use serde_json::Value;
 
-use super::{fit, kind::Kind};
-use crate::json::{items_of, text_of};
+use super::{constraints, kind::Kind};
+use crate::json::{array_items, str_or_empty};
 
 /// The properties of a pod or instance that matter to its controller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Member {
     pub(super) uid: String,
     /// True if the object has a deletion timestamp.
-    pub(super) leaving: bool,
+    pub(super) terminating: bool,
     pub(super) phase: Phase,
     pub(super) ready: bool,
     /// The pod's node or, before it is bound, the single node that its affinity allows.
@@ -27,7 +27,7 @@ pub(super) struct Member {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
-    Underway,
+    Unfinished,
     Succeeded,
     Failed,
 }
@@ -35,58 +35,58 @@ pub(super) enum Phase {
 /// Object counts by state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Counts {
-    pub(super) all: u64,
+    pub(super) total: u64,
     /// Neither finished nor terminating.
     pub(super) active: u64,
     pub(super) ready: u64,
     /// Terminating and not finished.
-    pub(super) leaving: u64,
+    pub(super) terminating: u64,
     pub(super) succeeded: u64,
     pub(super) failed: u64,
 }
 
 impl Counts {
-    fn change(&mut self, member: &Member, by: impl Fn(u64) -> u64) {
-        self.all = by(self.all);
-        let count = match (member.phase, member.leaving) {
+    fn adjust(&mut self, member: &Member, op: impl Fn(u64) -> u64) {
+        self.total = op(self.total);
+        let count = match (member.phase, member.terminating) {
             (Phase::Succeeded, _) => &mut self.succeeded,
             (Phase::Failed, _) => &mut self.failed,
-            (Phase::Underway, true) => &mut self.leaving,
-            (Phase::Underway, false) => &mut self.active,
+            (Phase::Unfinished, true) => &mut self.terminating,
+            (Phase::Unfinished, false) => &mut self.active,
         };
-        *count = by(*count);
+        *count = op(*count);
         if member.is_active() && member.ready {
-            self.ready = by(self.ready);
+            self.ready = op(self.ready);
         }
     }
 }
 
 impl Member {
     pub(super) fn is_active(&self) -> bool {
-        self.phase == Phase::Underway && !self.leaving
+        self.phase == Phase::Unfinished && !self.terminating
     }
 
     /// Reads a pod or VirtualMachineInstance.
-    pub(super) fn read(value: &Value) -> Self {
+    pub(super) fn from_object(value: &Value) -> Self {
         let metadata = &value["metadata"];
-        let text = |value: &Value| text_of(value).to_owned();
-        let ready = items_of(&value["status"]["conditions"])
+        let text = |value: &Value| str_or_empty(value).to_owned();
+        let ready = array_items(&value["status"]["conditions"])
             .any(|c| c["type"] == "Ready" && c["status"] == "True");
         let labels = &metadata["labels"];
-        let bound = value["spec"]["nodeName"].as_str().filter(|n| !n.is_empty());
+        let node_name = value["spec"]["nodeName"].as_str().filter(|n| !n.is_empty());
         Self {
             uid: text(&metadata["uid"]),
-            leaving: !metadata["deletionTimestamp"].is_null(),
+            terminating: !metadata["deletionTimestamp"].is_null(),
             phase: match value["status"]["phase"].as_str() {
                 Some("Succeeded") => Phase::Succeeded,
                 Some("Failed") => Phase::Failed,
-                _ => Phase::Underway,
+                _ => Phase::Unfinished,
             },
             ready,
-            node: bound
+            node: node_name
                 .map(str::to_owned)
-                .or_else(|| fit::pinned_to(&value["spec"])),
-            bound: bound.is_some(),
+                .or_else(|| constraints::pinned_node(&value["spec"])),
+            bound: node_name.is_some(),
             revision: labels["controller-revision-hash"]
                 .as_str()
                 .or_else(|| labels["pod-template-hash"].as_str())
@@ -107,7 +107,7 @@ pub(super) struct Group {
 
 impl Group {
     /// Names and uids of the objects to delete first: unbound objects, then unready objects.
-    pub(super) fn least_wanted(&self, count: usize) -> Vec<(String, String)> {
+    pub(super) fn deletion_candidates(&self, count: usize) -> Vec<(String, String)> {
         let mut active: Vec<(&String, &Member)> = self
             .members
             .iter()
@@ -126,7 +126,7 @@ impl Group {
 #[derive(Debug, Default)]
 pub(super) struct Members {
     groups: HashMap<String, Group>,
-    owner_of: HashMap<(Kind, String, String), String>,
+    owner_uids: HashMap<(Kind, String, String), String>,
 }
 
 impl Members {
@@ -139,15 +139,15 @@ impl Members {
         state: Option<(String, Member)>,
     ) {
         let key = (kind, namespace.to_owned(), name.to_owned());
-        let before = match &state {
-            Some((owner, _)) => self.owner_of.insert(key, owner.clone()),
-            None => self.owner_of.remove(&key),
+        let previous_owner = match &state {
+            Some((owner, _)) => self.owner_uids.insert(key, owner.clone()),
+            None => self.owner_uids.remove(&key),
         };
-        if let Some(owner) = before
+        if let Some(owner) = previous_owner
             && let Some(group) = self.groups.get_mut(&owner)
         {
             if let Some(member) = group.members.remove(name) {
-                group.counts.change(&member, |n| n.saturating_sub(1));
+                group.counts.adjust(&member, |n| n.saturating_sub(1));
             }
             if group.members.is_empty() {
                 self.groups.remove(&owner);
@@ -155,7 +155,7 @@ impl Members {
         }
         if let Some((owner, member)) = state {
             let group = self.groups.entry(owner).or_default();
-            group.counts.change(&member, |n| n + 1);
+            group.counts.adjust(&member, |n| n + 1);
             group.members.insert(name.to_owned(), member);
         }
     }
@@ -166,7 +166,7 @@ impl Members {
 
     pub(super) fn counts(&self, owner_uid: &str) -> Counts {
         self.group(owner_uid)
-            .map_or_else(Counts::default, |g| g.counts)
+            .map_or_else(Counts::default, |group| group.counts)
     }
 }
 

@@ -43,14 +43,14 @@ pub(super) struct Task {
 }
 
 impl Task {
-    pub(super) fn of(step: Step, object: &Object) -> Self {
+    pub(super) fn for_object(step: Step, object: &Object) -> Self {
         Self {
             uid: object.uid().to_owned(),
-            ..Self::named(step, object.namespace(), object.name())
+            ..Self::for_name(step, object.namespace(), object.name())
         }
     }
 
-    pub(super) fn named(step: Step, namespace: &str, name: &str) -> Self {
+    pub(super) fn for_name(step: Step, namespace: &str, name: &str) -> Self {
         Self {
             step,
             namespace: namespace.to_owned(),
@@ -62,33 +62,33 @@ impl Task {
 
 #[derive(Debug, Default)]
 pub(super) struct Queue {
-    due: BinaryHeap<Reverse<(Instant, u64, Task)>>,
-    waiting: HashSet<Task>,
+    heap: BinaryHeap<Reverse<(Instant, u64, Task)>>,
+    queued: HashSet<Task>,
     /// A sequence number that keeps tasks with the same deadline in FIFO order.
-    pushed: u64,
+    sequence: u64,
 }
 
 impl Queue {
     /// Adds a task. A task that is already queued keeps its deadline.
-    pub(super) fn push(&mut self, at: Instant, task: Task) {
-        if self.waiting.insert(task.clone()) {
-            self.pushed += 1;
-            self.due.push(Reverse((at, self.pushed, task)));
+    pub(super) fn push(&mut self, deadline: Instant, task: Task) {
+        if self.queued.insert(task.clone()) {
+            self.sequence += 1;
+            self.heap.push(Reverse((deadline, self.sequence, task)));
         }
     }
 
     /// The deadline of the next task.
-    pub(super) fn next(&self) -> Option<Instant> {
-        self.due.peek().map(|Reverse((at, ..))| *at)
+    pub(super) fn next_deadline(&self) -> Option<Instant> {
+        self.heap.peek().map(|Reverse((deadline, ..))| *deadline)
     }
 
     /// Removes and returns the next task, if it is due.
     pub(super) fn pop(&mut self, now: Instant) -> Option<Task> {
-        if self.next()? > now {
+        if self.next_deadline()? > now {
             return None;
         }
-        let Reverse((_, _, task)) = self.due.pop()?;
-        self.waiting.remove(&task);
+        let Reverse((_, _, task)) = self.heap.pop()?;
+        self.queued.remove(&task);
         Some(task)
     }
 }

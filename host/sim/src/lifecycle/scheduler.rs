@@ -11,9 +11,9 @@ use tokio::time::Instant;
 
 use super::{
     Worker,
-    capacity::Amount,
-    event::Report,
-    fit::{self, Constraints},
+    capacity::ResourceAmounts,
+    constraints::{self, Constraints},
+    event::EventDetails,
     is_bound,
     kind::Kind,
     kubelet,
@@ -21,51 +21,51 @@ use super::{
 };
 use crate::{json::has_items, store::Object, time::now_rfc3339};
 
-const NAME: &str = "default-scheduler";
+const SCHEDULER_NAME: &str = "default-scheduler";
 /// Delay between a change and the next attempt to schedule waiting pods, so that one attempt covers many changes.
 const RESCHEDULE_DELAY: Duration = Duration::from_millis(10);
 
-type Key = (String, String);
+type PodKey = (String, String);
 
 /// Unschedulable pods. Pods with the same requirements wait in the same queue: if the first pod cannot be scheduled,
 /// the others are not tried.
 #[derive(Debug, Default)]
 pub(super) struct Unscheduled {
-    lines: HashMap<String, Line>,
+    queues: HashMap<String, WaitQueue>,
     /// For each pod, the key of its queue.
-    line_of: HashMap<Key, String>,
+    queue_keys: HashMap<PodKey, String>,
 }
 
 #[derive(Debug, Default)]
-struct Line {
-    pods: VecDeque<Key>,
+struct WaitQueue {
+    pods: VecDeque<PodKey>,
     /// Why the first pod in the queue is unschedulable.
     message: String,
 }
 
 /// A pod's scheduling requirements.
-struct Demand {
+struct Requirements {
     constraints: Constraints,
-    pinned: Option<String>,
-    amount: Amount,
+    pinned_node: Option<String>,
+    requests: ResourceAmounts,
 }
 
-impl Demand {
-    fn read(spec: &Value) -> Self {
+impl Requirements {
+    fn from_pod_spec(spec: &Value) -> Self {
         Self {
-            constraints: Constraints::read(spec),
-            pinned: fit::pinned_to(spec),
-            amount: Amount::requested(spec),
+            constraints: Constraints::from_pod_spec(spec),
+            pinned_node: constraints::pinned_node(spec),
+            requests: ResourceAmounts::requested(spec),
         }
     }
 
     /// The key of the queue for pods with these requirements.
-    fn line(&self) -> String {
-        let Amount {
+    fn queue_key(&self) -> String {
+        let ResourceAmounts {
             cpu_milli,
             memory_bytes,
             ..
-        } = self.amount;
+        } = self.requests;
         format!(
             "{}\n{cpu_milli} {memory_bytes}",
             self.constraints.signature()
@@ -74,12 +74,12 @@ impl Demand {
 }
 
 /// True if this scheduler has to find a node for the pod.
-fn is_ours(pod: &Object) -> bool {
+fn needs_scheduling(pod: &Object) -> bool {
     let spec = &pod.value["spec"];
     !is_bound(&pod.value)
-        && spec["schedulerName"] == NAME
+        && spec["schedulerName"] == SCHEDULER_NAME
         && !has_items(&spec["schedulingGates"])
-        && !pod.is_leaving()
+        && !pod.is_terminating()
 }
 
 impl Worker {
@@ -87,34 +87,36 @@ impl Worker {
         let key = (namespace.to_owned(), name.to_owned());
         let pod = self
             .read(Kind::Pod, namespace, name)
-            .filter(|pod| is_ours(pod));
+            .filter(|pod| needs_scheduling(pod));
         let Some(pod) = pod else {
-            self.unscheduled.line_of.remove(&key);
+            self.unscheduled.queue_keys.remove(&key);
             return;
         };
-        let demand = Demand::read(&pod.value["spec"]);
-        let line = demand.line();
-        if self.unscheduled.line_of.get(&key) == Some(&line) {
+        let requirements = Requirements::from_pod_spec(&pod.value["spec"]);
+        let queue_key = requirements.queue_key();
+        if self.unscheduled.queue_keys.get(&key) == Some(&queue_key) {
             return;
         }
-        self.unscheduled.line_of.remove(&key);
-        let refused = match self.unscheduled.lines.get(&line) {
+        self.unscheduled.queue_keys.remove(&key);
+        let failure = match self.unscheduled.queues.get(&queue_key) {
             Some(waiting) => Some(waiting.message.clone()),
-            None => self.place(&pod, &demand).err(),
+            None => self.try_bind(&pod, &requirements).err(),
         };
-        if let Some(message) = refused {
-            self.wait(&pod, &line, &message);
+        if let Some(message) = failure {
+            self.mark_waiting(&pod, &queue_key, &message);
         }
     }
 
     /// Binds a pod to a node. If no node fits, returns the message for the FailedScheduling Event.
-    fn place(&mut self, pod: &Object, demand: &Demand) -> Result<(), String> {
-        let node =
-            self.nodes
-                .place(&demand.constraints, demand.pinned.as_deref(), demand.amount)?;
-        let task = Task::of(Step::Schedule, pod);
-        let bound = self.change(Kind::Pod, &task, |pod| {
-            is_ours(pod).then(|| {
+    fn try_bind(&mut self, pod: &Object, requirements: &Requirements) -> Result<(), String> {
+        let node = self.nodes.select(
+            &requirements.constraints,
+            requirements.pinned_node.as_deref(),
+            requirements.requests,
+        )?;
+        let task = Task::for_object(Step::Schedule, pod);
+        let bound = self.update(Kind::Pod, &task, |pod| {
+            needs_scheduling(pod).then(|| {
                 let mut value = pod.value.clone();
                 kubelet::bind(&mut value, &node, &now_rfc3339());
                 value
@@ -126,77 +128,83 @@ impl Worker {
                 pod.namespace(),
                 pod.name()
             );
-            let report = Report {
-                component: NAME,
+            let event = EventDetails {
+                component: SCHEDULER_NAME,
                 kind: "Normal",
                 reason: "Scheduled",
                 action: "Binding",
                 message: &message,
             };
-            self.report(&pod, report);
+            self.record_event(&pod, event);
         }
         Ok(())
     }
 
-    fn wait(&mut self, pod: &Object, line: &str, message: &str) {
+    fn mark_waiting(&mut self, pod: &Object, queue_key: &str, message: &str) {
         let key = (pod.namespace().to_owned(), pod.name().to_owned());
-        let waiting = self.unscheduled.lines.entry(line.to_owned()).or_default();
+        let waiting = self
+            .unscheduled
+            .queues
+            .entry(queue_key.to_owned())
+            .or_default();
         message.clone_into(&mut waiting.message);
         waiting.pods.push_back(key.clone());
-        self.unscheduled.line_of.insert(key, line.to_owned());
-        let task = Task::of(Step::Schedule, pod);
-        let written = self.change(Kind::Pod, &task, |pod| {
-            is_ours(pod).then(|| {
+        self.unscheduled
+            .queue_keys
+            .insert(key, queue_key.to_owned());
+        let task = Task::for_object(Step::Schedule, pod);
+        let updated = self.update(Kind::Pod, &task, |pod| {
+            needs_scheduling(pod).then(|| {
                 let mut value = pod.value.clone();
-                kubelet::leave_unscheduled(&mut value, message, &now_rfc3339());
+                kubelet::mark_unschedulable(&mut value, message, &now_rfc3339());
                 value
             })
         });
-        if let Some(pod) = written {
-            let report = Report {
-                component: NAME,
+        if let Some(pod) = updated {
+            let event = EventDetails {
+                component: SCHEDULER_NAME,
                 kind: "Warning",
                 reason: "FailedScheduling",
                 action: "Scheduling",
                 message,
             };
-            self.report(&pod, report);
+            self.record_event(&pod, event);
         }
     }
 
     /// Schedules another attempt for the waiting pods, because capacity may have become available.
     pub(super) fn reschedule_soon(&mut self) {
-        if self.unscheduled.lines.is_empty() {
+        if self.unscheduled.queues.is_empty() {
             return;
         }
-        let task = Task::named(Step::Reschedule, "", "");
+        let task = Task::for_name(Step::Reschedule, "", "");
         self.queue.push(Instant::now() + RESCHEDULE_DELAY, task);
     }
 
     /// Binds the pods of each queue in order, until a pod is unschedulable.
     pub(super) fn reschedule(&mut self) {
-        for (line, mut waiting) in std::mem::take(&mut self.unscheduled.lines) {
+        for (queue_key, mut waiting) in std::mem::take(&mut self.unscheduled.queues) {
             while let Some(key) = waiting.pods.pop_front() {
-                if self.unscheduled.line_of.get(&key) != Some(&line) {
+                if self.unscheduled.queue_keys.get(&key) != Some(&queue_key) {
                     continue;
                 }
                 let pod = self
                     .read(Kind::Pod, &key.0, &key.1)
-                    .filter(|pod| is_ours(pod));
+                    .filter(|pod| needs_scheduling(pod));
                 let Some(pod) = pod else {
-                    self.unscheduled.line_of.remove(&key);
+                    self.unscheduled.queue_keys.remove(&key);
                     continue;
                 };
-                let demand = Demand::read(&pod.value["spec"]);
+                let requirements = Requirements::from_pod_spec(&pod.value["spec"]);
                 // The pod was replaced by one with other requirements, so schedule it separately.
-                if demand.line() != line {
-                    self.unscheduled.line_of.remove(&key);
-                    self.at_once(Step::Schedule, &key.0, &key.1);
+                if requirements.queue_key() != queue_key {
+                    self.unscheduled.queue_keys.remove(&key);
+                    self.enqueue_now(Step::Schedule, &key.0, &key.1);
                     continue;
                 }
-                match self.place(&pod, &demand) {
+                match self.try_bind(&pod, &requirements) {
                     Ok(()) => {
-                        self.unscheduled.line_of.remove(&key);
+                        self.unscheduled.queue_keys.remove(&key);
                     }
                     Err(message) => {
                         waiting.message = message;
@@ -206,7 +214,7 @@ impl Worker {
                 }
             }
             if !waiting.pods.is_empty() {
-                self.unscheduled.lines.insert(line, waiting);
+                self.unscheduled.queues.insert(queue_key, waiting);
             }
         }
     }

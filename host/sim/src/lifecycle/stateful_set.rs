@@ -4,19 +4,19 @@ use serde_json::{Value, json};
 
 use super::{
     Kind, Worker,
-    child::{BURST, ChildName, add_labels, count, from_template, template_hash},
+    client::{BURST, ChildName, add_labels, from_template, template_hash, u64_or},
 };
 use crate::{json::assign, store::Object};
 
 impl Worker {
     pub(super) fn sync_stateful_set(&mut self, namespace: &str, name: &str) {
-        let Some(set) = self.read_living(Kind::StatefulSet, namespace, name) else {
+        let Some(set) = self.read_active(Kind::StatefulSet, namespace, name) else {
             return;
         };
-        let wanted = count(&set.value["spec"]["replicas"], 1);
+        let desired = u64_or(&set.value["spec"]["replicas"], 1);
         let revision = format!("{name}-{}", template_hash(&set.value["spec"]["template"]));
         let parallel = set.value["spec"]["podManagementPolicy"] == "Parallel";
-        self.move_ordinals(&set, wanted, &revision, parallel);
+        self.reconcile_ordinals(&set, desired, &revision, parallel);
         let counts = self.members.counts(set.uid());
         let updated = self.members.group(set.uid()).map_or(0, |group| {
             let members = group.members.values();
@@ -24,7 +24,7 @@ impl Worker {
                 .filter(|member| member.is_active() && member.revision == revision)
                 .count()
         });
-        let all_updated = updated as u64 == wanted && counts.ready == wanted;
+        let all_updated = updated as u64 == desired && counts.ready == desired;
         self.write_status(Kind::StatefulSet, &set, |value| {
             let current = match &value["status"]["currentRevision"] {
                 Value::String(current) if !all_updated => current,
@@ -46,62 +46,65 @@ impl Worker {
     }
 
     /// Performs one step towards the desired pods. The resulting pod changes trigger the next step.
-    fn move_ordinals(&mut self, set: &Object, wanted: u64, revision: &str, parallel: bool) {
+    fn reconcile_ordinals(&mut self, set: &Object, desired: u64, revision: &str, parallel: bool) {
         let counts = self.members.counts(set.uid());
         // Unless the set is parallel, wait until all its pods are ready.
-        if !parallel && counts.ready < counts.all {
+        if !parallel && counts.ready < counts.total {
             // Replace finished pods, because a StatefulSet's pods should always run.
             self.delete_finished(Kind::Pod, set);
             return;
         }
-        let mut made = 0;
-        if counts.all < wanted || self.has_gap(set, counts.all) {
-            for ordinal in 0..wanted {
-                if self.has(set, ordinal) {
+        let mut created = 0;
+        if counts.total < desired || self.has_gap(set, counts.total) {
+            for ordinal in 0..desired {
+                if self.has_ordinal(set, ordinal) {
                     continue;
                 }
-                if made == if parallel { BURST } else { 1 } {
-                    self.sync_again(Kind::StatefulSet, set);
+                if created == if parallel { BURST } else { 1 } {
+                    self.requeue(Kind::StatefulSet, set);
                     return;
                 }
                 if !self.create_ordinal(set, ordinal, revision) {
                     return;
                 }
-                made += 1;
+                created += 1;
             }
         }
-        if made > 0 {
+        if created > 0 {
             return;
         }
         let mut surplus: Vec<(u64, String, String)> = Vec::new();
         let mut outdated: Vec<(u64, String, String)> = Vec::new();
-        let rolls = set.value["spec"]["updateStrategy"]["type"] != "OnDelete";
+        let is_rolling_update = set.value["spec"]["updateStrategy"]["type"] != "OnDelete";
         let group = self.members.group(set.uid());
         let members = group.into_iter().flat_map(|group| &group.members);
-        for (name, member) in members.filter(|(_, member)| !member.leaving) {
-            let ordinal = name.rsplit('-').next().and_then(|end| end.parse().ok());
+        for (name, member) in members.filter(|(_, member)| !member.terminating) {
+            let ordinal = name
+                .rsplit('-')
+                .next()
+                .and_then(|suffix| suffix.parse().ok());
             let ordinal = ordinal.unwrap_or(u64::MAX);
             let entry = (ordinal, name.clone(), member.uid.clone());
-            if entry.0 >= wanted {
+            if entry.0 >= desired {
                 surplus.push(entry);
-            } else if rolls && member.revision != revision {
+            } else if is_rolling_update && member.revision != revision {
                 outdated.push(entry);
             }
         }
         // Delete pods with the highest ordinals first.
         surplus.sort_by(|a, b| b.cmp(a));
         outdated.sort_by(|a, b| b.cmp(a));
-        let at_once = if parallel { usize::MAX } else { 1 };
-        let going = if surplus.is_empty() {
+        let max_deletions = if parallel { usize::MAX } else { 1 };
+        let to_delete = if surplus.is_empty() {
             outdated.into_iter().take(1)
         } else {
-            surplus.into_iter().take(at_once)
+            surplus.into_iter().take(max_deletions)
         };
-        let going = going.map(|(_, name, uid)| (name, uid)).collect();
-        self.delete_all(Kind::Pod, set.namespace(), going);
+        let to_delete = to_delete.map(|(_, name, uid)| (name, uid)).collect();
+        self.delete_all(Kind::Pod, set.namespace(), to_delete);
     }
 
-    fn has(&self, set: &Object, ordinal: u64) -> bool {
+    fn has_ordinal(&self, set: &Object, ordinal: u64) -> bool {
         let name = format!("{}-{ordinal}", set.name());
         self.members
             .group(set.uid())
@@ -111,7 +114,7 @@ impl Worker {
     /// True if the ordinals are not exactly those below `count`. Checking the last one is enough: if it is missing,
     /// either an ordinal below is missing too, or one above exists.
     fn has_gap(&self, set: &Object, count: u64) -> bool {
-        count > 0 && !self.has(set, count - 1)
+        count > 0 && !self.has_ordinal(set, count - 1)
     }
 
     fn create_ordinal(&mut self, set: &Object, ordinal: u64, revision: &str) -> bool {

@@ -27,7 +27,7 @@ impl Process {
     }
 
     /// Registers the calling thread as one of the server's. Does nothing without `/proc`.
-    pub(crate) fn join(&self) {
+    pub(crate) fn register_thread(&self) {
         if let Ok(task) = std::fs::read_link("/proc/thread-self") {
             self.threads.lock().push(PathBuf::from("/proc").join(task));
         }
@@ -45,7 +45,7 @@ impl Process {
     }
 
     pub(crate) fn render(&self, out: &mut String) {
-        let mut family = |name: &str, help: &str, kind: &str, value: f64| {
+        let mut write_metric = |name: &str, help: &str, kind: &str, value: f64| {
             // Writing to a String cannot fail.
             let _ = writeln!(
                 out,
@@ -53,7 +53,7 @@ impl Process {
             );
         };
         if let Some(seconds) = self.cpu_seconds() {
-            family(
+            write_metric(
                 "process_cpu_seconds_total",
                 "User and system CPU time of the simulator's threads, in seconds.",
                 "counter",
@@ -61,7 +61,7 @@ impl Process {
             );
         }
         if let Some(bytes) = resident_bytes() {
-            family(
+            write_metric(
                 "process_resident_memory_bytes",
                 "Resident memory of the process that runs the simulator, in bytes.",
                 "gauge",
@@ -69,7 +69,7 @@ impl Process {
             );
         }
         if let Ok(started) = self.started.duration_since(UNIX_EPOCH) {
-            family(
+            write_metric(
                 "process_start_time_seconds",
                 "Start time of the simulator, in seconds since the Unix epoch.",
                 "gauge",

@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 
 use super::strategic;
 use crate::{
-    json::{entries_of, items_of, text_of},
+    json::{array_items, object_entries, str_or_empty},
     status::Status,
     time::now_rfc3339,
 };
@@ -23,34 +23,36 @@ type FieldPath = Vec<String>;
 /// key.
 pub(crate) fn apply(
     current: &Value,
-    wanted: &Value,
+    config: &Value,
     manager: &str,
     force: bool,
     api_version: &str,
 ) -> Result<Value, Status> {
-    let owned = fields(wanted);
-    let mut managers: Vec<Value> = items_of(&current["metadata"]["managedFields"])
+    let owned = applied_fields(config);
+    let mut managers: Vec<Value> = array_items(&current["metadata"]["managedFields"])
         .cloned()
         .collect();
     let is_ours = |entry: &Value| entry["manager"] == manager && entry["operation"] == "Apply";
-    let before = managers
+    let previously_owned = managers
         .iter()
-        .find(|e| is_ours(e))
-        .map(|e| paths(&e["fieldsV1"]))
+        .find(|entry| is_ours(entry))
+        .map(|entry| parse_fields_v1(&entry["fieldsV1"]))
         .unwrap_or_default();
-    managers.retain(|e| !is_ours(e));
+    managers.retain(|entry| !is_ours(entry));
 
     let mut conflicts = Vec::new();
     for entry in &mut managers {
-        let mut theirs = paths(&entry["fieldsV1"]);
-        let contested: Vec<FieldPath> = theirs
+        let mut their_fields = parse_fields_v1(&entry["fieldsV1"]);
+        let contested: Vec<FieldPath> = their_fields
             .intersection(&owned)
             .filter(|p| {
-                let (is, wanted) = (lookup(current, p), lookup(wanted, p));
+                let (current_value, applied_value) = (lookup(current, p), lookup(config, p));
                 // An empty map changes nothing when it is merged, so it is no conflict.
-                let nothing = wanted.and_then(Value::as_object).is_some_and(Map::is_empty)
-                    && is.is_some_and(Value::is_object);
-                is != wanted && !nothing
+                let is_no_op = applied_value
+                    .and_then(Value::as_object)
+                    .is_some_and(Map::is_empty)
+                    && current_value.is_some_and(Value::is_object);
+                current_value != applied_value && !is_no_op
             })
             .cloned()
             .collect();
@@ -58,11 +60,11 @@ pub(crate) fn apply(
             continue;
         }
         if force {
-            theirs.retain(|p| !contested.contains(p));
-            entry["fieldsV1"] = fields_v1(&theirs);
+            their_fields.retain(|p| !contested.contains(p));
+            entry["fieldsV1"] = to_fields_v1(&their_fields);
         } else {
-            let name = text_of(&entry["manager"]).to_owned();
-            conflicts.extend(contested.iter().map(|p| (name.clone(), display(p))));
+            let name = str_or_empty(&entry["manager"]).to_owned();
+            conflicts.extend(contested.iter().map(|p| (name.clone(), format_path(p))));
         }
     }
     if !conflicts.is_empty() {
@@ -74,36 +76,36 @@ pub(crate) fn apply(
     } else {
         json!({})
     };
-    for path in before.difference(&owned) {
+    for path in previously_owned.difference(&owned) {
         let shared = managers
             .iter()
-            .any(|e| paths(&e["fieldsV1"]).contains(path));
+            .any(|entry| parse_fields_v1(&entry["fieldsV1"]).contains(path));
         if !shared {
             remove(&mut result, path);
         }
     }
-    overlay("", &mut result, wanted);
+    overlay("", &mut result, config);
     managers.push(json!({
         "manager": manager,
         "operation": "Apply",
         "apiVersion": api_version,
         "time": now_rfc3339(),
         "fieldsType": "FieldsV1",
-        "fieldsV1": fields_v1(&owned),
+        "fieldsV1": to_fields_v1(&owned),
     }));
-    managers.retain(|e| e["fieldsV1"].as_object().is_some_and(|f| !f.is_empty()));
+    managers.retain(|entry| entry["fieldsV1"].as_object().is_some_and(|f| !f.is_empty()));
     result["metadata"]["managedFields"] = Value::Array(managers);
     Ok(result)
 }
 
 /// Paths of all fields that an applied configuration sets.
-fn fields(wanted: &Value) -> BTreeSet<FieldPath> {
+fn applied_fields(config: &Value) -> BTreeSet<FieldPath> {
     let mut out = BTreeSet::new();
     let mut path = Vec::new();
-    for (key, value) in entries_of(wanted) {
+    for (key, value) in object_entries(config) {
         if !matches!(key.as_str(), "kind" | "apiVersion") {
             path.push(format!("f:{key}"));
-            collect(key, value, &mut path, &mut out);
+            collect_fields(key, value, &mut path, &mut out);
             path.pop();
         }
     }
@@ -121,12 +123,12 @@ fn fields(wanted: &Value) -> BTreeSet<FieldPath> {
     out
 }
 
-fn collect(field: &str, value: &Value, path: &mut FieldPath, out: &mut BTreeSet<FieldPath>) {
+fn collect_fields(field: &str, value: &Value, path: &mut FieldPath, out: &mut BTreeSet<FieldPath>) {
     match value {
         Value::Object(map) if !map.is_empty() => {
             for (key, value) in map {
                 path.push(format!("f:{key}"));
-                collect(key, value, path, out);
+                collect_fields(key, value, path, out);
                 path.pop();
             }
         }
@@ -144,8 +146,8 @@ fn collect(field: &str, value: &Value, path: &mut FieldPath, out: &mut BTreeSet<
                 return;
             }
             for item in items {
-                path.push(format!("k:{}", identity(item, &keys)));
-                collect("", item, path, out);
+                path.push(format!("k:{}", item_key(item, &keys)));
+                collect_fields("", item, path, out);
                 path.pop();
             }
         }
@@ -155,20 +157,20 @@ fn collect(field: &str, value: &Value, path: &mut FieldPath, out: &mut BTreeSet<
     }
 }
 
-fn fields_v1(paths: &BTreeSet<FieldPath>) -> Value {
+fn to_fields_v1(paths: &BTreeSet<FieldPath>) -> Value {
     let mut root = Map::new();
     for path in paths {
-        let mut at = &mut root;
+        let mut node = &mut root;
         for step in path {
-            let next = at.entry(step.clone()).or_insert_with(|| json!({}));
+            let next = node.entry(step.clone()).or_insert_with(|| json!({}));
             let Value::Object(map) = next else { break };
-            at = map;
+            node = map;
         }
     }
     Value::Object(root)
 }
 
-fn paths(fields_v1: &Value) -> BTreeSet<FieldPath> {
+fn parse_fields_v1(fields_v1: &Value) -> BTreeSet<FieldPath> {
     fn walk(value: &Value, path: &mut FieldPath, out: &mut BTreeSet<FieldPath>) {
         match value.as_object() {
             Some(map) if !map.is_empty() => {
@@ -190,7 +192,7 @@ fn paths(fields_v1: &Value) -> BTreeSet<FieldPath> {
 }
 
 /// The key fields of a list item, with their values.
-fn identity(item: &Value, keys: &[&str]) -> Value {
+fn item_key(item: &Value, keys: &[&str]) -> Value {
     let values = keys.iter().map(|key| {
         let value = match (*key, &item[*key]) {
             // Two ports with the same number differ by their protocol, whose default is TCP.
@@ -203,11 +205,13 @@ fn identity(item: &Value, keys: &[&str]) -> Value {
 }
 
 /// True if `step`, which begins with `k:` or `v:`, refers to this list item.
-fn is_item(item: &Value, step: &str) -> bool {
+fn matches_step(item: &Value, step: &str) -> bool {
     if let Some(keys) = step.strip_prefix("k:") {
         let keys: Value = serde_json::from_str(keys).unwrap_or_default();
-        let names: Vec<&str> = entries_of(&keys).map(|(name, _)| name.as_str()).collect();
-        !names.is_empty() && identity(item, &names) == keys
+        let names: Vec<&str> = object_entries(&keys)
+            .map(|(name, _)| name.as_str())
+            .collect();
+        !names.is_empty() && item_key(item, &names) == keys
     } else {
         step.strip_prefix("v:")
             .and_then(|v| serde_json::from_str::<Value>(v).ok())
@@ -217,9 +221,12 @@ fn is_item(item: &Value, step: &str) -> bool {
 
 fn lookup<'a>(value: &'a Value, path: &[String]) -> Option<&'a Value> {
     path.iter()
-        .try_fold(value, |at, step| match step.strip_prefix("f:") {
-            Some(key) => at.get(key),
-            None => at.as_array()?.iter().find(|item| is_item(item, step)),
+        .try_fold(value, |node, step| match step.strip_prefix("f:") {
+            Some(key) => node.get(key),
+            None => node
+                .as_array()?
+                .iter()
+                .find(|item| matches_step(item, step)),
         })
 }
 
@@ -240,7 +247,7 @@ fn remove(value: &mut Value, path: &[String]) {
             }
         }
     } else if let Value::Array(list) = value {
-        let Some(at) = list.iter().position(|item| is_item(item, step)) else {
+        let Some(index) = list.iter().position(|item| matches_step(item, step)) else {
             return;
         };
         // Removing the key of a list item removes the whole item.
@@ -248,57 +255,62 @@ fn remove(value: &mut Value, path: &[String]) {
             step.strip_prefix("k:")
                 .is_some_and(|keys| keys.contains(&format!("{field:?}")))
         };
-        let gone = match rest {
+        let removes_item = match rest {
             [] => true,
             [field] => field.strip_prefix("f:").is_some_and(is_key),
             _ => false,
         };
-        if gone {
-            list.remove(at);
-        } else if let Some(item) = list.get_mut(at) {
+        if removes_item {
+            list.remove(index);
+        } else if let Some(item) = list.get_mut(index) {
             remove(item, rest);
         }
     }
 }
 
-fn overlay(field: &str, target: &mut Value, wanted: &Value) {
-    match (target, wanted) {
-        (Value::Object(target), Value::Object(wanted)) => {
-            for (key, value) in wanted {
+fn overlay(field: &str, target: &mut Value, config: &Value) {
+    match (target, config) {
+        (Value::Object(target), Value::Object(config)) => {
+            for (key, value) in config {
                 overlay(key, target.entry(key.clone()).or_insert(Value::Null), value);
             }
         }
-        (Value::Array(target), Value::Array(wanted)) if strategic::is_set(field) => {
-            for item in wanted {
+        (Value::Array(target), Value::Array(config)) if strategic::is_set(field) => {
+            for item in config {
                 if !target.contains(item) {
                     target.push(item.clone());
                 }
             }
         }
-        (Value::Array(target), Value::Array(wanted))
-            if !strategic::list_keys(field, wanted.first()).is_empty() =>
+        (Value::Array(target), Value::Array(config))
+            if !strategic::list_keys(field, config.first()).is_empty() =>
         {
-            let keys = strategic::list_keys(field, wanted.first());
-            for item in wanted {
-                let this = identity(item, &keys);
-                match target.iter_mut().find(|t| identity(t, &keys) == this) {
+            let keys = strategic::list_keys(field, config.first());
+            for item in config {
+                let applied_key = item_key(item, &keys);
+                match target
+                    .iter_mut()
+                    .find(|existing| item_key(existing, &keys) == applied_key)
+                {
                     Some(existing) => overlay("", existing, item),
                     None => target.push(item.clone()),
                 }
             }
         }
-        (target, wanted) => *target = wanted.clone(),
+        (target, config) => *target = config.clone(),
     }
 }
 
 /// Formats a path for conflict messages, such as `.data.k` or `.spec.containers[name="a"].image`.
-fn display(path: &[String]) -> String {
+fn format_path(path: &[String]) -> String {
     path.iter().fold(String::new(), |text, step| {
         if let Some(key) = step.strip_prefix("f:") {
             format!("{text}.{key}")
         } else if let Some(keys) = step.strip_prefix("k:") {
             let keys: Value = serde_json::from_str(keys).unwrap_or_default();
-            let parts: Vec<String> = entries_of(&keys).map(|(k, v)| format!("{k}={v}")).collect();
+            let parts: Vec<String> = object_entries(&keys)
+                .map(|(k, v)| format!("{k}={v}"))
+                .collect();
             format!("{text}[{}]", parts.join(","))
         } else {
             format!(

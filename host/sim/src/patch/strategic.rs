@@ -5,15 +5,15 @@
 
 use serde_json::{Map, Value};
 
-use crate::{json::as_object, status::Status};
+use crate::{json::ensure_object, status::Status};
 
 pub(super) fn apply(object: &mut Value, patch: Map<String, Value>) -> Result<(), Status> {
-    merge_map(as_object(object), patch)
+    merge_map(ensure_object(object), patch)
 }
 
 /// How a list is merged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Lists {
+enum ListStrategy {
     /// The items are maps, which are identified by this field.
     ByKey(&'static str),
     /// The list is a set of scalars.
@@ -22,8 +22,8 @@ enum Lists {
 }
 
 /// How the list in `field` is merged. The merge key of `ports` depends on the items, so `sample` provides one item.
-fn lists(field: &str, sample: Option<&Value>) -> Lists {
-    Lists::ByKey(match field {
+fn list_strategy(field: &str, sample: Option<&Value>) -> ListStrategy {
+    ListStrategy::ByKey(match field {
         "containers"
         | "initContainers"
         | "ephemeralContainers"
@@ -46,25 +46,25 @@ fn lists(field: &str, sample: Option<&Value>) -> Lists {
         "ownerReferences" => "uid",
         "hostAliases" | "podIPs" | "hostIPs" => "ip",
         "topologySpreadConstraints" => "topologyKey",
-        "finalizers" | "podCIDRs" => return Lists::Set,
-        _ => return Lists::Replace,
+        "finalizers" | "podCIDRs" => return ListStrategy::Set,
+        _ => return ListStrategy::Replace,
     })
 }
 
 /// The fields that identify the items of a list for server-side apply; empty if the list is not merged by key.
 pub(super) fn list_keys(field: &str, sample: Option<&Value>) -> Vec<&'static str> {
-    match lists(field, sample) {
+    match list_strategy(field, sample) {
         // Strategic merge patches ignore the second key, so they treat DNS over UDP and over TCP as the same port.
-        Lists::ByKey(port @ ("port" | "containerPort")) => vec![port, "protocol"],
-        Lists::ByKey("topologyKey") => vec!["topologyKey", "whenUnsatisfiable"],
-        Lists::ByKey(key) => vec![key],
-        Lists::Set | Lists::Replace => Vec::new(),
+        ListStrategy::ByKey(port @ ("port" | "containerPort")) => vec![port, "protocol"],
+        ListStrategy::ByKey("topologyKey") => vec!["topologyKey", "whenUnsatisfiable"],
+        ListStrategy::ByKey(key) => vec![key],
+        ListStrategy::Set | ListStrategy::Replace => Vec::new(),
     }
 }
 
 /// True if the list in `field` is a set of scalars.
 pub(super) fn is_set(field: &str) -> bool {
-    lists(field, None) == Lists::Set
+    list_strategy(field, None) == ListStrategy::Set
 }
 
 fn merge_map(target: &mut Map<String, Value>, mut patch: Map<String, Value>) -> Result<(), Status> {
@@ -93,9 +93,10 @@ fn merge_map(target: &mut Map<String, Value>, mut patch: Map<String, Value>) -> 
         if let Some(field) = key.strip_prefix("$setElementOrder/") {
             orders.insert(field.to_owned(), value);
         } else if let Some(field) = key.strip_prefix("$deleteFromPrimitiveList/") {
-            if let (Some(Value::Array(list)), Value::Array(gone)) = (target.get_mut(field), &value)
+            if let (Some(Value::Array(list)), Value::Array(to_delete)) =
+                (target.get_mut(field), &value)
             {
-                list.retain(|item| !gone.contains(item));
+                list.retain(|item| !to_delete.contains(item));
             }
             drop_if_empty(target, field);
         } else {
@@ -134,25 +135,28 @@ fn merge_field(
             target.remove(&key);
         }
         Value::Object(patch) => {
-            merge_map(as_object(target.entry(key).or_insert(Value::Null)), patch)?;
+            merge_map(
+                ensure_object(target.entry(key).or_insert(Value::Null)),
+                patch,
+            )?;
         }
         Value::Array(items) => {
-            let before = match target.get(&key) {
+            let original = match target.get(&key) {
                 Some(Value::Array(list)) => list.clone(),
                 _ => Vec::new(),
             };
-            let how = lists(&key, items.first().or(before.first()));
+            let strategy = list_strategy(&key, items.first().or(original.first()));
             let order = match order {
                 Some(Value::Array(order)) => order,
                 _ => items.clone(),
             };
-            let mut list = before.clone();
-            let by = match how {
-                Lists::ByKey(by) => {
-                    merge_by_key(&mut list, items, by)?;
-                    Some(by)
+            let mut list = original.clone();
+            let merge_key = match strategy {
+                ListStrategy::ByKey(merge_key) => {
+                    merge_by_key(&mut list, items, merge_key)?;
+                    Some(merge_key)
                 }
-                Lists::Set => {
+                ListStrategy::Set => {
                     for item in items {
                         if !list.contains(&item) {
                             list.push(item);
@@ -160,12 +164,12 @@ fn merge_field(
                     }
                     None
                 }
-                Lists::Replace => {
+                ListStrategy::Replace => {
                     target.insert(key, Value::Array(items));
                     return Ok(());
                 }
             };
-            let list = arrange(list, &order, &before, by);
+            let list = order_items(list, &order, &original, merge_key);
             target.insert(key.clone(), Value::Array(list));
             drop_if_empty(target, &key);
         }
@@ -176,7 +180,7 @@ fn merge_field(
     Ok(())
 }
 
-fn merge_by_key(list: &mut Vec<Value>, items: Vec<Value>, by: &str) -> Result<(), Status> {
+fn merge_by_key(list: &mut Vec<Value>, items: Vec<Value>, merge_key: &str) -> Result<(), Status> {
     if items
         .iter()
         .any(|item| item.get("$patch").is_some_and(|p| p == "replace"))
@@ -193,26 +197,26 @@ fn merge_by_key(list: &mut Vec<Value>, items: Vec<Value>, by: &str) -> Result<()
                 "invalid object type in a list of maps",
             ));
         };
-        let Some(key) = item.get(by).cloned() else {
+        let Some(key) = item.get(merge_key).cloned() else {
             return Err(Status::unclassified(format!(
-                "map: {} does not contain declared merge key: {by}",
+                "map: {} does not contain declared merge key: {merge_key}",
                 Value::Object(item)
             )));
         };
         let position = list
             .iter()
-            .position(|existing| existing.get(by) == Some(&key));
+            .position(|existing| existing.get(merge_key) == Some(&key));
         if item.get("$patch").is_some_and(|p| p == "delete") {
-            list.retain(|existing| existing.get(by) != Some(&key));
+            list.retain(|existing| existing.get(merge_key) != Some(&key));
             continue;
         }
-        match position.and_then(|at| list.get_mut(at)) {
+        match position.and_then(|index| list.get_mut(index)) {
             Some(Value::Object(existing)) => merge_map(existing, item)?,
             _ => {
                 item.remove("$patch");
-                let mut fresh = Map::new();
-                merge_map(&mut fresh, item)?;
-                list.push(Value::Object(fresh));
+                let mut new_item = Map::new();
+                merge_map(&mut new_item, item)?;
+                list.push(Value::Object(new_item));
             }
         }
     }
@@ -221,29 +225,41 @@ fn merge_by_key(list: &mut Vec<Value>, items: Vec<Value>, by: &str) -> Result<()
 
 /// Orders a merged list. Items that the patch mentions follow the patch's order, and all others keep their original
 /// order. When the two sequences are merged, an unmentioned item goes first only if it came first in the original list.
-fn arrange(list: Vec<Value>, order: &[Value], before: &[Value], by: Option<&str>) -> Vec<Value> {
-    let place = |order: &[Value], item: &Value| {
-        order.iter().position(|other| match by {
+fn order_items(
+    list: Vec<Value>,
+    order: &[Value],
+    original: &[Value],
+    merge_key: Option<&str>,
+) -> Vec<Value> {
+    let position = |order: &[Value], item: &Value| {
+        order.iter().position(|other| match merge_key {
             Some(key) => other.get(key) == item.get(key),
             None => other == item,
         })
     };
-    let (mut named, mut rest): (Vec<Value>, Vec<Value>) = list
+    let (mut mentioned, mut unmentioned): (Vec<Value>, Vec<Value>) = list
         .into_iter()
-        .partition(|item| place(order, item).is_some());
-    named.sort_by_key(|item| place(order, item));
-    rest.sort_by_key(|item| place(before, item));
-    let mut out = Vec::with_capacity(named.len() + rest.len());
-    let (mut named, mut rest) = (named.into_iter().peekable(), rest.into_iter().peekable());
-    while let (Some(new), Some(old)) = (named.peek(), rest.peek()) {
-        let first = match (place(before, old), place(before, new)) {
+        .partition(|item| position(order, item).is_some());
+    mentioned.sort_by_key(|item| position(order, item));
+    unmentioned.sort_by_key(|item| position(original, item));
+    let mut out = Vec::with_capacity(mentioned.len() + unmentioned.len());
+    let (mut mentioned, mut unmentioned) = (
+        mentioned.into_iter().peekable(),
+        unmentioned.into_iter().peekable(),
+    );
+    while let (Some(new), Some(old)) = (mentioned.peek(), unmentioned.peek()) {
+        let unmentioned_first = match (position(original, old), position(original, new)) {
             (Some(old), Some(new)) => old < new,
             _ => false,
         };
-        out.extend(if first { rest.next() } else { named.next() });
+        out.extend(if unmentioned_first {
+            unmentioned.next()
+        } else {
+            mentioned.next()
+        });
     }
-    out.extend(named);
-    out.extend(rest);
+    out.extend(mentioned);
+    out.extend(unmentioned);
     out
 }
 

@@ -8,7 +8,7 @@ fn patched(patch: Patch, object: &Value, body: &[u8]) -> Result<Value, u16> {
 }
 
 #[test]
-fn json_patch_answers_400_or_422() {
+fn json_patch_applies_or_fails_with_400_or_422() {
     let object = value!({"data": {"a": "1"}});
     for (body, expected) in [
         (
@@ -25,7 +25,7 @@ fn json_patch_answers_400_or_422() {
 }
 
 #[test]
-fn merge_patch_removes_with_null() {
+fn merge_patch_null_removes_field() {
     let object = value!({"data": {"a": "1", "b": "2"}});
     for (body, expected) in [
         (r#"{"data":{"a":null}}"#, Ok(value!({"data": {"b": "2"}}))),

@@ -21,7 +21,7 @@ fn envelope(version: &str, kind: &str, raw: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn a_configmap() {
+fn decodes_config_map() {
     let metadata = [tagged(1, b"a"), tagged(2, b""), tagged(8, b"")].concat();
     let data = [tagged(1, b"k"), tagged(2, b"v")].concat();
     let body = envelope(
@@ -38,7 +38,7 @@ fn a_configmap() {
 }
 
 #[test]
-fn what_is_not_known_is_an_error() {
+fn rejects_unknown_kinds_fields_and_malformed_input() {
     assert_eq!(
         decode(&envelope("v1", "Gadget", b"")),
         Err(DecodeError::Unsupported)
@@ -47,10 +47,10 @@ fn what_is_not_known_is_an_error() {
         decode(&envelope("v1", "ConfigMap", &tagged(9, b"x"))),
         Err(DecodeError::Unsupported)
     );
-    let good = envelope("v1", "ConfigMap", &tagged(1, &tagged(1, b"a")));
-    for end in 0..good.len() {
+    let valid = envelope("v1", "ConfigMap", &tagged(1, &tagged(1, b"a")));
+    for end in 0..valid.len() {
         // A truncated message must lead to an error or a smaller object, never to a panic.
-        let _ = decode(good.get(..end).unwrap());
+        let _ = decode(valid.get(..end).unwrap());
     }
     for bytes in [
         &b""[..],

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn paths() {
+fn parses_resource_and_non_resource_paths() {
     let Route::Resource(pod) = route("/api/v1/namespaces/ns/pods/p/log") else {
         panic!()
     };
@@ -18,11 +18,15 @@ fn paths() {
         (pod.name.as_deref(), pod.subresource.as_deref()),
         (Some("p"), Some("log"))
     );
-    let Route::Resource(all) = route("/apis/apps/v1/deployments") else {
+    let Route::Resource(deployments) = route("/apis/apps/v1/deployments") else {
         panic!()
     };
     assert_eq!(
-        (all.group.as_ref(), all.resource.as_ref(), all.name),
+        (
+            deployments.group.as_ref(),
+            deployments.resource.as_ref(),
+            deployments.name
+        ),
         ("apps", "deployments", None)
     );
     let Route::Resource(status) = route("/api/v1/namespaces/a/status") else {
@@ -59,7 +63,7 @@ fn paths() {
 }
 
 #[test]
-fn durations_as_go_writes_them() {
+fn parses_go_durations_and_rejects_invalid_timeout() {
     assert_eq!(go_duration("1m0s"), Ok(Duration::from_secs(60)));
     assert_eq!(go_duration("1.5h"), Ok(Duration::from_secs(5400)));
     assert_eq!(go_duration("0"), Ok(Duration::ZERO));
@@ -95,7 +99,7 @@ fn durations_as_go_writes_them() {
 }
 
 #[test]
-fn params_are_decoded() {
+fn parses_query_parameters() {
     let params = Params::parse(
         "labelSelector=app%3Dsim&limit=5&watch=1&timeout=1m0s&sendInitialEvents=true",
     )

@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn errors_name_their_field() {
+fn schema_errors_include_field_path() {
     let schema = json!({"type": "object", "properties": {"spec": {"type": "object", "required": ["size"], "properties": {
         "size": {"type": "integer"},
         "parts": {"type": "array", "items": {"type": "string"}},

@@ -9,7 +9,7 @@ fn matches(selector: &str, labels: Value) -> bool {
 }
 
 #[test]
-fn label_grammar() {
+fn label_selector_supports_all_operators() {
     let labels = json!({"app": "sim", "tier": "web", "n": "5", "empty": ""});
     for (selector, expected) in [
         ("", true),
@@ -35,7 +35,7 @@ fn label_grammar() {
 }
 
 #[test]
-fn bad_label_selectors_are_bad_requests() {
+fn invalid_label_selector_returns_400() {
     for selector in [
         "app in", "app in (", "=x", "app=(", "a b", "app=x y", "a,", "-a=b", "a=b!", "n>x",
     ] {
@@ -45,7 +45,7 @@ fn bad_label_selectors_are_bad_requests() {
 }
 
 #[test]
-fn field_selectors_know_their_kind() {
+fn field_selector_accepts_only_fields_of_the_resource() {
     let registry = crate::registry::Registry::builtin();
     let pods = registry.find("", "v1", "pods").unwrap();
     let configmaps = registry.find("", "v1", "configmaps").unwrap();

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn invalid_names_group_kind_and_every_field() {
+fn invalid_status_lists_group_kind_and_all_field_errors() {
     let status = Status::invalid(
         "apps",
         "Deployment",
@@ -20,7 +20,7 @@ fn invalid_names_group_kind_and_every_field() {
 }
 
 #[test]
-fn one_apply_conflict_reads_as_the_real_one() {
+fn apply_conflict_message_matches_kube_apiserver() {
     let status = Status::apply_conflict(&[("alice".to_owned(), ".data.k".to_owned())]);
     assert_eq!(
         status.message,

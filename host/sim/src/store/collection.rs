@@ -46,16 +46,16 @@ pub(crate) enum Change {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) enum Outcome {
-    Kept(Arc<Object>),
+pub(crate) enum UpdateOutcome {
+    Unchanged(Arc<Object>),
     Replaced(Arc<Object>),
     Removed(Arc<Object>),
 }
 
-impl Outcome {
+impl UpdateOutcome {
     pub(crate) fn object(&self) -> &Arc<Object> {
         match self {
-            Self::Kept(object) | Self::Replaced(object) | Self::Removed(object) => object,
+            Self::Unchanged(object) | Self::Replaced(object) | Self::Removed(object) => object,
         }
     }
 }
@@ -78,7 +78,7 @@ pub(crate) struct Query<'a> {
     /// `None` for all namespaces, or for a cluster-scoped resource.
     pub(crate) namespace: Option<&'a str>,
     /// The revision to read at; `None` for the current state.
-    pub(crate) at: Option<u64>,
+    pub(crate) revision: Option<u64>,
     /// Continue after the object with this namespace and name.
     pub(crate) after: Option<(&'a str, &'a str)>,
     /// Maximum number of objects to return; 0 means no limit.
@@ -167,15 +167,15 @@ impl Collection {
         namespace: &str,
         name: &str,
         mut change: impl FnMut(&Arc<Object>) -> Result<Change, E>,
-    ) -> Result<Option<Outcome>, E> {
+    ) -> Result<Option<UpdateOutcome>, E> {
         loop {
             let Some(current) = self.get(namespace, name) else {
                 return Ok(None);
             };
             // Call this without holding the lock, because a patch may be slow.
-            let decided = change(&current)?;
-            let (value, removed) = match decided {
-                Change::Keep => return Ok(Some(Outcome::Kept(current))),
+            let decision = change(&current)?;
+            let (value, removed) = match decision {
+                Change::Keep => return Ok(Some(UpdateOutcome::Unchanged(current))),
                 Change::Replace(value) => (value, false),
                 Change::Remove(value) => (value, true),
             };
@@ -185,7 +185,7 @@ impl Collection {
             };
             if !in_namespace
                 .get(name)
-                .is_some_and(|o| Arc::ptr_eq(o, &current))
+                .is_some_and(|stored| Arc::ptr_eq(stored, &current))
             {
                 continue;
             }
@@ -195,10 +195,16 @@ impl Collection {
                 if in_namespace.is_empty() {
                     objects.namespaces.remove(namespace);
                 }
-                (EventKind::Deleted, Outcome::Removed(Arc::clone(&object)))
+                (
+                    EventKind::Deleted,
+                    UpdateOutcome::Removed(Arc::clone(&object)),
+                )
             } else {
                 in_namespace.insert(name.into(), Arc::clone(&object));
-                (EventKind::Modified, Outcome::Replaced(Arc::clone(&object)))
+                (
+                    EventKind::Modified,
+                    UpdateOutcome::Replaced(Arc::clone(&object)),
+                )
             };
             let event = Event {
                 kind,
@@ -218,13 +224,13 @@ impl Collection {
                 objects.compacted = dropped.object.revision;
             }
         }
-        self.cached.lock().forget(namespace);
+        self.cached.lock().invalidate(namespace);
         self.changed.send_replace(revision);
     }
 
     pub(crate) fn compact(&self) {
         let mut objects = self.objects.write();
-        if let Some(last) = objects.history.back().map(|e| e.object.revision) {
+        if let Some(last) = objects.history.back().map(|event| event.object.revision) {
             objects.compacted = last;
         }
         objects.history.clear();
@@ -239,69 +245,77 @@ impl Collection {
         }
         let start = objects
             .history
-            .partition_point(|e| e.object.revision <= revision);
+            .partition_point(|event| event.object.revision <= revision);
         Ok(objects.history.range(start..).cloned().collect())
     }
 
     /// All matching objects in their current state.
-    pub(crate) fn now(
+    pub(crate) fn list_current(
         &self,
-        revision: &dyn Fn() -> u64,
+        current_revision: &dyn Fn() -> u64,
         namespace: Option<&str>,
         matches: &dyn Fn(&Object) -> bool,
     ) -> Page {
         let query = Query {
             namespace,
-            at: None,
+            revision: None,
             after: None,
             limit: 0,
             matches,
         };
         // This cannot fail: only earlier revisions can be compacted.
-        self.page(revision, &query).unwrap_or_default()
+        self.page(current_revision, &query).unwrap_or_default()
     }
 
     /// A page of objects at `query.revision`. If that revision has been compacted, returns the oldest available
     /// revision as the error.
-    pub(crate) fn page(&self, revision: &dyn Fn() -> u64, query: &Query<'_>) -> Result<Page, u64> {
+    pub(crate) fn page(
+        &self,
+        current_revision: &dyn Fn() -> u64,
+        query: &Query<'_>,
+    ) -> Result<Page, u64> {
         let objects = self.objects.read();
-        let now = revision();
-        let at = query.at.unwrap_or(now).min(now);
-        if at < objects.compacted {
+        let current = current_revision();
+        let revision = query.revision.unwrap_or(current).min(current);
+        if revision < objects.compacted {
             return Err(objects.compacted);
         }
         // Undo all changes after `revision`: each object's first later change contains its previous state.
-        let later = objects.history.partition_point(|e| e.object.revision <= at);
-        let mut before: HashMap<(&str, &str), Option<&Arc<Object>>> = HashMap::new();
-        for event in objects.history.range(later..) {
-            before
+        let first_later = objects
+            .history
+            .partition_point(|event| event.object.revision <= revision);
+        let mut previous_states: HashMap<(&str, &str), Option<&Arc<Object>>> = HashMap::new();
+        for event in objects.history.range(first_later..) {
+            previous_states
                 .entry((event.object.namespace(), event.object.name()))
                 .or_insert(event.previous.as_ref());
         }
         let mut page = Page {
             items: Vec::new(),
-            revision: at,
+            revision,
             remaining: 0,
         };
-        if before.is_empty() {
+        if previous_states.is_empty() {
             let objects = objects.range(query).map(|(_, _, object)| object);
-            take(&mut page, query, objects);
+            fill_page(&mut page, query, objects);
         } else {
             let mut state: BTreeMap<(&str, &str), &Arc<Object>> = objects
                 .range(query)
-                .filter(|(namespace, name, _)| !before.contains_key(&(*namespace, *name)))
+                .filter(|(namespace, name, _)| !previous_states.contains_key(&(*namespace, *name)))
                 .map(|(namespace, name, object)| ((namespace, name), object))
                 .collect();
             state.extend(
-                before
+                previous_states
                     .into_iter()
                     .filter_map(|(key, object)| Some((key, object?)))
                     .filter(|((namespace, name), _)| {
-                        query.namespace.is_none_or(|wanted| wanted == *namespace)
+                        query
+                            .namespace
+                            .is_none_or(|selected| selected == *namespace)
                             && query.after.is_none_or(|after| (*namespace, *name) > after)
                     }),
             );
-            take(&mut page, query, state.into_values());
+            fill_page(&mut page, query, state.into_values());
         }
         Ok(page)
     }
@@ -309,19 +323,19 @@ impl Collection {
     /// All items in one or all namespaces in their current state, encoded. Chunks are shared between calls.
     pub(crate) fn encoded_items(
         &self,
-        revision: &dyn Fn() -> u64,
+        current_revision: &dyn Fn() -> u64,
         namespace: Option<&str>,
     ) -> (ListChunks, u64) {
         let objects = self.objects.read();
-        let now = revision();
+        let revision = current_revision();
         let mut cached = self.cached.lock();
         let chunks = match namespace {
             Some(namespace) => {
-                cached.collect(objects.namespaces.get_key_value(namespace).into_iter())
+                cached.chunks(objects.namespaces.get_key_value(namespace).into_iter())
             }
-            None => cached.collect(objects.namespaces.iter()),
+            None => cached.chunks(objects.namespaces.iter()),
         };
-        (chunks, now)
+        (chunks, revision)
     }
 }
 
@@ -352,7 +366,7 @@ impl Objects {
     }
 }
 
-fn take<'a>(
+fn fill_page<'a>(
     page: &mut Page,
     query: &Query<'_>,
     mut objects: impl Iterator<Item = &'a Arc<Object>>,

@@ -26,9 +26,10 @@ impl ContinueToken {
     }
 
     pub(crate) fn decode(text: &str) -> Result<Self, Status> {
-        let bad = |why: String| Status::bad_request(format!("continue key is not valid: {why}"));
-        let bytes = ENGINE.decode(text).map_err(|e| bad(e.to_string()))?;
-        serde_json::from_slice(&bytes).map_err(|e| bad(e.to_string()))
+        let invalid =
+            |reason: String| Status::bad_request(format!("continue key is not valid: {reason}"));
+        let bytes = ENGINE.decode(text).map_err(|e| invalid(e.to_string()))?;
+        serde_json::from_slice(&bytes).map_err(|e| invalid(e.to_string()))
     }
 }
 
@@ -37,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn round_trip_and_nonsense() {
+    fn round_trips_and_rejects_malformed_tokens() {
         let token = ContinueToken {
             revision: Some(7),
             namespace: "ns".to_owned(),

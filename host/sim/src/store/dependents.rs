@@ -8,7 +8,7 @@ use std::{
 };
 
 use super::object::Object;
-use crate::{json::items_of, registry::Resource};
+use crate::{json::array_items, registry::Resource};
 
 /// An object with an owner reference.
 #[derive(Clone, Debug)]
@@ -25,13 +25,14 @@ type Key = (String, String, String);
 #[derive(Debug, Default)]
 pub(super) struct Dependents(HashMap<String, BTreeMap<Key, Dependent>>);
 
-fn owners_of(object: &Object) -> impl Iterator<Item = &str> {
-    items_of(&object.value["metadata"]["ownerReferences"]).filter_map(|owner| owner["uid"].as_str())
+fn owner_uids(object: &Object) -> impl Iterator<Item = &str> {
+    array_items(&object.value["metadata"]["ownerReferences"])
+        .filter_map(|owner| owner["uid"].as_str())
 }
 
 fn key(resource: &Resource, object: &Object) -> Key {
     (
-        resource.qualified(),
+        resource.qualified_name(),
         object.namespace().to_owned(),
         object.name().to_owned(),
     )
@@ -39,7 +40,7 @@ fn key(resource: &Resource, object: &Object) -> Key {
 
 impl Dependents {
     pub(super) fn add(&mut self, resource: &Arc<Resource>, object: &Object) {
-        for uid in owners_of(object) {
+        for uid in owner_uids(object) {
             self.0.entry(uid.to_owned()).or_default().insert(
                 key(resource, object),
                 Dependent {
@@ -52,7 +53,7 @@ impl Dependents {
     }
 
     pub(super) fn remove(&mut self, resource: &Resource, object: &Object) {
-        for uid in owners_of(object) {
+        for uid in owner_uids(object) {
             if let Some(dependents) = self.0.get_mut(uid) {
                 dependents.remove(&key(resource, object));
                 if dependents.is_empty() {
@@ -62,7 +63,7 @@ impl Dependents {
         }
     }
 
-    pub(super) fn of(&self, uid: &str) -> Vec<Dependent> {
+    pub(super) fn get(&self, uid: &str) -> Vec<Dependent> {
         self.0
             .get(uid)
             .map(|dependents| dependents.values().cloned().collect())

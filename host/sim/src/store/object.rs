@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 use bytes::Bytes;
 use serde_json::{Value, json};
 
-use crate::{json::text_of, protobuf, registry::Resource};
+use crate::{json::str_or_empty, protobuf, registry::Resource};
 
 /// An immutable revision of an object.
 #[derive(Debug)]
@@ -17,7 +17,7 @@ pub(crate) struct Object {
     /// The protobuf encoding as a list item, computed on first use.
     protobuf: OnceLock<Vec<u8>>,
     /// Offset in `json` after kind and apiVersion.
-    body_at: usize,
+    body_offset: usize,
     custom: bool,
 }
 
@@ -39,13 +39,13 @@ impl Object {
             map.insert("kind".to_owned(), json!(resource.kind));
             map.insert("apiVersion".to_owned(), json!(resource.api_version()));
         }
-        let (json, body_at) = encode(&value);
+        let (json, body_offset) = encode(&value);
         Self {
             value,
             revision,
             json,
             protobuf: OnceLock::new(),
-            body_at,
+            body_offset,
             custom: resource.custom,
         }
     }
@@ -58,7 +58,7 @@ impl Object {
     /// The object encoded as a protobuf list item.
     pub(crate) fn protobuf(&self) -> &[u8] {
         self.protobuf.get_or_init(|| {
-            let text = |key: &str| text_of(&self.value[key]);
+            let text = |key: &str| str_or_empty(&self.value[key]);
             protobuf::encode_item(text("apiVersion"), text("kind"), &self.value)
         })
     }
@@ -70,7 +70,7 @@ impl Object {
             out.extend_from_slice(&self.json);
         } else {
             out.push(b'{');
-            out.extend_from_slice(self.json.get(self.body_at..).unwrap_or_default());
+            out.extend_from_slice(self.json.get(self.body_offset..).unwrap_or_default());
         }
     }
 
@@ -87,20 +87,20 @@ impl Object {
     }
 
     pub(crate) fn name(&self) -> &str {
-        text_of(&self.value["metadata"]["name"])
+        str_or_empty(&self.value["metadata"]["name"])
     }
 
     pub(crate) fn namespace(&self) -> &str {
-        text_of(&self.value["metadata"]["namespace"])
+        str_or_empty(&self.value["metadata"]["namespace"])
     }
 
     /// True if the object has a deletion timestamp.
-    pub(crate) fn is_leaving(&self) -> bool {
+    pub(crate) fn is_terminating(&self) -> bool {
         !self.value["metadata"]["deletionTimestamp"].is_null()
     }
 
     pub(crate) fn uid(&self) -> &str {
-        text_of(&self.value["metadata"]["uid"])
+        str_or_empty(&self.value["metadata"]["uid"])
     }
 }
 
@@ -114,7 +114,7 @@ fn encode(value: &Value) -> (Bytes, usize) {
     let (kind, api_version) = (&value["kind"], &value["apiVersion"]);
     let head = format!("{{\"kind\":{kind},\"apiVersion\":{api_version},");
     out.extend_from_slice(head.as_bytes());
-    let body_at = out.len();
+    let body_offset = out.len();
     out.extend_from_slice(b"\"metadata\":");
     // Writing JSON values to memory cannot fail.
     let _ = serde_json::to_writer(&mut out, map.get("metadata").unwrap_or(&Value::Null));
@@ -127,7 +127,7 @@ fn encode(value: &Value) -> (Bytes, usize) {
         }
     }
     out.push(b'}');
-    (Bytes::from(out), body_at)
+    (Bytes::from(out), body_offset)
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn ages_read_as_in_kubectl() {
+fn formats_ages_like_kubectl() {
     for (seconds, text) in [
         (-1, "0s"),
         (119, "119s"),
@@ -16,6 +16,6 @@ fn ages_read_as_in_kubectl() {
         (86_400 * 30, "30d"),
         (86_400 * 800, "2y70d"),
     ] {
-        assert_eq!(human(seconds), text, "{seconds}");
+        assert_eq!(human_duration(seconds), text, "{seconds}");
     }
 }

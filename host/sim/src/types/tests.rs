@@ -3,17 +3,17 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn every_built_in_kind_has_a_type() {
+fn every_built_in_kind_has_a_go_type() {
     for resource in crate::registry::Registry::builtin().resources() {
         let name = format!("{}.{}", resource.version, resource.kind);
-        let of = GoType::named(&name).expect(&name);
-        assert!(matches!(of.shape(), Shape::Struct(_)), "{name}");
+        let go_type = GoType::by_name(&name).expect(&name);
+        assert!(matches!(go_type.shape(), Shape::Struct(_)), "{name}");
     }
 }
 
 #[test]
-fn what_go_takes_fits() {
-    let pod = GoType::named("v1.Pod").unwrap();
+fn accepts_values_that_go_decodes() {
+    let pod = GoType::by_name("v1.Pod").unwrap();
     for spec in [
         json!({"containers": null, "unknown": 1}),
         json!({"containers": [{"resources": {"limits": {"cpu": 1, "memory": "1.5Gi"}}}]}),

@@ -5,31 +5,31 @@ use http::StatusCode;
 use serde_json::{Value, json};
 
 use crate::{
-    answer::Answer,
     defaults,
-    handle::Call,
-    json::{as_object, object, text_of},
+    handle::ApiCall,
+    json::{ensure_object, object_field_mut, str_or_empty},
     names::{hash, new_uid, random_name},
     pod_security,
     registry::Resource,
+    response::ApiResponse,
     status::{FieldError, Status},
     store::{Change, Store},
     time::now_rfc3339,
 };
 
-pub(super) fn run(call: &Call<'_>, body: &Bytes) -> Result<Answer, Status> {
+pub(super) fn run(call: &ApiCall<'_>, body: &Bytes) -> Result<ApiResponse, Status> {
     let mut value = super::decode(call, body)?;
     super::check_identity(call, &mut value)?;
     if call.resource.is("", "bindings") {
-        return bind(call, text_of(&value["metadata"]["name"]), &value);
+        return bind(call, str_or_empty(&value["metadata"]["name"]), &value);
     }
     create(call, value)
 }
 
 /// Stores a new object. Also used when an apply finds no object.
-pub(super) fn create(call: &Call<'_>, mut value: Value) -> Result<Answer, Status> {
+pub(super) fn create(call: &ApiCall<'_>, mut value: Value) -> Result<ApiResponse, Status> {
     let (resource, store) = (&call.resource, &call.shared.store);
-    if !text_of(&value["metadata"]["resourceVersion"]).is_empty() {
+    if !str_or_empty(&value["metadata"]["resourceVersion"]).is_empty() {
         return Err(Status::unclassified(
             "resourceVersion should not be set on objects to be created",
         ));
@@ -38,7 +38,7 @@ pub(super) fn create(call: &Call<'_>, mut value: Value) -> Result<Answer, Status
         &value["metadata"]["name"],
         &value["metadata"]["generateName"],
     );
-    let name = match (text_of(name), text_of(prefix)) {
+    let name = match (str_or_empty(name), str_or_empty(prefix)) {
         ("", prefix) if !prefix.is_empty() => random_name(prefix, hash(&new_uid(), 0)),
         (name, _) => name.to_owned(),
     };
@@ -55,7 +55,7 @@ pub(super) fn create(call: &Call<'_>, mut value: Value) -> Result<Answer, Status
             return Err(exists());
         }
         let revision = store.revision();
-        return Ok(super::answer_unstored(
+        return Ok(super::dry_run_response(
             StatusCode::CREATED,
             call,
             value,
@@ -65,20 +65,20 @@ pub(super) fn create(call: &Call<'_>, mut value: Value) -> Result<Answer, Status
     let object = store
         .create(resource, call.namespace, &name, value)
         .map_err(|_| exists())?;
-    Ok(super::answer_object(StatusCode::CREATED, call, &object))
+    Ok(super::object_response(StatusCode::CREATED, call, &object))
 }
 
 /// Replaces the metadata that only the server may set, clears the status, and fills in default values.
 pub(crate) fn prepare(resource: &Resource, value: &mut Value) {
-    let metadata = object(value, "metadata");
-    for owned in [
+    let metadata = object_field_mut(value, "metadata");
+    for field in [
         "selfLink",
         "deletionTimestamp",
         "deletionGracePeriodSeconds",
         "generation",
         "resourceVersion",
     ] {
-        metadata.remove(owned);
+        metadata.remove(field);
     }
     metadata.insert("uid".to_owned(), json!(new_uid()));
     metadata.insert("creationTimestamp".to_owned(), json!(now_rfc3339()));
@@ -87,7 +87,7 @@ pub(crate) fn prepare(resource: &Resource, value: &mut Value) {
     }
     // Nodes are an exception: the kubelet creates them with a status.
     if resource.has_subresource("status") && !resource.is("", "nodes") {
-        let map = as_object(value);
+        let map = ensure_object(value);
         map.remove("status");
         if !resource.custom {
             map.insert("status".to_owned(), json!({}));
@@ -132,41 +132,41 @@ fn check_namespace(
     let Some(namespaces) = store.resource("", "v1", "namespaces") else {
         return Ok(());
     };
-    let Some(found) = namespaces.collection.get("", namespace) else {
+    let Some(existing) = namespaces.collection.get("", namespace) else {
         return Err(Status::not_found(&namespaces, namespace));
     };
-    if !found.is_leaving() {
+    if !existing.is_terminating() {
         return Ok(());
     }
-    let why = format!(
+    let reason = format!(
         "unable to create new content in namespace {namespace} because it is being terminated"
     );
     let cause = format!("namespace {namespace} is being terminated");
-    let status = Status::forbidden(resource, name, &why);
+    let status = Status::forbidden(resource, name, &reason);
     Err(status.with_cause("NamespaceTerminating", &cause, "metadata.namespace"))
 }
 
 /// `pods/binding`: a scheduler assigns a pod to a node.
-pub(super) fn binding(call: &Call<'_>, body: &Bytes) -> Result<Answer, Status> {
+pub(super) fn binding(call: &ApiCall<'_>, body: &Bytes) -> Result<ApiResponse, Status> {
     let value = super::decode_kind(call, body, "Binding")?;
     bind(call, call.name, &value)
 }
 
-fn bind(call: &Call<'_>, name: &str, binding: &Value) -> Result<Answer, Status> {
+fn bind(call: &ApiCall<'_>, name: &str, binding: &Value) -> Result<ApiResponse, Status> {
     let store = &call.shared.store;
     let pods = store
         .resource("", "v1", "pods")
         .ok_or_else(Status::method_not_allowed)?;
-    let node = text_of(&binding["target"]["name"]);
+    let node = str_or_empty(&binding["target"]["name"]);
     if node.is_empty() {
         let error = FieldError::required("target.name", "");
         return Err(Status::invalid("", "Binding", name, &[error]));
     }
     let outcome = store.update(&pods, call.namespace, name, |pod| {
-        let assigned = text_of(&pod.value["spec"]["nodeName"]);
+        let assigned = str_or_empty(&pod.value["spec"]["nodeName"]);
         if !assigned.is_empty() {
-            let why = format!("pod {name} is already assigned to node {assigned:?}");
-            return Err(Status::conflict_about("", "pods/binding", name, &why));
+            let reason = format!("pod {name} is already assigned to node {assigned:?}");
+            return Err(Status::conflict_on("", "pods/binding", name, &reason));
         }
         if call.params.dry_run {
             return Ok(Change::Keep);
@@ -181,17 +181,17 @@ fn bind(call: &Call<'_>, name: &str, binding: &Value) -> Result<Answer, Status> 
 }
 
 /// `pods/eviction`: deletes a pod. There are no PodDisruptionBudgets that could prevent it.
-pub(super) fn eviction(call: &Call<'_>, body: &Bytes) -> Result<Answer, Status> {
+pub(super) fn eviction(call: &ApiCall<'_>, body: &Bytes) -> Result<ApiResponse, Status> {
     let value = super::decode_kind(call, body, "Eviction")?;
-    let options = super::delete::Options::from_value(&value["deleteOptions"]);
+    let options = super::delete::DeleteOptions::from_value(&value["deleteOptions"]);
     super::delete::delete(call, call.namespace, call.name, &options)?;
     Ok(created())
 }
 
-fn created() -> Answer {
-    let mut answer = Answer::json(
+fn created() -> ApiResponse {
+    let mut response = ApiResponse::json(
         &json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "code": 201}),
     );
-    answer.code = StatusCode::CREATED;
-    answer
+    response.code = StatusCode::CREATED;
+    response
 }

@@ -7,28 +7,28 @@ use bytes::Bytes;
 use http::StatusCode;
 use serde_json::{Value, json};
 
-use super::list::{Selection, namespace_of};
+use super::list::{Selectors, namespace_filter};
 use crate::{
-    answer::Answer,
-    handle::Call,
-    json::{has_items, items_of, text_of},
+    handle::ApiCall,
+    json::{array_items, has_items, str_or_empty},
     registry::Resource,
+    response::ApiResponse,
     status::{self, FieldError, Status},
-    store::{Change, Object, Outcome, Store},
+    store::{Change, Object, Store, UpdateOutcome},
     time::{now_rfc3339, rfc3339},
     types::GoType,
 };
 
 /// `metav1.DeleteOptions`.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Options {
+pub(super) struct DeleteOptions {
     grace_period_seconds: Option<i64>,
     uid: Option<String>,
     resource_version: Option<String>,
     orphan: bool,
 }
 
-impl Options {
+impl DeleteOptions {
     pub(super) fn from_value(value: &Value) -> Self {
         let text = |value: &Value| value.as_str().map(str::to_owned);
         Self {
@@ -40,15 +40,15 @@ impl Options {
     }
 
     /// Parses the options from the body and the query. Also returns whether the request is a dry run.
-    fn read(call: &Call<'_>, body: &Bytes) -> Result<(Self, bool), Status> {
+    fn from_request(call: &ApiCall<'_>, body: &Bytes) -> Result<(Self, bool), Status> {
         let mut value = if body.is_empty() {
             json!({})
         } else {
             super::decode(call, body)?
         };
-        if let Some(of) = GoType::named("v1.DeleteOptions") {
-            let checked = of.check(&value);
-            checked.map_err(|misfit| Status::unclassified(misfit.decoding()))?;
+        if let Some(go_type) = GoType::by_name("v1.DeleteOptions") {
+            let checked = go_type.check(&value);
+            checked.map_err(|mismatch| Status::unclassified(mismatch.decode_message()))?;
         }
         if let Some(seconds) = call.params.grace_period_seconds {
             value["gracePeriodSeconds"] = json!(seconds);
@@ -57,59 +57,63 @@ impl Options {
             value["propagationPolicy"] = json!(call.params.propagation_policy);
         }
         let (policy, policies) = (
-            text_of(&value["propagationPolicy"]),
+            str_or_empty(&value["propagationPolicy"]),
             ["Foreground", "Background", "Orphan"],
         );
         if !policy.is_empty() && !policies.contains(&policy) {
             let error = FieldError::unsupported("propagationPolicy", policy, &policies);
             return Err(Status::invalid_options("DeleteOptions", error));
         }
-        let dry_run = call.params.dry_run || items_of(&value["dryRun"]).any(|v| v == "All");
+        let dry_run = call.params.dry_run || array_items(&value["dryRun"]).any(|v| v == "All");
         Ok((Self::from_value(&value), dry_run))
     }
 }
 
-pub(super) fn run(call: &Call<'_>, body: &Bytes) -> Result<Answer, Status> {
-    let (options, dry_run) = Options::read(call, body)?;
+pub(super) fn run(call: &ApiCall<'_>, body: &Bytes) -> Result<ApiResponse, Status> {
+    let (options, dry_run) = DeleteOptions::from_request(call, body)?;
     let deleted = |object: &Object| {
         let status = status::deleted(&call.resource, call.name, object.uid());
-        Answer::value(StatusCode::OK, &status, &call.accept)
+        ApiResponse::value(StatusCode::OK, &status, &call.accept)
     };
     if dry_run {
         return Ok(deleted(&*super::get::find(call)?));
     }
     Ok(match delete(call, call.namespace, call.name, &options)? {
         // The response is the object itself for pods, and a Status for any other removed object.
-        Outcome::Removed(object) if !call.resource.is("", "pods") => deleted(&object),
-        outcome => super::answer_object(StatusCode::OK, call, outcome.object()),
+        UpdateOutcome::Removed(object) if !call.resource.is("", "pods") => deleted(&object),
+        outcome => super::object_response(StatusCode::OK, call, outcome.object()),
     })
 }
 
 pub(super) fn delete(
-    call: &Call<'_>,
+    call: &ApiCall<'_>,
     namespace: &str,
     name: &str,
-    options: &Options,
-) -> Result<Outcome, Status> {
+    options: &DeleteOptions,
+) -> Result<UpdateOutcome, Status> {
     let (resource, store) = (&call.resource, &call.shared.store);
     let outcome = store.update(resource, namespace, name, |current| {
         check_preconditions(call, name, current, options)?;
         if options.orphan {
             store.orphan(current.uid());
         }
-        Ok(decide(resource, current, options.grace_period_seconds))
+        Ok(plan_deletion(
+            resource,
+            current,
+            options.grace_period_seconds,
+        ))
     })?;
     outcome.ok_or_else(|| Status::not_found(resource, name))
 }
 
 fn check_preconditions(
-    call: &Call<'_>,
+    call: &ApiCall<'_>,
     name: &str,
     current: &Object,
-    options: &Options,
+    options: &DeleteOptions,
 ) -> Result<(), Status> {
     let (uid, revision) = (current.uid(), current.revision.to_string());
-    for (what, wanted, found, since) in [
+    for (field, expected, actual, explanation) in [
         ("UID", &options.uid, uid, "deleted and then recreated"),
         (
             "ResourceVersion",
@@ -118,22 +122,26 @@ fn check_preconditions(
             "modified",
         ),
     ] {
-        if let Some(wanted) = wanted.as_deref().filter(|wanted| *wanted != found) {
-            let why = format!(
-                "the {what} in the precondition ({wanted}) does not match the {what} in record ({found}). The object might have been {since}"
+        if let Some(expected) = expected.as_deref().filter(|expected| *expected != actual) {
+            let reason = format!(
+                "the {field} in the precondition ({expected}) does not match the {field} in record ({actual}). The object might have been {explanation}"
             );
-            return Err(Status::precondition(&call.resource, name, &why));
+            return Err(Status::precondition_failed(&call.resource, name, &reason));
         }
     }
     Ok(())
 }
 
-fn decide(resource: &Resource, current: &Object, grace_period_seconds: Option<i64>) -> Change {
+fn plan_deletion(
+    resource: &Resource,
+    current: &Object,
+    grace_period_seconds: Option<i64>,
+) -> Change {
     let mut value = current.value.clone();
-    let finalizers = has_items(&value["metadata"]["finalizers"]);
-    let leaving = current.is_leaving();
+    let has_finalizers = has_items(&value["metadata"]["finalizers"]);
+    let terminating = current.is_terminating();
     if resource.is("", "namespaces") {
-        if leaving {
+        if terminating {
             return Change::Keep;
         }
         value["metadata"]["deletionTimestamp"] = json!(now_rfc3339());
@@ -141,7 +149,7 @@ fn decide(resource: &Resource, current: &Object, grace_period_seconds: Option<i6
         return Change::Replace(value);
     }
     let running_pod = resource.is("", "pods")
-        && !text_of(&value["spec"]["nodeName"]).is_empty()
+        && !str_or_empty(&value["spec"]["nodeName"]).is_empty()
         && !matches!(
             value["status"]["phase"].as_str(),
             Some("Succeeded" | "Failed")
@@ -154,7 +162,7 @@ fn decide(resource: &Resource, current: &Object, grace_period_seconds: Option<i6
     } else {
         0
     };
-    if grace == 0 && !finalizers {
+    if grace == 0 && !has_finalizers {
         // Pods get a deletion timestamp even if they are removed immediately.
         if resource.is("", "pods") {
             value["metadata"]["deletionTimestamp"] = json!(now_rfc3339());
@@ -162,28 +170,28 @@ fn decide(resource: &Resource, current: &Object, grace_period_seconds: Option<i6
         }
         return Change::Remove(value);
     }
-    let before = value["metadata"]["deletionGracePeriodSeconds"].as_i64();
-    if leaving && before.unwrap_or(0) <= grace {
+    let previous_grace = value["metadata"]["deletionGracePeriodSeconds"].as_i64();
+    if terminating && previous_grace.unwrap_or(0) <= grace {
         return Change::Keep;
     }
-    let at = jiff::Timestamp::now()
+    let deadline = jiff::Timestamp::now()
         + std::time::Duration::from_secs(u64::try_from(grace).unwrap_or(0).min(1 << 30));
-    value["metadata"]["deletionTimestamp"] = json!(rfc3339(at));
+    value["metadata"]["deletionTimestamp"] = json!(rfc3339(deadline));
     value["metadata"]["deletionGracePeriodSeconds"] = json!(grace);
     Change::Replace(value)
 }
 
 /// Deletes an object with the default delete options, if it still has this uid.
-pub(crate) fn delete_now_or_gracefully(
+pub(crate) fn delete_with_defaults(
     store: &Store,
     resource: &Arc<Resource>,
     namespace: &str,
     name: &str,
     uid: &str,
 ) {
-    store.rewrite(resource, namespace, name, |current| {
+    store.update_infallible(resource, namespace, name, |current| {
         if current.uid() == uid {
-            decide(resource, current, None)
+            plan_deletion(resource, current, None)
         } else {
             Change::Keep
         }
@@ -191,14 +199,14 @@ pub(crate) fn delete_now_or_gracefully(
 }
 
 /// Removes an object without its grace period. Finalizers still delay the removal.
-pub(crate) fn remove_now(
+pub(crate) fn delete_immediately(
     store: &Store,
     resource: &Arc<Resource>,
     namespace: &str,
     name: &str,
     uid: &str,
 ) {
-    store.rewrite(resource, namespace, name, |current| {
+    store.update_infallible(resource, namespace, name, |current| {
         if current.uid() != uid {
             return Change::Keep;
         }
@@ -207,7 +215,7 @@ pub(crate) fn remove_now(
         if !has_items(&metadata["finalizers"]) {
             return Change::Remove(value);
         }
-        if current.is_leaving() && metadata["deletionGracePeriodSeconds"] == 0 {
+        if current.is_terminating() && metadata["deletionGracePeriodSeconds"] == 0 {
             return Change::Keep;
         }
         metadata["deletionTimestamp"] = json!(now_rfc3339());
@@ -216,16 +224,15 @@ pub(crate) fn remove_now(
     });
 }
 
-pub(super) fn collection(call: &Call<'_>, body: &Bytes) -> Result<Answer, Status> {
-    let (options, dry_run) = Options::read(call, body)?;
-    let selection = Selection::parse(call)?;
+pub(super) fn delete_collection(call: &ApiCall<'_>, body: &Bytes) -> Result<ApiResponse, Status> {
+    let (options, dry_run) = DeleteOptions::from_request(call, body)?;
+    let selectors = Selectors::parse(call)?;
     let store = &call.shared.store;
-    let page = call
-        .resource
-        .collection
-        .now(&|| store.revision(), namespace_of(call), &|object| {
-            selection.matches(object)
-        });
+    let page = call.resource.collection.list_current(
+        &|| store.revision(),
+        namespace_filter(call),
+        &|object| selectors.matches(object),
+    );
     let mut items = Vec::with_capacity(page.items.len());
     for object in &page.items {
         if dry_run {
@@ -245,5 +252,5 @@ pub(super) fn collection(call: &Call<'_>, body: &Bytes) -> Result<Answer, Status
         "metadata": super::list::list_metadata(store.revision(), None, None),
         "items": items,
     });
-    Ok(Answer::value(StatusCode::OK, &list, &call.accept))
+    Ok(ApiResponse::value(StatusCode::OK, &list, &call.accept))
 }

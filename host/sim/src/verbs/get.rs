@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use http::StatusCode;
 
-use crate::{answer::Answer, handle::Call, status::Status, store::Object};
+use crate::{handle::ApiCall, response::ApiResponse, status::Status, store::Object};
 
-pub(super) fn run(call: &Call<'_>) -> Result<Answer, Status> {
-    super::list::check_not_older(call)?;
-    Ok(super::answer_object(StatusCode::OK, call, &*find(call)?))
+pub(super) fn run(call: &ApiCall<'_>) -> Result<ApiResponse, Status> {
+    super::list::check_resource_version(call)?;
+    Ok(super::object_response(StatusCode::OK, call, &*find(call)?))
 }
 
-pub(super) fn find(call: &Call<'_>) -> Result<Arc<Object>, Status> {
-    let found = call.resource.collection.get(call.namespace, call.name);
-    found.ok_or_else(|| Status::not_found(&call.resource, call.name))
+pub(super) fn find(call: &ApiCall<'_>) -> Result<Arc<Object>, Status> {
+    let object = call.resource.collection.get(call.namespace, call.name);
+    object.ok_or_else(|| Status::not_found(&call.resource, call.name))
 }

@@ -5,10 +5,10 @@ use http::StatusCode;
 use serde_json::{Value, json};
 
 use crate::{
-    answer::{Accept, Answer, Format, JSON, Shape},
     body::Body,
-    handle::Call,
+    handle::ApiCall,
     protobuf,
+    response::{Accept, ApiResponse, Format, JSON, Shape},
     selector::{FieldSelector, LabelSelector},
     status::{FieldError, Status},
     store::{ContinueToken, Object, Page, Query},
@@ -20,20 +20,20 @@ use crate::{
 const EXPIRED_CONTINUE: &str = "The provided continue parameter is too old to display a consistent list result. You can start a new list without the continue parameter, or use the continue token in this response to retrieve the remainder of the results. Continuing with the provided token results in an inconsistent list - objects that were created, modified, or deleted between the time the first chunk was returned and now may show up in the list.";
 
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Selection {
+pub(crate) struct Selectors {
     labels: LabelSelector,
     fields: FieldSelector,
 }
 
-impl Selection {
-    pub(crate) fn parse(call: &Call<'_>) -> Result<Self, Status> {
+impl Selectors {
+    pub(crate) fn parse(call: &ApiCall<'_>) -> Result<Self, Status> {
         Ok(Self {
             labels: LabelSelector::parse(&call.params.label_selector)?,
             fields: FieldSelector::parse(&call.params.field_selector, &call.resource)?,
         })
     }
 
-    pub(crate) fn is_everything(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.labels.is_empty() && self.fields.is_empty()
     }
 
@@ -43,12 +43,12 @@ impl Selection {
 }
 
 /// The namespace to list; `None` for all namespaces.
-pub(super) fn namespace_of<'a>(call: &'a Call<'_>) -> Option<&'a str> {
+pub(super) fn namespace_filter<'a>(call: &'a ApiCall<'_>) -> Option<&'a str> {
     (call.resource.namespaced && !call.namespace.is_empty()).then_some(call.namespace)
 }
 
 /// `resourceVersion` as a number; `None` if it is not set.
-pub(super) fn revision_of(call: &Call<'_>) -> Result<Option<u64>, Status> {
+pub(super) fn parse_resource_version(call: &ApiCall<'_>) -> Result<Option<u64>, Status> {
     let text = &call.params.resource_version;
     if text.is_empty() {
         return Ok(None);
@@ -61,22 +61,25 @@ pub(super) fn revision_of(call: &Call<'_>) -> Result<Option<u64>, Status> {
 }
 
 /// Rejects a resourceVersion from the future, because no response could be recent enough.
-pub(super) fn check_not_older(call: &Call<'_>) -> Result<Option<u64>, Status> {
-    let asked = revision_of(call)?;
+pub(super) fn check_resource_version(call: &ApiCall<'_>) -> Result<Option<u64>, Status> {
+    let requested = parse_resource_version(call)?;
     let current = call.shared.store.revision();
-    match asked {
-        Some(asked) if asked > current => Err(Status::too_large_revision(asked, current)),
-        asked => Ok(asked),
+    match requested {
+        Some(requested) if requested > current => {
+            Err(Status::too_large_revision(requested, current))
+        }
+        requested => Ok(requested),
     }
 }
 
-fn check_options(call: &Call<'_>) -> Result<(), Status> {
+fn check_options(call: &ApiCall<'_>) -> Result<(), Status> {
     let params = &call.params;
     let mut errors = Vec::new();
-    let mut forbid = |field: &str, why: &str| errors.push(FieldError::forbidden(field, why));
+    let mut forbid =
+        |field: &str, message: &str| errors.push(FieldError::forbidden(field, message));
     let field = "resourceVersionMatch";
-    let how = params.resource_version_match.as_str();
-    if !how.is_empty() {
+    let version_match = params.resource_version_match.as_str();
+    if !version_match.is_empty() {
         if params.resource_version.is_empty() {
             forbid(
                 field,
@@ -84,9 +87,9 @@ fn check_options(call: &Call<'_>) -> Result<(), Status> {
             );
         }
         if !params.continue_token.is_empty() {
-            forbid(field, MATCH_OF_CONTINUED);
+            forbid(field, MATCH_WITH_CONTINUE);
         }
-        if how == "Exact" && params.resource_version == "0" {
+        if version_match == "Exact" && params.resource_version == "0" {
             forbid(
                 field,
                 "resourceVersionMatch \"exact\" is forbidden for resourceVersion \"0\"",
@@ -99,17 +102,17 @@ fn check_options(call: &Call<'_>) -> Result<(), Status> {
             "sendInitialEvents is forbidden for list",
         );
     }
-    let known = ["Exact", "NotOlderThan", ""];
-    if !known.contains(&how) {
-        errors.push(FieldError::unsupported(field, how, &known));
+    let supported = ["Exact", "NotOlderThan", ""];
+    if !supported.contains(&version_match) {
+        errors.push(FieldError::unsupported(field, version_match, &supported));
     }
-    invalid_options(&errors)
+    reject_invalid_options(&errors)
 }
 
-pub(super) const MATCH_OF_CONTINUED: &str =
+pub(super) const MATCH_WITH_CONTINUE: &str =
     "resourceVersionMatch is forbidden when continue is provided";
 
-pub(super) fn invalid_options(errors: &[FieldError]) -> Result<(), Status> {
+pub(super) fn reject_invalid_options(errors: &[FieldError]) -> Result<(), Status> {
     if errors.is_empty() {
         Ok(())
     } else {
@@ -117,10 +120,10 @@ pub(super) fn invalid_options(errors: &[FieldError]) -> Result<(), Status> {
     }
 }
 
-pub(super) fn run(call: &Call<'_>) -> Result<Answer, Status> {
+pub(super) fn run(call: &ApiCall<'_>) -> Result<ApiResponse, Status> {
     check_options(call)?;
-    let selection = Selection::parse(call)?;
-    let asked = check_not_older(call).map_err(|mut status| {
+    let selectors = Selectors::parse(call)?;
+    let requested = check_resource_version(call).map_err(|mut status| {
         // A list has its own wording for this error. A watch and a get return the parser's message.
         if status.code == 500 {
             status = Status::bad_request(format!("invalid resource version: {}", status.message));
@@ -131,14 +134,14 @@ pub(super) fn run(call: &Call<'_>) -> Result<Answer, Status> {
     if params.limit == 0
         && params.continue_token.is_empty()
         && params.resource_version_match != "Exact"
-        && selection.is_everything()
+        && selectors.is_empty()
         && call.accept == Accept::default()
     {
-        return Ok(whole(call));
+        return Ok(full_list(call));
     }
-    let page = page(call, &selection, asked)?;
-    let next = page.items.last().filter(|_| page.remaining > 0);
-    let next = next.map(|last| {
+    let page = read_page(call, &selectors, requested)?;
+    let continue_token = page.items.last().filter(|_| page.remaining > 0);
+    let continue_token = continue_token.map(|last| {
         let token = ContinueToken {
             revision: Some(page.revision),
             namespace: last.namespace().to_owned(),
@@ -147,17 +150,17 @@ pub(super) fn run(call: &Call<'_>) -> Result<Answer, Status> {
         token.encode()
     });
     // As on the real server, the number of remaining items is only reported without selectors.
-    let remaining = (next.is_some() && selection.is_everything()).then_some(page.remaining);
-    Ok(render(call, &page, next, remaining))
+    let remaining = (continue_token.is_some() && selectors.is_empty()).then_some(page.remaining);
+    Ok(render(call, &page, continue_token, remaining))
 }
 
 /// The fast path for a complete, unfiltered list, which reuses the cached encoded chunks.
-fn whole(call: &Call<'_>) -> Answer {
+fn full_list(call: &ApiCall<'_>) -> ApiResponse {
     let store = &call.shared.store;
     let (mut parts, revision) = call
         .resource
         .collection
-        .encoded_items(&|| store.revision(), namespace_of(call));
+        .encoded_items(&|| store.revision(), namespace_filter(call));
     let head = format!(
         "{{\"kind\":\"{}\",\"apiVersion\":\"{}\",\"metadata\":{{\"resourceVersion\":\"{revision}\"}},\"items\":[",
         call.resource.list_kind,
@@ -165,8 +168,8 @@ fn whole(call: &Call<'_>) -> Answer {
     );
     match parts.first_mut() {
         // Send small lists in a single chunk.
-        Some(only) if only.len() < 16 * 1024 => {
-            *only = Bytes::from([head.as_bytes(), only].concat());
+        Some(first) if first.len() < 16 * 1024 => {
+            *first = Bytes::from([head.as_bytes(), first].concat());
         }
         _ => parts.insert(0, head.into()),
     }
@@ -174,15 +177,19 @@ fn whole(call: &Call<'_>) -> Answer {
         Some(last) if last.len() < 16 * 1024 => *last = Bytes::from([last, &b"]}\n"[..]].concat()),
         _ => parts.push(Bytes::from_static(b"]}\n")),
     }
-    Answer::new(StatusCode::OK, JSON, Body::parts(parts))
+    ApiResponse::new(StatusCode::OK, JSON, Body::parts(parts))
 }
 
-fn page(call: &Call<'_>, selection: &Selection, asked: Option<u64>) -> Result<Page, Status> {
+fn read_page(
+    call: &ApiCall<'_>,
+    selectors: &Selectors,
+    requested: Option<u64>,
+) -> Result<Page, Status> {
     let params = &call.params;
     let store = &call.shared.store;
     let token = if params.continue_token.is_empty() {
         None
-    } else if asked.is_some_and(|rv| rv != 0) {
+    } else if requested.is_some_and(|rv| rv != 0) {
         return Err(Status::bad_request(
             "specifying resource version is not allowed when using continue",
         ));
@@ -192,22 +199,22 @@ fn page(call: &Call<'_>, selection: &Selection, asked: Option<u64>) -> Result<Pa
     let exact = params.resource_version_match == "Exact"
         // For compatibility with old clients, a limit with a revision and without `resourceVersionMatch` means exactly
         // this revision.
-        || (params.limit > 0 && params.resource_version_match.is_empty() && asked.is_some_and(|rv| rv != 0));
+        || (params.limit > 0 && params.resource_version_match.is_empty() && requested.is_some_and(|rv| rv != 0));
     let query = Query {
-        namespace: namespace_of(call),
-        at: token
+        namespace: namespace_filter(call),
+        revision: token
             .as_ref()
-            .map_or(asked.filter(|_| exact), |t| t.revision),
+            .map_or(requested.filter(|_| exact), |token| token.revision),
         after: token
             .as_ref()
-            .map(|t| (t.namespace.as_str(), t.name.as_str())),
+            .map(|token| (token.namespace.as_str(), token.name.as_str())),
         // resourceVersion 0 is served from the watch cache, which ignores the limit.
-        limit: if token.is_none() && asked == Some(0) {
+        limit: if token.is_none() && requested == Some(0) {
             0
         } else {
             params.limit
         },
-        matches: &|object| selection.matches(object),
+        matches: &|object| selectors.matches(object),
     };
     call.resource
         .collection
@@ -225,25 +232,30 @@ fn page(call: &Call<'_>, selection: &Selection, asked: Option<u64>) -> Result<Pa
         })
 }
 
-fn render(call: &Call<'_>, page: &Page, next: Option<String>, remaining: Option<usize>) -> Answer {
+fn render(
+    call: &ApiCall<'_>,
+    page: &Page,
+    continue_token: Option<String>,
+    remaining: Option<usize>,
+) -> ApiResponse {
     let accept = call.accept;
     let objects = page.items.iter().map(AsRef::as_ref);
     if accept.shape == Shape::Table {
         let table = table::render(&call.resource, objects, true, &call.params.include_object);
-        let table = table::with_metadata(table, page.revision, next, remaining);
-        return Answer::value(StatusCode::OK, &table, &accept);
+        let table = table::with_metadata(table, page.revision, continue_token, remaining);
+        return ApiResponse::value(StatusCode::OK, &table, &accept);
     }
-    let metadata = list_metadata(page.revision, next, remaining);
+    let metadata = list_metadata(page.revision, continue_token, remaining);
     if accept.shape == Shape::Metadata {
-        let items: Vec<Value> = objects.map(super::partial).collect();
+        let items: Vec<Value> = objects.map(super::partial_metadata).collect();
         let list = json!({"kind": "PartialObjectMetadataList", "apiVersion": "meta.k8s.io/v1", "metadata": metadata, "items": items});
-        return Answer::value(StatusCode::OK, &list, &accept);
+        return ApiResponse::value(StatusCode::OK, &list, &accept);
     }
     let (kind, version) = (&call.resource.list_kind, call.resource.api_version());
     if accept.format == Format::Protobuf {
         let items = objects.map(Object::protobuf);
         let list = protobuf::encode_list(&version, kind, &metadata, items);
-        return Answer::new(
+        return ApiResponse::new(
             StatusCode::OK,
             protobuf::MEDIA_TYPE,
             Body::Whole(list.into()),
@@ -254,9 +266,13 @@ fn render(call: &Call<'_>, page: &Page, next: Option<String>, remaining: Option<
         let mut list = json!({"kind": kind, "apiVersion": version, "metadata": metadata});
         // `json!` would copy all objects.
         list["items"] = Value::Array(items);
-        return Answer::value(StatusCode::OK, &list, &accept);
+        return ApiResponse::value(StatusCode::OK, &list, &accept);
     }
-    let size: usize = page.items.iter().map(|o| o.json().len() + 1).sum();
+    let size: usize = page
+        .items
+        .iter()
+        .map(|object| object.json().len() + 1)
+        .sum();
     let mut out = Vec::with_capacity(size + 256);
     out.extend_from_slice(
         format!(
@@ -271,18 +287,18 @@ fn render(call: &Call<'_>, page: &Page, next: Option<String>, remaining: Option<
         object.write_item(&mut out);
     }
     out.extend_from_slice(b"]}\n");
-    Answer::new(StatusCode::OK, JSON, Body::Whole(out.into()))
+    ApiResponse::new(StatusCode::OK, JSON, Body::Whole(out.into()))
 }
 
 /// `ListMeta`.
 pub(crate) fn list_metadata(
     revision: u64,
-    next: Option<String>,
+    continue_token: Option<String>,
     remaining: Option<usize>,
 ) -> Value {
     let mut metadata = json!({"resourceVersion": revision.to_string()});
-    if let Some(next) = next {
-        metadata["continue"] = json!(next);
+    if let Some(token) = continue_token {
+        metadata["continue"] = json!(token);
     }
     if let Some(remaining) = remaining {
         metadata["remainingItemCount"] = json!(remaining);

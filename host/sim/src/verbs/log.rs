@@ -4,17 +4,17 @@ use bytes::Bytes;
 use http::StatusCode;
 
 use crate::{
-    answer::Answer,
     body::Body,
-    handle::Call,
-    json::{items_of, text_of},
+    handle::ApiCall,
+    json::{array_items, str_or_empty},
+    response::ApiResponse,
     status::{FieldError, Status},
 };
 
-pub(super) fn run(call: &Call<'_>) -> Result<Answer, Status> {
+pub(super) fn run(call: &ApiCall<'_>) -> Result<ApiResponse, Status> {
     let params = &call.params;
     let pod = super::get::find(call)?;
-    for (field, value, least, why) in [
+    for (field, value, min, message) in [
         (
             "tailLines",
             params.tail_lines,
@@ -28,27 +28,27 @@ pub(super) fn run(call: &Call<'_>) -> Result<Answer, Status> {
             "must be greater than 0",
         ),
     ] {
-        if let Some(value) = value.filter(|value| *value < least) {
-            let error = FieldError::invalid(field, value, why);
+        if let Some(value) = value.filter(|value| *value < min) {
+            let error = FieldError::invalid(field, value, message);
             return Err(Status::invalid("", "PodLogOptions", call.name, &[error]));
         }
     }
     let spec = &pod.value["spec"];
-    let containers: Vec<&str> = items_of(&spec["containers"])
-        .chain(items_of(&spec["initContainers"]))
-        .map(|container| text_of(&container["name"]))
+    let containers: Vec<&str> = array_items(&spec["containers"])
+        .chain(array_items(&spec["initContainers"]))
+        .map(|container| str_or_empty(&container["name"]))
         .collect();
     let container = match (params.container.as_str(), containers.as_slice()) {
         ("", [only]) => only,
         ("", []) => "",
-        ("", many) => {
+        ("", names) => {
             return Err(Status::bad_request(format!(
                 "a container name must be specified for pod {}, choose one of: [{}]",
                 call.name,
-                many.join(" ")
+                names.join(" ")
             )));
         }
-        (name, all) if all.contains(&name) => name,
+        (name, names) if names.contains(&name) => name,
         (name, _) => {
             return Err(Status::bad_request(format!(
                 "container {name} is not valid for pod {}",
@@ -62,9 +62,9 @@ pub(super) fn run(call: &Call<'_>) -> Result<Answer, Status> {
             call.name
         )));
     }
-    if text_of(&spec["nodeName"]).is_empty() {
+    if str_or_empty(&spec["nodeName"]).is_empty() {
         // No container has run yet. The real server's response for an unscheduled pod is also empty.
-        return Ok(Answer::text(StatusCode::NO_CONTENT, Bytes::new()));
+        return Ok(ApiResponse::text(StatusCode::NO_CONTENT, Bytes::new()));
     }
     if pod.value["status"]["phase"] == "Pending" {
         return Err(Status::bad_request(format!(
@@ -73,18 +73,23 @@ pub(super) fn run(call: &Call<'_>) -> Result<Answer, Status> {
         )));
     }
     let log = &call.shared.log;
-    let lines = log.starts.len();
+    let lines = log.line_offsets.len();
     let skip = params.tail_lines.map_or(0, |tail| {
         lines.saturating_sub(usize::try_from(tail).unwrap_or(usize::MAX))
     });
-    let from = log.starts.get(skip).copied().unwrap_or(log.text.len());
-    let mut text = log.text.slice(from..);
+    let offset = log
+        .line_offsets
+        .get(skip)
+        .copied()
+        .unwrap_or(log.text.len());
+    let mut text = log.text.slice(offset..);
     if params.timestamps {
-        let at = text_of(&pod.value["metadata"]["creationTimestamp"]).trim_end_matches('Z');
+        let created =
+            str_or_empty(&pod.value["metadata"]["creationTimestamp"]).trim_end_matches('Z');
         let mut stamped = Vec::new();
         for (i, line) in text.split_inclusive(|b| *b == b'\n').enumerate() {
             let nanoseconds = (skip + i) % 1_000_000_000;
-            stamped.extend_from_slice(format!("{at}.{nanoseconds:09}Z ").as_bytes());
+            stamped.extend_from_slice(format!("{created}.{nanoseconds:09}Z ").as_bytes());
             stamped.extend_from_slice(line);
         }
         text = stamped.into();
@@ -92,5 +97,9 @@ pub(super) fn run(call: &Call<'_>) -> Result<Answer, Status> {
     if let Some(limit) = params.limit_bytes.and_then(|n| usize::try_from(n).ok()) {
         text.truncate(limit);
     }
-    Ok(Answer::new(StatusCode::OK, "text/plain", Body::Whole(text)))
+    Ok(ApiResponse::new(
+        StatusCode::OK,
+        "text/plain",
+        Body::Whole(text),
+    ))
 }

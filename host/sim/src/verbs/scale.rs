@@ -5,27 +5,27 @@ use http::StatusCode;
 use serde_json::{Value, json};
 
 use crate::{
-    answer::Answer,
-    handle::Call,
-    json::{entries_of, text_of},
+    handle::ApiCall,
+    json::{object_entries, str_or_empty},
     patch::Patch,
+    response::ApiResponse,
     status::{FieldError, Status},
     store::{Change, Object},
     types::GoType,
 };
 
-pub(super) fn get(call: &Call<'_>) -> Result<Answer, Status> {
+pub(super) fn get(call: &ApiCall<'_>) -> Result<ApiResponse, Status> {
     let object = super::get::find(call)?;
-    Ok(Answer::value(
+    Ok(ApiResponse::value(
         StatusCode::OK,
-        &scale_of(&object),
+        &to_scale(&object),
         &call.accept,
     ))
 }
 
-pub(super) fn change(call: &Call<'_>, verb: &str, body: &Bytes) -> Result<Answer, Status> {
+pub(super) fn update(call: &ApiCall<'_>, verb: &str, body: &Bytes) -> Result<ApiResponse, Status> {
     let (resource, store) = (&call.resource, &call.shared.store);
-    let patch = Patch::of(&super::media_type(call));
+    let patch = Patch::from_media_type(&super::media_type(call));
     let submitted = if verb == "update" {
         Some(super::decode_kind(call, body, "Scale")?)
     } else {
@@ -34,8 +34,8 @@ pub(super) fn change(call: &Call<'_>, verb: &str, body: &Bytes) -> Result<Answer
     let outcome = store.update(resource, call.namespace, call.name, |current| {
         let next = match (&submitted, patch) {
             (Some(submitted), _) => submitted.clone(),
-            (None, Some(patch)) => patch.apply(&scale_of(current), body, |patched| {
-                GoType::named("v1.Scale").map_or(Ok(()), |of| of.check(patched))
+            (None, Some(patch)) => patch.apply(&to_scale(current), body, |patched| {
+                GoType::by_name("v1.Scale").map_or(Ok(()), |go_type| go_type.check(patched))
             })?,
             (None, None) => {
                 return Err(Status::unsupported_media_type(
@@ -43,36 +43,37 @@ pub(super) fn change(call: &Call<'_>, verb: &str, body: &Bytes) -> Result<Answer
                 ));
             }
         };
-        let revision = text_of(&next["metadata"]["resourceVersion"]);
+        let revision = str_or_empty(&next["metadata"]["resourceVersion"]);
         if !revision.is_empty() && revision.parse() != Ok(current.revision) {
-            return Err(Status::stale(resource, call.name));
+            return Err(Status::stale_resource_version(resource, call.name));
         }
         let replicas = next["spec"]["replicas"].as_i64().unwrap_or(0);
         if replicas < 0 {
-            let why = "must be greater than or equal to 0";
-            let error = FieldError::invalid("spec.replicas", replicas, why);
+            let message = "must be greater than or equal to 0";
+            let error = FieldError::invalid("spec.replicas", replicas, message);
             return Err(Status::invalid("autoscaling", "Scale", call.name, &[error]));
         }
         if current.value["spec"]["replicas"] == replicas || call.params.dry_run {
             return Ok(Change::Keep);
         }
-        Ok(Change::Replace(scaled(current, replicas)))
+        Ok(Change::Replace(with_replicas(current, replicas)))
     })?;
     let outcome = outcome.ok_or_else(|| Status::not_found(resource, call.name))?;
-    let scale = scale_of(outcome.object());
-    Ok(Answer::value(StatusCode::OK, &scale, &call.accept))
+    let scale = to_scale(outcome.object());
+    Ok(ApiResponse::value(StatusCode::OK, &scale, &call.accept))
 }
 
 /// The object with a new number of replicas.
-pub(crate) fn scaled(object: &Object, replicas: impl Into<Value>) -> Value {
+pub(crate) fn with_replicas(object: &Object, replicas: impl Into<Value>) -> Value {
     let mut value = object.value.clone();
-    crate::json::object(&mut value, "spec").insert("replicas".to_owned(), replicas.into());
+    crate::json::object_field_mut(&mut value, "spec")
+        .insert("replicas".to_owned(), replicas.into());
     let generation = value["metadata"]["generation"].as_i64().unwrap_or(0) + 1;
     value["metadata"]["generation"] = json!(generation);
     value
 }
 
-fn scale_of(object: &Object) -> Value {
+fn to_scale(object: &Object) -> Value {
     let value = &object.value;
     let metadata = &value["metadata"];
     json!({
@@ -85,19 +86,19 @@ fn scale_of(object: &Object) -> Value {
         "spec": {"replicas": value["spec"]["replicas"].as_i64().unwrap_or(0)},
         "status": {
             "replicas": value["status"]["replicas"].as_i64().unwrap_or(0),
-            "selector": selector_text(&value["spec"]["selector"]),
+            "selector": format_selector(&value["spec"]["selector"]),
         },
     })
 }
 
 /// Formats the labels of a selector as in a query string. ReplicationControllers have the labels directly in the
 /// selector.
-pub(crate) fn selector_text(selector: &Value) -> String {
+pub(crate) fn format_selector(selector: &Value) -> String {
     let labels = match &selector["matchLabels"] {
         Value::Null => selector,
         labels => labels,
     };
-    let labels: Vec<String> = entries_of(labels)
+    let labels: Vec<String> = object_entries(labels)
         .filter_map(|(key, value)| Some(format!("{key}={}", value.as_str()?)))
         .collect();
     labels.join(",")

@@ -6,23 +6,23 @@ use serde_json::{Map, Value, json};
 
 use super::create::has_generation;
 use crate::{
-    answer::Answer,
     defaults,
-    handle::Call,
-    json::{as_object, has_items, object, text_of},
+    handle::ApiCall,
+    json::{ensure_object, has_items, object_field_mut, str_or_empty},
     registry::Resource,
+    response::ApiResponse,
     status::{FieldError, Status},
     store::{Change, Object},
 };
 
-pub(super) fn run(call: &Call<'_>, body: &Bytes) -> Result<Answer, Status> {
+pub(super) fn run(call: &ApiCall<'_>, body: &Bytes) -> Result<ApiResponse, Status> {
     let mut submitted = super::decode(call, body)?;
     super::check_identity(call, &mut submitted)?;
     if call.resource.is("", "secrets") {
-        defaults::secret(&mut submitted);
+        defaults::default_secret(&mut submitted);
     }
-    match change(call, |_| Ok(submitted.clone()))? {
-        Some(answer) => Ok(answer),
+    match update_with(call, |_| Ok(submitted.clone()))? {
+        Some(response) => Ok(response),
         None if creates_on_update(&call.resource) && call.subresource.is_empty() => {
             super::create::create(call, submitted)
         }
@@ -41,20 +41,20 @@ fn creates_on_update(resource: &Resource) -> bool {
 }
 
 /// Updates an object with a function of its current state; `None` if it does not exist.
-pub(super) fn change(
-    call: &Call<'_>,
-    mut next: impl FnMut(&Object) -> Result<Value, Status>,
-) -> Result<Option<Answer>, Status> {
+pub(super) fn update_with(
+    call: &ApiCall<'_>,
+    mut mutate: impl FnMut(&Object) -> Result<Value, Status>,
+) -> Result<Option<ApiResponse>, Status> {
     let store = &call.shared.store;
     let resource = &call.resource;
-    let mut dry = None;
+    let mut dry_run_value = None;
     let outcome = store.update(resource, call.namespace, call.name, |current| {
-        let value = settle(call, current, next(current)?)?;
+        let value = prepare_update(call, current, mutate(current)?)?;
         if value == current.value {
             return Ok(Change::Keep);
         }
         if call.params.dry_run {
-            dry = Some(value);
+            dry_run_value = Some(value);
             return Ok(Change::Keep);
         }
         let metadata = &value["metadata"];
@@ -70,27 +70,27 @@ pub(super) fn change(
     })?;
     Ok(outcome.map(|outcome| {
         let object = outcome.object();
-        match dry {
-            Some(value) => super::answer_unstored(StatusCode::OK, call, value, object.revision),
-            None => super::answer_object(StatusCode::OK, call, object),
+        match dry_run_value {
+            Some(value) => super::dry_run_response(StatusCode::OK, call, value, object.revision),
+            None => super::object_response(StatusCode::OK, call, object),
         }
     }))
 }
 
 /// Combines a submitted object with the current one: server-managed metadata is preserved, and either the spec or the
 /// status is replaced.
-fn settle(call: &Call<'_>, current: &Object, mut next: Value) -> Result<Value, Status> {
+fn prepare_update(call: &ApiCall<'_>, current: &Object, mut next: Value) -> Result<Value, Status> {
     let (resource, old) = (&call.resource, &current.value);
     check_versions(call, current, &next)?;
-    super::validate::metadata_change(resource, old, &next)?;
-    let map = as_object(&mut next);
+    super::validate::metadata_update(resource, old, &next)?;
+    let map = ensure_object(&mut next);
     map.insert("kind".to_owned(), json!(resource.kind));
     map.insert("apiVersion".to_owned(), json!(resource.api_version()));
     let status_only = call.subresource == "status";
     if status_only {
         let (status, mut metadata) = (map.remove("status"), map.remove("metadata"));
         next = old.clone();
-        set(as_object(&mut next), "status", status);
+        set_or_remove(ensure_object(&mut next), "status", status);
         if let (Some(metadata), Some(owners)) =
             (&mut metadata, old["metadata"].get("ownerReferences"))
         {
@@ -98,10 +98,10 @@ fn settle(call: &Call<'_>, current: &Object, mut next: Value) -> Result<Value, S
         }
         next["metadata"] = metadata.unwrap_or_default();
     } else if resource.has_subresource("status") {
-        set(map, "status", old.get("status").cloned());
+        set_or_remove(map, "status", old.get("status").cloned());
     }
-    let metadata = object(&mut next, "metadata");
-    for owned in [
+    let metadata = object_field_mut(&mut next, "metadata");
+    for field in [
         "name",
         "namespace",
         "uid",
@@ -112,19 +112,19 @@ fn settle(call: &Call<'_>, current: &Object, mut next: Value) -> Result<Value, S
         "generateName",
         "resourceVersion",
     ] {
-        set(metadata, owned, old["metadata"].get(owned).cloned());
+        set_or_remove(metadata, field, old["metadata"].get(field).cloned());
     }
     if !metadata.contains_key("managedFields") {
         let managed = old["metadata"].get("managedFields");
-        set(metadata, "managedFields", managed.cloned());
+        set_or_remove(metadata, "managedFields", managed.cloned());
     }
     if !status_only {
-        keep_defaults(resource, old, &mut next)?;
+        preserve_defaults(resource, old, &mut next)?;
         if has_generation(resource) && next["spec"] != old["spec"] {
             let generation = old["metadata"]["generation"].as_i64().unwrap_or(0) + 1;
             next["metadata"]["generation"] = json!(generation);
         }
-        super::validate::selector_change(resource, old, &next)?;
+        super::validate::selector_update(resource, old, &next)?;
     }
     if !status_only || resource.custom {
         super::validate::object(resource, &next)?;
@@ -132,7 +132,7 @@ fn settle(call: &Call<'_>, current: &Object, mut next: Value) -> Result<Value, S
     Ok(next)
 }
 
-fn set(map: &mut Map<String, Value>, key: &str, value: Option<Value>) {
+fn set_or_remove(map: &mut Map<String, Value>, key: &str, value: Option<Value>) {
     match value {
         Some(value) => map.insert(key.to_owned(), value),
         None => map.remove(key),
@@ -140,47 +140,47 @@ fn set(map: &mut Map<String, Value>, key: &str, value: Option<Value>) {
 }
 
 /// Rejects an object whose name, revision or uid differs from the current one.
-fn check_versions(call: &Call<'_>, current: &Object, next: &Value) -> Result<(), Status> {
+fn check_versions(call: &ApiCall<'_>, current: &Object, next: &Value) -> Result<(), Status> {
     let resource = &call.resource;
     let [name, revision, uid] =
-        ["name", "resourceVersion", "uid"].map(|field| text_of(&next["metadata"][field]));
+        ["name", "resourceVersion", "uid"].map(|field| str_or_empty(&next["metadata"][field]));
     if !name.is_empty() && name != call.name {
-        return Err(super::wrong_name(call, name));
+        return Err(super::name_mismatch(call, name));
     }
     let needs_revision = resource.custom || resource.group == "apiextensions.k8s.io";
     match revision {
         "" | "0" if needs_revision => {
-            let why = "must be specified for an update";
-            let error = FieldError::invalid("metadata.resourceVersion", 0, why);
+            let message = "must be specified for an update";
+            let error = FieldError::invalid("metadata.resourceVersion", 0, message);
             let (group, kind) = (&resource.group, &resource.kind);
             return Err(Status::invalid(group, kind, call.name, &[error]));
         }
         "" | "0" => {}
         revision if revision.parse() == Ok(current.revision) => {}
-        _ => return Err(Status::stale(resource, call.name)),
+        _ => return Err(Status::stale_resource_version(resource, call.name)),
     }
     if !uid.is_empty() && uid != current.uid() {
-        let why = format!(
+        let message = format!(
             "Precondition failed: UID in precondition: {uid}, UID in object meta: {}",
             current.uid()
         );
-        return Err(Status::conflict(resource, call.name, &why));
+        return Err(Status::conflict(resource, call.name, &message));
     }
     Ok(())
 }
 
 /// Preserves fields that the server has defaulted, if the client omits them.
-fn keep_defaults(resource: &Resource, old: &Value, next: &mut Value) -> Result<(), Status> {
+fn preserve_defaults(resource: &Resource, old: &Value, next: &mut Value) -> Result<(), Status> {
     match (resource.group.as_str(), resource.plural.as_str()) {
         ("", "pods") => {
-            keep(old, next, &["nodeName"]);
+            preserve_spec_fields(old, next, &["nodeName"]);
             let status = next["status"].clone();
-            defaults::pod(next);
+            defaults::default_pod(next);
             next["status"] = status;
-            super::validate::pod_change(resource, old, next)
+            super::validate::pod_update(resource, old, next)
         }
         ("", "services") => {
-            keep(
+            preserve_spec_fields(
                 old,
                 next,
                 &["clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"],
@@ -193,9 +193,9 @@ fn keep_defaults(resource: &Resource, old: &Value, next: &mut Value) -> Result<(
             Ok(())
         }
         ("", "configmaps") if old["immutable"] == true && next["data"] != old["data"] => {
-            let why = "field is immutable when `immutable` is set";
-            let error = FieldError::forbidden("data", why);
-            let name = text_of(&next["metadata"]["name"]);
+            let message = "field is immutable when `immutable` is set";
+            let error = FieldError::forbidden("data", message);
+            let name = str_or_empty(&next["metadata"]["name"]);
             Err(Status::invalid("", "ConfigMap", name, &[error]))
         }
         _ => Ok(()),
@@ -203,29 +203,33 @@ fn keep_defaults(resource: &Resource, old: &Value, next: &mut Value) -> Result<(
 }
 
 /// Copies fields of the spec from the old object, if the new one lacks them.
-fn keep(old: &Value, next: &mut Value, fields: &[&str]) {
+fn preserve_spec_fields(old: &Value, next: &mut Value, fields: &[&str]) {
     for field in fields {
-        let before = &old["spec"][*field];
-        if next["spec"][*field].is_null() && !before.is_null() {
-            next["spec"][*field] = before.clone();
+        let old_value = &old["spec"][*field];
+        if next["spec"][*field].is_null() && !old_value.is_null() {
+            next["spec"][*field] = old_value.clone();
         }
     }
 }
 
 /// `namespaces/finalize`: changes the finalizers in the spec.
-pub(super) fn finalize(call: &Call<'_>, body: &Bytes) -> Result<Answer, Status> {
+pub(super) fn finalize(call: &ApiCall<'_>, body: &Bytes) -> Result<ApiResponse, Status> {
     let submitted = super::decode_kind(call, body, "Namespace")?;
     let finalizers = &submitted["spec"]["finalizers"];
     let (resource, store) = (&call.resource, &call.shared.store);
-    let outcome = store.rewrite(resource, call.namespace, call.name, |current| {
+    let outcome = store.update_infallible(resource, call.namespace, call.name, |current| {
         let mut value = current.value.clone();
         value["spec"]["finalizers"] = finalizers.clone();
-        if current.is_leaving() && !has_items(finalizers) {
+        if current.is_terminating() && !has_items(finalizers) {
             Change::Remove(value)
         } else {
             Change::Replace(value)
         }
     });
     let outcome = outcome.ok_or_else(|| Status::not_found(resource, call.name))?;
-    Ok(super::answer_object(StatusCode::OK, call, outcome.object()))
+    Ok(super::object_response(
+        StatusCode::OK,
+        call,
+        outcome.object(),
+    ))
 }

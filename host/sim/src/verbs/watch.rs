@@ -7,27 +7,30 @@ use http::StatusCode;
 use serde_json::{Value, json};
 use tokio::{sync::watch, time::Instant};
 
-use super::list::{MATCH_OF_CONTINUED, Selection, invalid_options, namespace_of, revision_of};
+use super::list::{
+    MATCH_WITH_CONTINUE, Selectors, namespace_filter, parse_resource_version,
+    reject_invalid_options,
+};
 use crate::{
-    answer::{Accept, Answer, Format, JSON, Shape},
     body::{Body, ChunkSource},
     cbor,
     faults::{FaultState, mix},
     gzip,
-    handle::Call,
+    handle::ApiCall,
     protobuf,
     registry::Resource,
+    response::{Accept, ApiResponse, Format, JSON, Shape},
     status::{FieldError, Status},
     store::{Event, EventKind, Object, Store},
     table,
 };
 
 /// Time between bookmarks, as in the real server.
-const BOOKMARK_EVERY: Duration = Duration::from_secs(60);
+const BOOKMARK_INTERVAL: Duration = Duration::from_secs(60);
 /// Maximum size of one chunk of events, so that a long history is not held in memory in encoded form.
 const MAX_CHUNK_BYTES: usize = 256 * 1024;
 
-pub(super) fn run(call: &Call<'_>) -> Result<Answer, Status> {
+pub(super) fn run(call: &ApiCall<'_>) -> Result<ApiResponse, Status> {
     check_options(call)?;
     let format = call.accept.format;
     let content_type = match format {
@@ -37,33 +40,35 @@ pub(super) fn run(call: &Call<'_>) -> Result<Answer, Status> {
         // YAML has no form for a stream of objects.
         Format::Yaml => return Err(Status::not_acceptable(&format!("{JSON};stream=watch"))),
     };
-    let selection = Selection::parse(call)?;
-    let asked = revision_of(call)?;
+    let selectors = Selectors::parse(call)?;
+    let requested = parse_resource_version(call)?;
     let store = &call.shared.store;
     let collection = &call.resource.collection;
     let changed = collection.subscribe();
     let current = store.revision();
     let wants_initial = match call.params.send_initial_events {
         Some(initial) => {
-            if let Some(asked) = asked.filter(|asked| *asked > current) {
-                let status = Status::too_large_revision(asked, current).to_value();
+            if let Some(requested) = requested.filter(|requested| *requested > current) {
+                let status = Status::too_large_revision(requested, current).to_value();
                 let event = Body::Whole(encode_event(format, "ERROR", &status).into());
-                return Ok(Answer::new(StatusCode::OK, content_type, event));
+                return Ok(ApiResponse::new(StatusCode::OK, content_type, event));
             }
             initial
         }
         // Without a revision, or with revision 0, a watch starts with the existing objects.
-        None => asked.unwrap_or(0) == 0,
+        None => requested.unwrap_or(0) == 0,
     };
     let (initial, since) = if wants_initial {
-        let matches = |object: &Object| selection.matches(object);
-        let page = collection.now(&|| store.revision(), namespace_of(call), &matches);
+        let matches = |object: &Object| selectors.matches(object);
+        let page = collection.list_current(&|| store.revision(), namespace_filter(call), &matches);
         (page.items, page.revision)
     } else {
         // `sendInitialEvents=false` without a revision means to start now.
         (
             Vec::new(),
-            asked.filter(|asked| *asked > 0).unwrap_or(current),
+            requested
+                .filter(|requested| *requested > 0)
+                .unwrap_or(current),
         )
     };
     let timeout = call.params.timeout_seconds.map_or_else(
@@ -77,50 +82,51 @@ pub(super) fn run(call: &Call<'_>) -> Result<Answer, Status> {
     let is_gzip = wants_initial
         && call.params.allow_watch_bookmarks
         && store.version.compresses_watch_lists()
-        && gzip::takes_gzip(call.headers);
+        && gzip::accepts_gzip(call.headers);
     let source = Watch {
         store: Arc::clone(store),
         faults: Arc::clone(&call.shared.faults),
         resource: Arc::clone(&call.resource),
-        namespace: namespace_of(call).map(str::to_owned),
-        selection,
+        namespace: namespace_filter(call).map(str::to_owned),
+        selectors,
         accept: call.accept,
         include_object: call.params.include_object.clone(),
         bookmarks: call.params.allow_watch_bookmarks,
         initial: initial.into_iter(),
-        initial_end: wants_initial && call.params.send_initial_events == Some(true),
+        initial_end_pending: wants_initial && call.params.send_initial_events == Some(true),
         columns_sent: false,
         since,
         changed,
-        ends: now + timeout,
-        next_bookmark: now + first_bookmark.clamp(Duration::from_secs(1), BOOKMARK_EVERY),
+        deadline: now + timeout,
+        next_bookmark: now + first_bookmark.clamp(Duration::from_secs(1), BOOKMARK_INTERVAL),
         failed: false,
         is_gzip,
     };
     let body = Body::stream(Box::new(source));
-    Ok(Answer {
+    Ok(ApiResponse {
         is_gzip,
-        ..Answer::new(StatusCode::OK, content_type, body)
+        ..ApiResponse::new(StatusCode::OK, content_type, body)
     })
 }
 
-fn check_options(call: &Call<'_>) -> Result<(), Status> {
+fn check_options(call: &ApiCall<'_>) -> Result<(), Status> {
     let params = &call.params;
-    let how = params.resource_version_match.as_str();
+    let version_match = params.resource_version_match.as_str();
     let field = "resourceVersionMatch";
     let mut errors = Vec::new();
-    let mut forbid = |field: &str, why: &str| errors.push(FieldError::forbidden(field, why));
+    let mut forbid =
+        |field: &str, message: &str| errors.push(FieldError::forbidden(field, message));
     if params.send_initial_events.is_some() {
-        if how != "NotOlderThan" {
-            let why = "sendInitialEvents requires setting resourceVersionMatch to NotOlderThan";
-            forbid(field, why);
+        if version_match != "NotOlderThan" {
+            let message = "sendInitialEvents requires setting resourceVersionMatch to NotOlderThan";
+            forbid(field, message);
         }
         if !call.shared.store.version.has_watch_list() {
-            let why = "sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled";
-            forbid("sendInitialEvents", why);
+            let message = "sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled";
+            forbid("sendInitialEvents", message);
         }
     }
-    if !how.is_empty() {
+    if !version_match.is_empty() {
         if params.send_initial_events.is_none() {
             forbid(
                 field,
@@ -128,13 +134,17 @@ fn check_options(call: &Call<'_>) -> Result<(), Status> {
             );
         }
         if !params.continue_token.is_empty() {
-            forbid(field, MATCH_OF_CONTINUED);
+            forbid(field, MATCH_WITH_CONTINUE);
         }
-        if how != "NotOlderThan" {
-            errors.push(FieldError::unsupported(field, how, &["NotOlderThan"]));
+        if version_match != "NotOlderThan" {
+            errors.push(FieldError::unsupported(
+                field,
+                version_match,
+                &["NotOlderThan"],
+            ));
         }
     }
-    invalid_options(&errors)
+    reject_invalid_options(&errors)
 }
 
 fn encode_event(format: Format, kind: &str, object: &Value) -> Vec<u8> {
@@ -153,17 +163,17 @@ struct Watch {
     faults: Arc<FaultState>,
     resource: Arc<Resource>,
     namespace: Option<String>,
-    selection: Selection,
+    selectors: Selectors,
     accept: Accept,
     include_object: String,
     bookmarks: bool,
     initial: std::vec::IntoIter<Arc<Object>>,
     /// True if the bookmark that ends the initial events has not been sent yet.
-    initial_end: bool,
+    initial_end_pending: bool,
     columns_sent: bool,
     since: u64,
     changed: watch::Receiver<u64>,
-    ends: Instant,
+    deadline: Instant,
     next_bookmark: Instant,
     failed: bool,
     is_gzip: bool,
@@ -174,9 +184,9 @@ type Chunk = Option<(Bytes, Box<dyn ChunkSource>)>;
 impl ChunkSource for Watch {
     fn next(mut self: Box<Self>) -> Pin<Box<dyn Future<Output = Chunk> + Send>> {
         Box::pin(async move {
-            let mut chunk = self.chunk().await?;
+            let mut chunk = self.next_chunk().await?;
             if self.is_gzip {
-                chunk = gzip::member(&chunk);
+                chunk = gzip::compress_member(&chunk);
             }
             while let Some(until) = self.faults.stalled_until() {
                 tokio::time::sleep_until(until.into()).await;
@@ -188,7 +198,7 @@ impl ChunkSource for Watch {
 
 impl Watch {
     /// The next events; `None` at the end of the watch.
-    async fn chunk(&mut self) -> Option<Vec<u8>> {
+    async fn next_chunk(&mut self) -> Option<Vec<u8>> {
         let mut out = Vec::new();
         while out.len() < MAX_CHUNK_BYTES {
             let Some(object) = self.initial.next() else {
@@ -199,7 +209,7 @@ impl Watch {
         if !out.is_empty() {
             return Some(out);
         }
-        if std::mem::take(&mut self.initial_end) && self.bookmarks {
+        if std::mem::take(&mut self.initial_end_pending) && self.bookmarks {
             self.write_bookmark(&mut out, self.since, true);
             return Some(out);
         }
@@ -212,7 +222,7 @@ impl Watch {
                 Ok(events) => {
                     for event in &events {
                         self.since = event.object.revision;
-                        self.translate(&mut out, event);
+                        self.write_event(&mut out, event);
                         if out.len() >= MAX_CHUNK_BYTES {
                             break;
                         }
@@ -231,7 +241,7 @@ impl Watch {
                 return Some(out);
             }
             let bookmark = Some(self.next_bookmark).filter(|_| self.bookmarks);
-            let wake = bookmark.map_or(self.ends, |bookmark| bookmark.min(self.ends));
+            let wake = bookmark.map_or(self.deadline, |bookmark| bookmark.min(self.deadline));
             tokio::select! {
                 changed = self.changed.changed() => {
                     // This fails if the resource was removed, which ends the watch.
@@ -239,13 +249,13 @@ impl Watch {
                 }
                 () = tokio::time::sleep_until(wake) => {
                     let now = Instant::now();
-                    if now >= self.ends {
+                    if now >= self.deadline {
                         return None;
                     }
-                    self.next_bookmark = now + BOOKMARK_EVERY;
+                    self.next_bookmark = now + BOOKMARK_INTERVAL;
                     // All events of this resource were sent, so later revisions belong to other resources.
                     let current = self.store.revision();
-                    if self.resource.collection.events_since(self.since).is_ok_and(|e| e.is_empty()) {
+                    if self.resource.collection.events_since(self.since).is_ok_and(|events| events.is_empty()) {
                         self.write_bookmark(&mut out, current.max(self.since), false);
                         return Some(out);
                     }
@@ -255,7 +265,7 @@ impl Watch {
     }
 
     /// Writes an event from the perspective of this watch: an object may start or stop matching the selector.
-    fn translate(&mut self, out: &mut Vec<u8>, event: &Event) {
+    fn write_event(&mut self, out: &mut Vec<u8>, event: &Event) {
         if self
             .namespace
             .as_deref()
@@ -263,14 +273,14 @@ impl Watch {
         {
             return;
         }
-        let everything = self.selection.is_everything();
-        let now = event.kind != EventKind::Deleted
-            && (everything || self.selection.matches(&event.object));
-        let before = event
+        let matches_all = self.selectors.is_empty();
+        let matches_now = event.kind != EventKind::Deleted
+            && (matches_all || self.selectors.matches(&event.object));
+        let matched_before = event
             .previous
             .as_ref()
-            .is_some_and(|o| everything || self.selection.matches(o));
-        match (before, now) {
+            .is_some_and(|object| matches_all || self.selectors.matches(object));
+        match (matched_before, matches_now) {
             (false, true) => self.write(out, "ADDED", &event.object),
             (true, true) => self.write(out, "MODIFIED", &event.object),
             (true, false) if event.kind == EventKind::Deleted => {
@@ -280,7 +290,9 @@ impl Watch {
                 // The object no longer matches the selector. Send its last matching state, with the revision of the
                 // change.
                 let previous = event.previous.as_ref();
-                let value = previous.map(|o| o.value.clone()).unwrap_or_default();
+                let value = previous
+                    .map(|object| object.value.clone())
+                    .unwrap_or_default();
                 let last = Object::new(&self.resource, event.object.revision, value);
                 self.write(out, "DELETED", &last);
             }
@@ -296,7 +308,7 @@ impl Watch {
                 out.extend_from_slice(b"}\n");
             }
             Shape::Object => self.write_value(out, kind, &object.value),
-            Shape::Metadata => self.write_value(out, kind, &super::partial(object)),
+            Shape::Metadata => self.write_value(out, kind, &super::partial_metadata(object)),
             Shape::Table => {
                 let table = table::render(
                     &self.resource,

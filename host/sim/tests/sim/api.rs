@@ -7,20 +7,20 @@ use http::Method;
 use kperf_sim::SimConfig;
 use serde_json::{Value, json};
 
-use crate::client::{Client, Protocol, small, start};
+use crate::client::{Client, Protocol, small_config, start};
 
 fn names(list: &Value) -> Vec<&str> {
     list["items"]
         .as_array()
         .unwrap()
         .iter()
-        .map(|o| o["metadata"]["name"].as_str().unwrap())
+        .map(|object| object["metadata"]["name"].as_str().unwrap())
         .collect()
 }
 
 #[tokio::test]
-async fn seeded_objects_are_where_the_documentation_says() {
-    let sim = start(small());
+async fn serves_seeded_objects_and_pod_logs() {
+    let sim = start(small_config());
     let mut client = Client::new(&sim).await;
     let pods = client.get("/api/v1/pods").await.json();
     assert_eq!(pods["kind"], "PodList");
@@ -39,12 +39,12 @@ async fn seeded_objects_are_where_the_documentation_says() {
         .await
         .json();
     assert_eq!(names(&on_node), ["pod-1", "pod-3"]);
-    let some = client
+    let page = client
         .get("/api/v1/namespaces/ns-0/configmaps?labelSelector=app+in+(sim),x!=y&limit=2")
         .await
         .json();
-    assert_eq!(names(&some), ["cm-0", "cm-1"]);
-    assert!(some["metadata"].get("remainingItemCount").is_none());
+    assert_eq!(names(&page), ["cm-0", "cm-1"]);
+    assert!(page["metadata"].get("remainingItemCount").is_none());
     let log = client
         .get("/api/v1/namespaces/ns-0/pods/pod-0/log?container=app&tailLines=2&timeout=1m0s")
         .await;
@@ -64,7 +64,7 @@ async fn seeded_objects_are_where_the_documentation_says() {
 
 /// kube-apiserver compresses responses above 128 KiB for clients that accept gzip.
 #[tokio::test]
-async fn large_lists_are_compressed_for_who_asks() {
+async fn compresses_large_lists_when_gzip_is_accepted() {
     let objects = "nodes=2,namespaces=1,pods=1000,configmaps=1";
     let sim = start(SimConfig {
         seed_objects: objects.parse().unwrap(),
@@ -75,37 +75,37 @@ async fn large_lists_are_compressed_for_who_asks() {
     let plain = client.get("/api/v1/pods").await;
     assert!(plain.body.len() > 128 << 10, "{}", plain.body.len());
     assert_eq!(plain.headers.get("content-encoding"), None);
-    let packed = client.send(Method::GET, "/api/v1/pods", &gzip, "").await;
-    let packed = packed.unwrap();
-    assert_eq!(packed.headers["content-encoding"], "gzip");
-    assert!(packed.body.len() * 4 < plain.body.len());
+    let compressed = client.send(Method::GET, "/api/v1/pods", &gzip, "").await;
+    let compressed = compressed.unwrap();
+    assert_eq!(compressed.headers["content-encoding"], "gzip");
+    assert!(compressed.body.len() * 4 < plain.body.len());
     let mut text = Vec::new();
-    GzDecoder::new(&packed.body[..])
+    GzDecoder::new(&compressed.body[..])
         .read_to_end(&mut text)
         .unwrap();
     assert!(
         text == plain.body,
         "the decompressed list differs from the uncompressed list"
     );
-    let small = client.send(Method::GET, "/api/v1/nodes", &gzip, "").await;
-    assert_eq!(small.unwrap().headers.get("content-encoding"), None);
+    let small_list = client.send(Method::GET, "/api/v1/nodes", &gzip, "").await;
+    assert_eq!(small_list.unwrap().headers.get("content-encoding"), None);
 }
 
 #[tokio::test]
-async fn who_may_do_what() {
-    let sim = start(small());
+async fn enforces_authentication_and_anonymous_permissions() {
+    let sim = start(small_config());
     let mut client = Client::new(&sim).await;
     client.authorization = Some("Bearer wrong".to_owned());
-    let answer = client.get("/api/v1/pods").await;
+    let response = client.get("/api/v1/pods").await;
     assert_eq!(
-        (answer.code.as_u16(), answer.json()["reason"].as_str()),
+        (response.code.as_u16(), response.json()["reason"].as_str()),
         (401, Some("Unauthorized"))
     );
     client.authorization = None;
-    let answer = client.get("/api/v1/namespaces/ns-0/pods").await;
-    assert_eq!(answer.code, 403);
+    let response = client.get("/api/v1/namespaces/ns-0/pods").await;
+    assert_eq!(response.code, 403);
     assert_eq!(
-        answer.json()["message"],
+        response.json()["message"],
         "pods is forbidden: User \"system:anonymous\" cannot list resource \"pods\" in API group \"\" in the namespace \"ns-0\""
     );
     assert_eq!(client.get("/readyz").await.body.as_ref(), b"ok");
@@ -115,80 +115,106 @@ async fn who_may_do_what() {
 }
 
 #[tokio::test]
-async fn create_replace_patch_delete() {
-    let sim = start(small());
+async fn creates_updates_patches_and_deletes_config_map() {
+    let sim = start(small_config());
     let mut client = Client::new(&sim).await;
-    let all = "/api/v1/namespaces/default/configmaps";
-    let one = "/api/v1/namespaces/default/configmaps/a";
+    let collection_path = "/api/v1/namespaces/default/configmaps";
+    let object_path = "/api/v1/namespaces/default/configmaps/a";
     let created = client
-        .post(all, &json!({"metadata": {"name": "a"}, "data": {"x": "1"}}))
+        .post(
+            collection_path,
+            &json!({"metadata": {"name": "a"}, "data": {"x": "1"}}),
+        )
         .await;
     assert_eq!(created.code, 201);
     let created = created.json();
     assert_eq!(created["kind"], "ConfigMap");
-    let again = client.post(all, &json!({"metadata": {"name": "a"}})).await;
+    let duplicate = client
+        .post(collection_path, &json!({"metadata": {"name": "a"}}))
+        .await;
     assert_eq!(
-        (again.code.as_u16(), again.json()["message"].as_str()),
+        (
+            duplicate.code.as_u16(),
+            duplicate.json()["message"].as_str()
+        ),
         (409, Some("configmaps \"a\" already exists"))
     );
-    let missing = client.post(all, &json!({"data": {}})).await;
-    assert_eq!(missing.code, 422);
+    let unnamed = client.post(collection_path, &json!({"data": {}})).await;
+    assert_eq!(unnamed.code, 422);
     let generated = client
-        .post(all, &json!({"metadata": {"generateName": "g-"}}))
+        .post(
+            collection_path,
+            &json!({"metadata": {"generateName": "g-"}}),
+        )
         .await
         .json();
     assert_eq!(generated["metadata"]["name"].as_str().unwrap().len(), 7);
-    let nowhere = client
+    let missing_namespace = client
         .post(
             "/api/v1/namespaces/none/configmaps",
             &json!({"metadata": {"name": "a"}}),
         )
         .await;
     assert_eq!(
-        (nowhere.code.as_u16(), nowhere.json()["message"].as_str()),
+        (
+            missing_namespace.code.as_u16(),
+            missing_namespace.json()["message"].as_str()
+        ),
         (404, Some("namespaces \"none\" not found"))
     );
 
     let mut next = created.clone();
     next["data"] = json!({"x": "2"});
-    let replaced = client.put(one, &next).await.json();
+    let replaced = client.put(object_path, &next).await.json();
     assert_ne!(
         replaced["metadata"]["resourceVersion"],
         created["metadata"]["resourceVersion"]
     );
-    let stale = client.put(one, &json!({"metadata": {"name": "a", "resourceVersion": created["metadata"]["resourceVersion"]}, "data": {"y": "1"}})).await;
+    let stale = client.put(object_path, &json!({"metadata": {"name": "a", "resourceVersion": created["metadata"]["resourceVersion"]}, "data": {"y": "1"}})).await;
     assert_eq!(stale.code, 409);
     assert_eq!(
         stale.json()["message"],
         "Operation cannot be fulfilled on configmaps \"a\": the object has been modified; please apply your changes to the latest version and try again"
     );
     // An update without a revision is always accepted. If it changes nothing, the revision stays the same.
-    let forced = client
-        .put(one, &json!({"metadata": {"name": "a"}, "data": {"x": "3"}}))
+    let unconditional = client
+        .put(
+            object_path,
+            &json!({"metadata": {"name": "a"}, "data": {"x": "3"}}),
+        )
         .await
         .json();
-    let same = client
-        .put(one, &json!({"metadata": {"name": "a"}, "data": {"x": "3"}}))
+    let unchanged = client
+        .put(
+            object_path,
+            &json!({"metadata": {"name": "a"}, "data": {"x": "3"}}),
+        )
         .await
         .json();
     assert_eq!(
-        forced["metadata"]["resourceVersion"],
-        same["metadata"]["resourceVersion"]
+        unconditional["metadata"]["resourceVersion"],
+        unchanged["metadata"]["resourceVersion"]
     );
-    let wrong = client.put(one, &json!({"metadata": {"name": "b"}})).await;
+    let name_mismatch = client
+        .put(object_path, &json!({"metadata": {"name": "b"}}))
+        .await;
     assert_eq!(
-        wrong.json()["message"],
+        name_mismatch.json()["message"],
         "the name of the object (b) does not match the name on the URL (a)"
     );
 
     let merged = client
-        .patch(one, "application/merge-patch+json", r#"{"data":{"m":"1"}}"#)
+        .patch(
+            object_path,
+            "application/merge-patch+json",
+            r#"{"data":{"m":"1"}}"#,
+        )
         .await
         .json();
     assert_eq!(merged["data"], json!({"x": "3", "m": "1"}));
     let patched = client
         .patch(
-            one,
+            object_path,
             "application/json-patch+json",
             r#"[{"op":"remove","path":"/data/m"}]"#,
         )
@@ -197,7 +223,7 @@ async fn create_replace_patch_delete() {
     assert_eq!(patched["data"], json!({"x": "3"}));
     let strategic = client
         .patch(
-            one,
+            object_path,
             "application/strategic-merge-patch+json",
             r#"{"data":{"s":"1"}}"#,
         )
@@ -206,18 +232,21 @@ async fn create_replace_patch_delete() {
     assert_eq!(strategic["data"]["s"], "1");
     let applied = client
         .patch(
-            &format!("{one}?fieldManager=t"),
+            &format!("{object_path}?fieldManager=t"),
             "application/apply-patch+yaml",
             "apiVersion: v1\nkind: ConfigMap\ndata: {z: \"1\"}\n",
         )
         .await
         .json();
     assert_eq!(applied["data"]["z"], "1");
-    assert_eq!(client.patch(one, "text/plain", "{}").await.code, 415);
+    assert_eq!(
+        client.patch(object_path, "text/plain", "{}").await.code,
+        415
+    );
 
-    let dry = client.delete(&format!("{one}?dryRun=All")).await;
-    assert_eq!(dry.code, 200);
-    let deleted = client.delete(one).await.json();
+    let dry_run = client.delete(&format!("{object_path}?dryRun=All")).await;
+    assert_eq!(dry_run.code, 200);
+    let deleted = client.delete(object_path).await.json();
     assert_eq!(
         (
             deleted["status"].as_str(),
@@ -225,14 +254,17 @@ async fn create_replace_patch_delete() {
         ),
         (Some("Success"), Some("a"))
     );
-    let gone = client.get(one).await;
+    let not_found = client.get(object_path).await;
     assert_eq!(
-        (gone.code.as_u16(), gone.json()["message"].as_str()),
+        (
+            not_found.code.as_u16(),
+            not_found.json()["message"].as_str()
+        ),
         (404, Some("configmaps \"a\" not found"))
     );
     assert_eq!(
         client
-            .delete(&format!("{all}?labelSelector=none"))
+            .delete(&format!("{collection_path}?labelSelector=none"))
             .await
             .json()["items"],
         json!([])
@@ -240,8 +272,8 @@ async fn create_replace_patch_delete() {
 }
 
 #[tokio::test]
-async fn lists_go_page_by_page_and_expire() {
-    let sim = start(small());
+async fn paginates_lists_and_expires_continue_tokens() {
+    let sim = start(small_config());
     let mut client = Client::new(&sim).await;
     let path = "/api/v1/configmaps?limit=4";
     let first = client.get(path).await.json();
@@ -274,11 +306,14 @@ async fn lists_go_page_by_page_and_expire() {
         (expired.code.as_u16(), expired.json()["reason"].as_str()),
         (410, Some("Expired"))
     );
-    let on = expired.json()["metadata"]["continue"]
+    let new_token = expired.json()["metadata"]["continue"]
         .as_str()
         .unwrap()
         .to_owned();
-    let rest = client.get(&format!("{path}&continue={on}")).await.json();
+    let rest = client
+        .get(&format!("{path}&continue={new_token}"))
+        .await
+        .json();
     assert_eq!(names(&rest), ["cm-1", "cm-2", "zz"]);
     let future = client
         .get("/api/v1/configmaps?resourceVersion=999999")
@@ -306,8 +341,8 @@ async fn lists_go_page_by_page_and_expire() {
 }
 
 #[tokio::test]
-async fn what_we_cannot_do_is_refused_as_a_server_refuses_it() {
-    let sim = start(small());
+async fn rejects_invalid_requests_like_kube_apiserver() {
+    let sim = start(small_config());
     let mut client = Client::new(&sim).await;
     let accept = |value| [("accept", value)];
     let pods = "/api/v1/namespaces/ns-0/pods";
@@ -377,12 +412,12 @@ async fn what_we_cannot_do_is_refused_as_a_server_refuses_it() {
             .code,
         413
     );
-    for nonsense in ["", "{", "[]", "null", "\"x\""] {
-        let answer = client
-            .send(Method::POST, pods, &[], nonsense)
+    for malformed in ["", "{", "[]", "null", "\"x\""] {
+        let response = client
+            .send(Method::POST, pods, &[], malformed)
             .await
             .unwrap();
-        assert_eq!(answer.code, 400, "{nonsense}");
+        assert_eq!(response.code, 400, "{malformed}");
     }
     let deep = "[".repeat(100_000);
     assert_eq!(
@@ -393,18 +428,19 @@ async fn what_we_cannot_do_is_refused_as_a_server_refuses_it() {
             .code,
         400
     );
-    let odd = json!({"metadata": {"name": "x", "labels": 5, "annotations": []}, "spec": []});
-    assert_eq!(client.post(pods, &odd).await.code, 400);
-    let odd = json!({"metadata": {"name": "x"}, "spec": {"containers": {"a": 1}}});
-    assert_eq!(client.post(pods, &odd).await.code, 400);
-    let odd = client
+    let wrong_types =
+        json!({"metadata": {"name": "x", "labels": 5, "annotations": []}, "spec": []});
+    assert_eq!(client.post(pods, &wrong_types).await.code, 400);
+    let wrong_types = json!({"metadata": {"name": "x"}, "spec": {"containers": {"a": 1}}});
+    assert_eq!(client.post(pods, &wrong_types).await.code, 400);
+    let wrong_types = client
         .patch(
             &format!("{pods}/pod-0"),
             "application/merge-patch+json",
             r#"{"metadata":null,"spec":null}"#,
         )
         .await;
-    assert!(odd.code.is_client_error(), "{}", odd.code);
+    assert!(wrong_types.code.is_client_error(), "{}", wrong_types.code);
     // The server would later write into these fields. The wrong types must not break the connection.
     let pod = format!("{pods}/pod-0");
     for patch in [
@@ -414,42 +450,46 @@ async fn what_we_cannot_do_is_refused_as_a_server_refuses_it() {
         r#"{"metadata":{"finalizers":7,"labels":[]}}"#,
         r#"{"spec":{"containers":[1,null]}}"#,
     ] {
-        let answer = client
+        let response = client
             .patch(&pod, "application/merge-patch+json", patch)
             .await;
-        assert!(answer.code.is_client_error(), "{patch}: {}", answer.code);
+        assert!(
+            response.code.is_client_error(),
+            "{patch}: {}",
+            response.code
+        );
     }
-    let whole = r#"[{"op":"replace","path":"","value":5}]"#;
-    let answer = client
-        .patch(&pod, "application/json-patch+json", whole)
+    let replace_root = r#"[{"op":"replace","path":"","value":5}]"#;
+    let response = client
+        .patch(&pod, "application/json-patch+json", replace_root)
         .await;
-    assert_eq!(answer.code, 422);
+    assert_eq!(response.code, 422);
     for path in [
         "/api/v1/namespaces/ns-0",
         "/api/v1/nodes/node-0",
         "/api/v1/namespaces/ns-0/pods/pod-0",
     ] {
         let status = format!("{path}/status");
-        let answer = client
+        let response = client
             .patch(&status, "application/merge-patch+json", r#"{"status":"x"}"#)
             .await;
-        assert_eq!(answer.code, 422, "{path}");
-        let answer = client
+        assert_eq!(response.code, 422, "{path}");
+        let response = client
             .patch(
                 &status,
                 "application/merge-patch+json",
                 r#"{"status":null}"#,
             )
             .await;
-        assert_eq!(answer.code, 200, "{path}");
+        assert_eq!(response.code, 200, "{path}");
     }
     assert_eq!(client.delete(&pod).await.code, 200);
     assert_eq!(client.delete("/api/v1/namespaces/ns-0").await.code, 200);
 }
 
 #[tokio::test]
-async fn custom_resources_come_and_go_with_their_definition() {
-    let sim = start(small());
+async fn serves_custom_resources_while_crd_exists() {
+    let sim = start(small_config());
     let mut client = Client::new(&sim).await;
     let definition = json!({
         "metadata": {"name": "widgets.example.com"},
@@ -475,10 +515,10 @@ async fn custom_resources_come_and_go_with_their_definition() {
         ),
         (Some(1), None)
     );
-    let one = format!("{widgets}/w");
+    let object_path = format!("{widgets}/w");
     let status = client
         .patch(
-            &format!("{one}/status"),
+            &format!("{object_path}/status"),
             "application/merge-patch+json",
             r#"{"status":{"ready":true},"spec":{"size":9}}"#,
         )
@@ -493,7 +533,7 @@ async fn custom_resources_come_and_go_with_their_definition() {
     );
     assert_eq!(
         client
-            .patch(&one, "application/strategic-merge-patch+json", "{}")
+            .patch(&object_path, "application/strategic-merge-patch+json", "{}")
             .await
             .code,
         415

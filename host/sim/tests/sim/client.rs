@@ -31,19 +31,19 @@ pub(crate) struct Client {
     pub(crate) connection: JoinHandle<Result<(), hyper::Error>>,
 }
 
-pub(crate) struct Answer {
+pub(crate) struct TestResponse {
     pub(crate) code: StatusCode,
     pub(crate) headers: HeaderMap,
     pub(crate) body: Bytes,
 }
 
-impl Answer {
+impl TestResponse {
     pub(crate) fn json(&self) -> Value {
         serde_json::from_slice(&self.body).unwrap_or_else(|e| panic!("{e}: {:?}", self.body))
     }
 }
 
-pub(crate) fn small() -> SimConfig {
+pub(crate) fn small_config() -> SimConfig {
     SimConfig {
         seed_objects: "nodes=2,namespaces=2,pods=5,configmaps=3"
             .parse::<Seed>()
@@ -61,7 +61,11 @@ impl Client {
         Self::connect(sim, Protocol::Http2, false).await
     }
 
-    pub(crate) async fn connect(sim: &Sim, protocol: Protocol, certificate: bool) -> Self {
+    pub(crate) async fn connect(
+        sim: &Sim,
+        protocol: Protocol,
+        use_client_certificate: bool,
+    ) -> Self {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let mut roots = rustls::RootCertStore::empty();
         roots
@@ -71,7 +75,7 @@ impl Client {
             .with_safe_default_protocol_versions()
             .unwrap()
             .with_root_certificates(roots);
-        let mut tls = if certificate {
+        let mut tls = if use_client_certificate {
             let chain =
                 vec![CertificateDer::from_pem_slice(sim.client_cert_pem().as_bytes()).unwrap()];
             let key = PrivateKeyDer::from_pem_slice(sim.client_key_pem().as_bytes()).unwrap();
@@ -103,7 +107,7 @@ impl Client {
                 (Sender::Http2(sender), tokio::spawn(connection))
             }
         };
-        let authorization = (!certificate).then(|| format!("Bearer {}", sim.token()));
+        let authorization = (!use_client_certificate).then(|| format!("Bearer {}", sim.token()));
         Self {
             sender,
             authority: sim.address().to_string(),
@@ -152,69 +156,74 @@ impl Client {
         path: &str,
         headers: &[(&str, &str)],
         body: impl Into<Bytes>,
-    ) -> Result<Answer, hyper::Error> {
+    ) -> Result<TestResponse, hyper::Error> {
         let response = self.open(method, path, headers, body).await?;
         let (head, body) = response.into_parts();
-        Ok(Answer {
+        Ok(TestResponse {
             code: head.status,
             headers: head.headers,
             body: body.collect().await?.to_bytes(),
         })
     }
 
-    pub(crate) async fn get(&mut self, path: &str) -> Answer {
+    pub(crate) async fn get(&mut self, path: &str) -> TestResponse {
         self.send(Method::GET, path, &[], "").await.unwrap()
     }
 
-    pub(crate) async fn post(&mut self, path: &str, body: &Value) -> Answer {
+    pub(crate) async fn post(&mut self, path: &str, body: &Value) -> TestResponse {
         self.send(Method::POST, path, &[], body.to_string())
             .await
             .unwrap()
     }
 
-    pub(crate) async fn put(&mut self, path: &str, body: &Value) -> Answer {
+    pub(crate) async fn put(&mut self, path: &str, body: &Value) -> TestResponse {
         self.send(Method::PUT, path, &[], body.to_string())
             .await
             .unwrap()
     }
 
-    pub(crate) async fn patch(&mut self, path: &str, kind: &str, body: &str) -> Answer {
+    pub(crate) async fn patch(
+        &mut self,
+        path: &str,
+        content_type: &str,
+        body: &str,
+    ) -> TestResponse {
         self.send(
             Method::PATCH,
             path,
-            &[("content-type", kind)],
+            &[("content-type", content_type)],
             body.to_owned(),
         )
         .await
         .unwrap()
     }
 
-    pub(crate) async fn delete(&mut self, path: &str) -> Answer {
+    pub(crate) async fn delete(&mut self, path: &str) -> TestResponse {
         self.send(Method::DELETE, path, &[], "").await.unwrap()
     }
 
     /// Opens a watch to read its events one by one.
-    pub(crate) async fn watch(&mut self, path: &str) -> Events {
+    pub(crate) async fn watch(&mut self, path: &str) -> WatchStream {
         let response = self.open(Method::GET, path, &[], "").await.unwrap();
         assert_eq!(response.status(), 200);
-        Events {
+        WatchStream {
             body: response.into_body(),
-            rest: Vec::new(),
+            buffer: Vec::new(),
         }
     }
 }
 
-pub(crate) struct Events {
+pub(crate) struct WatchStream {
     body: Incoming,
-    rest: Vec<u8>,
+    buffer: Vec<u8>,
 }
 
-impl Events {
+impl WatchStream {
     /// The next event as type and object; `None` at the end of the watch.
     pub(crate) async fn next(&mut self) -> Option<(String, Value)> {
         loop {
-            if let Some(end) = self.rest.iter().position(|b| *b == b'\n') {
-                let line: Vec<u8> = self.rest.drain(..=end).collect();
+            if let Some(end) = self.buffer.iter().position(|b| *b == b'\n') {
+                let line: Vec<u8> = self.buffer.drain(..=end).collect();
                 let mut event: Value = serde_json::from_slice(&line).unwrap();
                 return Some((
                     event["type"].as_str().unwrap().to_owned(),
@@ -222,7 +231,7 @@ impl Events {
                 ));
             }
             let frame = self.body.frame().await?.unwrap();
-            self.rest.extend_from_slice(&frame.into_data().unwrap());
+            self.buffer.extend_from_slice(&frame.into_data().unwrap());
         }
     }
 }

@@ -5,12 +5,12 @@ use std::time::{Duration, Instant};
 use http::Method;
 use kperf_sim::{Faults, SimConfig};
 
-use crate::client::{Client, Protocol, small, start};
+use crate::client::{Client, Protocol, small_config, start};
 
-fn faulty(faults: &str) -> SimConfig {
+fn config_with_faults(faults: &str) -> SimConfig {
     SimConfig {
         faults: faults.parse::<Faults>().unwrap(),
-        ..small()
+        ..small_config()
     }
 }
 
@@ -18,45 +18,45 @@ const PATH: &str = "/api/v1/namespaces/ns-0/configmaps/cm-0";
 const LIST: &str = "/api/v1/pods";
 
 #[tokio::test]
-async fn latency_holds_every_answer_but_health() {
-    let sim = start(faulty("latency=80ms"));
+async fn latency_fault_delays_responses() {
+    let sim = start(config_with_faults("latency=80ms"));
     let mut client = Client::new(&sim).await;
-    let before = Instant::now();
+    let started = Instant::now();
     assert_eq!(client.get(PATH).await.code, 200);
     // A sleep never ends early, so this holds on any machine.
-    assert!(before.elapsed() >= Duration::from_millis(80));
+    assert!(started.elapsed() >= Duration::from_millis(80));
 }
 
 #[tokio::test]
-async fn refusals_say_when_to_come_back() {
-    let sim = start(faulty("429=1:3s"));
+async fn injected_429_has_retry_after_and_spares_health_checks() {
+    let sim = start(config_with_faults("429=1:3s"));
     let mut client = Client::new(&sim).await;
-    let answer = client.get(PATH).await;
-    assert_eq!(answer.code, 429);
-    assert_eq!(answer.headers["retry-after"], "3");
-    assert_eq!(answer.json()["reason"], "TooManyRequests");
+    let response = client.get(PATH).await;
+    assert_eq!(response.code, 429);
+    assert_eq!(response.headers["retry-after"], "3");
+    assert_eq!(response.json()["reason"], "TooManyRequests");
     assert_eq!(client.get("/readyz").await.code, 200);
     sim.faults().set(Faults::default());
     assert_eq!(client.get(PATH).await.code, 200);
 }
 
 #[tokio::test]
-async fn server_errors_come_in_three_kinds() {
-    let sim = start(faulty("5xx=1"));
+async fn server_error_fault_returns_500_503_and_504() {
+    let sim = start(config_with_faults("5xx=1"));
     let mut client = Client::new(&sim).await;
-    let mut seen = std::collections::BTreeSet::new();
+    let mut codes = std::collections::BTreeSet::new();
     for _ in 0..40 {
-        seen.insert(client.get(PATH).await.code.as_u16());
+        codes.insert(client.get(PATH).await.code.as_u16());
     }
-    assert_eq!(seen.into_iter().collect::<Vec<_>>(), [500, 503, 504]);
+    assert_eq!(codes.into_iter().collect::<Vec<_>>(), [500, 503, 504]);
 }
 
 #[tokio::test]
-async fn resets_end_the_connection() {
+async fn reset_fault_closes_the_connection() {
     for protocol in [Protocol::Http1, Protocol::Http2] {
         // With a few seeds, both kinds of reset occur: before the response, and in the middle of its body.
         for seed in 0..6 {
-            let sim = start(faulty(&format!("reset=1,seed={seed}")));
+            let sim = start(config_with_faults(&format!("reset=1,seed={seed}")));
             let mut client = Client::connect(&sim, protocol, false).await;
             assert!(
                 client.send(Method::GET, LIST, &[], "").await.is_err(),
@@ -78,8 +78,8 @@ async fn resets_end_the_connection() {
 }
 
 #[tokio::test]
-async fn truncated_bodies_end_the_stream_not_the_connection() {
-    let sim = start(faulty("truncate=1"));
+async fn truncate_fault_resets_stream_but_not_connection() {
+    let sim = start(config_with_faults("truncate=1"));
     let mut client = Client::new(&sim).await;
     let response = client.open(Method::GET, LIST, &[], "").await.unwrap();
     assert_eq!(response.status(), 200);
@@ -91,13 +91,13 @@ async fn truncated_bodies_end_the_stream_not_the_connection() {
     assert_eq!(client.get(PATH).await.code, 200);
 
     sim.faults().set("truncate=1".parse().unwrap());
-    let mut old = Client::connect(&sim, Protocol::Http1, false).await;
-    assert!(old.send(Method::GET, LIST, &[], "").await.is_err());
+    let mut http1_client = Client::connect(&sim, Protocol::Http1, false).await;
+    assert!(http1_client.send(Method::GET, LIST, &[], "").await.is_err());
 }
 
 #[tokio::test]
-async fn goaway_lets_requests_finish_and_ends_the_connection() {
-    let sim = start(faulty("goaway=5"));
+async fn goaway_fault_closes_connection_gracefully() {
+    let sim = start(config_with_faults("goaway=5"));
     let mut client = Client::new(&sim).await;
     for _ in 0..5 {
         assert_eq!(client.get(PATH).await.code, 200);
@@ -109,24 +109,24 @@ async fn goaway_lets_requests_finish_and_ends_the_connection() {
 }
 
 #[tokio::test]
-async fn a_stall_holds_answers_until_it_is_over() {
-    let sim = start(faulty("stall=200ms@0s"));
+async fn stall_fault_delays_responses_until_it_ends() {
+    let sim = start(config_with_faults("stall=200ms@0s"));
     let mut client = Client::new(&sim).await;
-    let before = Instant::now();
+    let started = Instant::now();
     assert_eq!(client.get(PATH).await.code, 200);
-    assert!(before.elapsed() >= Duration::from_millis(190));
+    assert!(started.elapsed() >= Duration::from_millis(190));
     // The stall occurs only once, and another can be started on demand.
-    let before = Instant::now();
+    let started = Instant::now();
     sim.faults().stall(Duration::from_millis(150));
     assert_eq!(client.get(PATH).await.code, 200);
-    assert!(before.elapsed() >= Duration::from_millis(150));
+    assert!(started.elapsed() >= Duration::from_millis(150));
 }
 
 #[tokio::test]
-async fn the_stream_limit_is_advertised_and_more_clients_than_streams_all_finish() {
+async fn requests_beyond_max_concurrent_streams_all_succeed() {
     let sim = start(SimConfig {
         max_concurrent_streams: 8,
-        ..faulty("latency=1ms")
+        ..config_with_faults("latency=1ms")
     });
     let client = std::sync::Arc::new(tokio::sync::Mutex::new(Client::new(&sim).await));
     let mut tasks = Vec::new();
@@ -144,12 +144,12 @@ async fn the_stream_limit_is_advertised_and_more_clients_than_streams_all_finish
 }
 
 #[tokio::test]
-async fn plain_http_serves_both_versions() {
+async fn serves_plain_http_without_tls() {
     let sim = start(SimConfig {
         tls: false,
         open: true,
         threads: 2,
-        ..small()
+        ..small_config()
     });
     assert!(sim.url().starts_with("http://"));
     let tcp = tokio::net::TcpStream::connect(sim.address()).await.unwrap();

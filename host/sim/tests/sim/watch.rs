@@ -7,11 +7,11 @@ use http::Method;
 use kperf_sim::SimConfig;
 use serde_json::json;
 
-use crate::client::{Client, small, start};
+use crate::client::{Client, small_config, start};
 
 #[tokio::test]
-async fn initial_events_end_with_a_bookmark() {
-    let sim = start(small());
+async fn watch_list_ends_initial_events_with_bookmark() {
+    let sim = start(small_config());
     let mut client = Client::new(&sim).await;
     let mut events = client
         .watch("/api/v1/configmaps?watch=true&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true&timeout=1m0s")
@@ -37,15 +37,15 @@ async fn initial_events_end_with_a_bookmark() {
         (kind.as_str(), object["metadata"]["name"].as_str()),
         ("ADDED", Some("new"))
     );
-    let refused = client
+    let rejected = client
         .get("/api/v1/pods?watch=true&sendInitialEvents=true")
         .await;
-    assert_eq!(refused.code, 422);
+    assert_eq!(rejected.code, 422);
 }
 
 #[tokio::test]
-async fn objects_enter_and_leave_a_selection() {
-    let sim = start(small());
+async fn watch_reports_objects_entering_and_leaving_label_selector() {
+    let sim = start(small_config());
     let mut client = Client::new(&sim).await;
     let path = "/api/v1/namespaces/ns-0/configmaps";
     let rv = client.get(path).await.json()["metadata"]["resourceVersion"]
@@ -63,7 +63,7 @@ async fn objects_enter_and_leave_a_selection() {
         (r#"{"data":{"k":"v"}}"#, "MODIFIED"),
         (r#"{"metadata":{"labels":{"on":"no"}}}"#, "DELETED"),
     ] {
-        let answer = writer
+        let response = writer
             .patch(
                 &format!("{path}/cm-0"),
                 "application/merge-patch+json",
@@ -75,14 +75,14 @@ async fn objects_enter_and_leave_a_selection() {
         assert_eq!(kind, expected);
         assert_eq!(
             object["metadata"]["resourceVersion"],
-            answer["metadata"]["resourceVersion"]
+            response["metadata"]["resourceVersion"]
         );
     }
 }
 
 #[tokio::test]
-async fn a_watch_from_too_long_ago_is_an_error_event() {
-    let sim = start(small());
+async fn watch_from_compacted_revision_sends_410_event() {
+    let sim = start(small_config());
     let mut client = Client::new(&sim).await;
     client
         .post(
@@ -107,8 +107,8 @@ async fn a_watch_from_too_long_ago_is_an_error_event() {
 }
 
 #[tokio::test]
-async fn a_watch_ends_at_its_timeout() {
-    let sim = start(small());
+async fn watch_ends_after_timeout_seconds() {
+    let sim = start(small_config());
     let mut client = Client::new(&sim).await;
     let rv = client.get("/api/v1/configmaps").await.json()["metadata"]["resourceVersion"]
         .as_str()
@@ -123,8 +123,8 @@ async fn a_watch_ends_at_its_timeout() {
 }
 
 #[tokio::test]
-async fn a_created_pod_is_bound_and_runs_and_goes() {
-    let sim = start(small());
+async fn pod_is_scheduled_started_and_deleted_gracefully() {
+    let sim = start(small_config());
     let mut client = Client::new(&sim).await;
     let pods = "/api/v1/namespaces/default/pods";
     let mut events = client
@@ -159,16 +159,16 @@ async fn a_created_pod_is_bound_and_runs_and_goes() {
 }
 
 #[tokio::test]
-async fn a_namespace_takes_its_contents_along() {
-    let sim = start(small());
+async fn namespace_deletion_removes_its_objects() {
+    let sim = start(small_config());
     let mut client = Client::new(&sim).await;
     let mut events = client
         .watch("/api/v1/namespaces?watch=1&fieldSelector=metadata.name%3Dns-0")
         .await;
     assert_eq!(events.next().await.unwrap().0, "ADDED");
     let mut writer = Client::new(&sim).await;
-    let leaving = writer.delete("/api/v1/namespaces/ns-0").await.json();
-    assert_eq!(leaving["status"]["phase"], "Terminating");
+    let terminating = writer.delete("/api/v1/namespaces/ns-0").await.json();
+    assert_eq!(terminating["status"]["phase"], "Terminating");
     assert_eq!(events.next().await.unwrap().0, "MODIFIED");
     let late = writer
         .post(
@@ -192,38 +192,38 @@ async fn a_namespace_takes_its_contents_along() {
 }
 
 #[tokio::test]
-async fn finalizers_hold_an_object() {
-    let sim = start(small());
+async fn finalizer_blocks_deletion_until_removed() {
+    let sim = start(small_config());
     let mut client = Client::new(&sim).await;
-    let all = "/api/v1/namespaces/default/configmaps";
+    let collection_path = "/api/v1/namespaces/default/configmaps";
     client
         .post(
-            all,
+            collection_path,
             &json!({"metadata": {"name": "f", "finalizers": ["example.com/x"]}}),
         )
         .await;
-    let one = format!("{all}/f");
-    assert!(client.delete(&one).await.json()["metadata"]["deletionTimestamp"].is_string());
-    assert_eq!(client.get(&one).await.code, 200);
+    let object_path = format!("{collection_path}/f");
+    assert!(client.delete(&object_path).await.json()["metadata"]["deletionTimestamp"].is_string());
+    assert_eq!(client.get(&object_path).await.code, 200);
     client
         .patch(
-            &one,
+            &object_path,
             "application/merge-patch+json",
             r#"{"metadata":{"finalizers":null}}"#,
         )
         .await;
-    assert_eq!(client.get(&one).await.code, 404);
+    assert_eq!(client.get(&object_path).await.code, 404);
 }
 
 #[tokio::test]
-async fn dependents_go_with_their_last_owner_unless_orphaned() {
-    let sim = start(small());
+async fn garbage_collects_dependents_of_last_owner_unless_orphaned() {
+    let sim = start(small_config());
     let mut client = Client::new(&sim).await;
-    let all = "/api/v1/namespaces/default/configmaps";
+    let collection_path = "/api/v1/namespaces/default/configmaps";
     let mut uids = Vec::new();
     for name in ["owner-0", "owner-1", "owner-2"] {
         let owner = client
-            .post(all, &json!({"metadata": {"name": name}}))
+            .post(collection_path, &json!({"metadata": {"name": name}}))
             .await
             .json();
         uids.push(owner["metadata"]["uid"].clone());
@@ -236,33 +236,35 @@ async fn dependents_go_with_their_last_owner_unless_orphaned() {
     ] {
         client
             .post(
-                all,
+                collection_path,
                 &json!({"metadata": {"name": name, "ownerReferences": owners}}),
             )
             .await;
     }
-    let rv = client.get(all).await.json()["metadata"]["resourceVersion"]
+    let rv = client.get(collection_path).await.json()["metadata"]["resourceVersion"]
         .as_str()
         .unwrap()
         .to_owned();
     let mut events = client
-        .watch(&format!("{all}?watch=1&resourceVersion={rv}"))
+        .watch(&format!("{collection_path}?watch=1&resourceVersion={rv}"))
         .await;
     let mut writer = Client::new(&sim).await;
     writer
-        .delete(&format!("{all}/owner-2?propagationPolicy=Orphan"))
+        .delete(&format!(
+            "{collection_path}/owner-2?propagationPolicy=Orphan"
+        ))
         .await;
-    writer.delete(&format!("{all}/owner-0")).await;
-    let mut seen = Vec::new();
+    writer.delete(&format!("{collection_path}/owner-0")).await;
+    let mut observed = Vec::new();
     for _ in 0..4 {
         let (kind, object) = events.next().await.unwrap();
-        seen.push(format!(
+        observed.push(format!(
             "{kind} {}",
             object["metadata"]["name"].as_str().unwrap()
         ));
     }
     assert_eq!(
-        seen,
+        observed,
         [
             "DELETED owner-2",
             "DELETED owner-0",
@@ -270,11 +272,14 @@ async fn dependents_go_with_their_last_owner_unless_orphaned() {
             "MODIFIED shared"
         ]
     );
-    assert_eq!(writer.get(&format!("{all}/orphan")).await.code, 200);
+    assert_eq!(
+        writer.get(&format!("{collection_path}/orphan")).await.code,
+        200
+    );
 }
 
 #[tokio::test]
-async fn watch_lists_are_gzip_members_from_1_37() {
+async fn watch_lists_are_gzip_compressed_since_1_37() {
     const LIST: &str =
         "&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true";
     for (version, query, encoding, is_compressed) in [
@@ -285,7 +290,7 @@ async fn watch_lists_are_gzip_members_from_1_37() {
     ] {
         let sim = start(SimConfig {
             version: version.parse().unwrap(),
-            ..small()
+            ..small_config()
         });
         let path = format!("/api/v1/configmaps?watch=true&timeoutSeconds=1{query}");
         let mut client = Client::new(&sim).await;

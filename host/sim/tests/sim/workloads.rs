@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::client::{Client, start};
 
 /// A configuration with this many nodes, one empty namespace, and short lifecycle delays.
-pub(crate) fn quick(nodes: u32) -> SimConfig {
+pub(crate) fn fast_config(nodes: u32) -> SimConfig {
     SimConfig {
         seed_objects: Seed {
             nodes,
@@ -29,18 +29,22 @@ pub(crate) fn quick(nodes: u32) -> SimConfig {
     }
 }
 
-pub(crate) async fn sim(config: SimConfig) -> (Sim, Client) {
+pub(crate) async fn start_and_connect(config: SimConfig) -> (Sim, Client) {
     let sim = start(config);
     let client = Client::new(&sim).await;
     (sim, client)
 }
 
 /// Polls a path until the response satisfies a condition.
-pub(crate) async fn until(client: &mut Client, path: &str, fits: impl Fn(&Value) -> bool) -> Value {
+pub(crate) async fn poll_until(
+    client: &mut Client,
+    path: &str,
+    condition: impl Fn(&Value) -> bool,
+) -> Value {
     let mut last = Value::Null;
     for _ in 0..3000 {
         last = client.get(path).await.json();
-        if fits(&last) {
+        if condition(&last) {
             return last;
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
@@ -56,10 +60,10 @@ fn is_running(pod: &Value) -> bool {
     pod["status"]["phase"] == "Running"
 }
 
-pub(crate) async fn created(client: &mut Client, path: &str, value: &Value) -> Value {
-    let answer = client.post(path, value).await;
-    assert_eq!(answer.code, 201, "{:?}", answer.body);
-    answer.json()
+pub(crate) async fn create(client: &mut Client, path: &str, value: &Value) -> Value {
+    let response = client.post(path, value).await;
+    assert_eq!(response.code, 201, "{:?}", response.body);
+    response.json()
 }
 
 fn workload(name: &str, replicas: u32) -> Value {
@@ -83,24 +87,25 @@ const DAEMON_SETS: &str = "/apis/apps/v1/namespaces/ns-0/daemonsets";
 const JOBS: &str = "/apis/batch/v1/namespaces/ns-0/jobs";
 const PODS: &str = "/api/v1/namespaces/ns-0/pods";
 
-async fn replace_nodes_taints(client: &mut Client, name: &str, taints: Value) {
+async fn set_node_taints(client: &mut Client, name: &str, taints: Value) {
     let patch = json!({"spec": {"taints": taints}}).to_string();
     let path = format!("/api/v1/nodes/{name}");
-    let answer = client
+    let response = client
         .patch(&path, "application/merge-patch+json", &patch)
         .await;
-    assert_eq!(answer.code, 200);
+    assert_eq!(response.code, 200);
 }
 
 #[tokio::test]
-async fn a_deployment_runs_scales_and_goes() {
-    let (_sim, mut client) = sim(quick(3)).await;
+async fn deployment_creates_scales_and_deletes_pods() {
+    let (_sim, mut client) = start_and_connect(fast_config(3)).await;
     let taints = json!([{"key": "dedicated", "value": "x", "effect": "NoSchedule"}]);
-    replace_nodes_taints(&mut client, "node-0", taints).await;
-    created(&mut client, DEPLOYMENTS, &workload("d", 10)).await;
-    let one = format!("{DEPLOYMENTS}/d");
-    let available = |n: u64| move |d: &Value| d["status"]["availableReplicas"] == n;
-    let deployment = until(&mut client, &one, available(10)).await;
+    set_node_taints(&mut client, "node-0", taints).await;
+    create(&mut client, DEPLOYMENTS, &workload("d", 10)).await;
+    let object_path = format!("{DEPLOYMENTS}/d");
+    let available =
+        |n: u64| move |deployment: &Value| deployment["status"]["availableReplicas"] == n;
+    let deployment = poll_until(&mut client, &object_path, available(10)).await;
     let status = &deployment["status"];
     assert_eq!(status["replicas"], 10);
     assert_eq!(status["updatedReplicas"], 10);
@@ -133,59 +138,67 @@ async fn a_deployment_runs_scales_and_goes() {
     for replicas in [4, 12, 0] {
         client
             .patch(
-                &format!("{one}/scale"),
+                &format!("{object_path}/scale"),
                 "application/merge-patch+json",
                 &scale(replicas),
             )
             .await;
-        until(&mut client, PODS, |pods| {
+        poll_until(&mut client, PODS, |pods| {
             items(pods).len() == replicas as usize && items(pods).iter().all(is_running)
         })
         .await;
-        until(&mut client, &one, |d| {
-            d["status"]["readyReplicas"].as_u64().unwrap_or(0) == u64::from(replicas)
+        poll_until(&mut client, &object_path, |deployment| {
+            deployment["status"]["readyReplicas"].as_u64().unwrap_or(0) == u64::from(replicas)
         })
         .await;
     }
     client
         .patch(
-            &format!("{one}/scale"),
+            &format!("{object_path}/scale"),
             "application/merge-patch+json",
             &scale(3),
         )
         .await;
-    until(&mut client, &one, available(3)).await;
-    assert_eq!(client.delete(&one).await.code, 200);
-    until(&mut client, PODS, |pods| items(pods).is_empty()).await;
-    until(&mut client, REPLICA_SETS, |sets| items(sets).is_empty()).await;
+    poll_until(&mut client, &object_path, available(3)).await;
+    assert_eq!(client.delete(&object_path).await.code, 200);
+    poll_until(&mut client, PODS, |pods| items(pods).is_empty()).await;
+    poll_until(&mut client, REPLICA_SETS, |sets| items(sets).is_empty()).await;
 }
 
 #[tokio::test]
-async fn a_new_template_replaces_the_pods() {
-    let (_sim, mut client) = sim(quick(2)).await;
+async fn template_change_rolls_out_new_pods() {
+    let (_sim, mut client) = start_and_connect(fast_config(2)).await;
     for (name, strategy) in [
         ("rolling", json!({"type": "RollingUpdate"})),
         ("recreate", json!({"type": "Recreate"})),
     ] {
         let mut body = workload(name, 6);
         body["spec"]["strategy"] = strategy;
-        created(&mut client, DEPLOYMENTS, &body).await;
-        let one = format!("{DEPLOYMENTS}/{name}");
-        until(&mut client, &one, |d| d["status"]["availableReplicas"] == 6).await;
+        create(&mut client, DEPLOYMENTS, &body).await;
+        let object_path = format!("{DEPLOYMENTS}/{name}");
+        poll_until(&mut client, &object_path, |deployment| {
+            deployment["status"]["availableReplicas"] == 6
+        })
+        .await;
         let patch = json!([{"op": "replace", "path": "/spec/template/spec/containers/0/image", "value": "new"}]);
         client
-            .patch(&one, "application/json-patch+json", &patch.to_string())
+            .patch(
+                &object_path,
+                "application/json-patch+json",
+                &patch.to_string(),
+            )
             .await;
         let selected = format!("{PODS}?labelSelector=app%3D{name}");
-        until(&mut client, &selected, |pods| {
+        poll_until(&mut client, &selected, |pods| {
             items(pods).len() == 6
                 && items(pods)
                     .iter()
-                    .all(|p| is_running(p) && p["spec"]["containers"][0]["image"] == "new")
+                    .all(|pod| is_running(pod) && pod["spec"]["containers"][0]["image"] == "new")
         })
         .await;
-        let done = until(&mut client, &one, |d| {
-            d["status"]["updatedReplicas"] == 6 && d["status"]["availableReplicas"] == 6
+        let done = poll_until(&mut client, &object_path, |deployment| {
+            deployment["status"]["updatedReplicas"] == 6
+                && deployment["status"]["availableReplicas"] == 6
         })
         .await;
         assert_eq!(
@@ -196,86 +209,92 @@ async fn a_new_template_replaces_the_pods() {
 }
 
 #[tokio::test]
-async fn a_deleted_pod_of_a_set_comes_again() {
-    let (_sim, mut client) = sim(quick(2)).await;
-    created(&mut client, REPLICA_SETS, &workload("r", 3)).await;
-    let three = |pods: &Value| items(pods).len() == 3 && items(pods).iter().all(is_running);
-    let pods = until(&mut client, PODS, three).await;
+async fn replica_set_replaces_deleted_pod() {
+    let (_sim, mut client) = start_and_connect(fast_config(2)).await;
+    create(&mut client, REPLICA_SETS, &workload("r", 3)).await;
+    let three_running = |pods: &Value| items(pods).len() == 3 && items(pods).iter().all(is_running);
+    let pods = poll_until(&mut client, PODS, three_running).await;
     let name = items(&pods)[0]["metadata"]["name"].as_str().unwrap();
     client.delete(&format!("{PODS}/{name}")).await;
-    until(&mut client, PODS, |pods| {
-        three(pods) && items(pods).iter().all(|p| p["metadata"]["name"] != name)
+    poll_until(&mut client, PODS, |pods| {
+        three_running(pods)
+            && items(pods)
+                .iter()
+                .all(|pod| pod["metadata"]["name"] != name)
     })
     .await;
 }
 
 #[tokio::test]
-async fn a_stateful_set_counts_its_pods() {
-    let (_sim, mut client) = sim(quick(2)).await;
+async fn stateful_set_creates_scales_and_updates_pods_in_order() {
+    let (_sim, mut client) = start_and_connect(fast_config(2)).await;
     let mut body = workload("s", 3);
     body["spec"]["serviceName"] = json!("svc");
     let mut events = Client::new(&_sim).await;
     let mut events = events.watch(&format!("{PODS}?watch=true")).await;
-    created(&mut client, STATEFUL_SETS, &body).await;
-    let one = format!("{STATEFUL_SETS}/s");
-    until(&mut client, &one, |s| s["status"]["readyReplicas"] == 3).await;
+    create(&mut client, STATEFUL_SETS, &body).await;
+    let object_path = format!("{STATEFUL_SETS}/s");
+    poll_until(&mut client, &object_path, |s| {
+        s["status"]["readyReplicas"] == 3
+    })
+    .await;
     // Each pod runs before the next one is created.
-    let mut seen = Vec::new();
-    while seen.len() < 6 {
+    let mut observed = Vec::new();
+    while observed.len() < 6 {
         let (kind, pod) = events.next().await.unwrap();
         let name = pod["metadata"]["name"].as_str().unwrap().to_owned();
         if kind == "ADDED" || is_running(&pod) {
-            seen.push((name, is_running(&pod)));
+            observed.push((name, is_running(&pod)));
         }
     }
     let expected: Vec<(String, bool)> = (0..3)
         .flat_map(|i| [(format!("s-{i}"), false), (format!("s-{i}"), true)])
         .collect();
-    assert_eq!(seen, expected);
+    assert_eq!(observed, expected);
     client
         .patch(
-            &one,
+            &object_path,
             "application/merge-patch+json",
             r#"{"spec":{"replicas":1}}"#,
         )
         .await;
-    let pods = until(&mut client, PODS, |pods| items(pods).len() == 1).await;
+    let pods = poll_until(&mut client, PODS, |pods| items(pods).len() == 1).await;
     assert_eq!(items(&pods)[0]["metadata"]["name"], "s-0");
     client
         .patch(
-            &one,
+            &object_path,
             "application/merge-patch+json",
             r#"{"spec":{"replicas":2,"template":{"metadata":{"labels":{"new":"1"}}}}}"#,
         )
         .await;
-    until(&mut client, PODS, |pods| {
+    poll_until(&mut client, PODS, |pods| {
         items(pods).len() == 2
             && items(pods)
                 .iter()
-                .all(|p| p["metadata"]["labels"]["new"] == "1" && is_running(p))
+                .all(|pod| pod["metadata"]["labels"]["new"] == "1" && is_running(pod))
     })
     .await;
 }
 
 #[tokio::test]
-async fn a_daemon_set_follows_the_nodes() {
-    let (_sim, mut client) = sim(quick(3)).await;
+async fn daemon_set_tracks_node_and_taint_changes() {
+    let (_sim, mut client) = start_and_connect(fast_config(3)).await;
     let taints = json!([{"key": "dedicated", "effect": "NoSchedule"}]);
-    replace_nodes_taints(&mut client, "node-0", taints).await;
+    set_node_taints(&mut client, "node-0", taints).await;
     let mut body = workload("d", 1);
     body["spec"].as_object_mut().unwrap().remove("replicas");
-    created(&mut client, DAEMON_SETS, &body).await;
-    let one = format!("{DAEMON_SETS}/d");
+    create(&mut client, DAEMON_SETS, &body).await;
+    let object_path = format!("{DAEMON_SETS}/d");
     let ready = |n: u64| {
-        move |d: &Value| {
-            d["status"]["numberReady"] == n && d["status"]["desiredNumberScheduled"] == n
+        move |set: &Value| {
+            set["status"]["numberReady"] == n && set["status"]["desiredNumberScheduled"] == n
         }
     };
-    until(&mut client, &one, ready(2)).await;
+    poll_until(&mut client, &object_path, ready(2)).await;
     // A node without any status is made ready, and gets its pod.
     let node = json!({"metadata": {"name": "late"}});
-    created(&mut client, "/api/v1/nodes", &node).await;
-    until(&mut client, &one, ready(3)).await;
+    create(&mut client, "/api/v1/nodes", &node).await;
+    poll_until(&mut client, &object_path, ready(3)).await;
     let late = client.get("/api/v1/nodes/late").await.json();
     assert_eq!(late["status"]["allocatable"]["pods"], "1M");
     let mut nodes: Vec<String> = items(&client.get(PODS).await.json())
@@ -285,15 +304,15 @@ async fn a_daemon_set_follows_the_nodes() {
     nodes.sort();
     assert_eq!(nodes, ["late", "node-1", "node-2"]);
     client.delete("/api/v1/nodes/late").await;
-    until(&mut client, &one, ready(2)).await;
-    until(&mut client, PODS, |pods| items(pods).len() == 2).await;
-    replace_nodes_taints(&mut client, "node-0", Value::Null).await;
-    until(&mut client, &one, ready(3)).await;
+    poll_until(&mut client, &object_path, ready(2)).await;
+    poll_until(&mut client, PODS, |pods| items(pods).len() == 2).await;
+    set_node_taints(&mut client, "node-0", Value::Null).await;
+    poll_until(&mut client, &object_path, ready(3)).await;
 }
 
 #[tokio::test]
-async fn a_job_completes() {
-    let (_sim, mut client) = sim(quick(2)).await;
+async fn indexed_and_non_indexed_jobs_complete() {
+    let (_sim, mut client) = start_and_connect(fast_config(2)).await;
     let job = |name: &str, mode: &str| {
         json!({
             "metadata": {"name": name},
@@ -305,8 +324,8 @@ async fn a_job_completes() {
     };
     for mode in ["NonIndexed", "Indexed"] {
         let name = mode.to_lowercase();
-        created(&mut client, JOBS, &job(&name, mode)).await;
-        let done = until(&mut client, &format!("{JOBS}/{name}"), |job| {
+        create(&mut client, JOBS, &job(&name, mode)).await;
+        let done = poll_until(&mut client, &format!("{JOBS}/{name}"), |job| {
             job["status"]["completionTime"].is_string()
         })
         .await;
@@ -346,18 +365,18 @@ async fn a_job_completes() {
 }
 
 #[tokio::test]
-async fn a_pod_that_fits_nowhere_waits_for_a_node() {
-    let (_sim, mut client) = sim(quick(2)).await;
+async fn unschedulable_pods_wait_for_node_capacity() {
+    let (_sim, mut client) = start_and_connect(fast_config(2)).await;
     for node in ["node-0", "node-1"] {
         let taints = json!([{"key": "dedicated", "effect": "NoSchedule"}]);
-        replace_nodes_taints(&mut client, node, taints).await;
+        set_node_taints(&mut client, node, taints).await;
     }
-    created(&mut client, DEPLOYMENTS, &workload("d", 3)).await;
-    let pods = until(&mut client, PODS, |pods| {
+    create(&mut client, DEPLOYMENTS, &workload("d", 3)).await;
+    let pods = poll_until(&mut client, PODS, |pods| {
         items(pods).len() == 3
             && items(pods)
                 .iter()
-                .all(|p| p["status"]["conditions"][0]["reason"] == "Unschedulable")
+                .all(|pod| pod["status"]["conditions"][0]["reason"] == "Unschedulable")
     })
     .await;
     for pod in items(&pods) {
@@ -370,14 +389,14 @@ async fn a_pod_that_fits_nowhere_waits_for_a_node() {
         );
         assert_eq!(pod["status"]["phase"], "Pending");
     }
-    let room = json!({"cpu": "4", "memory": "8Gi", "pods": "2"});
-    let node =
-        json!({"metadata": {"name": "new"}, "status": {"allocatable": room, "capacity": room}});
-    created(&mut client, "/api/v1/nodes", &node).await;
-    let running =
-        |n: usize| move |pods: &Value| items(pods).iter().filter(|p| is_running(p)).count() == n;
-    let pods = until(&mut client, PODS, running(2)).await;
-    for pod in items(&pods).iter().filter(|p| is_running(p)) {
+    let capacity = json!({"cpu": "4", "memory": "8Gi", "pods": "2"});
+    let node = json!({"metadata": {"name": "new"}, "status": {"allocatable": capacity, "capacity": capacity}});
+    create(&mut client, "/api/v1/nodes", &node).await;
+    let running = |n: usize| {
+        move |pods: &Value| items(pods).iter().filter(|pod| is_running(pod)).count() == n
+    };
+    let pods = poll_until(&mut client, PODS, running(2)).await;
+    for pod in items(&pods).iter().filter(|pod| is_running(pod)) {
         assert_eq!(pod["spec"]["nodeName"], "new");
         assert_eq!(pod["status"]["conditions"][0]["status"], "True");
     }
@@ -389,32 +408,32 @@ async fn a_pod_that_fits_nowhere_waits_for_a_node() {
             r#"{"spec":{"replicas":2}}"#,
         )
         .await;
-    until(&mut client, PODS, |pods| items(pods).len() == 2).await;
-    until(&mut client, PODS, running(2)).await;
+    poll_until(&mut client, PODS, |pods| items(pods).len() == 2).await;
+    poll_until(&mut client, PODS, running(2)).await;
 }
 
 #[tokio::test]
-async fn a_no_execute_taint_drives_pods_away() {
-    let (_sim, mut client) = sim(quick(2)).await;
-    created(&mut client, REPLICA_SETS, &workload("r", 4)).await;
-    until(&mut client, PODS, |pods| {
+async fn no_execute_taint_evicts_pods() {
+    let (_sim, mut client) = start_and_connect(fast_config(2)).await;
+    create(&mut client, REPLICA_SETS, &workload("r", 4)).await;
+    poll_until(&mut client, PODS, |pods| {
         items(pods).len() == 4 && items(pods).iter().all(is_running)
     })
     .await;
     let taints = json!([{"key": "gone", "effect": "NoExecute"}]);
-    replace_nodes_taints(&mut client, "node-0", taints).await;
-    until(&mut client, PODS, |pods| {
+    set_node_taints(&mut client, "node-0", taints).await;
+    poll_until(&mut client, PODS, |pods| {
         items(pods).len() == 4
             && items(pods)
                 .iter()
-                .all(|p| is_running(p) && p["spec"]["nodeName"] == "node-1")
+                .all(|pod| is_running(pod) && pod["spec"]["nodeName"] == "node-1")
     })
     .await;
 }
 
 #[tokio::test]
-async fn a_thousand_pods_spread_by_room() {
-    let (_sim, mut client) = sim(quick(100)).await;
+async fn scheduler_spreads_pods_in_proportion_to_capacity() {
+    let (_sim, mut client) = start_and_connect(fast_config(100)).await;
     // Every second node has half the capacity.
     for i in (0..100).step_by(2) {
         let patch = json!({"status": {"allocatable": {"pods": "55"}}}).to_string();
@@ -422,32 +441,32 @@ async fn a_thousand_pods_spread_by_room() {
         let kind = "application/merge-patch+json";
         assert_eq!(client.patch(&path, kind, &patch).await.code, 200);
     }
-    created(&mut client, DEPLOYMENTS, &workload("d", 1000)).await;
-    until(&mut client, &format!("{DEPLOYMENTS}/d"), |d| {
-        d["status"]["availableReplicas"] == 1000
+    create(&mut client, DEPLOYMENTS, &workload("d", 1000)).await;
+    poll_until(&mut client, &format!("{DEPLOYMENTS}/d"), |deployment| {
+        deployment["status"]["availableReplicas"] == 1000
     })
     .await;
     let pods = client.get(PODS).await.json();
-    let mut on = [0u32; 100];
+    let mut pods_per_node = [0u32; 100];
     for pod in items(&pods) {
         let node = pod["spec"]["nodeName"].as_str().unwrap();
         let i: usize = node.strip_prefix("node-").unwrap().parse().unwrap();
-        on[i] += 1;
+        pods_per_node[i] += 1;
     }
-    for (i, count) in on.iter().enumerate() {
+    for (i, count) in pods_per_node.iter().enumerate() {
         let expected = if i % 2 == 0 { 6..=7 } else { 13..=14 };
         assert!(expected.contains(count), "node-{i} has {count}");
     }
 }
 
 #[tokio::test]
-async fn the_scheduler_writes_events() {
-    let (_sim, mut client) = sim(quick(1)).await;
+async fn scheduler_records_scheduled_event() {
+    let (_sim, mut client) = start_and_connect(fast_config(1)).await;
     let pod =
         json!({"metadata": {"name": "p"}, "spec": {"containers": [{"name": "c", "image": "i"}]}});
-    let pod = created(&mut client, PODS, &pod).await;
+    let pod = create(&mut client, PODS, &pod).await;
     let path = "/api/v1/namespaces/ns-0/events?fieldSelector=involvedObject.kind%3DPod,source%3Ddefault-scheduler";
-    let list = until(&mut client, path, |list| items(list).len() == 1).await;
+    let list = poll_until(&mut client, path, |list| items(list).len() == 1).await;
     let event = &items(&list)[0];
     assert_eq!(event["reason"], "Scheduled");
     assert_eq!(event["reportingComponent"], "default-scheduler");
@@ -458,18 +477,18 @@ async fn the_scheduler_writes_events() {
 }
 
 #[tokio::test]
-async fn without_controllers_workloads_stay_as_they_are() {
-    let (_sim, mut client) = sim(SimConfig {
+async fn disabled_controllers_create_no_replica_sets() {
+    let (_sim, mut client) = start_and_connect(SimConfig {
         controllers: false,
-        ..quick(1)
+        ..fast_config(1)
     })
     .await;
-    created(&mut client, DEPLOYMENTS, &workload("d", 1)).await;
+    create(&mut client, DEPLOYMENTS, &workload("d", 1)).await;
     let pod =
         json!({"metadata": {"name": "p"}, "spec": {"containers": [{"name": "c", "image": "i"}]}});
-    created(&mut client, PODS, &pod).await;
+    create(&mut client, PODS, &pod).await;
     // By the time the standalone pod runs, enabled controllers would have created the other pods.
-    until(&mut client, PODS, |pods| items(pods).iter().all(is_running)).await;
+    poll_until(&mut client, PODS, |pods| items(pods).iter().all(is_running)).await;
     let sets = client.get(REPLICA_SETS).await.json();
     assert!(items(&sets).is_empty());
 }

@@ -3,38 +3,38 @@
 use std::sync::Arc;
 
 use kperf_cluster::{
-    Change, Operation as ApiOperation,
+    Operation as ApiOperation, OperationType,
     api::Code,
     session::bulk::{self, Bulk},
 };
-use kperf_load::measure::{Finding, Level, Severity, Verdict};
-use kperf_results::measured::MeasuredPhase;
+use kperf_load::measure::{Finding, SelfCheckResult, SelfCheckStatus, Severity};
+use kperf_results::report_builder::MeasuredPhase;
 use kperf_runtime::{
     Failure, async_trait,
     benchmark::{Action, BulkHandle, BulkOptions, BulkOutcome, Operation},
     failure,
 };
 
-use super::patch_type;
+use super::parse_patch_type;
 use crate::benchmark::{
-    host::{Host, of_api},
-    reported::Reported,
+    host::{Host, to_plugin_failure},
+    recorder::Recorder,
 };
 
 /// Maximum number of error messages that are returned to the plugin.
-const MOST_MESSAGES: usize = 20;
+const MAX_ERROR_MESSAGES: usize = 20;
 /// The ratio of late actions at which the load generator counts as degraded.
-const LATE_SHARE: f64 = 0.01;
+const DEGRADED_LATE_RATIO: f64 = 0.01;
 
-pub(super) struct Changing {
+pub(super) struct RunningBulk {
     bulk: Bulk,
     options: BulkOptions,
-    reported: Arc<Reported>,
+    recorder: Arc<Recorder>,
 }
 
-impl Changing {
+impl RunningBulk {
     pub(super) fn start(host: &Host, options: BulkOptions) -> Result<Self, Failure> {
-        let of_session = bulk::BulkOptions {
+        let session_options = bulk::BulkOptions {
             name: options.name.clone(),
             rate_per_sec: options.rate_per_second,
             burst: options.burst,
@@ -42,24 +42,24 @@ impl Changing {
             scheduled: options.scheduled,
             stop_on_failure: options.stop_on_failure,
         };
-        let bulk = Bulk::start(&host.session, &of_session).map_err(of_api)?;
-        host.board.changes(&options.name, bulk.unfinished());
+        let bulk = Bulk::start(&host.session, &session_options).map_err(to_plugin_failure)?;
+        host.progress.add_bulk(&options.name, bulk.unfinished());
         Ok(Self {
             bulk,
             options,
-            reported: Arc::clone(&host.reported),
+            recorder: Arc::clone(&host.recorder),
         })
     }
 }
 
-pub(super) fn operation(given: Operation) -> Result<ApiOperation, Failure> {
-    let change = match given.verb.as_str() {
-        "create" => Change::Create,
-        "apply" => Change::Apply,
-        "update" => Change::Update,
-        "delete" => Change::Delete,
-        "get" => Change::Get,
-        "patch" => Change::Patch(patch_type(&given.patch_type)?),
+pub(super) fn to_api_operation(operation: Operation) -> Result<ApiOperation, Failure> {
+    let change = match operation.verb.as_str() {
+        "create" => OperationType::Create,
+        "apply" => OperationType::Apply,
+        "update" => OperationType::Update,
+        "delete" => OperationType::Delete,
+        "get" => OperationType::Get,
+        "patch" => OperationType::Patch(parse_patch_type(&operation.patch_type)?),
         other => {
             return Err(failure(
                 "invalid",
@@ -70,43 +70,43 @@ pub(super) fn operation(given: Operation) -> Result<ApiOperation, Failure> {
         }
     };
     Ok(ApiOperation {
-        change,
-        api_version: given.of.api_version,
-        kind: given.of.kind,
-        namespace: given.namespace,
-        name: given.name,
-        subresource: given.subresource,
-        body: given.body,
+        op_type: change,
+        api_version: operation.of.api_version,
+        kind: operation.of.kind,
+        namespace: operation.namespace,
+        name: operation.name,
+        subresource: operation.subresource,
+        body: operation.body,
     })
 }
 
 #[async_trait]
-impl BulkHandle for Changing {
+impl BulkHandle for RunningBulk {
     async fn push(&mut self, actions: Vec<Action>) -> Result<(), Failure> {
         let actions = actions.into_iter().map(|action| {
-            let operations = action.operations.into_iter().map(operation);
+            let operations = action.operations.into_iter().map(to_api_operation);
             Ok(bulk::Action {
                 at_ns: action.at_ns,
                 operations: operations.collect::<Result<_, Failure>>()?,
             })
         });
         let actions = actions.collect::<Result<_, Failure>>()?;
-        self.bulk.push(actions).await.map_err(of_api)
+        self.bulk.push(actions).await.map_err(to_plugin_failure)
     }
 
     async fn finish(self: Box<Self>) -> Result<BulkOutcome, Failure> {
         let outcome = self.bulk.finish().await;
-        let settings = settings(&self.options, &outcome);
-        let phase = MeasuredPhase::new(&outcome.phase, &settings, &verdict(&outcome));
-        self.reported.phase(phase);
+        let settings = phase_settings(&self.options, &outcome);
+        let phase = MeasuredPhase::new(&outcome.phase, &settings, &self_check(&outcome));
+        self.recorder.add_phase(phase);
         match outcome.error {
-            Some(error) => Err(of_api(error)),
-            None => Ok(for_plugin(&outcome)),
+            Some(error) => Err(to_plugin_failure(error)),
+            None => Ok(to_plugin_outcome(&outcome)),
         }
     }
 }
 
-fn for_plugin(outcome: &bulk::BulkOutcome) -> BulkOutcome {
+fn to_plugin_outcome(outcome: &bulk::BulkOutcome) -> BulkOutcome {
     let phase = &outcome.phase;
     let seconds = phase.length.as_secs_f64();
     let errors = phase.series.iter().flat_map(|series| &series.errors);
@@ -126,7 +126,7 @@ fn for_plugin(outcome: &bulk::BulkOutcome) -> BulkOutcome {
         errors: errors
             .map(|(class, count)| (class, count.to_string()).into())
             .collect(),
-        messages: messages.take(MOST_MESSAGES).cloned().collect(),
+        messages: messages.take(MAX_ERROR_MESSAGES).cloned().collect(),
         length_ns: u64::try_from(phase.length.as_nanos()).unwrap_or(u64::MAX),
         achieved_rate: if seconds > 0.0 {
             (outcome.succeeded + outcome.failed) as f64 / seconds
@@ -137,7 +137,7 @@ fn for_plugin(outcome: &bulk::BulkOutcome) -> BulkOutcome {
     }
 }
 
-fn settings(options: &BulkOptions, outcome: &bulk::BulkOutcome) -> Vec<(String, String)> {
+fn phase_settings(options: &BulkOptions, outcome: &bulk::BulkOutcome) -> Vec<(String, String)> {
     let rate = match options.scheduled {
         true => "scheduled".to_owned(),
         false => options.rate_per_second.to_string(),
@@ -158,23 +158,23 @@ fn settings(options: &BulkOptions, outcome: &bulk::BulkOutcome) -> Vec<(String, 
 }
 
 /// The load generator is degraded if too many actions had to wait for in-flight actions.
-fn verdict(outcome: &bulk::BulkOutcome) -> Verdict {
-    let share = outcome.late as f64 / outcome.actions.max(1) as f64;
-    if share < LATE_SHARE {
-        return Verdict {
-            level: Level::Certified,
+fn self_check(outcome: &bulk::BulkOutcome) -> SelfCheckResult {
+    let late_ratio = outcome.late as f64 / outcome.actions.max(1) as f64;
+    if late_ratio < DEGRADED_LATE_RATIO {
+        return SelfCheckResult {
+            status: SelfCheckStatus::Ok,
             findings: Vec::new(),
         };
     }
-    Verdict {
-        level: Level::Suspect,
+    SelfCheckResult {
+        status: SelfCheckStatus::Degraded,
         findings: vec![Finding {
             severity: Severity::Warning,
             code: "bulk-late",
             message: format!(
                 "{:.1} % of the actions started late because the in-flight limit was reached; the server cannot keep up with the rate, \
                  or the bulk operation needs a higher limit",
-                share * 100.0
+                late_ratio * 100.0
             ),
         }],
     }

@@ -17,44 +17,44 @@ use tokio::{
 };
 
 use crate::benchmark::{
-    host::{Host, of_api, unless_stopped},
-    servers::room,
+    host::{Host, to_plugin_failure, unless_stopped},
+    servers::acquire_handle_permit,
 };
 
 /// Enough for one call per node in the largest clusters.
 const MAX_CALLS: usize = 20_000;
 const MAX_IN_FLIGHT: usize = 64;
 /// Memory limit for replies that the benchmark has not read yet. Further calls wait for capacity.
-const MAX_WAITING_KIB: usize = 256 << 10;
+const MAX_BUFFERED_KIB: usize = 256 << 10;
 /// Each open call keeps its path or command in host memory.
 const MAX_REQUEST_BYTES: usize = 8 << 10;
-const LEAST_PAUSE_MS: u64 = 100;
+const MIN_INTERVAL_MS: u64 = 100;
 
 /// The limits that all calls of a run share.
-pub(in crate::benchmark) struct Calls {
+pub(in crate::benchmark) struct CallLimits {
     open: Arc<Semaphore>,
     in_flight: Arc<Semaphore>,
-    waiting_kib: Arc<Semaphore>,
+    buffered_kib: Arc<Semaphore>,
 }
 
-impl Default for Calls {
+impl Default for CallLimits {
     fn default() -> Self {
         Self {
             open: Arc::new(Semaphore::new(MAX_CALLS)),
             in_flight: Arc::new(Semaphore::new(MAX_IN_FLIGHT)),
-            waiting_kib: Arc::new(Semaphore::new(MAX_WAITING_KIB)),
+            buffered_kib: Arc::new(Semaphore::new(MAX_BUFFERED_KIB)),
         }
     }
 }
 
 /// A reply and the permit for its memory.
-type Waiting = (Result<Reply, Failure>, OwnedSemaphorePermit);
+type BufferedReply = (Result<Reply, Failure>, OwnedSemaphorePermit);
 
 struct Call {
     session: Arc<Session>,
-    replies: mpsc::UnboundedReceiver<Waiting>,
-    calling: JoinHandle<Option<()>>,
-    _room: OwnedSemaphorePermit,
+    replies: mpsc::UnboundedReceiver<BufferedReply>,
+    task: JoinHandle<Option<()>>,
+    _permit: OwnedSemaphorePermit,
 }
 
 pub(super) fn start(
@@ -62,57 +62,60 @@ pub(super) fn start(
     request: RawRequest,
     times: CallTimes,
 ) -> Result<Box<dyn CallHandle>, Failure> {
-    if bytes(&request) > MAX_REQUEST_BYTES {
+    if request_size(&request) > MAX_REQUEST_BYTES {
         let message =
             format!("the path or command of a call exceeds the limit of {MAX_REQUEST_BYTES} bytes");
         return Err(failure("invalid", message));
     }
-    host.session.decide_raw(&request).map_err(of_api)?;
-    if (1..LEAST_PAUSE_MS).contains(&times.every_ms) {
+    host.session
+        .authorize_raw(&request)
+        .map_err(to_plugin_failure)?;
+    if (1..MIN_INTERVAL_MS).contains(&times.every_ms) {
         let message =
-            format!("the interval of a repeated call must be at least {LEAST_PAUSE_MS} ms");
+            format!("the interval of a repeated call must be at least {MIN_INTERVAL_MS} ms");
         return Err(failure("invalid", message));
     }
-    let room = room(&host.calls.open, MAX_CALLS, "calls")?;
+    let permit = acquire_handle_permit(&host.call_limits.open, MAX_CALLS, "calls")?;
     let (sender, replies) = mpsc::unbounded_channel();
     let session = Arc::clone(&host.session);
-    let in_flight = Arc::clone(&host.calls.in_flight);
-    let waiting_kib = Arc::clone(&host.calls.waiting_kib);
-    let calling = tokio::spawn(async move {
-        let mut pause = Duration::from_millis(times.after_ms);
+    let in_flight = Arc::clone(&host.call_limits.in_flight);
+    let buffered_kib = Arc::clone(&host.call_limits.buffered_kib);
+    let task = tokio::spawn(async move {
+        let mut delay = Duration::from_millis(times.after_ms);
         loop {
-            tokio::time::sleep(pause).await;
-            let _place = in_flight.acquire().await.ok()?;
-            let begin = Instant::now();
-            let body = session.send_raw(&request).await.map_err(of_api);
+            tokio::time::sleep(delay).await;
+            let _in_flight_permit = in_flight.acquire().await.ok()?;
+            let started = Instant::now();
+            let body = session.send_raw(&request).await.map_err(to_plugin_failure);
             let reply = body.map(|body| Reply {
-                begin_ns: session.ns_at(begin),
-                end_ns: session.ns_at(Instant::now()),
+                begin_ns: session.ns_since_start(started),
+                end_ns: session.ns_since_start(Instant::now()),
                 body: body.into(),
             });
             let kib = reply.as_ref().map_or(0, |reply| reply.body.len() >> 10) + 1;
-            let room = Arc::clone(&waiting_kib).acquire_many_owned(u32::try_from(kib).ok()?);
-            sender.send((reply, room.await.ok()?)).ok()?;
+            let buffer_permit =
+                Arc::clone(&buffered_kib).acquire_many_owned(u32::try_from(kib).ok()?);
+            sender.send((reply, buffer_permit.await.ok()?)).ok()?;
             if times.every_ms == 0 {
                 return None;
             }
-            pause = Duration::from_millis(times.every_ms).saturating_sub(begin.elapsed());
+            delay = Duration::from_millis(times.every_ms).saturating_sub(started.elapsed());
         }
     });
     Ok(Box::new(Call {
         session: Arc::clone(&host.session),
         replies,
-        calling,
-        _room: room,
+        task,
+        _permit: permit,
     }))
 }
 
-fn bytes(request: &RawRequest) -> usize {
+fn request_size(request: &RawRequest) -> usize {
     match request {
         RawRequest::Get(path) => path.len(),
         RawRequest::Exec(command) => {
             let names = [&command.namespace, &command.pod, &command.container];
-            let texts = names.into_iter().chain(&command.words);
+            let texts = names.into_iter().chain(&command.argv);
             texts.map(|text| size_of::<String>() + text.len()).sum()
         }
     }
@@ -142,6 +145,6 @@ impl CallHandle for Call {
 
 impl Drop for Call {
     fn drop(&mut self) {
-        self.calling.abort();
+        self.task.abort();
     }
 }

@@ -35,19 +35,19 @@ use tokio_rustls::TlsAcceptor;
 
 use self::body::{BodyBudget, MAX_BODY_BYTES};
 use crate::benchmark::{
-    host::{Host, of_api},
-    servers::room,
+    host::{Host, to_plugin_failure},
+    servers::acquire_handle_permit,
 };
 
 /// Each open webhook occupies a local port.
 const MAX_WEBHOOKS: usize = 16;
 /// An API server sends all calls to a webhook on the same machine over one connection.
-const MAX_CALLS: u32 = 100_000;
+const MAX_CONCURRENT_STREAMS: u32 = 100_000;
 /// Delay after a failed `accept`, which usually means that too many files are open.
-const PAUSE: Duration = Duration::from_millis(10);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(10);
 
 /// The request that registers a webhook with the API server.
-const REGISTER: grant::Request<'static> = grant::Request {
+const REGISTER_REQUEST: grant::Request<'static> = grant::Request {
     verb: Verb::Create,
     group: "admissionregistration.k8s.io",
     resource: "validatingwebhookconfigurations",
@@ -57,12 +57,12 @@ const REGISTER: grant::Request<'static> = grant::Request {
 };
 
 /// The limits that all webhooks of a run share.
-pub(in crate::benchmark) struct Webhooks {
+pub(in crate::benchmark) struct WebhookLimits {
     permits: Arc<Semaphore>,
     bodies: BodyBudget,
 }
 
-impl Default for Webhooks {
+impl Default for WebhookLimits {
     fn default() -> Self {
         Self {
             permits: Arc::new(Semaphore::new(MAX_WEBHOOKS)),
@@ -76,19 +76,21 @@ struct Webhook {
     delay_ms: AtomicU64,
     calls: AtomicU64,
     bodies: BodyBudget,
-    _room: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
 struct Handle(Arc<Webhook>);
 
 /// Starts a webhook that serves requests until the run's runtime shuts down.
 pub(super) async fn start(host: &Host, address: &str) -> Result<Box<dyn WebhookHandle>, Failure> {
-    host.may_change()?;
-    host.session.decide(&REGISTER).map_err(of_api)?;
-    let room = room(&host.webhooks.permits, MAX_WEBHOOKS, "webhooks")?;
+    host.check_can_modify()?;
+    host.session
+        .authorize(&REGISTER_REQUEST)
+        .map_err(to_plugin_failure)?;
+    let permit = acquire_handle_permit(&host.webhook_limits.permits, MAX_WEBHOOKS, "webhooks")?;
     let bind = listener::bind(address, &host.target, host.targets_simulator);
     let (name, listener) = host.unless_stopped(bind).await?;
-    let failed = |error: Box<dyn Error + Send + Sync>| {
+    let to_failure = |error: Box<dyn Error + Send + Sync>| {
         failure(
             "failed",
             format!("cannot start the webhook server: {error}"),
@@ -96,35 +98,35 @@ pub(super) async fn start(host: &Host, address: &str) -> Result<Box<dyn WebhookH
     };
     let port = listener
         .local_addr()
-        .map_err(|error| failed(error.into()))?
+        .map_err(|error| to_failure(error.into()))?
         .port();
-    let (authority, tls) = certify(name.trim_matches(['[', ']'])).map_err(failed)?;
+    let (ca_pem, tls) = self_signed_tls(name.trim_matches(['[', ']'])).map_err(to_failure)?;
     let client_config = json!({
         "url": format!("https://{name}:{port}/"),
-        "caBundle": STANDARD.encode(authority),
+        "caBundle": STANDARD.encode(ca_pem),
     });
     let webhook = Arc::new(Webhook {
         client_config: client_config.to_string(),
         delay_ms: AtomicU64::new(0),
         calls: AtomicU64::new(0),
-        bodies: host.webhooks.bodies.clone(),
-        _room: room,
+        bodies: host.webhook_limits.bodies.clone(),
+        _permit: permit,
     });
     tokio::spawn(accept(listener, tls, Arc::clone(&webhook)));
     Ok(Box::new(Handle(webhook)))
 }
 
 /// Generates a self-signed certificate for a host name or IP address. Returns it as PEM, with a TLS acceptor.
-fn certify(name: &str) -> Result<(String, TlsAcceptor), Box<dyn Error + Send + Sync>> {
-    let made = rcgen::generate_simple_self_signed([name.to_owned()])?;
-    let key = PrivateKeyDer::try_from(made.signing_key.serialize_der())?;
+fn self_signed_tls(name: &str) -> Result<(String, TlsAcceptor), Box<dyn Error + Send + Sync>> {
+    let certified = rcgen::generate_simple_self_signed([name.to_owned()])?;
+    let key = PrivateKeyDer::try_from(certified.signing_key.serialize_der())?;
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let mut tls = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
         .with_no_client_auth()
-        .with_single_cert(vec![made.cert.der().clone()], key)?;
+        .with_single_cert(vec![certified.cert.der().clone()], key)?;
     tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    Ok((made.cert.pem(), TlsAcceptor::from(Arc::new(tls))))
+    Ok((certified.cert.pem(), TlsAcceptor::from(Arc::new(tls))))
 }
 
 async fn accept(listener: TcpListener, tls: TlsAcceptor, webhook: Arc<Webhook>) {
@@ -135,7 +137,7 @@ async fn accept(listener: TcpListener, tls: TlsAcceptor, webhook: Arc<Webhook>) 
             }
             Err(error) => {
                 tracing::debug!(%error, "webhook cannot accept a connection");
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
             }
         }
     }
@@ -151,7 +153,9 @@ async fn serve(stream: TcpStream, tls: TlsAcceptor, webhook: Arc<Webhook>) {
         }
     };
     let mut server = auto::Builder::new(TokioExecutor::new());
-    server.http2().max_concurrent_streams(MAX_CALLS);
+    server
+        .http2()
+        .max_concurrent_streams(MAX_CONCURRENT_STREAMS);
     let service = service_fn(move |request| {
         let webhook = Arc::clone(&webhook);
         async move {
@@ -175,9 +179,9 @@ impl Webhook {
         request: Request<Incoming>,
     ) -> Result<Response<Full<Bytes>>, StatusCode> {
         let review = serde_json::from_slice(&self.bodies.read(request.into_body()).await?);
-        let review = review.ok().and_then(reviewed);
+        let review = review.ok().and_then(review_response);
         let review = review.ok_or(StatusCode::BAD_REQUEST)?.to_string();
-        let body = self.bodies.hold(review.into_bytes())?;
+        let body = self.bodies.track(review.into_bytes())?;
         self.calls.fetch_add(1, Relaxed);
         tokio::time::sleep(Duration::from_millis(self.delay_ms.load(Relaxed))).await;
         let mut response = Response::new(Full::new(body));
@@ -188,7 +192,7 @@ impl Webhook {
 }
 
 /// Builds the response to an `AdmissionReview` or a `ConversionReview`. Returns `None` for any other input.
-fn reviewed(mut review: Value) -> Option<Value> {
+fn review_response(mut review: Value) -> Option<Value> {
     let mut request = review.get_mut("request")?.take();
     let mut response = json!({"uid": request.get("uid")?});
     match review.get("kind")?.as_str()? {

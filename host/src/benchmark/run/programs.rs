@@ -11,8 +11,8 @@ use std::{
     time::Duration,
 };
 
-use kperf_cluster::as_kubeconfig;
-use kperf_load::Stop;
+use kperf_cluster::to_kubeconfig;
+use kperf_load::StopSignal;
 use kperf_runtime::{
     Failure, async_trait,
     benchmark::{ProgramEnd, ProgramHandle},
@@ -30,11 +30,11 @@ use self::watchdog::Watchdog;
 use crate::benchmark::host::interrupted;
 
 /// Only this many bytes from the end of a program's output are returned.
-const OUTPUT_BYTES: u64 = 16 << 10;
+const MAX_OUTPUT_BYTES: u64 = 16 << 10;
 /// Time between SIGTERM and SIGKILL.
-const GRACE: Duration = Duration::from_secs(2);
+const GRACE_PERIOD: Duration = Duration::from_secs(2);
 /// Interval between checks whether a process group has exited.
-const LOOK: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 pub(in crate::benchmark) struct Programs {
     /// Program names, matched against the first word of a command.
@@ -42,7 +42,7 @@ pub(in crate::benchmark) struct Programs {
     /// The kubeconfig for the run's cluster. It contains credentials, so only this user can read it, and it is deleted
     /// when the run ends.
     kubeconfig: Option<NamedTempFile>,
-    stop: Stop,
+    stop: StopSignal,
     /// Each program leads its own process group, whose other processes may outlive it.
     groups: Mutex<Vec<Pid>>,
     watchdog: Mutex<Option<Watchdog>>,
@@ -52,13 +52,13 @@ impl Programs {
     pub(in crate::benchmark) fn new(
         allowed: Vec<String>,
         config: &kube::Config,
-        stop: Stop,
+        stop: StopSignal,
     ) -> io::Result<Self> {
         let kubeconfig = if allowed.is_empty() {
             None
         } else {
             let mut file = NamedTempFile::with_prefix("kperf-host-kubeconfig-")?;
-            file.write_all(as_kubeconfig(config)?.as_bytes())?;
+            file.write_all(to_kubeconfig(config)?.as_bytes())?;
             Some(file)
         };
         let watchdog = kubeconfig.as_ref().and_then(|file| {
@@ -96,7 +96,7 @@ impl Programs {
     }
 
     pub(super) fn validate(&self, command: &[String], expand: bool) -> Result<(), Failure> {
-        let command = expanded(command, expand);
+        let command = expand_variables(command, expand);
         let (name, _) = self.authorize(&command)?;
         if is_installed(name) {
             return Ok(());
@@ -107,7 +107,7 @@ impl Programs {
 
     /// Starts a program. If `expand` is set, environment variables in the command are expanded.
     pub(super) fn start(&self, command: &[String], expand: bool) -> Result<Program, Failure> {
-        let command = expanded(command, expand);
+        let command = expand_variables(command, expand);
         let (name, kubeconfig) = self.authorize(&command)?;
         let start = || {
             let output = tempfile::tempfile()?;
@@ -144,9 +144,9 @@ impl Programs {
         })
     }
 
-    pub(in crate::benchmark) async fn end(&self) {
+    pub(in crate::benchmark) async fn terminate_all(&self) {
         let groups = std::mem::take(&mut *self.groups.lock());
-        end(&groups).await;
+        terminate(&groups).await;
         // No more programs can start, so the watchdog is no longer needed.
         *self.watchdog.lock() = None;
     }
@@ -163,7 +163,7 @@ fn is_installed(name: &str) -> bool {
     })
 }
 
-fn expanded(command: &[String], expand: bool) -> Vec<String> {
+fn expand_variables(command: &[String], expand: bool) -> Vec<String> {
     if !expand {
         return command.to_vec();
     }
@@ -175,23 +175,26 @@ fn expanded(command: &[String], expand: bool) -> Vec<String> {
 }
 
 /// Sends SIGTERM, then SIGKILL to the groups that still exist after the grace period.
-async fn end(groups: &[Pid]) {
+async fn terminate(groups: &[Pid]) {
     let signal = |signal| {
         // An error means that the group no longer exists.
-        let there = groups
+        let alive = groups
             .iter()
             .filter(|group| killpg(**group, signal).is_ok());
-        there.count() > 0
+        alive.count() > 0
     };
     if !signal(Some(Signal::SIGTERM)) {
         return;
     }
     let until_gone = async {
         while signal(None) {
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
-    if tokio::time::timeout(GRACE, until_gone).await.is_err() {
+    if tokio::time::timeout(GRACE_PERIOD, until_gone)
+        .await
+        .is_err()
+    {
         signal(Some(Signal::SIGKILL));
     }
 }
@@ -200,7 +203,7 @@ pub(super) struct Program {
     child: Child,
     group: Option<Pid>,
     output: File,
-    stop: Stop,
+    stop: StopSignal,
 }
 
 #[async_trait]
@@ -212,11 +215,11 @@ impl ProgramHandle for Program {
             () = self.stop.stopped() => return Err(interrupted()),
             () = tokio::time::sleep(Duration::from_millis(timeout_ms)) => {
                 // Reap the child: as a zombie it would stay in its group and appear to be alive.
-                tokio::join!(end(self.group.as_slice()), self.child.wait()).1.ok();
+                tokio::join!(terminate(self.group.as_slice()), self.child.wait()).1.ok();
                 None
             }
         };
-        let output = end_of(&mut self.output).map_err(|error| {
+        let output = read_tail(&mut self.output).map_err(|error| {
             failure(
                 "invalid",
                 format!("cannot read the program's output: {error}"),
@@ -229,9 +232,9 @@ impl ProgramHandle for Program {
     }
 }
 
-fn end_of(output: &mut File) -> io::Result<String> {
+fn read_tail(output: &mut File) -> io::Result<String> {
     let length = output.seek(SeekFrom::End(0))?;
-    output.seek(SeekFrom::Start(length.saturating_sub(OUTPUT_BYTES)))?;
+    output.seek(SeekFrom::Start(length.saturating_sub(MAX_OUTPUT_BYTES)))?;
     let mut bytes = Vec::new();
     output.read_to_end(&mut bytes)?;
     Ok(String::from_utf8_lossy(&bytes).into_owned())

@@ -17,32 +17,32 @@ use tokio::{
     time::MissedTickBehavior,
 };
 
-use super::room;
+use super::acquire_handle_permit;
 
 /// Maximum number of concurrent probes.
 const MAX_PROBES: usize = 16;
-const LEAST_PAUSE: Duration = Duration::from_millis(10);
+const MIN_INTERVAL: Duration = Duration::from_millis(10);
 /// A server that does not respond within this time counts as not ready.
-const DEADLINE: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// A server that is shutting down still serves requests, so it counts as ready.
 const PATH: &str = "/readyz?exclude=shutdown";
 
 pub(in crate::benchmark) struct Probes {
     client: kube::Client,
-    free: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
 }
 
 struct Probe {
     state: Arc<Mutex<State>>,
-    asking: JoinHandle<()>,
-    _room: OwnedSemaphorePermit,
+    task: JoinHandle<()>,
+    _permit: OwnedSemaphorePermit,
 }
 
 struct State {
     is_paused: bool,
     /// Number of pauses so far.
     pauses: u64,
-    found: Readiness,
+    readiness: Readiness,
     /// The send time of the first probe in the current sequence of failures.
     not_ready_since: Option<Instant>,
 }
@@ -51,32 +51,36 @@ impl Probes {
     pub(in crate::benchmark) fn new(client: kube::Client) -> Self {
         Self {
             client,
-            free: Arc::new(Semaphore::new(MAX_PROBES)),
+            permits: Arc::new(Semaphore::new(MAX_PROBES)),
         }
     }
 
     /// Must be called within a tokio runtime.
     pub(super) fn start(&self, every_ms: u64) -> Result<Box<dyn ProbeHandle>, Failure> {
-        let every = Duration::from_millis(every_ms);
-        if every < LEAST_PAUSE {
+        let interval = Duration::from_millis(every_ms);
+        if interval < MIN_INTERVAL {
             let message = format!(
                 "the probe interval must be at least {} ms, but is {every_ms} ms",
-                LEAST_PAUSE.as_millis()
+                MIN_INTERVAL.as_millis()
             );
             return Err(failure("invalid", message));
         }
-        let room = room(&self.free, MAX_PROBES, "probes")?;
+        let permit = acquire_handle_permit(&self.permits, MAX_PROBES, "probes")?;
         let state = Arc::new(Mutex::new(State::new()));
         Ok(Box::new(Probe {
-            asking: tokio::spawn(ask(self.client.clone(), every, Arc::clone(&state))),
+            task: tokio::spawn(poll_readiness(
+                self.client.clone(),
+                interval,
+                Arc::clone(&state),
+            )),
             state,
-            _room: room,
+            _permit: permit,
         }))
     }
 }
 
-async fn ask(client: kube::Client, every: Duration, state: Arc<Mutex<State>>) {
-    let mut ticks = tokio::time::interval(every);
+async fn poll_readiness(client: kube::Client, interval: Duration, state: Arc<Mutex<State>>) {
+    let mut ticks = tokio::time::interval(interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
@@ -87,12 +91,12 @@ async fn ask(client: kube::Client, every: Duration, state: Arc<Mutex<State>>) {
             }
             state.pauses
         };
-        let asked = Instant::now();
+        let sent_at = Instant::now();
         let is_ready = is_ready(&client).await;
         let mut state = state.lock();
         // Ignore the result if the probe was paused while the request was in flight.
         if state.pauses == pauses {
-            state.note(asked, is_ready);
+            state.record(sent_at, is_ready);
         }
     }
 }
@@ -101,8 +105,8 @@ async fn is_ready(client: &kube::Client) -> bool {
     let Ok(request) = http::Request::get(PATH).body(Vec::new()) else {
         return false;
     };
-    let answer = tokio::time::timeout(DEADLINE, client.request_text(request)).await;
-    matches!(answer, Ok(Ok(_)))
+    let response = tokio::time::timeout(REQUEST_TIMEOUT, client.request_text(request)).await;
+    matches!(response, Ok(Ok(_)))
 }
 
 impl State {
@@ -110,7 +114,7 @@ impl State {
         Self {
             is_paused: false,
             pauses: 0,
-            found: Readiness {
+            readiness: Readiness {
                 ready: 0,
                 not_ready: 0,
                 longest_not_ready_ns: 0,
@@ -119,21 +123,21 @@ impl State {
         }
     }
 
-    fn note(&mut self, asked: Instant, is_ready: bool) {
+    fn record(&mut self, sent_at: Instant, is_ready: bool) {
         if is_ready {
-            self.found.ready += 1;
+            self.readiness.ready += 1;
             if let Some(since) = self.not_ready_since.take() {
-                self.lengthen(asked - since);
+                self.record_outage(sent_at - since);
             }
         } else {
-            self.found.not_ready += 1;
-            self.not_ready_since.get_or_insert(asked);
+            self.readiness.not_ready += 1;
+            self.not_ready_since.get_or_insert(sent_at);
         }
     }
 
-    fn lengthen(&mut self, not_ready: Duration) {
-        let ns = u64::try_from(not_ready.as_nanos()).unwrap_or(u64::MAX);
-        self.found.longest_not_ready_ns = self.found.longest_not_ready_ns.max(ns);
+    fn record_outage(&mut self, outage: Duration) {
+        let ns = u64::try_from(outage.as_nanos()).unwrap_or(u64::MAX);
+        self.readiness.longest_not_ready_ns = self.readiness.longest_not_ready_ns.max(ns);
     }
 }
 
@@ -144,22 +148,22 @@ impl ProbeHandle for Probe {
         state.pauses += u64::from(paused);
         // The server is not probed during a pause, so the current outage ends here.
         if let Some(since) = state.not_ready_since.take() {
-            state.lengthen(since.elapsed());
+            state.record_outage(since.elapsed());
         }
     }
 
     fn found(&self) -> Readiness {
         let mut state = self.state.lock();
         if let Some(since) = state.not_ready_since {
-            state.lengthen(since.elapsed());
+            state.record_outage(since.elapsed());
         }
-        state.found
+        state.readiness
     }
 }
 
 impl Drop for Probe {
     fn drop(&mut self) {
-        self.asking.abort();
+        self.task.abort();
     }
 }
 

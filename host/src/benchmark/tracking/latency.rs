@@ -5,9 +5,9 @@ use kperf_runtime::{Failure, failure};
 
 use super::PluginTracker;
 
-enum Begin {
-    Sent,
-    Answered,
+enum StartPoint {
+    RequestSent,
+    ResponseReceived,
     Milestone(usize),
 }
 
@@ -27,29 +27,29 @@ impl PluginTracker {
         to: &str,
         clock: &str,
     ) -> Result<(Vec<u64>, u64), Failure> {
-        let to = self.followed.index(to)?;
+        let to = self.named.milestone_index(to)?;
         let from = match from {
-            "sent" => Begin::Sent,
-            "answered" => Begin::Answered,
-            milestone => Begin::Milestone(self.followed.index(milestone)?),
+            "sent" => StartPoint::RequestSent,
+            "answered" => StartPoint::ResponseReceived,
+            milestone => StartPoint::Milestone(self.named.milestone_index(milestone)?),
         };
-        let wrong = |message: String| Err(failure("invalid", message));
+        let invalid = |message: String| Err(failure("invalid", message));
         let clock = match (clock, &from) {
             ("received", _) => Clock::Received,
-            ("api", Begin::Milestone(_)) => Clock::Api,
+            ("api", StartPoint::Milestone(_)) => Clock::Api,
             ("api", _) => {
                 let message =
                     "`sent` and `answered` are measured by this host; use the clock `received`";
-                return wrong(message.to_owned());
+                return invalid(message.to_owned());
             }
             _ => {
-                return wrong(format!(
+                return invalid(format!(
                     "unknown clock `{clock}`; expected `received` or `api`"
                 ));
             }
         };
         let (mut values_ns, mut missing) = (Vec::new(), 0);
-        self.followed
+        self.named
             .for_each(|object| match self.latency_ns(object, &from, to, clock) {
                 Some(latency_ns) => values_ns.push(latency_ns),
                 None => missing += 1,
@@ -60,24 +60,24 @@ impl PluginTracker {
     fn latency_ns(
         &self,
         object: &ObjectRecord,
-        from: &Begin,
+        from: &StartPoint,
         to: usize,
         clock: Clock,
     ) -> Option<u64> {
         let end = time_ns(object, to, clock)?;
-        if let Begin::Milestone(from) = *from {
+        if let StartPoint::Milestone(from) = *from {
             return match clock {
-                Clock::Received => object.apart_ns(from, to),
+                Clock::Received => object.latency_ns(from, to),
                 Clock::Api => Some(end.saturating_sub(time_ns(object, from, clock)?)),
             };
         }
-        let created = self.created(object)?;
+        let created = self.creation_timestamps(object)?;
         // An object may have reached the milestone before the request, for example if an apply finds that it already
         // exists. Such an object has no latency, rather than a latency of 0.
         let since_sent = end.checked_sub(created.sent_ns)?;
         Some(match from {
             // The watch event may arrive before the response to the request.
-            Begin::Answered => end.saturating_sub(created.answered_ns),
+            StartPoint::ResponseReceived => end.saturating_sub(created.response_ns),
             _ => since_sent,
         })
     }
@@ -85,9 +85,9 @@ impl PluginTracker {
 
 /// Returns the time of a milestone, or `None` if its timestamp is missing or inexact.
 fn time_ns(object: &ObjectRecord, milestone: usize, clock: Clock) -> Option<u64> {
-    let stamp = object.stamps.get(milestone)?.as_ref()?;
+    let stamp = object.timestamps.get(milestone)?.as_ref()?;
     if clock == Clock::Received {
-        return stamp.exact().then_some(stamp.received_ns);
+        return stamp.is_exact().then_some(stamp.received_ns);
     }
     let micros = u64::try_from(stamp.api_unix_us?).ok()?;
     micros.checked_mul(1000)

@@ -11,51 +11,55 @@ use kperf_runtime::{
 };
 use serde_json::Value;
 
-const MOST_MILESTONES: usize = 32;
-const MOST_CAPTURES: usize = 16;
+const MAX_MILESTONES: usize = 32;
+const MAX_CAPTURES: usize = 16;
 /// These names have a special meaning wherever a milestone name is accepted.
-const RESERVED: [&str; 5] = ["", "gone", "present", "sent", "answered"];
+const RESERVED_NAMES: [&str; 5] = ["", "gone", "present", "sent", "answered"];
 
-pub(super) fn of(options: &TrackerOptions, resource: &Resource) -> Result<TrackSpec, Failure> {
-    let milestones = milestones(options)
-        .map_err(|why| failure("invalid", format!("tracker `{}`: {why}", options.name)))?;
-    let within = &options.within;
+pub(super) fn from_options(
+    options: &TrackerOptions,
+    resource: &Resource,
+) -> Result<TrackSpec, Failure> {
+    let milestones = parse_milestones(options)
+        .map_err(|reason| failure("invalid", format!("tracker `{}`: {reason}", options.name)))?;
+    let scope = &options.within;
     Ok(TrackSpec {
-        namespace: (!within.namespace.is_empty()).then(|| within.namespace.clone()),
-        label_selector: within.label_selector.clone(),
-        field_selector: within.field_selector.clone(),
+        namespace: (!scope.namespace.is_empty()).then(|| scope.namespace.clone()),
+        label_selector: scope.label_selector.clone(),
+        field_selector: scope.field_selector.clone(),
         milestones,
         capture: options.capture.clone(),
         ..TrackSpec::new(&options.name, resource.api_resource(), resource.namespaced)
     })
 }
 
-fn milestones(options: &TrackerOptions) -> Result<Vec<Milestone>, String> {
+fn parse_milestones(options: &TrackerOptions) -> Result<Vec<Milestone>, String> {
     let count = options.milestones.len();
-    if count == 0 || count > MOST_MILESTONES {
+    if count == 0 || count > MAX_MILESTONES {
         return Err(format!(
-            "expected 1 to {MOST_MILESTONES} milestones, found {count}"
+            "expected 1 to {MAX_MILESTONES} milestones, found {count}"
         ));
     }
-    if options.capture.len() > MOST_CAPTURES {
+    if options.capture.len() > MAX_CAPTURES {
         return Err(format!(
-            "{} captured fields exceed the limit of {MOST_CAPTURES}",
+            "{} captured fields exceed the limit of {MAX_CAPTURES}",
             options.capture.len()
         ));
     }
     let mut milestones: Vec<Milestone> = Vec::with_capacity(count);
     for milestone in &options.milestones {
         let name = &milestone.name;
-        if RESERVED.contains(&name.as_str()) {
+        if RESERVED_NAMES.contains(&name.as_str()) {
             return Err(format!(
                 "invalid milestone name `{name}`: the name is empty or reserved"
             ));
         }
-        if milestones.iter().any(|known| known.name == *name) {
+        if milestones.iter().any(|other| other.name == *name) {
             return Err(format!("duplicate milestone `{name}`"));
         }
-        let checks = milestone.checks.iter().map(|given| {
-            check(given).map_err(|why| format!("milestone `{name}`, {}: {why}", given.path))
+        let checks = milestone.checks.iter().map(|check| {
+            parse_check(check)
+                .map_err(|reason| format!("milestone `{name}`, {}: {reason}", check.path))
         });
         milestones.push(Milestone {
             name: name.clone(),
@@ -67,11 +71,11 @@ fn milestones(options: &TrackerOptions) -> Result<Vec<Milestone>, String> {
     Ok(milestones)
 }
 
-fn check(given: &benchmark::Check) -> Result<Check, String> {
+fn parse_check(check: &benchmark::Check) -> Result<Check, String> {
     Ok(Check {
-        path: given.path.clone(),
-        op: given.op.parse()?,
-        value: match given.value.as_str() {
+        path: check.path.clone(),
+        op: check.op.parse()?,
+        value: match check.value.as_str() {
             "" => Value::Null,
             json => serde_json::from_str(json)
                 .map_err(|error| format!("the value is not valid JSON: {error}"))?,

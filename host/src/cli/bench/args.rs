@@ -16,11 +16,11 @@ pub struct BenchArgs {
     pub(super) flags: Vec<OsString>,
 }
 
-const WORDS: &str = "words";
+const TRAILING_ARGS_ID: &str = "words";
 
 impl BenchArgs {
     /// Builds the usage error for a missing scenario name.
-    fn without_scenario(first: Option<&OsString>) -> clap::Error {
+    fn missing_scenario_error(first: Option<&OsString>) -> clap::Error {
         let mut command = Self::augment_args(Command::new("bench")).bin_name("kperf-host bench");
         let message = match first {
             Some(flag) => format!(
@@ -39,7 +39,7 @@ impl BenchArgs {
 impl Args for BenchArgs {
     fn augment_args(command: Command) -> Command {
         // Arguments after the name stay unparsed: only the scenario's schema defines which flags take a value.
-        let words = Arg::new(WORDS)
+        let trailing_args = Arg::new(TRAILING_ARGS_ID)
             .value_name("NAME] [FLAGS")
             .num_args(0..)
             .trailing_var_arg(true)
@@ -53,7 +53,7 @@ impl Args for BenchArgs {
              kperf-host bench ./mine.wasm --help\n",
             SCENARIOS.join("\n  ")
         );
-        BenchFlags::augment_args(command.after_help(examples)).arg(words)
+        BenchFlags::augment_args(command.after_help(examples)).arg(trailing_args)
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -63,14 +63,17 @@ impl Args for BenchArgs {
 
 impl FromArgMatches for BenchArgs {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let mut words = matches.get_many::<OsString>(WORDS).into_iter().flatten();
-        let first = words.next();
+        let mut trailing_args = matches
+            .get_many::<OsString>(TRAILING_ARGS_ID)
+            .into_iter()
+            .flatten();
+        let first = trailing_args.next();
         let scenario = first
             .and_then(|name| name.to_str())
             .filter(|name| !name.starts_with('-'))
-            .ok_or_else(|| Self::without_scenario(first))?;
-        let mut flags = as_written(matches);
-        flags.extend(words.cloned());
+            .ok_or_else(|| Self::missing_scenario_error(first))?;
+        let mut flags = leading_flags(matches);
+        flags.extend(trailing_args.cloned());
         Ok(Self {
             scenario: scenario.to_owned(),
             flags,
@@ -84,10 +87,10 @@ impl FromArgMatches for BenchArgs {
 }
 
 /// Converts the flags that were parsed before the scenario name back to command-line arguments.
-fn as_written(matches: &ArgMatches) -> Vec<OsString> {
-    let known = BenchFlags::augment_args(Command::new("bench"));
-    let mut words = Vec::new();
-    for arg in known.get_arguments() {
+fn leading_flags(matches: &ArgMatches) -> Vec<OsString> {
+    let common = BenchFlags::augment_args(Command::new("bench"));
+    let mut flags = Vec::new();
+    for arg in common.get_arguments() {
         let id = arg.get_id().as_str();
         let (Some(long), Some(ValueSource::CommandLine)) =
             (arg.get_long(), matches.value_source(id))
@@ -95,16 +98,16 @@ fn as_written(matches: &ArgMatches) -> Vec<OsString> {
             continue;
         };
         if !arg.get_action().takes_values() {
-            words.push(format!("--{long}").into());
+            flags.push(format!("--{long}").into());
             continue;
         }
         for value in matches.get_raw(id).into_iter().flatten() {
-            let mut word = OsString::from(format!("--{long}="));
-            word.push(value);
-            words.push(word);
+            let mut flag = OsString::from(format!("--{long}="));
+            flag.push(value);
+            flags.push(flag);
         }
     }
-    words
+    flags
 }
 
 #[cfg(test)]

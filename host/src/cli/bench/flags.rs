@@ -10,7 +10,7 @@ use kperf_text as text;
 use serde_json::{Map, Value};
 
 use super::{BenchFlags, SCENARIOS};
-use crate::cli::plugin::inspect::default_of;
+use crate::cli::plugin::inspect::default_suffix;
 
 /// Builds the `bench NAME` command from the common flags and the scenario's configuration schema.
 pub fn command(name: &str, summary: &str, schema: &Value) -> Command {
@@ -22,25 +22,27 @@ pub fn command(name: &str, summary: &str, schema: &Value) -> Command {
     // Set after adding the flags, because their struct also sets `about`.
     .about(summary.to_owned())
     .long_about(None::<&'static str>);
-    let taken: Vec<String> = common
+    let reserved: Vec<String> = common
         .get_arguments()
         .filter_map(|arg| arg.get_long().map(str::to_owned))
         .collect();
     // The schema may come from an untrusted plugin, so sanitise its strings for the terminal.
-    let flags = of_schema(&text::value(schema))
+    let flags = schema_flags(&text::sanitise_json(schema))
         .into_iter()
-        .filter(|flag| !taken.contains(&flag.long));
-    let command = flags.fold(common, |command, flag| command.arg(flag.arg()));
-    let is_known = |command: &Command, long: &str| {
-        let mut all = command.get_arguments();
-        all.any(|arg| arg.get_long() == Some(long))
+        .filter(|flag| !reserved.contains(&flag.long));
+    let command = flags.fold(common, |command, flag| command.arg(flag.to_arg()));
+    let has_flag = |command: &Command, long: &str| {
+        let mut arguments = command.get_arguments();
+        arguments.any(|arg| arg.get_long() == Some(long))
     };
-    let idle = KPERFS.into_iter().filter(|_| SCENARIOS.contains(&name));
-    idle.fold(command, |command, long| {
-        if is_known(&command, long) {
+    let ignored = KPERF_COMMON_FLAGS
+        .into_iter()
+        .filter(|_| SCENARIOS.contains(&name));
+    ignored.fold(command, |command, long| {
+        if has_flag(&command, long) {
             return command;
         }
-        let arg = Arg::new(Str::from(idle_id(long)))
+        let arg = Arg::new(Str::from(ignored_flag_id(long)))
             .long(long)
             .action(ArgAction::Set)
             .allow_negative_numbers(true)
@@ -50,15 +52,15 @@ pub fn command(name: &str, summary: &str, schema: &Value) -> Command {
 }
 
 /// Returns the flags that the user passed but that have no effect on the scenario.
-pub(super) fn without_effect(matches: &ArgMatches) -> impl Iterator<Item = &'static str> {
-    KPERFS.into_iter().filter(move |long| {
-        let id = idle_id(long);
+pub(super) fn ignored_flags(matches: &ArgMatches) -> impl Iterator<Item = &'static str> {
+    KPERF_COMMON_FLAGS.into_iter().filter(move |long| {
+        let id = ignored_flag_id(long);
         matches.try_contains_id(&id).unwrap_or(false)
     })
 }
 
 /// Flags that kperf accepts for every scenario, even if they have no effect.
-const KPERFS: [&str; 6] = [
+const KPERF_COMMON_FLAGS: [&str; 6] = [
     "total",
     "duration",
     "cpu",
@@ -67,39 +69,39 @@ const KPERFS: [&str; 6] = [
     "content-type",
 ];
 
-fn idle_id(long: &str) -> String {
+fn ignored_flag_id(long: &str) -> String {
     format!("idle/{long}")
 }
 
 /// Overrides keys of `config` with the values of scenario flags.
-pub(super) fn on_top(plugin: &Plugin, mut config: Value, matches: &ArgMatches) -> Value {
+pub(super) fn apply_overrides(plugin: &Plugin, mut config: Value, matches: &ArgMatches) -> Value {
     let Value::Object(object) = &mut config else {
         return config;
     };
-    for flag in of_schema(&plugin.info().config_schema) {
+    for flag in schema_flags(&plugin.info().config_schema) {
         let id = flag.id();
         // A key that collides with a flag of `bench` itself has no scenario flag.
-        let is_given = matches.try_contains_id(&id).is_ok()
+        let is_set = matches.try_contains_id(&id).is_ok()
             && matches.value_source(&id) == Some(ValueSource::CommandLine);
-        if let Some(text) = is_given.then(|| matches.get_one::<String>(&id)).flatten() {
-            object.insert(flag.key.clone(), flag.value(text));
+        if let Some(text) = is_set.then(|| matches.get_one::<String>(&id)).flatten() {
+            object.insert(flag.key.clone(), flag.parse_value(text));
         }
     }
     config
 }
 
 /// The flag for one configuration key.
-struct Flag {
+struct SchemaFlag {
     key: String,
     long: String,
     help: String,
     /// Allowed values. Empty means that any value is allowed.
     choices: Vec<String>,
-    is_text: bool,
-    is_switch: bool,
+    is_string: bool,
+    is_boolean: bool,
 }
 
-fn of_schema(schema: &Value) -> Vec<Flag> {
+fn schema_flags(schema: &Value) -> Vec<SchemaFlag> {
     let empty = Map::new();
     let properties = schema
         .get("properties")
@@ -107,12 +109,12 @@ fn of_schema(schema: &Value) -> Vec<Flag> {
         .unwrap_or(&empty);
     properties
         .iter()
-        .filter_map(|(key, property)| Flag::of(schema, key, property))
+        .filter_map(|(key, property)| SchemaFlag::from_property(schema, key, property))
         .collect()
 }
 
-impl Flag {
-    fn of(document: &Value, key: &str, property: &Value) -> Option<Self> {
+impl SchemaFlag {
+    fn from_property(document: &Value, key: &str, property: &Value) -> Option<Self> {
         let choices = kperf_runtime::choices(document, property);
         let types: Vec<&str> = match property.get("type") {
             Some(Value::String(kind)) => vec![kind],
@@ -120,22 +122,23 @@ impl Flag {
             _ if choices.is_empty() => return None,
             _ => vec!["string"],
         };
-        let is_word = |c: char| c.is_alphanumeric() || matches!(c, '_' | '-' | '.');
-        if types.iter().any(|kind| matches!(*kind, "object" | "array")) || !key.chars().all(is_word)
+        let is_flag_char = |c: char| c.is_alphanumeric() || matches!(c, '_' | '-' | '.');
+        if types.iter().any(|kind| matches!(*kind, "object" | "array"))
+            || !key.chars().all(is_flag_char)
         {
             return None;
         }
-        let described = property
+        let description = property
             .get("description")
             .and_then(Value::as_str)
             .unwrap_or_default()
             .replace('\n', " ");
         Some(Self {
             key: key.to_owned(),
-            long: kebab(key),
-            help: described + &default_of(property),
-            is_text: types.contains(&"string"),
-            is_switch: types.contains(&"boolean"),
+            long: to_kebab_case(key),
+            help: description + &default_suffix(property),
+            is_string: types.contains(&"string"),
+            is_boolean: types.contains(&"boolean"),
             choices,
         })
     }
@@ -145,7 +148,7 @@ impl Flag {
         format!("key/{}", self.key)
     }
 
-    fn arg(&self) -> Arg {
+    fn to_arg(&self) -> Arg {
         let mut arg = Arg::new(Str::from(self.id()))
             .long(Str::from(self.long.clone()))
             .action(ArgAction::Set)
@@ -155,14 +158,14 @@ impl Flag {
         if self.key != self.long {
             arg = arg.alias(Str::from(self.key.clone()));
         }
-        if self.is_switch {
+        if self.is_boolean {
             arg = arg
                 .num_args(0..=1)
                 .require_equals(true)
                 .default_missing_value("true")
                 .value_name("BOOL");
         } else if self.choices.is_empty() {
-            arg = arg.value_name(if self.is_text { "TEXT" } else { "N" });
+            arg = arg.value_name(if self.is_string { "TEXT" } else { "N" });
         } else {
             arg = arg.value_name(Str::from(self.choices.join("|")));
         }
@@ -170,8 +173,8 @@ impl Flag {
     }
 
     /// Parses a flag value. An unparsable value stays a string, because schema validation gives a better error message.
-    fn value(&self, text: &str) -> Value {
-        if self.is_text {
+    fn parse_value(&self, text: &str) -> Value {
+        if self.is_string {
             return Value::from(text);
         }
         serde_json::from_str(text).unwrap_or_else(|_| Value::from(text))
@@ -179,7 +182,7 @@ impl Flag {
 }
 
 /// `maxPods` → `max-pods`.
-fn kebab(key: &str) -> String {
+fn to_kebab_case(key: &str) -> String {
     let mut long = String::with_capacity(key.len() + 4);
     for c in key.chars() {
         match c {

@@ -7,26 +7,26 @@ use kperf_cluster::{
     RunId,
     api::{ApiFailure, Cluster, Code},
     session::cleanup::{self, FoundRun, FoundRuns},
-    virtual_nodes::nodepool::{self, Claimed},
+    virtual_nodes::nodepool::{self, ClaimedPool},
 };
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 use kperf_text as text;
 
 use crate::{
-    output::live::Live,
-    process::exit::{Exit, Failed, OrExit as _},
+    output::live::LiveView,
+    process::exit::{Exit, ExitError, OrExit as _},
     terminal,
 };
 
 /// The leftovers of one run.
 #[derive(Default)]
-struct Line {
+struct RunLeftovers {
     age: Option<Duration>,
     /// Scripts recognise namespaces by the absence of a slash, so every other entry has one.
-    left: Vec<String>,
+    entries: Vec<String>,
 }
 
-impl From<FoundRun> for Line {
+impl From<FoundRun> for RunLeftovers {
     fn from(run: FoundRun) -> Self {
         let objects = run
             .objects
@@ -34,75 +34,79 @@ impl From<FoundRun> for Line {
             .map(|(resource, count)| format!("objects/{resource}={count}"));
         Self {
             age: run.age,
-            left: run.namespaces.into_iter().chain(objects).collect(),
+            entries: run.namespaces.into_iter().chain(objects).collect(),
         }
     }
 }
 
-impl Line {
+impl RunLeftovers {
     fn add(&mut self, entry: String, age: Option<Duration>) {
         self.age = self.age.max(age);
-        self.left.push(entry);
+        self.entries.push(entry);
     }
 }
 
-pub(super) async fn run(cluster: &Cluster, timeout: Duration, live: &Live) -> Result<Exit, Failed> {
-    let FoundRuns { runs, mut failures } = cleanup::runs(cluster, timeout)
+pub(super) async fn run(
+    cluster: &Cluster,
+    timeout: Duration,
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
+    let FoundRuns { runs, mut failures } = cleanup::find_runs(cluster, timeout)
         .await
         .map_err(|error| anyhow!("cannot discover the server's resources: {error}"))
         .or_exit(Exit::Target)?;
-    let mut lines: BTreeMap<RunId, Line> =
+    let mut leftovers: BTreeMap<RunId, RunLeftovers> =
         runs.into_iter().map(|(id, run)| (id, run.into())).collect();
     match cleanup::started_groups(cluster, None).await {
         Ok(groups) => {
             for group in groups {
                 // The group's objects have its own ID, and are deleted with the run that started it.
-                lines.remove(&group.run);
-                let line = lines.entry(group.outer).or_default();
-                line.add(format!("runnergroup/{}", group.name), group.age);
+                leftovers.remove(&group.run);
+                let run_leftovers = leftovers.entry(group.outer).or_default();
+                run_leftovers.add(format!("runnergroup/{}", group.name), group.age);
             }
         }
         Err(failure) => {
             failures.insert("runner groups".to_owned(), failure);
         }
     }
-    match nodepool::claimed(cluster, None, &Stop::new()).await {
+    match nodepool::list_claimed(cluster, None, &StopSignal::new()).await {
         Ok(claimed) => {
-            for Claimed { run, pool, age } in claimed {
-                let line = lines.entry(run).or_default();
-                line.add(format!("nodepool/{pool}"), age);
+            for ClaimedPool { run, pool, age } in claimed {
+                let run_leftovers = leftovers.entry(run).or_default();
+                run_leftovers.add(format!("nodepool/{pool}"), age);
             }
         }
         Err(failure) => {
             failures.insert("node pools".to_owned(), failure);
         }
     }
-    terminal::print(&render(lines), false)?;
+    terminal::print(&render(leftovers), false)?;
     warn_about_failures(&failures, live);
     match failures.get("namespaces") {
-        Some(error) => Err(Exit::Target.because(anyhow!("cannot list namespaces: {error}"))),
+        Some(error) => Err(Exit::Target.with_error(anyhow!("cannot list namespaces: {error}"))),
         None => Ok(Exit::Success),
     }
 }
 
 /// One line per run, oldest first.
-fn render(lines: BTreeMap<RunId, Line>) -> String {
-    let mut lines: Vec<(RunId, Line)> = lines.into_iter().collect();
-    lines.sort_by_key(|(_, line)| std::cmp::Reverse(line.age));
+fn render(leftovers: BTreeMap<RunId, RunLeftovers>) -> String {
+    let mut leftovers: Vec<(RunId, RunLeftovers)> = leftovers.into_iter().collect();
+    leftovers.sort_by_key(|(_, run_leftovers)| std::cmp::Reverse(run_leftovers.age));
     let mut out = String::new();
-    for (run, line) in lines {
-        let age = line.age.map_or_else(
+    for (run, run_leftovers) in leftovers {
+        let age = run_leftovers.age.map_or_else(
             || "?".to_owned(),
             |age| format!("{} min", age.as_secs() / 60),
         );
         // Sanitise the names, so that the server cannot inject columns or lines.
-        let left = text::line(&line.left.join(","));
-        out.push_str(&format!("{run}\t{age}\t{left}\n"));
+        let entries = text::line(&run_leftovers.entries.join(","));
+        out.push_str(&format!("{run}\t{age}\t{entries}\n"));
     }
     out
 }
 
-fn warn_about_failures(failures: &BTreeMap<String, ApiFailure>, live: &Live) {
+fn warn_about_failures(failures: &BTreeMap<String, ApiFailure>, live: &LiveView) {
     let mut forbidden = Vec::new();
     for (resource, failure) in failures {
         if failure.code == Code::Forbidden {

@@ -14,83 +14,83 @@ use kperf_cluster::{
 use kperf_network::RunCertificates;
 use kperf_pods::{
     LaunchError,
-    network::{Credentials, LaunchSpec, check_rights, find_nodes, launch, objects},
+    network::{Credentials, LaunchSpec, check_permissions, find_nodes, launch, objects},
 };
 
 use crate::{
     cli::{
         TargetArgs,
-        cluster::{Connected, connect},
+        cluster::{ClusterConnection, connect},
         net::{
-            deliver::Begun,
-            measure::{MeasureArgs, TOLERANCES},
+            measurement_flags::{MeasureArgs, TOLERANCES_HELP},
+            reporting::RunReporter,
         },
         output::{self, OutputArgs},
     },
-    load::run_id,
+    driver::run_id,
     network::Measurement,
-    output::live::Live,
+    output::live::LiveView,
     plugins::Plugins,
     process::{
-        exit::{Exit, Failed, OrExit as _, bail_usage},
-        waiter::Waiter,
+        blocking_runtime::BlockingRuntime,
+        exit::{Exit, ExitError, OrExit as _, bail_usage},
     },
-    run::signals::{self, CleanUp},
+    run::signals::{self, CleanupGuard},
     terminal,
 };
 
 mod deployment;
 mod outcome;
 
-pub fn run(mut args: LaunchArgs, live: &Live) -> Result<Exit, Failed> {
+pub fn run(mut args: LaunchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let mut measurement = args.measure.measurement()?;
-    let paths =
-        deployment::paths(&mut measurement, args.deployment.host_network).or_exit(Exit::Usage)?;
+    let mut measurement = args.measure.to_measurement()?;
+    let paths = deployment::resolve_paths(&mut measurement, args.deployment.host_network)
+        .or_exit(Exit::Usage)?;
     let prepared = measurement.prepare(&mut plugins)?;
     let outputs = output::prepare(&args.output, &mut plugins)?;
     let start = SystemTime::now();
-    let id = run_id::new(start, run_id::drawn_seed());
+    let id = run_id::new(start, run_id::random_seed());
     let run_id: RunId = id.parse().or_exit(Exit::Failure)?;
     // Use an absolute path, because the manifest and messages show it.
     args.output_directory = std::path::absolute(&args.output_directory).or_exit(Exit::Usage)?;
-    let mut spec = deployment::spec(&args, &measurement, &prepared, paths, run_id)?;
-    spec.check_settings().or_exit(Exit::Usage)?;
+    let mut spec = deployment::build_spec(&args, &measurement, &prepared, paths, run_id)?;
+    spec.validate_settings().or_exit(Exit::Usage)?;
     if !args.dry_run {
-        writable(&args.output_directory).or_exit(Exit::Usage)?;
+        check_writable(&args.output_directory).or_exit(Exit::Usage)?;
     }
     if args.target.sim.is_some() {
         bail_usage!(
             "--sim is not supported: the simulator does not run pods; use `net run` to measure on this machine"
         );
     }
-    let Connected {
+    let ClusterConnection {
         cluster,
         waiter,
         resolved,
-    } = &connect(&args.target, Waiter::new().or_exit(Exit::Failure)?)?;
+    } = &connect(&args.target, BlockingRuntime::new().or_exit(Exit::Failure)?)?;
     waiter
-        .wait(preflight(cluster, &mut spec, &args, &measurement, live))
-        .map_err(|error| failed(error, &resolved.description))?;
+        .block_on(preflight(cluster, &mut spec, &args, &measurement, live))
+        .map_err(|error| with_target_context(error, &resolved.description))?;
     deployment::check_pairs(&spec, &measurement).or_exit(Exit::Usage)?;
     if args.dry_run {
-        return print(&spec);
+        return print_manifests(&spec);
     }
     let (tool, server) = (Some(&*prepared.plugin), resolved.server.url());
-    let begun = Begun::new(outputs, id.clone(), start, tool, &server)?;
-    let stop = signals::stop();
-    spec.credentials = credentials()?;
-    let cleaning = CleanUp::of(&id);
-    let launched = waiter.wait(launch(cluster, &spec, &stop, &|event| {
-        live.say(&outcome::news(&event, &spec));
+    let reporter = RunReporter::new(outputs, id.clone(), start, tool, &server)?;
+    let stop = signals::new_stop();
+    spec.credentials = generate_credentials()?;
+    let cleanup_guard = CleanupGuard::for_run(&id);
+    let launched = waiter.block_on(launch(cluster, &spec, &stop, &|event| {
+        live.print_message(&outcome::format_event(&event, &spec));
     }));
-    drop(cleaning);
+    drop(cleanup_guard);
     outcome::conclude(
         launched,
         &spec,
         &prepared,
         &args.output_directory,
-        begun,
+        reporter,
         live,
     )
 }
@@ -101,56 +101,58 @@ async fn preflight(
     spec: &mut LaunchSpec,
     args: &LaunchArgs,
     measurement: &Measurement,
-    live: &Live,
+    live: &LiveView,
 ) -> Result<(), LaunchError> {
-    match check_rights(cluster, &spec.namespace).await {
+    match check_permissions(cluster, &spec.namespace).await {
         // A missing permission then surfaces when the first request is denied.
         Err(LaunchError::Api { failure, .. }) if failure.code == Code::NoSuchKind => {
-            live.say("skipping the permission check: the server does not support access reviews");
+            live.print_message(
+                "skipping the permission check: the server does not support access reviews",
+            );
         }
-        checked => checked?,
+        result => result?,
     }
     let selector = &args.deployment.node_labels;
-    let choice = find_nodes(cluster, selector, &spec.tolerations).await?;
-    let least = if spec.workers_per_node > 1 { 1 } else { 2 };
-    choice.enough(least, selector)?;
-    for node in &choice.left_out {
-        live.say(&format!("skipping node {}: {}", node.name, node.reason));
+    let selection = find_nodes(cluster, selector, &spec.tolerations).await?;
+    let min_nodes = if spec.workers_per_node > 1 { 1 } else { 2 };
+    selection.require_at_least(min_nodes, selector)?;
+    for node in &selection.excluded {
+        live.print_message(&format!("skipping node {}: {}", node.name, node.reason));
     }
-    spec.nodes = deployment::named_nodes(choice.nodes, measurement);
-    Ok(spec.check()?)
+    spec.nodes = deployment::retain_named_nodes(selection.nodes, measurement);
+    Ok(spec.validate()?)
 }
 
-fn failed(error: LaunchError, target: &str) -> Failed {
-    let Failed { exit, error } = error.into();
-    exit.because(error.context(target.to_owned()))
+fn with_target_context(error: LaunchError, target: &str) -> ExitError {
+    let ExitError { exit, error } = error.into();
+    exit.with_error(error.context(target.to_owned()))
 }
 
 /// Generates the run's certificates. They are not left on the local disk.
-fn credentials() -> Result<Credentials, Failed> {
-    let folder = tempfile::tempdir()
+fn generate_credentials() -> Result<Credentials, ExitError> {
+    let directory = tempfile::tempdir()
         .context("cannot create a temporary directory for the certificates")
         .or_exit(Exit::Failure)?;
-    let certificates = RunCertificates::create(folder.path()).or_exit(Exit::Failure)?;
-    Credentials::in_directory(certificates.directory())
+    let certificates = RunCertificates::create(directory.path()).or_exit(Exit::Failure)?;
+    Credentials::from_directory(certificates.directory())
         .context("cannot read the certificates")
         .or_exit(Exit::Failure)
 }
 
 /// Checks before the run that the results directory is writable.
-fn writable(directory: &Path) -> anyhow::Result<()> {
-    let failed = || {
+fn check_writable(directory: &Path) -> anyhow::Result<()> {
+    let context = || {
         format!(
             "cannot write to {}; choose another results directory with --output-directory",
             directory.display()
         )
     };
-    std::fs::create_dir_all(directory).with_context(failed)?;
-    tempfile::tempfile_in(directory).with_context(failed)?;
+    std::fs::create_dir_all(directory).with_context(context)?;
+    tempfile::tempfile_in(directory).with_context(context)?;
     Ok(())
 }
 
-fn print(spec: &LaunchSpec) -> Result<Exit, Failed> {
+fn print_manifests(spec: &LaunchSpec) -> Result<Exit, ExitError> {
     let mut text = String::new();
     for object in objects(spec) {
         text.push_str("---\n");
@@ -161,18 +163,18 @@ fn print(spec: &LaunchSpec) -> Result<Exit, Failed> {
 }
 
 #[derive(Debug, Args)]
-#[command(after_long_help = help())]
+#[command(after_long_help = long_help())]
 pub struct LaunchArgs {
     #[command(flatten)]
     pub measure: MeasureArgs,
     #[command(flatten)]
     pub deployment: DeploymentArgs,
     /// Maximum duration of the whole run, from the start of the orchestrator.
-    #[arg(long, value_name = "TIME", default_value = "30m", value_parser = crate::cli::seconds_or_duration)]
+    #[arg(long, value_name = "TIME", default_value = "30m", value_parser = crate::cli::parse_seconds_or_duration)]
     pub deadline: Duration,
     /// Timeout for each of these steps: worker registration (including image pulls), reconnection of lost workers, and
     /// cleanup.
-    #[arg(long, value_name = "TIME", default_value = "2m", value_parser = crate::cli::seconds_or_duration)]
+    #[arg(long, value_name = "TIME", default_value = "2m", value_parser = crate::cli::parse_seconds_or_duration)]
     pub timeout: Duration,
     /// Directory for the results file, BENCHMARK-RUN.json.
     #[arg(
@@ -224,7 +226,7 @@ pub struct DeploymentArgs {
     #[arg(long)]
     pub inject: bool,
     /// Run workers only in the host network; same as --path host.
-    #[arg(long, conflicts_with = "paths")]
+    #[arg(long, conflicts_with = "resolve_paths")]
     pub host_network: bool,
     /// Taint that the pods tolerate: KEY[=VALUE][:EFFECT], or * for all taints. Repeatable.
     #[arg(long = "toleration", value_name = "TAINT")]
@@ -262,14 +264,14 @@ pub enum PullPolicy {
     Never,
 }
 
-fn help() -> String {
+fn long_help() -> String {
     format!(
         "Network paths:
   pod      pod to pod, by pod IP; the default without --path
   service  through a Service in front of the server, for tools with fixed ports
   host     between additional pods in the host network, as a baseline
 
-{TOLERANCES}
+{TOLERANCES_HELP}
 Examples:
   kperf-host net launch --benchmark iperf3-tcp --worker-image REGISTRY/kperf-host-worker --node-labels ''
   kperf-host net launch --benchmark qperf-tcp --worker-image IMAGE --samples 3 --pairs other-zone

@@ -8,49 +8,51 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Args;
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 use kperf_network::{NetworkRun, local, orchestrator::OrchestratorOptions};
 
 use crate::{
     cli::{
         net::{
-            deliver::{Begun, abort, check_results, measured, write_results},
-            measure::{MeasureArgs, TOLERANCES},
+            measurement_flags::{MeasureArgs, TOLERANCES_HELP},
             progress::TaskProgress,
+            reporting::{
+                RunReporter, abort_signal, check_results_writable, run_or_failure, write_results,
+            },
         },
         output::{self, OutputArgs},
     },
-    load::run_id,
-    network::Prepared,
-    output::live::Live,
+    driver::run_id,
+    network::PreparedMeasurement,
+    output::live::LiveView,
     plugins::Plugins,
     process::{
-        exit::{Exit, Failed, OrExit as _},
-        waiter::Waiter,
+        blocking_runtime::BlockingRuntime,
+        exit::{Exit, ExitError, OrExit as _},
     },
     run::signals,
 };
 
-pub fn run(args: &RunArgs, live: &Live) -> Result<Exit, Failed> {
+pub fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let mut measurement = args.measure.measurement()?;
+    let mut measurement = args.measure.to_measurement()?;
     if measurement.pairs.paths.is_empty() {
         measurement.pairs.paths.push(local::LOOPBACK.to_owned());
     }
     let prepared = measurement.prepare(&mut plugins)?;
-    local::workers(usize::from(args.workers), &prepared.selection).or_exit(Exit::Usage)?;
+    local::plan_workers(usize::from(args.workers), &prepared.selection).or_exit(Exit::Usage)?;
     let outputs = output::prepare(&args.output, &mut plugins)?;
-    check_results(args.results.as_deref()).or_exit(Exit::Usage)?;
-    let stop = signals::stop();
+    check_results_writable(args.results.as_deref()).or_exit(Exit::Usage)?;
+    let stop = signals::new_stop();
     let start = SystemTime::now();
-    let run_id = run_id::new(start, run_id::drawn_seed());
+    let run_id = run_id::new(start, run_id::random_seed());
     let tool = Some(&*prepared.plugin);
-    let begun = Begun::new(outputs, run_id, start, tool, "this machine")?;
-    let limits = prepared.limits.clone();
+    let reporter = RunReporter::new(outputs, run_id, start, tool, "this machine")?;
+    let thresholds = prepared.criteria.clone();
     let run = measure(args, prepared, stop, live)?;
     let is_written = write_results(&run, args.results.as_deref(), live);
-    let exit = begun.finish(&run, &limits);
-    Ok(Exit::of_measurement(exit, is_written, false))
+    let exit = reporter.finish(&run, &thresholds);
+    Ok(Exit::for_measurement(exit, is_written, false))
 }
 
 #[derive(Debug, Args)]
@@ -58,7 +60,7 @@ pub fn run(args: &RunArgs, live: &Live) -> Result<Exit, Failed> {
 
 On macOS, killing a worker with SIGKILL leaves its measurement tool running: kill the tool too.
 
-{TOLERANCES}
+{TOLERANCES_HELP}
 Examples:
   kperf-host net run --benchmark iperf3-tcp --workers 3 --set durationSeconds=1
   kperf-host net run --benchmark qperf-tcp --samples 5 --output json=net.json
@@ -72,10 +74,10 @@ pub struct RunArgs {
     #[arg(long, value_name = "N", default_value_t = 2, value_parser = clap::value_parser!(u8).range(2..=100))]
     pub workers: u8,
     /// Maximum time to wait for workers to register.
-    #[arg(long, value_name = "TIME", default_value = "30s", value_parser = crate::cli::seconds_or_duration)]
+    #[arg(long, value_name = "TIME", default_value = "30s", value_parser = crate::cli::parse_seconds_or_duration)]
     pub timeout: Duration,
     /// Maximum duration of the whole run.
-    #[arg(long, value_name = "TIME", default_value = "30m", value_parser = crate::cli::seconds_or_duration)]
+    #[arg(long, value_name = "TIME", default_value = "30m", value_parser = crate::cli::parse_seconds_or_duration)]
     pub deadline: Duration,
     /// Directory for the journal and the results; an interrupted run resumes from it.
     #[arg(long, value_name = "DIR")]
@@ -92,10 +94,10 @@ pub struct RunArgs {
 
 fn measure(
     args: &RunArgs,
-    prepared: Prepared,
-    stop: Stop,
-    live: &Live,
-) -> Result<NetworkRun, Failed> {
+    prepared: PreparedMeasurement,
+    stop: StopSignal,
+    live: &LiveView,
+) -> Result<NetworkRun, ExitError> {
     let temporary = tempfile::tempdir()
         .context("cannot create a temporary directory for the run")
         .or_exit(Exit::Failure)?;
@@ -103,17 +105,17 @@ fn measure(
     let binary = std::env::current_exe()
         .context("cannot determine the path of the kperf-host executable")
         .or_exit(Exit::Failure)?;
-    let shown = TaskProgress::new(live, &prepared.main_metric);
+    let display = TaskProgress::new(live, &prepared.main_metric);
     let options = OrchestratorOptions {
-        timeout: args.timeout,
+        registration_timeout: args.timeout,
         deadline: args.deadline,
-        progress: shown.callback(),
-        abort: abort(&stop),
+        progress: display.callback(),
+        abort: abort_signal(&stop),
         ..prepared.options(usize::from(args.workers), directory)
     };
-    let allowed = prepared.allow.further;
+    let extra_programs = prepared.allow.extra_programs;
     let deadline = args.deadline;
-    let worker = move |launch: &local::WorkerLaunch| {
+    let worker_command = move |launch: &local::WorkerLaunch| {
         let mut command = Command::new(&binary);
         command
             .args(["net", "worker", "--no-rejoin", "--orchestrator"])
@@ -131,16 +133,16 @@ fn measure(
                 .arg("--address")
                 .arg(format!("{}={}", address.path, address.host));
         }
-        for program in &allowed {
+        for program in &extra_programs {
             command.arg("--allow").arg(program);
         }
         command
     };
-    let waiter = Waiter::with_threads(1).or_exit(Exit::Failure)?;
-    let run = local::run(options, prepared.variants, worker, async move {
+    let waiter = BlockingRuntime::with_threads(1).or_exit(Exit::Failure)?;
+    let run = local::run(options, prepared.variants, worker_command, async move {
         stop.stopped().await;
     });
-    let result = waiter.wait(run);
-    shown.end();
-    measured(result, &prepared.benchmark, &prepared.main_metric)
+    let result = waiter.block_on(run);
+    display.finish();
+    run_or_failure(result, &prepared.benchmark, &prepared.main_metric)
 }

@@ -9,60 +9,60 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Args;
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 use kperf_network::{NetworkRun, RunCertificates, orchestrator::Orchestrator};
-use kperf_pods::Place;
+use kperf_pods::StoreLocation;
 use kperf_text::flag;
 
 use crate::{
     cli::{
         net::{
-            deliver::{self, Begun},
             progress::TaskProgress,
+            reporting::{self, RunReporter},
         },
         output::{self, OutputArgs},
     },
-    load::run_id,
-    network::{self, Measurement, Prepared, ProgressSender},
-    output::live::Live,
+    driver::run_id,
+    network::{self, Measurement, PreparedMeasurement, ProgressSender},
+    output::live::LiveView,
     plugins::Plugins,
     process::{
-        exit::{Exit, Failed, OrExit as _},
-        waiter::Waiter,
+        blocking_runtime::BlockingRuntime,
+        exit::{Exit, ExitError, OrExit as _},
     },
     run::signals,
 };
 
-mod hand_over;
+mod publish;
 
-pub fn run(args: &OrchestratorArgs, live: &Live) -> Result<Exit, Failed> {
-    let stop = signals::stop();
-    let waiter = Waiter::with_threads(1).or_exit(Exit::Failure)?;
-    let Some(place) = &args.results_to else {
-        let (_, exit) = measured(args, &waiter, stop, None, live)?;
+pub fn run(args: &OrchestratorArgs, live: &LiveView) -> Result<Exit, ExitError> {
+    let stop = signals::new_stop();
+    let waiter = BlockingRuntime::with_threads(1).or_exit(Exit::Failure)?;
+    let Some(destination) = &args.results_to else {
+        let (_, exit) = measure(args, &waiter, stop, None, live)?;
         return Ok(exit);
     };
-    let publisher = hand_over::begin(place, args.allow_protected_context, &waiter)?;
+    let publisher = publish::start(destination, args.allow_protected_context, &waiter)?;
     let progress = publisher.sender();
-    let ended = measured(args, &waiter, stop, Some(progress), live);
+    let result = measure(args, &waiter, stop, Some(progress), live);
     // Publish failures too, because `net launch` waits for the final status of this run.
-    let end = hand_over::End::of(ended.map(|(run, _)| run));
-    live.say(&end.message);
+    let status = publish::FinalStatus::from_result(result.map(|(run, _)| run));
+    live.print_message(&status.message);
     waiter
-        .wait(end.hand_over(publisher))
+        .block_on(status.publish(publisher))
         .or_exit(Exit::Output)?;
-    live.say(&format!("published the results to {place}"));
+    live.print_message(&format!("published the results to {destination}"));
     Ok(Exit::Success)
 }
 
 /// Runs the measurement, writes the results file, and passes the report to the exporters.
-fn measured(
+fn measure(
     args: &OrchestratorArgs,
-    waiter: &Waiter,
-    stop: Stop,
+    waiter: &BlockingRuntime,
+    stop: StopSignal,
     progress: Option<ProgressSender>,
-    live: &Live,
-) -> Result<(NetworkRun, Exit), Failed> {
+    live: &LiveView,
+) -> Result<(NetworkRun, Exit), ExitError> {
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let mut measurement = Measurement::read(&args.config).or_exit(Exit::Usage)?;
     if let Some(benchmark) = &args.benchmark {
@@ -70,49 +70,49 @@ fn measured(
     }
     let prepared = measurement.prepare(&mut plugins)?;
     let outputs = output::prepare(&args.output, &mut plugins)?;
-    deliver::check_results(args.results.as_deref()).or_exit(Exit::Usage)?;
-    let certificates = certificates(&args.tls, live)?;
+    reporting::check_results_writable(args.results.as_deref()).or_exit(Exit::Usage)?;
+    let certificates = load_or_create_certificates(&args.tls, live)?;
     let start = SystemTime::now();
-    let run_id = run_id::new(start, run_id::drawn_seed());
+    let run_id = run_id::new(start, run_id::random_seed());
     let tool = Some(&*prepared.plugin);
-    let begun = Begun::new(outputs, run_id, start, tool, "its workers")?;
+    let reporter = RunReporter::new(outputs, run_id, start, tool, "its workers")?;
     let mut options = prepared.options(
         usize::try_from(args.workers).unwrap_or(usize::MAX),
         &args.state,
     );
     options.listen = args.listen;
     options.certificates = Some(certificates);
-    options.timeout = args.timeout;
-    options.replacement = args.timeout;
+    options.registration_timeout = args.timeout;
+    options.reconnect_timeout = args.timeout;
     options.deadline = args.deadline;
-    options.abort = deliver::abort(&stop);
-    let shown = TaskProgress::new(live, &prepared.main_metric);
-    let callback = shown.callback();
-    options.progress = Arc::new(move |news| {
-        callback(news);
-        if let (Some(sender), Some(line)) = (&progress, network::progress_line(news)) {
-            sender.say(&line);
+    options.abort = reporting::abort_signal(&stop);
+    let display = TaskProgress::new(live, &prepared.main_metric);
+    let callback = display.callback();
+    options.progress = Arc::new(move |event| {
+        callback(event);
+        if let (Some(sender), Some(line)) = (&progress, network::progress_line(event)) {
+            sender.send(&line);
         }
     });
-    let Prepared {
+    let PreparedMeasurement {
         benchmark,
         main_metric,
         variants,
-        limits,
+        criteria: limits,
         ..
     } = prepared;
-    let result = waiter.wait(async {
+    let result = waiter.block_on(async {
         let orchestrator = Orchestrator::bind(options).await?;
         // Print the address, because the OS may have chosen the port.
-        live.say(&format!("listening on {}", orchestrator.address()));
+        live.print_message(&format!("listening on {}", orchestrator.address()));
         let stopped = async move { stop.stopped().await };
         orchestrator.run(variants, stopped).await
     });
-    shown.end();
-    let run = deliver::measured(result, &benchmark, &main_metric)?;
-    let is_written = deliver::write_results(&run, args.results.as_deref(), live);
-    let exit = begun.finish(&run, &limits);
-    Ok((run, Exit::of_measurement(exit, is_written, false)))
+    display.finish();
+    let run = reporting::run_or_failure(result, &benchmark, &main_metric)?;
+    let is_written = reporting::write_results(&run, args.results.as_deref(), live);
+    let exit = reporter.finish(&run, &limits);
+    Ok((run, Exit::for_measurement(exit, is_written, false)))
 }
 
 #[derive(Debug, Args)]
@@ -154,10 +154,10 @@ pub struct OrchestratorArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(2..=10_000))]
     pub workers: u32,
     /// Maximum time to wait for workers to register, and for lost workers to reconnect.
-    #[arg(long, value_name = "TIME", default_value = "30s", value_parser = crate::cli::seconds_or_duration)]
+    #[arg(long, value_name = "TIME", default_value = "30s", value_parser = crate::cli::parse_seconds_or_duration)]
     pub timeout: Duration,
     /// Maximum duration of the whole run.
-    #[arg(long, value_name = "TIME", default_value = "30m", value_parser = crate::cli::seconds_or_duration)]
+    #[arg(long, value_name = "TIME", default_value = "30m", value_parser = crate::cli::parse_seconds_or_duration)]
     pub deadline: Duration,
     /// Write a results file at the end, with every task and the full tool output.
     #[arg(long, value_name = "FILE")]
@@ -165,7 +165,7 @@ pub struct OrchestratorArgs {
     /// Publish progress and results to existing ConfigMaps in the cluster where the orchestrator runs:
     /// kube:NAMESPACE/NAME.
     #[arg(long, value_name = "PLACE")]
-    pub results_to: Option<Place>,
+    pub results_to: Option<StoreLocation>,
     /// Use the current context for --results-to even if it matches a glob in $KPERF_PROTECTED_CONTEXTS.
     #[arg(long, requires = "results_to")]
     pub allow_protected_context: bool,
@@ -174,7 +174,10 @@ pub struct OrchestratorArgs {
 }
 
 /// Uses the certificates in `directory`, or generates them if it is empty or missing.
-fn certificates(directory: &Path, live: &Live) -> Result<RunCertificates, Failed> {
+fn load_or_create_certificates(
+    directory: &Path,
+    live: &LiveView,
+) -> Result<RunCertificates, ExitError> {
     let is_empty = match std::fs::read_dir(directory) {
         Ok(mut entries) => entries.next().is_none(),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => true,
@@ -187,10 +190,10 @@ fn certificates(directory: &Path, live: &Live) -> Result<RunCertificates, Failed
     if !is_empty {
         return Ok(RunCertificates::in_directory(directory));
     }
-    let made = RunCertificates::create(directory).or_exit(Exit::Usage)?;
-    live.say(&format!(
+    let created = RunCertificates::create(directory).or_exit(Exit::Usage)?;
+    live.print_message(&format!(
         "generated certificates in {}; workers need ca.pem, worker.pem and worker.key from this directory",
         directory.display()
     ));
-    Ok(made)
+    Ok(created)
 }

@@ -15,11 +15,11 @@ use serde_json::{Map, Value, json};
 use crate::{
     network::{load_tool, result_name},
     plugins::Plugins,
-    process::exit::{Exit, Failed, OrExit as _},
+    process::exit::{Exit, ExitError, OrExit as _},
     terminal,
 };
 
-pub(super) fn run(args: &ParseArgs) -> Result<Exit, Failed> {
+pub(super) fn run(args: &ParseArgs) -> Result<Exit, ExitError> {
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let plugin = load_tool(&mut plugins, &args.benchmark)?;
     let arguments = match &args.command {
@@ -38,11 +38,11 @@ pub(super) fn run(args: &ParseArgs) -> Result<Exit, Failed> {
     };
     let output = ToolOutput {
         arguments,
-        stdout: read(&args.stdout)?,
+        stdout: read_tool_output(&args.stdout)?,
         stderr: args
             .stderr
             .as_deref()
-            .map_or_else(|| Ok(String::new()), read)?,
+            .map_or_else(|| Ok(String::new()), read_tool_output)?,
         exit_code: args.exit_code,
         signal: args.signal.clone().unwrap_or_default(),
         timed_out: args.timed_out,
@@ -53,7 +53,7 @@ pub(super) fn run(args: &ParseArgs) -> Result<Exit, Failed> {
     let tool = plugin.open_tool(&config).or_exit(Exit::Plugin)?;
     let parsed = tool.parse(output);
     let benchmark = result_name(&plugin);
-    terminal::write_data(format!("{}\n", document(&benchmark, &parsed)))?;
+    terminal::write_data(format!("{}\n", to_json(&benchmark, &parsed)))?;
     Ok(if parsed.is_ok() {
         Exit::Success
     } else {
@@ -98,7 +98,7 @@ pub struct ParseArgs {
 }
 
 /// Builds the JSON object that the command prints.
-pub fn document(benchmark: &str, parsed: &ParsedOutput) -> Value {
+pub fn to_json(benchmark: &str, parsed: &ParsedOutput) -> Value {
     match parsed {
         Ok(readings) => {
             let metrics: Vec<Value> = readings
@@ -126,12 +126,12 @@ pub fn document(benchmark: &str, parsed: &ParsedOutput) -> Value {
     }
 }
 
-fn read(path: &Path) -> Result<String, Failed> {
+fn read_tool_output(path: &Path) -> Result<String, ExitError> {
     let bytes = if path.as_os_str() == "-" {
         file::bytes(std::io::stdin(), Kind::OUTPUT)
     } else {
         File::open(path)
-            .map_err(file::Problem::from)
+            .map_err(file::FileErrorKind::from)
             .and_then(|file| file::bytes(file, Kind::OUTPUT))
     };
     let bytes = bytes

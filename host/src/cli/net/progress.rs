@@ -7,12 +7,12 @@ use kperf_text::Amount;
 
 use crate::{
     network::progress_line,
-    output::live::{Bar, Live},
-    terminal::say,
+    output::live::{Bar, LiveView},
+    terminal::print_message,
 };
 
 /// Called by the orchestrator for each progress event.
-pub type Callback = Arc<dyn Fn(Progress<'_>) + Send + Sync>;
+pub type ProgressCallback = Arc<dyn Fn(Progress<'_>) + Send + Sync>;
 
 /// Shows the progress of one run.
 #[derive(Clone, Debug)]
@@ -24,7 +24,7 @@ pub struct TaskProgress {
 
 impl TaskProgress {
     /// `main_metric` is the metric to print for each task.
-    pub fn new(live: &Live, main_metric: &str) -> Self {
+    pub fn new(live: &LiveView, main_metric: &str) -> Self {
         let bar = || Bar::new("[{bar:30}] {pos}/{len} {elapsed} (ETA {eta}) {msg}");
         Self {
             bar: (!live.is_plain()).then(bar),
@@ -32,42 +32,44 @@ impl TaskProgress {
         }
     }
 
-    pub fn callback(&self) -> Callback {
-        let shown = self.clone();
-        Arc::new(move |progress| shown.show(progress))
+    pub fn callback(&self) -> ProgressCallback {
+        let display = self.clone();
+        Arc::new(move |progress| display.show(progress))
     }
 
-    pub fn end(&self) {
+    pub fn finish(&self) {
         if let Some(bar) = &self.bar {
-            bar.end();
+            bar.finish();
         }
     }
 
     fn show(&self, progress: Progress<'_>) {
         match (progress, &self.bar) {
-            (Progress::Ended { task, .. }, None) => say(format_args!("  {}", self.outcome(task))),
-            (_, None) => progress_line(progress).into_iter().for_each(say),
+            (Progress::TaskEnded { task, .. }, None) => {
+                print_message(format_args!("  {}", self.format_outcome(task)))
+            }
+            (_, None) => progress_line(progress).into_iter().for_each(print_message),
             (Progress::Registered { workers, expected }, Some(bar)) => {
                 bar.set_text(&format!("{workers} of {expected} workers"));
             }
-            (Progress::Begins { task, done, total }, Some(bar)) => {
+            (Progress::TaskStarted { task, done, total }, Some(bar)) => {
                 bar.set_total(total as u64);
                 bar.set_done(done as u64);
                 bar.set_text(&task.to_string());
             }
-            (Progress::Ended { task, done, .. }, Some(bar)) => {
+            (Progress::TaskEnded { task, done, .. }, Some(bar)) => {
                 bar.set_done(done as u64);
                 if task.error.is_some() {
-                    bar.say(&format!("task {}: {}", task.key, self.outcome(task)));
+                    bar.print_message(&format!("task {}: {}", task.key, self.format_outcome(task)));
                 }
             }
-            (Progress::Lost { worker }, Some(bar)) => {
-                bar.say(&format!("lost connection to worker {worker}"));
+            (Progress::WorkerLost { worker }, Some(bar)) => {
+                bar.print_message(&format!("lost connection to worker {worker}"));
             }
         }
     }
 
-    fn outcome(&self, task: &TaskRecord) -> String {
+    fn format_outcome(&self, task: &TaskRecord) -> String {
         if let Some(error) = &task.error {
             return format!("{}: {}", error.class, error.message);
         }

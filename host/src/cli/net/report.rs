@@ -15,27 +15,27 @@ use kperf_text::flag;
 use crate::{
     cli::{
         net::{
-            deliver::Begun,
-            measure::{LimitArgs, TOLERANCES},
+            measurement_flags::{TOLERANCES_HELP, ThresholdArgs},
+            reporting::RunReporter,
         },
         output::{self, OutputArgs},
     },
-    load::run_id,
-    network::{Limits, PluginTool, load_tool, result_name},
+    driver::run_id,
+    network::{PassCriteria, PluginTool, load_tool, result_name},
     plugins::Plugins,
-    process::exit::{Exit, Failed, OrExit as _, bail_usage},
+    process::exit::{Exit, ExitError, OrExit as _, bail_usage},
 };
 
-pub fn run(args: &ReportArgs) -> Result<Exit, Failed> {
+pub fn run(args: &ReportArgs) -> Result<Exit, ExitError> {
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let limits = Limits::new(&args.limits.thresholds, args.limits.tolerances.clone())
+    let thresholds = PassCriteria::new(&args.limits.thresholds, args.limits.tolerances.clone())
         .or_exit(Exit::Usage)?;
-    let (run, tool) = measured(args, &mut plugins)?;
+    let (run, tool) = load_run(args, &mut plugins)?;
     let outputs = output::prepare(&args.output, &mut plugins)?;
-    let start = began(&run).unwrap_or_else(SystemTime::now);
-    let run_id = run_id::new(start, run_id::drawn_seed());
-    let begun = Begun::new(outputs, run_id, start, tool.as_deref(), "a results file")?;
-    Ok(match begun.finish(&run, &limits) {
+    let start = start_time(&run).unwrap_or_else(SystemTime::now);
+    let run_id = run_id::new(start, run_id::random_seed());
+    let reporter = RunReporter::new(outputs, run_id, start, tool.as_deref(), "a results file")?;
+    Ok(match reporter.finish(&run, &thresholds) {
         // The recorded run was interrupted, not this command.
         Exit::Interrupted => Exit::Failure,
         exit => exit,
@@ -43,20 +43,20 @@ pub fn run(args: &ReportArgs) -> Result<Exit, Failed> {
 }
 
 /// Reads the run from the results file, and loads the tool if `--benchmark` is set.
-fn measured(
+fn load_run(
     args: &ReportArgs,
     plugins: &mut Plugins,
-) -> Result<(NetworkRun, Option<Arc<Plugin>>), Failed> {
-    let shown = args.results.display();
+) -> Result<(NetworkRun, Option<Arc<Plugin>>), ExitError> {
+    let path = args.results.display();
     let file = ResultsFile::read(&args.results).or_exit(Exit::Usage)?;
     if file.results.is_empty() {
-        bail_usage!("{shown}: the results file contains no tasks");
+        bail_usage!("{path}: the results file contains no tasks");
     }
-    let mut run = file.run();
+    let mut run = file.to_run();
     let Some(name) = &args.benchmark else {
         if file.is_foreign() {
             bail_usage!(
-                "{shown}: the file contains only raw tool output; specify the tool with --benchmark"
+                "{path}: the file contains only raw tool output; specify the tool with --benchmark"
             );
         }
         return Ok((run, None));
@@ -65,7 +65,7 @@ fn measured(
     let name = result_name(&plugin);
     if !run.benchmark.is_empty() && run.benchmark != name {
         bail_usage!(
-            "{}: {shown} contains results of {}",
+            "{}: {path} contains results of {}",
             flag("--benchmark", &name),
             run.benchmark
         );
@@ -84,13 +84,13 @@ fn measured(
         run.main_metric = plan.main_metric;
     }
     if file.is_foreign() {
-        read_outputs(&mut run, &file, &tool);
+        parse_raw_outputs(&mut run, &file, &tool);
     }
     Ok((run, Some(plugin)))
 }
 
 #[derive(Debug, Args)]
-#[command(after_long_help = format!("{TOLERANCES}
+#[command(after_long_help = format!("{TOLERANCES_HELP}
 Examples:
   kperf-host net report results.json
   kperf-host net report results.json --tolerance 'pod within 10% of host' --output pushgateway=http://127.0.0.1:9091
@@ -105,14 +105,14 @@ pub struct ReportArgs {
     #[arg(long, value_name = "TOOL")]
     pub benchmark: Option<String>,
     #[command(flatten)]
-    pub limits: LimitArgs,
+    pub limits: ThresholdArgs,
     #[command(flatten)]
     pub output: OutputArgs,
 }
 
 /// Returns the start time of the first task.
-fn began(measured: &NetworkRun) -> Option<SystemTime> {
-    let first = measured
+fn start_time(run: &NetworkRun) -> Option<SystemTime> {
+    let first = run
         .tasks
         .iter()
         .filter_map(|task| task.started_unix_ms)
@@ -122,8 +122,8 @@ fn began(measured: &NetworkRun) -> Option<SystemTime> {
 
 /// Parses the raw output in another program's results file. Task states are derived from the output, because that
 /// format stores them as undocumented numbers.
-fn read_outputs(measured: &mut NetworkRun, file: &ResultsFile, tool: &PluginTool) {
-    for (task, result) in measured.tasks.iter_mut().zip(&file.results) {
+fn parse_raw_outputs(run: &mut NetworkRun, file: &ResultsFile, tool: &PluginTool) {
+    for (task, result) in run.tasks.iter_mut().zip(&file.results) {
         match tool.parse(result.tool_output()) {
             Ok(readings) => {
                 task.readings = readings;

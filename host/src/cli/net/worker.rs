@@ -11,15 +11,15 @@ use kperf_network::{
 use kperf_text::flag;
 
 use crate::{
-    cli::config::each,
+    cli::config::parse_each,
     process::{
-        exit::{Exit, Failed, OrExit as _},
-        waiter::Waiter,
+        blocking_runtime::BlockingRuntime,
+        exit::{Exit, ExitError, OrExit as _},
     },
     run::signals,
 };
 
-pub fn run(args: WorkerArgs) -> Result<Exit, Failed> {
+pub fn run(args: WorkerArgs) -> Result<Exit, ExitError> {
     let (host, port) = args
         .orchestrator
         .rsplit_once(':')
@@ -31,7 +31,7 @@ pub fn run(args: WorkerArgs) -> Result<Exit, Failed> {
             )
         })
         .or_exit(Exit::Usage)?;
-    let addresses = each(&args.addresses, |text| {
+    let addresses = parse_each(&args.addresses, |text| {
         let (path, host) = text
             .split_once('=')
             .with_context(|| format!("{}: expected PATH=HOST", flag("--address", text)))?;
@@ -40,11 +40,11 @@ pub fn run(args: WorkerArgs) -> Result<Exit, Failed> {
             host: host.to_owned(),
         })
     })?;
-    let allow = AllowList::with(args.allow)
+    let allow = AllowList::with_extra_programs(args.allow)
         .map_err(|error| anyhow!("--allow: {}", error.message))
         .or_exit(Exit::Usage)?;
-    let stop = signals::stop();
-    let waiter = Waiter::with_threads(1).or_exit(Exit::Failure)?;
+    let stop = signals::new_stop();
+    let waiter = BlockingRuntime::with_threads(1).or_exit(Exit::Failure)?;
     let options = WorkerOptions {
         host,
         port,
@@ -56,13 +56,13 @@ pub fn run(args: WorkerArgs) -> Result<Exit, Failed> {
             zone: args.zone,
             network_namespace: machine::network_namespace(),
         },
-        allow,
+        allow_list: allow,
         timeout: args.timeout,
         deadline: args.deadline,
         rejoin: !args.no_rejoin,
     };
     waiter
-        .wait(worker::run(options, async move { stop.stopped().await }))
+        .block_on(worker::run(options, async move { stop.stopped().await }))
         .or_exit(Exit::Failure)?;
     Ok(Exit::Success)
 }
@@ -92,10 +92,10 @@ pub struct WorkerArgs {
     #[arg(long = "allow", value_name = "PROGRAM")]
     pub allow: Vec<String>,
     /// Maximum time to keep trying to connect to the orchestrator.
-    #[arg(long, value_name = "TIME", default_value = "30s", value_parser = crate::cli::seconds_or_duration)]
+    #[arg(long, value_name = "TIME", default_value = "30s", value_parser = crate::cli::parse_seconds_or_duration)]
     pub timeout: Duration,
     /// Exit after this long, regardless of the orchestrator.
-    #[arg(long, value_name = "TIME", default_value = "30m", value_parser = crate::cli::seconds_or_duration)]
+    #[arg(long, value_name = "TIME", default_value = "30m", value_parser = crate::cli::parse_seconds_or_duration)]
     pub deadline: Duration,
     /// Exit instead of reconnecting when the connection to the orchestrator is lost.
     #[arg(long)]

@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn values_are_json_where_they_read_as_such() {
+fn assign_parses_json_values_and_falls_back_to_strings() {
     let mut object = Map::new();
     for setting in [
         "limit=500",
@@ -25,24 +25,24 @@ fn values_are_json_where_they_read_as_such() {
 }
 
 #[test]
-fn several_runs_have_results_of_their_own() {
-    let given = ["json=out/r.json", "junit=out/", "perf-data", "json=plain"];
+fn multiple_runs_get_distinct_output_paths() {
+    let outputs = ["json=out/r.json", "junit=out/", "perf-data", "json=plain"];
     let args = OutputArgs {
-        outputs: given.map(str::to_owned).to_vec(),
+        outputs: outputs.map(str::to_owned).to_vec(),
         ..OutputArgs::default()
     };
-    let of_one = args.of_one(2, "tests/my load.yaml").outputs;
+    let actual = args.for_run(2, "tests/my load.yaml").outputs;
     let expected = [
         "json=out/r-2-my-load.json",
         "junit=out/2-my-load/",
         "perf-data",
         "json=plain-2-my-load",
     ];
-    assert_eq!(of_one, expected);
+    assert_eq!(actual, expected);
 }
 
 #[test]
-fn bad_settings_say_why() {
+fn assign_rejects_malformed_settings() {
     let mut object = Map::new();
     assert!(
         assign(&mut object, "limit")

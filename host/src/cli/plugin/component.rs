@@ -12,7 +12,7 @@ use kperf_runtime::Limits;
 use crate::{
     plugins::component,
     process::{
-        exit::{Exit, Failed, OrExit as _},
+        exit::{Exit, ExitError, OrExit as _},
         regular_file,
     },
     terminal,
@@ -28,19 +28,19 @@ pub struct ComponentArgs {
     pub output: PathBuf,
 }
 
-pub(super) fn run(args: &ComponentArgs) -> Result<Exit, Failed> {
+pub(super) fn run(args: &ComponentArgs) -> Result<Exit, ExitError> {
     let module = args.module.display();
     let bytes = regular_file::read(&args.module, Limits::default().component_bytes)
         .with_context(|| format!("cannot read {module}"))
         .or_exit(Exit::Usage)?;
     let project = args.module.parent().unwrap_or(Path::new(""));
-    let component = component::of_core_module(&bytes, project)
+    let component = component::from_core_module(&bytes, project)
         .with_context(|| format!("cannot convert {module} into a plugin component"))
         .or_exit(Exit::Plugin)?;
     fs::write(&args.output, &component)
         .with_context(|| format!("cannot write {}", args.output.display()))
         .or_exit(Exit::Failure)?;
-    terminal::say(format_args!(
+    terminal::print_message(format_args!(
         "{}: {}",
         args.output.display(),
         kperf_text::bytes(component.len() as u64)

@@ -9,74 +9,78 @@ use kperf_cluster::{
         gate::Access,
         grant::{self, Grant, GrantError},
     },
-    api::parcel::sha256,
+    api::chunked_payload::sha256,
 };
 use kperf_runtime::Plugin;
 use serde_json::{Value, json};
 
 use super::{Format, print_json};
 use crate::{
-    load::{access, source::Entry},
-    plugins::{self, Found, Plugins, files::Files, interfaces, lock, published::Published},
-    process::exit::{Exit, Failed, OrExit as _},
+    driver::{access, source::WeightedGenerator},
+    plugins::{
+        self, Plugins, ResolvedComponent, files::FileAccess, interfaces, lock,
+        published::PublishedPlugin,
+    },
+    process::exit::{Exit, ExitError, OrExit as _},
     terminal,
 };
 
-pub(super) fn run(args: &InspectArgs) -> Result<Exit, Failed> {
+pub(super) fn run(args: &InspectArgs) -> Result<Exit, ExitError> {
     if args.entry {
-        let list = serde_yaml::to_string(&[entry(&args.plugin)?]).or_exit(Exit::Failure)?;
+        let list =
+            serde_yaml::to_string(&[published_entry(&args.plugin)?]).or_exit(Exit::Failure)?;
         terminal::write_data(list)?;
         return Ok(Exit::Success);
     }
-    let (plugin, found) = load(&args.plugin)?;
-    let wanted = Wanted::of(&plugin, found.bundled);
+    let (plugin, component) = load(&args.plugin)?;
+    let required = RequiredGrants::for_plugin(&plugin, component.is_builtin);
     match args.output {
-        Format::Json => print_json(&describe(&plugin, &found, &wanted))?,
+        Format::Json => print_json(&describe_json(&plugin, &component, &required))?,
         Format::Text => {
-            let text = describe_text(&plugin, &found, &wanted) + &configuration(&plugin);
+            let text = describe_text(&plugin, &component, &required) + &describe_config(&plugin);
             terminal::print(&text, false)?;
         }
     }
     Ok(Exit::Success)
 }
 
-fn load(name: &str) -> Result<(Arc<Plugin>, Found), Failed> {
-    let found = plugins::find(name).or_exit(Exit::Plugin)?;
+fn load(name: &str) -> Result<(Arc<Plugin>, ResolvedComponent), ExitError> {
+    let component = plugins::resolve(name).or_exit(Exit::Plugin)?;
     // Only warn, because users inspect a changed plugin before they lock it again.
-    if !found.bundled
-        && let Err(error) = lock::check_argument(name, &sha256(&found.bytes))
+    if !component.is_builtin
+        && let Err(error) = lock::check_argument(name, &sha256(&component.bytes))
     {
         terminal::warn(format_args!("{error:#}"));
     }
     // Load by digest, because a tag may move between two requests.
-    let name = found.reference.as_deref().unwrap_or(name);
-    let mut loaded = Plugins::new().or_exit(Exit::Failure)?;
-    let plugin = loaded.load(name).or_exit(Exit::Plugin)?;
+    let name = component.reference.as_deref().unwrap_or(name);
+    let mut loader = Plugins::new().or_exit(Exit::Failure)?;
+    let plugin = loader.load(name).or_exit(Exit::Plugin)?;
     plugin.check_schema().or_exit(Exit::Plugin)?;
-    Ok((plugin, found))
+    Ok((plugin, component))
 }
 
 /// Builds a plugin's entry for the list of published plugins.
-pub(super) fn entry(reference: &str) -> Result<Published, Failed> {
-    let (plugin, found) = load(reference)?;
-    let reference = (found.reference)
+pub(super) fn published_entry(reference: &str) -> Result<PublishedPlugin, ExitError> {
+    let (plugin, component) = load(reference)?;
+    let reference = (component.reference)
         .with_context(|| {
             format!("{reference} is not in a registry; publish it with `kperf-host plugin push`")
         })
         .or_exit(Exit::Usage)?;
-    let wanted = Wanted::of(&plugin, false);
-    if let Some(error) = wanted.malformed.first() {
+    let required = RequiredGrants::for_plugin(&plugin, false);
+    if let Some(error) = required.malformed.first() {
         return Err(anyhow!("{reference}: {error}")).or_exit(Exit::Plugin);
     }
     let info = plugin.info();
-    Ok(Published {
+    Ok(PublishedPlugin {
         name: info.name.clone(),
         version: info.version.clone(),
         world: plugin.world().to_string(),
         summary: info.summary.clone(),
         reference,
         sha256: plugin.sha256().to_owned(),
-        grants: wanted.joined(),
+        grants: required.merged(),
     })
 }
 
@@ -93,18 +97,18 @@ pub struct InspectArgs {
 }
 
 /// The grants that a plugin requires.
-struct Wanted {
+struct RequiredGrants {
     /// `None` if the grants depend on a configuration that has no default.
     grants: Option<Vec<Grant>>,
     /// Grants that the plugin declares but that cannot be parsed.
     malformed: Vec<GrantError>,
 }
 
-impl Wanted {
-    fn of(plugin: &Arc<Plugin>, is_bundled: bool) -> Self {
+impl RequiredGrants {
+    fn for_plugin(plugin: &Arc<Plugin>, is_builtin: bool) -> Self {
         if plugin.world().is_generator() {
             return Self {
-                grants: tried_out(plugin, is_bundled),
+                grants: generator_grants(plugin, is_builtin),
                 malformed: Vec::new(),
             };
         }
@@ -123,52 +127,56 @@ impl Wanted {
 
     /// Merges the grants into a minimal list. Namespaces that a generator picks at random become one grant that covers
     /// all of them.
-    fn joined(&self) -> Option<Vec<Grant>> {
-        Some(grant::joined(self.grants.as_ref()?, 5))
+    fn merged(&self) -> Option<Vec<Grant>> {
+        Some(grant::merge_grants(self.grants.as_ref()?, 5))
     }
 }
 
 /// Returns the grants that a generator's requests need with its default configuration.
-fn tried_out(plugin: &Arc<Plugin>, is_bundled: bool) -> Option<Vec<Grant>> {
-    let entry = Entry {
+fn generator_grants(plugin: &Arc<Plugin>, is_builtin: bool) -> Option<Vec<Grant>> {
+    let generator = WeightedGenerator {
         shares: 1,
         plugin: Arc::clone(plugin),
         config: plugin.resolve_config(None).ok()?,
-        is_bundled,
-        files: Arc::new(Files::none()),
-        place: plugin.info().name.clone(),
+        is_builtin,
+        files: Arc::new(FileAccess::none()),
+        location: plugin.info().name.clone(),
         is_from_file: false,
         // No requests are sent.
         impersonates: false,
         user: None,
     };
-    let noted = access::not_granted(&entry, &Access::default()).ok()?;
-    Some(noted.grants.into_iter().collect())
+    let missing = access::missing_grants(&generator, &Access::default()).ok()?;
+    Some(missing.grants.into_iter().collect())
 }
 
-fn describe(plugin: &Plugin, found: &Found, wanted: &Wanted) -> Value {
-    let malformed = wanted.malformed.iter().map(ToString::to_string);
+fn describe_json(
+    plugin: &Plugin,
+    component: &ResolvedComponent,
+    required: &RequiredGrants,
+) -> Value {
+    let malformed = required.malformed.iter().map(ToString::to_string);
     let info = plugin.info();
     json!({
         "name": info.name,
         "version": info.version,
         "summary": info.summary,
         "world": plugin.world().to_string(),
-        "bundled": found.bundled,
-        "reference": found.reference,
+        "bundled": component.is_builtin,
+        "reference": component.reference,
         "sha256": plugin.sha256(),
-        "size_bytes": found.bytes.len(),
+        "size_bytes": component.bytes.len(),
         "exports": interfaces(plugin, true),
         "imports": interfaces(plugin, false),
         "wasi_imports": plugin.inspection().wasi_imports,
-        "wanted_grants": wanted.grants,
+        "wanted_grants": required.grants,
         "malformed_grants": malformed.collect::<Vec<_>>(),
         "config_schema": info.config_schema,
     })
 }
 
 /// Describes the permissions that a plugin needs from the user, one per line.
-pub(super) fn asks_for(world: &str, grants: Option<&[Grant]>) -> Vec<String> {
+pub(super) fn requirement_lines(world: &str, grants: Option<&[Grant]>) -> Vec<String> {
     let line = match (world, grants) {
         ("exporter", _) => "nothing; writes only to the --output destination",
         ("tool", _) => "permission to run its programs (--allow)",
@@ -176,39 +184,43 @@ pub(super) fn asks_for(world: &str, grants: Option<&[Grant]>) -> Vec<String> {
         (_, Some([])) => "nothing",
         (_, None) => "grants that depend on its configuration; `run` lists them",
         (_, Some(grants)) => {
-            let line = |grant: &Grant| format!("{grant}  ({})", grant.in_words());
+            let line = |grant: &Grant| format!("{grant}  ({})", grant.describe());
             return grants.iter().map(line).collect();
         }
     };
     vec![line.to_owned()]
 }
 
-fn describe_text(plugin: &Plugin, found: &Found, wanted: &Wanted) -> String {
+fn describe_text(
+    plugin: &Plugin,
+    component: &ResolvedComponent,
+    required: &RequiredGrants,
+) -> String {
     let info = plugin.info();
-    let from = match &found.reference {
-        _ if found.bundled => "this binary",
+    let from = match &component.reference {
+        _ if component.is_builtin => "this binary",
         Some(reference) => reference,
         None => "a file",
     };
-    let mut asked = asks_for(plugin.world().as_str(), wanted.joined().as_deref());
-    asked.extend(wanted.malformed.iter().map(ToString::to_string));
-    let asks_for = join(&asked);
+    let mut lines = requirement_lines(plugin.world().as_str(), required.merged().as_deref());
+    lines.extend(required.malformed.iter().map(ToString::to_string));
+    let requirements = join_indented(&lines);
     format!(
-        "{} {}\n  {}\n\nworld      {}\nfrom       {from}\nsha256     {}\nsize       {}\nexports    {}\nimports    {}\nrequires   {asks_for}\n",
+        "{} {}\n  {}\n\nworld      {}\nfrom       {from}\nsha256     {}\nsize       {}\nexports    {}\nimports    {}\nrequires   {requirements}\n",
         info.name,
         info.version,
         info.summary,
         plugin.world(),
         plugin.sha256(),
-        kperf_text::bytes(found.bytes.len() as u64),
-        join(&interfaces(plugin, true)),
-        join(&interfaces(plugin, false)),
+        kperf_text::bytes(component.bytes.len() as u64),
+        join_indented(&interfaces(plugin, true)),
+        join_indented(&interfaces(plugin, false)),
     )
 }
 
 /// Describes the configuration keys, with their types and defaults.
-fn configuration(plugin: &Plugin) -> String {
-    let schema = kperf_text::value(&plugin.info().config_schema);
+fn describe_config(plugin: &Plugin) -> String {
+    let schema = kperf_text::sanitise_json(&plugin.info().config_schema);
     let empty = serde_json::Map::new();
     let keys = schema["properties"].as_object().unwrap_or(&empty);
     let mut text = if keys.is_empty() {
@@ -223,9 +235,9 @@ fn configuration(plugin: &Plugin) -> String {
         let summary = property["description"].as_str().unwrap_or_default();
         text.push_str(&format!(
             "  {key:<16} {:<8} {required}{}{}\n",
-            kind(&schema, property),
+            describe_type(&schema, property),
             summary.replace('\n', " "),
-            default_of(property),
+            default_suffix(property),
         ));
     }
     if let Some(default) = schema.get("default") {
@@ -235,7 +247,7 @@ fn configuration(plugin: &Plugin) -> String {
 }
 
 /// Describes the type or the allowed values of a key, such as `integer` or `histogram|summary`.
-fn kind(document: &Value, schema: &Value) -> String {
+fn describe_type(document: &Value, schema: &Value) -> String {
     let choices = kperf_runtime::choices(document, schema);
     if !choices.is_empty() {
         return choices.join("|");
@@ -253,7 +265,7 @@ fn kind(document: &Value, schema: &Value) -> String {
 }
 
 /// Returns ` [default: …]`, or an empty string if the default is missing or empty.
-pub(in crate::cli) fn default_of(schema: &Value) -> String {
+pub(in crate::cli) fn default_suffix(schema: &Value) -> String {
     match schema.get("default") {
         None | Some(Value::Null) => String::new(),
         Some(Value::String(text)) if text.is_empty() => String::new(),
@@ -264,7 +276,7 @@ pub(in crate::cli) fn default_of(schema: &Value) -> String {
     }
 }
 
-fn join(names: &[String]) -> String {
+fn join_indented(names: &[String]) -> String {
     if names.is_empty() {
         "none".to_owned()
     } else {

@@ -6,23 +6,24 @@ use serde_json::{Value, json};
 
 use super::{Format, print_json};
 use crate::{
-    process::exit::{Exit, Failed},
+    process::exit::{Exit, ExitError},
     terminal,
 };
 
-pub(super) fn run(args: &ListArgs) -> Result<Exit, Failed> {
+pub(super) fn run(args: &ListArgs) -> Result<Exit, ExitError> {
     // Inspect the components without compiling them: compiling all of them takes as long as a run.
     let mut rows: Vec<Row> = kperf_plugins::all()
         .iter()
-        .map(|bundled| Row {
-            name: bundled.name,
-            summary: bundled.summary,
-            world: kperf_runtime::inspect(bundled.name, &bundled.wasm()).map(|seen| seen.world),
+        .map(|builtin| Row {
+            name: builtin.name,
+            summary: builtin.summary,
+            world: kperf_runtime::inspect(builtin.name, &builtin.wasm())
+                .map(|inspection| inspection.world),
         })
         .collect();
     rows.sort_by_key(|row| (row.world.as_ref().ok().map(ToString::to_string), row.name));
     match args.output {
-        Format::Json => print_json(&rows.iter().map(Row::json).collect())?,
+        Format::Json => print_json(&rows.iter().map(Row::to_json).collect())?,
         Format::Text => terminal::print(&table(&rows), false)?,
     }
     Ok(if rows.iter().all(|row| row.world.is_ok()) {
@@ -51,7 +52,7 @@ struct Row {
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 impl Row {
-    fn json(&self) -> Value {
+    fn to_json(&self) -> Value {
         match &self.world {
             Ok(world) => json!({
                 "name": self.name, "version": VERSION, "world": world.to_string(), "summary": self.summary,

@@ -7,16 +7,18 @@ use clap::Args;
 use kperf_plugins::Template;
 
 use crate::{
-    process::exit::{Exit, Failed, OrExit as _},
+    process::exit::{Exit, ExitError, OrExit as _},
     terminal,
 };
 
-pub(super) fn run(args: &NewArgs) -> Result<Exit, Failed> {
+pub(super) fn run(args: &NewArgs) -> Result<Exit, ExitError> {
     let (world, language) = (&*args.world, &*args.language);
     let templates = kperf_plugins::templates().into_iter();
-    let of_language: Vec<Template> = templates.filter(|one| one.language == language).collect();
-    let Some(template) = of_language.iter().find(|one| one.world == world) else {
-        let worlds: Vec<&str> = of_language.iter().map(|one| one.world).collect();
+    let candidates: Vec<Template> = templates
+        .filter(|template| template.language == language)
+        .collect();
+    let Some(template) = candidates.iter().find(|template| template.world == world) else {
+        let worlds: Vec<&str> = candidates.iter().map(|template| template.world).collect();
         let message = format!(
             "no {world} template exists for {language} yet; available for {language}: {}. All languages use the same \
                  interface, which every new project has in its `wit` directory",
@@ -32,7 +34,7 @@ pub(super) fn run(args: &NewArgs) -> Result<Exit, Failed> {
         .write(&dir, &args.name)
         .with_context(|| format!("cannot create the project {}", dir.display()))
         .or_exit(Exit::Usage)?;
-    terminal::say(format_args!(
+    terminal::print_message(format_args!(
         "created {} files in {dir}; see {dir}/README.md for how to build and use the plugin",
         written.len(),
         dir = dir.display(),
@@ -66,10 +68,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_template_can_be_named() {
+    fn flag_choices_match_available_templates() {
         let templates = kperf_plugins::templates();
-        let worlds: BTreeSet<&str> = templates.iter().map(|one| one.world).collect();
-        let languages: BTreeSet<&str> = templates.iter().map(|one| one.language).collect();
+        let worlds: BTreeSet<&str> = templates.iter().map(|template| template.world).collect();
+        let languages: BTreeSet<&str> =
+            templates.iter().map(|template| template.language).collect();
         assert!(worlds.into_iter().eq(WORLDS));
         assert!(languages.into_iter().eq(LANGUAGES));
     }

@@ -4,51 +4,54 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, bail};
 use clap::Args;
-use kperf_text::Page;
+use kperf_text::TextBuilder;
 use serde_json::{Value, json};
 
 use super::{Format, inspect, print_json};
 use crate::{
-    plugins::published::{self, Published},
-    process::exit::{Exit, Failed, OrExit as _},
+    plugins::published::{self, PublishedPlugin},
+    process::exit::{Exit, ExitError, OrExit as _},
     terminal,
 };
 
-pub(super) fn run(args: &SearchArgs) -> Result<Exit, Failed> {
+pub(super) fn run(args: &SearchArgs) -> Result<Exit, ExitError> {
     let mut published = published::read(args.list.as_deref()).or_exit(Exit::Usage)?;
-    published.retain(|one| args.fits(&[&one.name, &one.summary, &one.world]));
+    published.retain(|plugin| args.matches_terms(&[&plugin.name, &plugin.summary, &plugin.world]));
     if args.check {
-        return Ok(check(&published));
+        return Ok(verify_all(&published));
     }
-    let bundled = kperf_plugins::all().iter();
-    let bundled =
-        bundled.filter(|one| !args.words.is_empty() && args.fits(&[one.name, one.summary]));
+    let builtin = kperf_plugins::all().iter();
+    let builtin = builtin.filter(|plugin| {
+        !args.words.is_empty() && args.matches_terms(&[plugin.name, plugin.summary])
+    });
     if args.output == Format::Json {
-        let bundled = bundled.map(|one| json!({"name": one.name, "summary": one.summary}));
-        print_json(&json!({"published": published, "bundled": bundled.collect::<Value>()}))?;
+        let builtin = builtin.map(|plugin| json!({"name": plugin.name, "summary": plugin.summary}));
+        print_json(&json!({"published": published, "bundled": builtin.collect::<Value>()}))?;
         return Ok(Exit::Success);
     }
-    let mut page = Page::default();
-    for one in &published {
+    let mut page = TextBuilder::default();
+    for plugin in &published {
         writeln!(
             page,
             "published  {} {}, {}",
-            one.name, one.version, one.world
+            plugin.name, plugin.version, plugin.world
         );
-        writeln!(page, "           {}", one.summary);
-        writeln!(page, "from       {}", one.reference);
-        writeln!(page, "sha256     {}", one.sha256);
-        for line in inspect::asks_for(&one.world, one.grants.as_deref()) {
+        writeln!(page, "           {}", plugin.summary);
+        writeln!(page, "from       {}", plugin.reference);
+        writeln!(page, "sha256     {}", plugin.sha256);
+        for line in inspect::requirement_lines(&plugin.world, plugin.grants.as_deref()) {
             writeln!(page, "requires   {line}");
         }
         writeln!(page);
     }
-    for one in bundled {
-        writeln!(page, "built-in   {}: {}", one.name, one.summary);
+    for plugin in builtin {
+        writeln!(page, "built-in   {}: {}", plugin.name, plugin.summary);
     }
     terminal::print(&page.into_text(), false)?;
     if published.is_empty() {
-        terminal::say("no published plugin found; create your own with `kperf-host plugin new`");
+        terminal::print_message(
+            "no published plugin found; create your own with `kperf-host plugin new`",
+        );
     }
     Ok(Exit::Success)
 }
@@ -71,39 +74,43 @@ pub struct SearchArgs {
 }
 
 impl SearchArgs {
-    fn fits(&self, texts: &[&str]) -> bool {
-        let plain = |text: &str| text.to_lowercase().replace('-', "_");
-        let text = plain(&texts.join(" "));
-        self.words.iter().all(|word| text.contains(&plain(word)))
+    fn matches_terms(&self, texts: &[&str]) -> bool {
+        let normalise = |text: &str| text.to_lowercase().replace('-', "_");
+        let text = normalise(&texts.join(" "));
+        self.words
+            .iter()
+            .all(|word| text.contains(&normalise(word)))
     }
 }
 
-fn check(published: &[Published]) -> Exit {
+fn verify_all(published: &[PublishedPlugin]) -> Exit {
     let mut exit = Exit::Success;
     for listed in published {
-        match compare(listed) {
-            Ok(()) => terminal::say(format_args!("plugin {}: matches its entry", listed.name)),
+        match verify_entry(listed) {
+            Ok(()) => {
+                terminal::print_message(format_args!("plugin {}: matches its entry", listed.name))
+            }
             Err(error) => {
-                terminal::say(format_args!("plugin {}: {error:#}", listed.name));
+                terminal::print_message(format_args!("plugin {}: {error:#}", listed.name));
                 exit = Exit::Plugin;
             }
         }
     }
-    terminal::say(format_args!("entries checked: {}", published.len()));
+    terminal::print_message(format_args!("entries checked: {}", published.len()));
     exit
 }
 
-fn compare(listed: &Published) -> anyhow::Result<()> {
-    let real = inspect::entry(&listed.reference).map_err(|failed| failed.error);
-    let (listed, real) = (
+fn verify_entry(listed: &PublishedPlugin) -> anyhow::Result<()> {
+    let actual = inspect::published_entry(&listed.reference).map_err(|failure| failure.error);
+    let (listed, actual) = (
         json!(listed),
-        json!(real.context("cannot load the plugin")?),
+        json!(actual.context("cannot load the plugin")?),
     );
     for (key, value) in listed.as_object().into_iter().flatten() {
-        if real[key] != *value {
+        if actual[key] != *value {
             bail!(
                 "`{key}` is {value} in the list, but {} in the plugin",
-                real[key]
+                actual[key]
             );
         }
     }

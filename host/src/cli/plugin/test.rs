@@ -3,24 +3,24 @@
 use std::{path::PathBuf, sync::Arc, time::SystemTime};
 
 use clap::Args;
-use kperf_results::answer::{self, Circumstances};
+use kperf_results::conclusion::{self, ConclusionInputs};
 use kperf_runtime::{DataFiles, Plugin};
 use serde_json::Value;
 
 use crate::{
-    benchmark::trial::{self, Checks, Outcome},
+    benchmark::plugin_test::{self, Checks, Outcome},
     cli::{
-        config::{read_config, set_keys},
+        config::{apply_sets, read_config},
         output::{self, OutputArgs},
     },
-    load::run_id,
-    output::export::Exports,
-    plugins::{Plugins, files::Files},
-    process::exit::{Exit, Failed, OrExit as _},
+    driver::run_id,
+    output::export::Exporters,
+    plugins::{Plugins, files::FileAccess},
+    process::exit::{Exit, ExitError, OrExit as _},
     terminal,
 };
 
-pub(super) fn run(args: &TestArgs) -> Result<Exit, Failed> {
+pub(super) fn run(args: &TestArgs) -> Result<Exit, ExitError> {
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let outputs = output::prepare(&args.output, &mut plugins)?;
     let mut checks = Checks::default();
@@ -29,25 +29,28 @@ pub(super) fn run(args: &TestArgs) -> Result<Exit, Failed> {
         let plugin = plugins.load_argument(&args.plugin);
         let plugin = plugin.map_err(|error| format!("{error:#}"))?;
         let info = plugin.info();
-        let words = format!("{} {}, {}", info.name, info.version, plugin.world());
+        let detail = format!("{} {}, {}", info.name, info.version, plugin.world());
         loaded = Some(plugin);
-        Ok(words)
+        Ok(detail)
     });
     if let Some(plugin) = &loaded {
-        let is_bundled = plugins.is_bundled(plugin);
-        let files = Files::new(args.files.as_deref(), args.config.as_deref(), is_bundled);
+        let is_builtin = plugins.is_builtin(plugin);
+        let files = FileAccess::new(args.files.as_deref(), args.config.as_deref(), is_builtin);
         let files: Arc<dyn DataFiles> = Arc::new(files);
-        trial::of_plugin(&mut checks, plugin, config(args, plugin)?, files);
+        plugin_test::check_plugin(&mut checks, plugin, build_config(args, plugin)?, files);
     }
     let name = loaded.map_or_else(|| args.plugin.clone(), |plugin| plugin.info().name.clone());
     let now = SystemTime::now();
-    let run_id = run_id::new(now, run_id::drawn_seed());
-    let exports = Exports::begin(outputs, &run_id)?;
-    let is_printed = terminal::report(&text(&checks), exports.are_on_stdout());
+    let run_id = run_id::new(now, run_id::random_seed());
+    let exports = Exporters::start(outputs, &run_id)?;
+    let is_printed = terminal::print_report(&render_checks(&checks), exports.uses_stdout());
     let mut report = checks.report(&name, run_id, now);
-    let exit = Exit::from(answer::give(&mut report, &Circumstances::default()));
-    let is_delivered = exports.finish(report).say_failures();
-    Ok(Exit::of_measurement(
+    let exit = Exit::from(conclusion::conclude(
+        &mut report,
+        &ConclusionInputs::default(),
+    ));
+    let is_delivered = exports.finish(report).print_failures();
+    Ok(Exit::for_measurement(
         exit,
         is_printed && is_delivered,
         false,
@@ -78,23 +81,27 @@ pub struct TestArgs {
 }
 
 /// Builds the configuration from the flags. `None` means the plugin's default configuration.
-fn config(args: &TestArgs, plugin: &Plugin) -> Result<Option<Value>, Failed> {
+fn build_config(args: &TestArgs, plugin: &Plugin) -> Result<Option<Value>, ExitError> {
     let base = match &args.config {
         Some(path) => read_config(path)?,
         None if args.sets.is_empty() => return Ok(None),
         None => plugin.default_config(),
     };
-    set_keys(base, &args.sets).map(Some)
+    apply_sets(base, &args.sets).map(Some)
 }
 
-fn text(checks: &Checks) -> String {
+fn render_checks(checks: &Checks) -> String {
     let lines = checks.0.iter().map(|check| {
-        let (mark, words) = match &check.outcome {
-            Outcome::Passed(seen) => ("ok", seen),
-            Outcome::Skipped(why) => ("skipped", why),
-            Outcome::Failed(wrong) => ("FAILED", wrong),
+        let (status, detail) = match &check.outcome {
+            Outcome::Passed(detail) => ("ok", detail),
+            Outcome::Skipped(reason) => ("skipped", reason),
+            Outcome::Failed(error) => ("FAILED", error),
         };
-        format!("{mark:<9}{:<26}{}\n", check.name, kperf_text::line(words))
+        format!(
+            "{status:<9}{:<26}{}\n",
+            check.name,
+            kperf_text::line(detail)
+        )
     });
     lines.collect()
 }

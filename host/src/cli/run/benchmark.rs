@@ -8,13 +8,13 @@ use super::RunArgs;
 use crate::{
     benchmark,
     cli::{
-        config::{benchmark_access, benchmark_config, labels, thresholds},
+        config::{benchmark_access, benchmark_config, parse_labels, parse_thresholds},
         output,
     },
-    load::target::TargetChoice,
-    output::live::Live,
+    driver::target::TargetChoice,
+    output::live::LiveView,
     plugins::Plugins,
-    process::exit::{Exit, Failed, bail_usage},
+    process::exit::{Exit, ExitError, bail_usage},
     run::job::Job,
 };
 
@@ -22,10 +22,10 @@ pub(super) fn run(
     args: RunArgs,
     plugin: &Arc<Plugin>,
     mut plugins: Plugins,
-    live: &Live,
-) -> Result<Exit, Failed> {
-    let labels = labels(&args.labels)?;
-    if let Some(flag) = args.load.given() {
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
+    let labels = parse_labels(&args.labels)?;
+    if let Some(flag) = args.load.first_set_flag() {
         bail_usage!(
             "{flag} applies only to load tests; {} is a benchmark, so configure it with --config and --set",
             plugin.info().name
@@ -33,28 +33,30 @@ pub(super) fn run(
     }
     let file = args.config.as_deref();
     let (config, keys) = benchmark_config(plugin, file, &args.sets, |config| config)?;
-    let is_bundled = plugins.is_bundled(plugin);
-    let access = benchmark_access(plugin, is_bundled, &keys, &args.grants.grants)?;
-    let mut load = args.engine.settings(args.load.user_agent.as_deref())?;
+    let is_builtin = plugins.is_builtin(plugin);
+    let access = benchmark_access(plugin, is_builtin, &keys, &args.grants.grants)?;
+    let mut load = args
+        .engine
+        .to_engine_config(args.load.user_agent.as_deref())?;
     load.raw = args.output.raw_data;
     let outputs = output::prepare(&args.output, &mut plugins)?;
     let mut target = args.target.choice_for(args.benchmark.dry_run)?;
     if let TargetChoice::Sim(config) = &mut target {
         config.seed_objects.kubevirt = true;
     }
-    let limits = thresholds("--threshold", &args.thresholds)?;
+    let flag_thresholds = parse_thresholds("--threshold", &args.thresholds)?;
     let job = Job {
         labels,
-        server: args.server.when()?,
+        server: args.server.scrape_schedule()?,
         prometheus: args.prometheus.source()?,
         timeout: args.benchmark.timeout,
-        thresholds: [keys.thresholds, limits].concat(),
+        thresholds: [keys.thresholds, flag_thresholds].concat(),
         outputs,
         ..Job::new(target, access, load, args.engine.seed()?)
     };
     let mut benchmark = args
         .benchmark
-        .describe(Arc::clone(plugin), config, file, is_bundled);
+        .to_benchmark(Arc::clone(plugin), config, file, is_builtin);
     benchmark.validate_only = args.target.is_offline;
     benchmark::run(job, benchmark, plugins, live).map(|finished| finished.exit)
 }

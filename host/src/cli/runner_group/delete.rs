@@ -4,42 +4,42 @@ use kperf_pods::group;
 
 use super::{
     DeleteArgs,
-    groups::{all, connect, named},
+    lookup::{connect, find_groups, join_ordered},
 };
 use crate::{
-    benchmark::say_clean,
-    cli::cluster::Connected,
-    output::live::Live,
-    process::exit::{Exit, Failed, OrExit as _},
+    benchmark::print_cleanup_report,
+    cli::cluster::ClusterConnection,
+    output::live::LiveView,
+    process::exit::{Exit, ExitError, OrExit as _},
 };
 
-pub(super) fn run(args: &DeleteArgs, live: &Live) -> Result<Exit, Failed> {
-    let connected = connect(&args.place.target)?;
+pub(super) fn run(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitError> {
+    let connection = connect(&args.place.target)?;
     let namespace = &args.place.namespace;
-    let groups = named(&connected, namespace, &args.groups)?;
+    let groups = find_groups(&connection, namespace, &args.groups)?;
     if groups.is_empty() {
-        live.say(&format!("no runner groups found in namespace {namespace}"));
+        live.print_message(&format!("no runner groups found in namespace {namespace}"));
     }
-    let Connected {
+    let ClusterConnection {
         waiter, cluster, ..
-    } = &connected;
-    let cleaning = groups.into_iter().map(|found| {
+    } = &connection;
+    let deletions = groups.into_iter().map(|runner_group| {
         let (cluster, timeout) = (cluster.clone(), args.timeout);
         async move {
-            let clean = group::delete(&cluster, &found, timeout).await;
-            (found.run, clean)
+            let report = group::delete(&cluster, &runner_group, timeout).await;
+            (runner_group.run, report)
         }
     });
-    let cleaned = waiter.wait(all(cleaning));
-    for (run, clean) in &cleaned {
-        say_clean(clean, run, live);
+    let reports = waiter.block_on(join_ordered(deletions));
+    for (run, report) in &reports {
+        print_cleanup_report(report, run, live);
     }
-    if !cleaned.iter().all(|(_, clean)| clean.is_complete()) {
-        return Ok(Exit::LeftBehind);
+    if !reports.iter().all(|(_, report)| report.is_complete()) {
+        return Ok(Exit::Leftovers);
     }
-    let deleted = group::delete_namespace(cluster, namespace, args.timeout);
-    if waiter.wait(deleted).or_exit(Exit::LeftBehind)? {
-        live.say(&format!("deleted namespace {namespace}"));
+    let deletion = group::delete_namespace(cluster, namespace, args.timeout);
+    if waiter.block_on(deletion).or_exit(Exit::Leftovers)? {
+        live.print_message(&format!("deleted namespace {namespace}"));
     }
     Ok(Exit::Success)
 }

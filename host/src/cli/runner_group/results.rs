@@ -3,45 +3,45 @@
 use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::anyhow;
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 use kperf_report as report;
-use kperf_results::answer::Circumstances;
+use kperf_results::conclusion::ConclusionInputs;
 use tokio::task::JoinSet;
 
 use super::{
     ResultArgs,
-    groups::{all, connect, named},
-    of_group,
+    lookup::{connect, find_groups, join_ordered},
+    outputs_for_group,
 };
 use crate::{
     cli::output::{self, OutputArgs},
-    output::{export::Exports, live::Live},
+    output::{export::Exporters, live::LiveView},
     plugins::Plugins,
     process::{
-        exit::{Exit, Failed, OrExit as _, bail_usage},
-        waiter::Waiter,
+        blocking_runtime::BlockingRuntime,
+        exit::{Exit, ExitError, OrExit as _, bail_usage},
     },
-    run::{deliver, signals},
-    runner_group::{Outcome, Running},
-    servers::{self, Observed, Observer, Sent, ServerResults},
+    run::{conclude_and_export, signals},
+    runner_group::{GroupResult, RunningGroup},
+    servers::{self, ClientRequests, Observations, Observer, ServerResults},
     terminal,
 };
 
 /// Interval between polls of the observer for new server metrics.
-const NEWS: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-pub(super) fn run(args: &ResultArgs, live: &Live) -> Result<Exit, Failed> {
+pub(super) fn run(args: &ResultArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let connected = connect(&args.place.target)?;
+    let connection = connect(&args.place.target)?;
     let namespace = &args.place.namespace;
-    let groups = named(&connected, namespace, &args.groups)?;
+    let groups = find_groups(&connection, namespace, &args.groups)?;
     if groups.is_empty() {
         bail_usage!("no runner groups found in namespace {namespace}; create one with `rg run`");
     }
     let names: Vec<&str> = groups.iter().map(|group| group.name.as_str()).collect();
     check_outputs(&args.output, &names, &mut plugins)?;
-    let stop = signals::stop();
-    let within = match (args.wait, args.timeout.is_zero()) {
+    let stop = signals::new_stop();
+    let timeout = match (args.wait, args.timeout.is_zero()) {
         (false, _) => Some(Duration::ZERO),
         (true, true) => None,
         (true, false) => Some(args.timeout),
@@ -49,17 +49,17 @@ pub(super) fn run(args: &ResultArgs, live: &Live) -> Result<Exit, Failed> {
     let running = groups
         .into_iter()
         .map(|group| {
-            let cluster = connected.cluster.clone();
-            (group.name.clone(), Running::Cluster { cluster, group })
+            let cluster = connection.cluster.clone();
+            (group.name.clone(), RunningGroup::Cluster { cluster, group })
         })
         .collect();
-    let waited = Waited {
+    let pending = PendingGroups {
         running,
-        within,
+        timeout,
         observer: None,
     };
-    let waiter = &connected.waiter;
-    wait(waited, &args.output, plugins, waiter, &stop, live)
+    let waiter = &connection.waiter;
+    wait(pending, &args.output, plugins, waiter, &stop, live)
 }
 
 /// Validates the outputs, and rejects destinations that several groups would share.
@@ -67,11 +67,11 @@ pub(super) fn check_outputs(
     args: &OutputArgs,
     groups: &[&str],
     plugins: &mut Plugins,
-) -> Result<(), Failed> {
+) -> Result<(), ExitError> {
     for group in groups {
-        let outputs = output::prepare(&of_group(args, group), plugins)?;
+        let outputs = output::prepare(&outputs_for_group(args, group), plugins)?;
         // Open the exporters briefly, so that a failing exporter is detected before the runners start.
-        drop(Exports::begin(outputs, group)?);
+        drop(Exporters::start(outputs, group)?);
     }
     let groups = groups.len();
     let shared = args.outputs.iter().find(|text| !text.contains("{group}"));
@@ -85,120 +85,127 @@ pub(super) fn check_outputs(
 }
 
 /// Runner groups to wait for.
-pub(super) struct Waited {
+pub(super) struct PendingGroups {
     /// The groups, with their names.
-    pub(super) running: Vec<(String, Running)>,
+    pub(super) running: Vec<(String, RunningGroup)>,
     /// Maximum time to wait. `None` means no limit.
-    pub(super) within: Option<Duration>,
+    pub(super) timeout: Option<Duration>,
     /// Scrapes the metrics of the API server under load.
     pub(super) observer: Option<Observer>,
 }
 
 /// Waits for all groups concurrently, then prints their results in order.
 pub(super) fn wait(
-    waited: Waited,
+    pending: PendingGroups,
     outputs: &OutputArgs,
     mut plugins: Plugins,
-    waiter: &Waiter,
-    stop: &Stop,
-    live: &Live,
-) -> Result<Exit, Failed> {
-    let names = waited.running.iter().map(|(name, _)| name.clone());
+    waiter: &BlockingRuntime,
+    stop: &StopSignal,
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
+    let names = pending.running.iter().map(|(name, _)| name.clone());
     let names: Vec<String> = names.collect();
-    let (observer, within) = (waited.observer, waited.within);
-    let until_over = until_over(waited.running, within, observer.as_ref(), stop, live);
-    let ended = waiter.wait(until_over);
+    let (observer, timeout) = (pending.observer, pending.timeout);
+    let completion = wait_for_groups(pending.running, timeout, observer.as_ref(), stop, live);
+    let finished = waiter.block_on(completion);
     // Fetch the reports after the final scrape, so that these requests are not counted as load.
     let observed = observer.map(|observer| observer.finish(stop));
-    let merging = ended.into_iter().map(|(mut group, ended)| {
+    let merging = finished.into_iter().map(|(mut group, status)| {
         let stop = stop.clone();
         async move {
-            match ended {
-                Ok(is_over) => group.merged(is_over, &stop).await,
-                Err(failed) => Err(failed),
+            match status {
+                Ok(is_finished) => group.merge_reports(is_finished, &stop).await,
+                Err(error) => Err(error),
             }
         }
     });
-    let outcomes: Vec<Result<Outcome, Failed>> = waiter.wait(all(merging));
-    let server = observed.map(|observed| of_all(&observed, &outcomes));
+    let outcomes: Vec<Result<GroupResult, ExitError>> = waiter.block_on(join_ordered(merging));
+    let server = observed.map(|observed| combined_server_results(&observed, &outcomes));
     let mut worst = Exit::Success;
     let mut failure = None;
     for (name, outcome) in names.iter().zip(outcomes) {
         let printed = outcome.and_then(|outcome| {
             if names.len() > 1 {
-                live.say(&format!("--- runner group {name}"));
+                live.print_message(&format!("--- runner group {name}"));
             }
-            print(name, outcome, server.as_ref(), outputs, &mut plugins, live)
+            report_group(name, outcome, server.as_ref(), outputs, &mut plugins, live)
         });
         match printed {
-            Ok(exit) => worst = worse(worst, exit),
-            Err(failed) => {
+            Ok(exit) => worst = first_failure(worst, exit),
+            Err(error) => {
                 if names.len() > 1 {
-                    live.say(&format!("runner group {name}: {failed}"));
+                    live.print_message(&format!("runner group {name}: {error}"));
                 }
-                failure.get_or_insert(failed);
+                failure.get_or_insert(error);
             }
         }
     }
     match failure {
-        Some(failed) => Err(failed),
+        Some(error) => Err(error),
         None if stop.is_stopped() => Ok(Exit::Interrupted),
         None => Ok(worst),
     }
 }
 
 /// Waits for all groups. A group's result is `Ok(true)` if all its runners have finished.
-async fn until_over(
-    running: Vec<(String, Running)>,
-    within: Option<Duration>,
+async fn wait_for_groups(
+    running: Vec<(String, RunningGroup)>,
+    timeout: Option<Duration>,
     observer: Option<&Observer>,
-    stop: &Stop,
-    live: &Live,
-) -> Vec<(Running, Result<bool, Failed>)> {
+    stop: &StopSignal,
+    live: &LiveView,
+) -> Vec<(RunningGroup, Result<bool, ExitError>)> {
     let mut starts = JoinSet::new();
     let mut waiting = Vec::new();
     for (_, mut group) in running {
         if observer.is_some() {
-            starts.spawn(group.agreed());
+            starts.spawn(group.start_time());
         }
         let stop = stop.clone();
         waiting.push(async move {
-            let say = |text: &str| terminal::say(text);
-            let ended = group.until_over(within, &stop, &say).await;
-            (group, ended)
+            let print = |text: &str| terminal::print_message(text);
+            let status = group.wait(timeout, &stop, &print).await;
+            (group, status)
         });
     }
     tokio::select! {
-        ended = all(waiting) => ended,
-        () = look(observer, starts, live) => Vec::new(),
+        finished = join_ordered(waiting) => finished,
+        () = show_server_metrics(observer, starts, live) => Vec::new(),
     }
 }
 
 /// Restarts the observer when the first group starts, and then displays server metrics. Never returns.
-async fn look(observer: Option<&Observer>, mut starts: JoinSet<SystemTime>, live: &Live) {
+async fn show_server_metrics(
+    observer: Option<&Observer>,
+    mut starts: JoinSet<SystemTime>,
+    live: &LiveView,
+) {
     let Some(observer) = observer else {
         return std::future::pending().await;
     };
     if let Some(Ok(start)) = starts.join_next().await {
-        let ahead = start.duration_since(SystemTime::now()).unwrap_or_default();
-        observer.anew(Instant::now() + ahead);
+        let delay = start.duration_since(SystemTime::now()).unwrap_or_default();
+        observer.reset_baseline(Instant::now() + delay);
     }
     // Only the first start counts.
     drop(starts);
     loop {
-        for points in observer.news() {
-            live.server(&points);
+        for points in observer.take_intervals() {
+            live.show_server_metrics(&points);
         }
-        tokio::time::sleep(NEWS).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Returns the server metrics for all groups combined, cross-checked against the requests that the groups sent.
-fn of_all(observed: &Observed, outcomes: &[Result<Outcome, Failed>]) -> ServerResults {
+fn combined_server_results(
+    observed: &Observations,
+    outcomes: &[Result<GroupResult, ExitError>],
+) -> ServerResults {
     let reports = outcomes
         .iter()
         .filter_map(|outcome| outcome.as_ref().ok()?.report.as_ref());
-    let mut sent = Sent::default();
+    let mut sent = ClientRequests::default();
     reports.for_each(|report| sent.add_report(&report.report));
     let mut server = servers::results(observed, &sent);
     if outcomes.len() > 1 && !server.metrics.is_empty() {
@@ -211,53 +218,57 @@ fn of_all(observed: &Observed, outcomes: &[Result<Outcome, Failed>]) -> ServerRe
 }
 
 /// Returns the first exit code that is not a success.
-fn worse(one: Exit, other: Exit) -> Exit {
-    if one == Exit::Success { other } else { one }
+fn first_failure(first: Exit, second: Exit) -> Exit {
+    if first == Exit::Success {
+        second
+    } else {
+        first
+    }
 }
 
-fn print(
+fn report_group(
     name: &str,
-    outcome: Outcome,
+    outcome: GroupResult,
     server: Option<&ServerResults>,
     outputs: &OutputArgs,
     plugins: &mut Plugins,
-    live: &Live,
-) -> Result<Exit, Failed> {
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
     let mut missing = 0;
     for line in outcome.missing() {
         missing += 1;
-        let why = line.missing.as_deref().unwrap_or_default();
+        let reason = line.missing.as_deref().unwrap_or_default();
         let node = if line.node.is_empty() {
             String::new()
         } else {
             format!(" on {}", line.node)
         };
-        live.say(&format!("runner {}{node} is missing: {why}", line.name));
+        live.print_message(&format!("runner {}{node} is missing: {reason}", line.name));
     }
     let count = outcome.plan.count;
     if outputs.raw_data && !outcome.plan.raw_data {
-        live.say(&format!(
+        live.print_message(&format!(
             "runner group {name} ran without --raw-data, so its reports contain no per-request data"
         ));
     }
     let mut report = outcome.into_report()?;
     match server {
-        Some(server) => report.add_server(&server.metrics, &server.findings),
-        None => report.without_server(),
+        Some(server) => report.add_server_metrics(&server.metrics, &server.findings),
+        None => report.skip_server_thresholds(),
     }
-    let outputs = output::prepare(&of_group(outputs, name), plugins)?;
+    let outputs = output::prepare(&outputs_for_group(outputs, name), plugins)?;
     let report = report.report;
     let missing = (missing > 0).then(|| {
         format!("the result of runner group {name} is missing {missing} of {count} runners")
     });
     if let Some(missing) = &missing {
-        live.say(missing);
+        live.print_message(missing);
     }
-    let circumstances = Circumstances {
+    let inputs = ConclusionInputs {
         missing,
-        ..Circumstances::default()
+        ..ConclusionInputs::default()
     };
-    let exports = Exports::begin(outputs, &report.run_id)?;
-    let on_stderr = exports.are_on_stdout();
-    Ok(deliver(report, &circumstances, exports, on_stderr))
+    let exports = Exporters::start(outputs, &report.run_id)?;
+    let on_stderr = exports.uses_stdout();
+    Ok(conclude_and_export(report, &inputs, exports, on_stderr))
 }

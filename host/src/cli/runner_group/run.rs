@@ -4,51 +4,51 @@ use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail};
 use kperf_cluster::access::grant::Grant;
-use kperf_pods::group::check_rights;
+use kperf_pods::group::check_permissions;
 
 use super::{
     RunArgs,
-    groups::{all, connect},
-    results::{self, Waited},
+    lookup::{connect, join_ordered},
+    results::{self, PendingGroups},
 };
 use crate::{
-    cli::{affinity, cluster::Connected, config::each},
+    cli::{affinity, cluster::ClusterConnection, config::parse_each},
+    driver::{access, preview::countdown, target},
     input::profile::GroupFile,
-    load::{access, preview::countdown, target},
-    output::live::Live,
+    output::live::LiveView,
     plugins::Plugins,
     process::{
-        exit::{Exit, Failed, OrExit as _, bail_usage},
-        waiter::Waiter,
+        blocking_runtime::BlockingRuntime,
+        exit::{Exit, ExitError, OrExit as _, bail_usage},
     },
     run::signals,
     runner_group::{
-        Group, GroupOptions, Running, SpecUri, prepare, start_in_cluster, start_locally,
+        Group, GroupOptions, RunningGroup, SpecUri, prepare, start_in_cluster, start_locally,
     },
     servers::Observer,
 };
 
-pub(super) fn run(args: &RunArgs, live: &Live) -> Result<Exit, Failed> {
-    if args.server.when()?.asked() && !args.wait && args.local.is_none() {
+pub(super) fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
+    if args.server.scrape_schedule()?.is_explicit() && !args.wait && args.local.is_none() {
         bail_usage!(
             "--server-metrics requires --wait or --local: this process must keep running to scrape the server"
         );
     }
-    let uris = each(&args.groups, |text| Ok(text.parse::<SpecUri>()?))?;
+    let uris = parse_each(&args.groups, |text| Ok(text.parse::<SpecUri>()?))?;
     let is_config_map = |uri| matches!(uri, &SpecUri::ConfigMap { .. });
     let needs_cluster = args.local.is_none() || uris.iter().any(is_config_map);
-    let connected = needs_cluster.then(|| connect(&args.place.target));
-    let connected = connected.transpose()?;
+    let connection = needs_cluster.then(|| connect(&args.place.target));
+    let connection = connection.transpose()?;
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let groups = prepared(args, &uris, connected.as_ref(), &mut plugins, live)?;
+    let groups = prepare_groups(args, &uris, connection.as_ref(), &mut plugins, live)?;
     let names: Vec<&str> = groups.iter().map(|group| group.name.as_str()).collect();
     results::check_outputs(&args.output, &names, &mut plugins)?;
-    confirm(args, &groups, connected.as_ref(), &mut plugins)?;
-    match connected {
-        Some(connected) if args.local.is_none() => {
-            in_cluster(args, &groups, &connected, plugins, live)
+    confirm(args, &groups, connection.as_ref(), &mut plugins)?;
+    match connection {
+        Some(connection) if args.local.is_none() => {
+            run_in_cluster(args, &groups, &connection, plugins, live)
         }
-        _ => locally(args, &groups, plugins, live),
+        _ => run_locally(args, &groups, plugins, live),
     }
 }
 
@@ -56,44 +56,44 @@ pub(super) fn run(args: &RunArgs, live: &Live) -> Result<Exit, Failed> {
 fn confirm(
     args: &RunArgs,
     groups: &[Group],
-    connected: Option<&Connected>,
+    connection: Option<&ClusterConnection>,
     plugins: &mut Plugins,
-) -> Result<(), Failed> {
+) -> Result<(), ExitError> {
     let choice = args.place.target.choice().or_exit(Exit::Usage)?;
     if !countdown::is_required(&choice) {
-        return connected.map_or_else(|| target::announce(&choice), |_| Ok(()));
+        return connection.map_or_else(|| target::announce(&choice), |_| Ok(()));
     }
-    let target = match connected {
-        Some(connected) => connected.resolved.clone(),
+    let target = match connection {
+        Some(connection) => connection.resolved.clone(),
         None => target::resolve(&choice)?,
     };
     let mut phases = Vec::new();
     for group in groups {
         phases.extend(group.phases(plugins)?);
     }
-    countdown::confirm_load(&target, &phases, &signals::stop())
+    countdown::confirm_load(&target, &phases, &signals::new_stop())
 }
 
 /// Reads and validates the files of all groups.
-fn prepared(
+fn prepare_groups(
     args: &RunArgs,
     uris: &[SpecUri],
-    connected: Option<&Connected>,
+    connection: Option<&ClusterConnection>,
     plugins: &mut Plugins,
-    live: &Live,
-) -> Result<Vec<Group>, Failed> {
-    let waiter = Waiter::new().or_exit(Exit::Failure)?;
-    let (waiter, cluster) = match connected {
-        Some(connected) => (&connected.waiter, Some(&connected.cluster)),
+    live: &LiveView,
+) -> Result<Vec<Group>, ExitError> {
+    let waiter = BlockingRuntime::new().or_exit(Exit::Failure)?;
+    let (waiter, cluster) = match connection {
+        Some(connection) => (&connection.waiter, Some(&connection.cluster)),
         None => (&waiter, None),
     };
-    let affinity: Vec<_> = affinity::of(&args.affinity).into_iter().collect();
+    let affinity: Vec<_> = affinity::to_map(&args.affinity).into_iter().collect();
     let mut groups: Vec<Group> = Vec::with_capacity(uris.len());
     for (uri, text) in uris.iter().zip(&args.groups) {
-        let file = waiter.wait(uri.read(cluster, args.lenient));
+        let file = waiter.block_on(uri.read(cluster, args.lenient));
         let file = file.or_exit(Exit::Usage)?;
         if matches!(uri, SpecUri::ConfigMap { .. }) {
-            confirmed(&file, args)
+            check_untrusted_file(&file, args)
                 .with_context(|| text.clone())
                 .or_exit(Exit::Usage)?;
         }
@@ -123,103 +123,103 @@ fn prepared(
     Ok(groups)
 }
 
-fn locally(
+fn run_locally(
     args: &RunArgs,
     groups: &[Group],
     plugins: Plugins,
-    live: &Live,
-) -> Result<Exit, Failed> {
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
     let target = args.place.target.for_local_runners()?;
-    let stop = signals::stop();
-    let mut observer = target.observe(args.server.when()?)?;
+    let stop = signals::new_stop();
+    let mut observer = target.observe(args.server.scrape_schedule()?)?;
     if let Some(observer) = &mut observer {
-        observer.ready();
+        observer.wait_until_ready();
     }
     let mut running = Vec::with_capacity(groups.len());
     for group in groups {
         running.push((group.name.clone(), start_locally(group, &target)?));
     }
-    let waited = Waited {
+    let pending = PendingGroups {
         running,
-        within: within(args),
+        timeout: wait_timeout(args),
         observer,
     };
-    let waiter = Waiter::new().or_exit(Exit::Failure)?;
-    results::wait(waited, &args.output, plugins, &waiter, &stop, live)
+    let waiter = BlockingRuntime::new().or_exit(Exit::Failure)?;
+    results::wait(pending, &args.output, plugins, &waiter, &stop, live)
 }
 
-fn in_cluster(
+fn run_in_cluster(
     args: &RunArgs,
     groups: &[Group],
-    connected: &Connected,
+    connection: &ClusterConnection,
     plugins: Plugins,
-    live: &Live,
-) -> Result<Exit, Failed> {
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
     let namespace = &args.place.namespace;
-    let Connected {
+    let ClusterConnection {
         waiter,
         cluster,
         resolved,
-    } = connected;
+    } = connection;
     // Validate all groups before creating any.
     for group in groups {
         group.in_namespace(namespace)?;
     }
-    let everywhere = groups
+    let is_cluster_wide = groups
         .iter()
         .flat_map(|group| &group.grants)
         .any(|grant| grant.namespace().is_none());
-    waiter.wait(check_rights(cluster, namespace, everywhere))?;
-    let stop = signals::stop();
+    waiter.block_on(check_permissions(cluster, namespace, is_cluster_wide))?;
+    let stop = signals::new_stop();
     let mut observer = if args.wait {
-        Observer::begin(&resolved.server, false, args.server.when()?)
+        Observer::start(&resolved.server, false, args.server.scrape_schedule()?)
     } else {
         None
     };
     if let Some(observer) = &mut observer {
-        observer.ready();
+        observer.wait_until_ready();
     }
     let starting = groups.iter().cloned().map(|group| {
         let (cluster, namespace, stop) = (cluster.clone(), namespace.clone(), stop.clone());
         async move { start_in_cluster(&group, &cluster, &namespace, &stop).await }
     });
-    let started = waiter.wait(all(starting));
-    let running = say_started(groups, started, namespace, live)?;
+    let started = waiter.block_on(join_ordered(starting));
+    let running = report_started(groups, started, namespace, live)?;
     if !args.wait {
         return Ok(Exit::Success);
     }
-    let waited = Waited {
+    let pending = PendingGroups {
         running,
-        within: within(args),
+        timeout: wait_timeout(args),
         observer,
     };
-    results::wait(waited, &args.output, plugins, waiter, &stop, live)
+    results::wait(pending, &args.output, plugins, waiter, &stop, live)
 }
 
 /// Prints the groups that were created. Fails if any group could not be created.
-fn say_started(
+fn report_started(
     groups: &[Group],
-    started: Vec<Result<Running, Failed>>,
+    started: Vec<Result<RunningGroup, ExitError>>,
     namespace: &str,
-    live: &Live,
-) -> Result<Vec<(String, Running)>, Failed> {
+    live: &LiveView,
+) -> Result<Vec<(String, RunningGroup)>, ExitError> {
     let mut running = Vec::new();
     let mut failure = None;
     for (group, started) in groups.iter().zip(started) {
         match started {
             Ok(started) => {
-                live.say(&format!(
+                live.print_message(&format!(
 "created runner group {} in namespace {namespace}: {}, run {}; service account permissions: {}",
 group.name,
 kperf_text::count(group.bundle.plan.count, "runner"),
 group.run(),
-access::listed(&group.grants).unwrap_or_else(|| "none".to_owned())
+access::format_grants(&group.grants).unwrap_or_else(|| "none".to_owned())
 ));
                 running.push((group.name.clone(), started));
             }
-            Err(failed) => {
-                live.say(&format!("runner group {}: {failed}", group.name));
-                failure.get_or_insert(failed.exit);
+            Err(error) => {
+                live.print_message(&format!("runner group {}: {error}", group.name));
+                failure.get_or_insert(error.exit);
             }
         }
     }
@@ -236,7 +236,7 @@ access::listed(&group.grants).unwrap_or_else(|| "none".to_owned())
 
 /// Checks a group file from a ConfigMap, which is untrusted because others may have written it. Its grants and image
 /// must be confirmed by flags, and it must not set a service account.
-fn confirmed(file: &GroupFile, args: &RunArgs) -> anyhow::Result<()> {
+fn check_untrusted_file(file: &GroupFile, args: &RunArgs) -> anyhow::Result<()> {
     if let Some(account) = &file.service_account {
         bail!(
             "the group file in the ConfigMap requests service account {account}; to allow this, save it as a local file \
@@ -244,11 +244,11 @@ fn confirmed(file: &GroupFile, args: &RunArgs) -> anyhow::Result<()> {
         );
     }
     let granted = &args.grants.grants;
-    let asked = file.grants.iter().chain(&file.profile.grants);
-    let missing: Vec<&Grant> = asked.filter(|grant| !granted.contains(grant)).collect();
+    let requested = file.grants.iter().chain(&file.profile.grants);
+    let missing: Vec<&Grant> = requested.filter(|grant| !granted.contains(grant)).collect();
     let mut flags = Vec::new();
     if !missing.is_empty() {
-        flags.push(access::flags(missing));
+        flags.push(access::format_flags(missing));
     }
     if let Some(image) = file.image.as_ref().filter(|_| args.runner_image.is_none()) {
         flags.push(kperf_text::flag("--runner-image", image));
@@ -262,6 +262,6 @@ fn confirmed(file: &GroupFile, args: &RunArgs) -> anyhow::Result<()> {
     )
 }
 
-fn within(args: &RunArgs) -> Option<Duration> {
+fn wait_timeout(args: &RunArgs) -> Option<Duration> {
     Some(args.timeout).filter(|timeout| !timeout.is_zero())
 }

@@ -1,35 +1,36 @@
 //! `rg status`: prints kperf's status table, or the same data in a machine-readable format.
 
-use kperf_pods::group::{Status, statuses};
+use kperf_pods::group::{GroupStatus, list_statuses};
 use serde_json::json;
 
 use super::{
     StatusArgs,
-    groups::{connect, named},
+    lookup::{connect, find_groups},
 };
 use crate::{
     cli::table,
-    process::exit::{Exit, Failed},
+    process::exit::{Exit, ExitError},
 };
 
-pub(super) fn run(args: &StatusArgs) -> Result<Exit, Failed> {
-    let connected = connect(&args.place.target)?;
+pub(super) fn run(args: &StatusArgs) -> Result<Exit, ExitError> {
+    let connection = connect(&args.place.target)?;
     let namespace = &args.place.namespace;
     // Fail if a name is unknown.
     if !args.groups.is_empty() {
-        named(&connected, namespace, &args.groups)?;
+        find_groups(&connection, namespace, &args.groups)?;
     }
-    let mut found = connected
-        .waiter
-        .wait(statuses(&connected.cluster, namespace, None))?;
-    found.retain(|status| args.groups.is_empty() || args.groups.contains(&status.name));
-    table::print(args.output, &json!(found), &text(&found))?;
+    let mut groups =
+        connection
+            .waiter
+            .block_on(list_statuses(&connection.cluster, namespace, None))?;
+    groups.retain(|status| args.groups.is_empty() || args.groups.contains(&status.name));
+    table::print(args.output, &json!(groups), &render_table(&groups))?;
     Ok(Exit::Success)
 }
 
 /// Renders kperf's columns, plus the number of ready runners.
-fn text(found: &[Status]) -> String {
-    let rows: Vec<Vec<String>> = found
+fn render_table(groups: &[GroupStatus]) -> String {
+    let rows: Vec<Vec<String>> = groups
         .iter()
         .map(|status| {
             vec![
@@ -43,7 +44,7 @@ fn text(found: &[Status]) -> String {
             ]
         })
         .collect();
-    let head = [
+    let header = [
         "NAME",
         "COUNT",
         "SUCCEEDED",
@@ -52,5 +53,5 @@ fn text(found: &[Status]) -> String {
         "START",
         "READY",
     ];
-    table::table(&head, &rows)
+    table::table(&header, &rows)
 }

@@ -8,7 +8,7 @@ fn token(args: &TargetArgs) -> Option<String> {
 }
 
 #[test]
-fn the_token_of_the_environment_is_only_for_a_server_without_one() {
+fn token_flags_take_precedence_over_env_token() {
     let server = TargetArgs {
         server: Some("https://127.0.0.1:1".to_owned()),
         ..TargetArgs::default()
@@ -27,14 +27,14 @@ fn the_token_of_the_environment_is_only_for_a_server_without_one() {
 }
 
 #[test]
-fn an_empty_kubeconfig_is_kperfs_word_for_in_cluster() {
+fn empty_kubeconfig_selects_in_cluster_as_in_kperf() {
     let mut args = TargetArgs {
         kubeconfig: Some("".into()),
         ..TargetArgs::default()
     };
-    assert!(args.choice_with(None).is_err());
-    args.empty_kubeconfig_is_in_cluster();
+    assert!(args.choice_with_env_token(None).is_err());
+    args.treat_empty_kubeconfig_as_in_cluster();
     assert!(matches!(args.source(None), Ok(TargetSource::InCluster)));
     args.context = Some("dev".to_owned());
-    assert!(args.choice_with(None).is_err());
+    assert!(args.choice_with_env_token(None).is_err());
 }

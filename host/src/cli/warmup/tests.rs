@@ -4,10 +4,15 @@ use super::*;
 use crate::cli::{Cli, Command};
 
 #[test]
-fn one_instance_is_enough_but_on_eks() {
-    let cores = |all: &[Option<u32>]| {
-        let named = |(index, cores): (usize, &Option<u32>)| (format!("10.0.0.{index}"), *cores);
-        all.iter().enumerate().map(named).collect::<Cores>()
+fn readiness_needs_one_instance_or_two_on_eks() {
+    let cores = |counts: &[Option<u32>]| {
+        let with_address =
+            |(index, cores): (usize, &Option<u32>)| (format!("10.0.0.{index}"), *cores);
+        counts
+            .iter()
+            .enumerate()
+            .map(with_address)
+            .collect::<Cores>()
     };
     let cli = Cli::try_parse_from(["kperf-host", "warmup"]).unwrap();
     let Command::Warmup(mut args) = cli.command else {

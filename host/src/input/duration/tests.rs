@@ -1,24 +1,28 @@
 use super::*;
 
 #[test]
-fn durations() {
-    assert_eq!(duration("100us"), Ok(Duration::from_micros(100)));
-    assert_eq!(duration("1m30s"), Ok(Duration::from_secs(90)));
-    assert_eq!(duration("0"), Ok(Duration::ZERO));
-    assert_eq!(seconds_or_duration("60"), Ok(Duration::from_secs(60)));
-    assert!(duration("60").unwrap_err().contains("no unit"));
-    assert!(duration("6 parsecs").unwrap_err().contains("unknown unit"));
-    assert!(duration("").is_err());
+fn parses_durations_and_rejects_invalid_values() {
+    assert_eq!(parse_duration("100us"), Ok(Duration::from_micros(100)));
+    assert_eq!(parse_duration("1m30s"), Ok(Duration::from_secs(90)));
+    assert_eq!(parse_duration("0"), Ok(Duration::ZERO));
+    assert_eq!(parse_seconds_or_duration("60"), Ok(Duration::from_secs(60)));
+    assert!(parse_duration("60").unwrap_err().contains("no unit"));
+    assert!(
+        parse_duration("6 parsecs")
+            .unwrap_err()
+            .contains("unknown unit")
+    );
+    assert!(parse_duration("").is_err());
     for text in ["1e19", "1e300", "inf", "4000000000"] {
-        let error = seconds_or_duration(text).unwrap_err();
+        let error = parse_seconds_or_duration(text).unwrap_err();
         assert!(error.contains("100 years"), "{error}");
     }
-    let error = duration("999999999999h").unwrap_err();
+    let error = parse_duration("999999999999h").unwrap_err();
     assert!(error.contains("100 years"), "{error}");
-    assert!(seconds_or_duration("nan").is_err());
-    let longest = seconds_or_duration("3153600000").unwrap();
-    assert!(std::time::Instant::now().checked_add(longest).is_some());
-    assert!(duration("-1s").is_err());
+    assert!(parse_seconds_or_duration("nan").is_err());
+    let max = parse_seconds_or_duration("3153600000").unwrap();
+    assert!(std::time::Instant::now().checked_add(max).is_some());
+    assert!(parse_duration("-1s").is_err());
 }
 
 #[test]
@@ -30,7 +34,7 @@ fn parses_unsigned_durations_and_rounds_to_nanoseconds() {
         ("1.9ns", 2),
         ("1h1m0.5s", 3_660_500_000_000),
     ] {
-        assert_eq!(duration(text), Ok(Duration::from_nanos(ns)), "{text}");
+        assert_eq!(parse_duration(text), Ok(Duration::from_nanos(ns)), "{text}");
     }
     for text in [
         "+1s",
@@ -43,6 +47,6 @@ fn parses_unsigned_durations_and_rounds_to_nanoseconds() {
         "1e3s",
         "7\u{3bc}s",
     ] {
-        assert!(duration(text).is_err(), "{text}");
+        assert!(parse_duration(text).is_err(), "{text}");
     }
 }

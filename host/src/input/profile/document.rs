@@ -8,11 +8,11 @@ use std::{
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Number, Value};
 use serde_yaml::Value as Yaml;
-use yaml::Malformed;
+use yaml::YamlError;
 
 use super::{
-    locate::{self, Located, Node, Position, Twice},
     problem::{Problem, ProfileError},
+    source_map::{self, DuplicateKey, Node, Position, SourceMap},
 };
 
 /// Parsed YAML values and their source positions.
@@ -31,19 +31,20 @@ impl Document {
             file: Some(file.to_owned()),
             ..problem
         };
-        let (value, located) = read_merged(text, lenient).map_err(in_file)?;
-        let warnings = located.twice.iter();
-        let warnings = warnings.map(|twice| in_file(given_twice(twice, "the last value is used")));
+        let (value, positions) = parse_and_merge(text, lenient).map_err(in_file)?;
+        let warnings = positions.duplicates.iter();
+        let warnings = warnings
+            .map(|duplicate| in_file(duplicate_key_problem(duplicate, "the last value is used")));
         Ok(Self {
             file: file.to_owned(),
             value,
             warnings: warnings.collect(),
-            root: located.root,
+            root: positions.root,
         })
     }
 
     /// Returns the value of `key` as a document. Positions still refer to the whole file.
-    pub(super) fn below(&self, key: &str) -> Option<Self> {
+    pub(super) fn subdocument(&self, key: &str) -> Option<Self> {
         Some(Self {
             file: self.file.clone(),
             value: self.value.get(key)?.clone(),
@@ -72,12 +73,12 @@ impl Document {
     pub(super) fn problem(&self, path: &str, message: impl Into<String>) -> Problem {
         let mut nearest = Some(path);
         let mut position = None;
-        while let Some(at) = nearest {
-            position = self.position(at);
+        while let Some(ancestor) = nearest {
+            position = self.position(ancestor);
             if position.is_some() {
                 break;
             }
-            nearest = locate::parent(at);
+            nearest = source_map::parent_path(ancestor);
         }
         Problem {
             file: Some(self.file.clone()),
@@ -90,50 +91,50 @@ impl Document {
 
 /// Finds the position of each value. Call this before parsing any user input: it rejects deep nesting and exponential
 /// alias expansion, which would exhaust time or memory in the parser.
-fn located(text: &str) -> Result<Located, Problem> {
-    locate::locate(text).map_err(|refused| {
-        let odd_blank = yaml::odd_blank(text, refused.at.0);
-        malformed(odd_blank.unwrap_or(Malformed {
-            at: Some(refused.at),
-            why: refused.why,
+fn scan_positions(text: &str) -> Result<SourceMap, Problem> {
+    source_map::scan(text).map_err(|error| {
+        let odd_blank = yaml::find_invalid_whitespace(text, error.position.0);
+        syntax_problem(odd_blank.unwrap_or(YamlError {
+            position: Some(error.position),
+            message: error.reason,
         }))
     })
 }
 
 /// Parses YAML with source positions, and applies merge keys (`<<`).
-fn read_merged(text: &str, lenient: bool) -> Result<(Yaml, Located), Problem> {
+fn parse_and_merge(text: &str, lenient: bool) -> Result<(Yaml, SourceMap), Problem> {
     let text = text.trim_start_matches('\u{feff}');
-    let located = located(text)?;
+    let positions = scan_positions(text)?;
     // kperf merges duplicate mappings into a mapping that the user did not write, so reject them even in lenient mode.
-    let mut refused = located.twice.iter();
-    if let Some(twice) = refused.find(|twice| !lenient || twice.are_maps) {
-        return Err(given_twice(twice, "remove one of them"));
+    let mut duplicates = positions.duplicates.iter();
+    if let Some(duplicate) = duplicates.find(|duplicate| !lenient || duplicate.are_maps) {
+        return Err(duplicate_key_problem(duplicate, "remove one of them"));
     }
-    let no_values = |error: serde_yaml::Error| Problem::of_flags("", error.to_string());
-    let mut value: Yaml = if located.twice.is_empty() {
-        parsed(text)?
+    let to_problem = |error: serde_yaml::Error| Problem::without_file("", error.to_string());
+    let mut value: Yaml = if positions.duplicates.is_empty() {
+        deserialize(text)?
     } else {
         // A JSON value keeps the last of duplicate keys; a YAML value would reject them.
-        let last: Value = parsed(text)?;
-        serde_yaml::to_value(last).map_err(no_values)?
+        let last: Value = deserialize(text)?;
+        serde_yaml::to_value(last).map_err(to_problem)?
     };
-    value.apply_merge().map_err(no_values)?;
-    Ok((value, located))
+    value.apply_merge().map_err(to_problem)?;
+    Ok((value, positions))
 }
 
-fn given_twice(twice: &Twice, so: &str) -> Problem {
+fn duplicate_key_problem(duplicate: &DuplicateKey, hint: &str) -> Problem {
     let message = format!(
-        "duplicate key, first defined on line {}; {so}",
-        twice.first_line
+        "duplicate key, first defined on line {}; {hint}",
+        duplicate.first_line
     );
     Problem {
-        position: Some(twice.at),
-        ..Problem::of_flags(&twice.path, message)
+        position: Some(duplicate.position),
+        ..Problem::without_file(&duplicate.path, message)
     }
 }
 
 /// Deserialises YAML 1.2, in which `0600` and `yes` are strings.
-fn parsed<T: DeserializeOwned>(text: &str) -> Result<T, Problem> {
+fn deserialize<T: DeserializeOwned>(text: &str) -> Result<T, Problem> {
     let error = match serde_yaml::from_str(text) {
         Ok(value) => return Ok(value),
         Err(error) => error,
@@ -142,25 +143,29 @@ fn parsed<T: DeserializeOwned>(text: &str) -> Result<T, Problem> {
     if let Ok(value) = serde_json::from_str(text) {
         return Ok(value);
     }
-    let said = error.to_string();
-    let why = said.rfind(" at line ").and_then(|end| said.get(..end));
-    Err(malformed(Malformed {
-        at: error.location().map(|at| (at.line(), at.column())),
-        why: why.unwrap_or(&said).to_owned(),
+    let message = error.to_string();
+    let reason = message
+        .rfind(" at line ")
+        .and_then(|end| message.get(..end));
+    Err(syntax_problem(YamlError {
+        position: error
+            .location()
+            .map(|location| (location.line(), location.column())),
+        message: reason.unwrap_or(&message).to_owned(),
     }))
 }
 
 /// Parses YAML or JSON.
 pub fn from_yaml<T: DeserializeOwned>(text: &str) -> Result<T, ProfileError> {
     let text = text.trim_start_matches('\u{feff}');
-    located(text)?;
-    Ok(parsed(text)?)
+    scan_positions(text)?;
+    Ok(deserialize(text)?)
 }
 
 /// Parses YAML into a JSON value, for configurations.
-pub fn yaml_value(text: &str) -> Result<Value, ProfileError> {
-    let (value, _) = read_merged(text, false)?;
-    to_json("", &value).map_err(|(path, message)| Problem::of_flags(&path, message).into())
+pub fn yaml_to_json(text: &str) -> Result<Value, ProfileError> {
+    let (value, _) = parse_and_merge(text, false)?;
+    to_json("", &value).map_err(|(path, message)| Problem::without_file(&path, message).into())
 }
 
 /// Converts a YAML value to JSON. On failure, returns the path of the value that JSON cannot represent, and the reason.
@@ -183,7 +188,7 @@ pub(super) fn to_json(path: &str, value: &Yaml) -> Result<Value, (String, String
             items
                 .iter()
                 .enumerate()
-                .map(|(index, value)| to_json(&locate::item(path, index), value))
+                .map(|(index, value)| to_json(&source_map::item_path(path, index), value))
                 .collect::<Result<_, _>>()?,
         ),
         Yaml::Mapping(entries) => {
@@ -195,7 +200,10 @@ pub(super) fn to_json(path: &str, value: &Yaml) -> Result<Value, (String, String
                         "has a key that is not a string; put the key in quotes".to_owned(),
                     ));
                 };
-                object.insert(key.clone(), to_json(&locate::child(path, key), value)?);
+                object.insert(
+                    key.clone(),
+                    to_json(&source_map::key_path(path, key), value)?,
+                );
             }
             Value::Object(object)
         }
@@ -208,9 +216,9 @@ pub(super) fn to_json(path: &str, value: &Yaml) -> Result<Value, (String, String
     })
 }
 
-fn malformed(text: Malformed) -> Problem {
+fn syntax_problem(error: YamlError) -> Problem {
     Problem {
-        position: text.at,
-        ..Problem::of_flags("", text.why)
+        position: error.position,
+        ..Problem::without_file("", error.message)
     }
 }

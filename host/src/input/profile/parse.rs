@@ -8,16 +8,16 @@ use serde_json::{Map, Value};
 use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{
-    ContentType, Entry, PluginRef, Profile, Read, Spec,
+    ContentType, LoadSpec, ParsedProfile, PluginRef, Profile, RequestSpec,
     document::Document,
-    fields::{Reader, as_texts, given},
-    kind::{KINDS, Kind},
-    locate,
+    fields::{FieldReader, get_non_null, to_string_list},
     problem::ProfileError,
+    request_kind::{REQUEST_KINDS, RequestKind},
+    source_map,
 };
 use crate::plugins;
 
-const TOP: &[&str] = &[
+const TOP_LEVEL_KEYS: &[&str] = &[
     "version",
     "description",
     "thresholds",
@@ -26,7 +26,7 @@ const TOP: &[&str] = &[
     "specs",
     "spec",
 ];
-const SPEC: &[&str] = &[
+const SPEC_KEYS: &[&str] = &[
     "name",
     "as",
     "rate",
@@ -40,9 +40,12 @@ const SPEC: &[&str] = &[
     "requests",
 ];
 
-pub(super) fn profile(document: Document, lenient: bool) -> Result<Read, ProfileError> {
-    let mut reader = Reader::new(&document, lenient);
-    let (description, specs) = reader.top(&document.value);
+pub(super) fn from_document(
+    document: Document,
+    lenient: bool,
+) -> Result<ParsedProfile, ProfileError> {
+    let mut reader = FieldReader::new(&document, lenient);
+    let (description, specs) = reader.top_level(&document.value);
     let (thresholds, grants, warm_up) = match &document.value {
         Yaml::Mapping(top) => (
             reader.thresholds(top),
@@ -51,20 +54,20 @@ pub(super) fn profile(document: Document, lenient: bool) -> Result<Read, Profile
         ),
         _ => Default::default(),
     };
-    let Reader {
+    let FieldReader {
         problems, warnings, ..
     } = reader;
     if !problems.is_empty() {
         return Err(ProfileError::new(problems));
     }
-    Ok(Read {
+    Ok(ParsedProfile {
         profile: Profile {
             description,
             thresholds,
             grants,
             warm_up,
             specs,
-            flags: Spec::default(),
+            flags: LoadSpec::default(),
             files: None,
             document: Some(document),
         },
@@ -72,35 +75,35 @@ pub(super) fn profile(document: Document, lenient: bool) -> Result<Read, Profile
     })
 }
 
-impl Reader<'_> {
-    fn top(&mut self, value: &Yaml) -> (String, Vec<Spec>) {
+impl FieldReader<'_> {
+    fn top_level(&mut self, value: &Yaml) -> (String, Vec<LoadSpec>) {
         let top = match value {
             Yaml::Mapping(top) => top,
             Yaml::Null => {
-                self.problem(
+                self.add_problem(
                     "",
                     "the profile is empty; it needs `version: 1` and `specs`",
                 );
                 return Default::default();
             }
             _ => {
-                self.problem(
+                self.add_problem(
                     "",
                     "a profile must be a mapping with `version: 1` and `specs`",
                 );
                 return Default::default();
             }
         };
-        self.known_keys("", top, TOP);
-        let before = self.problems.len();
-        let version = self.whole("", top, "version").unwrap_or(0);
-        if version != 1 && self.problems.len() == before {
-            self.problem("version", "version should be 1");
+        self.check_keys("", top, TOP_LEVEL_KEYS);
+        let problems_before = self.problems.len();
+        let version = self.integer("", top, "version").unwrap_or(0);
+        if version != 1 && self.problems.len() == problems_before {
+            self.add_problem("version", "version should be 1");
         }
-        let description = self.text("", top, "description").unwrap_or_default();
-        let specs = match (given(top, "specs"), given(top, "spec")) {
+        let description = self.string("", top, "description").unwrap_or_default();
+        let specs = match (get_non_null(top, "specs"), get_non_null(top, "spec")) {
             (Some(_), Some(_)) => {
-                self.problem(
+                self.add_problem(
                     "spec",
                     "`spec` is a legacy name for `specs`; remove one of them",
                 );
@@ -109,25 +112,27 @@ impl Reader<'_> {
             (Some(Yaml::Sequence(items)), None) => items
                 .iter()
                 .enumerate()
-                .filter_map(|(index, value)| self.spec(&locate::item("specs", index), value))
+                .filter_map(|(index, value)| {
+                    self.spec(&source_map::item_path("specs", index), value)
+                })
                 .collect(),
             (Some(_), None) => {
-                self.problem("specs", "must be a list of specs");
+                self.add_problem("specs", "must be a list of specs");
                 return (description, Vec::new());
             }
             (None, Some(value)) => self.spec("spec", value).into_iter().collect(),
             (None, None) => Vec::new(),
         };
         if specs.is_empty() && self.problems.is_empty() {
-            self.problem("specs", "specs must be provided");
+            self.add_problem("specs", "specs must be provided");
         }
         (description, specs)
     }
 
     fn warm_up(&mut self, top: &Mapping) -> Option<Duration> {
-        let seconds = self.whole("", top, "warmUp")?;
+        let seconds = self.integer("", top, "warmUp")?;
         if seconds < 0 {
-            self.problem("warmUp", "must be a number of seconds, or 0 for no warm-up");
+            self.add_problem("warmUp", "must be a number of seconds, or 0 for no warm-up");
         }
         let seconds = u64::try_from(seconds).ok();
         seconds
@@ -136,38 +141,38 @@ impl Reader<'_> {
     }
 
     fn thresholds(&mut self, top: &Mapping) -> Vec<String> {
-        let Some(list) = given(top, "thresholds") else {
+        let Some(list) = get_non_null(top, "thresholds") else {
             return Vec::new();
         };
-        if let Some(texts) = as_texts(list) {
+        if let Some(texts) = to_string_list(list) {
             return texts;
         }
-        self.problem(
+        self.add_problem(
             "thresholds",
             "must be a list of strings such as `response p99 < 1s`",
         );
         Vec::new()
     }
 
-    fn spec(&mut self, path: &str, value: &Yaml) -> Option<Spec> {
+    fn spec(&mut self, path: &str, value: &Yaml) -> Option<LoadSpec> {
         let Yaml::Mapping(map) = value else {
-            self.problem(path, "must be a mapping with `requests`");
+            self.add_problem(path, "must be a mapping with `requests`");
             return None;
         };
-        self.known_keys(path, map, SPEC);
-        let spec = Spec {
-            name: self.text(path, map, "name"),
+        self.check_keys(path, map, SPEC_KEYS);
+        let spec = LoadSpec {
+            name: self.string(path, map, "name"),
             user: self.user(path, map),
             rate: self.number(path, map, "rate"),
-            total: self.whole(path, map, "total"),
+            total: self.integer(path, map, "total"),
             duration: self
-                .whole(path, map, "duration")
+                .integer(path, map, "duration")
                 .map(SignedDuration::from_secs),
-            conns: self.whole(path, map, "conns"),
-            client: self.whole(path, map, "client"),
+            conns: self.integer(path, map, "conns"),
+            client: self.integer(path, map, "client"),
             content_type: self.content_type(path, map),
             disable_http2: self.boolean(path, map, "disableHTTP2"),
-            max_retries: self.whole(path, map, "maxRetries"),
+            max_retries: self.integer(path, map, "maxRetries"),
             entries: self.entries(path, map),
             path: path.to_owned(),
         };
@@ -175,10 +180,10 @@ impl Reader<'_> {
     }
 
     fn user(&mut self, path: &str, map: &Mapping) -> Option<String> {
-        let user = self.text(path, map, "as")?;
+        let user = self.string(path, map, "as")?;
         if HeaderValue::from_str(&user).is_err() {
-            let path = locate::child(path, "as");
-            self.problem(
+            let path = source_map::key_path(path, "as");
+            self.add_problem(
                 &path,
                 "the user name contains characters that are not allowed in an HTTP header",
             );
@@ -187,40 +192,40 @@ impl Reader<'_> {
     }
 
     fn content_type(&mut self, path: &str, map: &Mapping) -> Option<ContentType> {
-        let text = self.text(path, map, "contentType")?;
+        let text = self.string(path, map, "contentType")?;
         let known = ContentType::ALL;
         let found = known.into_iter().find(|known| known.as_str() == text);
         if found.is_none() && !text.is_empty() {
             let known = known.map(ContentType::as_str).join(", ");
-            self.problem(
-                &locate::child(path, "contentType"),
+            self.add_problem(
+                &source_map::key_path(path, "contentType"),
                 format!("unsupported content type {text}; expected one of: {known}"),
             );
         }
         found
     }
 
-    fn entries(&mut self, path: &str, map: &Mapping) -> Vec<Entry> {
-        let path = locate::child(path, "requests");
-        let items = match given(map, "requests") {
+    fn entries(&mut self, path: &str, map: &Mapping) -> Vec<RequestSpec> {
+        let path = source_map::key_path(path, "requests");
+        let items = match get_non_null(map, "requests") {
             Some(Yaml::Sequence(items)) if !items.is_empty() => items,
             None | Some(Yaml::Sequence(_)) => {
-                self.problem(&path, "at least one request is required");
+                self.add_problem(&path, "at least one request is required");
                 return Vec::new();
             }
             Some(_) => {
-                self.problem(&path, "must be a list of requests");
+                self.add_problem(&path, "must be a list of requests");
                 return Vec::new();
             }
         };
-        let before = self.problems.len();
+        let problems_before = self.problems.len();
         let entries: Vec<_> = items
             .iter()
             .enumerate()
-            .filter_map(|(index, value)| self.entry(&locate::item(&path, index), value))
+            .filter_map(|(index, value)| self.entry(&source_map::item_path(&path, index), value))
             .collect();
-        if self.problems.len() == before && entries.iter().all(|entry| entry.shares == 0) {
-            self.problem(
+        if self.problems.len() == problems_before && entries.iter().all(|entry| entry.shares == 0) {
+            self.add_problem(
                 &path,
                 "all shares are 0, so nothing would be sent; set `shares` above 0 for at least one request",
             );
@@ -228,25 +233,25 @@ impl Reader<'_> {
         entries
     }
 
-    fn entry(&mut self, path: &str, value: &Yaml) -> Option<Entry> {
+    fn entry(&mut self, path: &str, value: &Yaml) -> Option<RequestSpec> {
         let Yaml::Mapping(map) = value else {
-            self.problem(
+            self.add_problem(
                 path,
                 "empty request value; expected `shares` and one request",
             );
             return None;
         };
         let mut known = vec!["shares"];
-        known.extend(KINDS.iter().map(|kind| kind.key));
+        known.extend(REQUEST_KINDS.iter().map(|kind| kind.key));
         known.extend(["plugin", "sha256", "config"]);
-        let all_known = self.known_keys(path, map, &known);
+        let all_known = self.check_keys(path, map, &known);
         let shares = self.shares(path, map);
 
-        let kinds: Vec<_> = KINDS
+        let kinds: Vec<_> = REQUEST_KINDS
             .iter()
-            .filter(|kind| given(map, kind.key).is_some())
+            .filter(|kind| get_non_null(map, kind.key).is_some())
             .collect();
-        let plugin = given(map, "plugin");
+        let plugin = get_non_null(map, "plugin");
         let mut names: Vec<_> = kinds.iter().map(|kind| kind.key).collect();
         names.extend(plugin.map(|_| "plugin"));
         let mut entry = match (kinds.as_slice(), plugin) {
@@ -255,7 +260,7 @@ impl Reader<'_> {
             ([], None) => {
                 // A misspelt kind was already reported as an unknown key.
                 if all_known || self.lenient {
-                    self.problem(
+                    self.add_problem(
                         path,
                         "empty request value; expected one of kperf's request kinds, or `plugin`",
                     );
@@ -263,7 +268,7 @@ impl Reader<'_> {
                 return None;
             }
             _ => {
-                self.problem(
+                self.add_problem(
                     path,
                     format!(
                         "{} are in the same entry; use a separate entry for each request",
@@ -274,9 +279,9 @@ impl Reader<'_> {
             }
         };
         for key in ["config", "sha256"] {
-            if plugin.is_none() && given(map, key).is_some() {
-                self.problem(
-                    &locate::child(path, key),
+            if plugin.is_none() && get_non_null(map, key).is_some() {
+                self.add_problem(
+                    &source_map::key_path(path, key),
                     "is only valid with `plugin`; nest the keys of a kperf request under the name of its kind",
                 );
             }
@@ -286,57 +291,57 @@ impl Reader<'_> {
     }
 
     fn shares(&mut self, path: &str, map: &Mapping) -> u32 {
-        let shares = self.whole(path, map, "shares").unwrap_or(0);
+        let shares = self.integer(path, map, "shares").unwrap_or(0);
         u32::try_from(shares).unwrap_or_else(|_| {
             let message = if shares < 0 {
                 format!("shares({shares}) requires >= 0")
             } else {
                 format!("shares({shares}) must be at most {}", u32::MAX)
             };
-            self.problem(&locate::child(path, "shares"), message);
+            self.add_problem(&source_map::key_path(path, "shares"), message);
             0
         })
     }
 
-    fn plugin_entry(&mut self, path: &str, map: &Mapping, plugin: &Yaml) -> Option<Entry> {
+    fn plugin_entry(&mut self, path: &str, map: &Mapping, plugin: &Yaml) -> Option<RequestSpec> {
         let mut name = match plugin {
             Yaml::String(name) if !name.trim().is_empty() => name.clone(),
             _ => {
-                self.problem(
-                    &locate::child(path, "plugin"),
+                self.add_problem(
+                    &source_map::key_path(path, "plugin"),
                     "must be the name of a built-in plugin, the path of a component, or a registry reference",
                 );
                 return None;
             }
         };
-        if let Some(digest) = self.text(path, map, "sha256") {
+        if let Some(digest) = self.string(path, map, "sha256") {
             if plugins::is_reference(&name) {
-                self.problem(
-                    &locate::child(path, "sha256"),
+                self.add_problem(
+                    &source_map::key_path(path, "sha256"),
                     "is only valid for files; put the digest in the reference, as printed by `plugin pull`: oci://HOST/NAME@sha256:DIGEST",
                 );
                 return None;
             }
-            name = plugins::pinned(&name, &digest);
+            name = plugins::with_digest(&name, &digest);
         }
-        let config_path = locate::child(path, "config");
-        let config = match given(map, "config") {
+        let config_path = source_map::key_path(path, "config");
+        let config = match get_non_null(map, "config") {
             None => None,
             Some(value @ Yaml::Mapping(_)) => self.json(&config_path, value),
             Some(_) => {
-                self.problem(&config_path, "must be a mapping");
+                self.add_problem(&config_path, "must be a mapping");
                 None
             }
         };
-        Some(Entry {
+        Some(RequestSpec {
             shares: 0,
             plugin: self.plugin_ref(&name),
             config,
             path: path.to_owned(),
             config_path,
-            renamed: Vec::new(),
+            legacy_keys: Vec::new(),
             kind: None,
-            written: name,
+            written_name: name,
         })
     }
 
@@ -346,63 +351,69 @@ impl Reader<'_> {
         if plugins::is_reference(name) {
             return PluginRef::Reference(name.to_owned());
         }
-        let folder = self.document.file.parent().unwrap_or(Path::new(""));
-        let place = plugins::unpinned(name);
-        let is_file =
-            |place: &str| folder.join(place).is_file() || kperf_plugins::find(place).is_none();
-        match place.strip_suffix(".wasm") {
-            _ if place.contains('/') => PluginRef::Path(folder.join(name)),
-            Some(_) if is_file(place) => PluginRef::Path(folder.join(name)),
-            Some(bare) => PluginRef::Bundled(name.replacen(place, bare, 1)),
-            None => PluginRef::Bundled(name.to_owned()),
+        let directory = self.document.file.parent().unwrap_or(Path::new(""));
+        let unpinned = plugins::strip_digest(name);
+        let is_file = |file_name: &str| {
+            directory.join(file_name).is_file() || kperf_plugins::find(file_name).is_none()
+        };
+        match unpinned.strip_suffix(".wasm") {
+            _ if unpinned.contains('/') => PluginRef::Path(directory.join(name)),
+            Some(_) if is_file(unpinned) => PluginRef::Path(directory.join(name)),
+            Some(stem) => PluginRef::Builtin(name.replacen(unpinned, stem, 1)),
+            None => PluginRef::Builtin(name.to_owned()),
         }
     }
 
-    fn kind_entry(&mut self, path: &str, map: &Mapping, kind: &'static Kind) -> Option<Entry> {
-        let config_path = locate::child(path, kind.key);
-        let Some(Yaml::Mapping(fields)) = given(map, kind.key) else {
-            self.problem(&config_path, "must be a mapping");
+    fn kind_entry(
+        &mut self,
+        path: &str,
+        map: &Mapping,
+        kind: &'static RequestKind,
+    ) -> Option<RequestSpec> {
+        let config_path = source_map::key_path(path, kind.key);
+        let Some(Yaml::Mapping(fields)) = get_non_null(map, kind.key) else {
+            self.add_problem(&config_path, "must be a mapping");
             return None;
         };
         let known = kind.keys();
-        self.known_keys(&config_path, fields, &known);
+        self.check_keys(&config_path, fields, &known);
         let mut config = Map::new();
-        let mut renamed = Vec::new();
+        let mut legacy_keys = Vec::new();
         for &key in &known {
             // Null means unset, as in kperf.
-            let Some(value) = given(fields, key) else {
+            let Some(value) = get_non_null(fields, key) else {
                 continue;
             };
-            let field_path = locate::child(&config_path, key);
-            let now = kind.older.iter().find(|(then, _)| *then == key);
-            let name = now.map_or(key, |(_, now)| now);
-            let value = if kind.texts.contains(&name) {
-                self.text(&config_path, fields, key).map(Value::String)
+            let field_path = source_map::key_path(&config_path, key);
+            let legacy_pair = kind.legacy_keys.iter().find(|(legacy, _)| *legacy == key);
+            let name = legacy_pair.map_or(key, |(_, current)| current);
+            let value = if kind.string_keys.contains(&name) {
+                self.string(&config_path, fields, key).map(Value::String)
             } else {
                 self.json(&field_path, value)
             };
-            if now.is_some() && config.contains_key(name) {
-                self.problem(
+            if legacy_pair.is_some() && config.contains_key(name) {
+                self.add_problem(
                     &field_path,
                     format!("is a legacy name for `{name}`; remove one of them"),
                 );
             }
-            if let Some(&(then, now)) = now {
-                renamed.push((now, then));
+            if let Some(&(legacy, current)) = legacy_pair {
+                legacy_keys.push((current, legacy));
             }
             if let Some(value) = value {
                 config.insert(name.to_owned(), value);
             }
         }
-        Some(Entry {
+        Some(RequestSpec {
             shares: 0,
-            plugin: PluginRef::Bundled(kind.plugin.to_owned()),
+            plugin: PluginRef::Builtin(kind.plugin.to_owned()),
             config: Some(Value::Object(config)),
             path: path.to_owned(),
             config_path,
-            renamed,
+            legacy_keys,
             kind: Some(kind.key),
-            written: kind.plugin.to_owned(),
+            written_name: kind.plugin.to_owned(),
         })
     }
 }

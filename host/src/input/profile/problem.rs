@@ -29,7 +29,7 @@ pub struct KeyError {
 }
 
 impl Problem {
-    pub(super) fn of_file(file: &Path, message: impl Into<String>) -> Self {
+    pub(super) fn in_file(file: &Path, message: impl Into<String>) -> Self {
         Self {
             file: Some(file.to_owned()),
             position: None,
@@ -38,7 +38,7 @@ impl Problem {
         }
     }
 
-    pub(super) fn of_flags(path: &str, message: impl Into<String>) -> Self {
+    pub(super) fn without_file(path: &str, message: impl Into<String>) -> Self {
         Self {
             file: None,
             position: None,
@@ -48,7 +48,7 @@ impl Problem {
     }
 
     /// Formats the location for messages, such as `profile.yaml:12:9: specs[0].requests[2]`.
-    pub fn place(&self) -> String {
+    pub fn location(&self) -> String {
         let mut parts = Vec::new();
         match (&self.file, self.position) {
             (Some(file), Some((line, column))) => {
@@ -70,7 +70,7 @@ impl Problem {
 
 impl fmt::Display for Problem {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}: {}", self.place(), self.message)
+        write!(formatter, "{}: {}", self.location(), self.message)
     }
 }
 
@@ -92,7 +92,7 @@ impl ProfileError {
 
 impl From<FileError> for ProfileError {
     fn from(error: FileError) -> Self {
-        Problem::of_file(&error.path, error.problem.to_string()).into()
+        Problem::in_file(&error.path, error.problem.to_string()).into()
     }
 }
 

@@ -6,11 +6,12 @@
 
 use std::{ops::RangeInclusive, time::Duration};
 
-use kperf_load::plan::{EngineConfig, Pace, PhasePlan, Protocol};
+use kperf_load::config::{EngineConfig, Pacing, PhaseConfig, Protocol};
 
 use super::{
-    ContentType, Profile, Spec, locate,
+    ContentType, LoadSpec, Profile,
     problem::{Problem, ProfileError},
+    source_map,
 };
 
 /// Number of requests if neither `total` nor `duration` is set.
@@ -24,23 +25,23 @@ pub const MAX_CLIENTS: u32 = 1_000_000;
 
 /// Valid open-loop rates, in requests per second. Below this range, the time between two requests exceeds 30 years.
 /// Above it, the counter of scheduled requests reaches its limit within about an hour.
-const RATES: RangeInclusive<f64> = 1e-9..=1e15;
+const RATE_RANGE: RangeInclusive<f64> = 1e-9..=1e15;
 /// Maximum duration of a spec, the same as for flags. Adding it to an instant cannot overflow.
 const MAX_DURATION: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
 
 /// A profile with all flags and defaults applied.
 #[derive(Clone, Debug)]
-pub struct Resolved {
+pub struct ResolvedProfile {
     /// Number of connections, shared by all phases.
     pub conns: u32,
     pub content_type: ContentType,
     pub disable_http2: bool,
     /// One phase per spec. The phases run sequentially.
-    pub phases: Vec<PhasePlan>,
+    pub phases: Vec<PhaseConfig>,
     pub warnings: Vec<Problem>,
 }
 
-impl Resolved {
+impl ResolvedProfile {
     /// Applies the profile's connection settings to `config`.
     pub fn configure(&self, config: &mut EngineConfig) {
         config.conns = self.conns;
@@ -56,12 +57,12 @@ impl Resolved {
 impl Profile {
     /// Applies flags and defaults, then validates the specs by kperf's rules. The error lists every violation with its
     /// line, in kperf's wording.
-    pub fn resolve(&self) -> Result<Resolved, ProfileError> {
-        if self.specs.len() > 1 && self.flags != Spec::default() {
-            let why = "CLI flag overrides are not allowed when config has multiple specs";
-            return Err(self.problem("specs", why).into());
+    pub fn resolve(&self) -> Result<ResolvedProfile, ProfileError> {
+        if self.specs.len() > 1 && self.flags != LoadSpec::default() {
+            let message = "CLI flag overrides are not allowed when config has multiple specs";
+            return Err(self.problem("specs", message).into());
         }
-        let mut rules = Rules {
+        let mut resolver = Resolver {
             profile: self,
             is_first: true,
             problems: Vec::new(),
@@ -70,22 +71,22 @@ impl Profile {
         let mut conns = None;
         let mut phases = Vec::with_capacity(self.specs.len());
         for (index, spec) in self.specs.iter().enumerate() {
-            let of_spec = rules.conns(spec);
-            rules.compare_with_kperf(spec, *conns.get_or_insert(of_spec));
+            let spec_conns = resolver.conns(spec);
+            resolver.warn_if_kperf_is_slower(spec, *conns.get_or_insert(spec_conns));
             let name = spec.name.clone().unwrap_or_else(|| match self.specs.len() {
                 1 => "load".to_owned(),
                 _ => format!("load-{}", index + 1),
             });
-            if phases.iter().any(|known: &PhasePlan| known.name == name) {
+            if phases.iter().any(|phase: &PhaseConfig| phase.name == name) {
                 let message = format!("duplicate spec name: {name}");
-                rules.broken(spec, "name", false, message);
+                resolver.add_problem(spec, "name", false, message);
             }
-            phases.push(rules.phase(name, spec));
-            rules.is_first = false;
+            phases.push(resolver.phase(name, spec));
+            resolver.is_first = false;
         }
-        let Rules {
+        let Resolver {
             problems, warnings, ..
-        } = rules;
+        } = resolver;
         let Some((first, conns)) = self.specs.first().zip(conns) else {
             return Err(self.problem("specs", "specs must be provided").into());
         };
@@ -94,7 +95,7 @@ impl Profile {
         }
         let content_type = self.flags.content_type.or(first.content_type);
         let disable_http2 = self.flags.disable_http2.or(first.disable_http2);
-        Ok(Resolved {
+        Ok(ResolvedProfile {
             conns,
             content_type: content_type.unwrap_or(ContentType::Json),
             disable_http2: disable_http2.unwrap_or(false),
@@ -104,7 +105,7 @@ impl Profile {
     }
 }
 
-struct Rules<'a> {
+struct Resolver<'a> {
     profile: &'a Profile,
     /// Whether the current spec is the first. Only the first spec gets defaults.
     is_first: bool,
@@ -113,37 +114,37 @@ struct Rules<'a> {
 }
 
 /// The checks run in the same order as in kperf.
-impl Rules<'_> {
-    fn conns(&mut self, spec: &Spec) -> u32 {
+impl Resolver<'_> {
+    fn conns(&mut self, spec: &LoadSpec) -> u32 {
         let flag = self.profile.flags.conns;
         self.count(spec, "conns", (flag, spec.conns), MAX_CONNS)
     }
 
-    fn phase(&mut self, name: String, spec: &Spec) -> PhasePlan {
+    fn phase(&mut self, name: String, spec: &LoadSpec) -> PhaseConfig {
         let flags = &self.profile.flags;
         let rate = flags.rate.or(spec.rate).unwrap_or(0.0);
         if !(rate >= 0.0 && rate.is_finite()) {
             let message = format!("rate requires >= 0: {rate}");
-            self.broken(spec, "rate", flags.rate.is_some(), message);
-        } else if rate != 0.0 && !RATES.contains(&rate) {
+            self.add_problem(spec, "rate", flags.rate.is_some(), message);
+        } else if rate != 0.0 && !RATE_RANGE.contains(&rate) {
             let message = format!(
                 "rate must be between {:e} and {:e} requests per second, or 0 for no rate limit: {rate:e}",
-                RATES.start(),
-                RATES.end()
+                RATE_RANGE.start(),
+                RATE_RANGE.end()
             );
-            self.broken(spec, "rate", flags.rate.is_some(), message);
+            self.add_problem(spec, "rate", flags.rate.is_some(), message);
         }
-        let (total, duration) = self.amount(spec);
+        let (total, duration) = self.total_and_duration(spec);
         if let Some(duration) = duration.filter(|duration| *duration > MAX_DURATION) {
             let message = format!(
                 "duration must be at most 100 years: {} s",
                 duration.as_secs()
             );
-            self.broken(spec, "duration", flags.duration.is_some(), message);
+            self.add_problem(spec, "duration", flags.duration.is_some(), message);
         }
         let clients = self.count(spec, "client", (flags.client, spec.client), MAX_CLIENTS);
         if !self.is_first && spec.content_type.is_none() {
-            self.broken(
+            self.add_problem(
                 spec,
                 "contentType",
                 false,
@@ -151,9 +152,9 @@ impl Rules<'_> {
             );
         }
         let max_retries = flags.max_retries.or(spec.max_retries).unwrap_or(0).max(0);
-        PhasePlan {
+        PhaseConfig {
             name,
-            pace: Pace::new(rate),
+            pacing: Pacing::new(rate),
             total,
             duration,
             clients,
@@ -162,14 +163,14 @@ impl Rules<'_> {
     }
 
     /// Warns if kperf would send less: kperf limits each connection to the rate of the first spec.
-    fn compare_with_kperf(&mut self, spec: &Spec, conns: u32) {
-        let rate = |spec: &Spec| spec.rate.unwrap_or(0.0);
-        let first = self.profile.specs.first().map_or(0.0, rate);
-        let most = first * f64::from(conns);
-        let is_slower = rate(spec) > most || rate(spec) == 0.0;
-        if !self.is_first && first > 0.0 && is_slower {
+    fn warn_if_kperf_is_slower(&mut self, spec: &LoadSpec, conns: u32) {
+        let rate = |spec: &LoadSpec| spec.rate.unwrap_or(0.0);
+        let first_rate = self.profile.specs.first().map_or(0.0, rate);
+        let max_rate = first_rate * f64::from(conns);
+        let is_slower = rate(spec) > max_rate || rate(spec) == 0.0;
+        if !self.is_first && first_rate > 0.0 && is_slower {
             let message = format!(
-                "kperf would send at most {most} req/s here, because it limits each connection to the rate of the first spec \
+                "kperf would send at most {max_rate} req/s here, because it limits each connection to the rate of the first spec \
                  (conns: {conns})"
             );
             let warning = self.problem(spec, "rate", false, message);
@@ -178,25 +179,25 @@ impl Rules<'_> {
     }
 
     /// Resolves the total number of requests and the duration.
-    fn amount(&mut self, spec: &Spec) -> (Option<u64>, Option<Duration>) {
+    fn total_and_duration(&mut self, spec: &LoadSpec) -> (Option<u64>, Option<Duration>) {
         let flags = &self.profile.flags;
-        let by_flag = flags.total.is_some();
+        let from_flag = flags.total.is_some();
         let mut total = flags.total.or(spec.total).unwrap_or(0);
-        let written = flags.duration.or(spec.duration).unwrap_or_default();
-        if self.is_first && !by_flag && total == 0 && written.is_zero() {
+        let signed_duration = flags.duration.or(spec.duration).unwrap_or_default();
+        if self.is_first && !from_flag && total == 0 && signed_duration.is_zero() {
             total = DEFAULT_TOTAL;
         }
         // A negative duration counts as unset.
-        let mut duration = Duration::try_from(written).unwrap_or_default();
+        let mut duration = Duration::try_from(signed_duration).unwrap_or_default();
         if total <= 0 && duration.is_zero() {
-            let key = if by_flag || spec.total.is_some() || spec.duration.is_none() {
+            let key = if from_flag || spec.total.is_some() || spec.duration.is_none() {
                 "total"
             } else {
                 "duration"
             };
-            let seconds = written.as_secs();
+            let seconds = signed_duration.as_secs();
             let message = format!("total requires > 0: {total} or duration > 0s: {seconds}");
-            self.broken(spec, key, by_flag, message);
+            self.add_problem(spec, key, from_flag, message);
         }
         if self.is_first && total > 0 && !duration.is_zero() {
             let message = format!(
@@ -217,38 +218,38 @@ impl Rules<'_> {
     /// one, but zero in a flag is an error.
     fn count(
         &mut self,
-        spec: &Spec,
+        spec: &LoadSpec,
         key: &str,
-        (flag, written): (Option<i64>, Option<i64>),
-        most: u32,
+        (flag, from_spec): (Option<i64>, Option<i64>),
+        max: u32,
     ) -> u32 {
-        let value = match (flag, written.unwrap_or(0)) {
+        let value = match (flag, from_spec.unwrap_or(0)) {
             (Some(value), _) => value,
             (None, 0) if self.is_first => 1,
             (None, value) => value,
         };
         if value <= 0 {
             let message = format!("{key} requires > 0: {value}");
-            self.broken(spec, key, flag.is_some(), message);
+            self.add_problem(spec, key, flag.is_some(), message);
         }
-        if value > most.into() {
-            let message = format!("{key} must be at most {most}: {value}");
-            self.broken(spec, key, flag.is_some(), message);
+        if value > max.into() {
+            let message = format!("{key} must be at most {max}: {value}");
+            self.add_problem(spec, key, flag.is_some(), message);
         }
-        u32::try_from(value.max(0)).unwrap_or(u32::MAX).min(most)
+        u32::try_from(value.max(0)).unwrap_or(u32::MAX).min(max)
     }
 
-    fn broken(&mut self, spec: &Spec, key: &str, by_flag: bool, message: String) {
-        let problem = self.problem(spec, key, by_flag, message);
+    fn add_problem(&mut self, spec: &LoadSpec, key: &str, from_flag: bool, message: String) {
+        let problem = self.problem(spec, key, from_flag, message);
         self.problems.push(problem);
     }
 
     /// Creates a problem at the key of the spec, or at the flag of the same name.
-    fn problem(&self, spec: &Spec, key: &str, by_flag: bool, message: String) -> Problem {
-        if by_flag {
-            return Problem::of_flags(&format!("--{key}"), message);
+    fn problem(&self, spec: &LoadSpec, key: &str, from_flag: bool, message: String) -> Problem {
+        if from_flag {
+            return Problem::without_file(&format!("--{key}"), message);
         }
         self.profile
-            .problem(&locate::child(&spec.path, key), message)
+            .problem(&source_map::key_path(&spec.path, key), message)
     }
 }

@@ -1,14 +1,14 @@
 //! Writes a profile in normal form: with current key names and all defaults.
 
-use kperf_load::plan::PhasePlan;
+use kperf_load::config::PhaseConfig;
 use serde_yaml::{Mapping, Value as Yaml};
 
-use super::{Entry, Profile, Resolved, Spec};
+use super::{LoadSpec, Profile, RequestSpec, ResolvedProfile};
 
 impl Profile {
     /// Writes YAML that resolves to `resolved`. kperf can read the result too, unless it has `plugin` entries. Plugin
     /// paths stay as written, relative to the directory of the profile.
-    pub fn to_yaml(&self, resolved: &Resolved) -> Result<String, serde_yaml::Error> {
+    pub fn to_yaml(&self, resolved: &ResolvedProfile) -> Result<String, serde_yaml::Error> {
         let mut top = Mapping::new();
         top.insert("version".into(), 1.into());
         if !self.description.is_empty() {
@@ -27,7 +27,7 @@ impl Profile {
         }
         let specs = self.specs.iter().zip(&resolved.phases);
         let specs = specs
-            .map(|(spec, plan)| write_spec(resolved, spec, plan))
+            .map(|(spec, phase)| write_spec(resolved, spec, phase))
             .collect::<Result<_, _>>()?;
         top.insert("specs".into(), Yaml::Sequence(specs));
         serde_yaml::to_string(&Yaml::Mapping(top))
@@ -35,9 +35,9 @@ impl Profile {
 }
 
 fn write_spec(
-    resolved: &Resolved,
-    spec: &Spec,
-    plan: &PhasePlan,
+    resolved: &ResolvedProfile,
+    spec: &LoadSpec,
+    phase: &PhaseConfig,
 ) -> Result<Yaml, serde_yaml::Error> {
     let mut map = Mapping::new();
     for (key, text) in [("name", &spec.name), ("as", &spec.user)] {
@@ -45,20 +45,20 @@ fn write_spec(
             map.insert(key.into(), text.clone().into());
         }
     }
-    map.insert("rate".into(), plan.pace.rate_per_sec().into());
-    if let Some(total) = plan.total {
+    map.insert("rate".into(), phase.pacing.rate_per_sec().into());
+    if let Some(total) = phase.total {
         map.insert("total".into(), total.into());
     }
-    if let Some(duration) = plan.duration {
+    if let Some(duration) = phase.duration {
         // kperf counts whole seconds. Round up, so that a fraction of a second does not become zero.
         let seconds = duration.as_secs() + u64::from(duration.subsec_nanos() > 0);
         map.insert("duration".into(), seconds.into());
     }
     map.insert("conns".into(), resolved.conns.into());
-    map.insert("client".into(), plan.clients.into());
+    map.insert("client".into(), phase.clients.into());
     map.insert("contentType".into(), resolved.content_type.as_str().into());
     map.insert("disableHTTP2".into(), resolved.disable_http2.into());
-    map.insert("maxRetries".into(), plan.max_retries.into());
+    map.insert("maxRetries".into(), phase.max_retries.into());
     let requests = spec
         .entries
         .iter()
@@ -68,7 +68,7 @@ fn write_spec(
     Ok(Yaml::Mapping(map))
 }
 
-fn write_entry(entry: &Entry) -> Result<Yaml, serde_yaml::Error> {
+fn write_entry(entry: &RequestSpec) -> Result<Yaml, serde_yaml::Error> {
     let mut map = Mapping::new();
     map.insert("shares".into(), entry.shares.into());
     let config = entry
@@ -81,7 +81,7 @@ fn write_entry(entry: &Entry) -> Result<Yaml, serde_yaml::Error> {
             map.insert(kind.into(), config.unwrap_or(Yaml::Mapping(Mapping::new())));
         }
         None => {
-            map.insert("plugin".into(), entry.written.clone().into());
+            map.insert("plugin".into(), entry.written_name.clone().into());
             if let Some(config) = config {
                 map.insert("config".into(), config);
             }

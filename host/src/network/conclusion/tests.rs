@@ -47,8 +47,8 @@ fn run(values: &[(&str, f64)]) -> NetworkRun {
     }
 }
 
-fn concluded(run: &NetworkRun, tolerance: &str) -> Conclusion {
-    let facts = RunFacts {
+fn conclude_with(run: &NetworkRun, tolerance: &str) -> Conclusion {
+    let facts = RunMetadata {
         run_id: "r1".to_owned(),
         description: String::new(),
         labels: Vec::new(),
@@ -57,30 +57,30 @@ fn concluded(run: &NetworkRun, tolerance: &str) -> Conclusion {
         plugins: Vec::new(),
         start: std::time::UNIX_EPOCH + Duration::from_secs(1),
     };
-    let limits = Limits {
+    let criteria = PassCriteria {
         thresholds: Vec::new(),
         tolerances: vec![tolerance.parse().unwrap()],
     };
-    conclude(&facts, run, &limits)
+    conclude(&facts, run, &criteria)
 }
 
 #[test]
-fn a_tolerance_is_a_threshold_of_the_report_and_of_the_exit_code() {
+fn tolerance_becomes_threshold_and_sets_exit_code() {
     let run = run(&[("pod", 0.000_12), ("host", 0.000_1)]);
-    let kept = concluded(&run, "pod within 25% of host");
-    assert_eq!(kept.exit, Exit::Success);
-    assert_eq!(kept.summary.length_ns, 4_000_000_000);
+    let passed = conclude_with(&run, "pod within 25% of host");
+    assert_eq!(passed.exit, Exit::Success);
+    assert_eq!(passed.summary.length_ns, 4_000_000_000);
     let line =
         "tolerance PASS  pod within 25% of host: a → b: 120us of 100us (+20.0 %, limit +25.0 %)";
-    assert!(kept.text.contains(line), "{}", kept.text);
-    let missed = concluded(&run, "pod within 10% of host");
-    assert_eq!(missed.exit, Exit::Missed);
-    let threshold = &missed.summary.thresholds[0];
+    assert!(passed.text.contains(line), "{}", passed.text);
+    let failed = conclude_with(&run, "pod within 10% of host");
+    assert_eq!(failed.exit, Exit::NotPassed);
+    let threshold = &failed.summary.thresholds[0];
     assert_eq!(threshold.expression, "pod within 10% of host: a → b");
     assert!((threshold.measured.unwrap() - 1.2).abs() < 1e-9);
     assert_eq!((threshold.limit, threshold.passed), (1.1, false));
-    let unmeasured = concluded(&run, "service within 10% of host");
-    assert_eq!(unmeasured.exit, Exit::Missed);
+    let unmeasured = conclude_with(&run, "service within 10% of host");
+    assert_eq!(unmeasured.exit, Exit::NotPassed);
     assert_eq!(unmeasured.summary.thresholds[0].measured, None);
     assert_eq!(
         unmeasured.summary.findings[0].code,
@@ -89,7 +89,7 @@ fn a_tolerance_is_a_threshold_of_the_report_and_of_the_exit_code() {
 }
 
 #[test]
-fn an_interval_across_the_limit_is_said() {
+fn warns_when_confidence_interval_spans_tolerance() {
     let run = run(&[
         ("pod", 1.0),
         ("pod", 1.2),
@@ -97,7 +97,7 @@ fn an_interval_across_the_limit_is_said() {
         ("host", 1.0),
         ("host", 1.1),
     ]);
-    let conclusion = concluded(&run, "pod within 10% of host");
+    let conclusion = conclude_with(&run, "pod within 10% of host");
     assert!(conclusion.text.contains("uncertain"), "{}", conclusion.text);
     let finding = &conclusion.summary.findings[0];
     assert_eq!(finding.code, "network/tolerance-uncertain");
@@ -105,14 +105,14 @@ fn an_interval_across_the_limit_is_said() {
 }
 
 #[test]
-fn a_failed_sample_is_no_failed_pair() {
+fn distinguishes_missing_samples_from_unmeasured_pairs() {
     let mut run = run(&[("pod", 1.0), ("pod", 1.0), ("host", 1.0)]);
-    let mut fail = |at: usize| {
-        run.tasks[at].state = TaskState::Failed;
-        run.tasks[at].readings.clear();
-        let concluded = concluded(&run, "pod within 10% of host");
-        assert_eq!(concluded.summary.answer.outcome, "incomplete");
-        concluded.summary.answer.message
+    let mut fail = |index: usize| {
+        run.tasks[index].state = TaskState::Failed;
+        run.tasks[index].readings.clear();
+        let conclusion = conclude_with(&run, "pod within 10% of host");
+        assert_eq!(conclusion.summary.answer.outcome, "incomplete");
+        conclusion.summary.answer.message
     };
     assert_eq!(
         fail(0),
@@ -122,12 +122,12 @@ fn a_failed_sample_is_no_failed_pair() {
 }
 
 #[test]
-fn labels_say_where_and_leave_the_tools_own() {
-    let conclusion = concluded(
+fn metrics_have_placement_labels_and_keep_tool_labels() {
+    let conclusion = conclude_with(
         &run(&[("pod", 1.0), ("host", 1.0)]),
         "pod within 1% of host",
     );
-    let of = |path: &str| {
+    let labels_for = |path: &str| {
         let mut metrics = conclusion.summary.metrics.iter().filter(|metric| {
             metric.name == "network_latency_mean_seconds" && metric.labels["traffic_path"] == path
         });
@@ -135,7 +135,7 @@ fn labels_say_where_and_leave_the_tools_own() {
         assert!(metrics.next().is_none());
         labels
     };
-    let labels = of("pod");
+    let labels = labels_for("pod");
     assert_eq!(labels["path"], "one_way");
     assert_eq!(labels["placement"], "other_zone");
     assert_eq!(labels["same_node"], "false");
@@ -143,17 +143,17 @@ fn labels_say_where_and_leave_the_tools_own() {
         (&*labels["client_host"], &*labels["server_zone"]),
         ("node-a", "y")
     );
-    of("host");
+    labels_for("host");
 }
 
 #[test]
-fn a_node_that_is_not_known_is_not_another_one() {
+fn omits_placement_labels_for_unknown_nodes() {
     let mut run = run(&[("pod", 1.0), ("host", 1.0)]);
     for worker in &mut run.workers {
         worker.hostname.clear();
         worker.zone.clear();
     }
-    let conclusion = concluded(&run, "pod within 1% of host");
+    let conclusion = conclude_with(&run, "pod within 1% of host");
     let keys: Vec<_> = conclusion
         .summary
         .metrics

@@ -12,7 +12,7 @@ fn measurement(text: &str) -> Measurement {
 }
 
 /// Takes `plugins` so that a test can reuse them, because compiling a component is slow.
-fn refused(plugins: &mut Plugins, text: &str) -> String {
+fn usage_error(plugins: &mut Plugins, text: &str) -> String {
     match measurement(text).prepare(plugins) {
         Ok(_) => panic!("expected an error for: {text}"),
         Err(failed) => {
@@ -22,7 +22,7 @@ fn refused(plugins: &mut Plugins, text: &str) -> String {
     }
 }
 
-const WHOLE: &str = "
+const FULL_CONFIG: &str = "
 benchmark: iperf3-tcp
 parameters: {durationSeconds: 5}
 vary:
@@ -40,24 +40,24 @@ allow: [nuttcp]
 ";
 
 #[test]
-fn a_document_is_read_and_written_again() {
-    let read = measurement(WHOLE);
-    assert_eq!(read.samples, 3);
-    assert_eq!(read.vary[1].values, [json!(1024), json!(131_072)]);
+fn measurement_round_trips_through_json() {
+    let parsed = measurement(FULL_CONFIG);
+    assert_eq!(parsed.samples, 3);
+    assert_eq!(parsed.vary[1].values, [json!(1024), json!(131_072)]);
     assert_eq!(
-        read.pairs.placements,
+        parsed.pairs.placements,
         [Placement::OtherNode, Placement::SameNode]
     );
-    assert_eq!(read.tolerances[0].ratio, 0.1);
-    assert_eq!(measurement(&read.to_text()), read);
-    let least = measurement("benchmark: qperf-tcp");
-    assert_eq!((least.samples, least.task_limit_seconds), (1, 10));
-    assert_eq!(measurement(&least.to_text()), least);
+    assert_eq!(parsed.tolerances[0].ratio, 0.1);
+    assert_eq!(measurement(&parsed.to_json()), parsed);
+    let minimal = measurement("benchmark: qperf-tcp");
+    assert_eq!((minimal.samples, minimal.task_limit_seconds), (1, 10));
+    assert_eq!(measurement(&minimal.to_json()), minimal);
 }
 
 #[test]
-fn what_is_no_document_is_said_with_its_place() {
-    for (text, says) in [
+fn parse_errors_name_the_file_and_the_problem() {
+    for (text, expected) in [
         ("benchmark: x\nsample: 3", "unknown field `sample`"),
         (
             "benchmark: x\npairs: {placements: [next-door]}",
@@ -75,16 +75,23 @@ fn what_is_no_document_is_said_with_its_place() {
     ] {
         let error = Measurement::parse(text, "m.yaml").unwrap_err().to_string();
         assert!(error.starts_with("m.yaml: "), "{error}");
-        assert!(error.contains(says), "{text}: {error}");
+        assert!(error.contains(expected), "{text}: {error}");
     }
     let error = Measurement::read(Path::new("/none/m.yaml")).unwrap_err();
     assert!(error.to_string().starts_with("/none/m.yaml: "), "{error}");
 }
 
 #[test]
-fn a_matrix_is_prepared() {
-    let prepared = measurement(WHOLE).prepare(&mut plugins()).ok().unwrap();
-    let names: Vec<_> = prepared.variants.iter().map(|one| &*one.name).collect();
+fn prepare_expands_parameter_matrix() {
+    let prepared = measurement(FULL_CONFIG)
+        .prepare(&mut plugins())
+        .ok()
+        .unwrap();
+    let names: Vec<_> = prepared
+        .variants
+        .iter()
+        .map(|variant| &*variant.name)
+        .collect();
     assert_eq!(
         names,
         [
@@ -100,13 +107,13 @@ fn a_matrix_is_prepared() {
     assert_eq!(prepared.plans[0].ports[0].number, 5201);
     let options = prepared.options(3, Path::new("/state"));
     assert_eq!((options.samples, options.workers), (3, 3));
-    assert_eq!(options.task_limit, Duration::from_secs(60));
+    assert_eq!(options.task_timeout, Duration::from_secs(60));
 }
 
 #[test]
-fn what_cannot_be_measured_is_refused_before() {
+fn prepare_rejects_invalid_settings() {
     let mut plugins = plugins();
-    for (more, says) in [
+    for (settings, expected) in [
         ("parameters: {stream: 1}", "stream"),
         ("parameters: {streams: many}", "streams"),
         ("vary: [{parameter: stream, values: [1]}]", "stream"),
@@ -130,10 +137,10 @@ fn what_cannot_be_measured_is_refused_before() {
             "`host` is not among the paths to measure (pod)",
         ),
     ] {
-        let said = refused(&mut plugins, &format!("benchmark: iperf3-tcp\n{more}"));
-        assert!(said.contains(says), "{more}: {said}");
+        let error = usage_error(&mut plugins, &format!("benchmark: iperf3-tcp\n{settings}"));
+        assert!(error.contains(expected), "{settings}: {error}");
     }
     let failed = measurement("benchmark: iperf9").prepare(&mut plugins);
     assert_eq!(failed.err().unwrap().exit, Exit::Plugin);
-    assert!(refused(&mut plugins, "benchmark: quorum-list").contains("not a tool"));
+    assert!(usage_error(&mut plugins, "benchmark: quorum-list").contains("not a tool"));
 }

@@ -18,7 +18,7 @@ fn run(workers: usize, samples: u32) -> NetworkRun {
         })
         .collect();
     let selection = net::Selection::default();
-    let tasks = net::tasks(&workers, &selection, &[String::new()], samples)
+    let tasks = net::schedule_tasks(&workers, &selection, &[String::new()], samples)
         .into_iter()
         .map(|key| {
             let mut record = TaskRecord::pending(key);
@@ -43,19 +43,19 @@ fn run(workers: usize, samples: u32) -> NetworkRun {
 }
 
 #[test]
-fn a_matrix_with_intervals_failures_and_places() {
+fn matrix_shows_confidence_intervals_failures_and_nodes() {
     let mut run = run(3, 2);
     for task in &mut run.tasks {
         let TaskKey { client, server, .. } = &task.key;
         let (client, server) = (client.as_str(), server.as_str());
-        let all = (client, server) == ("w0", "w1");
-        if all || (client, server) == ("w1", "w2") && task.key.sample == 2 {
+        let all_fail = (client, server) == ("w0", "w1");
+        if all_fail || (client, server) == ("w1", "w2") && task.key.sample == 2 {
             task.readings.clear();
             task.state = TaskState::Failed;
             task.error = Some(ToolError::new("server_busy", "busy"));
         }
     }
-    let text = table(&run).into_text();
+    let text = render_tables(&run).into_text();
     let lines: Vec<&str> = text.lines().collect();
     assert_eq!(
         lines,
@@ -75,8 +75,8 @@ fn a_matrix_with_intervals_failures_and_places() {
 }
 
 #[test]
-fn many_workers_are_a_list() {
-    let text = table(&run(20, 1)).into_text();
+fn wide_matrix_falls_back_to_list_of_pairs() {
+    let text = render_tables(&run(20, 1)).into_text();
     assert_eq!(text.matches(" → ").count(), 380);
     assert!(text.contains("w3 → w19  10.0 Gbit/s\n"), "{text}");
 }

@@ -12,21 +12,21 @@ use kperf_runtime::{Failure, OpenFile, failure};
 use tempfile::SpooledTempFile;
 
 use super::{
-    allowance::Allowance,
-    stdout::{SPOOL_BYTES, pour},
+    stdout::{SPOOL_BYTES, write_spool},
+    write_policy::WritePolicy,
 };
-use crate::process::new_file::{NewFile, make_parents};
+use crate::process::atomic_file::{AtomicFile, create_parent_dirs};
 
 /// A file being written.
-pub(super) struct File {
+pub(super) struct OutputFile {
     /// The path as the user wrote it, for messages.
     path: PathBuf,
     target: Target,
-    allowance: Arc<Allowance>,
+    policy: Arc<WritePolicy>,
 }
 
 enum Target {
-    Regular(NewFile),
+    Regular(AtomicFile),
     /// A pipe or a device. The data is buffered and written at the end.
     Special {
         spool: SpooledTempFile,
@@ -34,15 +34,15 @@ enum Target {
     },
 }
 
-impl File {
+impl OutputFile {
     /// Creates the parent directories and a temporary file next to the target, so that an unwritable destination is
     /// reported early.
-    pub(super) fn create(path: &Path, allowance: &Arc<Allowance>) -> Result<Self, Failure> {
-        let target = Target::create(path).map_err(|error| cannot_write(path, &error))?;
+    pub(super) fn create(path: &Path, policy: &Arc<WritePolicy>) -> Result<Self, Failure> {
+        let target = Target::create(path).map_err(|error| write_failure(path, &error))?;
         Ok(Self {
             path: path.to_owned(),
             target,
-            allowance: Arc::clone(allowance),
+            policy: Arc::clone(policy),
         })
     }
 }
@@ -50,23 +50,23 @@ impl File {
 impl Target {
     fn create(path: &Path) -> io::Result<Self> {
         match fs::metadata(path) {
-            Ok(found) if found.is_dir() => return Err(io::Error::other("it is a directory")),
-            Ok(found) if !found.is_file() => {
+            Ok(metadata) if metadata.is_dir() => return Err(io::Error::other("it is a directory")),
+            Ok(metadata) if !metadata.is_file() => {
                 return Ok(Self::Special {
                     spool: SpooledTempFile::new(SPOOL_BYTES),
                     path: path.to_owned(),
                 });
             }
             // Renaming onto a symbolic link would replace the link.
-            Ok(_) => return NewFile::create(fs::canonicalize(path)?).map(Self::Regular),
+            Ok(_) => return AtomicFile::create(fs::canonicalize(path)?).map(Self::Regular),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(error),
         }
         if path.file_name().is_none() {
             return Err(io::Error::other("the path has no file name"));
         }
-        make_parents(path)?;
-        NewFile::create(path.to_owned()).map(Self::Regular)
+        create_parent_dirs(path)?;
+        AtomicFile::create(path.to_owned()).map(Self::Regular)
     }
 
     fn write(&mut self, chunk: &[u8]) -> io::Result<()> {
@@ -80,29 +80,31 @@ impl Target {
         match self {
             Self::Regular(file) => file.finish(),
             Self::Special { spool, path } => {
-                let to = OpenOptions::new().write(true).open(path)?;
-                let is_terminal = to.is_terminal();
-                pour(spool, to, is_terminal)
+                let device = OpenOptions::new().write(true).open(path)?;
+                let is_terminal = device.is_terminal();
+                write_spool(spool, device, is_terminal)
             }
         }
     }
 }
 
-impl OpenFile for File {
+impl OpenFile for OutputFile {
     fn write(&mut self, chunk: &[u8]) -> Result<(), Failure> {
-        self.allowance.take(chunk)?;
+        self.policy.consume(chunk)?;
         self.target
             .write(chunk)
-            .map_err(|error| cannot_write(&self.path, &error))
+            .map_err(|error| write_failure(&self.path, &error))
     }
 
     fn finish(self: Box<Self>) -> Result<(), Failure> {
         let Self { path, target, .. } = *self;
-        target.finish().map_err(|error| cannot_write(&path, &error))
+        target
+            .finish()
+            .map_err(|error| write_failure(&path, &error))
     }
 }
 
-pub(super) fn cannot_write(path: &Path, error: &io::Error) -> Failure {
+pub(super) fn write_failure(path: &Path, error: &io::Error) -> Failure {
     failure("io", format!("cannot write {}: {error}", path.display()))
 }
 

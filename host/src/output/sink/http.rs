@@ -23,7 +23,7 @@ use kperf_text::with_causes;
 use thiserror::Error;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use crate::https::{Https, connect, connections};
+use crate::https::{HttpsClient, build_client, connect};
 
 mod destination;
 mod redactor;
@@ -32,31 +32,31 @@ pub use destination::HttpDestination;
 
 /// Timeout of the initial connection check. A run must not wait long for a server that only receives results at the
 /// end.
-const REACHED_WITHIN: Duration = Duration::from_secs(3);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Timeouts and retries.
 #[derive(Clone, Debug)]
 pub struct HttpLimits {
     /// Timeout of one attempt, including the connection setup.
-    pub try_deadline: Duration,
+    pub attempt_timeout: Duration,
     /// Timeout of all attempts, including the backoff between them.
-    pub total_deadline: Duration,
+    pub total_timeout: Duration,
     /// Maximum number of attempts for a retryable request.
-    pub tries: u32,
+    pub max_attempts: u32,
     /// Backoff before the second attempt. It doubles with each further attempt.
-    pub first_pause: Duration,
+    pub initial_backoff: Duration,
     /// Maximum number of response body bytes to keep. The rest is not read.
-    pub reply_bytes: usize,
+    pub max_response_bytes: usize,
 }
 
 impl Default for HttpLimits {
     fn default() -> Self {
         Self {
-            try_deadline: Duration::from_secs(10),
-            total_deadline: Duration::from_secs(30),
-            tries: 5,
-            first_pause: Duration::from_millis(250),
-            reply_bytes: 64 << 10,
+            attempt_timeout: Duration::from_secs(10),
+            total_timeout: Duration::from_secs(30),
+            max_attempts: 5,
+            initial_backoff: Duration::from_millis(250),
+            max_response_bytes: 64 << 10,
         }
     }
 }
@@ -69,32 +69,32 @@ pub(super) enum SendError {
     #[error("{last_error} ({})", kperf_text::count(attempts, "attempt"))]
     Unreachable {
         /// The error of the last attempt.
-        last: String,
-        tries: u32,
+        last_error: String,
+        attempts: u32,
     },
 }
 
 impl SendError {
-    pub(super) fn into_failure(self, to: &HttpDestination) -> Failure {
+    pub(super) fn into_failure(self, destination: &HttpDestination) -> Failure {
         match self {
-            Self::Denied(_) => failure("denied", format!("{to}: not sent: {self}")),
-            Self::Unreachable { .. } => failure("unreachable", format!("{to}: {self}")),
+            Self::Denied(_) => failure("denied", format!("{destination}: not sent: {self}")),
+            Self::Unreachable { .. } => failure("unreachable", format!("{destination}: {self}")),
         }
     }
 }
 
 /// An attempt that failed in a way that allows a retry.
-struct Missed {
-    why: String,
+struct FailedAttempt {
+    reason: String,
     retry_after: Option<Duration>,
     /// The response, if its status calls for a retry.
     receipt: Option<Receipt>,
 }
 
-impl Missed {
-    fn unanswered(why: String) -> Self {
+impl FailedAttempt {
+    fn no_response(reason: String) -> Self {
         Self {
-            why,
+            reason,
             retry_after: None,
             receipt: None,
         }
@@ -105,106 +105,110 @@ impl Missed {
 #[derive(Debug)]
 pub(super) struct Client {
     limits: HttpLimits,
-    connections: OnceLock<Result<Https, String>>,
+    http_client: OnceLock<Result<HttpsClient, String>>,
 }
 
 impl Client {
     pub(super) fn new(limits: HttpLimits) -> Self {
         Self {
             limits,
-            connections: OnceLock::new(),
+            http_client: OnceLock::new(),
         }
     }
 
     /// Connects without sending a request.
-    pub(super) async fn reach(&self, to: &HttpDestination) -> Result<(), Failure> {
-        let connected = match to.uri("") {
-            Ok(uri) => timeout(REACHED_WITHIN, connect(uri, to.trust())).await,
-            Err(error) => return Err(error.into_failure(to)),
+    pub(super) async fn probe(&self, destination: &HttpDestination) -> Result<(), Failure> {
+        let connected = match destination.uri("") {
+            Ok(uri) => timeout(PROBE_TIMEOUT, connect(uri, destination.trust())).await,
+            Err(error) => return Err(error.into_failure(destination)),
         };
-        let why = match connected {
+        let reason = match connected {
             Ok(Ok(())) => return Ok(()),
-            Ok(Err(why)) => why,
-            Err(_) => format!("connection timed out after {} s", REACHED_WITHIN.as_secs()),
+            Ok(Err(error)) => error,
+            Err(_) => format!("connection timed out after {} s", PROBE_TIMEOUT.as_secs()),
         };
-        Err(failure("unreachable", format!("{to}: {why}")))
+        Err(failure("unreachable", format!("{destination}: {reason}")))
     }
 
     pub(super) async fn send(
         &self,
-        to: &HttpDestination,
+        destination: &HttpDestination,
         delivery: Delivery,
     ) -> Result<Receipt, SendError> {
-        let mut receipt = self.send_with_retries(to, delivery).await?;
-        to.redact(&mut receipt);
+        let mut receipt = self.send_with_retries(destination, delivery).await?;
+        destination.redact(&mut receipt);
         Ok(receipt)
     }
 
     async fn send_with_retries(
         &self,
-        to: &HttpDestination,
+        destination: &HttpDestination,
         delivery: Delivery,
     ) -> Result<Receipt, SendError> {
-        let tries_allowed = if delivery.retry {
-            self.limits.tries.max(1)
+        let max_attempts = if delivery.retry {
+            self.limits.max_attempts.max(1)
         } else {
             1
         };
-        let request = prepared(to, delivery)?;
-        let client = self.connections.get_or_init(|| connections(to.trust()));
-        let client = client.as_ref().map_err(|why| SendError::Unreachable {
-            last: why.clone(),
-            tries: 0,
+        let request = build_request(destination, delivery)?;
+        let client = self
+            .http_client
+            .get_or_init(|| build_client(destination.trust()));
+        let client = client.as_ref().map_err(|error| SendError::Unreachable {
+            last_error: error.clone(),
+            attempts: 0,
         })?;
-        let end = Instant::now() + self.limits.total_deadline;
-        let mut tries = 0;
+        let deadline = Instant::now() + self.limits.total_timeout;
+        let mut attempts = 0;
         loop {
-            tries += 1;
-            let try_end = end.min(Instant::now() + self.limits.try_deadline);
-            let missed = match timeout_at(try_end, self.exchange(client, request.clone())).await {
+            attempts += 1;
+            let attempt_deadline = deadline.min(Instant::now() + self.limits.attempt_timeout);
+            let failed = match timeout_at(attempt_deadline, self.attempt(client, request.clone()))
+                .await
+            {
                 Ok(Ok(receipt)) => return Ok(receipt),
-                Ok(Err(missed)) => missed,
-                Err(_) => Missed::unanswered("timed out waiting for a response".to_owned()),
+                Ok(Err(failed)) => failed,
+                Err(_) => FailedAttempt::no_response("timed out waiting for a response".to_owned()),
             };
-            let pause = missed.retry_after.unwrap_or_else(|| self.pause(tries));
-            let left = end.saturating_duration_since(Instant::now());
-            if tries >= tries_allowed || pause >= left {
-                return missed.receipt.ok_or(SendError::Unreachable {
-                    last: missed.why,
-                    tries,
+            let delay = failed.retry_after.unwrap_or_else(|| self.backoff(attempts));
+            let remaining = deadline.saturating_duration_since(Instant::now());
+            if attempts >= max_attempts || delay >= remaining {
+                return failed.receipt.ok_or(SendError::Unreachable {
+                    last_error: failed.reason,
+                    attempts,
                 });
             }
             tracing::warn!(
-                "{to}: attempt {tries} failed, retrying in {} ms: {}",
-                pause.as_millis(),
-                missed.why
+                "{destination}: attempt {attempts} failed, retrying in {} ms: {}",
+                delay.as_millis(),
+                failed.reason
             );
-            sleep(pause).await;
+            sleep(delay).await;
         }
     }
 
     /// Exponential backoff with jitter (50 % to 100 %), so that many clients do not retry at the same time.
-    fn pause(&self, tries: u32) -> Duration {
-        let whole = self
+    fn backoff(&self, attempts: u32) -> Duration {
+        let full_backoff = self
             .limits
-            .first_pause
-            .saturating_mul(1 << tries.saturating_sub(1).min(10));
+            .initial_backoff
+            .saturating_mul(1 << attempts.saturating_sub(1).min(10));
         let clock = SystemTime::now()
             .duration_since(SystemTime::UNIX_EPOCH)
             .unwrap_or_default();
         let jitter = f64::from(clock.subsec_micros() % 1_000) / 1_000.0;
-        whole.mul_f64(0.5 + jitter / 2.0)
+        full_backoff.mul_f64(0.5 + jitter / 2.0)
     }
 
-    async fn exchange(
+    async fn attempt(
         &self,
-        client: &Https,
+        client: &HttpsClient,
         request: Request<Full<Bytes>>,
-    ) -> Result<Receipt, Missed> {
+    ) -> Result<Receipt, FailedAttempt> {
         let response = client
             .request(request)
             .await
-            .map_err(|error| Missed::unanswered(with_causes(&error)))?;
+            .map_err(|error| FailedAttempt::no_response(with_causes(&error)))?;
         let status = response.status();
         let retry_after = retry_after(response.headers());
         let headers = response.headers().iter().filter_map(|(name, value)| {
@@ -213,10 +217,10 @@ impl Client {
         });
         let headers = headers.collect();
         let mut body = response.into_body();
-        let mut kept = Vec::new();
+        let mut received = Vec::new();
         while let Some(frame) = body.frame().await {
             let frame = frame.map_err(|error| {
-                Missed::unanswered(format!(
+                FailedAttempt::no_response(format!(
                     "cannot read the response body: {}",
                     with_causes(&error)
                 ))
@@ -224,23 +228,26 @@ impl Client {
             let Ok(data) = frame.into_data() else {
                 continue;
             };
-            let room = self.limits.reply_bytes.saturating_sub(kept.len());
-            kept.extend_from_slice(data.get(..room).unwrap_or(&data));
-            if kept.len() >= self.limits.reply_bytes {
+            let capacity = self
+                .limits
+                .max_response_bytes
+                .saturating_sub(received.len());
+            received.extend_from_slice(data.get(..capacity).unwrap_or(&data));
+            if received.len() >= self.limits.max_response_bytes {
                 break;
             }
         }
         let receipt = Receipt {
             status: u32::from(status.as_u16()),
             headers,
-            body: kept,
+            body: received,
         };
         match status {
             StatusCode::TOO_MANY_REQUESTS
             | StatusCode::BAD_GATEWAY
             | StatusCode::SERVICE_UNAVAILABLE
-            | StatusCode::GATEWAY_TIMEOUT => Err(Missed {
-                why: format!("the server responded with {status}"),
+            | StatusCode::GATEWAY_TIMEOUT => Err(FailedAttempt {
+                reason: format!("the server responded with {status}"),
                 retry_after,
                 receipt: Some(receipt),
             }),
@@ -261,7 +268,7 @@ fn retry_after(headers: &HeaderMap) -> Option<Duration> {
 }
 
 /// Headers that belong to the connection or that the host sets.
-const REFUSED_HEADERS: [HeaderName; 10] = [
+const RESERVED_HEADERS: [HeaderName; 10] = [
     header::HOST,
     header::CONTENT_LENGTH,
     header::TRANSFER_ENCODING,
@@ -275,7 +282,10 @@ const REFUSED_HEADERS: [HeaderName; 10] = [
 ];
 
 /// Validates a delivery and converts it to a request.
-fn prepared(to: &HttpDestination, delivery: Delivery) -> Result<Request<Full<Bytes>>, SendError> {
+fn build_request(
+    destination: &HttpDestination,
+    delivery: Delivery,
+) -> Result<Request<Full<Bytes>>, SendError> {
     let method = match delivery.method.as_str() {
         "GET" => Method::GET,
         "PUT" => Method::PUT,
@@ -287,7 +297,7 @@ fn prepared(to: &HttpDestination, delivery: Delivery) -> Result<Request<Full<Byt
             )));
         }
     };
-    let uri = to.uri(&delivery.path)?;
+    let uri = destination.uri(&delivery.path)?;
     let mut request = Request::new(Full::new(Bytes::from(delivery.body)));
     *request.method_mut() = method;
     *request.uri_mut() = uri;
@@ -295,7 +305,8 @@ fn prepared(to: &HttpDestination, delivery: Delivery) -> Result<Request<Full<Byt
     for label in &delivery.headers {
         let name = HeaderName::try_from(label.key.as_str())
             .map_err(|_| SendError::Denied(format!("invalid header name `{}`", label.key)))?;
-        if REFUSED_HEADERS.contains(&name) || (name == AUTHORIZATION && to.authorization.is_some())
+        if RESERVED_HEADERS.contains(&name)
+            || (name == AUTHORIZATION && destination.authorization.is_some())
         {
             return Err(SendError::Denied(format!(
                 "the header `{name}` is set by the host"
@@ -305,7 +316,7 @@ fn prepared(to: &HttpDestination, delivery: Delivery) -> Result<Request<Full<Byt
             .map_err(|_| SendError::Denied(format!("invalid value for the header `{name}`")))?;
         headers.append(name, value);
     }
-    if let Some(authorization) = &to.authorization {
+    if let Some(authorization) = &destination.authorization {
         headers.insert(AUTHORIZATION, authorization.clone());
     }
     let agent = concat!("kperf-host/", env!("CARGO_PKG_VERSION"));

@@ -10,7 +10,7 @@ use kperf_runtime::{Failure, OpenFile};
 use kperf_text::printable;
 use tempfile::SpooledTempFile;
 
-use super::{allowance::Allowance, file::cannot_write};
+use super::{file::write_failure, write_policy::WritePolicy};
 
 /// Larger outputs are buffered in an unnamed temporary file instead of memory.
 pub(super) const SPOOL_BYTES: usize = 4 << 20;
@@ -19,24 +19,24 @@ pub(super) const SPOOL_BYTES: usize = 4 << 20;
 /// interleave.
 pub(super) struct Stdout {
     spool: SpooledTempFile,
-    allowance: Arc<Allowance>,
+    policy: Arc<WritePolicy>,
 }
 
 impl Stdout {
-    pub(super) fn new(allowance: &Arc<Allowance>) -> Self {
+    pub(super) fn new(policy: &Arc<WritePolicy>) -> Self {
         Self {
             spool: SpooledTempFile::new(SPOOL_BYTES),
-            allowance: Arc::clone(allowance),
+            policy: Arc::clone(policy),
         }
     }
 }
 
 impl OpenFile for Stdout {
     fn write(&mut self, chunk: &[u8]) -> Result<(), Failure> {
-        self.allowance.take(chunk)?;
+        self.policy.consume(chunk)?;
         self.spool
             .write_all(chunk)
-            .map_err(|error| cannot_write(Path::new("stdout"), &error))
+            .map_err(|error| write_failure(Path::new("stdout"), &error))
     }
 
     #[expect(
@@ -46,47 +46,47 @@ impl OpenFile for Stdout {
     fn finish(self: Box<Self>) -> Result<(), Failure> {
         let stdout = io::stdout().lock();
         let is_terminal = stdout.is_terminal();
-        pour(self.spool, stdout, is_terminal)
-            .map_err(|error| cannot_write(Path::new("stdout"), &error))
+        write_spool(self.spool, stdout, is_terminal)
+            .map_err(|error| write_failure(Path::new("stdout"), &error))
     }
 }
 
 /// Writes the buffered output.
-pub(super) fn pour(
+pub(super) fn write_spool(
     mut spool: SpooledTempFile,
-    mut to: impl Write,
+    mut writer: impl Write,
     is_terminal: bool,
 ) -> io::Result<()> {
     spool.rewind()?;
     if is_terminal {
-        return pour_text(spool, to);
+        return write_sanitised(spool, writer);
     }
     // Not `io::copy`: it would pass an unnamed file to `sendfile`, which terminals reject.
     let mut buffer = vec![0; 64 << 10];
     loop {
         match spool.read(&mut buffer)? {
-            0 => return to.flush(),
-            read => to.write_all(buffer.get(..read).unwrap_or_default())?,
+            0 => return writer.flush(),
+            read => writer.write_all(buffer.get(..read).unwrap_or_default())?,
         }
     }
 }
 
 /// Replaces control characters, so that exporters cannot send escape sequences to the terminal.
-fn pour_text(spool: SpooledTempFile, mut to: impl Write) -> io::Result<()> {
+fn write_sanitised(spool: SpooledTempFile, mut writer: impl Write) -> io::Result<()> {
     // Process whole lines, so that a character is only ever split in a very long line.
-    const LINE_BYTES: u64 = 1 << 20;
+    const MAX_LINE_BYTES: u64 = 1 << 20;
     let mut spool = BufReader::new(spool);
     let mut line = Vec::new();
     while spool
         .by_ref()
-        .take(LINE_BYTES)
+        .take(MAX_LINE_BYTES)
         .read_until(b'\n', &mut line)?
         > 0
     {
-        to.write_all(printable(&String::from_utf8_lossy(&line)).as_bytes())?;
+        writer.write_all(printable(&String::from_utf8_lossy(&line)).as_bytes())?;
         line.clear();
     }
-    to.flush()
+    writer.flush()
 }
 
 #[cfg(test)]

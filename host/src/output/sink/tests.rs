@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn destinations_are_told_apart() {
+fn parses_destination_kinds() {
     for (text, kind) in [
         ("-", "stdout"),
         ("./-", "file"),
@@ -25,33 +25,33 @@ fn destinations_are_told_apart() {
 }
 
 #[test]
-fn a_place_that_cannot_be_written_is_known_before() {
+fn check_detects_unwritable_destination() {
     let directory = tempfile::tempdir().unwrap();
     let check = |text: &str| Destination::parse(text).unwrap().check();
     let inside = |name: &str| format!("{}/{name}", directory.path().display());
-    for (good, made) in [("a/report.json", "a"), ("results/", "results")] {
+    for (good, created) in [("a/report.json", "a"), ("results/", "results")] {
         check(&inside(good)).unwrap();
-        let made = std::fs::read_dir(inside(made)).unwrap();
-        assert_eq!(made.count(), 0, "{good}");
+        let entries = std::fs::read_dir(inside(created)).unwrap();
+        assert_eq!(entries.count(), 0, "{good}");
     }
     for bad in ["/dev/null/report.json", "/dev/null/results/"] {
-        let why = check(bad).unwrap_err().message;
-        assert!(why.starts_with("cannot write /dev/null/"), "{why}");
+        let message = check(bad).unwrap_err().message;
+        assert!(message.starts_with("cannot write /dev/null/"), "{message}");
     }
-    for unknown in ["-", "http://127.0.0.1:1/", "/dev/null"] {
-        check(unknown).unwrap();
+    for unchecked in ["-", "http://127.0.0.1:1/", "/dev/null"] {
+        check(unchecked).unwrap();
     }
 }
 
 #[tokio::test]
-async fn only_the_declared_name_and_kind_work() {
+async fn rejects_unknown_sink_name_and_wrong_kind() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("a.json");
     let file = ExporterSink::new(Destination::File(path.clone()));
-    let refused = |name, in_it| file.open(name, in_it).err().unwrap().code;
-    assert_eq!(refused("/etc/passwd", ""), "no-such-sink");
-    assert_eq!(refused("", ""), "no-such-sink");
-    assert_eq!(refused(ExporterSink::NAME, "b.json"), "wrong-kind");
+    let error_code = |name, file_name| file.open(name, file_name).err().unwrap().code;
+    assert_eq!(error_code("/etc/passwd", ""), "no-such-sink");
+    assert_eq!(error_code("", ""), "no-such-sink");
+    assert_eq!(error_code(ExporterSink::NAME, "b.json"), "wrong-kind");
     let delivery = || Delivery {
         method: "PUT".to_owned(),
         path: "/a".to_owned(),
@@ -73,14 +73,14 @@ async fn only_the_declared_name_and_kind_work() {
     assert!(!path.exists());
 
     let url = ExporterSink::new(Destination::parse("http://user:secret@127.0.0.1:1/").unwrap());
-    let refused = url.open(ExporterSink::NAME, "").err().unwrap();
-    assert_eq!(refused.code, "wrong-kind");
-    assert!(!refused.message.contains("secret"), "{}", refused.message);
+    let error = url.open(ExporterSink::NAME, "").err().unwrap();
+    assert_eq!(error.code, "wrong-kind");
+    assert!(!error.message.contains("secret"), "{}", error.message);
     assert!(!format!("{url:?}").contains("secret"));
 }
 
 #[test]
-fn files_in_a_directory_appear_whole_with_it() {
+fn directory_sink_keeps_only_finished_files() {
     let root = tempfile::tempdir().unwrap();
     let path = root.path().join("results");
     let text = format!("{}/", path.display());
@@ -92,11 +92,11 @@ fn files_in_a_directory_appear_whole_with_it() {
         "a rejected open must not create the directory"
     );
 
-    let mut kept = directory.open(ExporterSink::NAME, "a.json").unwrap();
+    let mut finished = directory.open(ExporterSink::NAME, "a.json").unwrap();
     let mut dropped = directory.open(ExporterSink::NAME, "b.json").unwrap();
-    kept.write(b"{}").unwrap();
+    finished.write(b"{}").unwrap();
     dropped.write(b"{").unwrap();
-    kept.finish().unwrap();
+    finished.finish().unwrap();
     drop(dropped);
     let names: Vec<_> = std::fs::read_dir(&path)
         .unwrap()

@@ -9,17 +9,17 @@ use serde_json::{Value, json};
 use super::digest;
 use crate::plugins::interfaces;
 
-pub(super) const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
+pub(super) const MANIFEST_MEDIA_TYPE: &str = "application/vnd.oci.image.manifest.v1+json";
 /// Supported media types: a manifest, and a multi-platform index.
-pub(super) const READ: &str =
+pub(super) const ACCEPTED_MEDIA_TYPES: &str =
     "application/vnd.oci.image.manifest.v1+json, application/vnd.oci.image.index.v1+json";
-const CONFIG: &str = "application/vnd.wasm.config.v0+json";
-const COMPONENT: &str = "application/wasm";
+const CONFIG_MEDIA_TYPE: &str = "application/vnd.wasm.config.v0+json";
+const COMPONENT_MEDIA_TYPE: &str = "application/wasm";
 /// The media type of components before the CNCF layout.
-const OLDER_COMPONENT: &str = "application/vnd.wasm.content.layer.v1+wasm";
+const LEGACY_COMPONENT_MEDIA_TYPE: &str = "application/vnd.wasm.content.layer.v1+wasm";
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Content {
+pub(super) enum ManifestTarget {
     /// The digest of a component.
     Component(String),
     /// The digest of the manifest for the WebAssembly platform.
@@ -29,14 +29,14 @@ pub(super) enum Content {
 #[derive(Deserialize)]
 struct Manifest {
     #[serde(default)]
-    layers: Vec<Part>,
+    layers: Vec<Descriptor>,
     #[serde(default)]
-    manifests: Vec<Part>,
+    manifests: Vec<Descriptor>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Part {
+struct Descriptor {
     #[serde(default)]
     media_type: String,
     digest: String,
@@ -45,24 +45,31 @@ struct Part {
 }
 
 /// Parses a manifest or an index.
-pub(super) fn content(manifest: &[u8]) -> anyhow::Result<Content> {
+pub(super) fn parse_manifest(manifest: &[u8]) -> anyhow::Result<ManifestTarget> {
     let manifest: Manifest =
         serde_json::from_slice(manifest).context("cannot parse the manifest")?;
     let for_wasm = manifest
         .manifests
         .iter()
-        .find(|part| part.platform["architecture"] == "wasm");
-    if let Some(part) = for_wasm.or(manifest.manifests.first()) {
-        return Ok(Content::Manifest(part.digest.clone()));
+        .find(|descriptor| descriptor.platform["architecture"] == "wasm");
+    if let Some(descriptor) = for_wasm.or(manifest.manifests.first()) {
+        return Ok(ManifestTarget::Manifest(descriptor.digest.clone()));
     }
-    let is_component = |part: &&Part| [COMPONENT, OLDER_COMPONENT].contains(&&*part.media_type);
-    let components: Vec<&Part> = manifest.layers.iter().filter(is_component).collect();
+    let is_component = |descriptor: &&Descriptor| {
+        [COMPONENT_MEDIA_TYPE, LEGACY_COMPONENT_MEDIA_TYPE].contains(&&*descriptor.media_type)
+    };
+    let components: Vec<&Descriptor> = manifest.layers.iter().filter(is_component).collect();
     match components.as_slice() {
-        [component] => Ok(Content::Component(component.digest.clone())),
+        [component] => Ok(ManifestTarget::Component(component.digest.clone())),
         [] => {
-            let found = manifest.layers.iter().map(|part| &*part.media_type);
-            let found = found.collect::<Vec<_>>().join(", ");
-            bail!("not a plugin: the manifest has no `{COMPONENT}` layer; found: {found}")
+            let media_types = manifest
+                .layers
+                .iter()
+                .map(|descriptor| &*descriptor.media_type);
+            let media_types = media_types.collect::<Vec<_>>().join(", ");
+            bail!(
+                "not a plugin: the manifest has no `{COMPONENT_MEDIA_TYPE}` layer; found: {media_types}"
+            )
         }
         _ => bail!(
             "the manifest has {} components; expected exactly one",
@@ -73,7 +80,7 @@ pub(super) fn content(manifest: &[u8]) -> anyhow::Result<Content> {
 
 /// Builds the config and the manifest of a component. They contain no current timestamp, so the same component always
 /// has the same digest.
-pub(super) fn describe(plugin: &Plugin, component: &[u8]) -> (Vec<u8>, Vec<u8>) {
+pub(super) fn build_config_and_manifest(plugin: &Plugin, component: &[u8]) -> (Vec<u8>, Vec<u8>) {
     let component_digest = digest(component);
     let info = plugin.info();
     let config = json!({
@@ -87,14 +94,14 @@ pub(super) fn describe(plugin: &Plugin, component: &[u8]) -> (Vec<u8>, Vec<u8>) 
     .into_bytes();
     let manifest = json!({
         "schemaVersion": 2,
-        "mediaType": MANIFEST,
+        "mediaType": MANIFEST_MEDIA_TYPE,
         "config": {
-            "mediaType": CONFIG,
+            "mediaType": CONFIG_MEDIA_TYPE,
             "digest": digest(&config),
             "size": config.len(),
         },
         "layers": [{
-            "mediaType": COMPONENT,
+            "mediaType": COMPONENT_MEDIA_TYPE,
             "digest": component_digest,
             "size": component.len(),
             // `oras pull` uses the title as the file name, and skips layers without a title.

@@ -2,7 +2,7 @@
 //! <https://github.com/opencontainers/distribution-spec/blob/main/spec.md>
 
 mod authorize;
-mod exchange;
+mod transport;
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
@@ -11,9 +11,9 @@ use kperf_text::one_line;
 use serde_json::Value;
 use thiserror::Error;
 
-use self::exchange::{Answer, Ask};
-use super::{Reference, authorities, digest as digest_of};
-use crate::https::{Https, Trust, connections};
+use self::transport::{RegistryRequest, RegistryResponse};
+use super::{Reference, ca_certs, digest as digest_of};
+use crate::https::{HttpsClient, Trust, build_client};
 
 /// Size limit for manifests, and for responses that carry no blob. The specification recommends that registries accept
 /// manifests of this size.
@@ -27,60 +27,60 @@ pub(super) enum RegistryError {
     )]
     NoTls(String),
     #[error("{0}")]
-    Refused(String),
+    Other(String),
 }
 
 /// A client for one repository of one registry.
 pub(super) struct Client {
-    http: Https,
+    http: HttpsClient,
     /// The host as written in references. The actual address may differ.
     host: String,
     repository: String,
     /// Base URLs, tried in order until one responds.
-    bases: Vec<String>,
+    base_urls: Vec<String>,
     /// The actions to request a token for: `pull` or `pull,push`.
     actions: &'static str,
     authorization: Option<HeaderValue>,
     /// The reason why the user's credentials could not be read.
-    account_problem: Option<String>,
+    credentials_error: Option<String>,
 }
 
 impl Client {
     /// Creates a client for pulling. No connection is opened yet.
     pub(super) fn new(reference: &Reference) -> Result<Self, RegistryError> {
-        Self::to(reference, "pull")
+        Self::with_actions(reference, "pull")
     }
 
     /// Creates a client for pulling and pushing. Some registries reject a pull-only token without indicating that a
     /// wider scope would work.
-    pub(super) fn to_push(reference: &Reference) -> Result<Self, RegistryError> {
-        Self::to(reference, "pull,push")
+    pub(super) fn for_push(reference: &Reference) -> Result<Self, RegistryError> {
+        Self::with_actions(reference, "pull,push")
     }
 
-    fn to(reference: &Reference, actions: &'static str) -> Result<Self, RegistryError> {
+    fn with_actions(reference: &Reference, actions: &'static str) -> Result<Self, RegistryError> {
         let host = &reference.host;
         let address = match &**host {
             "docker.io" | "index.docker.io" => "registry-1.docker.io",
             host => host,
         };
         // As in docker and podman, plain HTTP is only allowed on loopback, where traffic cannot be intercepted.
-        let schemes: &[&str] = if is_here(host) {
+        let schemes: &[&str] = if is_local_registry(host) {
             &["https", "http"]
         } else {
             &["https"]
         };
-        let trust = Trust::Machine(authorities::of(host).map_err(RegistryError::Refused)?);
+        let trust = Trust::System(ca_certs::load(host).map_err(RegistryError::Other)?);
         Ok(Self {
-            http: connections(trust).map_err(RegistryError::Refused)?,
+            http: build_client(trust).map_err(RegistryError::Other)?,
             host: host.clone(),
             repository: reference.repository.clone(),
-            bases: schemes
+            base_urls: schemes
                 .iter()
                 .map(|scheme| format!("{scheme}://{address}"))
                 .collect(),
             actions,
             authorization: None,
-            account_problem: None,
+            credentials_error: None,
         })
     }
 
@@ -92,8 +92,8 @@ impl Client {
     ) -> Result<(String, Bytes), RegistryError> {
         let headers = [(header::ACCEPT, HeaderValue::from_static(accept))];
         let path = format!("manifests/{version}");
-        let answer = self
-            .ask(
+        let response = self
+            .request(
                 Method::GET,
                 &path,
                 headers,
@@ -101,14 +101,14 @@ impl Client {
                 MAX_MANIFEST_BYTES,
             )
             .await?;
-        if answer.status != StatusCode::OK {
-            return Err(self.refused(version, &answer));
+        if response.status != StatusCode::OK {
+            return Err(self.status_error(version, &response));
         }
-        let digest = digest_of(&answer.body);
+        let digest = digest_of(&response.body);
         if version.starts_with("sha256:") && version != digest {
-            return Err(self.other_bytes(version, &digest));
+            return Err(self.digest_mismatch(version, &digest));
         }
-        Ok((digest, answer.body))
+        Ok((digest, response.body))
     }
 
     /// Fetches a blob and verifies its digest.
@@ -118,17 +118,17 @@ impl Client {
         max_bytes: u64,
     ) -> Result<Bytes, RegistryError> {
         let path = format!("blobs/{digest}");
-        let answer = self
-            .ask(Method::GET, &path, [], Bytes::new(), max_bytes)
+        let response = self
+            .request(Method::GET, &path, [], Bytes::new(), max_bytes)
             .await?;
-        if answer.status != StatusCode::OK {
-            return Err(self.refused(digest, &answer));
+        if response.status != StatusCode::OK {
+            return Err(self.status_error(digest, &response));
         }
-        let found = digest_of(&answer.body);
-        if found != digest {
-            return Err(self.other_bytes(digest, &found));
+        let actual = digest_of(&response.body);
+        if actual != digest {
+            return Err(self.digest_mismatch(digest, &actual));
         }
-        Ok(answer.body)
+        Ok(response.body)
     }
 
     /// Uploads a blob, unless the repository already has it.
@@ -138,15 +138,17 @@ impl Client {
         bytes: Bytes,
     ) -> Result<(), RegistryError> {
         let path = format!("blobs/{digest}");
-        let there = self.ask(Method::HEAD, &path, [], Bytes::new(), 0).await?;
-        if there.status == StatusCode::OK {
+        let existing = self
+            .request(Method::HEAD, &path, [], Bytes::new(), 0)
+            .await?;
+        if existing.status == StatusCode::OK {
             return Ok(());
         }
         let max_bytes = MAX_MANIFEST_BYTES;
         // Some registries require this header, which hyper omits from requests without a body.
         let empty = [(header::CONTENT_LENGTH, HeaderValue::from_static("0"))];
-        let begun = self
-            .ask(
+        let upload = self
+            .request(
                 Method::POST,
                 "blobs/uploads/",
                 empty,
@@ -154,17 +156,17 @@ impl Client {
                 max_bytes,
             )
             .await?;
-        let location = begun.headers.get(header::LOCATION);
+        let location = upload.headers.get(header::LOCATION);
         let location = location.and_then(|location| location.to_str().ok());
-        let (StatusCode::ACCEPTED, Some(location)) = (begun.status, location) else {
-            return Err(self.refused(digest, &begun));
+        let (StatusCode::ACCEPTED, Some(location)) = (upload.status, location) else {
+            return Err(self.status_error(digest, &upload));
         };
         let separator = if location.contains('?') { '&' } else { '?' };
         let location = format!("{location}{separator}digest={}", digest.replace(':', "%3A"));
         let content = HeaderValue::from_static("application/octet-stream");
-        let url = self.absolute(&location);
-        let answer = self
-            .ask_at(Ask {
+        let url = self.absolute_url(&location);
+        let response = self
+            .send_authenticated(RegistryRequest {
                 method: Method::PUT,
                 url,
                 headers: HeaderMap::from_iter([(header::CONTENT_TYPE, content)]),
@@ -172,9 +174,9 @@ impl Client {
                 max_bytes,
             })
             .await?;
-        match answer.status {
+        match response.status {
             StatusCode::CREATED => Ok(()),
-            _ => Err(self.refused(digest, &answer)),
+            _ => Err(self.status_error(digest, &response)),
         }
     }
 
@@ -187,19 +189,19 @@ impl Client {
     ) -> Result<(), RegistryError> {
         let headers = [(header::CONTENT_TYPE, HeaderValue::from_static(media_type))];
         let path = format!("manifests/{version}");
-        let answer = self
-            .ask(Method::PUT, &path, headers, bytes, MAX_MANIFEST_BYTES)
+        let response = self
+            .request(Method::PUT, &path, headers, bytes, MAX_MANIFEST_BYTES)
             .await?;
-        match answer.status {
+        match response.status {
             StatusCode::CREATED => Ok(()),
-            _ => Err(self.refused(version, &answer)),
+            _ => Err(self.status_error(version, &response)),
         }
     }
 
-    fn refused(&self, version: &str, answer: &Answer) -> RegistryError {
-        let (host, repository, status) = (&self.host, &self.repository, answer.status);
-        let body: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
-        let said = body["errors"][0]["message"].as_str().unwrap_or_default();
+    fn status_error(&self, version: &str, response: &RegistryResponse) -> RegistryError {
+        let (host, repository, status) = (&self.host, &self.repository, response.status);
+        let body: Value = serde_json::from_slice(&response.body).unwrap_or_default();
+        let detail = body["errors"][0]["message"].as_str().unwrap_or_default();
         let mut message = match status {
             StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => format!(
                 "the registry {host} denied access to {repository} ({status}); try `docker login {host}` or `podman login \
@@ -210,27 +212,26 @@ impl Client {
             }
             _ => format!("the registry {host} responded with {status}"),
         };
-        if !said.is_empty() {
-            message = format!("{message}: {}", one_line(said, 300));
+        if !detail.is_empty() {
+            message = format!("{message}: {}", one_line(detail, 300));
         }
-        if let Some(problem) = &self.account_problem {
-            message = format!(
-                "{message}; your credentials for this registry could not be read: {problem}"
-            );
+        if let Some(error) = &self.credentials_error {
+            message =
+                format!("{message}; your credentials for this registry could not be read: {error}");
         }
-        RegistryError::Refused(message)
+        RegistryError::Other(message)
     }
 
-    fn other_bytes(&self, asked: &str, found: &str) -> RegistryError {
+    fn digest_mismatch(&self, expected: &str, actual: &str) -> RegistryError {
         let host = &self.host;
-        RegistryError::Refused(format!(
-            "digest mismatch from the registry {host}: expected {asked}, received {found}"
+        RegistryError::Other(format!(
+            "digest mismatch from the registry {host}: expected {expected}, received {actual}"
         ))
     }
 }
 
 /// Returns whether the registry is on loopback, on any port.
-fn is_here(host: &str) -> bool {
+fn is_local_registry(host: &str) -> bool {
     let name = match host.rsplit_once(':') {
         Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
         _ => host,

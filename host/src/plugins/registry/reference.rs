@@ -28,7 +28,7 @@ impl Reference {
     }
 
     /// The same repository, pinned to `digest`.
-    pub(crate) fn at(&self, digest: &str) -> Self {
+    pub(crate) fn with_digest(&self, digest: &str) -> Self {
         Self {
             tag: None,
             digest: Some(digest.to_owned()),
@@ -76,8 +76,8 @@ fn parse(text: &str) -> anyhow::Result<Reference> {
         "invalid host `{host}`"
     );
     let is_part = |part: &str| {
-        let fits = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'.' | b'_' | b'-');
-        part.bytes().all(fits) && part.starts_with(|c: char| c.is_ascii_alphanumeric())
+        let is_allowed = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'.' | b'_' | b'-');
+        part.bytes().all(is_allowed) && part.starts_with(|c: char| c.is_ascii_alphanumeric())
     };
     if !repository.split('/').all(is_part) {
         bail!(
@@ -85,9 +85,11 @@ fn parse(text: &str) -> anyhow::Result<Reference> {
         );
     }
     if let Some(tag) = &tag {
-        let fits = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
         ensure!(
-            (1..=128).contains(&tag.len()) && tag.bytes().all(fits) && !tag.starts_with(['.', '-']),
+            (1..=128).contains(&tag.len())
+                && tag.bytes().all(is_allowed)
+                && !tag.starts_with(['.', '-']),
             "invalid tag `{tag}`"
         );
     }

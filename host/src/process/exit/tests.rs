@@ -3,44 +3,44 @@ use anyhow::anyhow;
 use super::*;
 
 #[test]
-fn a_cause_is_said_once() {
-    let said = |error| {
-        Failed {
+fn display_omits_repeated_causes() {
+    let display = |error| {
+        ExitError {
             exit: Exit::Failure,
             error,
         }
         .to_string()
     };
     assert_eq!(
-        said(anyhow!("No such file").context("cannot read x: No such file")),
+        display(anyhow!("No such file").context("cannot read x: No such file")),
         "cannot read x: No such file"
     );
     assert_eq!(
-        said(anyhow!("No such file").context("cannot read x")),
+        display(anyhow!("No such file").context("cannot read x")),
         "cannot read x\n  caused by: No such file"
     );
     assert_eq!(
-        said(anyhow!("c").context("b: c").context("a")),
+        display(anyhow!("c").context("b: c").context("a")),
         "a\n  caused by: b: c"
     );
 }
 
 #[test]
-fn of_several_things_the_worst_is_the_code() {
-    let of = Exit::of_measurement;
-    for verdict in [Exit::Failure, Exit::Plugin, Exit::Interrupted] {
-        assert_eq!(of(verdict, false, true), verdict);
+fn exit_code_follows_problem_precedence() {
+    let exit_code = Exit::for_measurement;
+    for result in [Exit::Failure, Exit::Plugin, Exit::Interrupted] {
+        assert_eq!(exit_code(result, false, true), result);
     }
-    for verdict in [Exit::Success, Exit::Missed] {
-        assert_eq!(of(verdict, false, true), Exit::LeftBehind);
+    for result in [Exit::Success, Exit::NotPassed] {
+        assert_eq!(exit_code(result, false, true), Exit::Leftovers);
     }
-    assert_eq!(of(Exit::Missed, false, false), Exit::Missed);
-    assert_eq!(of(Exit::Success, false, false), Exit::Output);
-    assert_eq!(of(Exit::Success, true, false), Exit::Success);
+    assert_eq!(exit_code(Exit::NotPassed, false, false), Exit::NotPassed);
+    assert_eq!(exit_code(Exit::Success, false, false), Exit::Output);
+    assert_eq!(exit_code(Exit::Success, true, false), Exit::Success);
 }
 
 #[test]
-fn the_readme_repeats_the_table() {
+fn readme_exit_code_table_matches_code() {
     let readme =
         std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../README.md")).unwrap();
     let rows: Vec<_> = readme

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn uris_are_kperfs() {
+fn parses_kperf_spec_uris() {
     let file = |text: &str| SpecUri::File(text.into());
     for (text, expected) in [
         ("group.yaml", file("group.yaml")),
@@ -39,20 +39,20 @@ fn uris_are_kperfs() {
 }
 
 #[test]
-fn a_file_in_utf_16_is_binary_data_of_a_config_map() {
+fn reads_utf16_spec_from_config_map_binary_data() {
     let object = serde_json::json!({
         "data": {"text": "a: 1"},
         "binaryData": {"wide": "//5hADoAIAAxAA=="},
     });
     for key in ["text", "wide"] {
-        let bytes = in_config_map(&object, key).unwrap();
+        let bytes = config_map_value(&object, key).unwrap();
         assert_eq!(kperf_text::decode(&bytes).unwrap(), "a: 1");
     }
-    assert_eq!(in_config_map(&object, "none"), None);
+    assert_eq!(config_map_value(&object, "none"), None);
 }
 
 #[test]
-fn a_group_is_called_as_its_file() {
+fn derives_default_group_name_from_uri() {
     for (text, expected) in [
         ("/x/Mixed_lists.yaml", "mixed-lists"),
         ("10-pods.yaml", "pods"),

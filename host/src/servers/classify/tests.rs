@@ -18,16 +18,16 @@ fn template(method: Method, path: &'static str) -> Template {
     }
 }
 
-fn said(method: Method, path: &'static str) -> String {
+fn class_label(method: Method, path: &'static str) -> String {
     let template = template(method, path);
     classify(&template, path).map_or_else(
         || "none".to_owned(),
-        |key| format!("{} {}", key.verb, key.what()),
+        |key| format!("{} {}", key.verb, key.qualified_resource()),
     )
 }
 
 #[test]
-fn requests_are_classified_as_the_server_does() {
+fn classifies_requests_like_apiserver_metrics() {
     for (method, path, expected) in [
         (Method::GET, "/api/v1/pods?limit=500", "LIST pods"),
         (Method::GET, "/api/v1/namespaces/a/pods", "LIST pods"),
@@ -55,7 +55,7 @@ fn requests_are_classified_as_the_server_does() {
         (Method::GET, "/apis/apps", "none"),
         (Method::GET, "/api/v1", "none"),
     ] {
-        assert_eq!(said(method, path), expected, "{path}");
+        assert_eq!(class_label(method, path), expected, "{path}");
     }
     let mut apply = template(Method::PATCH, "/api/v1/namespaces/a/pods/b");
     let yaml = HeaderValue::from_static("application/apply-patch+yaml");
@@ -69,7 +69,7 @@ fn requests_are_classified_as_the_server_does() {
 }
 
 #[test]
-fn series_are_classified_by_their_names() {
+fn classifies_series_by_kperf_style_name() {
     for (name, expected) in [
         (
             "LIST /api/v1/pods?limit=500&timeout=1m0s",
@@ -86,15 +86,16 @@ fn series_are_classified_by_their_names() {
         ("hot configmaps", None),
         ("LIST", None),
     ] {
-        let said = of_name(name).map(|key| format!("{} {}", key.verb, key.what()));
-        assert_eq!(said.as_deref(), expected, "{name}");
+        let label =
+            classify_by_name(name).map(|key| format!("{} {}", key.verb, key.qualified_resource()));
+        assert_eq!(label.as_deref(), expected, "{name}");
     }
 }
 
 /// A source that returns a single batch.
-struct Once(Vec<Template>, Option<Batch>);
+struct SingleBatchSource(Vec<Template>, Option<Batch>);
 
-impl Source for Once {
+impl Source for SingleBatchSource {
     fn templates(&self) -> &[Template] {
         &self.0
     }
@@ -104,8 +105,8 @@ impl Source for Once {
     }
 }
 
-fn passed(paths: &[&str]) -> Classes {
-    let classes = Arc::new(Classes::default());
+fn classify_paths(paths: &[&str]) -> SeriesClasses {
+    let classes = Arc::new(SeriesClasses::default());
     for path in paths {
         let path = (*path).to_owned();
         let factory: SourceFactory = Arc::new(move |_| {
@@ -115,7 +116,7 @@ fn passed(paths: &[&str]) -> Classes {
                 arena: path.clone().into_bytes(),
                 ..Batch::default()
             };
-            Ok(Box::new(Once(
+            Ok(Box::new(SingleBatchSource(
                 vec![template(Method::GET, "/")],
                 Some(batch),
             )))
@@ -124,18 +125,23 @@ fn passed(paths: &[&str]) -> Classes {
             shard: 0,
             shards: 1,
         };
-        let mut source = classified(factory, Arc::clone(&classes))(shard).unwrap();
+        let mut source = with_classification(factory, Arc::clone(&classes))(shard).unwrap();
         source.next(1).unwrap();
     }
     Arc::into_inner(classes).unwrap()
 }
 
 #[test]
-fn a_series_for_several_things_is_not_taken_for_one() {
-    let one = passed(&["/api/v1/pods", "/api/v1/namespaces/a/pods"]);
-    assert!(matches!(one.of("GET /"), Some(Class::One(key)) if key.what() == "pods"));
-    let two = passed(&["/api/v1/pods", "/api/v1/nodes"]);
-    assert_eq!(two.of("GET /"), Some(Class::Several));
-    assert_eq!(passed(&["/version"]).of("GET /"), Some(Class::Several));
-    assert_eq!(one.of("other"), None);
+fn series_with_different_resources_is_classified_as_mixed() {
+    let uniform = classify_paths(&["/api/v1/pods", "/api/v1/namespaces/a/pods"]);
+    assert!(
+        matches!(uniform.get("GET /"), Some(SeriesClass::Uniform(key)) if key.qualified_resource() == "pods")
+    );
+    let mixed = classify_paths(&["/api/v1/pods", "/api/v1/nodes"]);
+    assert_eq!(mixed.get("GET /"), Some(SeriesClass::Mixed));
+    assert_eq!(
+        classify_paths(&["/version"]).get("GET /"),
+        Some(SeriesClass::Mixed)
+    );
+    assert_eq!(uniform.get("other"), None);
 }

@@ -19,22 +19,22 @@ use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use serde_json::Value;
 use thiserror::Error;
 
-use super::Access;
-use crate::https::{Https, Trust, connections, form_encoded};
+use super::ClientConfig;
+use crate::https::{HttpsClient, Trust, build_client, form_encode};
 
 /// Timeout of one query. Prometheus itself times out after two minutes.
-const DEADLINE: Duration = Duration::from_secs(60);
-const MAX_ANSWER_BYTES: usize = 64 << 20;
+const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
+const MAX_RESPONSE_BYTES: usize = 64 << 20;
 /// The name of the token or password in messages.
-const SECRET: &str = "the Prometheus credentials";
+const SECRET_NAME: &str = "the Prometheus credentials";
 /// Delay before a query is retried.
-const PAUSE: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Debug, Error)]
 pub enum ClientError {
     /// The URL, credentials or certificates are invalid.
     #[error("Prometheus: {0}")]
-    Access(String),
+    Config(String),
     #[error("query {query}: cannot reach Prometheus at {url}: {reason}")]
     Unreachable {
         query: String,
@@ -43,11 +43,11 @@ pub enum ClientError {
     },
     /// Prometheus responded with an error.
     #[error("query {query}: {reason}")]
-    Refused {
+    Rejected {
         query: String,
         reason: String,
         /// Whether the query itself is invalid.
-        is_bad: bool,
+        is_invalid_query: bool,
     },
 }
 
@@ -58,7 +58,13 @@ impl ClientError {
 
     /// Returns whether the error is caused by the user's flags or queries file.
     pub fn is_usage(&self) -> bool {
-        matches!(self, Self::Refused { is_bad: true, .. } | Self::Access(_))
+        matches!(
+            self,
+            Self::Rejected {
+                is_invalid_query: true,
+                ..
+            } | Self::Config(_)
+        )
     }
 }
 
@@ -70,121 +76,125 @@ pub(super) struct Series {
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Answer {
+pub(super) struct QueryResponse {
     pub(super) series: Vec<Series>,
     pub(super) warnings: Vec<String>,
 }
 
 #[derive(Debug)]
 pub struct Client {
-    http: Https,
-    access: Access,
+    http: HttpsClient,
+    config: ClientConfig,
     /// Has no trailing slash.
-    base: String,
+    base_url: String,
 }
 
 impl Client {
     /// Validates the configuration. No connection is opened yet.
-    pub fn new(access: &Access) -> Result<Self, ClientError> {
-        let unusable = |reason: &str| ClientError::Access(format!("--prometheus: {reason}"));
-        let uri: Uri = access
+    pub fn new(config: &ClientConfig) -> Result<Self, ClientError> {
+        let invalid = |reason: &str| ClientError::Config(format!("--prometheus: {reason}"));
+        let uri: Uri = config
             .url
             .parse()
-            .map_err(|_| unusable("invalid URL; expected a URL such as http://HOST:9090"))?;
+            .map_err(|_| invalid("invalid URL; expected a URL such as http://HOST:9090"))?;
         let is_https = match uri.scheme_str() {
             Some("https") => true,
             Some("http") => false,
-            _ => return Err(unusable("expected an http:// or https:// URL")),
+            _ => return Err(invalid("expected an http:// or https:// URL")),
         };
         let authority = uri.authority().map_or("", |authority| authority.as_str());
         if authority.is_empty() {
-            return Err(unusable("the URL has no host"));
+            return Err(invalid("the URL has no host"));
         }
         if authority.contains('@') {
-            return Err(unusable(
+            return Err(invalid(
                 "the URL contains a user name or password; use --prometheus-basic-auth-file instead",
             ));
         }
         if uri.query().is_some() {
-            return Err(unusable(
+            return Err(invalid(
                 "the URL has a query string; specify only scheme, host, port and path",
             ));
         }
         let client = Self {
-            http: connections(trust(access, is_https)?).map_err(ClientError::Access)?,
-            base: access.url.trim_end_matches('/').to_owned(),
-            access: access.clone(),
+            http: build_client(trust(config, is_https)?).map_err(ClientError::Config)?,
+            base_url: config.url.trim_end_matches('/').to_owned(),
+            config: config.clone(),
         };
-        client.access.authorization()?;
+        client.config.authorization()?;
         Ok(client)
     }
 
-    pub(super) async fn instant(
+    pub(super) async fn query(
         &self,
         name: &str,
         expression: &str,
-        at: SystemTime,
-    ) -> Result<Answer, ClientError> {
-        let form = [("query", expression.to_owned()), ("time", unix(at))];
-        self.ask(name, "/api/v1/query", &form).await
+        time: SystemTime,
+    ) -> Result<QueryResponse, ClientError> {
+        let form = [
+            ("query", expression.to_owned()),
+            ("time", unix_timestamp(time)),
+        ];
+        self.send_with_retry(name, "/api/v1/query", &form).await
     }
 
     /// Returns the labels and the current value of each series.
-    pub async fn now(
+    pub async fn current_values(
         &self,
         expression: &str,
     ) -> Result<Vec<(Vec<(String, String)>, f64)>, ClientError> {
-        let answer = self
-            .instant(expression, expression, SystemTime::now())
+        let response = self
+            .query(expression, expression, SystemTime::now())
             .await?;
-        let series = answer.series.into_iter();
+        let series = response.series.into_iter();
         Ok(series
-            .filter_map(|one| Some((one.labels, one.values.last()?.1)))
+            .filter_map(|series| Some((series.labels, series.values.last()?.1)))
             .collect())
     }
 
-    pub(super) async fn range(
+    pub(super) async fn query_range(
         &self,
         name: &str,
         expression: &str,
         (start, end): (SystemTime, SystemTime),
         step: Duration,
-    ) -> Result<Answer, ClientError> {
+    ) -> Result<QueryResponse, ClientError> {
         let form = [
             ("query", expression.to_owned()),
-            ("start", unix(start)),
-            ("end", unix(end)),
+            ("start", unix_timestamp(start)),
+            ("end", unix_timestamp(end)),
             ("step", format!("{}", step.as_secs_f64())),
         ];
-        self.ask(name, "/api/v1/query_range", &form).await
+        self.send_with_retry(name, "/api/v1/query_range", &form)
+            .await
     }
 
     /// Retries once, unless the error is a usage error.
-    async fn ask(
+    async fn send_with_retry(
         &self,
         name: &str,
         path: &str,
         form: &[(&str, String)],
-    ) -> Result<Answer, ClientError> {
-        match self.ask_once(name, path, form).await {
+    ) -> Result<QueryResponse, ClientError> {
+        match self.send_once(name, path, form).await {
             Err(error) if !error.is_usage() => {
                 tracing::debug!("{error}; retrying");
-                tokio::time::sleep(PAUSE).await;
-                self.ask_once(name, path, form).await
+                tokio::time::sleep(RETRY_DELAY).await;
+                self.send_once(name, path, form).await
             }
-            answer => answer,
+            result => result,
         }
     }
 
     /// Builds a request. The form is sent in the URL for GET, and in the body otherwise.
-    fn request(
+    fn build_request(
         &self,
         method: &Method,
         path: &str,
         form: &[(&str, String)],
     ) -> Result<Request<Full<Bytes>>, ClientError> {
-        let mut url = format!("{}{path}", self.base);
-        let mut body = form_encoded(form);
+        let mut url = format!("{}{path}", self.base_url);
+        let mut body = form_encode(form);
         if *method == Method::GET {
             url = format!("{url}?{}", std::mem::take(&mut body));
         }
@@ -192,7 +202,7 @@ impl Client {
         *request.method_mut() = method.clone();
         *request.uri_mut() = url
             .parse()
-            .map_err(|error: http::uri::InvalidUri| ClientError::Access(error.to_string()))?;
+            .map_err(|error: http::uri::InvalidUri| ClientError::Config(error.to_string()))?;
         let headers = request.headers_mut();
         headers.insert(
             header::CONTENT_TYPE,
@@ -202,25 +212,25 @@ impl Client {
             header::USER_AGENT,
             HeaderValue::from_static(concat!("kperf-host/", env!("CARGO_PKG_VERSION"))),
         );
-        if let Some(authorization) = self.access.authorization()? {
+        if let Some(authorization) = self.config.authorization()? {
             headers.insert(header::AUTHORIZATION, authorization);
         }
         Ok(request)
     }
 
-    async fn ask_once(
+    async fn send_once(
         &self,
         name: &str,
         path: &str,
         form: &[(&str, String)],
-    ) -> Result<Answer, ClientError> {
+    ) -> Result<QueryResponse, ClientError> {
         let unreachable = |reason: String| ClientError::Unreachable {
             query: name.to_owned(),
-            url: self.base.clone(),
+            url: self.base_url.clone(),
             reason,
         };
         let send = async |method| {
-            let sent = self.http.request(self.request(&method, path, form)?);
+            let sent = self.http.request(self.build_request(&method, path, form)?);
             sent.await.map_err(|error| unreachable(with_causes(&error)))
         };
         let exchange = async {
@@ -233,77 +243,77 @@ impl Client {
                 response = send(Method::GET).await?;
             }
             let status = response.status();
-            let body = Limited::new(response.into_body(), MAX_ANSWER_BYTES);
+            let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES);
             let body = body.collect().await.map_err(|error| {
                 unreachable(if error.is::<LengthLimitError>() {
-                    format!("the response exceeds the limit of {MAX_ANSWER_BYTES} bytes; select fewer series or use a longer step")
+                    format!("the response exceeds the limit of {MAX_RESPONSE_BYTES} bytes; select fewer series or use a longer step")
                 } else {
                     error.to_string()
                 })
             })?;
             Ok::<_, ClientError>((status, body.to_bytes()))
         };
-        let (status, body) = tokio::time::timeout(DEADLINE, exchange)
+        let (status, body) = tokio::time::timeout(QUERY_TIMEOUT, exchange)
             .await
-            .map_err(|_| unreachable(format!("timed out after {} s", DEADLINE.as_secs())))??;
-        let refused = |reason: String, is_bad: bool| ClientError::Refused {
+            .map_err(|_| unreachable(format!("timed out after {} s", QUERY_TIMEOUT.as_secs())))??;
+        let rejected = |reason: String, is_invalid_query: bool| ClientError::Rejected {
             query: name.to_owned(),
             reason,
-            is_bad,
+            is_invalid_query,
         };
-        let answer: Value = serde_json::from_slice(&body).map_err(|_| {
-            refused(
+        let json: Value = serde_json::from_slice(&body).map_err(|_| {
+            rejected(
                 match status {
                     StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => format!(
                         "Prometheus responded with {status}; check --prometheus-token-file or --prometheus-basic-auth-file"
                     ),
-                    _ => format!("the response ({status}) is not JSON; check that {} is a Prometheus server", self.base),
+                    _ => format!("the response ({status}) is not JSON; check that {} is a Prometheus server", self.base_url),
                 },
                 false,
             )
         })?;
-        if answer["status"] != "success" {
-            let kind = answer["errorType"].as_str().unwrap_or("error");
-            let error = answer["error"].as_str().unwrap_or("no reason given");
-            let is_bad = kind == "bad_data" || status == StatusCode::BAD_REQUEST;
-            return Err(refused(format!("{kind}: {error}"), is_bad));
+        if json["status"] != "success" {
+            let kind = json["errorType"].as_str().unwrap_or("error");
+            let error = json["error"].as_str().unwrap_or("no reason given");
+            let is_invalid_query = kind == "bad_data" || status == StatusCode::BAD_REQUEST;
+            return Err(rejected(format!("{kind}: {error}"), is_invalid_query));
         }
-        read(&answer).map_err(|reason| refused(reason, true))
+        parse_response(&json).map_err(|reason| rejected(reason, true))
     }
 }
 
-impl Access {
+impl ClientConfig {
     /// Returns the `authorization` header. Credentials are read for each query, so that a rotated token takes effect.
     pub fn authorization(&self) -> Result<Option<HeaderValue>, ClientError> {
         let read = |flag: &str, path: &Path| {
-            secrets::note_file(SECRET, path);
+            secrets::register_file(SECRET_NAME, path);
             file::read(path, Kind::SECRET)
                 .map(|text| text.trim().to_owned())
-                .map_err(|error| ClientError::Access(format!("{flag} {error}")))
+                .map_err(|error| ClientError::Config(format!("{flag} {error}")))
         };
         let (flag, value) = match (&self.token_file, &self.basic_auth_file) {
             (Some(path), _) => {
                 let flag = "--prometheus-token-file";
                 let token = read(flag, path)?;
-                secrets::note(SECRET, &token);
+                secrets::register(SECRET_NAME, &token);
                 (flag, format!("Bearer {token}"))
             }
             (None, Some(path)) => {
                 let flag = "--prometheus-basic-auth-file";
                 let text = read(flag, path)?;
                 if !text.contains(':') {
-                    return Err(ClientError::Access(format!(
+                    return Err(ClientError::Config(format!(
                         "{flag} {}: expected USER:PASSWORD",
                         path.display()
                     )));
                 }
-                secrets::note_account(SECRET, &text);
+                secrets::register_userinfo(SECRET_NAME, &text);
                 (flag, format!("Basic {}", STANDARD.encode(text)))
             }
             (None, None) => return Ok(None),
         };
         let mut value = HeaderValue::from_str(&value).map_err(|_| {
-            ClientError::Access(format!(
+            ClientError::Config(format!(
                 "{flag}: the file's content is not a valid header value"
             ))
         })?;
@@ -312,19 +322,19 @@ impl Access {
     }
 }
 
-fn unix(at: SystemTime) -> String {
-    let since = at.duration_since(UNIX_EPOCH).unwrap_or_default();
-    format!("{:.3}", since.as_secs_f64())
+fn unix_timestamp(time: SystemTime) -> String {
+    let since_epoch = time.duration_since(UNIX_EPOCH).unwrap_or_default();
+    format!("{:.3}", since_epoch.as_secs_f64())
 }
 
-fn read(answer: &Value) -> Result<Answer, String> {
-    let data = &answer["data"];
-    let pair = |value: &Value| {
-        let at = value[0].as_f64()?;
+fn parse_response(json: &Value) -> Result<QueryResponse, String> {
+    let data = &json["data"];
+    let parse_sample = |value: &Value| {
+        let timestamp = value[0].as_f64()?;
         let number: f64 = value[1].as_str()?.parse().ok()?;
-        Some((at, number))
+        Some((timestamp, number))
     };
-    let of = |series: &Value, values: Vec<(f64, f64)>| Series {
+    let to_series = |series: &Value, values: Vec<(f64, f64)>| Series {
         labels: series["metric"]
             .as_object()
             .into_iter()
@@ -341,20 +351,24 @@ fn read(answer: &Value) -> Result<Answer, String> {
     let result = data["result"].as_array().into_iter().flatten();
     let series = match data["resultType"].as_str().unwrap_or_default() {
         "vector" => result
-            .map(|series| of(series, pair(&series["value"]).into_iter().collect()))
+            .map(|series| to_series(series, parse_sample(&series["value"]).into_iter().collect()))
             .collect(),
         "matrix" => result
             .map(|series| {
                 let values = series["values"].as_array();
-                of(
+                to_series(
                     series,
-                    values.into_iter().flatten().filter_map(pair).collect(),
+                    values
+                        .into_iter()
+                        .flatten()
+                        .filter_map(parse_sample)
+                        .collect(),
                 )
             })
             .collect(),
-        "scalar" => vec![of(
+        "scalar" => vec![to_series(
             &Value::Null,
-            pair(&data["result"]).into_iter().collect(),
+            parse_sample(&data["result"]).into_iter().collect(),
         )],
         other => {
             return Err(format!(
@@ -362,8 +376,8 @@ fn read(answer: &Value) -> Result<Answer, String> {
             ));
         }
     };
-    let warnings = answer["warnings"].as_array();
-    Ok(Answer {
+    let warnings = json["warnings"].as_array();
+    Ok(QueryResponse {
         series,
         warnings: warnings
             .into_iter()
@@ -373,32 +387,32 @@ fn read(answer: &Value) -> Result<Answer, String> {
     })
 }
 
-fn trust(access: &Access, is_https: bool) -> Result<Trust, ClientError> {
-    if access.insecure_skip_tls_verify {
+fn trust(config: &ClientConfig, is_https: bool) -> Result<Trust, ClientError> {
+    if config.insecure_skip_tls_verify {
         return Ok(Trust::Unverified);
     }
-    let Some(path) = &access.ca_file else {
+    let Some(path) = &config.ca_file else {
         return Ok(if is_https {
-            Trust::Machine(Vec::new())
+            Trust::System(Vec::new())
         } else {
             Trust::PlainHttp
         });
     };
-    let failed = |error: &dyn std::fmt::Display| {
+    let invalid = |error: &dyn std::fmt::Display| {
         let flag = kperf_text::flag("--prometheus-ca-file", path.display());
-        ClientError::Access(format!("{flag}: {error}"))
+        ClientError::Config(format!("{flag}: {error}"))
     };
     let certificates: Vec<_> = CertificateDer::pem_file_iter(path)
         .and_then(Iterator::collect)
-        .map_err(|error| failed(&error))?;
+        .map_err(|error| invalid(&error))?;
     let mut roots = RootCertStore::empty();
     for certificate in certificates {
-        roots.add(certificate).map_err(|error| failed(&error))?;
+        roots.add(certificate).map_err(|error| invalid(&error))?;
     }
     if roots.is_empty() {
-        return Err(failed(&"the file contains no PEM certificate"));
+        return Err(invalid(&"the file contains no PEM certificate"));
     }
-    Ok(Trust::Authorities(roots))
+    Ok(Trust::Custom(roots))
 }
 
 #[cfg(test)]

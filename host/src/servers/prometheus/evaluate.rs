@@ -5,8 +5,8 @@ use std::time::{Duration, SystemTime};
 use kperf_report::{self as report, Severity};
 
 use super::{
-    client::{Answer, Client, ClientError, Series},
-    queries::{Aggregate, Empty, Queries, Query},
+    client::{Client, ClientError, QueryResponse, Series},
+    queries::{Aggregate, OnEmpty, Queries, Query},
 };
 use kperf_results::threshold::ThresholdSpec;
 
@@ -43,15 +43,15 @@ impl Window {
 }
 
 #[derive(Debug, Default)]
-pub struct Answers {
+pub struct QueryResults {
     /// Each metric is named after its query.
     pub metrics: Vec<report::Metric>,
     /// Series beyond [`MAX_SERIES`]. Thresholds apply to them, but the report omits them.
-    pub judged_only: Vec<report::Metric>,
+    pub unreported_metrics: Vec<report::Metric>,
     /// Thresholds that determine the exit code.
-    pub limits: Vec<ThresholdSpec>,
+    pub thresholds: Vec<ThresholdSpec>,
     /// Thresholds that only cause a warning.
-    pub warnings: Vec<ThresholdSpec>,
+    pub warn_only: Vec<ThresholdSpec>,
     pub findings: Vec<report::Finding>,
     /// The errors of failed queries.
     pub failures: Vec<ClientError>,
@@ -59,18 +59,18 @@ pub struct Answers {
     pub is_interrupted: bool,
 }
 
-impl Answers {
+impl QueryResults {
     /// Creates the results for a Prometheus that cannot be queried. The thresholds remain, and fail.
-    pub(super) fn failed(queries: &Queries, error: &ClientError) -> Self {
-        let mut answers = Self::default();
-        answers.fail(error.clone());
+    pub(super) fn from_error(queries: &Queries, error: &ClientError) -> Self {
+        let mut results = Self::default();
+        results.add_failure(error.clone());
         for query in &queries.queries {
-            answers.add_limits(query);
+            results.add_thresholds(query);
         }
-        answers
+        results
     }
 
-    fn fail(&mut self, error: ClientError) {
+    fn add_failure(&mut self, error: ClientError) {
         self.add_finding(Severity::Error, "failed", error.to_string());
         self.failures.push(error);
     }
@@ -83,26 +83,26 @@ impl Answers {
         ));
     }
 
-    fn add_response(&mut self, query: &Query, response: Result<Answer, ClientError>) {
+    fn add_response(&mut self, query: &Query, response: Result<QueryResponse, ClientError>) {
         match response {
-            Ok(answer) => {
-                for warning in answer.warnings {
+            Ok(response) => {
+                for warning in response.warnings {
                     let message = format!("query {}: {warning}", query.name);
                     self.add_finding(Severity::Warning, "warning", message);
                 }
                 let aggregate = query.aggregate.unwrap_or(Aggregate::Last);
-                let series = answer
+                let series = response
                     .series
                     .into_iter()
-                    .filter_map(|series| Some((aggregate.of(&series)?, series.labels)))
+                    .filter_map(|series| Some((aggregate.apply(&series)?, series.labels)))
                     .map(|(value, labels)| (labels, value))
                     .collect();
-                self.add(query, series);
+                self.add_series(query, series);
             }
             Err(error) => {
-                self.fail(error);
+                self.add_failure(error);
                 // The thresholds of a failed query remain, and fail.
-                self.add_limits(query);
+                self.add_thresholds(query);
             }
         }
     }
@@ -121,10 +121,10 @@ impl Answers {
             names.join(", ")
         );
         self.add_finding(Severity::Error, "failed", message);
-        queries.iter().for_each(|query| self.add_limits(query));
+        queries.iter().for_each(|query| self.add_thresholds(query));
     }
 
-    fn add(&mut self, query: &Query, mut series: Vec<(Vec<(String, String)>, f64)>) {
+    fn add_series(&mut self, query: &Query, mut series: Vec<(Vec<(String, String)>, f64)>) {
         if series.len() > MAX_SERIES {
             self.add_finding(
                 Severity::Warning,
@@ -136,10 +136,10 @@ impl Answers {
                 ),
             );
             // Make sure that the worst series for each threshold is reported.
-            for limit in query.limits.iter().chain(&query.warnings) {
-                let worst = (0..series.len()).reduce(|worst, at| {
-                    if limit.is_worse(series[at].1, series[worst].1) {
-                        at
+            for threshold in query.thresholds.iter().chain(&query.warn_only) {
+                let worst = (0..series.len()).reduce(|worst, index| {
+                    if threshold.is_worse(series[index].1, series[worst].1) {
+                        index
                     } else {
                         worst
                     }
@@ -151,9 +151,9 @@ impl Answers {
         }
         if series.is_empty() {
             match query.empty {
-                Empty::Zero => series.push((Vec::new(), 0.0)),
-                Empty::Silent => return,
-                Empty::Pass => {
+                OnEmpty::Zero => series.push((Vec::new(), 0.0)),
+                OnEmpty::Silent => return,
+                OnEmpty::Pass => {
                     let message = format!(
                         "query {}: empty result, which the queries file allows",
                         query.name
@@ -161,7 +161,7 @@ impl Answers {
                     self.add_finding(Severity::Info, "empty", message);
                     return;
                 }
-                Empty::Fail => {
+                OnEmpty::Fail => {
                     let message = format!(
                         "query {}: empty result; check that the metric is scraped and that the window is long enough",
                         query.name
@@ -170,11 +170,11 @@ impl Answers {
                 }
             }
         }
-        for (number, (pairs, value)) in series.into_iter().enumerate() {
-            let metrics = if number < MAX_SERIES {
+        for (index, (pairs, value)) in series.into_iter().enumerate() {
+            let metrics = if index < MAX_SERIES {
                 &mut self.metrics
             } else {
-                &mut self.judged_only
+                &mut self.unreported_metrics
             };
             metrics.push(report::Metric {
                 name: query.name.clone(),
@@ -183,22 +183,26 @@ impl Answers {
                 labels: report::labels(pairs),
             });
         }
-        self.add_limits(query);
+        self.add_thresholds(query);
     }
 
-    fn add_limits(&mut self, query: &Query) {
-        self.limits.extend(query.limits.iter().cloned());
-        self.warnings.extend(query.warnings.iter().cloned());
+    fn add_thresholds(&mut self, query: &Query) {
+        self.thresholds.extend(query.thresholds.iter().cloned());
+        self.warn_only.extend(query.warn_only.iter().cloned());
     }
 }
 
-pub(super) async fn ask(client: &Client, queries: &Queries, window: &Window) -> Answers {
-    let mut answers = Answers::default();
+pub(super) async fn run_queries(
+    client: &Client,
+    queries: &Queries,
+    window: &Window,
+) -> QueryResults {
+    let mut results = QueryResults::default();
     for warning in &queries.warnings {
-        answers.add_finding(Severity::Warning, "ignored-key", warning.clone());
+        results.add_finding(Severity::Warning, "ignored-key", warning.clone());
     }
     if window.length() < queries.scrape_interval.saturating_mul(2) {
-        answers.add_finding(
+        results.add_finding(
             Severity::Warning,
             "short-window",
             format!(
@@ -211,9 +215,9 @@ pub(super) async fn ask(client: &Client, queries: &Queries, window: &Window) -> 
     let mut pending = queries.queries.as_slice();
     let send_all = async {
         while let [query, rest @ ..] = pending {
-            let answer = send(client, queries, query, window).await;
-            let is_unreachable = answer.as_ref().is_err_and(ClientError::is_unreachable);
-            answers.add_response(query, answer);
+            let response = send(client, queries, query, window).await;
+            let is_unreachable = response.as_ref().is_err_and(ClientError::is_unreachable);
+            results.add_response(query, response);
             pending = rest;
             if is_unreachable && !pending.is_empty() && !is_reachable(client).await {
                 break;
@@ -224,9 +228,9 @@ pub(super) async fn ask(client: &Client, queries: &Queries, window: &Window) -> 
         .await
         .is_none();
     if !pending.is_empty() {
-        answers.skip(pending, is_interrupted);
+        results.skip(pending, is_interrupted);
     }
-    answers
+    results
 }
 
 async fn send(
@@ -234,30 +238,32 @@ async fn send(
     queries: &Queries,
     query: &Query,
     window: &Window,
-) -> Result<Answer, ClientError> {
+) -> Result<QueryResponse, ClientError> {
     let expression = queries.expression(query, window);
-    let mut answer = if query.aggregate.is_none() {
-        client.instant(&query.name, &expression, window.end).await?
+    let mut response = if query.aggregate.is_none() {
+        client.query(&query.name, &expression, window.end).await?
     } else {
         let step = query.step.unwrap_or(queries.scrape_interval);
         let step = step.max(window.length() / MAX_POINTS);
         let range = (window.start, window.end);
-        client.range(&query.name, &expression, range, step).await?
+        client
+            .query_range(&query.name, &expression, range, step)
+            .await?
     };
-    answer
+    response
         .warnings
         .extend(client.spelling_warnings(&expression, window).await);
-    Ok(answer)
+    Ok(response)
 }
 
 async fn is_reachable(client: &Client) -> bool {
-    let probe = tokio::time::timeout(PROBE_TIMEOUT, client.now("vector(1)")).await;
+    let probe = tokio::time::timeout(PROBE_TIMEOUT, client.current_values("vector(1)")).await;
     probe.is_ok_and(|response| !response.is_err_and(|error| error.is_unreachable()))
 }
 
 impl Aggregate {
     /// Returns `None` if the series has no values.
-    fn of(self, series: &Series) -> Option<f64> {
+    fn apply(self, series: &Series) -> Option<f64> {
         let values = series.values.iter().map(|(_, value)| *value);
         match self {
             Self::Max => values.reduce(f64::max),

@@ -9,14 +9,14 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::queries::{Aggregate, Empty, Queries, Query};
+use super::queries::{Aggregate, OnEmpty, Queries, Query};
 
 /// The step of kube-burner's range queries.
 const STEP: Duration = Duration::from_secs(30);
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Entry {
+struct ProfileEntry {
     #[serde(default)]
     expr: Option<String>,
     #[serde(default)]
@@ -36,17 +36,17 @@ pub(super) fn is_profile(value: &Value) -> bool {
     first.is_some_and(|entry| entry.get("expr").or_else(|| entry.get("query")).is_some())
 }
 
-pub(super) fn queries(profile: Value) -> Result<Queries, String> {
+pub(super) fn to_queries(profile: Value) -> Result<Queries, String> {
     let entries: Vec<Value> = serde_json::from_value(profile).map_err(|error| error.to_string())?;
     let mut queries = Vec::new();
-    for (number, entry) in entries.into_iter().enumerate() {
-        let failed = |reason: String| format!("kube-burner profile, entry {number}: {reason}");
-        let entry: Entry =
-            serde_json::from_value(entry).map_err(|error| failed(error.to_string()))?;
+    for (index, entry) in entries.into_iter().enumerate() {
+        let with_entry = |reason: String| format!("kube-burner profile, entry {index}: {reason}");
+        let entry: ProfileEntry =
+            serde_json::from_value(entry).map_err(|error| with_entry(error.to_string()))?;
         queries.push(match (&entry.expr, &entry.query) {
-            (Some(expr), _) => alert(number, expr, &entry).map_err(failed)?,
-            (None, Some(query)) => metric(query, &entry),
-            (None, None) => return Err(failed("expected `expr` or `query`".to_owned())),
+            (Some(expr), _) => alert_query(index, expr, &entry).map_err(with_entry)?,
+            (None, Some(query)) => metric_query(query, &entry),
+            (None, None) => return Err(with_entry("expected `expr` or `query`".to_owned())),
         });
     }
     Ok(Queries {
@@ -58,50 +58,50 @@ pub(super) fn queries(profile: Value) -> Result<Queries, String> {
 }
 
 /// Replaces kube-burner's placeholder for the window length with `$window`.
-fn expression(text: &str) -> String {
+fn convert_placeholders(text: &str) -> String {
     text.replace("{{.elapsed}}", "$window")
         .replace("{{ .elapsed }}", "$window")
 }
 
-fn alert(number: usize, expr: &str, entry: &Entry) -> Result<Query, String> {
-    let words = without_placeholders(&entry.description);
-    let name = match words.as_str() {
-        "" => format!("alert {number}"),
-        words => words.to_owned(),
+fn alert_query(index: usize, expr: &str, entry: &ProfileEntry) -> Result<Query, String> {
+    let description = without_placeholders(&entry.description);
+    let name = match description.as_str() {
+        "" => format!("alert {index}"),
+        description => description.to_owned(),
     };
     let mut query = Query {
         aggregate: Some(Aggregate::Max),
-        empty: Empty::Zero,
-        ..Query::new(&name, format!("count({})", expression(expr)), "")
+        empty: OnEmpty::Zero,
+        ..Query::new(&name, format!("count({})", convert_placeholders(expr)), "")
     };
-    let limit = query.limit("<= 0")?;
+    let threshold = query.parse_threshold("<= 0")?;
     match entry.severity.as_str() {
-        "error" | "critical" => query.limits.push(limit),
+        "error" | "critical" => query.thresholds.push(threshold),
         // As in kube-burner, an alert without a severity is only informational.
-        _ => query.warnings.push(limit),
+        _ => query.warn_only.push(threshold),
     }
     Ok(query)
 }
 
-fn metric(query: &str, entry: &Entry) -> Query {
+fn metric_query(query: &str, entry: &ProfileEntry) -> Query {
     Query {
         aggregate: (!entry.instant).then_some(Aggregate::Avg),
-        empty: Empty::Pass,
-        ..Query::new(&entry.metric_name, expression(query), "")
+        empty: OnEmpty::Pass,
+        ..Query::new(&entry.metric_name, convert_placeholders(query), "")
     }
 }
 
 /// Removes the placeholders from a description, because their values are only known when the alert fires.
 fn without_placeholders(description: &str) -> String {
-    let mut words = String::new();
+    let mut text = String::new();
     let mut rest = description;
     while let Some((before, after)) = rest.split_once("{{") {
-        words.push_str(before);
+        text.push_str(before);
         rest = after.split_once("}}").map_or("", |(_, after)| after);
     }
-    words.push_str(rest);
-    let words = words.replace('"', "'");
-    words.split_whitespace().collect::<Vec<_>>().join(" ")
+    text.push_str(rest);
+    let text = text.replace('"', "'");
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 #[cfg(test)]

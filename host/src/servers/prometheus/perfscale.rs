@@ -12,15 +12,15 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::queries::{Empty, MAX_INTERVAL, Queries, Query};
+use super::queries::{MAX_INTERVAL, OnEmpty, Queries, Query};
 
-const KEYS: [&str; 2] = ["prometheusScrapeInterval", "thresholdExpectations"];
+const SUPPORTED_KEYS: [&str; 2] = ["prometheusScrapeInterval", "thresholdExpectations"];
 
 /// Ignored keys, each with a hint about the flag that replaces it.
-const IGNORED: [(&str, &str); 8] = [
-    ("startTime", WINDOW),
-    ("endTime", WINDOW),
-    ("duration", WINDOW),
+const IGNORED_KEYS: [(&str, &str); 8] = [
+    ("startTime", WINDOW_HINT),
+    ("endTime", WINDOW_HINT),
+    ("duration", WINDOW_HINT),
     ("prometheusURL", "use --prometheus"),
     ("prometheusUserName", "use --prometheus-basic-auth-file"),
     ("prometheusPassword", "use --prometheus-basic-auth-file"),
@@ -30,11 +30,11 @@ const IGNORED: [(&str, &str); 8] = [
         "certificates are verified unless --prometheus-insecure-skip-tls-verify is set",
     ),
 ];
-const WINDOW: &str =
+const WINDOW_HINT: &str =
     "the window is the duration of the run, or is set with --start, --end and --last of `audit`";
 
 /// The results that are queried even without an expectation.
-const VALUES: [&str; 26] = [
+const RESULT_NAMES: [&str; 26] = [
     "vmiCreationToRunningSecondsP99",
     "vmiCreationToRunningSecondsP95",
     "vmiCreationToRunningSecondsP50",
@@ -63,21 +63,21 @@ const VALUES: [&str; 26] = [
     "virtControllerWorkqueueP99Latency",
 ];
 
-pub(super) fn is_input(value: &Value) -> bool {
+pub(super) fn is_input_file(value: &Value) -> bool {
     value.as_object().is_some_and(|keys| {
         let has = |key: &str| keys.contains_key(key);
         !has("queries") && (has("thresholdExpectations") || has("prometheusURL"))
     })
 }
 
-pub(super) fn queries(input: &Value) -> Result<Queries, String> {
+pub(super) fn to_queries(input: &Value) -> Result<Queries, String> {
     let mut warnings = Vec::new();
     for (key, value) in input.as_object().into_iter().flatten() {
-        match IGNORED.iter().find(|(ignored, _)| ignored == key) {
+        match IGNORED_KEYS.iter().find(|(ignored, _)| ignored == key) {
             // Some files have empty values. Never print a value, because some are secrets.
             Some(_) if value.is_null() || value == "" => {}
-            Some((_, instead)) => warnings.push(format!("{key}: ignored; {instead}")),
-            None if KEYS.contains(&key.as_str()) => {}
+            Some((_, hint)) => warnings.push(format!("{key}: ignored; {hint}")),
+            None if SUPPORTED_KEYS.contains(&key.as_str()) => {}
             None => {
                 return Err(format!(
                     "{key}: unknown key in a perfscale-audit input file"
@@ -97,9 +97,9 @@ pub(super) fn queries(input: &Value) -> Result<Queries, String> {
     };
     let mut queries = match &input["thresholdExpectations"] {
         Value::Null => Vec::new(),
-        expectations => expected(expectations)?,
+        expectations => expectation_queries(expectations)?,
     };
-    for query in all() {
+    for query in default_queries() {
         if !queries.iter().any(|expected| expected.name == query.name) {
             queries.push(query);
         }
@@ -114,59 +114,65 @@ pub(super) fn queries(input: &Value) -> Result<Queries, String> {
 
 /// Returns all of perfscale-audit's queries. Empty results are omitted silently, because most clusters lack some
 /// metrics.
-fn all() -> impl Iterator<Item = Query> {
-    let single = VALUES.iter().filter_map(|name| query(name)).map(|query| {
-        // Filter out NaN, which is the quantile of an empty histogram.
-        let expr = format!("{} >= 0", query.expr);
-        Query { expr, ..query }
-    });
-    let requests = format!("sum by (verb, resource) ({}) >= 1", requests(""));
-    let phases = format!("sum by (phase) ({}) >= 1", phases(""));
+fn default_queries() -> impl Iterator<Item = Query> {
+    let single = RESULT_NAMES
+        .iter()
+        .filter_map(|name| query_for_result(name))
+        .map(|query| {
+            // Filter out NaN, which is the quantile of an empty histogram.
+            let expr = format!("{} >= 0", query.expr);
+            Query { expr, ..query }
+        });
+    let requests = format!("sum by (verb, resource) ({}) >= 1", requests_expr(""));
+    let phases = format!("sum by (phase) ({}) >= 1", phases_expr(""));
     single
         .chain([
             Query::new("count", requests, "requests"),
             Query::new("phase-count", phases, "objects"),
         ])
         .map(|query| Query {
-            empty: Empty::Silent,
+            empty: OnEmpty::Silent,
             ..query
         })
 }
 
-fn expected(expectations: &Value) -> Result<Vec<Query>, String> {
+fn expectation_queries(expectations: &Value) -> Result<Vec<Query>, String> {
     let expectations = expectations
         .as_object()
         .ok_or("thresholdExpectations: expected a map of metrics")?;
     let mut queries = Vec::new();
     for (name, expectation) in expectations {
-        let failed = |reason: &str| format!("thresholdExpectations.{name}: {reason}");
-        let known = |name: &str| {
-            query(name).ok_or_else(|| failed(&format!("perfscale-audit has no metric {name}")))
+        let with_key = |reason: &str| format!("thresholdExpectations.{name}: {reason}");
+        let lookup = |name: &str| {
+            query_for_result(name)
+                .ok_or_else(|| with_key(&format!("perfscale-audit has no metric {name}")))
         };
-        let mut query = known(name)?;
+        let mut query = lookup(name)?;
         let other = expectation["metric"].as_str().unwrap_or_default();
         let limit = if other.is_empty() {
             expectation["value"]
                 .as_f64()
-                .ok_or_else(|| failed("value: expected a number"))?
+                .ok_or_else(|| with_key("value: expected a number"))?
         } else {
             // The threshold applies to value / other metric.
             let ratio = expectation["ratio"]
                 .as_f64()
-                .ok_or_else(|| failed("ratio: expected a number"))?;
-            query.expr = format!("({}) / ({})", query.expr, known(other)?.expr);
+                .ok_or_else(|| with_key("ratio: expected a number"))?;
+            query.expr = format!("({}) / ({})", query.expr, lookup(other)?.expr);
             query.name = format!("{name}/{other}");
             query.unit = String::new();
             ratio
         };
-        query.limits.push(query.limit(&format!("<= {limit}"))?);
+        query
+            .thresholds
+            .push(query.parse_threshold(&format!("<= {limit}"))?);
         queries.push(query);
     }
     Ok(queries)
 }
 
 /// Returns the container name of a KubeVirt component.
-fn container(name: &str) -> Option<&'static str> {
+fn container_name(name: &str) -> Option<&'static str> {
     Some(match name {
         "VirtAPI" => "virt-api",
         "VirtController" => "virt-controller",
@@ -176,7 +182,7 @@ fn container(name: &str) -> Option<&'static str> {
 }
 
 /// Returns the query for a result name of perfscale-audit.
-fn query(name: &str) -> Option<Query> {
+fn query_for_result(name: &str) -> Option<Query> {
     percentile(name)
         .or_else(|| request_count(name))
         .or_else(|| phase_count(name))
@@ -187,8 +193,8 @@ fn query(name: &str) -> Option<Query> {
 
 /// Handles names such as `vmiCreationToRunningSecondsP99`.
 fn percentile(name: &str) -> Option<Query> {
-    let (of, percentile) = name.rsplit_once("SecondsP")?;
-    let (from, phase) = match of {
+    let (transition, percentile) = name.rsplit_once("SecondsP")?;
+    let (from, phase) = match transition {
         "vmiCreationToRunning" => ("creation", "Running"),
         "vmiDeletionToSucceeded" => ("deletion", "Succeeded"),
         "vmiDeletionToFailed" => ("deletion", "Failed"),
@@ -213,12 +219,12 @@ fn request_count(name: &str) -> Option<Query> {
     if !is_verb || !is_resource {
         return None;
     }
-    let of = requests(&format!(",verb=\"{verb}\",resource=\"{resource}\""));
-    Some(Query::new(name, format!("sum({of})"), "requests"))
+    let expr = requests_expr(&format!(",verb=\"{verb}\",resource=\"{resource}\""));
+    Some(Query::new(name, format!("sum({expr})"), "requests"))
 }
 
 /// Returns the expression for the requests that KubeVirt sent. `labels` must be empty or start with a comma.
-fn requests(labels: &str) -> String {
+fn requests_expr(labels: &str) -> String {
     format!(
         "increase(kubevirt_rest_client_requests_total{{pod=~\"virt-controller.*|virt-handler.*|virt-operator.*|virt-api.*\"{labels}}}[$window])"
     )
@@ -230,31 +236,31 @@ fn phase_count(name: &str) -> Option<Query> {
     if phase.is_empty() || !phase.chars().all(|letter| letter.is_ascii_alphanumeric()) {
         return None;
     }
-    let of = phases(&format!("{{phase=\"{phase}\"}}"));
-    Some(Query::new(name, format!("sum({of})"), "objects"))
+    let expr = phases_expr(&format!("{{phase=\"{phase}\"}}"));
+    Some(Query::new(name, format!("sum({expr})"), "objects"))
 }
 
 /// Returns the expression for VMIs by phase and node. KubeVirt versions before 2026 use a different metric name.
-fn phases(selector: &str) -> String {
+fn phases_expr(selector: &str) -> String {
     format!("node:kubevirt_vmi_phase:sum{selector} or kubevirt_vmi_phase_count{selector}")
 }
 
 /// Handles names such as `avgVirtAPIMemoryUsageInMB`. For virt-handler, the value is the average, minimum or maximum
 /// across nodes, per VMI.
 fn memory(name: &str) -> Option<Query> {
-    let (how, component) = name.strip_suffix("MemoryUsageInMB")?.split_at_checked(3)?;
-    if !matches!(how, "avg" | "min" | "max") {
+    let (aggregation, component) = name.strip_suffix("MemoryUsageInMB")?.split_at_checked(3)?;
+    if !matches!(aggregation, "avg" | "min" | "max") {
         return None;
     }
-    let container = container(component)?;
-    let now = format!("container_memory_rss{{namespace=\"kubevirt\",container=\"{container}\"}}");
-    let used = format!("{how}_over_time({now}[$window])");
+    let container = container_name(component)?;
+    let rss = format!("container_memory_rss{{namespace=\"kubevirt\",container=\"{container}\"}}");
+    let used = format!("{aggregation}_over_time({rss}[$window])");
     let expr = match container {
         // Only the leader does any work.
         "virt-controller" => format!("max({used}) / 1024 / 1024"),
         "virt-handler" => {
-            let of_nodes = format!("avg_over_time(({})[$window:])", per_vmi(&now));
-            format!("{how}({of_nodes}) / 1024 / 1024")
+            let per_node = format!("avg_over_time(({})[$window:])", per_vmi(&rss));
+            format!("{aggregation}({per_node}) / 1024 / 1024")
         }
         _ => format!("avg({used}) / 1024 / 1024"),
     };
@@ -263,9 +269,11 @@ fn memory(name: &str) -> Option<Query> {
 
 /// Handles names such as `avgVirtControllerCPUUsage`.
 fn cpu(name: &str) -> Option<Query> {
-    let (how, component) = name.strip_suffix("CPUUsage")?.split_at_checked(3)?;
-    let container = container(component)?;
-    if !matches!(how, "avg" | "min" | "max") || (how != "avg" && container != "virt-handler") {
+    let (aggregation, component) = name.strip_suffix("CPUUsage")?.split_at_checked(3)?;
+    let container = container_name(component)?;
+    if !matches!(aggregation, "avg" | "min" | "max")
+        || (aggregation != "avg" && container != "virt-handler")
+    {
         return None;
     }
     let used = format!(
@@ -273,14 +281,17 @@ fn cpu(name: &str) -> Option<Query> {
     );
     let expr = match container {
         "virt-controller" => format!("max({used})"),
-        "virt-handler" => format!("{how}({})", per_vmi(&used)),
+        "virt-handler" => format!("{aggregation}({})", per_vmi(&used)),
         _ => format!("avg({used})"),
     };
     Some(Query::new(name, expr, "cores"))
 }
 
 fn per_vmi(used: &str) -> String {
-    format!("sum by (node) ({used}) / sum by (node) ({})", phases(""))
+    format!(
+        "sum by (node) ({used}) / sum by (node) ({})",
+        phases_expr("")
+    )
 }
 
 /// Handles names such as `virtControllerWorkqueueAddRate`.

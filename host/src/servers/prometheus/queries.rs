@@ -27,10 +27,10 @@ use super::{Window, kube_burner, perfscale};
 use kperf_results::threshold::ThresholdSpec;
 use kperf_text::file::{self, Kind};
 
-use crate::input::{duration::duration, profile};
+use crate::input::{duration::parse_duration, profile};
 
 /// The same default as in perfscale-audit.
-const SCRAPE_INTERVAL: Duration = Duration::from_secs(30);
+const DEFAULT_SCRAPE_INTERVAL: Duration = Duration::from_secs(30);
 /// A longer interval or wait indicates a wrong unit.
 pub(super) const MAX_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 const MAX_STEP: Duration = Duration::from_secs(366 * 24 * 3600);
@@ -60,7 +60,7 @@ pub enum Aggregate {
 /// How an empty result affects the thresholds of a query.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Empty {
+pub enum OnEmpty {
     /// The thresholds fail.
     #[default]
     Fail,
@@ -92,11 +92,11 @@ pub struct Query {
     pub aggregate: Option<Aggregate>,
     /// The step of a range query. Defaults to the scrape interval.
     pub step: Option<Duration>,
-    pub empty: Empty,
+    pub empty: OnEmpty,
     /// Thresholds whose failure changes the exit code.
-    pub limits: Vec<ThresholdSpec>,
+    pub thresholds: Vec<ThresholdSpec>,
     /// Thresholds whose failure only causes a warning.
-    pub warnings: Vec<ThresholdSpec>,
+    pub warn_only: Vec<ThresholdSpec>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -112,7 +112,7 @@ pub struct Queries {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-struct File {
+struct QueriesFile {
     #[serde(default)]
     scrape_interval: Option<String>,
     #[serde(default)]
@@ -122,7 +122,7 @@ struct File {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-struct Entry {
+struct QueryEntry {
     name: String,
     expr: String,
     #[serde(default)]
@@ -136,7 +136,7 @@ struct Entry {
     #[serde(default)]
     severity: Severity,
     #[serde(default)]
-    empty: Empty,
+    empty: OnEmpty,
     /// Documents the query in the file.
     #[serde(default)]
     #[allow(dead_code, reason = "only documents the query in the file")]
@@ -146,34 +146,34 @@ struct Entry {
 impl Queries {
     /// Reads a queries file, a perfscale-audit input file or a kube-burner profile.
     pub fn read(path: &Path) -> Result<Self, QueriesError> {
-        let failed = |reason: String| QueriesError {
+        let to_error = |reason: String| QueriesError {
             file: path.display().to_string(),
             reason,
         };
         let text =
-            file::read(path, Kind::QUERIES).map_err(|error| failed(error.problem.to_string()))?;
-        Self::parse(&text).map_err(failed)
+            file::read(path, Kind::QUERIES).map_err(|error| to_error(error.problem.to_string()))?;
+        Self::parse(&text).map_err(to_error)
     }
 
     fn parse(text: &str) -> Result<Self, String> {
-        let value = profile::yaml_value(text).map_err(|error| error.to_string())?;
-        if perfscale::is_input(&value) {
-            return perfscale::queries(&value);
+        let value = profile::yaml_to_json(text).map_err(|error| error.to_string())?;
+        if perfscale::is_input_file(&value) {
+            return perfscale::to_queries(&value);
         }
         if kube_burner::is_profile(&value) {
-            return kube_burner::queries(value);
+            return kube_burner::to_queries(value);
         }
-        let file: File = serde_json::from_value(value).map_err(|error| error.to_string())?;
-        let time = |key: &str, text: Option<String>| {
-            text.map(|text| duration(&text).map_err(|error| format!("{key}: {error}")))
+        let file: QueriesFile = serde_json::from_value(value).map_err(|error| error.to_string())?;
+        let parse_field = |key: &str, text: Option<String>| {
+            text.map(|text| parse_duration(&text).map_err(|error| format!("{key}: {error}")))
                 .transpose()
         };
         let scrape_interval =
-            time("scrapeInterval", file.scrape_interval)?.unwrap_or(SCRAPE_INTERVAL);
+            parse_field("scrapeInterval", file.scrape_interval)?.unwrap_or(DEFAULT_SCRAPE_INTERVAL);
         if scrape_interval < Duration::from_millis(100) {
             return Err("scrapeInterval: must be at least 100ms".to_owned());
         }
-        let settle = time("settle", file.settle)?.unwrap_or(scrape_interval);
+        let settle = parse_field("settle", file.settle)?.unwrap_or(scrape_interval);
         for (key, interval) in [("scrapeInterval", scrape_interval), ("settle", settle)] {
             if interval > MAX_INTERVAL {
                 return Err(format!("{key}: must be at most 24h"));
@@ -183,16 +183,16 @@ impl Queries {
             return Err("queries: expected at least one query".to_owned());
         }
         let mut queries: Vec<Query> = Vec::new();
-        for (number, value) in file.queries.into_iter().enumerate() {
+        for (index, value) in file.queries.into_iter().enumerate() {
             let name = value["name"].as_str().unwrap_or("unnamed").to_owned();
-            let query = Query::of(value).map_err(|reason| {
+            let query = Query::from_value(value).map_err(|reason| {
                 let key = reason.split(':').next().unwrap_or_default();
-                let line = yaml::place(text, &format!("queries[{number}].{key}"));
+                let line = yaml::locate(text, &format!("queries[{index}].{key}"));
                 let line = line.map_or(0, |(line, _)| line);
-                format!("line {line}: queries[{number}] ({name}): {reason}")
+                format!("line {line}: queries[{index}] ({name}): {reason}")
             })?;
-            if queries.iter().any(|known| known.name == query.name) {
-                return Err(format!("queries[{number}]: duplicate query name {name}"));
+            if queries.iter().any(|other| other.name == query.name) {
+                return Err(format!("queries[{index}]: duplicate query name {name}"));
             }
             queries.push(query);
         }
@@ -206,13 +206,13 @@ impl Queries {
 
     /// Returns the query's expression with its placeholders expanded.
     pub fn expression(&self, query: &Query, window: &Window) -> String {
-        let whole = |length: Duration| format!("{}s", length.as_secs_f64().ceil().max(1.0));
+        let whole_seconds = |length: Duration| format!("{}s", length.as_secs_f64().ceil().max(1.0));
         query
             .expr
-            .replace("$window", &whole(window.length()))
+            .replace("$window", &whole_seconds(window.length()))
             .replace(
                 "$rate",
-                &whole(self.scrape_interval.saturating_mul(RATE_INTERVALS)),
+                &whole_seconds(self.scrape_interval.saturating_mul(RATE_INTERVALS)),
             )
     }
 }
@@ -225,21 +225,21 @@ impl Query {
             unit: unit.to_owned(),
             aggregate: None,
             step: None,
-            empty: Empty::Fail,
-            limits: Vec::new(),
-            warnings: Vec::new(),
+            empty: OnEmpty::Fail,
+            thresholds: Vec::new(),
+            warn_only: Vec::new(),
         }
     }
 
-    fn of(value: Value) -> Result<Self, String> {
-        let entry: Entry = serde_path_to_error::deserialize(value).map_err(|error| {
+    fn from_value(value: Value) -> Result<Self, String> {
+        let entry: QueryEntry = serde_path_to_error::deserialize(value).map_err(|error| {
             match error.path().to_string().as_str() {
                 // serde's message names the key.
                 "." => error.inner().to_string(),
                 key => format!("{key}: {}", error.inner()),
             }
         })?;
-        if entry.name.is_empty() || !entry.name.chars().all(is_of_name) {
+        if entry.name.is_empty() || !entry.name.chars().all(is_name_char) {
             return Err("name: must consist of letters, digits and `_-.:/`".to_owned());
         }
         if entry.expr.trim().is_empty() {
@@ -253,7 +253,7 @@ impl Query {
         }
         let step = entry
             .step
-            .map(|text| duration(&text).map_err(|error| format!("step: {error}")))
+            .map(|text| parse_duration(&text).map_err(|error| format!("step: {error}")))
             .transpose()?;
         if step.is_some_and(|step| step < Duration::from_millis(100)) {
             return Err("step: must be at least 100ms".to_owned());
@@ -267,22 +267,22 @@ impl Query {
             empty: entry.empty,
             ..Self::new(&entry.name, entry.expr, &entry.unit)
         };
-        for limit in &entry.thresholds {
-            let limit = query.limit(limit)?;
+        for threshold in &entry.thresholds {
+            let threshold = query.parse_threshold(threshold)?;
             match entry.severity {
-                Severity::Error => query.limits.push(limit),
-                Severity::Warning => query.warnings.push(limit),
+                Severity::Error => query.thresholds.push(threshold),
+                Severity::Warning => query.warn_only.push(threshold),
             }
         }
         Ok(query)
     }
 
     /// Parses a threshold as it is written in the file: `<= 0.5`.
-    pub(super) fn limit(&self, text: &str) -> Result<ThresholdSpec, String> {
-        let limit = ThresholdSpec::parse(&format!("\"{}\" {}", self.name, text.trim()))
+    pub(super) fn parse_threshold(&self, text: &str) -> Result<ThresholdSpec, String> {
+        let threshold = ThresholdSpec::parse(&format!("\"{}\" {}", self.name, text.trim()))
             .map_err(|error| format!("thresholds: {error}"))?;
-        match (limit.unlike(&self.unit), &*self.unit) {
-            (None, _) => Ok(limit),
+        match (threshold.unit_mismatch(&self.unit), &*self.unit) {
+            (None, _) => Ok(threshold),
             (Some(needed), "") => Err(format!(
                 "thresholds: `{text}` requires the query to have a unit; set `unit: {needed}` or a compatible unit"
             )),
@@ -293,7 +293,7 @@ impl Query {
     }
 }
 
-fn is_of_name(letter: char) -> bool {
+fn is_name_char(letter: char) -> bool {
     letter.is_ascii_alphanumeric() || "_-.:/".contains(letter)
 }
 

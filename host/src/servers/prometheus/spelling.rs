@@ -25,13 +25,13 @@ impl Client {
     pub async fn spelling_warnings(&self, expression: &str, window: &Window) -> Vec<String> {
         let seconds = window.length().as_secs().max(60);
         let mut warnings = Vec::new();
-        for matcher in matchers(expression) {
+        for matcher in find_matchers(expression) {
             let probe = format!(
                 "count(count_over_time({}[{seconds}s]))",
                 matcher.missed_series
             );
             let response =
-                tokio::time::timeout(PROBE_TIMEOUT, self.instant(&probe, &probe, window.end)).await;
+                tokio::time::timeout(PROBE_TIMEOUT, self.query(&probe, &probe, window.end)).await;
             let Ok(Ok(response)) = response else {
                 break;
             };
@@ -47,8 +47,8 @@ impl Client {
     }
 }
 
-fn matchers(expression: &str) -> Vec<Matcher> {
-    let tokens = tokens(expression);
+fn find_matchers(expression: &str) -> Vec<Matcher> {
+    let tokens = tokenise(expression);
     let mut matchers = Vec::new();
     for (open, _) in tokens
         .iter()
@@ -118,7 +118,7 @@ fn is_metric_name(token: &str) -> bool {
 }
 
 /// Splits PromQL into names, string literals and single characters, without white space and comments.
-fn tokens(expression: &str) -> Vec<&str> {
+fn tokenise(expression: &str) -> Vec<&str> {
     let mut tokens = Vec::new();
     let mut rest = expression.trim_start();
     while let Some(first) = rest.chars().next() {
@@ -168,7 +168,7 @@ mod tests {
                 r#"{le=~"5[.]0"}"#,
             ),
         ] {
-            let found = matchers(query);
+            let found = find_matchers(query);
             assert_eq!(found.len(), 1, "{query}");
             assert_eq!(found[0].replacement, replacement);
             assert_eq!(found[0].missed_series, missed_series);
@@ -183,7 +183,7 @@ mod tests {
             r#"a{handle="1", text='{le="1"}'} # a{le="1"}"#,
             r#"é{le=""#,
         ] {
-            assert_eq!(matchers(query), [], "{query}");
+            assert_eq!(find_matchers(query), [], "{query}");
         }
     }
 }

@@ -8,7 +8,7 @@ use kperf_sdk::schemars::{self, JsonSchema};
 use kperf_sdk::serde::Deserialize;
 use serde_json::{Map, Value};
 
-use crate::measurements::pod_startup::moments::Definition;
+use crate::measurements::pod_startup::timestamps::Definition;
 
 /// Measures pod startup latency, like ClusterLoader2's PodStartupLatency.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -116,7 +116,7 @@ const DEFAULT_THRESHOLD_NS: u64 = 5_000_000_000;
 
 impl Config {
     /// Validates the constraints that the schema cannot express.
-    pub fn check(&self) -> Result<(), Failure> {
+    pub fn validate(&self) -> Result<(), Failure> {
         if self.test_config.is_some() && self.workload.is_some() {
             return Err(Failure::invalid_config(
                 "workload",
@@ -168,7 +168,7 @@ impl Config {
                 "workload.ratePerSecond must be greater than 0",
             ));
         }
-        duration_ns("workload.timeout", &workload.timeout).map(drop)
+        parse_duration_ns("workload.timeout", &workload.timeout).map(drop)
     }
 
     /// Returns the definition of pod timestamps.
@@ -179,13 +179,13 @@ impl Config {
     /// Returns the `pod_startup` threshold for measurements that set none.
     pub fn threshold_ns(&self) -> Result<u64, Failure> {
         match &self.threshold {
-            Some(text) => duration_ns("threshold", text),
+            Some(text) => parse_duration_ns("threshold", text),
             None => Ok(DEFAULT_THRESHOLD_NS),
         }
     }
 }
 
-fn duration_ns(key: &str, text: &str) -> Result<u64, Failure> {
+fn parse_duration_ns(key: &str, text: &str) -> Result<u64, Failure> {
     let ns = go_duration::parse(text)
         .and_then(|ns| u64::try_from(ns).map_err(|_| format!("`{text}` is negative")));
     ns.map_err(|message| Failure::invalid_config(key, format!("{key}: {message}")))

@@ -5,10 +5,10 @@ use kperf_sdk::Failure;
 
 use crate::cl2::test::{StepWork, Test, TestPhase};
 use crate::measurements::Task;
-use crate::plan::{PlanState, StepPlan};
+use crate::plan::{Planner, StepPlan};
 
 /// Maximum number of a step's namespaces that are listed by name.
-const MAX_NAMED: usize = 10;
+const MAX_LISTED: usize = 10;
 
 /// Returns one line for the namespace range, and lines for each step, kind and namespace.
 pub fn describe(test: &Test, seed: u64) -> Result<Vec<String>, Failure> {
@@ -16,64 +16,64 @@ pub fn describe(test: &Test, seed: u64) -> Result<Vec<String>, Failure> {
         "namespaces: {} ({}-1 to {}-{})",
         test.namespaces, test.prefix, test.prefix, test.namespaces
     )];
-    let mut state = PlanState::new(seed, test.client_rate);
+    let mut state = Planner::new(seed, test.client_rate);
     // Assume that every step finishes on schedule.
     let mut now_ns = 0_u64;
     for step in &test.steps {
         match &step.work {
             StepWork::Measurements(calls) => {
-                let called: Vec<String> = calls
+                let measurements: Vec<String> = calls
                     .iter()
                     .map(|call| format!("{} {}", call.method, call.identifier))
                     .collect();
-                lines.push(format!("{}: {}", step.name, called.join(", ")));
+                lines.push(format!("{}: {}", step.name, measurements.join(", ")));
                 lines.extend(calls.iter().filter_map(|call| match &call.task {
                     Task::Exec(command) => Some(format!(
                         "{}: run `{}` (requires --allow)",
                         step.name,
-                        command.words.join(" ")
+                        command.argv.join(" ")
                     )),
                     _ => None,
                 }));
             }
             StepWork::Phases(phases) => {
-                let plan = state.step(phases, now_ns).map_err(|message| {
+                let plan = state.plan_step(phases, now_ns).map_err(|message| {
                     Failure::invalid_config("testConfig", format!("{}: {message}", step.name))
                 })?;
                 now_ns = now_ns.saturating_add(plan.end_ns);
-                lines.extend(of_step(&step.name, phases, &plan));
+                lines.extend(describe_step(&step.name, phases, &plan));
             }
         }
     }
     Ok(lines)
 }
 
-fn of_step(name: &str, phases: &[TestPhase], plan: &StepPlan) -> Vec<String> {
-    let mut head = format!(
+fn describe_step(name: &str, phases: &[TestPhase], plan: &StepPlan) -> Vec<String> {
+    let mut header = format!(
         "{name}: {}, the last scheduled at {}",
-        kperf_text::count(plan.actions(), "action"),
-        go_duration::text(plan.length_ns())
+        kperf_text::count(plan.action_count(), "action"),
+        go_duration::format(plan.last_start_ns())
     );
-    if !plan.closed.is_empty() {
-        head.push_str("; parallelism-limited phases run unpaced");
+    if !plan.closed_loop.is_empty() {
+        header.push_str("; parallelism-limited phases run unpaced");
     }
-    let mut lines = vec![head];
-    let objects = plan.objects(phases);
-    for ((verb, kind, namespace), count) in objects.iter().take(MAX_NAMED) {
-        let place = if namespace.is_empty() {
+    let mut lines = vec![header];
+    let objects = plan.object_counts(phases);
+    for ((verb, kind, namespace), count) in objects.iter().take(MAX_LISTED) {
+        let location = if namespace.is_empty() {
             "(cluster-scoped)".to_owned()
         } else {
             format!("in {namespace}")
         };
-        lines.push(format!("{name}: {verb} {count} {kind} {place}"));
+        lines.push(format!("{name}: {verb} {count} {kind} {location}"));
     }
-    if objects.len() > MAX_NAMED {
-        let rest: u64 = objects.values().skip(MAX_NAMED).sum();
+    if objects.len() > MAX_LISTED {
+        let remaining: u64 = objects.values().skip(MAX_LISTED).sum();
         lines.push(format!(
             "{name}: and {} in {}",
-            kperf_text::count(rest, "more object"),
+            kperf_text::count(remaining, "more object"),
             kperf_text::count_as(
-                objects.len() - MAX_NAMED,
+                objects.len() - MAX_LISTED,
                 "other namespace or kind",
                 "other namespaces or kinds"
             )

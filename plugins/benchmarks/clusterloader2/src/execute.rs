@@ -1,9 +1,9 @@
 //! Runs a test step by step.
 
-mod follow;
-mod kept;
+mod executor;
 mod phases;
-mod together;
+mod state_slot;
+mod trackers;
 mod wait;
 
 use std::cell::{Cell, OnceCell, RefCell};
@@ -15,87 +15,87 @@ use workload::{Problems, label};
 
 use crate::cl2::test::{StepWork, Test};
 use crate::config::Config;
-use crate::measurements::{Call, Started};
-use crate::plan::PlanState;
-use together::{Task, Turns};
+use crate::measurements::{Call, MeasurementState};
+use crate::plan::Planner;
+use executor::{Executor, Task};
 
-pub(crate) use follow::{Followed, Namespaces};
-pub(crate) use kept::Kept;
-pub(crate) use phases::look_up_unknown;
-pub(crate) use wait::Left;
+pub(crate) use phases::count_existing_objects;
+pub(crate) use state_slot::StateSlot;
+pub(crate) use trackers::{DefaultNamespaces, TrackerSet};
+pub(crate) use wait::WaitProgress;
 
-pub(crate) enum Trouble {
+pub(crate) enum StepError {
     /// The test continues but its result is a failure, as in ClusterLoader2.
-    Step(String),
+    Failed(String),
     /// The test fails and skips the remaining steps.
     Fatal(String),
     /// The whole run aborts with an error.
-    Run(Failure),
+    Abort(Failure),
 }
 
-impl From<Failure> for Trouble {
+impl From<Failure> for StepError {
     fn from(failure: Failure) -> Self {
-        let of_run = matches!(
+        let aborts_run = matches!(
             failure.code.as_str(),
             "interrupted" | "denied" | "unauthorized" | "unreachable" | "invalid-config"
         );
-        if of_run {
-            Self::Run(failure)
+        if aborts_run {
+            Self::Abort(failure)
         } else {
-            Self::Step(format!("{}: {}", failure.code, failure.message))
+            Self::Failed(format!("{}: {}", failure.code, failure.message))
         }
     }
 }
 
 /// State shared by all measurements of a test.
-pub(crate) struct Shared<'a> {
+pub(crate) struct SharedState<'a> {
     pub(crate) context: &'a RunContext,
     pub(crate) config: &'a Config,
     pub(crate) test: &'a Test,
     /// The namespaces for measurements whose selector has no namespace.
-    pub(crate) namespaces: Namespaces,
+    pub(crate) namespaces: DefaultNamespaces,
     /// True once objects may have been changed or deleted, so that some pods may be terminating.
     pub(crate) may_terminate: Cell<bool>,
     /// Whether the user configured a Prometheus server. Initialised on first use.
     pub(crate) has_prometheus: OnceCell<bool>,
     /// When the most recent wait for objects finished.
-    pub(crate) waited_ns: Cell<u64>,
+    pub(crate) last_wait_end_ns: Cell<u64>,
     /// Deadlines of the running `Exec` programs.
     pub(crate) program_deadlines_ns: RefCell<Vec<u64>>,
-    turns: Turns,
+    executor: Executor,
 }
 
 /// The execution context of one measurement call.
 pub(crate) struct Execution<'a> {
-    pub(crate) shared: &'a Shared<'a>,
-    pub(crate) started: Started,
+    pub(crate) shared: &'a SharedState<'a>,
+    pub(crate) state: MeasurementState,
     /// True if the measurement was skipped.
-    pub(crate) is_left_out: bool,
+    pub(crate) is_skipped: bool,
     /// Prefix for messages, such as `[step: 02] Wait [00] - Jobs`.
-    place: String,
+    location: String,
     problems: Problems,
     /// One summary line for each result.
     pub(crate) results: Vec<String>,
 }
 
 /// The outcome of a measurement call.
-struct Ended<'a> {
+struct CallOutcome<'a> {
     call: &'a Call,
-    at_ns: u64,
-    is_left_out: bool,
+    end_ns: u64,
+    is_skipped: bool,
     problems: Vec<String>,
     results: Vec<String>,
     /// True if the test must stop.
-    is_over: Result<bool, Failure>,
+    should_stop: Result<bool, Failure>,
 }
 
 /// Identifies a measurement instance by method and identifier. Its `start` and `gather` calls share state.
-type Instance<'a> = (&'a str, &'a str);
+type InstanceKey<'a> = (&'a str, &'a str);
 
-struct Steps<'a> {
-    shared: &'a Shared<'a>,
-    started: BTreeMap<Instance<'a>, Started>,
-    plan: PlanState,
+struct StepRunner<'a> {
+    shared: &'a SharedState<'a>,
+    states: BTreeMap<InstanceKey<'a>, MeasurementState>,
+    plan: Planner,
     problems: Problems,
     results: Vec<String>,
 }
@@ -106,36 +106,36 @@ pub(crate) fn run_test(
     test: &Test,
 ) -> Result<Verdict, Failure> {
     create_namespaces(test)?;
-    let shared = Shared {
+    let shared = SharedState {
         context,
         config,
         test,
         // Concurrent runs may use the same built-in workload; their pods must not be counted.
         namespaces: match config.test_config {
-            Some(_) => Namespaces::all_or(test.all_namespaces()),
-            None => Namespaces::only(test.all_namespaces()),
+            Some(_) => DefaultNamespaces::all_or(test.all_namespaces()),
+            None => DefaultNamespaces::only(test.all_namespaces()),
         },
         may_terminate: Cell::default(),
         has_prometheus: OnceCell::new(),
-        waited_ns: Cell::default(),
+        last_wait_end_ns: Cell::default(),
         program_deadlines_ns: RefCell::default(),
-        turns: Turns::default(),
+        executor: Executor::default(),
     };
-    let mut steps = Steps {
+    let mut runner = StepRunner {
         shared: &shared,
-        started: BTreeMap::new(),
-        plan: PlanState::new(context.seed, test.client_rate),
+        states: BTreeMap::new(),
+        plan: Planner::new(context.seed, test.client_rate),
         problems: Problems::default(),
         results: Vec::new(),
     };
-    let done = steps.run();
+    let result = runner.run();
     // A failed test may have stopped before all pod startup latencies were gathered, so report them now.
-    if done.is_err() || !steps.problems.0.is_empty() {
-        for ((_, identifier), started) in std::mem::take(&mut steps.started) {
-            Execution::new(&shared, started, String::new()).keep_startup(identifier);
+    if result.is_err() || !runner.problems.0.is_empty() {
+        for ((_, identifier), state) in std::mem::take(&mut runner.states) {
+            Execution::new(&shared, state, String::new()).report_ungathered_startup(identifier);
         }
     }
-    done.map(|()| steps.verdict())
+    result.map(|()| runner.verdict())
 }
 
 fn create_namespaces(test: &Test) -> Result<(), Failure> {
@@ -150,18 +150,18 @@ fn create_namespaces(test: &Test) -> Result<(), Failure> {
     Ok(())
 }
 
-impl<'a> Steps<'a> {
+impl<'a> StepRunner<'a> {
     fn run(&mut self) -> Result<(), Failure> {
         for step in &self.shared.test.steps {
             run::progress(&step.name, 0, 0);
-            let is_over = match &step.work {
+            let should_stop = match &step.work {
                 StepWork::Phases(phases) => {
-                    let result = self.phases(&step.name, phases);
-                    note(&step.name, result, &mut self.problems)?
+                    let result = self.run_phases(&step.name, phases);
+                    record_error(&step.name, result, &mut self.problems)?
                 }
-                StepWork::Measurements(calls) => self.measure(&step.name, calls)?,
+                StepWork::Measurements(calls) => self.run_measurements(&step.name, calls)?,
             };
-            if is_over {
+            if should_stop {
                 break;
             }
         }
@@ -169,46 +169,50 @@ impl<'a> Steps<'a> {
     }
 
     /// Runs the measurements of a step concurrently. Returns true if the test must stop.
-    fn measure(&mut self, step: &str, calls: &'a [Call]) -> Result<bool, Failure> {
+    fn run_measurements(&mut self, step: &str, calls: &'a [Call]) -> Result<bool, Failure> {
         let start_ns = run::now_ns();
         let shared = self.shared;
-        let mut instances: Vec<(Instance<'a>, Vec<&'a Call>)> = Vec::new();
+        let mut instances: Vec<(InstanceKey<'a>, Vec<&'a Call>)> = Vec::new();
         for call in calls {
-            let key: Instance<'a> = (&call.method, &call.identifier);
-            match instances.iter_mut().find(|(known, _)| *known == key) {
+            let key: InstanceKey<'a> = (&call.method, &call.identifier);
+            match instances.iter_mut().find(|(existing, _)| *existing == key) {
                 Some((_, calls)) => calls.push(call),
                 None => instances.push((key, vec![call])),
             }
         }
         let mut tasks: Vec<Task<'_, _>> = Vec::new();
         for (key, calls) in instances {
-            let started = self.started.remove(&key).unwrap_or_default();
+            let state = self.states.remove(&key).unwrap_or_default();
             tasks.push(Box::pin(async move {
-                (key, run_calls(shared, step, calls, started).await)
+                (key, run_calls(shared, step, calls, state).await)
             }));
         }
-        let others = &mut self.started;
-        let between = || others.values_mut().for_each(Started::look);
-        let mut ended = Vec::new();
-        for (key, (started, calls)) in shared.turns.run_all(tasks, between) {
-            self.started.insert(key, started);
-            ended.extend(calls);
+        let idle_states = &mut self.states;
+        let poll_idle = || idle_states.values_mut().for_each(MeasurementState::poll);
+        let mut outcomes = Vec::new();
+        for (key, (state, call_outcomes)) in shared.executor.run_all(tasks, poll_idle) {
+            self.states.insert(key, state);
+            outcomes.extend(call_outcomes);
         }
         // Restore the order of the test config.
-        ended.sort_by_key(|one| calls.iter().position(|call| std::ptr::eq(call, one.call)));
-        for entry in ended.chunk_by(|one, next| one.call.entry == next.call.entry) {
-            let has_problems = entry.iter().any(|one| !one.problems.is_empty());
-            if has_problems || !entry.iter().any(|one| one.is_left_out) {
+        outcomes.sort_by_key(|outcome| {
+            calls
+                .iter()
+                .position(|call| std::ptr::eq(call, outcome.call))
+        });
+        for entry in outcomes.chunk_by(|outcome, next| outcome.call.entry == next.call.entry) {
+            let has_problems = entry.iter().any(|outcome| !outcome.problems.is_empty());
+            if has_problems || !entry.iter().any(|outcome| outcome.is_skipped) {
                 report_case(step, entry, start_ns, &shared.test.name);
             }
         }
-        let mut is_over = false;
-        for one in ended {
-            self.problems.0.extend(one.problems);
-            self.results.extend(one.results);
-            is_over |= one.is_over?;
+        let mut should_stop = false;
+        for outcome in outcomes {
+            self.problems.0.extend(outcome.problems);
+            self.results.extend(outcome.results);
+            should_stop |= outcome.should_stop?;
         }
-        Ok(is_over)
+        Ok(should_stop)
     }
 
     fn verdict(self) -> Verdict {
@@ -222,43 +226,47 @@ impl<'a> Steps<'a> {
 
 /// Runs the calls of one measurement instance sequentially, because they share its state.
 async fn run_calls<'a>(
-    shared: &'a Shared<'a>,
+    shared: &'a SharedState<'a>,
     step: &str,
     calls: Vec<&'a Call>,
-    mut started: Started,
-) -> (Started, Vec<Ended<'a>>) {
-    let mut ended = Vec::new();
+    mut state: MeasurementState,
+) -> (MeasurementState, Vec<CallOutcome<'a>>) {
+    let mut outcomes = Vec::new();
     for call in calls {
-        let mut place = format!("{step} {}", call.entry);
+        let mut location = format!("{step} {}", call.entry);
         if !call.entry.ends_with(&call.identifier) {
-            place.push_str(&call.identifier);
+            location.push_str(&call.identifier);
         }
-        let mut execution = Execution::new(shared, started, place);
+        let mut execution = Execution::new(shared, state, location);
         let result = call.task.run(&call.identifier, &mut execution).await;
-        let is_over = note(&execution.place, result, &mut execution.problems);
-        let is_stopped = is_over.is_err();
-        started = execution.started;
-        ended.push(Ended {
+        let should_stop = record_error(&execution.location, result, &mut execution.problems);
+        let is_aborted = should_stop.is_err();
+        state = execution.state;
+        outcomes.push(CallOutcome {
             call,
-            at_ns: run::now_ns(),
-            is_left_out: execution.is_left_out,
+            end_ns: run::now_ns(),
+            is_skipped: execution.is_skipped,
             problems: execution.problems.0,
             results: execution.results,
-            is_over,
+            should_stop,
         });
-        if is_stopped {
+        if is_aborted {
             break;
         }
     }
-    (started, ended)
+    (state, outcomes)
 }
 
 /// Reports a JUnit test case. ClusterLoader2 has one case per measurement, timed from the start of the step.
-fn report_case(step: &str, calls: &[Ended<'_>], start_ns: u64, test: &str) {
-    let Some(entry) = calls.first().map(|one| &one.call.entry) else {
+fn report_case(step: &str, outcomes: &[CallOutcome<'_>], start_ns: u64, test: &str) {
+    let Some(entry) = outcomes.first().map(|outcome| &outcome.call.entry) else {
         return;
     };
-    let end_ns = calls.iter().map(|one| one.at_ns).max().unwrap_or(start_ns);
+    let end_ns = outcomes
+        .iter()
+        .map(|outcome| outcome.end_ns)
+        .max()
+        .unwrap_or(start_ns);
     let seconds = end_ns.saturating_sub(start_ns) as f64 / 1e9;
     let labels = [
         label("case", format!("{step} {entry}")),
@@ -268,56 +276,56 @@ fn report_case(step: &str, calls: &[Ended<'_>], start_ns: u64, test: &str) {
 }
 
 /// Records the error in `result`, if any. Returns true if the test must stop.
-fn note(
-    place: &str,
-    result: Result<(), Trouble>,
+fn record_error(
+    location: &str,
+    result: Result<(), StepError>,
     problems: &mut Problems,
 ) -> Result<bool, Failure> {
-    let (message, is_over) = match result {
+    let (message, should_stop) = match result {
         Ok(()) => return Ok(false),
-        Err(Trouble::Step(message)) => (message, false),
-        Err(Trouble::Fatal(message)) => (message, true),
-        Err(Trouble::Run(failure)) => return Err(failure),
+        Err(StepError::Failed(message)) => (message, false),
+        Err(StepError::Fatal(message)) => (message, true),
+        Err(StepError::Abort(failure)) => return Err(failure),
     };
-    problems.add("step-failed", format!("{place}: {message}"));
-    Ok(is_over)
+    problems.add("step-failed", format!("{location}: {message}"));
+    Ok(should_stop)
 }
 
 impl<'a> Execution<'a> {
-    fn new(shared: &'a Shared<'a>, started: Started, place: String) -> Self {
+    fn new(shared: &'a SharedState<'a>, state: MeasurementState, location: String) -> Self {
         Self {
             shared,
-            started,
-            is_left_out: false,
-            place,
+            state,
+            is_skipped: false,
+            location,
             problems: Problems::default(),
             results: Vec::new(),
         }
     }
 
     /// Sleeps while the other measurements of the step continue.
-    pub(crate) async fn pause(&self, ms: u64) -> Result<(), Failure> {
-        self.shared.turns.pause(ms).await
+    pub(crate) async fn sleep(&self, ms: u64) -> Result<(), Failure> {
+        self.shared.executor.sleep(ms).await
     }
 
     /// Reports a problem that makes the test fail.
-    pub(crate) fn problem(&mut self, code: &str, message: String) {
-        let message = format!("{}: {message}", self.place);
+    pub(crate) fn report_problem(&mut self, code: &str, message: String) {
+        let message = format!("{}: {message}", self.location);
         self.problems.add(code, message);
     }
 
     /// Reports a failed threshold: as a problem if the threshold is enforced, otherwise as a warning.
-    pub(crate) fn judged(&mut self, code: &str, message: String, is_enforced: bool) {
+    pub(crate) fn report_violation(&mut self, code: &str, message: String, is_enforced: bool) {
         if is_enforced {
-            self.problem(code, message);
+            self.report_problem(code, message);
         } else {
-            let message = format!("{}: {message}", self.place);
+            let message = format!("{}: {message}", self.location);
             findings::warning(code, &message);
         }
     }
 
     /// Adds a summary to the report, in the JSON format of ClusterLoader2's summary files.
-    pub(crate) fn document(&self, name: &str, summary: &impl Serialize) {
+    pub(crate) fn report_document(&self, name: &str, summary: &impl Serialize) {
         let mut text = Vec::new();
         // Writing to memory cannot fail.
         if go_json::write(&mut text, summary).is_ok() {
@@ -327,7 +335,7 @@ impl<'a> Execution<'a> {
     }
 
     /// Returns the labels of a distribution that ClusterLoader2 writes as `<method>_<identifier>`.
-    pub(crate) fn labels_of(&self, method: &str, identifier: &str) -> [Label; 3] {
+    pub(crate) fn distribution_labels(&self, method: &str, identifier: &str) -> [Label; 3] {
         [
             label("method", method),
             label("measurement", identifier),

@@ -51,7 +51,7 @@ pub mod workload;
 
 use std::sync::Arc;
 
-use ::workload::{paths::directory_of, unread};
+use ::workload::{paths::parent_directory, unused_variables_warning};
 use go_template::functions::cluster_loader::ReadFile;
 use kperf_sdk::benchmark::prelude::*;
 use kperf_sdk::random::{Random, digest};
@@ -69,32 +69,32 @@ impl Benchmark for ClusterLoader2 {
         // Templates may create and watch objects of any kind. `*:*.*` does not cover secrets and RBAC.
         let objects = ["*:*.*", "*:secrets", "*:*.rbac.authorization.k8s.io"];
         // Measurements query kubelets and the control plane, and call services from their own pods.
-        let calls = [
+        let subresources = [
             "get:nodes/proxy",
             "get:pods/proxy@kube-system",
             "create:pods/exec@cluster-loader",
         ];
         objects
             .into_iter()
-            .chain(calls)
+            .chain(subresources)
             .map(str::to_owned)
             .collect()
     }
 
     fn run(context: RunContext, config: Config) -> Result<Verdict, Failure> {
-        config.check()?;
-        let test = load(&context, &config)?;
+        config.validate()?;
+        let test = load_test(&context, &config)?;
         for note in &test.notes {
             findings::warning("test-config", note);
         }
-        for note in &test.not_measured {
+        for note in &test.skipped_measurements {
             findings::warning("not-measured", note);
         }
-        measurements::prometheus::note_missing(&test)?;
-        measurements::note_login(&test);
-        measurements::note_shorter_waits(&test);
+        measurements::prometheus::warn_if_not_configured(&test)?;
+        measurements::warn_about_ssh_measurements(&test);
+        measurements::report_timer_difference(&test);
         if test.delete_stale_namespaces {
-            note_stale_namespaces();
+            warn_about_stale_namespaces();
         }
         if context.dry_run {
             for line in dry_run::describe(&test, context.seed)? {
@@ -113,16 +113,18 @@ kperf_sdk::export_benchmark!(ClusterLoader2);
 /// Returns `test-` followed by six characters derived from the run ID, so that two runs never share namespaces.
 fn default_prefix(run_id: &str) -> String {
     let mut random = Random::new(digest(run_id.as_bytes()));
-    let letters = b"bcdfghjklmnpqrstvwxz2456789";
-    let drawn = (0..6).filter_map(|_| {
-        let at = random.below(letters.len() as u64);
-        letters.get(at as usize).map(|&letter| char::from(letter))
+    let alphabet = b"bcdfghjklmnpqrstvwxz2456789";
+    let suffix = (0..6).filter_map(|_| {
+        let index = random.below(alphabet.len() as u64);
+        alphabet
+            .get(index as usize)
+            .map(|&letter| char::from(letter))
     });
-    format!("test-{}", drawn.collect::<String>())
+    format!("test-{}", suffix.collect::<String>())
 }
 
 /// Warns that `deleteStaleNamespaces` is ignored. ClusterLoader2 would delete namespaces named like `test-abc123-1`.
-fn note_stale_namespaces() {
+fn warn_about_stale_namespaces() {
     let is_stale = |namespace: &String| {
         let namespace: Value = serde_json::from_str(namespace).unwrap_or_default();
         let name = namespace.pointer("/metadata/name").and_then(Value::as_str);
@@ -130,7 +132,7 @@ fn note_stale_namespaces() {
         matches!(parts[..], ["test", _, number] if number.parse::<u64>().is_ok())
     };
     let stale = match cluster::list(&Kind::new("v1", "Namespace"), &Scope::everywhere()) {
-        Ok(all) => match all.into_iter().filter(is_stale).count() {
+        Ok(namespaces) => match namespaces.into_iter().filter(is_stale).count() {
             0 => return,
             count => format!("stale namespaces from earlier tests: {count}"),
         },
@@ -142,7 +144,7 @@ fn note_stale_namespaces() {
     findings::warning("test-config", &message);
 }
 
-fn load(context: &RunContext, config: &Config) -> Result<Test, Failure> {
+fn load_test(context: &RunContext, config: &Config) -> Result<Test, Failure> {
     let prefix = default_prefix(&context.run_id);
     let Some(path) = &config.test_config else {
         let workload = config.workload.clone().unwrap_or_default();
@@ -150,20 +152,22 @@ fn load(context: &RunContext, config: &Config) -> Result<Test, Failure> {
         let sources = Sources::new(files, "", context.seed, Default::default());
         return Test::load(&sources, workload::CONFIG_PATH, &prefix);
     };
-    let read: Arc<ReadFile> =
+    let read_file: Arc<ReadFile> =
         Arc::new(|path: &str| run::read_file(path).map_err(|failure| failure.message));
     let mut variables = config.overrides.clone();
-    variables.insert("Nodes".to_owned(), Value::from(nodes(config)?));
-    let directory = directory_of(path);
+    variables.insert("Nodes".to_owned(), Value::from(node_count(config)?));
+    let directory = parent_directory(path);
     let name = path
         .rsplit_once('/')
         .map_or(path.as_str(), |(_, name)| name);
-    let mut sources = Sources::new(read, directory, context.seed, variables);
+    let mut sources = Sources::new(read_file, directory, context.seed, variables);
     sources.skipped_steps.clone_from(&config.skip_steps);
     sources.client_qps = config.client_qps;
     let test = Test::load(&sources, name, &prefix)?;
     // Informational only: environment variables may be meant for other tests.
-    if let Some(message) = unread(config.overrides.keys(), &sources.read_variables()) {
+    if let Some(message) =
+        unused_variables_warning(config.overrides.keys(), &sources.used_variables())
+    {
         findings::info("unused-variables", &message);
     }
     Ok(test)
@@ -171,12 +175,15 @@ fn load(context: &RunContext, config: &Config) -> Result<Test, Failure> {
 
 /// Returns the value of `.Nodes`: the configured number, else the number of schedulable untainted nodes, or 1 if
 /// listing nodes is denied.
-fn nodes(config: &Config) -> Result<u64, Failure> {
+fn node_count(config: &Config) -> Result<u64, Failure> {
     if let Some(nodes) = config.nodes {
         return Ok(u64::from(nodes));
     }
     match cluster::list(&Kind::new("v1", "Node"), &Scope::everywhere()) {
-        Ok(nodes) => Ok(nodes.iter().filter(|node| counts(node)).count() as u64),
+        Ok(nodes) => Ok(nodes
+            .iter()
+            .filter(|node| is_schedulable_node(node))
+            .count() as u64),
         Err(failure) if matches!(&*failure.code, "denied" | "forbidden") => {
             findings::info(
                 "nodes-not-counted",
@@ -192,10 +199,10 @@ fn nodes(config: &Config) -> Result<u64, Failure> {
     }
 }
 
-fn counts(node: &str) -> bool {
+fn is_schedulable_node(node: &str) -> bool {
     let node: Value = serde_json::from_str(node).unwrap_or_default();
-    let part = |pointer: &str| node.pointer(pointer).unwrap_or(&Value::Null);
-    measurements::takes_pods(part("/spec"), part("/status/conditions"))
+    let field = |pointer: &str| node.pointer(pointer).unwrap_or(&Value::Null);
+    measurements::is_schedulable(field("/spec"), field("/status/conditions"))
 }
 
 #[cfg(test)]
@@ -203,7 +210,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_prefix_is_that_of_the_run() {
+    fn default_prefix_is_derived_from_run_id() {
         let prefix = default_prefix("7f3a");
         assert_eq!(prefix.len(), "test-".len() + 6);
         assert_eq!(prefix, default_prefix("7f3a"));

@@ -11,7 +11,7 @@ pub mod controlled_pods;
 mod exec;
 mod finished_jobs;
 mod job_latency;
-pub mod limits;
+mod latencies;
 mod network;
 mod network_policies;
 mod node_sync;
@@ -24,8 +24,8 @@ mod running_pods;
 mod scheduling_throughput;
 mod services;
 mod system_pods;
+pub mod thresholds;
 mod timer;
-mod times;
 mod usage;
 mod volumes;
 
@@ -35,11 +35,11 @@ use workload::ms;
 
 use crate::cl2::decode::{Fields, UnknownKeys, invalid};
 use crate::cl2::source::Sources;
-use crate::execute::{self, Execution, Kept, Trouble};
+use crate::execute::{self, Execution, StateSlot, StepError};
 
-pub(crate) use control_plane::note_login;
-pub(crate) use nodes::takes_pods;
-pub(crate) use timer::note_shorter_waits;
+pub(crate) use control_plane::warn_about_ssh_measurements;
+pub(crate) use nodes::is_schedulable;
+pub(crate) use timer::report_timer_difference;
 
 #[derive(Clone, Debug)]
 pub struct Call {
@@ -47,7 +47,7 @@ pub struct Call {
     /// Calls with the same method and identifier share state: `gather` finishes the measurement that `start` started.
     pub identifier: String,
     /// The action, such as `start` or `gather`. Empty for methods with a single action.
-    pub verb: String,
+    pub action: String,
     pub task: Task,
     /// Path in the test config, for messages.
     pub path: String,
@@ -61,23 +61,23 @@ pub enum Task {
     ApiCalls(api_calls::Task),
     Availability(availability::Task),
     Claims(claims::Task),
-    Conditions(conditions::Wanted),
+    Conditions(conditions::WaitParams),
     ControlledPods(controlled_pods::Task),
     Exec(exec::Command),
     FinishedJobs(finished_jobs::Task),
     JobLatency(job_latency::Task),
     /// An unsupported method. `is_required` means that later steps rely on the call.
-    LeftOut {
-        is_waited_for: bool,
+    Unsupported {
+        is_required: bool,
     },
     Network(network::Task),
     NetworkPolicies(network_policies::Task),
-    Nodes(nodes::Wanted),
+    Nodes(nodes::WaitParams),
     NodeSync(node_sync::Task),
     PodStartup(pod_startup::Task),
     Probes(probes::Task),
     Prometheus(prometheus::Task),
-    RunningPods(running_pods::Wanted),
+    RunningPods(running_pods::WaitParams),
     /// `SchedulingMetrics`.
     Scheduling {
         is_start: bool,
@@ -89,59 +89,60 @@ pub enum Task {
     },
     SystemPods(system_pods::Task),
     Timer(timer::Task),
-    Volumes(volumes::Wanted),
+    Volumes(volumes::WaitParams),
 }
 
 /// State that a measurement keeps from `start` to `gather`.
 #[derive(Default)]
-pub(crate) struct Started {
-    api_calls: Kept<api_calls::Started>,
-    availability: Kept<availability::Probed>,
-    claims: Kept<claims::Followed>,
-    controlled_pods: Kept<controlled_pods::Followed>,
-    finished_jobs: Kept<Selector>,
-    job_latency: Kept<execute::Followed>,
-    network: Kept<network::Traffic>,
-    network_policies: Kept<network_policies::Setup>,
-    node_sync: Kept<node_sync::Synced>,
-    pod_startup: Kept<pod_startup::Followed>,
+pub(crate) struct MeasurementState {
+    api_calls: StateSlot<api_calls::State>,
+    availability: StateSlot<availability::State>,
+    claims: StateSlot<claims::State>,
+    controlled_pods: StateSlot<controlled_pods::ControllerTracker>,
+    finished_jobs: StateSlot<Selector>,
+    job_latency: StateSlot<execute::TrackerSet>,
+    network: StateSlot<network::TrafficSpec>,
+    network_policies: StateSlot<network_policies::Setup>,
+    node_sync: StateSlot<node_sync::SyncLatencies>,
+    pod_startup: StateSlot<pod_startup::State>,
     /// When the probes became ready.
-    probes: Kept<u64>,
-    prometheus: Kept<prometheus::Started>,
-    scheduling: Kept<control_plane::Scheduling>,
-    scheduling_throughput: Kept<scheduling_throughput::Followed>,
-    services: Kept<services::Followed>,
-    system_pods: Kept<system_pods::Started>,
+    probes: StateSlot<u64>,
+    prometheus: StateSlot<prometheus::State>,
+    scheduling: StateSlot<control_plane::SchedulingState>,
+    scheduling_throughput: StateSlot<scheduling_throughput::State>,
+    services: StateSlot<services::ServiceTracker>,
+    system_pods: StateSlot<system_pods::State>,
     timer: timer::Timers,
 }
 
-impl Started {
+impl MeasurementState {
     /// Polls state that must be sampled between calls: controllers with running timeouts, services, and the resource
     /// usage of system pods.
-    pub(crate) fn look(&mut self) {
-        if let Some(followed) = self.controlled_pods.get_mut() {
-            followed.look_in_passing();
+    pub(crate) fn poll(&mut self) {
+        if let Some(state) = self.controlled_pods.get_mut() {
+            state.poll_if_due();
         }
-        if let Some(followed) = self.services.get_mut() {
-            followed.call_due_services();
+        if let Some(state) = self.services.get_mut() {
+            state.probe_due_services();
         }
-        if let Some(started) = self.system_pods.get_mut() {
-            started.look_in_passing();
+        if let Some(state) = self.system_pods.get_mut() {
+            state.poll_if_due();
         }
     }
 }
 
 /// Unsupported methods that create their own objects and traffic. If they were skipped, the test would do nothing and
 /// pass.
-const MAKE_A_WORKLOAD: [&str; 2] = ["DNSPerformanceK8sHostnames", "NetworkPolicySoakMeasurement"];
+const UNSUPPORTED_WORKLOAD_METHODS: [&str; 2] =
+    ["DNSPerformanceK8sHostnames", "NetworkPolicySoakMeasurement"];
 
-const SKIP: &str = "skip its steps with --set 'skipSteps=[\"NAME\"]'";
+const SKIP_HINT: &str = "skip its steps with --set 'skipSteps=[\"NAME\"]'";
 
 /// The measurements that `SLOMeasurement` expands to.
-const SLOS: [&str; 2] = ["DnsLookupLatency", "SchedulingThroughputPrometheus"];
+const SLO_METHODS: [&str; 2] = ["DnsLookupLatency", "SchedulingThroughputPrometheus"];
 
 /// Unsupported ClusterLoader2 methods that a test can safely skip.
-const LEFT_OUT: [&str; 12] = [
+const UNSUPPORTED_OPTIONAL_METHODS: [&str; 12] = [
     "BlockProfile",
     "CPUProfile",
     "ChaosMonkey",
@@ -157,74 +158,82 @@ const LEFT_OUT: [&str; 12] = [
 ];
 
 /// Unsupported methods that later steps depend on.
-const WAITED_FOR: [&str; 2] = ["WaitForResourceClaims", "RestartApiserver"];
+const UNSUPPORTED_REQUIRED_METHODS: [&str; 2] = ["WaitForResourceClaims", "RestartApiserver"];
 
 impl Task {
     /// Returns `None` if the method has no such action.
     fn read(
         method: &str,
-        verb: &str,
+        action: &str,
         fields: &mut Fields<'_>,
         path: &str,
     ) -> Result<Option<Self>, Failure> {
-        if prometheus::Question::METHODS.contains(&method) {
-            return Ok(prometheus::Task::read(method, verb, fields)?.map(Self::Prometheus));
+        if prometheus::MeasurementQuery::METHODS.contains(&method) {
+            return Ok(prometheus::Task::read(method, action, fields)?.map(Self::Prometheus));
         }
         Ok(match method {
-            "APIAvailability" => availability::Task::read(verb, fields)?.map(Self::Availability),
+            "APIAvailability" => availability::Task::read(action, fields)?.map(Self::Availability),
             "APIResponsivenessPrometheus" => {
-                api_calls::Task::read(verb, fields)?.map(Self::ApiCalls)
+                api_calls::Task::read(action, fields)?.map(Self::ApiCalls)
             }
             "Exec" => Some(Self::Exec(exec::Command::read(fields)?)),
             "DnsLookupLatency" | "InClusterNetworkLatency" => {
-                probes::Task::read(method, verb, fields)?.map(Self::Probes)
+                probes::Task::read(method, action, fields)?.map(Self::Probes)
             }
-            "JobLifecycleLatency" => job_latency::Task::read(verb, fields)?.map(Self::JobLatency),
+            "JobLifecycleLatency" => job_latency::Task::read(action, fields)?.map(Self::JobLatency),
             "LoadBalancerNodeSyncLatency" => {
-                node_sync::Task::read(verb, fields)?.map(Self::NodeSync)
+                node_sync::Task::read(action, fields)?.map(Self::NodeSync)
             }
-            "NetworkPerformanceMetrics" => network::Task::read(verb, fields)?.map(Self::Network),
+            "NetworkPerformanceMetrics" => network::Task::read(action, fields)?.map(Self::Network),
             "NetworkPolicyEnforcement" => {
-                network_policies::Task::read(verb, fields)?.map(Self::NetworkPolicies)
+                network_policies::Task::read(action, fields)?.map(Self::NetworkPolicies)
             }
-            "PodStartupLatency" => pod_startup::Task::read(verb, fields)?.map(Self::PodStartup),
-            "ResourceClaimAllocationLatency" => claims::Task::read(verb, fields)?.map(Self::Claims),
+            "PodStartupLatency" => pod_startup::Task::read(action, fields)?.map(Self::PodStartup),
+            "ResourceClaimAllocationLatency" => {
+                claims::Task::read(action, fields)?.map(Self::Claims)
+            }
             "SchedulingMetrics" => {
-                fields.ignore_rest();
-                let is_start = matches!(verb, "start" | "reset");
-                (is_start || verb == "gather").then_some(Self::Scheduling { is_start })
+                fields.ignore_remaining();
+                let is_start = matches!(action, "start" | "reset");
+                (is_start || action == "gather").then_some(Self::Scheduling { is_start })
             }
             "SchedulingThroughput" => {
-                scheduling_throughput::Task::read(verb, fields)?.map(Self::SchedulingThroughput)
+                scheduling_throughput::Task::read(action, fields)?.map(Self::SchedulingThroughput)
             }
-            "ServiceCreationLatency" => services::Task::read(verb, fields)?.map(Self::Services),
+            "ServiceCreationLatency" => services::Task::read(action, fields)?.map(Self::Services),
             "Sleep" => Some(Self::Sleep {
                 ns: fields.required("duration", Fields::duration_ns)?,
             }),
             "ClusterOOMsTracker" | "ResourceUsageSummary" | "SystemPodMetrics" | "TestMetrics" => {
-                system_pods::Task::read(method, verb, fields)?.map(Self::SystemPods)
+                system_pods::Task::read(method, action, fields)?.map(Self::SystemPods)
             }
-            "Timer" => timer::Task::read(verb, fields)?.map(Self::Timer),
-            "WaitForAvailablePVs" => Some(Self::Volumes(volumes::Wanted::volumes(fields)?)),
-            "WaitForBoundPVCs" => Some(Self::Volumes(volumes::Wanted::claims(fields)?)),
+            "Timer" => timer::Task::read(action, fields)?.map(Self::Timer),
+            "WaitForAvailablePVs" => Some(Self::Volumes(volumes::WaitParams::for_volumes(fields)?)),
+            "WaitForBoundPVCs" => Some(Self::Volumes(volumes::WaitParams::for_claims(fields)?)),
             "WaitForControlledPodsRunning" => {
-                controlled_pods::Task::read(verb, fields)?.map(Self::ControlledPods)
+                controlled_pods::Task::read(action, fields)?.map(Self::ControlledPods)
             }
             "WaitForFinishedJobs" => {
-                finished_jobs::Task::read(verb, fields)?.map(Self::FinishedJobs)
+                finished_jobs::Task::read(action, fields)?.map(Self::FinishedJobs)
             }
-            "WaitForGenericK8sObjects" => Some(Self::Conditions(conditions::Wanted::read(fields)?)),
-            "WaitForNodes" => Some(Self::Nodes(nodes::Wanted::read(fields)?)),
-            "WaitForRunningPods" => Some(Self::RunningPods(running_pods::Wanted::read(fields)?)),
-            _ if LEFT_OUT.contains(&method) || WAITED_FOR.contains(&method) => {
-                fields.ignore_rest();
-                Some(Self::LeftOut {
-                    is_waited_for: WAITED_FOR.contains(&method),
+            "WaitForGenericK8sObjects" => {
+                Some(Self::Conditions(conditions::WaitParams::read(fields)?))
+            }
+            "WaitForNodes" => Some(Self::Nodes(nodes::WaitParams::read(fields)?)),
+            "WaitForRunningPods" => {
+                Some(Self::RunningPods(running_pods::WaitParams::read(fields)?))
+            }
+            _ if UNSUPPORTED_OPTIONAL_METHODS.contains(&method)
+                || UNSUPPORTED_REQUIRED_METHODS.contains(&method) =>
+            {
+                fields.ignore_remaining();
+                Some(Self::Unsupported {
+                    is_required: UNSUPPORTED_REQUIRED_METHODS.contains(&method),
                 })
             }
             _ => {
                 let message = format!(
-                    "unknown ClusterLoader2 measurement method {method}; correct the name, or {SKIP}"
+                    "unknown ClusterLoader2 measurement method {method}; correct the name, or {SKIP_HINT}"
                 );
                 return Err(invalid(path, message));
             }
@@ -232,7 +241,7 @@ impl Task {
     }
 
     /// True if the call requires an earlier `start`.
-    pub(crate) fn needs_a_start(&self) -> bool {
+    pub(crate) fn requires_start(&self) -> bool {
         matches!(
             self,
             Self::Availability(_)
@@ -264,7 +273,7 @@ impl Task {
         match self {
             Self::SystemPods(system_pods::Task::Start {
                 usage: Some(usage), ..
-            }) => usage.read_limits(sources, notes),
+            }) => usage.read_constraints(sources, notes),
             _ => Ok(()),
         }
     }
@@ -273,12 +282,12 @@ impl Task {
         &self,
         identifier: &str,
         execution: &mut Execution<'_>,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), StepError> {
         match self {
             Self::ApiCalls(task) => task.run(identifier, execution),
             Self::Availability(task) => task.run(identifier, execution),
             Self::Claims(task) => task.run(identifier, execution),
-            Self::Conditions(wanted) => wanted.wait(execution).await,
+            Self::Conditions(params) => params.wait(execution).await,
             Self::ControlledPods(task) => task.run(execution).await,
             Self::Exec(command) => {
                 // The program may change objects.
@@ -287,41 +296,39 @@ impl Task {
             }
             Self::FinishedJobs(task) => task.run(execution).await,
             Self::JobLatency(task) => task.run(identifier, execution).await,
-            Self::LeftOut {
-                is_waited_for: true,
-            } => Err(Trouble::Step(
+            Self::Unsupported { is_required: true } => Err(StepError::Failed(
                 "this measurement method is not supported".to_owned(),
             )),
-            Self::LeftOut { .. } => {
-                execution.is_left_out = true;
+            Self::Unsupported { .. } => {
+                execution.is_skipped = true;
                 Ok(())
             }
             Self::Network(task) => task.run(identifier, execution).await,
             Self::NetworkPolicies(task) => task.run(identifier, execution).await,
-            Self::Nodes(wanted) => wanted.wait(execution).await,
+            Self::Nodes(params) => params.wait(execution).await,
             Self::NodeSync(task) => task.run(identifier, execution).await,
             Self::PodStartup(task) => task.run(identifier, execution),
             Self::Probes(task) => task.run(identifier, execution).await,
             Self::Prometheus(task) => task.run(identifier, execution),
-            Self::RunningPods(wanted) => wanted.wait(execution).await,
+            Self::RunningPods(params) => params.wait(execution).await,
             Self::Scheduling { is_start: true } => {
                 execution
-                    .started
+                    .state
                     .scheduling
-                    .keep(control_plane::Scheduling::start());
+                    .set(control_plane::SchedulingState::start());
                 Ok(())
             }
             Self::Scheduling { .. } => {
-                let started = execution.started.scheduling.get()?;
-                execution.is_left_out = !started.gather(identifier, execution)?;
+                let state = execution.state.scheduling.get()?;
+                execution.is_skipped = !state.gather(identifier, execution)?;
                 Ok(())
             }
             Self::SchedulingThroughput(task) => task.run(identifier, execution),
             Self::Services(task) => task.run(identifier, execution).await,
-            Self::Sleep { ns } => Ok(execution.pause(ms(*ns)).await?),
+            Self::Sleep { ns } => Ok(execution.sleep(ms(*ns)).await?),
             Self::SystemPods(task) => task.run(identifier, execution),
             Self::Timer(task) => task.run(identifier, execution),
-            Self::Volumes(wanted) => wanted.wait(execution).await,
+            Self::Volumes(params) => params.wait(execution).await,
         }
     }
 }
@@ -330,11 +337,11 @@ impl Call {
     /// Decodes the entry at `index` in a step's `measurements`. An entry may have several instances.
     pub fn read_all(
         value: &Value,
-        number: usize,
+        index: usize,
         path: &str,
         unknown: &mut UnknownKeys,
     ) -> Result<Vec<Self>, Failure> {
-        let mut fields = Fields::of(value, path)?;
+        let mut fields = Fields::new(value, path)?;
         let method = fields.required_string("method")?;
         let identifier = fields.string("identifier")?.unwrap_or_default();
         let params = fields.object("params")?;
@@ -344,24 +351,26 @@ impl Call {
             let message = "exactly one of identifier and instances must be set";
             return Err(invalid(path, message));
         }
-        if MAKE_A_WORKLOAD.contains(&&*method) {
+        if UNSUPPORTED_WORKLOAD_METHODS.contains(&&*method) {
             let message =
-                format!("{method} generates its own workload and is not supported; {SKIP}");
+                format!("{method} generates its own workload and is not supported; {SKIP_HINT}");
             return Err(invalid(path, message));
         }
         let methods = match &*method {
-            "SLOMeasurement" => &SLOS[..],
+            "SLOMeasurement" => &SLO_METHODS[..],
             method => &[method],
         };
-        let entry = format!("[{number:02}] - {identifier}");
+        let entry = format!("[{index:02}] - {identifier}");
         let mut calls = Vec::new();
         let mut add = |identifier: &str, params: &Map<String, Value>, path: &str| {
             for method in methods {
                 let mut params = params.clone();
                 // Per-method parameter overrides of `SLOMeasurement`.
-                let own = params.get("overrides").and_then(|all| all.get(method));
-                if let Some(Value::Object(own)) = own.cloned() {
-                    params.extend(own);
+                let method_params = params
+                    .get("overrides")
+                    .and_then(|overrides| overrides.get(method));
+                if let Some(Value::Object(method_params)) = method_params.cloned() {
+                    params.extend(method_params);
                 }
                 let mut call = Self::read(method, &params, path, unknown)?;
                 identifier.clone_into(&mut call.identifier);
@@ -373,12 +382,12 @@ impl Call {
         if instances.is_empty() {
             add(&identifier, &params, path)?;
         }
-        for (at, value) in instances.iter().enumerate() {
-            let path = format!("{path}.instances[{at}]");
-            let mut fields = Fields::of(value, path.clone())?;
-            let mut all = params.clone();
-            all.extend(fields.object("params")?);
-            add(&fields.required_string("identifier")?, &all, &path)?;
+        for (position, value) in instances.iter().enumerate() {
+            let path = format!("{path}.instances[{position}]");
+            let mut fields = Fields::new(value, path.clone())?;
+            let mut merged = params.clone();
+            merged.extend(fields.object("params")?);
+            add(&fields.required_string("identifier")?, &merged, &path)?;
         }
         Ok(calls)
     }
@@ -389,19 +398,19 @@ impl Call {
         path: &str,
         unknown: &mut UnknownKeys,
     ) -> Result<Self, Failure> {
-        let mut fields = Fields::of_params(params, format!("{path}.params"));
-        let verb = fields.string("action")?.unwrap_or_default();
-        let Some(task) = Task::read(method, &verb, &mut fields, path)? else {
-            return Err(match &*verb {
-                "" => invalid(&fields.path_of("action"), "is required"),
-                _ => invalid(path, format!("unknown action `{verb}` for {method}")),
+        let mut fields = Fields::from_params(params, format!("{path}.params"));
+        let action = fields.string("action")?.unwrap_or_default();
+        let Some(task) = Task::read(method, &action, &mut fields, path)? else {
+            return Err(match &*action {
+                "" => invalid(&fields.field_path("action"), "is required"),
+                _ => invalid(path, format!("unknown action `{action}` for {method}")),
             });
         };
         fields.finish(unknown);
         Ok(Self {
             method: method.to_owned(),
             identifier: String::new(),
-            verb,
+            action,
             task,
             path: path.to_owned(),
             entry: String::new(),
@@ -409,24 +418,22 @@ impl Call {
     }
 
     /// Describes how the call's results differ without Prometheus.
-    fn otherwise(&self) -> Option<&'static str> {
-        matches!(self.task, Task::ApiCalls(_)).then_some(api_calls::OTHERWISE)
+    fn fallback_note(&self) -> Option<&'static str> {
+        matches!(self.task, Task::ApiCalls(_)).then_some(api_calls::FALLBACK_NOTE)
     }
 
     /// Returns a message, starting with the method name, about what the call does not measure. Returns `None` if the
     /// call is fully supported.
-    pub fn left_out(&self) -> Option<String> {
+    pub fn skip_message(&self) -> Option<String> {
         let method = &self.method;
         match &self.task {
-            Task::LeftOut {
-                is_waited_for: true,
-            } => Some(format!(
+            Task::Unsupported { is_required: true } => Some(format!(
                 "{method} is not supported; the step that uses it fails"
             )),
-            Task::LeftOut { .. } => Some(format!("{method} is not supported and is skipped")),
+            Task::Unsupported { .. } => Some(format!("{method} is not supported and is skipped")),
             Task::Availability(availability::Task::Start {
-                wants_hosts: true, ..
-            }) => Some(availability::LEFT_OUT.to_owned()),
+                probe_hosts: true, ..
+            }) => Some(availability::HOST_PROBES_NOTE.to_owned()),
             _ => None,
         }
     }

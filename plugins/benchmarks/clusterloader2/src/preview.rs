@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use kperf_sdk::benchmark::prelude::*;
 use workload::preview;
 
-use crate::cl2::reconcile::{Reconciler, Unit, Verb};
+use crate::cl2::reconcile::{BundleAction, Reconciler, Verb};
 use crate::cl2::test::{StepWork, Test, TestPhase};
-use crate::execute::look_up_unknown;
+use crate::execute::count_existing_objects;
 use crate::measurements::Task;
 
 pub(crate) fn declare(context: &RunContext, test: &Test) {
@@ -31,15 +31,16 @@ pub(crate) fn declare(context: &RunContext, test: &Test) {
                 preview::declare(context, patches);
             }
             StepWork::Phases(phases) => {
-                if let Err(failure) = look_up_unknown(&mut reconciler, phases) {
+                if let Err(failure) = count_existing_objects(&mut reconciler, phases) {
                     preview::warn_incomplete(&step.name, &failure);
                 }
                 for phase in phases {
                     let replicas = phase.replicas_per_namespace;
                     // The run reports a phase that cannot be planned and changes no objects for it.
-                    let units = reconciler.plan(&phase.namespaces, &phase.identities(), replicas);
-                    let units = units.unwrap_or_default();
-                    preview::declare(context, operations(phase, units, &new_namespaces));
+                    let actions =
+                        reconciler.plan(&phase.namespaces, &phase.object_set_keys(), replicas);
+                    let actions = actions.unwrap_or_default();
+                    preview::declare(context, operations(phase, actions, &new_namespaces));
                 }
             }
         }
@@ -50,24 +51,25 @@ pub(crate) fn declare(context: &RunContext, test: &Test) {
 /// enough to check the permission.
 fn operations<'a>(
     phase: &'a TestPhase,
-    units: Vec<Unit>,
+    actions: Vec<BundleAction>,
     new_namespaces: &'a BTreeSet<String>,
 ) -> impl Iterator<Item = Operation> + 'a {
-    let namespace_of = |unit: &Unit| {
-        let namespace = phase.namespaces.get(unit.namespace as usize);
+    let namespace_name = |action: &BundleAction| {
+        let namespace = phase.namespaces.get(action.namespace as usize);
         namespace.map_or("", String::as_str)
     };
     let mut declared = BTreeSet::new();
-    let units = units.into_iter().filter(move |unit| {
-        let may_hit = unit.verb != Verb::Create && !new_namespaces.contains(namespace_of(unit));
-        may_hit || declared.insert((unit.verb, unit.namespace))
+    let actions = actions.into_iter().filter(move |action| {
+        let may_affect_existing =
+            action.verb != Verb::Create && !new_namespaces.contains(namespace_name(action));
+        may_affect_existing || declared.insert((action.verb, action.namespace))
     });
-    units.flat_map(move |unit| {
-        let namespace = namespace_of(&unit);
+    actions.flat_map(move |action| {
+        let namespace = namespace_name(&action);
         phase.bundle.iter().flat_map(move |(template, _)| {
             template.kinds().iter().map(move |kind| {
-                let name = template.name(unit.index);
-                match unit.verb {
+                let name = template.name(action.index);
+                match action.verb {
                     Verb::Create => preview::creation(kind, namespace),
                     Verb::Patch => {
                         Operation::merge_patch(kind.clone(), namespace, name, &json!({}))

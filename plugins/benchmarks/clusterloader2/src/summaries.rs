@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use kperf_formats::go_duration;
 use serde::Serialize;
 
-use crate::measurements::api_calls::histograms::Measured;
+use crate::measurements::api_calls::histograms::ApiCallStats;
 
 /// The format of most summary files, which perfdash reads.
 #[derive(Debug, PartialEq, Serialize)]
@@ -26,19 +26,19 @@ pub struct DataItem {
 }
 
 /// Builds the `APIResponsivenessPrometheus` summary of API call latencies.
-pub fn of_api_calls(all: &[Measured]) -> PerfData {
-    let item = |one: &Measured| {
+pub fn api_calls_summary(all_stats: &[ApiCallStats]) -> PerfData {
+    let item = |stats: &ApiCallStats| {
         let percentiles = ["Perc50", "Perc90", "Perc99"].into_iter();
         let data = percentiles
-            .zip(one.percentiles_ns)
+            .zip(stats.percentiles_ns)
             .map(|(name, ns)| (name.to_owned(), ns as f64 / 1e6));
         let labels = [
-            ("Verb", one.call.verb.clone()),
-            ("Resource", one.call.resource.clone()),
-            ("Subresource", one.call.subresource.clone()),
-            ("Scope", one.call.scope.clone()),
-            ("Count", one.count.to_string()),
-            ("SlowCount", one.slow.to_string()),
+            ("Verb", stats.call.verb.clone()),
+            ("Resource", stats.call.resource.clone()),
+            ("Subresource", stats.call.subresource.clone()),
+            ("Scope", stats.call.scope.clone()),
+            ("Count", stats.count.to_string()),
+            ("SlowCount", stats.slow.to_string()),
         ];
         DataItem {
             data: data.collect(),
@@ -51,7 +51,7 @@ pub fn of_api_calls(all: &[Measured]) -> PerfData {
     };
     PerfData {
         version: "v1".to_owned(),
-        data_items: all.iter().map(item).collect(),
+        data_items: all_stats.iter().map(item).collect(),
     }
 }
 
@@ -105,16 +105,16 @@ impl LatencyMetric {
     }
 
     /// Returns a message about the first percentile that exceeds the threshold, if any.
-    pub fn above(&self, limit_ns: u64) -> Option<String> {
-        let all = [
+    pub fn violation(&self, threshold_ns: u64) -> Option<String> {
+        let percentiles = [
             ("50", self.perc50),
             ("90", self.perc90),
             ("99", self.perc99),
         ];
-        let (percent, ns) = all.into_iter().find(|(_, ns)| *ns > limit_ns)?;
-        let [ns, limit] = [ns, limit_ns].map(go_duration::text);
+        let (percent, ns) = percentiles.into_iter().find(|(_, ns)| *ns > threshold_ns)?;
+        let [ns, threshold] = [ns, threshold_ns].map(go_duration::format);
         Some(format!(
-            "p{percent} is {ns}, which exceeds the threshold of {limit}"
+            "p{percent} is {ns}, which exceeds the threshold of {threshold}"
         ))
     }
 }

@@ -18,8 +18,8 @@ const GROUP: &str = "pod-startup-latency";
 
 /// Returns the files of a test config that creates this workload. They are written as JSON, which is valid YAML.
 pub fn files(workload: &Workload) -> Arc<ReadFile> {
-    let config = literal(&test_config(workload).to_string());
-    let pod = literal(&pod_template(workload).to_string());
+    let config = escape_template(&test_config(workload).to_string());
+    let pod = escape_template(&pod_template(workload).to_string());
     Arc::new(move |path| match path {
         CONFIG_PATH => Ok(config.clone()),
         POD_PATH => Ok(pod.clone()),
@@ -28,7 +28,7 @@ pub fn files(workload: &Workload) -> Arc<ReadFile> {
 }
 
 /// Escapes text so that a template renders it unchanged.
-fn literal(text: &str) -> String {
+fn escape_template(text: &str) -> String {
     text.replace("{{", "{{`{{`}}")
 }
 
@@ -37,20 +37,23 @@ fn test_config(workload: &Workload) -> Value {
         pods, namespaces, ..
     } = workload;
     let namespaces = (*namespaces).max(1);
-    let (each, rest) = (pods / namespaces, pods % namespaces);
+    let (per_namespace, remainder) = (pods / namespaces, pods % namespaces);
     // If the pods do not divide evenly, the first namespaces get one more each.
-    let phases: Vec<Value> = [(1, rest, each + 1), (rest + 1, namespaces, each)]
-        .into_iter()
-        .filter(|(min, max, _)| min <= max)
-        .map(|(min, max, replicas)| {
-            json!({
-                "namespaceRange": {"min": min, "max": max},
-                "replicasPerNamespace": replicas,
-                "tuningSet": "rate",
-                "objectBundle": [{"basename": "pod", "objectTemplatePath": POD_PATH}],
-            })
+    let phases: Vec<Value> = [
+        (1, remainder, per_namespace + 1),
+        (remainder + 1, namespaces, per_namespace),
+    ]
+    .into_iter()
+    .filter(|(min, max, _)| min <= max)
+    .map(|(min, max, replicas)| {
+        json!({
+            "namespaceRange": {"min": min, "max": max},
+            "replicasPerNamespace": replicas,
+            "tuningSet": "rate",
+            "objectBundle": [{"basename": "pod", "objectTemplatePath": POD_PATH}],
         })
-        .collect();
+    })
+    .collect();
     let selector = format!("group={GROUP}");
     json!({
         "name": "pod-startup-latency",

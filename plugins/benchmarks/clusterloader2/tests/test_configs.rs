@@ -36,19 +36,20 @@ fn example(overrides: Value) -> Test {
 
 /// Loads a test config from text, with additional files.
 fn load(config: &str, files: &[(&str, &str)]) -> Result<Test, Failure> {
-    load_without(&[], config, files)
+    load_skipping(&[], config, files)
 }
 
 /// Like `load`, but skips the named steps.
-fn load_without(steps: &[&str], config: &str, files: &[(&str, &str)]) -> Result<Test, Failure> {
-    let mut all: Vec<(String, String)> = vec![("dir/config.yaml".to_owned(), config.to_owned())];
-    all.extend(
+fn load_skipping(steps: &[&str], config: &str, files: &[(&str, &str)]) -> Result<Test, Failure> {
+    let mut all_files: Vec<(String, String)> =
+        vec![("dir/config.yaml".to_owned(), config.to_owned())];
+    all_files.extend(
         files
             .iter()
             .map(|(path, text)| ((*path).to_owned(), (*text).to_owned())),
     );
     let read = move |path: &str| {
-        let found = all.iter().find(|(known, _)| known == path);
+        let found = all_files.iter().find(|(file_path, _)| file_path == path);
         found
             .map(|(_, text)| text.clone())
             .ok_or_else(|| "there is no such file".to_owned())
@@ -63,13 +64,13 @@ const CONFIG_MAP: (&str, &str) = (
     "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {{.Name}}\n",
 );
 
-const IN_A: (&str, &str) = (
+const CONFIG_MAP_IN_NAMESPACE_A: (&str, &str) = (
     "dir/in-a.yaml",
     "apiVersion: v1\nkind: ConfigMap\nmetadata: {namespace: a}\n",
 );
 
 #[test]
-fn the_introductory_test_is_read_as_clusterloader2_reads_it() {
+fn example_config_loads_as_in_clusterloader2() {
     let test = example(json!({"Nodes": 3}));
     assert_eq!(test.name, "test");
     assert_eq!(test.notes, Vec::<String>::new());
@@ -84,15 +85,15 @@ fn the_introductory_test_is_read_as_clusterloader2_reads_it() {
             "[step: 04] Gather measurements"
         ]
     );
-    let StepWork::Measurements(started) = &test.steps[0].work else {
+    let StepWork::Measurements(calls) = &test.steps[0].work else {
         panic!("expected measurements in the first step");
     };
     let Task::PodStartup(pod_startup::Task::Start {
         selector,
         thresholds,
-    }) = &started[0].task
+    }) = &calls[0].task
     else {
-        panic!("{:?}", started[0]);
+        panic!("{:?}", calls[0]);
     };
     assert_eq!(
         *selector,
@@ -101,15 +102,15 @@ fn the_introductory_test_is_read_as_clusterloader2_reads_it() {
             ..Selector::default()
         }
     );
-    assert_eq!(thresholds.all_ns, Some(20_000_000_000));
+    assert_eq!(thresholds.default_ns, Some(20_000_000_000));
     let Task::ControlledPods(controlled_pods::Task::Start {
         kind,
         timeout_ns,
         tolerance,
         ..
-    }) = &started[1].task
+    }) = &calls[1].task
     else {
-        panic!("{:?}", started[1]);
+        panic!("{:?}", calls[1]);
     };
     assert_eq!(*kind, Kind::new("apps/v1", "Deployment"));
     assert_eq!(*timeout_ns, 120_000_000_000);
@@ -156,7 +157,7 @@ fn the_introductory_test_is_read_as_clusterloader2_reads_it() {
 }
 
 #[test]
-fn overrides_scale_the_introductory_test() {
+fn overrides_scale_the_example_config() {
     let test = example(json!({
         "Nodes": 3, "CL2_NAMESPACES": 2, "CL2_DEPLOYMENTS": 3, "CL2_REPLICAS": 7, "CL2_QPS": 0.5,
     }));
@@ -184,7 +185,7 @@ fn overrides_scale_the_introductory_test() {
 
 /// Covers every tuning set, nested modules, multi-document templates, and scaling up and down.
 #[test]
-fn modules_bundles_and_all_tuning_sets() {
+fn plans_nested_modules_bundles_and_all_tuning_sets() {
     let config = r#"
 {{$qps := MultiplyInt .Nodes 5}}
 Name: big
@@ -220,14 +221,14 @@ steps:
     let inner = "steps:\n- name: down\n  phases:\n\
                  \x20 - {namespaceRange: {min: 1, max: 1}, replicasPerNamespace: 1, tuningSet: f, \
                  objectBundle: [{basename: cm-c, objectTemplatePath: ../shared/cm.yaml}]}\n";
-    let several =
+    let multi_document =
         "apiVersion: v1\nkind: ConfigMap\n---\napiVersion: v1\nkind: Secret\ntype: {{.NotThere}}\n";
     let test = load(
         config,
         &[
             ("dir/modules/outer.yaml", outer),
             ("dir/modules/inner.yaml", inner),
-            ("shared/cm.yaml", several),
+            ("shared/cm.yaml", multi_document),
         ],
     )
     .unwrap();
@@ -240,14 +241,14 @@ steps:
     assert!(notes.contains("tuningSets[7].initialDelay"), "{notes}");
     assert!(notes.contains(".NotThere has no value"), "{notes}");
     let lines = dry_run::describe(&test, 1).unwrap();
-    let of = |step: &str| -> Vec<&str> {
+    let step_lines = |step: &str| -> Vec<&str> {
         lines
             .iter()
             .filter_map(|line| line.strip_prefix(&format!("[step: {step}")))
             .collect()
     };
     assert_eq!(
-        of("01] up: "),
+        step_lines("01] up: "),
         [
             // Eight actions in bursts of two, and eight at two per second after a burst of four.
             "16 actions, the last scheduled at 30s",
@@ -258,24 +259,24 @@ steps:
         ]
     );
     assert_eq!(
-        of("02] down: "),
+        step_lines("02] down: "),
         [
             "3 actions, the last scheduled at 0s; parallelism-limited phases run unpaced",
             "delete 3 ConfigMap in test-2wuaym-1",
             "delete 3 Secret in test-2wuaym-1",
         ]
     );
-    assert_eq!(of("04]"), [": Timer T1, Timer T2"]);
+    assert_eq!(step_lines("04]"), [": Timer T1, Timer T2"]);
 }
 
 #[test]
-fn what_cannot_be_done_is_said_before_anything_is_created() {
+fn rejects_invalid_configs_at_load_time() {
     let step = |step: &str| {
         format!("name: t\ntuningSets: [{{name: q, qpsLoad: {{qps: 1}}}}]\nsteps:\n- {step}")
     };
     let measurement = |call: &str| step(&format!("{{name: probe, measurements: [{call}]}}"));
     let phase = |phase: &str| step(&format!("{{name: make, phases: [{phase}]}}"));
-    for (config, words) in [
+    for (config, fragments) in [
         (
             measurement("{method: Timer, identifier: x, params: {action: pause}}"),
             &["unknown action `pause` for Timer"][..],
@@ -360,11 +361,11 @@ fn what_cannot_be_done_is_said_before_anything_is_created() {
             &["sets namespace a, but its phase creates it in b"],
         ),
     ] {
-        let failure = load(&config, &[CONFIG_MAP, IN_A]).unwrap_err();
+        let failure = load(&config, &[CONFIG_MAP, CONFIG_MAP_IN_NAMESPACE_A]).unwrap_err();
         assert_eq!(failure.code, "invalid-config", "{config}");
-        for word in words {
+        for fragment in fragments {
             assert!(
-                failure.message.contains(word),
+                failure.message.contains(fragment),
                 "{config}: {}",
                 failure.message
             );
@@ -373,7 +374,7 @@ fn what_cannot_be_done_is_said_before_anything_is_created() {
 }
 
 #[test]
-fn unknown_keys_are_ignored_and_told_of() {
+fn unknown_keys_are_ignored_with_a_warning() {
     let test = load(
         "name: t\nspeed: 3\ntuningSets: [{name: q, qpsLoad: {qps: 1, burst: 5}}]\nsteps:\n\
          - measurements: [{method: Sleep, identifier: s, params: {duration: 1s, unit: x}}]\n",
@@ -392,25 +393,29 @@ fn unknown_keys_are_ignored_and_told_of() {
 
 /// An unsupported measurement must not prevent the rest of the test from running.
 #[test]
-fn what_is_not_measured_here_is_left_out_and_said() {
+fn unsupported_measurements_load_with_a_warning() {
     let config = "name: t\nchaosMonkey: {nodeFailure: {failureRate: 1}}\nsteps:\n- measurements:\n  \
                   - {method: KubeStateMetricsLatency, identifier: x, params: {action: start, threshold: 5}}\n  \
                   - {method: RestartApiserver, identifier: y}\n";
     let test = load(config, &[]).unwrap();
-    for words in [
+    for expected in [
         "chaosMonkey is not supported",
         "KubeStateMetricsLatency is not supported and is skipped",
         "RestartApiserver is not supported; the step that uses it fails",
     ] {
-        let mut notes = test.notes.iter().chain(&test.not_measured);
-        let is_said = notes.any(|note| note.contains(words));
-        assert!(is_said, "{words}: {:?} {:?}", test.notes, test.not_measured);
+        let mut notes = test.notes.iter().chain(&test.skipped_measurements);
+        let is_reported = notes.any(|note| note.contains(expected));
+        assert!(
+            is_reported,
+            "{expected}: {:?} {:?}",
+            test.notes, test.skipped_measurements
+        );
     }
 }
 
 /// Values that the stock `load` test computes for a small cluster.
 #[test]
-fn numbers_of_zero_are_clusterloader2_s() {
+fn accepts_zero_namespaces_and_zero_time_limit() {
     let test = load(
         "name: t\nnamespace: {number: 0}\n\
          tuningSets: [{name: q, RandomizedTimeLimitedLoad: {timeLimit: 0s}}]\nsteps:\n\
@@ -422,13 +427,13 @@ fn numbers_of_zero_are_clusterloader2_s() {
     assert_eq!(test.namespaces, 1);
     let lines = dry_run::describe(&test, 1).unwrap();
     let line = "[step: 01]: 3 actions, the last scheduled at 0s";
-    assert!(lines.iter().any(|known| known == line), "{lines:?}");
+    assert!(lines.iter().any(|actual| actual == line), "{lines:?}");
     let note = "timeLimit is 0, so all actions start immediately";
     assert!(test.notes[0].contains(note), "{:?}", test.notes);
 }
 
 #[test]
-fn the_older_number_of_namespaces_counts_beside_one() {
+fn automanaged_namespaces_applies_unless_number_exceeds_one() {
     let namespaces = |keys: &str| {
         let steps =
             "steps: [{measurements: [{method: Sleep, identifier: s, params: {duration: 1s}}]}]";
@@ -448,15 +453,15 @@ fn the_older_number_of_namespaces_counts_beside_one() {
 }
 
 #[test]
-fn steps_are_left_out_by_their_names() {
+fn skip_steps_removes_steps_by_name() {
     let sleep = "measurements: [{method: Sleep, identifier: s, params: {duration: 1s}}]";
     let network = "measurements: [{method: NetworkPolicySoakMeasurement, identifier: n, params: {action: start}}]";
     let config = format!(
         "name: t\nsteps:\n- {{name: send, {network}}}\n- {{name: wait, {sleep}}}\n- module: {{path: more.yaml}}\n"
     );
-    let more = format!("steps:\n- {{name: send, {network}}}\n- {{name: rest, {sleep}}}\n");
-    let files = [("dir/more.yaml", &*more)];
-    let test = load_without(&["send", "sned"], &config, &files).unwrap();
+    let module = format!("steps:\n- {{name: send, {network}}}\n- {{name: rest, {sleep}}}\n");
+    let files = [("dir/more.yaml", &*module)];
+    let test = load_skipping(&["send", "sned"], &config, &files).unwrap();
     let names: Vec<&str> = test.steps.iter().map(|step| step.name.as_str()).collect();
     assert_eq!(names, ["[step: 01] wait", "[step: 02] rest"]);
     assert_eq!(test.notes, ["skipSteps: step `sned` not found"]);
@@ -465,7 +470,7 @@ fn steps_are_left_out_by_their_names() {
 
 /// In ClusterLoader2's JUnit report, an entry with `instances` has an empty identifier.
 #[test]
-fn entries_of_a_step_have_clusterloader2_s_names() {
+fn measurement_entry_names_match_clusterloader2_junit() {
     let test = load(
         "name: t\nsteps:\n- measurements:\n  \
          - {method: Timer, identifier: one, params: {action: start, label: a}}\n  \
@@ -483,7 +488,7 @@ fn entries_of_a_step_have_clusterloader2_s_names() {
 }
 
 #[test]
-fn templates_see_numbers_of_a_test_as_floats() {
+fn module_params_are_floats_in_templates() {
     let module = |condition: &str| {
         format!(
             "steps:\n{{{{if {condition}}}}}- name: {{{{.round}}}}\n  measurements: [{{method: Sleep, identifier: s, params: {{duration: 1s}}}}]\n{{{{end}}}}"
@@ -501,7 +506,7 @@ fn templates_see_numbers_of_a_test_as_floats() {
 }
 
 #[test]
-fn an_empty_list_has_no_namespaces_and_the_last_tuning_set_of_a_name_counts() {
+fn empty_namespace_list_plans_nothing_and_last_duplicate_tuning_set_wins() {
     let phase = |namespaces: &str| {
         format!(
             "- phases: [{{namespaceList: {namespaces}, replicasPerNamespace: 2, tuningSet: q, \
@@ -510,7 +515,8 @@ fn an_empty_list_has_no_namespaces_and_the_last_tuning_set_of_a_name_counts() {
     };
     let tuning = "tuningSets: [{name: q, qpsLoad: {qps: 50}}, {name: q, qpsLoad: {qps: 1}}]";
     let config = format!("name: t\n{tuning}\nsteps:\n{}{}", phase("[]"), phase("[a]"));
-    let lines = dry_run::describe(&load(&config, &[IN_A]).unwrap(), 1).unwrap();
+    let lines =
+        dry_run::describe(&load(&config, &[CONFIG_MAP_IN_NAMESPACE_A]).unwrap(), 1).unwrap();
     assert_eq!(lines[1], "[step: 01]: 0 actions, the last scheduled at 0s");
     assert_eq!(lines[2], "[step: 02]: 2 actions, the last scheduled at 1s");
 }

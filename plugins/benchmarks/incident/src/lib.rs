@@ -14,20 +14,20 @@
 //! | `incident_slowdown` | times | median latency during the incident, as a multiple of the baseline |
 //! | `incident_recovery` | seconds | time from the end of the incident until the load returned to its baseline |
 
-mod answer;
-mod course;
-mod file;
+mod conclusion;
+mod config;
+mod impact;
 mod objects;
 mod preflight;
 mod preview;
-mod scene;
-mod suffering;
+mod provision;
+mod timeline;
 mod variables;
 mod webhook;
 
 use kperf_sdk::benchmark::prelude::*;
 
-use file::{Config, Incident, What};
+use config::{Config, DisruptionKind, Incident};
 
 struct IncidentBenchmark;
 
@@ -45,44 +45,45 @@ impl Benchmark for IncidentBenchmark {
     }
 
     fn run(context: RunContext, config: Config) -> Result<Verdict, Failure> {
-        let incident = Incident::read(&config, &context)?;
+        let incident = Incident::from_config(&config, &context)?;
         run::describe(&incident.title);
         preflight::check(&incident, context.dry_run)?;
         if context.dry_run {
             preview::declare(&incident);
-            for line in plan(&incident) {
+            for line in describe_plan(&incident) {
                 findings::info("dry-run", &line);
             }
             return Ok(Verdict::passed("nothing was created"));
         }
         cluster::create_namespace(&incident.namespace, &[])?;
-        let mut defines = false;
-        for (at, objects) in incident.objects.iter().enumerate() {
-            if defines {
-                scene::wait_served(&objects.manifest)?;
+        let mut has_created_crd = false;
+        for (index, objects) in incident.objects.iter().enumerate() {
+            if has_created_crd {
+                provision::wait_until_served(&objects.manifest)?;
             }
-            defines |= kind(&objects.manifest) == "CustomResourceDefinition";
-            let created = scene::create(&format!("objects {}", at + 1), objects, objects.count(0))?;
+            has_created_crd |= kind(&objects.manifest) == "CustomResourceDefinition";
+            let created =
+                provision::create(&format!("objects {}", index + 1), objects, objects.count(0))?;
             if created.failed > 0 {
-                let why = created.messages.first().map_or("", String::as_str);
+                let reason = created.messages.first().map_or("", String::as_str);
                 let message = format!(
-                    "objects[{at}]: cannot create {}: {why}",
+                    "objects[{index}]: cannot create {}: {reason}",
                     kperf_text::count(created.failed, "object")
                 );
                 return Err(Failure::new("objects", message));
             }
         }
-        let webhooks = webhook::register(&incident.happens, &incident.namespace)?;
-        let course = course::run(&incident, &webhooks)?;
-        answer::give(&incident, &course)
+        let webhooks = webhook::register(&incident.disruptions, &incident.namespace)?;
+        let timeline = timeline::run(&incident, &webhooks)?;
+        conclusion::conclude(&incident, &timeline)
     }
 }
 
 kperf_sdk::export_benchmark!(IncidentBenchmark);
 
 /// Describes the planned steps for a dry run, one per line.
-fn plan(incident: &Incident) -> Vec<String> {
-    let times = incident.times;
+fn describe_plan(incident: &Incident) -> Vec<String> {
+    let periods = incident.periods;
     let mut lines = Vec::new();
     for objects in &incident.objects {
         lines.push(format!(
@@ -94,31 +95,35 @@ fn plan(incident: &Incident) -> Vec<String> {
     for load in &incident.quiet {
         lines.push(format!(
             "{}: a quiet load, sent for {} s before, {} s during and {} s after the incident",
-            load.name, times.before, times.during, times.after
+            load.name, periods.before, periods.during, periods.after
         ));
     }
-    for one in &incident.happens {
-        lines.push(match &one.what {
-            What::Load(_) => format!("{}: a load, sent for {} s", one.name, times.during),
-            What::Objects(objects) => {
-                let count = objects.count(times.during);
+    for disruption in &incident.disruptions {
+        lines.push(match &disruption.kind {
+            DisruptionKind::Load(_) => {
+                format!("{}: a load, sent for {} s", disruption.name, periods.during)
+            }
+            DisruptionKind::Objects(objects) => {
+                let count = objects.count(periods.during);
                 format!(
                     "{}: {count} × {}, deleted at the end of the incident",
-                    one.name,
+                    disruption.name,
                     kind(&objects.manifest)
                 )
             }
-            What::Webhook(slow) => {
-                let asked = slow.resources.iter().chain(&slow.converts);
-                let asked: Vec<&str> = asked.map(String::as_str).collect();
+            DisruptionKind::Webhook(webhook) => {
+                let resources = webhook.resources.iter().chain(&webhook.converts);
+                let resources: Vec<&str> = resources.map(String::as_str).collect();
                 format!(
                     "{}: a webhook for {} with a delay of {} ms",
-                    one.name,
-                    asked.join(", "),
-                    slow.delay_ms
+                    disruption.name,
+                    resources.join(", "),
+                    webhook.delay_ms
                 )
             }
-            What::Command(command) => format!("{}: runs {}", one.name, command.join(" ")),
+            DisruptionKind::Command(command) => {
+                format!("{}: runs {}", disruption.name, command.join(" "))
+            }
         });
     }
     lines

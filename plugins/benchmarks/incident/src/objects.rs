@@ -44,7 +44,7 @@ impl Objects {
         let invalid = |field: &str, message: String| {
             Failure::invalid_config(format!("{key}.{field}"), message)
         };
-        let fields: Fields = crate::file::typed(key, fields)?;
+        let fields: Fields = crate::config::deserialize_at(key, fields)?;
         let payload_bytes = usize::try_from(fields.payload).unwrap_or(usize::MAX);
         if payload_bytes > MAX_PAYLOAD_BYTES {
             let message = format!(
@@ -65,13 +65,13 @@ impl Objects {
             variables: variables.clone(),
         };
         objects.manifest = objects.render(0);
-        let lacks = |pointer: &str| {
+        let is_missing = |pointer: &str| {
             let text = objects.manifest.pointer(pointer).and_then(Value::as_str);
             text.is_none_or(str::is_empty)
         };
-        if lacks("/apiVersion")
-            || lacks("/kind")
-            || lacks("/metadata/name") && lacks("/metadata/generateName")
+        if is_missing("/apiVersion")
+            || is_missing("/kind")
+            || is_missing("/metadata/name") && is_missing("/metadata/generateName")
         {
             let message = "must have `apiVersion`, `kind` and `metadata.name`";
             return Err(invalid("manifest", message.to_owned()));
@@ -103,8 +103,8 @@ impl Objects {
     }
 
     pub(crate) fn bytes(&self, seconds: u64) -> u64 {
-        let each = self.manifest.to_string().len() as u64;
-        self.count(seconds).saturating_mul(each)
+        let object_bytes = self.manifest.to_string().len() as u64;
+        self.count(seconds).saturating_mul(object_bytes)
     }
 
     /// Returns true if all objects would have the same name and namespace.

@@ -5,10 +5,9 @@ use std::net::Ipv6Addr;
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
-    course,
-    file::{Incident, What},
+    config::{DisruptionKind, Incident},
     objects::Objects,
-    scene,
+    provision, timeline,
 };
 
 pub(crate) fn check(incident: &Incident, is_dry_run: bool) -> Result<(), Failure> {
@@ -20,38 +19,38 @@ pub(crate) fn check(incident: &Incident, is_dry_run: bool) -> Result<(), Failure
         }
         Err(Failure::invalid_config(key, message))
     };
-    let times = incident.times;
-    for (at, quiet) in incident.quiet.iter().enumerate() {
-        let key = format!("quiet[{at}]");
-        run::judge("", &quiet.limits, None).map_err(in_key(&format!("{key}.limits")))?;
-        let profile = course::quiet(quiet, times).to_string();
-        load::validate(&quiet.name, &profile, 1).map_err(in_key(&key))?;
+    let periods = incident.periods;
+    for (index, quiet) in incident.quiet.iter().enumerate() {
+        let key = format!("quiet[{index}]");
+        run::judge("", &quiet.thresholds, None).map_err(at_key(&format!("{key}.limits")))?;
+        let profile = timeline::quiet_profile(quiet, periods).to_string();
+        load::validate(&quiet.name, &profile, 1).map_err(at_key(&key))?;
     }
-    for (at, objects) in incident.objects.iter().enumerate() {
-        check_names(&format!("objects[{at}]"), objects, 0)?;
+    for (index, objects) in incident.objects.iter().enumerate() {
+        check_names(&format!("objects[{index}]"), objects, 0)?;
     }
-    for (at, happening) in incident.happens.iter().enumerate() {
-        let key = format!("happens[{at}]");
-        match &happening.what {
-            What::Load(spec) => {
-                let profile = course::incident_load(spec, times).to_string();
-                load::validate(&happening.name, &profile, 1).map_err(in_key(&key))?;
+    for (index, disruption) in incident.disruptions.iter().enumerate() {
+        let key = format!("happens[{index}]");
+        match &disruption.kind {
+            DisruptionKind::Load(spec) => {
+                let profile = timeline::incident_profile(spec, periods).to_string();
+                load::validate(&disruption.name, &profile, 1).map_err(at_key(&key))?;
             }
-            What::Objects(objects) => check_names(&key, objects, times.during)?,
-            What::Command(command) => {
+            DisruptionKind::Objects(objects) => check_names(&key, objects, periods.during)?,
+            DisruptionKind::Command(command) => {
                 let key = format!("{key}.command");
                 match run::validate_command(command, false) {
                     Err(failure) if failure.code == "denied" => {
                         reject_or_warn(key, failure.message)?;
                     }
-                    result => result.map_err(in_key(&key))?,
+                    result => result.map_err(at_key(&key))?,
                 }
             }
-            What::Webhook(slow) if !is_host_and_port(&slow.address) => {
+            DisruptionKind::Webhook(webhook) if !is_host_and_port(&webhook.address) => {
                 let key = format!("{key}.webhook.address");
                 return Err(Failure::invalid_config(key, "must be HOST or HOST:PORT"));
             }
-            What::Webhook(_) => {}
+            DisruptionKind::Webhook(_) => {}
         }
     }
     match incident.check_size() {
@@ -62,7 +61,7 @@ pub(crate) fn check(incident: &Incident, is_dry_run: bool) -> Result<(), Failure
         result => result?,
     }
     // A dry run may target the simulator, which lacks the custom resources of the real cluster.
-    match unknown_kind(incident) {
+    match find_unknown_kind(incident) {
         Some((key, message)) => reject_or_warn(key, message),
         None => Ok(()),
     }
@@ -88,7 +87,7 @@ fn is_host_and_port(address: &str) -> bool {
 }
 
 /// Converts a validation failure from the host into a configuration error at `key`.
-fn in_key(key: &str) -> impl Fn(Failure) -> Failure {
+fn at_key(key: &str) -> impl Fn(Failure) -> Failure {
     move |failure| match &*failure.code {
         "invalid" | "not-found" => Failure::invalid_config(key, failure.message),
         _ => failure,
@@ -105,18 +104,18 @@ fn check_names(key: &str, objects: &Objects, seconds: u64) -> Result<(), Failure
 
 /// Returns the config key and an error message for the first kind that the server does not serve and the file does not
 /// define.
-fn unknown_kind(incident: &Incident) -> Option<(String, String)> {
+fn find_unknown_kind(incident: &Incident) -> Option<(String, String)> {
     let before = incident.objects.iter().enumerate();
-    let before = before.map(|(at, objects)| (format!("objects[{at}]"), objects));
-    let during = incident.happens.iter().enumerate();
-    let during = during.filter_map(|(at, happening)| match &happening.what {
-        What::Objects(objects) => Some((format!("happens[{at}]"), objects)),
+    let before = before.map(|(index, objects)| (format!("objects[{index}]"), objects));
+    let during = incident.disruptions.iter().enumerate();
+    let during = during.filter_map(|(index, disruption)| match &disruption.kind {
+        DisruptionKind::Objects(objects) => Some((format!("happens[{index}]"), objects)),
         _ => None,
     });
     let has_command = incident
-        .happens
+        .disruptions
         .iter()
-        .any(|happening| matches!(happening.what, What::Command(_)));
+        .any(|disruption| matches!(disruption.kind, DisruptionKind::Command(_)));
     // A command may install a CRD.
     let entries: Vec<_> = before.chain(during.filter(|_| !has_command)).collect();
     for (key, objects) in &entries {
@@ -126,7 +125,7 @@ fn unknown_kind(incident: &Incident) -> Option<(String, String)> {
                     || definition.manifest["spec"]["names"]["kind"] == objects.manifest["kind"])
         });
         if !is_defined
-            && let Err(failure) = scene::probe_kind(&objects.manifest)
+            && let Err(failure) = provision::probe_kind(&objects.manifest)
             && failure.code == "no-such-kind"
         {
             return Some((format!("{key}.manifest"), failure.message));

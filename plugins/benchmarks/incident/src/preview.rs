@@ -3,8 +3,8 @@
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
-    file::{Incident, What},
-    scene,
+    config::{DisruptionKind, Incident},
+    provision,
 };
 
 /// The maximum number of deletions that are declared per entry.
@@ -17,35 +17,41 @@ pub(crate) fn declare(incident: &Incident) {
     for objects in &incident.objects {
         operations.push(Operation::create(&objects.manifest));
     }
-    for happening in &incident.happens {
-        match &happening.what {
-            What::Objects(objects) => {
+    for disruption in &incident.disruptions {
+        match &disruption.kind {
+            DisruptionKind::Objects(objects) => {
                 operations.push(Operation::create(&objects.manifest));
                 // The incident ends with deletions by name, which would also delete pre-existing objects. The
                 // incident's own namespace is new, so one deletion there is enough to check the permission.
-                let is_own = objects.manifest["metadata"]["namespace"] == *incident.namespace;
-                let max = if is_own { 1 } else { MAX_DELETIONS };
-                let count = objects.count(incident.times.during);
-                operations.extend((0..count.min(max)).map(|index| scene::deletion(objects, index)));
-                if !is_own && count > max {
-                    let name = &happening.name;
+                let is_in_own_namespace =
+                    objects.manifest["metadata"]["namespace"] == *incident.namespace;
+                let max = if is_in_own_namespace {
+                    1
+                } else {
+                    MAX_DELETIONS
+                };
+                let count = objects.count(incident.periods.during);
+                operations
+                    .extend((0..count.min(max)).map(|index| provision::deletion(objects, index)));
+                if !is_in_own_namespace && count > max {
+                    let name = &disruption.name;
                     let message =
                         format!("{name}: the preview covers only {max} of {count} objects");
                     findings::warning("preview-incomplete", &message);
                 }
             }
-            What::Webhook(slow) => {
+            DisruptionKind::Webhook(webhook) => {
                 operations.push(Operation::create(&json!({
                     "apiVersion": "admissionregistration.k8s.io/v1",
                     "kind": "ValidatingWebhookConfiguration",
-                    "metadata": {"name": happening.name},
+                    "metadata": {"name": disruption.name},
                 })));
-                operations.extend(slow.converts.iter().map(|definition| {
+                operations.extend(webhook.converts.iter().map(|definition| {
                     let kind = Kind::new("apiextensions.k8s.io/v1", "CustomResourceDefinition");
                     Operation::merge_patch(kind, "", definition, &json!({}))
                 }));
             }
-            What::Load(_) | What::Command(_) => {}
+            DisruptionKind::Load(_) | DisruptionKind::Command(_) => {}
         }
     }
     let bulk = Bulk::new(&BulkOptions::unpaced("dry run", 1));

@@ -4,21 +4,21 @@ use kperf_formats::go_duration::parse;
 use kperf_sdk::benchmark::prelude::*;
 use serde::{Deserializer, de::Error as _};
 
-use crate::file::{Happening, What};
+use crate::config::{Disruption, DisruptionKind};
 
 /// Stays below the maximum webhook timeout of API servers, which is 30 s.
-const MOST_MS: u64 = 25_000;
+const MAX_DELAY_MS: u64 = 25_000;
 /// An API server picks up a new webhook within a second, unless it is very busy.
-const LEARNT_WITHIN_NS: u64 = 20_000_000_000;
-const PAUSE_MS: u64 = 200;
+const REGISTRATION_TIMEOUT_NS: u64 = 20_000_000_000;
+const PROBE_INTERVAL_MS: u64 = 200;
 /// The label of probe objects, which always trigger a webhook call regardless of the configured resources.
-const TRIED: &str = "incident-webhook";
+const PROBE_LABEL: &str = "incident-webhook";
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Slow {
+pub(crate) struct WebhookConfig {
     /// The delay of each call during the incident.
-    #[serde(rename = "delay", deserialize_with = "milliseconds")]
+    #[serde(rename = "delay", deserialize_with = "deserialize_delay_ms")]
     pub(crate) delay_ms: u64,
     /// The resources in the incident's namespace whose changes call the webhook, such as `deployments.apps`.
     #[serde(default)]
@@ -32,32 +32,35 @@ pub(crate) struct Slow {
 }
 
 /// A running webhook that is registered with the API servers.
-pub(crate) struct Called<'a> {
+pub(crate) struct ActiveWebhook<'a> {
     name: &'a str,
-    slow: &'a Slow,
+    config: &'a WebhookConfig,
     webhook: cluster::Webhook,
 }
 
-fn milliseconds<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
-    let ns = parse(&String::deserialize(from)?).ok();
+fn deserialize_delay_ms<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
+    let ns = parse(&String::deserialize(deserializer)?).ok();
     let ms = ns.and_then(|ns| u64::try_from(ns / 1_000_000).ok());
-    ms.filter(|ms| (1..=MOST_MS).contains(ms))
+    ms.filter(|ms| (1..=MAX_DELAY_MS).contains(ms))
         .ok_or_else(|| D::Error::custom("`delay` must be a duration between 1ms and 25s"))
 }
 
 /// Returns the configured delay of the webhook that API servers report as `name`.
-pub(crate) fn delay_ms(happens: &[Happening], name: &str) -> Option<u64> {
-    happens.iter().find_map(|one| match &one.what {
-        What::Webhook(slow) => {
-            let is_same = slow.converts.as_deref() == Some(name) || domain(&one.name) == name;
-            is_same.then_some(slow.delay_ms)
-        }
-        _ => None,
-    })
+pub(crate) fn delay_ms(disruptions: &[Disruption], name: &str) -> Option<u64> {
+    disruptions
+        .iter()
+        .find_map(|disruption| match &disruption.kind {
+            DisruptionKind::Webhook(config) => {
+                let is_same = config.converts.as_deref() == Some(name)
+                    || to_domain_name(&disruption.name) == name;
+                is_same.then_some(config.delay_ms)
+            }
+            _ => None,
+        })
 }
 
 /// Converts `name` to a domain name, as API servers require for webhooks.
-fn domain(name: &str) -> String {
+fn to_domain_name(name: &str) -> String {
     let letters = name.chars().map(|c| match c.is_ascii_alphanumeric() {
         true => c.to_ascii_lowercase(),
         false => '-',
@@ -71,51 +74,57 @@ fn domain(name: &str) -> String {
 
 /// Starts and registers the webhooks of the incident. They respond without delay until the incident starts.
 pub(crate) fn register<'a>(
-    happens: &'a [Happening],
+    disruptions: &'a [Disruption],
     namespace: &str,
-) -> Result<Vec<Called<'a>>, Failure> {
-    let webhooks = happens.iter().filter_map(|one| match &one.what {
-        What::Webhook(slow) => Some((&*one.name, slow)),
-        _ => None,
-    });
-    let called = webhooks.map(|(name, slow)| {
-        let called = Called {
+) -> Result<Vec<ActiveWebhook<'a>>, Failure> {
+    let webhooks = disruptions
+        .iter()
+        .filter_map(|disruption| match &disruption.kind {
+            DisruptionKind::Webhook(config) => Some((&*disruption.name, config)),
+            _ => None,
+        });
+    let registered = webhooks.map(|(name, config)| {
+        let active = ActiveWebhook {
             name,
-            slow,
-            webhook: cluster::Webhook::start(&slow.address)?,
+            config,
+            webhook: cluster::Webhook::start(&config.address)?,
         };
-        called.register(namespace)?;
-        Ok(called)
+        active.register(namespace)?;
+        Ok(active)
     });
-    called.collect()
+    registered.collect()
 }
 
-impl Called<'_> {
+impl ActiveWebhook<'_> {
     fn register(&self, namespace: &str) -> Result<(), Failure> {
-        let client: Value = serde_json::from_str(&self.webhook.client_config())?;
-        let name = domain(self.name);
-        cluster::create(&self.configuration(&name, namespace, &client).to_string())?;
-        if let Some(definition) = &self.slow.converts {
+        let client_config: Value = serde_json::from_str(&self.webhook.client_config())?;
+        let name = to_domain_name(self.name);
+        cluster::create(
+            &self
+                .configuration(&name, namespace, &client_config)
+                .to_string(),
+        )?;
+        if let Some(crd_name) = &self.config.converts {
             let conversion = json!({"spec": {"conversion": {
                 "strategy": "Webhook",
-                "webhook": {"clientConfig": client, "conversionReviewVersions": ["v1"]},
+                "webhook": {"clientConfig": client_config, "conversionReviewVersions": ["v1"]},
             }}});
             let kind = Kind::new("apiextensions.k8s.io/v1", "CustomResourceDefinition");
-            cluster::patch(&kind, "", definition, "merge", "", &conversion.to_string())?;
+            cluster::patch(&kind, "", crd_name, "merge", "", &conversion.to_string())?;
         }
-        let tried = json!({
+        let probe = json!({
             "apiVersion": "v1", "kind": "ConfigMap",
-            "metadata": {"generateName": "tried-", "namespace": namespace, "labels": {TRIED: name}},
+            "metadata": {"generateName": "tried-", "namespace": namespace, "labels": {PROBE_LABEL: name}},
         });
-        let end_ns = run::now_ns() + LEARNT_WITHIN_NS;
-        while run::now_ns() < end_ns {
-            cluster::create(&tried.to_string())?;
+        let deadline_ns = run::now_ns() + REGISTRATION_TIMEOUT_NS;
+        while run::now_ns() < deadline_ns {
+            cluster::create(&probe.to_string())?;
             if self.webhook.calls() > 0 {
                 return Ok(());
             }
-            run::sleep(PAUSE_MS)?;
+            run::sleep(PROBE_INTERVAL_MS)?;
         }
-        let url = client["url"].as_str().unwrap_or_default();
+        let url = client_config["url"].as_str().unwrap_or_default();
         let message = format!(
             "{}: the API server did not call the webhook at {url}: allow connections to this machine, or set \
              `webhook.address` to an address that the server can reach. The simulator does not call webhooks",
@@ -126,7 +135,7 @@ impl Called<'_> {
 
     /// Builds a webhook configuration that matches changes in `namespace` only, and admits them if the webhook does not
     /// respond.
-    fn configuration(&self, name: &str, namespace: &str, client: &Value) -> Value {
+    fn configuration(&self, name: &str, namespace: &str, client_config: &Value) -> Value {
         // A namespace selector does not exclude cluster-scoped objects, so restrict the scope of the rule.
         let rule = |resource: &str| {
             let (plural, group) = resource.split_once('.').unwrap_or((resource, ""));
@@ -135,24 +144,24 @@ impl Called<'_> {
         let webhook = |name: &str, rules: Vec<Value>, labels: Value| {
             json!({
                 "name": name,
-                "clientConfig": client,
+                "clientConfig": client_config,
                 "rules": rules,
                 "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": namespace}},
                 "objectSelector": {"matchLabels": labels},
                 "failurePolicy": "Ignore",
-                "timeoutSeconds": self.slow.delay_ms / 1000 + 3,
+                "timeoutSeconds": self.config.delay_ms / 1000 + 3,
                 "sideEffects": "None",
                 "admissionReviewVersions": ["v1"],
             })
         };
-        let resources = self.slow.resources.iter();
+        let resources = self.config.resources.iter();
         let rules: Vec<Value> = resources.map(|resource| rule(resource)).collect();
-        let tried = webhook(
+        let probe = webhook(
             &format!("tried.{name}"),
             vec![rule("configmaps")],
-            json!({TRIED: name}),
+            json!({PROBE_LABEL: name}),
         );
-        let mut webhooks = vec![tried];
+        let mut webhooks = vec![probe];
         if !rules.is_empty() {
             webhooks.push(webhook(name, rules, json!({})));
         }
@@ -165,15 +174,15 @@ impl Called<'_> {
     }
 
     /// Enables the delay. Returns the number of calls so far.
-    pub(crate) fn slow_down(&self) -> u64 {
-        self.webhook.delay(self.slow.delay_ms);
+    pub(crate) fn enable_delay(&self) -> u64 {
+        self.webhook.delay(self.config.delay_ms);
         self.webhook.calls()
     }
 
     /// Disables the delay. Fails with a message if the webhook has received no calls beyond `calls_before`.
-    pub(crate) fn speed_up(&self, calls: u64) -> Result<(), String> {
+    pub(crate) fn disable_delay(&self, calls_before: u64) -> Result<(), String> {
         self.webhook.delay(0);
-        if self.webhook.calls() > calls {
+        if self.webhook.calls() > calls_before {
             return Ok(());
         }
         Err(format!(
@@ -189,8 +198,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_become_domains() {
-        assert_eq!(domain("Slow webhook!"), "slow-webhook.kperf-host.io");
-        assert_eq!(domain("…"), "webhook.kperf-host.io");
+    fn converts_webhook_names_to_domain_names() {
+        assert_eq!(
+            to_domain_name("Slow webhook!"),
+            "slow-webhook.kperf-host.io"
+        );
+        assert_eq!(to_domain_name("…"), "webhook.kperf-host.io");
     }
 }

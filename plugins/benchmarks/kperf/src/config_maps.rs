@@ -4,7 +4,7 @@ use kperf_sdk::benchmark::prelude::*;
 use kperf_sdk::random::Random;
 
 #[derive(Clone, Copy, Debug)]
-pub struct SetShape<'a> {
+pub struct ConfigMapSet<'a> {
     pub namespace: &'a str,
     /// The objects are named `runkperf-cm-<name>-<i>`.
     pub name: &'a str,
@@ -15,7 +15,7 @@ pub struct SetShape<'a> {
     pub group_size: u32,
 }
 
-impl SetShape<'_> {
+impl ConfigMapSet<'_> {
     /// Returns the name prefix, to which `-<i>` is appended.
     pub fn prefix(&self) -> String {
         format!("runkperf-cm-{}", self.name)
@@ -63,17 +63,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_labels_and_sizes_are_kperfs() {
-        let set = SetShape {
+    fn config_map_name_labels_and_size_match_kperf() {
+        let set = ConfigMapSet {
             namespace: "n",
             name: "x",
             total: 10,
             size: 100,
             group_size: 4,
         };
-        let map = set.manifest(7, &mut Random::new(1));
-        assert_eq!(map["metadata"]["name"], "runkperf-cm-x-7");
-        assert_eq!(map["metadata"]["labels"]["ownerID"], "4");
-        assert_eq!(map["data"]["data"].as_str().unwrap().len(), 100);
+        let config_map = set.manifest(7, &mut Random::new(1));
+        assert_eq!(config_map["metadata"]["name"], "runkperf-cm-x-7");
+        assert_eq!(config_map["metadata"]["labels"]["ownerID"], "4");
+        assert_eq!(config_map["data"]["data"].as_str().unwrap().len(), 100);
     }
 }

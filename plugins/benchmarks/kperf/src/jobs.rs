@@ -3,18 +3,18 @@
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
-    end::{LOOK_MS, Work},
-    pool::pod_spec,
+    conclusion::{POLL_INTERVAL_MS, WorkloadOutcome},
+    node_pool::pod_spec,
 };
 
 /// The pause between the end of one Job and the start of the next, as in kperf.
 const PAUSE_MS: u64 = 5_000;
 /// The timeout for a Job to complete or to be deleted, as in kperf.
-const PATIENCE_MS: u64 = 15 * 60 * 1_000;
+const JOB_TIMEOUT_MS: u64 = 15 * 60 * 1_000;
 
 /// The parameters of a Job whose pods run to completion.
 #[derive(Clone, Copy, Debug)]
-pub struct JobShape<'a> {
+pub struct JobParams<'a> {
     pub namespace: &'a str,
     pub name: &'a str,
     /// Number of pods that must succeed.
@@ -26,7 +26,7 @@ pub struct JobShape<'a> {
     pub ttl_seconds: Option<u32>,
 }
 
-impl JobShape<'_> {
+impl JobParams<'_> {
     pub fn manifest(&self) -> Value {
         let mut pod = pod_spec(self.pool);
         if let Some(pod) = pod.as_object_mut() {
@@ -69,25 +69,25 @@ pub fn track(namespace: &str) -> Result<Tracker, Failure> {
 }
 
 /// Repeatedly creates the Job, waits for it to complete and deletes it, until the load has ended.
-pub fn repeat(phase: &load::Phase, job: &JobShape<'_>) -> Result<Work, Failure> {
-    Work::of(rounds(phase, job))
+pub fn repeat(phase: &load::Phase, job: &JobParams<'_>) -> Result<WorkloadOutcome, Failure> {
+    WorkloadOutcome::from_result(run_rounds(phase, job))
 }
 
-fn rounds(phase: &load::Phase, job: &JobShape<'_>) -> Result<String, Failure> {
+fn run_rounds(phase: &load::Phase, job: &JobParams<'_>) -> Result<String, Failure> {
     let tracker = track(job.namespace)?;
     let manifest = job.manifest().to_string();
-    let mut begun = 0;
+    let mut started = 0;
     let mut completed = 0;
     loop {
         cluster::create(&manifest)?;
-        begun += 1;
-        if !reached(phase, &tracker, "complete", begun)? {
+        started += 1;
+        if !wait_for_milestone(phase, &tracker, "complete", started)? {
             break;
         }
         completed += 1;
         run::progress("background Jobs completed", completed, 0);
         cluster::delete(&kind(), job.namespace, job.name)?;
-        if !reached(phase, &tracker, "gone", begun)? || phase.ended_within(PAUSE_MS)? {
+        if !wait_for_milestone(phase, &tracker, "gone", started)? || phase.ended_within(PAUSE_MS)? {
             break;
         }
     }
@@ -98,7 +98,7 @@ fn rounds(phase: &load::Phase, job: &JobShape<'_>) -> Result<String, Failure> {
         "complete",
         clock::RECEIVED,
     )?;
-    run::report_metric("jobs_begun", begun as f64, "objects", &[]);
+    run::report_metric("jobs_begun", started as f64, "objects", &[]);
     run::report_metric("jobs_completed", completed as f64, "objects", &[]);
     Ok(format!(
         "the background Job of {} pods completed {completed} time{}",
@@ -108,20 +108,23 @@ fn rounds(phase: &load::Phase, job: &JobShape<'_>) -> Result<String, Failure> {
 }
 
 /// Waits until `count` Jobs have reached the milestone. Returns false if the load ends first.
-pub fn reached(
+pub fn wait_for_milestone(
     phase: &load::Phase,
     tracker: &Tracker,
     milestone: &str,
     count: u64,
 ) -> Result<bool, Failure> {
-    for _ in 0..PATIENCE_MS / LOOK_MS {
-        match tracker.wait(milestone, count, LOOK_MS) {
+    for _ in 0..JOB_TIMEOUT_MS / POLL_INTERVAL_MS {
+        match tracker.wait(milestone, count, POLL_INTERVAL_MS) {
             Ok(()) => return Ok(true),
             Err(failure) if failure.code == "timeout" => {}
             Err(failure) => return Err(failure),
         }
         let counts = tracker.counts();
-        let failed = counts.milestones.iter().find(|one| one.name == "failed");
+        let failed = counts
+            .milestones
+            .iter()
+            .find(|milestone| milestone.name == "failed");
         if failed.is_some_and(|failed| failed.reached > 0) {
             return Err(Failure::new(
                 "job",
@@ -136,7 +139,7 @@ pub fn reached(
         "timeout",
         format!(
             "timed out after {} minutes waiting for the number of {milestone} Jobs to reach {count}",
-            PATIENCE_MS / 60_000
+            JOB_TIMEOUT_MS / 60_000
         ),
     ))
 }

@@ -8,10 +8,10 @@
 //! scenarios fix these defects of kperf: pods are scheduled only on the scenario's own virtual nodes, descriptions
 //! match the actual workload, no objects are left in the cluster, and a name conflict is an error rather than a panic.
 
+pub mod conclusion;
 pub mod config_maps;
-pub mod end;
 pub mod jobs;
-pub mod pool;
+pub mod node_pool;
 pub mod profile;
 mod scenarios;
 
@@ -24,7 +24,7 @@ use plugin_family::benchmark::{self, Benchmarks};
 /// The size and duration of the load.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(crate = "kperf_sdk::serde", rename_all = "camelCase", default)]
-pub struct Load {
+pub struct LoadConfig {
     /// Number of requests per runner. If both `total` and `duration` are unset or 0, defaults to kperf's total.
     pub total: Option<u64>,
     /// Duration of the load in seconds, used if `total` is unset. 0 means unset.
@@ -59,14 +59,14 @@ impl ContentType {
     }
 }
 
-impl Load {
+impl LoadConfig {
     /// Starts the load. Returns when its connections are open.
-    pub fn start(&self, profile: &Value, runners: u32) -> Result<load::Phase, Failure> {
+    pub fn start(&self, profile: &Value, default_runners: u32) -> Result<load::Phase, Failure> {
         run::progress("sending load", 0, 0);
         load::Phase::start(
             "load",
             &profile.to_string(),
-            self.runners.unwrap_or(runners),
+            self.runners.unwrap_or(default_runners),
         )
     }
 }
@@ -84,9 +84,9 @@ pub(crate) trait Scenario: 'static {
 }
 
 /// Adapts a [`Scenario`] to the [`Benchmark`] trait.
-struct Of<S>(PhantomData<S>);
+struct ScenarioBenchmark<S>(PhantomData<S>);
 
-impl<S: Scenario> Benchmark for Of<S> {
+impl<S: Scenario> Benchmark for ScenarioBenchmark<S> {
     type Config = S::Config;
 
     fn wanted_grants() -> Vec<String> {
@@ -94,10 +94,10 @@ impl<S: Scenario> Benchmark for Of<S> {
     }
 
     fn run(context: RunContext, config: S::Config) -> Result<Verdict, Failure> {
-        let text = S::describe(&config)?;
-        run::describe(&text);
+        let description = S::describe(&config)?;
+        run::describe(&description);
         if context.dry_run {
-            findings::info("dry-run", &text);
+            findings::info("dry-run", &description);
             return Ok(Verdict::passed("nothing was created, and no load was sent"));
         }
         S::run(&context, &config)
@@ -106,22 +106,24 @@ impl<S: Scenario> Benchmark for Of<S> {
 
 struct Scenarios;
 
-const fn named<S: Scenario>(name: &'static str) -> benchmark::Benchmark {
-    benchmark::Benchmark::new::<Of<S>>(name)
+const fn scenario_benchmark<S: Scenario>(name: &'static str) -> benchmark::Benchmark {
+    benchmark::Benchmark::new::<ScenarioBenchmark<S>>(name)
 }
 
 impl Benchmarks for Scenarios {
     const ALL: &'static [benchmark::Benchmark] = &[
-        named::<scenarios::cilium_cr_list::CiliumCrList>("cilium_cr_list"),
-        named::<scenarios::list_configmaps::ListConfigmaps>("list_configmaps"),
-        named::<scenarios::one_job::Node10Job1Pod100>("node10_job1_pod100"),
-        named::<scenarios::one_job::Node10Job1Pod1k>("node10_job1_pod1k"),
-        named::<scenarios::one_job::Node100Job1Pod3k>("node100_job1_pod3k"),
-        named::<scenarios::node100_job10_pod10k::Node100Job10Pod10k>("node100_job10_pod10k"),
-        named::<scenarios::node100_pod10k::Node100Pod10k>("node100_pod10k"),
-        named::<scenarios::read_update::ReadUpdate>("read_update"),
-        named::<scenarios::timeseries_replay::TimeseriesReplay>("timeseries_replay"),
-        named::<scenarios::one_job::Warmup>("warmup"),
+        scenario_benchmark::<scenarios::cilium_cr_list::CiliumCrList>("cilium_cr_list"),
+        scenario_benchmark::<scenarios::list_configmaps::ListConfigmaps>("list_configmaps"),
+        scenario_benchmark::<scenarios::one_job::Node10Job1Pod100>("node10_job1_pod100"),
+        scenario_benchmark::<scenarios::one_job::Node10Job1Pod1k>("node10_job1_pod1k"),
+        scenario_benchmark::<scenarios::one_job::Node100Job1Pod3k>("node100_job1_pod3k"),
+        scenario_benchmark::<scenarios::node100_job10_pod10k::Node100Job10Pod10k>(
+            "node100_job10_pod10k",
+        ),
+        scenario_benchmark::<scenarios::node100_pod10k::Node100Pod10k>("node100_pod10k"),
+        scenario_benchmark::<scenarios::read_update::ReadUpdate>("read_update"),
+        scenario_benchmark::<scenarios::timeseries_replay::TimeseriesReplay>("timeseries_replay"),
+        scenario_benchmark::<scenarios::one_job::Warmup>("warmup"),
     ];
 }
 

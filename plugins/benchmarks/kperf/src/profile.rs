@@ -2,11 +2,11 @@
 
 use kperf_sdk::benchmark::prelude::*;
 
-use crate::{Load, pool::KWOK_NAMESPACE};
+use crate::{LoadConfig, node_pool::KWOK_NAMESPACE};
 
 /// The rate, connections and clients per runner.
 #[derive(Clone, Copy, Debug)]
-pub struct Size {
+pub struct RunnerSize {
     /// Requests per second.
     pub rate: u32,
     pub conns: u32,
@@ -21,7 +21,7 @@ pub const CONFIG_MAPS: Resource = ("", "v1", "configmaps");
 
 /// The namespace, page size and selectors of a LIST request.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Of<'a> {
+pub struct ListOptions<'a> {
     /// Empty means all namespaces.
     pub namespace: &'a str,
     /// The page size. 0 disables pagination.
@@ -31,19 +31,19 @@ pub struct Of<'a> {
 }
 
 /// A LIST that is served from the watch cache.
-pub fn stale_list(shares: u32, resource: Resource, of: Of<'_>) -> Value {
-    json!({"shares": shares, "staleList": list(resource, of)})
+pub fn stale_list(shares: u32, resource: Resource, options: ListOptions<'_>) -> Value {
+    json!({"shares": shares, "staleList": list_params(resource, options)})
 }
 
 /// A LIST of one page that is served from etcd.
-pub fn quorum_list(shares: u32, resource: Resource, of: Of<'_>) -> Value {
-    json!({"shares": shares, "quorumList": list(resource, of)})
+pub fn quorum_list(shares: u32, resource: Resource, options: ListOptions<'_>) -> Value {
+    json!({"shares": shares, "quorumList": list_params(resource, options)})
 }
 
-fn list((group, version, resource): Resource, of: Of<'_>) -> Value {
+fn list_params((group, version, resource): Resource, options: ListOptions<'_>) -> Value {
     json!({
-        "group": group, "version": version, "resource": resource, "namespace": of.namespace,
-        "limit": of.limit, "selector": of.selector, "fieldSelector": of.field_selector,
+        "group": group, "version": version, "resource": resource, "namespace": options.namespace,
+        "limit": options.limit, "selector": options.selector, "fieldSelector": options.field_selector,
     })
 }
 
@@ -57,43 +57,43 @@ pub fn stale_get(shares: u32, resource: Resource, namespace: &str, name: &str) -
 }
 
 /// The request mix of the single-Job scenarios: cluster-wide LISTs of pods and events.
-pub fn lists_of_everything() -> Vec<Value> {
-    let page = Of {
+pub fn cluster_wide_list_mix() -> Vec<Value> {
+    let paginated = ListOptions {
         limit: 1000,
-        ..Of::default()
+        ..ListOptions::default()
     };
     vec![
-        stale_list(1000, PODS, Of::default()),
-        quorum_list(100, PODS, page),
-        quorum_list(100, ("", "v1", "events"), page),
+        stale_list(1000, PODS, ListOptions::default()),
+        quorum_list(100, PODS, paginated),
+        quorum_list(100, ("", "v1", "events"), paginated),
     ]
 }
 
 /// The request mix of the read scenarios: GETs and LISTs of a Job, its namespace and its node pool.
-pub fn reads(namespace: &str, pool: &str, nodes: u32, job: &str) -> Vec<Value> {
+pub fn read_mix(namespace: &str, pool: &str, nodes: u32, job: &str) -> Vec<Value> {
     const JOBS: Resource = ("batch", "v1", "jobs");
     const NODES: Resource = ("", "v1", "nodes");
     const NAMESPACES: Resource = ("", "v1", "namespaces");
-    let pods = Of {
+    let pods = ListOptions {
         namespace,
-        ..Of::default()
+        ..ListOptions::default()
     };
     // Read the fourth node as kperf does, or the last node if there are fewer.
     let node = format!("{pool}-{}", nodes.saturating_sub(1).min(3));
     vec![
         stale_list(10, PODS, pods),
         stale_get(300, PODS, KWOK_NAMESPACE, &format!("{pool}-0")),
-        stale_list(10, JOBS, Of::default()),
+        stale_list(10, JOBS, ListOptions::default()),
         stale_get(300, JOBS, namespace, job),
-        stale_list(10, NODES, Of::default()),
-        stale_list(10, NAMESPACES, Of::default()),
+        stale_list(10, NODES, ListOptions::default()),
+        stale_list(10, NAMESPACES, ListOptions::default()),
         stale_get(300, NODES, "", &node),
         stale_get(300, NAMESPACES, "", namespace),
     ]
 }
 
 /// The grants for [`read_mix`] and for virtual nodes.
-pub const GRANTS_OF_READS: &[&str] = &[
+pub const READ_MIX_GRANTS: &[&str] = &[
     "create:nodes",
     "get:pods@virtualnodes-kperf-io",
     "list:jobs.batch",
@@ -103,18 +103,29 @@ pub const GRANTS_OF_READS: &[&str] = &[
 
 /// Builds a spec that ends after the total or the duration in `load`. If neither is set, it ends after `default_total`
 /// requests.
-pub fn spec(load: &Load, size: Size, total: u64, requests: Vec<Value>) -> Value {
+pub fn spec(
+    load: &LoadConfig,
+    size: RunnerSize,
+    default_total: u64,
+    requests: Vec<Value>,
+) -> Value {
     // As in kperf, 0 means unset.
-    let given = |number: Option<u64>| number.filter(|number| *number > 0);
-    let (total, duration) = match (given(load.total), given(load.duration)) {
+    let non_zero = |number: Option<u64>| number.filter(|number| *number > 0);
+    let (total, duration) = match (non_zero(load.total), non_zero(load.duration)) {
         (None, Some(duration)) => (0, duration),
-        (given, _) => (given.unwrap_or(total), 0),
+        (configured, _) => (configured.unwrap_or(default_total), 0),
     };
-    spec_of(load, size, total, duration, requests)
+    spec_with_length(load, size, total, duration, requests)
 }
 
 /// Builds a spec that ends after `total` requests or `duration` seconds.
-pub fn spec_of(load: &Load, size: Size, total: u64, duration: u64, requests: Vec<Value>) -> Value {
+pub fn spec_with_length(
+    load: &LoadConfig,
+    size: RunnerSize,
+    total: u64,
+    duration: u64,
+    requests: Vec<Value>,
+) -> Value {
     let rate = load.rate.map_or_else(|| size.rate.into(), Value::from);
     json!({
         "rate": rate, "total": total, "duration": duration,

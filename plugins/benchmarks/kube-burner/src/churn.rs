@@ -6,17 +6,17 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::{label, manifest};
 
 use crate::{
-    create::Creation,
-    entry::Entry,
+    config_file::{Churn, Job},
+    create::CreateJob,
     execute::{Execution, pause},
-    file::{Churn, Job},
-    found::{Found, FoundObject},
     namespaces,
-    pace::PacedBulk,
+    object_entry::ObjectEntry,
+    rate_limiter::PacedBulk,
+    selection::{SelectedObject, Selection},
 };
 
 /// Fields that are specific to one instance of an object, grouped by the JSON pointer of their parent.
-const OWN_FIELDS: [(&str, &[&str]); 3] = [
+const INSTANCE_FIELDS: [(&str, &[&str]); 3] = [
     (
         "/metadata",
         &[
@@ -42,25 +42,30 @@ const OWN_FIELDS: [(&str, &[&str]); 3] = [
 ];
 
 /// Identifies an object by entry index, iteration and replica.
-type Key = (usize, u64, u64);
+type ObjectKey = (usize, u64, u64);
 
 pub(crate) fn run(
     execution: &mut Execution<'_>,
-    creation: &mut Creation<'_>,
+    creation: &mut CreateJob<'_>,
     churn: &Churn,
 ) -> Result<(), Failure> {
-    let began_ns = run::now_ns();
+    let start_ns = run::now_ns();
     let duration_ns = u64::try_from(churn.duration.ns).unwrap_or(0);
     let is_over = |cycles: u64| {
-        let by_time = duration_ns > 0 && run::now_ns() >= began_ns.saturating_add(duration_ns);
-        by_time || churn.cycles > 0 && cycles >= churn.cycles
+        let is_expired = duration_ns > 0 && run::now_ns() >= start_ns.saturating_add(duration_ns);
+        is_expired || churn.cycles > 0 && cycles >= churn.cycles
     };
-    let mut made_in = BTreeMap::new();
+    let mut created_in_cycle = BTreeMap::new();
     let mut cycles = 0;
     while !is_over(cycles) {
         run::progress("churn", cycles, churn.cycles);
         if churn.mode == "objects" {
-            replace_objects(execution, creation, churn, (cycles + 1, &mut made_in))?;
+            replace_objects(
+                execution,
+                creation,
+                churn,
+                (cycles + 1, &mut created_in_cycle),
+            )?;
         } else if !replace_namespaces(execution, creation, churn)? {
             let message = "churn was skipped: the job created no namespaces";
             findings::warning("no-churn", message);
@@ -69,13 +74,13 @@ pub(crate) fn run(
         cycles += 1;
         pause("wait between cycles", churn.delay.ns)?;
     }
-    let ended_ns = run::now_ns();
-    execution.churn_ns = Some((began_ns, ended_ns));
-    let labels = [label("job", &creation.work.job.name)];
+    let end_ns = run::now_ns();
+    execution.churn_ns = Some((start_ns, end_ns));
+    let labels = [label("job", &creation.plan.job.name)];
     for (name, value, unit) in [
         ("churn_cycles", cycles as f64, "cycles"),
-        ("churn_start", began_ns as f64 / 1e9, "seconds"),
-        ("churn_end", ended_ns as f64 / 1e9, "seconds"),
+        ("churn_start", start_ns as f64 / 1e9, "seconds"),
+        ("churn_end", end_ns as f64 / 1e9, "seconds"),
     ] {
         run::report_metric(name, value, unit, &labels);
     }
@@ -83,73 +88,79 @@ pub(crate) fn run(
 }
 
 /// Returns `percent` percent of `total`, but at least 1 unless `total` is 0.
-fn share(percent: u64, all: usize) -> usize {
-    let part = all as u64 * percent.min(100) / 100;
-    usize::try_from(part).unwrap_or(all).max(1).min(all)
+fn churn_count(percent: u64, total: usize) -> usize {
+    let part = total as u64 * percent.min(100) / 100;
+    usize::try_from(part).unwrap_or(total).max(1).min(total)
 }
 
 /// Deletes a range of consecutive namespaces and the cluster-scoped objects of their iterations, and recreates them.
 /// Returns false if the job created no namespaces.
 fn replace_namespaces(
     execution: &mut Execution<'_>,
-    creation: &mut Creation<'_>,
+    creation: &mut CreateJob<'_>,
     churn: &Churn,
 ) -> Result<bool, Failure> {
-    let work = creation.work;
-    let is_own = |at: &u64| {
-        let name = namespaces::name_of(work, *at);
-        execution.namespaces.is_of_job(&name, work)
+    let plan = creation.plan;
+    let has_job_namespace = |iteration: &u64| {
+        let name = namespaces::name_for_iteration(plan, *iteration);
+        execution.namespaces.is_created_by(&name, plan)
     };
-    let own: Vec<u64> = (0..work.job.job_iterations).filter(is_own).collect();
-    let numbers: BTreeSet<u64> = own
+    let candidates: Vec<u64> = (0..plan.job.job_iterations)
+        .filter(has_job_namespace)
+        .collect();
+    let numbers: BTreeSet<u64> = candidates
         .iter()
-        .map(|at| namespaces::number_of(work, *at))
+        .map(|iteration| namespaces::index_for_iteration(plan, *iteration))
         .collect();
     let numbers: Vec<u64> = numbers.into_iter().collect();
     // Iterations that share an object are replaced together.
-    let shared = creation.entries.iter();
-    let shared = shared.map(|entry| entry.object.repeat_every_n_iterations);
-    let together = usize::try_from(shared.max().unwrap_or(1).max(1)).unwrap_or(1);
-    let whole = match numbers.len() / together * together {
+    let repeat_intervals = creation.entries.iter();
+    let repeat_intervals = repeat_intervals.map(|entry| entry.object.repeat_every_n_iterations);
+    let block_size = usize::try_from(repeat_intervals.max().unwrap_or(1).max(1)).unwrap_or(1);
+    let max_count = match numbers.len() / block_size * block_size {
         0 => numbers.len(),
-        whole => whole,
+        max_count => max_count,
     };
-    let count = share(churn.percent, numbers.len()).next_multiple_of(together);
-    let count = count.min(whole);
+    let count = churn_count(churn.percent, numbers.len()).next_multiple_of(block_size);
+    let count = count.min(max_count);
     if count == 0 {
         return Ok(false);
     }
-    let places = (numbers.len() - count) / together + 1;
-    let first = execution.random.below(places as u64) * together as u64;
+    let start_positions = (numbers.len() - count) / block_size + 1;
+    let first = execution.random.below(start_positions as u64) * block_size as u64;
     let chosen: BTreeSet<u64> = (numbers.into_iter())
         .skip(usize::try_from(first).unwrap_or(0))
         .take(count)
         .collect();
-    let is_chosen = |at: &u64| chosen.contains(&namespaces::number_of(work, *at));
-    let iterations: Vec<u64> = own.into_iter().filter(is_chosen).collect();
+    let is_chosen =
+        |iteration: &u64| chosen.contains(&namespaces::index_for_iteration(plan, *iteration));
+    let iterations: Vec<u64> = candidates.into_iter().filter(is_chosen).collect();
 
-    let mut outside = Vec::new();
+    let mut cluster_scoped = Vec::new();
     for entry in creation.entries.iter().filter(|entry| !entry.is_namespaced) {
-        let mut found = Found::by(&entry.kind, &entry.selector(work, execution.run_id))?;
-        let is_chosen = |object: &FoundObject| iterations.binary_search(&object.iteration).is_ok();
-        found.objects.retain(is_chosen);
+        let mut selection = Selection::new(&entry.kind, &entry.selector(plan, execution.run_id))?;
+        let is_chosen =
+            |object: &SelectedObject| iterations.binary_search(&object.iteration).is_ok();
+        selection.objects.retain(is_chosen);
         let name = format!("delete {} for churn", entry.kind.kind);
-        let gone = found.delete_in_foreground(&name, None, &mut execution.problems)?;
-        outside.push((found, gone));
+        let deleted = selection.delete_in_foreground(&name, None, &mut execution.problems)?;
+        cluster_scoped.push((selection, deleted));
     }
-    let names = iterations.iter().map(|at| namespaces::name_of(work, *at));
+    let names = iterations
+        .iter()
+        .map(|iteration| namespaces::name_for_iteration(plan, *iteration));
     let names: BTreeSet<String> = names.collect();
     let names: Vec<String> = names.into_iter().collect();
     execution
         .namespaces
-        .delete(&names, work, &mut execution.problems)?;
-    for (found, gone) in outside {
-        wait_gone(execution, work.job, &found, gone)?;
+        .delete(&names, plan, &mut execution.problems)?;
+    for (selection, deleted) in cluster_scoped {
+        wait_for_deletion(execution, plan.job, &selection, deleted)?;
     }
     for entry in &mut creation.entries {
         let is_deleted = !entry.is_namespaced || entry.is_in_job_namespaces();
         if let Some(group) = entry.group.as_mut().filter(|_| is_deleted) {
-            group.forget(entry.object.count(&iterations))?;
+            group.record_deletions(entry.object.count(&iterations))?;
         }
     }
     pause("wait before recreating", churn.delete_delay.ns)?;
@@ -160,58 +171,66 @@ fn replace_namespaces(
 /// Replaces the oldest objects of each entry. `created_in_cycle` holds the cycle in which each object was last created.
 fn replace_objects(
     execution: &mut Execution<'_>,
-    creation: &mut Creation<'_>,
+    creation: &mut CreateJob<'_>,
     churn: &Churn,
-    (cycle, made_in): (u64, &mut BTreeMap<Key, u64>),
+    (cycle, created_in_cycle): (u64, &mut BTreeMap<ObjectKey, u64>),
 ) -> Result<(), Failure> {
-    let work = creation.work;
+    let plan = creation.plan;
     let mut replaced = Vec::new();
     for entry in creation.entries.iter_mut().filter(is_churned) {
         execution.limiter.wait()?;
-        let mut found = Found::whole(&entry.kind, &entry.selector(work, execution.run_id))?;
-        let key = |object: &FoundObject| (entry.index, object.iteration, object.replica);
-        let age = |object: &FoundObject| (made_in.get(&key(object)).copied(), key(object));
-        found.objects.sort_by_key(age);
-        found
+        let mut selection =
+            Selection::with_bodies(&entry.kind, &entry.selector(plan, execution.run_id))?;
+        let key = |object: &SelectedObject| (entry.index, object.iteration, object.replica);
+        let age =
+            |object: &SelectedObject| (created_in_cycle.get(&key(object)).copied(), key(object));
+        selection.objects.sort_by_key(age);
+        selection
             .objects
-            .truncate(share(churn.percent, found.objects.len()));
-        let (kind, objects) = (Kind::from(&found.kind), found.objects.iter_mut());
-        for object in objects.filter(|object| object.stored.is_empty()) {
-            object.stored = cluster::get(&kind, &object.namespace, &object.name)?;
+            .truncate(churn_count(churn.percent, selection.objects.len()));
+        let (kind, objects) = (Kind::from(&selection.kind), selection.objects.iter_mut());
+        for object in objects.filter(|object| object.body.is_empty()) {
+            object.body = cluster::get(&kind, &object.namespace, &object.name)?;
         }
         // Plugin memory is limited, so keep only the fields that are needed to recreate the object.
-        for object in &mut found.objects {
-            object.stored = renewed(&found.kind, &object.stored)?.to_string();
+        for object in &mut selection.objects {
+            object.body = trim_object(&selection.kind, &object.body)?.to_string();
         }
         let name = format!("delete {} for churn", entry.kind.kind);
         let (limiter, problems) = (&mut execution.limiter, &mut execution.problems);
-        let gone = found.delete_in_foreground(&name, Some(limiter), problems)?;
+        let deleted = selection.delete_in_foreground(&name, Some(limiter), problems)?;
         if let Some(group) = &mut entry.group {
-            group.forget(gone)?;
+            group.record_deletions(deleted)?;
         }
-        replaced.push((found, gone));
+        replaced.push((selection, deleted));
     }
-    for (found, gone) in &replaced {
-        wait_gone(execution, work.job, found, *gone)?;
+    for (selection, deleted) in &replaced {
+        wait_for_deletion(execution, plan.job, selection, *deleted)?;
     }
     pause("wait before recreating", churn.delete_delay.ns)?;
-    let total = replaced.iter().map(|(_, gone)| gone).sum();
-    let mut bulk = PacedBulk::new(format!("create {}", work.job.name), total);
+    let total = replaced.iter().map(|(_, deleted)| deleted).sum();
+    let mut bulk = PacedBulk::new(format!("create {}", plan.job.name), total);
     let mut oldest_first = Vec::new();
     let entries = creation.entries.iter_mut().filter(is_churned);
-    for (entry, (found, _)) in entries.zip(&replaced) {
-        entry.pushed += found.objects.len() as u64;
-        for object in &found.objects {
+    for (entry, (selection, _)) in entries.zip(&replaced) {
+        entry.pushed += selection.objects.len() as u64;
+        for object in &selection.objects {
             let (iteration, replica) = (object.iteration, object.replica);
-            let before = made_in.insert((entry.index, iteration, replica), cycle);
-            let age = (before, entry.group_id(), iteration, entry.index, replica);
-            oldest_first.push((age, &object.stored));
+            let previous_cycle = created_in_cycle.insert((entry.index, iteration, replica), cycle);
+            let age = (
+                previous_cycle,
+                entry.group_id(),
+                iteration,
+                entry.index,
+                replica,
+            );
+            oldest_first.push((age, &object.body));
         }
     }
     oldest_first.sort_unstable_by_key(|(age, _)| *age);
-    for (_, stored) in oldest_first {
-        let again = Operation::create(&serde_json::from_str::<Value>(stored)?);
-        bulk.push(&mut execution.limiter, again)?;
+    for (_, body) in oldest_first {
+        let operation = Operation::create(&serde_json::from_str::<Value>(body)?);
+        bulk.push(&mut execution.limiter, operation)?;
     }
     creation.finish_bulk(execution, bulk)?;
     creation.wait(execution, None, None)
@@ -219,19 +238,19 @@ fn replace_objects(
 
 /// kube-burner reads each deleted object to verify that it is gone. These reads count against the job's rate limit and
 /// lengthen each cycle.
-fn wait_gone(
+fn wait_for_deletion(
     execution: &mut Execution<'_>,
     job: &Job,
-    found: &Found,
-    gone: u64,
+    selection: &Selection,
+    deleted: u64,
 ) -> Result<(), Failure> {
-    (0..gone).try_for_each(|_| execution.limiter.wait())?;
-    found.wait_gone(gone, job, &mut execution.problems)
+    (0..deleted).try_for_each(|_| execution.limiter.wait())?;
+    selection.wait_for_deletions(deleted, job, &mut execution.problems)
 }
 
 /// Returns the object that kube-burner creates in place of a deleted one (`trimObject`): the stored object, including
 /// fields such as a pod's node, without the instance-specific fields.
-fn renewed(kind: &manifest::Kind, stored: &str) -> Result<Value, Failure> {
+fn trim_object(kind: &manifest::Kind, stored: &str) -> Result<Value, Failure> {
     let mut object: Value = serde_json::from_str(stored)?;
     // List items have no `apiVersion` and `kind`.
     object["apiVersion"] = (&*kind.api_version).into();
@@ -240,15 +259,15 @@ fn renewed(kind: &manifest::Kind, stored: &str) -> Result<Value, Failure> {
         // The API server ignores the status on create.
         fields.remove("status");
     }
-    for (place, fields) in OWN_FIELDS {
-        if let Some(Value::Object(place)) = object.pointer_mut(place) {
-            place.retain(|field, _| !fields.contains(&&**field));
+    for (pointer, fields) in INSTANCE_FIELDS {
+        if let Some(Value::Object(parent)) = object.pointer_mut(pointer) {
+            parent.retain(|field, _| !fields.contains(&&**field));
         }
     }
     Ok(object)
 }
 
-fn is_churned(entry: &&mut Entry<'_>) -> bool {
+fn is_churned(entry: &&mut ObjectEntry<'_>) -> bool {
     entry.object.churn
 }
 
@@ -257,8 +276,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pod_is_created_again_with_its_node() {
-        let kind = manifest::Kind::of(&json!({"apiVersion": "v1", "kind": "Pod"}));
+    fn recreated_pod_keeps_node_and_drops_instance_fields() {
+        let kind = manifest::Kind::from_manifest(&json!({"apiVersion": "v1", "kind": "Pod"}));
         let stored = json!({
             "metadata": {"name": "p", "uid": "1", "resourceVersion": "2", "ownerReferences": [], "labels": {"a": "b"}},
             "spec": {"nodeName": "n"},
@@ -267,6 +286,6 @@ mod tests {
             "apiVersion": "v1", "kind": "Pod",
             "metadata": {"name": "p", "labels": {"a": "b"}}, "spec": {"nodeName": "n"},
         });
-        assert_eq!(renewed(&kind, &stored.to_string()).unwrap(), expected);
+        assert_eq!(trim_object(&kind, &stored.to_string()).unwrap(), expected);
     }
 }

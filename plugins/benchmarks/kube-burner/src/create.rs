@@ -6,66 +6,69 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::{Problems, label};
 
 use crate::{
-    entry::Entry,
-    execute::{Execution, Work, pause},
-    file::Hook,
-    found::Found,
+    config_file::Hook,
+    execute::{Execution, JobPlan, pause},
     health,
-    measure::Measured,
+    measure::JobMeasurements,
     namespaces,
-    pace::PacedBulk,
+    object_entry::ObjectEntry,
+    rate_limiter::PacedBulk,
+    selection::Selection,
 };
 
-pub(crate) struct Creation<'a> {
-    pub(crate) work: Work<'a>,
-    pub(crate) entries: Vec<Entry<'a>>,
+pub(crate) struct CreateJob<'a> {
+    pub(crate) plan: JobPlan<'a>,
+    pub(crate) entries: Vec<ObjectEntry<'a>>,
     /// When the last bulk operation finished.
     created_ns: u64,
     /// Indexes of entries whose objects did not become ready in time. Their current state is not waited for again.
-    late: BTreeSet<usize>,
+    timed_out: BTreeSet<usize>,
 }
 
 /// Runs a job with `incrementalLoad`. Each step creates all objects from scratch and then deletes them.
-pub(crate) fn in_steps(execution: &mut Execution<'_>, work: Work<'_>) -> Result<(), Failure> {
-    let Some(steps) = &work.job.incremental_load else {
+pub(crate) fn run_incremental(
+    execution: &mut Execution<'_>,
+    plan: JobPlan<'_>,
+) -> Result<(), Failure> {
+    let Some(steps) = &plan.job.incremental_load else {
         return Ok(());
     };
-    for iterations in steps.iterations(work.job.job_iterations) {
-        let problems = execution.problems.0.len();
-        let mut creation = Creation::start(execution, work)?;
-        let measured = Measured::start(execution, work, Some(iterations))?;
-        let began_ns = run::now_ns();
-        let mut done = creation.run(execution, iterations, Some(iterations));
-        if done.is_ok() {
-            done = creation.verify(&mut execution.problems, execution.run_id, iterations);
+    for iterations in steps.iterations(plan.job.job_iterations) {
+        let problems_before = execution.problems.0.len();
+        let mut creation = CreateJob::start(execution, plan)?;
+        let measurements = JobMeasurements::start(execution, plan, Some(iterations))?;
+        let start_ns = run::now_ns();
+        let mut result = creation.run(execution, iterations, Some(iterations));
+        if result.is_ok() {
+            result = creation.verify(&mut execution.problems, execution.run_id, iterations);
         }
-        measured.report(execution, Some(&creation), done.is_ok())?;
-        if done.is_ok() {
-            done = check_health(execution, &steps.health_check_script);
+        measurements.report(execution, Some(&creation), result.is_ok())?;
+        if result.is_ok() {
+            result = check_health(execution, &steps.health_check_script);
         }
-        let is_last = done.is_err() || execution.problems.0.len() > problems;
-        if !is_last {
-            done = creation.delete_all(execution);
+        let has_failed = result.is_err() || execution.problems.0.len() > problems_before;
+        if !has_failed {
+            result = creation.delete_all(execution);
         }
         creation.finish()?;
-        done?;
-        if is_last {
+        result?;
+        if has_failed {
             break;
         }
-        report_step(&work.job.name, iterations, began_ns);
+        report_step(&plan.job.name, iterations, start_ns);
         pause("pause between steps", steps.step_delay.ns)?;
     }
     Ok(())
 }
 
 /// Reports the start and duration of a step. The duration includes the deletion of its objects.
-fn report_step(job: &str, iterations: u64, began_ns: u64) {
+fn report_step(job: &str, iterations: u64, start_ns: u64) {
     let labels = [
         label("job", job),
         label("iterations", iterations.to_string()),
     ];
-    let elapsed_ns = run::now_ns().saturating_sub(began_ns);
-    for (name, ns) in [("step_start", began_ns), ("step_elapsed", elapsed_ns)] {
+    let elapsed_ns = run::now_ns().saturating_sub(start_ns);
+    for (name, ns) in [("step_start", start_ns), ("step_elapsed", elapsed_ns)] {
         run::report_metric(name, ns as f64 / 1e9, "seconds", &labels);
     }
 }
@@ -83,13 +86,13 @@ fn check_health(execution: &mut Execution<'_>, script: &str) -> Result<(), Failu
     execution.run_hook(&hook)
 }
 
-impl<'a> Creation<'a> {
-    pub(crate) fn start(execution: &Execution<'_>, work: Work<'a>) -> Result<Self, Failure> {
+impl<'a> CreateJob<'a> {
+    pub(crate) fn start(execution: &Execution<'_>, plan: JobPlan<'a>) -> Result<Self, Failure> {
         Ok(Self {
-            work,
-            entries: Entry::start_all(work, execution.run_id)?,
+            plan,
+            entries: ObjectEntry::start_all(plan, execution.run_id)?,
             created_ns: 0,
-            late: BTreeSet::new(),
+            timed_out: BTreeSet::new(),
         })
     }
 
@@ -100,12 +103,12 @@ impl<'a> Creation<'a> {
         iterations: u64,
         step: Option<u64>,
     ) -> Result<(), Failure> {
-        let (began_ns, created_before) = (run::now_ns(), execution.created);
+        let (start_ns, created_before) = (run::now_ns(), execution.created);
         let iterations: Vec<u64> = (0..iterations).collect();
         self.create(execution, &iterations, false)?;
         let created = execution.created - created_before;
-        let elapsed_ns = self.created_ns.saturating_sub(began_ns).max(1);
-        let mut labels = vec![label("job", &self.work.job.name)];
+        let elapsed_ns = self.created_ns.saturating_sub(start_ns).max(1);
+        let mut labels = vec![label("job", &self.plan.job.name)];
         labels.extend(step.map(|step| label("step", step.to_string())));
         // The elapsed time includes pauses between iterations. Objects that churn recreates are not counted.
         run::report_metric(
@@ -122,19 +125,21 @@ impl<'a> Creation<'a> {
         &mut self,
         execution: &mut Execution<'_>,
         iterations: &[u64],
-        is_again: bool,
+        is_recreation: bool,
     ) -> Result<(), Failure> {
-        let job = self.work.job;
-        let groups: BTreeSet<i64> = self.entries.iter().map(Entry::group_id).collect();
+        let job = self.plan.job;
+        let groups: BTreeSet<i64> = self.entries.iter().map(ObjectEntry::group_id).collect();
         let is_grouped = groups.iter().any(|id| *id > 0);
         if self.needs_namespaces() && (is_grouped || job.pre_create_namespaces) {
             for iteration in iterations {
-                execution
-                    .ensure_namespace(self.work, &namespaces::name_of(self.work, *iteration))?;
+                execution.ensure_namespace(
+                    self.plan,
+                    &namespaces::name_for_iteration(self.plan, *iteration),
+                )?;
             }
         }
         if !is_grouped {
-            self.create_group(execution, iterations, is_again, None)?;
+            self.create_group(execution, iterations, is_recreation, None)?;
             return if job.wait_when_finished {
                 self.wait(execution, None, None)
             } else {
@@ -142,79 +147,88 @@ impl<'a> Creation<'a> {
             };
         }
         for id in groups {
-            self.create_group(execution, iterations, is_again, Some(id))?;
+            self.create_group(execution, iterations, is_recreation, Some(id))?;
             if job.wait_when_finished || job.pod_wait {
                 self.wait(execution, Some(id), None)?;
             }
-            self.end_group(execution, id)?;
+            self.finish_group(execution, id)?;
         }
         Ok(())
     }
 
     fn needs_namespaces(&self) -> bool {
-        self.entries.iter().any(Entry::is_in_job_namespaces)
+        self.entries.iter().any(ObjectEntry::is_in_job_namespaces)
     }
 
-    fn of_group(&mut self, group: Option<i64>) -> impl Iterator<Item = &mut Entry<'a>> {
+    fn entries_in_group(
+        &mut self,
+        group: Option<i64>,
+    ) -> impl Iterator<Item = &mut ObjectEntry<'a>> {
         let entries = self.entries.iter_mut();
-        entries.filter(move |entry| entry.is_of_group(group))
+        entries.filter(move |entry| entry.is_in_group(group))
     }
 
     fn create_group(
         &mut self,
         execution: &mut Execution<'_>,
         iterations: &[u64],
-        is_again: bool,
+        is_recreation: bool,
         group: Option<i64>,
     ) -> Result<(), Failure> {
-        let (work, job) = (self.work, self.work.job);
+        let (plan, job) = (self.plan, self.plan.job);
         let name = format!("create {}", job.name);
         let has_hook = job.hooks.iter().any(|hook| hook.when == "onEachIteration");
         if self.entries.is_empty() && !has_hook {
             return Ok(());
         }
-        let waits_each = group.is_none() && job.pod_wait && !job.wait_when_finished;
+        let waits_per_iteration = group.is_none() && job.pod_wait && !job.wait_when_finished;
         // Churn does not delete objects whose template sets a namespace, so their names are still in use.
-        let is_due = |entry: &Entry<'_>| {
+        let should_create = |entry: &ObjectEntry<'_>| {
             let is_deleted = !entry.is_namespaced || entry.is_in_job_namespaces();
-            !is_again || is_deleted || entry.has_generated_names
+            !is_recreation || is_deleted || entry.has_generated_names
         };
-        let due = self.of_group(group).filter(|entry| is_due(entry));
-        let total = due.map(|entry| entry.object.count(iterations)).sum();
+        let pending = self
+            .entries_in_group(group)
+            .filter(|entry| should_create(entry));
+        let total = pending.map(|entry| entry.object.count(iterations)).sum();
         let mut bulk = PacedBulk::new(name.clone(), total);
-        let mut waited = BTreeSet::new();
+        let mut waited_namespaces = BTreeSet::new();
         for &iteration in iterations {
             if has_hook {
-                bulk.wait_begun(&mut execution.limiter)?;
-                execution.hooks(work, "onEachIteration")?;
+                bulk.wait_until_dispatched(&mut execution.limiter)?;
+                execution.run_hooks(plan, "onEachIteration")?;
             }
-            let namespace = namespaces::name_of(work, iteration);
-            if self.needs_namespaces() && !execution.namespaces.has(&namespace) {
-                bulk.wait_begun(&mut execution.limiter)?;
-                execution.ensure_namespace(work, &namespace)?;
+            let namespace = namespaces::name_for_iteration(plan, iteration);
+            if self.needs_namespaces() && !execution.namespaces.contains(&namespace) {
+                bulk.wait_until_dispatched(&mut execution.limiter)?;
+                execution.ensure_namespace(plan, &namespace)?;
             }
-            for at in 0..self.entries.len() {
-                let is_next = |entry: &&Entry<'_>| {
-                    entry.is_of_group(group) && is_due(entry) && entry.object.is_of(iteration)
+            for index in 0..self.entries.len() {
+                let is_in_iteration = |entry: &&ObjectEntry<'_>| {
+                    entry.is_in_group(group)
+                        && should_create(entry)
+                        && entry.object.is_created_in(iteration)
                 };
-                let Some(entry) = self.entries.get(at).filter(is_next) else {
+                let Some(entry) = self.entries.get(index).filter(is_in_iteration) else {
                     continue;
                 };
-                if !entry.is_known {
+                if !entry.is_kind_known {
                     self.finish_bulk(execution, bulk)?;
-                    self.start_late(execution, at, &namespace)?;
+                    self.start_deferred(execution, index, &namespace)?;
                     bulk = PacedBulk::new(name.clone(), total);
                 }
-                self.push(execution, &mut bulk, at, (iteration, &namespace))?;
+                self.push(execution, &mut bulk, index, (iteration, &namespace))?;
             }
             // As in kube-burner, only the first iteration of a namespace is waited for.
-            if waits_each && (!job.namespaced_iterations || waited.insert(namespace.clone())) {
+            if waits_per_iteration
+                && (!job.namespaced_iterations || waited_namespaces.insert(namespace.clone()))
+            {
                 self.finish_bulk(execution, bulk)?;
                 self.wait(execution, None, Some(&namespace))?;
                 bulk = PacedBulk::new(name.clone(), total);
             }
             if job.job_iteration_delay.ns > 0 {
-                bulk.wait_begun(&mut execution.limiter)?;
+                bulk.wait_until_dispatched(&mut execution.limiter)?;
                 pause("wait between iterations", job.job_iteration_delay.ns)?;
             }
         }
@@ -222,19 +236,19 @@ impl<'a> Creation<'a> {
     }
 
     /// Starts an entry whose kind was unknown to the server when the job started.
-    fn start_late(
+    fn start_deferred(
         &mut self,
         execution: &mut Execution<'_>,
-        at: usize,
+        index: usize,
         namespace: &str,
     ) -> Result<(), Failure> {
         let mut kinds = self.entries.iter().map(|entry| &entry.kind.kind);
-        let has_definition = kinds.any(|kind| kind == "CustomResourceDefinition");
-        if let Some(entry) = self.entries.get_mut(at) {
-            entry.start_late(self.work, execution.run_id, has_definition)?;
+        let has_crd = kinds.any(|kind| kind == "CustomResourceDefinition");
+        if let Some(entry) = self.entries.get_mut(index) {
+            entry.start_deferred(self.plan, execution.run_id, has_crd)?;
         }
         if self.needs_namespaces() {
-            execution.ensure_namespace(self.work, namespace)?;
+            execution.ensure_namespace(self.plan, namespace)?;
         }
         Ok(())
     }
@@ -244,16 +258,16 @@ impl<'a> Creation<'a> {
         &mut self,
         execution: &mut Execution<'_>,
         bulk: &mut PacedBulk,
-        at: usize,
+        index: usize,
         (iteration, namespace): (u64, &str),
     ) -> Result<(), Failure> {
-        let Some(entry) = self.entries.get_mut(at) else {
+        let Some(entry) = self.entries.get_mut(index) else {
             return Ok(());
         };
-        execution.namespaces.may_be_of_template |= entry.kind.kind == "Namespace";
+        execution.namespaces.has_templated_namespaces |= entry.kind.kind == "Namespace";
         for replica in 1..=entry.object.replicas {
-            let place = (iteration, replica);
-            let object = entry.manifest(self.work, execution.run_id, place, namespace)?;
+            let position = (iteration, replica);
+            let object = entry.manifest(self.plan, execution.run_id, position, namespace)?;
             bulk.push(&mut execution.limiter, Operation::create(&object))?;
             entry.pushed += 1;
         }
@@ -271,14 +285,14 @@ impl<'a> Creation<'a> {
         execution.created += outcome.succeeded;
         let is_complete = failures.is_none();
         if let Some(message) = failures {
-            execution.note_failed_creations(&outcome, message);
+            execution.report_failed_creations(&outcome, message);
         }
         for entry in &mut self.entries {
             let pushed = std::mem::take(&mut entry.pushed);
             if let Some(group) = &mut entry.group {
                 group.created += pushed;
                 if !is_complete {
-                    group.forget_missing()?;
+                    group.exclude_missing()?;
                 }
             }
         }
@@ -293,34 +307,42 @@ impl<'a> Creation<'a> {
         group: Option<i64>,
         namespace: Option<&str>,
     ) -> Result<(), Failure> {
-        let (work, job) = (self.work, self.work.job);
+        let (plan, job) = (self.plan, self.plan.job);
         let max_wait_ns = job.max_wait_ns();
         // Entries of the same kind wait for the same objects. Skip duplicates, because each wait starts with a list.
-        let mut done = Vec::new();
-        let mut late = std::mem::take(&mut self.late);
-        for entry in self.of_group(group) {
+        let mut finished_waits = Vec::new();
+        let mut timed_out = std::mem::take(&mut self.timed_out);
+        for entry in self.entries_in_group(group) {
             let problems = &mut execution.problems;
-            let (before, deadline) = (problems.0.len(), run::now_ns().saturating_add(max_wait_ns));
-            if let Some(own) = &entry.group {
-                own.wait_running(deadline, max_wait_ns, problems)?;
+            let (problems_before, deadline) =
+                (problems.0.len(), run::now_ns().saturating_add(max_wait_ns));
+            if let Some(tracked) = &entry.group {
+                tracked.wait_running(deadline, max_wait_ns, problems)?;
             }
-            let is_in_time = problems.0.len() == before && !late.contains(&entry.index);
-            let awaited = entry.awaited(work, namespace);
-            if let Some(awaited) = awaited.filter(|one| is_in_time && !done.contains(one)) {
+            let is_in_time =
+                problems.0.len() == problems_before && !timed_out.contains(&entry.index);
+            let awaited = entry.wait_target(plan, namespace);
+            if let Some(awaited) =
+                awaited.filter(|target| is_in_time && !finished_waits.contains(target))
+            {
                 awaited.wait_until(deadline, job, problems)?;
-                done.push(awaited);
+                finished_waits.push(awaited);
             }
-            if let Some(own) = entry.group.as_mut().filter(|_| problems.0.len() > before) {
-                own.give_up();
-                late.insert(entry.index);
+            if let Some(tracked) = entry
+                .group
+                .as_mut()
+                .filter(|_| problems.0.len() > problems_before)
+            {
+                tracked.abandon_pending();
+                timed_out.insert(entry.index);
             }
         }
-        self.late = late;
+        self.timed_out = timed_out;
         Ok(())
     }
 
     /// Deletes a group's objects that have `gc` set, with the configured pauses before and after.
-    fn end_group(&mut self, execution: &mut Execution<'_>, id: i64) -> Result<(), Failure> {
+    fn finish_group(&mut self, execution: &mut Execution<'_>, id: i64) -> Result<(), Failure> {
         let groups = || {
             let entries = self.entries.iter().filter(|entry| entry.group_id() == id);
             entries.map(|entry| &entry.object.group)
@@ -329,8 +351,9 @@ impl<'a> Creation<'a> {
         let after_ns = groups().map(|group| group.pause_after_gc.ns).max();
         pause("pause before deleting a group", before_ns.unwrap_or(0))?;
         if groups().any(|group| group.gc) {
-            let is_to_go = |entry: &Entry<'_>| entry.group_id() == id && entry.object.group.gc;
-            self.delete(execution, is_to_go, self.work.job.wait_for_deletion)?;
+            let should_delete =
+                |entry: &ObjectEntry<'_>| entry.group_id() == id && entry.object.group.gc;
+            self.delete(execution, should_delete, self.plan.job.wait_for_deletion)?;
             pause("pause after deleting a group", after_ns.unwrap_or(0))?;
         }
         Ok(())
@@ -339,36 +362,37 @@ impl<'a> Creation<'a> {
     fn delete(
         &mut self,
         execution: &mut Execution<'_>,
-        is_to_go: impl Fn(&Entry<'_>) -> bool,
-        waits: bool,
+        should_delete: impl Fn(&ObjectEntry<'_>) -> bool,
+        should_wait: bool,
     ) -> Result<(), Failure> {
-        let (work, problems) = (self.work, &mut execution.problems);
-        let mut leaving = Vec::new();
-        for entry in self.entries.iter_mut().filter(|entry| is_to_go(entry)) {
-            let found = Found::by(&entry.kind, &entry.selector(work, execution.run_id))?;
-            let name = format!("delete {} of {}", entry.kind.kind, work.job.name);
-            let count = found.delete_in_foreground(&name, None, problems)?;
+        let (plan, problems) = (self.plan, &mut execution.problems);
+        let mut terminating = Vec::new();
+        for entry in self.entries.iter_mut().filter(|entry| should_delete(entry)) {
+            let selection = Selection::new(&entry.kind, &entry.selector(plan, execution.run_id))?;
+            let name = format!("delete {} of {}", entry.kind.kind, plan.job.name);
+            let count = selection.delete_in_foreground(&name, None, problems)?;
             if let Some(group) = &mut entry.group {
-                group.forget(count)?;
+                group.record_deletions(count)?;
             }
-            leaving.push((found, count));
+            terminating.push((selection, count));
         }
-        for (found, count) in leaving.iter().filter(|_| waits) {
-            found.wait_gone(*count, work.job, problems)?;
+        for (selection, count) in terminating.iter().filter(|_| should_wait) {
+            selection.wait_for_deletions(*count, plan.job, problems)?;
         }
         Ok(())
     }
 
     pub(crate) fn delete_all(&mut self, execution: &mut Execution<'_>) -> Result<(), Failure> {
-        let work = self.work;
+        let plan = self.plan;
         let is_by_kind = execution.source.file.global.deletion_strategy == "gvr";
-        let takes_all = is_by_kind || execution.namespaces.has_found();
-        let is_to_go = |entry: &Entry<'_>| takes_all || !entry.is_in_job_namespaces();
-        self.delete(execution, is_to_go, true)?;
-        let names = execution.namespaces.of_job(work);
+        let deletes_every_kind = is_by_kind || execution.namespaces.has_preexisting();
+        let should_delete =
+            |entry: &ObjectEntry<'_>| deletes_every_kind || !entry.is_in_job_namespaces();
+        self.delete(execution, should_delete, true)?;
+        let names = execution.namespaces.created_by(plan);
         execution
             .namespaces
-            .delete(&names, work, &mut execution.problems)
+            .delete(&names, plan, &mut execution.problems)
     }
 
     /// Counts the objects at the end of the job: some may have existed before, or been deleted since.
@@ -378,21 +402,21 @@ impl<'a> Creation<'a> {
         run_id: &str,
         iterations: u64,
     ) -> Result<(), Failure> {
-        let job = self.work.job;
+        let job = self.plan.job;
         let iterations: Vec<u64> = (0..iterations).collect();
-        let kept = self.entries.iter().filter(|entry| !entry.object.group.gc);
-        for entry in kept.filter(|_| job.verify_objects) {
+        let retained = self.entries.iter().filter(|entry| !entry.object.group.gc);
+        for entry in retained.filter(|_| job.verify_objects) {
             let kind = &entry.kind.kind;
             let name = format!("{kind}s of {} at its end", job.name);
-            let within = Scope::everywhere().labels(entry.selector(self.work, run_id));
-            let options = TrackerOptions::new(name, Kind::from(&entry.kind), within);
-            let wanted = entry.object.count(&iterations);
-            let found = match Tracker::start(&options.milestone(Milestone::new("created"))) {
+            let scope = Scope::everywhere().labels(entry.selector(self.plan, run_id));
+            let options = TrackerOptions::new(name, Kind::from(&entry.kind), scope);
+            let expected = entry.object.count(&iterations);
+            let mismatch = match Tracker::start(&options.milestone(Milestone::new("created"))) {
                 Ok(objects) => match objects.counts().present {
-                    present if present == wanted => continue,
+                    present if present == expected => continue,
                     present => {
                         format!(
-                            "expected {wanted} {kind} objects at the end of the job, found {present}"
+                            "expected {expected} {kind} objects at the end of the job, found {present}"
                         )
                     }
                 },
@@ -404,7 +428,7 @@ impl<'a> Creation<'a> {
                     failure.message
                 ),
             };
-            let message = format!("job {}: {found}", job.name);
+            let message = format!("job {}: {mismatch}", job.name);
             if job.error_on_verify {
                 problems.add("verification-failed", message);
             } else {

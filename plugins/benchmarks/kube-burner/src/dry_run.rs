@@ -4,24 +4,24 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::{manifest, preview};
 
 use crate::{
-    execute::Work, file::Object, found::Found, kubevirt, namespaces, observe, others, preload,
-    source::Source,
+    config_file::Object, execute::JobPlan, existing_objects, kubevirt, loader::LoadedConfig,
+    measure_only, namespaces, preload, selection::Selection,
 };
 
-pub(crate) fn run(context: &RunContext, source: &Source) -> Result<(), Failure> {
+pub(crate) fn run(context: &RunContext, source: &LoadedConfig) -> Result<(), Failure> {
     if source.file.jobs.is_empty() {
-        say(&observe::described(&source.file));
+        print_message(&measure_only::describe(&source.file));
     }
     for (job, templates) in source.file.jobs.iter().zip(&source.templates) {
-        for line in describe(&context.run_id, Work { job, templates })? {
-            say(&line);
+        for line in describe(&context.run_id, JobPlan { job, templates })? {
+            print_message(&line);
         }
-        let work = Work { job, templates };
+        let plan = JobPlan { job, templates };
         if job.job_type == "create" {
-            preview::declare(context, creations(&context.run_id, work)?);
+            preview::declare(context, create_operations(&context.run_id, plan)?);
         } else {
             for object in &job.objects {
-                preview::declare(context, changes(&context.run_id, work, object));
+                preview::declare(context, selector_operations(&context.run_id, plan, object));
             }
         }
     }
@@ -29,19 +29,19 @@ pub(crate) fn run(context: &RunContext, source: &Source) -> Result<(), Failure> 
 }
 
 /// Returns one create operation per kind, and one for the job's namespaces if the job uses them.
-fn creations(run_id: &str, work: Work<'_>) -> Result<Vec<Operation>, Failure> {
+fn create_operations(run_id: &str, plan: JobPlan<'_>) -> Result<Vec<Operation>, Failure> {
     let mut operations = Vec::new();
-    for (object, template) in work.job.objects.iter().zip(work.templates) {
+    for (object, template) in plan.job.objects.iter().zip(plan.templates) {
         let Some(template) = template.as_ref().filter(|_| object.replicas > 0) else {
             continue;
         };
         for (document, first) in template.objects(run_id, 0, 1)?.iter().enumerate() {
-            let mut namespace = template.own_namespace(document, first);
+            let mut namespace = template.explicit_namespace(document, first);
             if namespace.is_empty() {
-                namespace = namespaces::name_of(work, 0);
+                namespace = namespaces::name_for_iteration(plan, 0);
                 operations.push(preview::namespace_creation());
             }
-            let kind = Kind::from(&manifest::Kind::of(first));
+            let kind = Kind::from(&manifest::Kind::from_manifest(first));
             operations.push(preview::creation(&kind, &namespace));
         }
     }
@@ -49,21 +49,25 @@ fn creations(run_id: &str, work: Work<'_>) -> Result<Vec<Operation>, Failure> {
 }
 
 /// Returns the requests of a delete, patch, read or kubevirt job for the objects that its selector currently matches.
-fn changes(run_id: &str, work: Work<'_>, object: &Object) -> Vec<Operation> {
-    let kind = others::kind_of(work, object);
-    let found = Found::by(&kind, &object.selector())
-        .inspect_err(|failure| preview::warn_incomplete(&format!("job {}", work.job.name), failure))
+fn selector_operations(run_id: &str, plan: JobPlan<'_>, object: &Object) -> Vec<Operation> {
+    let kind = existing_objects::target_kind(plan, object);
+    let selection = Selection::new(&kind, &object.selector())
+        .inspect_err(|failure| preview::warn_incomplete(&format!("job {}", plan.job.name), failure))
         .ok();
-    let kind = Kind::from(found.as_ref().map_or(&kind, |found| &found.kind));
-    let targets = found.iter().flat_map(|found| &found.objects);
-    let operation = |namespace: &str, name: &str| match &*work.job.job_type {
+    let kind = Kind::from(
+        selection
+            .as_ref()
+            .map_or(&kind, |selection| &selection.kind),
+    );
+    let targets = selection.iter().flat_map(|selection| &selection.objects);
+    let operation = |namespace: &str, name: &str| match &*plan.job.job_type {
         "delete" => Operation::delete(kind.clone(), namespace, name),
         "patch" => Operation::merge_patch(kind.clone(), namespace, name, &json!({})),
         _ => Operation::get(kind.clone(), namespace, name),
     };
-    if work.job.job_type == "kubevirt" {
+    if plan.job.job_type == "kubevirt" {
         return targets
-            .filter_map(|target| kubevirt::operation(work, run_id, object, (0, target)).ok())
+            .filter_map(|target| kubevirt::operation(plan, run_id, object, (0, target)).ok())
             .collect();
     }
     let mut operations: Vec<Operation> = targets
@@ -76,22 +80,22 @@ fn changes(run_id: &str, work: Work<'_>, object: &Object) -> Vec<Operation> {
     operations
 }
 
-fn say(line: &str) {
+fn print_message(line: &str) {
     run::progress(line, 0, 0);
     findings::info("dry-run", line);
 }
 
-fn describe(run_id: &str, work: Work<'_>) -> Result<Vec<String>, Failure> {
-    let Work { job, templates } = work;
+fn describe(run_id: &str, plan: JobPlan<'_>) -> Result<Vec<String>, Failure> {
+    let JobPlan { job, templates } = plan;
     let mut lines = vec![format!(
         "job {}: {}, {}, {} objects/s",
         job.name,
         job.job_type,
         kperf_text::count(job.job_iterations, "iteration"),
-        job.per_sec()
+        job.effective_qps()
     )];
-    if preload::is_due(&work) {
-        let images: Vec<String> = preload::images(work, run_id)?.into_iter().collect();
+    if preload::is_enabled(&plan) {
+        let images: Vec<String> = preload::images(plan, run_id)?.into_iter().collect();
         let line = format!(
             "job {}: pre-pull {} on all nodes (preLoadImages)",
             job.name,
@@ -112,13 +116,13 @@ fn describe(run_id: &str, work: Work<'_>) -> Result<Vec<String>, Failure> {
             continue;
         }
         let Some(template) = template.as_ref().filter(|_| job.job_type == "create") else {
-            let what = if object.kind.is_empty() {
+            let target = if object.kind.is_empty() {
                 &object.kube_virt_op
             } else {
                 &object.kind
             };
             lines.push(format!(
-                "job {}: {} {what} with labels {}",
+                "job {}: {} {target} with labels {}",
                 job.name,
                 job.job_type,
                 object.selector()

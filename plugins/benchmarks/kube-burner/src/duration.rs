@@ -11,7 +11,7 @@ pub struct Duration {
 }
 
 impl Duration {
-    pub(crate) const fn of_minutes(minutes: i64) -> Self {
+    pub(crate) const fn from_minutes(minutes: i64) -> Self {
         Self {
             ns: minutes * 60_000_000_000,
         }
@@ -22,10 +22,10 @@ impl<'de> Deserialize<'de> for Duration {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let ns = match Value::deserialize(deserializer)? {
             Value::String(text) => go_duration::parse(&text).map_err(D::Error::custom)?,
-            written if written == 0 => 0,
-            written => {
+            value if value == 0 => 0,
+            value => {
                 let message =
-                    format!("duration {written} has no unit; expected a value such as \"30s\"");
+                    format!("duration {value} has no unit; expected a value such as \"30s\"");
                 return Err(D::Error::custom(message));
             }
         };
@@ -38,11 +38,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_duration_needs_a_unit() {
-        let read = |json: &str| serde_json::from_str::<Duration>(json).map(|duration| duration.ns);
-        assert_eq!(read("\"1m\"").unwrap(), 60_000_000_000);
-        assert_eq!(read("0").unwrap(), 0);
-        let refused = read("3600").unwrap_err().to_string();
-        assert!(refused.contains("3600 has no unit"), "{refused}");
+    fn rejects_nonzero_duration_without_unit() {
+        let parse = |json: &str| serde_json::from_str::<Duration>(json).map(|duration| duration.ns);
+        assert_eq!(parse("\"1m\"").unwrap(), 60_000_000_000);
+        assert_eq!(parse("0").unwrap(), 0);
+        let error = parse("3600").unwrap_err().to_string();
+        assert!(error.contains("3600 has no unit"), "{error}");
     }
 }

@@ -3,24 +3,24 @@
 use std::{cell::Cell, collections::BTreeSet};
 
 use kperf_sdk::{benchmark::prelude::*, random::Random};
-use workload::{Problems, changes, ms};
+use workload::{Problems, ms, operations};
 
 use crate::{
-    beside::{Hooks, Watchers},
     churn,
-    create::{self, Creation},
-    file::{Hook, Job},
-    health,
-    measure::{self, Measured},
+    config_file::{Hook, Job},
+    create::{self, CreateJob},
+    existing_objects, health,
+    hooks_and_watchers::{Hooks, Watchers},
+    loader::LoadedConfig,
+    measure::{self, JobMeasurements},
+    measure_only,
     namespaces::Namespaces,
-    observe, others,
-    pace::Limiter,
     preload,
-    profiles::{Profiles, Window},
-    source::Source,
+    profiles::{JobWindow, Profiles},
+    rate_limiter::RateLimiter,
     summary,
     template::ObjectTemplate,
-    wait::Awaited,
+    wait::WaitTarget,
 };
 
 /// Labels set on all objects that jobs create, and on their pods.
@@ -31,8 +31,8 @@ pub(crate) const JOB_LABEL: &str = "kube-burner.io/job";
 pub(crate) struct Execution<'a> {
     pub(crate) run_id: &'a str,
     /// Label selector of the objects that are measured.
-    pub(crate) measured_objects: String,
-    pub(crate) source: &'a Source,
+    pub(crate) measurement_selector: String,
+    pub(crate) source: &'a LoadedConfig,
     pub(crate) start_unix_us: u64,
     pub(crate) random: Random,
     pub(crate) problems: Problems,
@@ -41,9 +41,9 @@ pub(crate) struct Execution<'a> {
     /// Number of objects that jobs patched, read, deleted or ran a KubeVirt operation on.
     pub(crate) changed: u64,
     /// Rate limiter of the current job.
-    pub(crate) limiter: Limiter,
+    pub(crate) limiter: RateLimiter,
     /// Rate limiter for namespace creation. kube-burner uses a second client for this, with its own limit.
-    namespace_limiter: Limiter,
+    namespace_limiter: RateLimiter,
     /// Start and end of the current job's churn.
     pub(crate) churn_ns: Option<(u64, u64)>,
     /// True once the pods have received the connections to probe for `netpolLatency`.
@@ -52,30 +52,30 @@ pub(crate) struct Execution<'a> {
     pub(crate) measured_names: BTreeSet<&'static str>,
     hooks: Hooks,
     /// Warnings already reported, so that they are not repeated in each iteration.
-    told: BTreeSet<String>,
+    reported_warnings: BTreeSet<String>,
     /// Running measurements of the current job, and of preceding jobs that set `metricsAggregate`.
-    measured: Option<Measured>,
+    measurements: Option<JobMeasurements>,
     /// Objects that the global `waitWhenFinished` waits for.
-    awaited_at_end: Vec<(&'a Job, Awaited)>,
+    final_waits: Vec<(&'a Job, WaitTarget)>,
 }
 
 /// A job with its templates.
 #[derive(Clone, Copy)]
-pub(crate) struct Work<'a> {
+pub(crate) struct JobPlan<'a> {
     pub(crate) job: &'a Job,
     pub(crate) templates: &'a [Option<ObjectTemplate>],
 }
 
 pub(crate) fn run(
     context: &RunContext,
-    source: &Source,
+    source: &LoadedConfig,
     profiles: &Profiles,
 ) -> Result<Verdict, Failure> {
-    let none = Job::default();
+    let default_job = Job::default();
     let mut execution = Execution {
         run_id: &context.run_id,
-        measured_objects: match &source.file.measure {
-            Some(observe) => observe.selector.clone(),
+        measurement_selector: match &source.file.measure {
+            Some(options) => options.selector.clone(),
             None if source.file.jobs.is_empty() => String::new(),
             None => format!("{RUN_LABEL}={}", context.run_id),
         },
@@ -86,65 +86,65 @@ pub(crate) fn run(
         namespaces: Namespaces::default(),
         created: 0,
         changed: 0,
-        limiter: Limiter::of(&none),
-        namespace_limiter: Limiter::of(&none),
+        limiter: RateLimiter::for_job(&default_job),
+        namespace_limiter: RateLimiter::for_job(&default_job),
         churn_ns: None,
         has_probed: Cell::new(false),
         measured_names: BTreeSet::new(),
         hooks: Hooks::default(),
-        told: BTreeSet::new(),
-        measured: None,
-        awaited_at_end: Vec::new(),
+        reported_warnings: BTreeSet::new(),
+        measurements: None,
+        final_waits: Vec::new(),
     };
     let jobs = source.file.jobs.iter().zip(&source.templates);
-    let works: Vec<Work<'_>> = jobs
-        .map(|(job, templates)| Work { job, templates })
+    let plans: Vec<JobPlan<'_>> = jobs
+        .map(|(job, templates)| JobPlan { job, templates })
         .collect();
     if source.file.global.cluster_health {
         health::check(&mut execution.problems)?;
-        if let Some(why) = execution.problems.0.first() {
-            return Ok(Verdict::failed(why.clone()));
+        if let Some(problem) = execution.problems.0.first() {
+            return Ok(Verdict::failed(problem.clone()));
         }
     }
-    preload::pull(&works, context)?;
+    preload::pull(&plans, context)?;
     // Between these two hooks, kube-burner deletes the objects of earlier runs. This plugin keeps them, because they
     // may belong to another user.
-    let cleaned = |work: &&Work<'_>| work.job.job_type == "create" && work.job.cleanup;
-    for work in works.iter().filter(cleaned) {
-        execution.hooks(*work, "beforeGC")?;
-        execution.hooks(*work, "afterGC")?;
+    let has_cleanup = |plan: &&JobPlan<'_>| plan.job.job_type == "create" && plan.job.cleanup;
+    for plan in plans.iter().filter(has_cleanup) {
+        execution.run_hooks(*plan, "beforeGC")?;
+        execution.run_hooks(*plan, "afterGC")?;
     }
     report_nodes();
     let mut windows = Vec::new();
-    for work in works {
-        windows.push(execution.run_job(work)?);
+    for plan in plans {
+        windows.push(execution.run_job(plan)?);
     }
     if windows.is_empty() {
-        observe::run(&mut execution)?;
+        measure_only::run(&mut execution)?;
     }
-    if let Some(measured) = execution.measured.take() {
-        measured.report(&mut execution, None, true)?;
+    if let Some(measurements) = execution.measurements.take() {
+        measurements.report(&mut execution, None, true)?;
     }
-    for (job, awaited) in std::mem::take(&mut execution.awaited_at_end) {
-        awaited.wait(job, &mut execution.problems)?;
+    for (job, target) in std::mem::take(&mut execution.final_waits) {
+        target.wait(job, &mut execution.problems)?;
     }
-    measure::note_unjudged(&execution);
-    profiles.judge(&windows, &mut execution.problems)?;
+    measure::warn_unevaluated_thresholds(&execution);
+    profiles.evaluate(&windows, &mut execution.problems)?;
     Ok(match execution.problems.0.first() {
-        Some(first) => Verdict::failed(first.clone()),
+        Some(problem) => Verdict::failed(problem.clone()),
         None if windows.is_empty() => {
-            Verdict::passed(format!("done: {}", observe::described(&source.file)))
+            Verdict::passed(format!("done: {}", measure_only::describe(&source.file)))
         }
         None => {
             let (jobs, objects) = (windows.len(), execution.created);
-            let done = format!(
+            let summary = format!(
                 "{} completed, {} created",
                 kperf_text::count(jobs, "job"),
                 kperf_text::count(objects, "object")
             );
-            match source.missing.first() {
-                Some(missing) => Verdict::failed(format!("{done}, but {missing}")),
-                None => Verdict::passed(done),
+            match source.missing_patches.first() {
+                Some(missing) => Verdict::failed(format!("{summary}, but {missing}")),
+                None => Verdict::passed(summary),
             }
         }
     })
@@ -160,68 +160,74 @@ fn report_nodes() {
 }
 
 /// Sleeps, unless `ns` is 0.
-pub(crate) fn pause(what: &str, ns: i64) -> Result<(), Failure> {
+pub(crate) fn pause(activity: &str, ns: i64) -> Result<(), Failure> {
     let ns = u64::try_from(ns).unwrap_or(0);
     if ns > 0 {
-        run::progress(what, 0, 0);
-        workload::meanwhile::sleep(ms(ns))?;
+        run::progress(activity, 0, 0);
+        workload::background::sleep(ms(ns))?;
     }
     Ok(())
 }
 
 impl<'a> Execution<'a> {
-    fn run_job(&mut self, work: Work<'a>) -> Result<Window, Failure> {
-        let job = work.job;
+    fn run_job(&mut self, plan: JobPlan<'a>) -> Result<JobWindow, Failure> {
+        let job = plan.job;
         run::progress(&format!("job {}", job.name), 0, 0);
-        let (start_ns, problems) = (run::now_ns(), self.problems.0.len());
+        let (start_ns, problems_before) = (run::now_ns(), self.problems.0.len());
         self.churn_ns = None;
-        self.limiter = Limiter::of(job);
-        self.namespace_limiter = Limiter::of(job);
+        self.limiter = RateLimiter::for_job(job);
+        self.namespace_limiter = RateLimiter::for_job(job);
         let watchers = Watchers::start(job, self.start_unix_us)?;
         let has_steps = job.incremental_load.is_some() && job.job_type == "create";
-        if self.measured.is_none() && !has_steps {
-            self.measured = Some(Measured::start(self, work, None)?);
+        if self.measurements.is_none() && !has_steps {
+            self.measurements = Some(JobMeasurements::start(self, plan, None)?);
         }
         // The hook may install the kinds that the job creates.
-        self.hooks(work, "beforeJobExecution")?;
+        self.run_hooks(plan, "beforeJobExecution")?;
         let mut creation = if job.job_type == "create" && !has_steps {
-            Some(Creation::start(self, work)?)
+            Some(CreateJob::start(self, plan)?)
         } else {
             None
         };
-        let ended = self.work(work, creation.as_mut());
+        let result = self.run_job_body(plan, creation.as_mut());
         // Measurements are reported even after an interruption.
-        let is_whole = ended.is_ok();
-        if (!job.metrics_aggregate || !is_whole)
-            && let Some(measured) = self.measured.take()
+        let is_complete = result.is_ok();
+        if (!job.metrics_aggregate || !is_complete)
+            && let Some(measurements) = self.measurements.take()
         {
-            measured.report(self, creation.as_ref(), is_whole)?;
+            measurements.report(self, creation.as_ref(), is_complete)?;
         }
-        let mut cleaned = Ok(());
+        let mut cleanup_result = Ok(());
         if let Some(creation) = &mut creation {
             if self.source.file.global.wait_when_finished {
                 let entries = creation.entries.iter();
-                let awaited = entries.filter_map(|entry| Some((job, entry.awaited(work, None)?)));
-                self.awaited_at_end.extend(awaited);
+                let targets =
+                    entries.filter_map(|entry| Some((job, entry.wait_target(plan, None)?)));
+                self.final_waits.extend(targets);
             }
-            if is_whole && job.gc {
-                cleaned = creation.delete_all(self);
+            if is_complete && job.gc {
+                cleanup_result = creation.delete_all(self);
             }
             creation.finish()?;
         }
-        let mut end_ns = ended?;
-        cleaned?;
+        let mut end_ns = result?;
+        cleanup_result?;
         if job.metrics_closing == "afterMeasurements" {
             end_ns = run::now_ns();
         }
         watchers.stop(job)?;
         if job.gc {
-            self.hooks(work, "afterCleanup")?;
+            self.run_hooks(plan, "afterCleanup")?;
         }
         self.hooks.finish(&mut self.problems)?;
-        report_job(job, start_ns, end_ns, self.problems.0.len() - problems);
+        report_job(
+            job,
+            start_ns,
+            end_ns,
+            self.problems.0.len() - problems_before,
+        );
         summary::report(job);
-        Ok(Window {
+        Ok(JobWindow {
             job: job.name.clone(),
             has_metrics: !job.skip_indexing,
             start_ns,
@@ -230,32 +236,32 @@ impl<'a> Execution<'a> {
     }
 
     /// Runs the job with its remaining hooks and its pause. Returns the job's end time according to `metricsClosing`.
-    fn work(
+    fn run_job_body(
         &mut self,
-        work: Work<'a>,
-        creation: Option<&mut Creation<'a>>,
+        plan: JobPlan<'a>,
+        creation: Option<&mut CreateJob<'a>>,
     ) -> Result<u64, Failure> {
-        let job = work.job;
+        let job = plan.job;
         match creation {
             Some(creation) => {
                 creation.run(self, job.job_iterations, None)?;
-                self.hooks(work, "afterJobExecution")?;
+                self.run_hooks(plan, "afterJobExecution")?;
                 if let Some(churn) = job.churn() {
-                    self.hooks(work, "beforeChurn")?;
+                    self.run_hooks(plan, "beforeChurn")?;
                     churn::run(self, creation, churn)?;
-                    self.hooks(work, "afterChurn")?;
+                    self.run_hooks(plan, "afterChurn")?;
                 }
                 creation.verify(&mut self.problems, self.run_id, job.job_iterations)?;
             }
             None => {
                 match &*job.job_type {
-                    "create" => create::in_steps(self, work)?,
-                    _ => others::run(self, work)?,
+                    "create" => create::run_incremental(self, plan)?,
+                    _ => existing_objects::run(self, plan)?,
                 }
-                self.hooks(work, "afterJobExecution")?;
+                self.run_hooks(plan, "afterJobExecution")?;
             }
         }
-        self.hooks(work, "beforeCleanup")?;
+        self.run_hooks(plan, "beforeCleanup")?;
         let done_ns = run::now_ns();
         pause("pause after the job", job.job_pause.ns)?;
         Ok(match &*job.metrics_closing {
@@ -265,24 +271,28 @@ impl<'a> Execution<'a> {
     }
 
     /// Runs the job's hooks for a stage.
-    pub(crate) fn hooks(&mut self, work: Work<'_>, moment: &str) -> Result<(), Failure> {
-        self.hooks.run(work, moment, &mut self.problems)
+    pub(crate) fn run_hooks(&mut self, plan: JobPlan<'_>, stage: &str) -> Result<(), Failure> {
+        self.hooks.run(plan, stage, &mut self.problems)
     }
 
     pub(crate) fn run_hook(&mut self, hook: &Hook) -> Result<(), Failure> {
         self.hooks.run_one(hook, &mut self.problems).map(drop)
     }
 
-    pub(crate) fn ensure_namespace(&mut self, work: Work<'_>, name: &str) -> Result<(), Failure> {
+    pub(crate) fn ensure_namespace(
+        &mut self,
+        plan: JobPlan<'_>,
+        name: &str,
+    ) -> Result<(), Failure> {
         let limiter = &mut self.namespace_limiter;
-        self.namespaces.ensure(name, work, self.run_id, limiter)
+        self.namespaces.ensure(name, plan, self.run_id, limiter)
     }
 
     /// Reports failed creations. Objects that already exist cause only a warning; the count at the end of the job
     /// decides.
-    pub(crate) fn note_failed_creations(&mut self, outcome: &BulkOutcome, message: String) {
+    pub(crate) fn report_failed_creations(&mut self, outcome: &BulkOutcome, message: String) {
         // Other conflicts, such as quota update conflicts, have the same HTTP status as AlreadyExists.
-        if changes::errors_of(outcome, "already-exists") < outcome.failed {
+        if operations::error_count(outcome, "already-exists") < outcome.failed {
             self.problems.add("creation-failed", message);
         } else {
             self.warn_once("already-there", message);
@@ -290,9 +300,9 @@ impl<'a> Execution<'a> {
     }
 
     pub(crate) fn warn_once(&mut self, code: &str, message: String) {
-        if !self.told.contains(&message) {
+        if !self.reported_warnings.contains(&message) {
             findings::warning(code, &message);
-            self.told.insert(message);
+            self.reported_warnings.insert(message);
         }
     }
 }

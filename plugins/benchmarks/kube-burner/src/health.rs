@@ -5,13 +5,17 @@ use workload::Problems;
 
 /// Adds a problem if the API server or a node is not healthy.
 pub(crate) fn check(problems: &mut Problems) -> Result<(), Failure> {
-    let why = match workload::reply(&cluster::Call::fetch("/healthz", workload::NOW)?) {
-        Ok(reply) if reply.body == b"ok" => return check_nodes(problems),
-        Ok(reply) => String::from_utf8_lossy(&reply.body).into_owned(),
-        Err(failure) if failure.code == "interrupted" => return Err(failure),
-        Err(failure) => failure.message,
-    };
-    problems.add("unhealthy", format!("the API server is not healthy: {why}"));
+    let reason =
+        match workload::wait_for_reply(&cluster::Call::fetch("/healthz", workload::IMMEDIATELY)?) {
+            Ok(response) if response.body == b"ok" => return check_nodes(problems),
+            Ok(response) => String::from_utf8_lossy(&response.body).into_owned(),
+            Err(failure) if failure.code == "interrupted" => return Err(failure),
+            Err(failure) => failure.message,
+        };
+    problems.add(
+        "unhealthy",
+        format!("the API server is not healthy: {reason}"),
+    );
     Ok(())
 }
 
@@ -32,7 +36,7 @@ fn check_nodes(problems: &mut Problems) -> Result<(), Failure> {
     };
     for node in workload::tracked::objects(&nodes) {
         let conditions = node.captures.first().map_or("", String::as_str);
-        if let Some(condition) = unhealthy(conditions) {
+        if let Some(condition) = unhealthy_condition(conditions) {
             let message = format!("node {} is not healthy: {condition}", node.name);
             problems.add("unhealthy", message);
             break;
@@ -42,7 +46,7 @@ fn check_nodes(problems: &mut Problems) -> Result<(), Failure> {
 }
 
 /// Describes the first unhealthy condition of a node. `Ready` must be true, and all other conditions false.
-fn unhealthy(conditions: &str) -> Option<String> {
+fn unhealthy_condition(conditions: &str) -> Option<String> {
     let conditions: Vec<Value> = serde_json::from_str(conditions).ok()?;
     let is_bad = |condition: &&Value| {
         let is_ready = condition["type"] == "Ready";
@@ -58,12 +62,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_is_ready_and_short_of_nothing() {
+    fn node_is_unhealthy_if_not_ready_or_under_pressure() {
         let node = |ready: &str, pressure: &str| {
             let conditions = json!([
                 {"type": "MemoryPressure", "status": pressure}, {"type": "Ready", "status": ready},
             ]);
-            unhealthy(&conditions.to_string())
+            unhealthy_condition(&conditions.to_string())
         };
         assert_eq!(node("True", "False"), None);
         assert_eq!(node("Unknown", "False").unwrap(), "Ready is Unknown");

@@ -26,38 +26,38 @@
 //! share, it recreates only some of the iterations; it never runs `beforeChurn`; and it retries rejected requests for
 //! hours.
 
-mod beside;
-mod check;
 mod churn;
 mod config;
+mod config_file;
 mod create;
 mod dry_run;
 mod duration;
-mod entry;
 mod execute;
-mod file;
-mod found;
+mod existing_objects;
 mod health;
+mod hooks_and_watchers;
+mod incremental_load;
 mod kubevirt;
+mod loader;
 mod measure;
+mod measure_only;
 mod namespaces;
-mod notes;
-mod observe;
-mod others;
-mod pace;
+mod object_entry;
 mod preload;
 mod profiles;
+mod rate_limiter;
 mod search_path;
-mod source;
+mod selection;
 mod status_path;
-mod steps;
 mod summary;
 mod template;
+mod validate;
 mod wait;
+mod warnings;
 
 pub use config::Config;
-pub use file::{Churn, File, Job, Object};
-pub use source::{ReadFile, Source, read};
+pub use config_file::{Churn, ConfigFile, Job, Object};
+pub use loader::{LoadedConfig, ReadFile, read};
 pub use template::ObjectTemplate;
 
 use kperf_sdk::benchmark::prelude::*;
@@ -71,23 +71,23 @@ impl Benchmark for KubeBurner {
 
     fn wanted_grants() -> Vec<String> {
         // Jobs delete, patch and read objects of any kind in any namespace. `*:*.*` does not cover secrets and RBAC.
-        let named = [
+        let grants = [
             "*:*.*",
             "*:secrets",
             "*:*.rbac.authorization.k8s.io",
             "create:pods/exec",
         ];
-        let named = named.into_iter().map(str::to_owned);
-        named.chain(kubevirt::grants()).collect()
+        let grants = grants.into_iter().map(str::to_owned);
+        grants.chain(kubevirt::grants()).collect()
     }
 
     fn run(context: RunContext, config: Config) -> Result<Verdict, Failure> {
         let source = read(&config, &context, &|path| run::read_file(path))?;
-        for note in source.notes.iter().chain(&source.missing) {
-            findings::warning("left-out", note);
+        for warning in source.warnings.iter().chain(&source.missing_patches) {
+            findings::warning("left-out", warning);
         }
-        for note in &source.file.not_measured() {
-            findings::warning("not-measured", note);
+        for warning in &source.file.unsupported_measurements() {
+            findings::warning("not-measured", warning);
         }
         let search_path = SearchPath::new(&config);
         let mut profiles =

@@ -7,56 +7,58 @@ use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 use workload::{label, tracked};
 
+mod definitions;
 mod documents;
-mod growth;
-mod known;
-mod limit;
-mod machines;
+mod network_policies;
 mod pod;
-mod policies;
 mod pprof;
+mod pvc_resize;
 mod services;
+mod threshold;
+mod vm_creation;
 
 use crate::{
-    create::Creation,
-    execute::{Execution, Work},
-    file::{Job, Measurement, Threshold},
+    config_file::{Job, Measurement, Threshold},
+    create::CreateJob,
+    execute::{Execution, JobPlan},
     namespaces,
 };
-use growth::Growth;
-use known::{MEASURES, Measure};
-pub(crate) use known::{METRICS, conditions};
-use limit::{judge, times_ns};
-use machines::Machines;
-use policies::Policies;
+use definitions::{MEASUREMENTS, MeasurementDefinition};
+pub(crate) use definitions::{METRICS, conditions};
+use network_policies::NetworkPolicyLatency;
 use pprof::Pprof;
-use services::Services;
+use pvc_resize::PvcResize;
+use services::ServiceLatency;
+use threshold::{evaluate, latencies_ns};
+use vm_creation::VmCreationTimes;
 
-const SERVICES: &str = "serviceLatency";
+const SERVICE_LATENCY: &str = "serviceLatency";
 
 /// Merges the job's measurements into the global measurements.
-fn merged(global: &[Measurement], own: &[Measurement]) -> Vec<Measurement> {
+fn merge_measurements(global: &[Measurement], overrides: &[Measurement]) -> Vec<Measurement> {
     let mut merged = global.to_vec();
-    for measurement in own {
+    for measurement in overrides {
         match merged
             .iter_mut()
-            .find(|known| known.name == measurement.name)
+            .find(|existing| existing.name == measurement.name)
         {
             None => merged.push(measurement.clone()),
-            Some(known) => {
+            Some(existing) => {
                 if !measurement.thresholds.is_empty() {
-                    known.thresholds.clone_from(&measurement.thresholds);
+                    existing.thresholds.clone_from(&measurement.thresholds);
                 }
                 if !measurement.pprof_targets.is_empty() {
-                    known.pprof_targets.clone_from(&measurement.pprof_targets);
+                    existing
+                        .pprof_targets
+                        .clone_from(&measurement.pprof_targets);
                 }
                 if measurement.pprof_interval.ns != 0 {
-                    known.pprof_interval = measurement.pprof_interval;
+                    existing.pprof_interval = measurement.pprof_interval;
                 }
                 if measurement.svc_timeout.ns != 0 {
-                    known.svc_timeout = measurement.svc_timeout;
+                    existing.svc_timeout = measurement.svc_timeout;
                 }
-                known
+                existing
                     .node_affinity
                     .extend(measurement.node_affinity.clone());
             }
@@ -66,52 +68,54 @@ fn merged(global: &[Measurement], own: &[Measurement]) -> Vec<Measurement> {
 }
 
 /// The objects that are tracked for one measurement.
-struct Followed {
-    measure: &'static Measure,
+struct MeasurementTracker {
+    definition: &'static MeasurementDefinition,
     tracker: Tracker,
     /// Trackers of the VMs from whose creation the latencies are measured.
-    machines: Vec<Tracker>,
+    vm_trackers: Vec<Tracker>,
     /// Number of objects that existed before the measurement started.
-    before: u64,
+    preexisting: u64,
     /// Resource versions of the pre-existing objects, if the measurement includes objects that have changed since.
-    versions: Vec<String>,
+    initial_versions: Vec<String>,
     thresholds: Vec<Threshold>,
     /// Measure only objects in the namespaces of this job; `None` measures all tracked objects.
-    within: Option<Job>,
+    namespace_filter: Option<Job>,
 }
 
-impl Followed {
+impl MeasurementTracker {
     fn start(
         execution: &Execution<'_>,
         job: &Job,
-        measure: &'static Measure,
+        definition: &'static MeasurementDefinition,
         thresholds: &[Threshold],
     ) -> Result<Self, Failure> {
-        let selector = &execution.measured_objects;
+        let selector = &execution.measurement_selector;
         // Track the VMs first, because the latencies of the other objects are measured from their creation.
-        let machines = measure.follow_machines(selector, job)?;
-        let tracker = measure.follow(selector, job)?;
-        let is_of_jobs = !execution.source.file.jobs.is_empty();
-        let before = tracker.counts().seen;
-        let mut versions = Vec::new();
-        if measure.counts_changed() {
-            versions.extend(tracked::objects(&tracker).map(|object| known::version_of(&object)));
+        let vm_trackers = definition.start_vm_trackers(selector, job)?;
+        let tracker = definition.start_tracker(selector, job)?;
+        let has_jobs = !execution.source.file.jobs.is_empty();
+        let preexisting = tracker.counts().seen;
+        let mut initial_versions = Vec::new();
+        if definition.includes_changed_objects() {
+            initial_versions.extend(
+                tracked::objects(&tracker).map(|object| definitions::resource_version(&object)),
+            );
         }
         Ok(Self {
-            measure,
-            before,
-            versions,
+            definition,
+            preexisting,
+            initial_versions,
             tracker,
-            machines,
+            vm_trackers,
             thresholds: thresholds.to_vec(),
-            within: (measure.is_by_namespace() && is_of_jobs).then(|| job.clone()),
+            namespace_filter: (definition.filters_by_namespace() && has_jobs).then(|| job.clone()),
         })
     }
 
     /// Number of measured objects.
     fn count(&self) -> u64 {
-        if self.within.is_none() && self.versions.is_empty() {
-            return self.tracker.counts().seen - self.before;
+        if self.namespace_filter.is_none() && self.initial_versions.is_empty() {
+            return self.tracker.counts().seen - self.preexisting;
         }
         let mut count = 0;
         self.for_each(|_, _| count += 1);
@@ -120,87 +124,96 @@ impl Followed {
 
     /// Calls `visit` for each measured object. The second argument is false for objects created since the measurement
     /// started, and true for older objects that have changed since.
-    fn for_each(&self, mut each: impl FnMut(&Tracked, bool)) {
+    fn for_each(&self, mut visit: impl FnMut(&Tracked, bool)) {
         // kube-burner omits pods that never became ready.
-        let required = self.measure.document.map(|names| names.required);
+        let required = self.definition.document.map(|names| names.required);
         let milestones = self.tracker.counts().milestones;
         let required = milestones
             .iter()
-            .position(|one| Some(&*one.name) == required);
-        for (at, object) in tracked::objects(&self.tracker).enumerate() {
-            let is_new = at as u64 >= self.before;
-            let version = self.versions.get(at);
-            let has_changed = version.is_some_and(|then| *then != known::version_of(&object));
-            let mut job = self.within.iter();
-            let is_of_job = job.all(|job| namespaces::is_of(job, &object.namespace));
+            .position(|milestone| Some(&*milestone.name) == required);
+        for (index, object) in tracked::objects(&self.tracker).enumerate() {
+            let is_new = index as u64 >= self.preexisting;
+            let version = self.initial_versions.get(index);
+            let has_changed =
+                version.is_some_and(|initial| *initial != definitions::resource_version(&object));
+            let mut job = self.namespace_filter.iter();
+            let is_in_job = job.all(|job| namespaces::belongs_to_job(job, &object.namespace));
             let was_ready = || {
-                let stamp = required.and_then(|at| object.stamps.get(at));
+                let stamp = required.and_then(|index| object.stamps.get(index));
                 // A VMI that was running before the job also changes when it is stopped, which must not count as a
                 // start.
-                let is_instance = self.measure.kind == "VirtualMachineInstance";
-                stamp.is_some_and(|stamp| stamp.api_unix_us > 0 && (stamp.exact || !is_instance))
+                let is_vmi = self.definition.kind == "VirtualMachineInstance";
+                stamp.is_some_and(|stamp| stamp.api_unix_us > 0 && (stamp.exact || !is_vmi))
             };
-            if is_of_job && (is_new || has_changed && was_ready()) {
-                each(&object, !is_new);
+            if is_in_job && (is_new || has_changed && was_ready()) {
+                visit(&object, !is_new);
             }
         }
     }
 }
 
 /// Starts probing Services. Returns `None` if the job does not measure `serviceLatency`, or if the probes cannot start.
-fn call_services(
+fn start_service_probes(
     execution: &Execution<'_>,
     job: &Job,
-    asked: &[Measurement],
-) -> Result<Option<Services>, Failure> {
-    let is_of_job = matches!(&*job.job_type, "create" | "patch") || job.metrics_aggregate;
-    let Some(asked) = asked.iter().find(|one| is_of_job && one.name == SERVICES) else {
+    measurements: &[Measurement],
+) -> Result<Option<ServiceLatency>, Failure> {
+    let applies_to_job = matches!(&*job.job_type, "create" | "patch") || job.metrics_aggregate;
+    let Some(measurement) = measurements
+        .iter()
+        .find(|candidate| applies_to_job && candidate.name == SERVICE_LATENCY)
+    else {
         return Ok(None);
     };
     // kube-burner has no default.
-    let timeout_ns = u64::try_from(asked.svc_timeout.ns)
+    let timeout_ns = u64::try_from(measurement.svc_timeout.ns)
         .ok()
         .filter(|ns| *ns > 0);
-    match Services::start(
-        &execution.measured_objects,
+    match ServiceLatency::start(
+        &execution.measurement_selector,
         timeout_ns.unwrap_or(60_000_000_000),
     ) {
         Err(failure) if failure.code != "interrupted" => {
             let message = format!(
-                "{SERVICES} is not measured, except for its LoadBalancer condition: {}",
+                "{SERVICE_LATENCY} is not measured, except for its LoadBalancer condition: {}",
                 failure.message
             );
             findings::warning("not-measured", &message);
             Ok(None)
         }
-        started => started.map(Some),
+        result => result.map(Some),
     }
 }
 
 /// Warns that a measurement failed, and returns a threshold failure message if it has thresholds. Only an interruption
 /// ends the run.
-fn give_up(name: &str, has_limits: bool, failure: Failure) -> Result<Option<String>, Failure> {
+fn skip_measurement(
+    name: &str,
+    has_thresholds: bool,
+    failure: Failure,
+) -> Result<Option<String>, Failure> {
     if failure.code == "interrupted" {
         return Err(failure);
     }
     let message = format!("{name} is not measured: {}", failure.message);
     findings::warning("not-measured", &message);
-    Ok(has_limits
+    Ok(has_thresholds
         .then(|| format!("the thresholds of {name} failed because it could not be measured")))
 }
 
 /// Warns about thresholds for which no job had any objects. As in kube-burner, they do not fail the run.
-pub(crate) fn note_unjudged(execution: &Execution<'_>) {
+pub(crate) fn warn_unevaluated_thresholds(execution: &Execution<'_>) {
     let file = &execution.source.file;
-    let of_jobs = file.jobs.iter().flat_map(|job| &job.measurements);
-    let all = file.global.measurements.iter().chain(of_jobs);
-    let known = all.filter(|one| conditions(&one.name).is_some());
-    let names = known.flat_map(|one| {
-        one.thresholds
+    let job_measurements = file.jobs.iter().flat_map(|job| &job.measurements);
+    let measurements = file.global.measurements.iter().chain(job_measurements);
+    let supported = measurements.filter(|measurement| conditions(&measurement.name).is_some());
+    let names = supported.flat_map(|measurement| {
+        measurement
+            .thresholds
             .iter()
-            .map(|limit| match &*limit.condition_type {
-                growth::CONDITION => growth::PART,
-                _ => &*one.name,
+            .map(|threshold| match &*threshold.condition_type {
+                pvc_resize::CONDITION => pvc_resize::DISPLAY_NAME,
+                _ => &*measurement.name,
             })
     });
     let names: BTreeSet<&str> = names.collect();
@@ -211,81 +224,96 @@ pub(crate) fn note_unjudged(execution: &Execution<'_>) {
 }
 
 /// The running measurements of a job.
-pub(crate) struct Measured {
+pub(crate) struct JobMeasurements {
     job: String,
     /// Number of iterations in this step, if the job uses `incrementalLoad`.
     step: Option<u64>,
     /// True if the job waits for its objects to be ready.
-    has_to_wait: bool,
+    waits_for_ready: bool,
     /// Failure messages for the thresholds of skipped measurements.
-    unjudged: Vec<String>,
-    followed: Vec<Followed>,
-    growth: Option<Growth>,
-    policies: Option<Policies>,
+    skipped_thresholds: Vec<String>,
+    trackers: Vec<MeasurementTracker>,
+    pvc_resize: Option<PvcResize>,
+    policies: Option<NetworkPolicyLatency>,
     pprof: Option<Pprof>,
-    services: Option<Services>,
+    services: Option<ServiceLatency>,
 }
 
-impl Measured {
+impl JobMeasurements {
     /// Starts tracking the objects that the job's measurements need.
     pub(crate) fn start(
         execution: &Execution<'_>,
-        work: Work<'_>,
+        plan: JobPlan<'_>,
         step: Option<u64>,
     ) -> Result<Self, Failure> {
-        let (job, mut policies) = (work.job, None);
-        let (mut followed, mut unjudged, mut growth) = (Vec::new(), Vec::new(), None);
-        let asked = merged(
+        let (job, mut policies) = (plan.job, None);
+        let (mut trackers, mut skipped_thresholds, mut pvc_resize) = (Vec::new(), Vec::new(), None);
+        let measurements = merge_measurements(
             &execution.source.file.global.measurements,
             &job.measurements,
         );
-        let pprof = asked.iter().find(|one| one.name == "pprof");
-        let pprof = pprof.map(|one| Pprof::start(one, &job.name, execution.start_unix_us));
+        let pprof = measurements
+            .iter()
+            .find(|measurement| measurement.name == "pprof");
+        let pprof =
+            pprof.map(|measurement| Pprof::start(measurement, &job.name, execution.start_unix_us));
         let pprof = pprof.transpose()?;
-        let services = call_services(execution, job, &asked)?;
+        let services = start_service_probes(execution, job, &measurements)?;
         for Measurement {
             name, thresholds, ..
-        } in asked
+        } in measurements
         {
             // The user was already warned about unsupported measurements before the first job.
             if conditions(&name).is_none() && !thresholds.is_empty() {
-                unjudged.push(format!(
+                skipped_thresholds.push(format!(
                     "the thresholds of {name} failed because this measurement is not supported"
                 ));
             }
-            if name == policies::NAME {
-                match Policies::start(execution, work, step, &thresholds) {
+            if name == network_policies::NAME {
+                match NetworkPolicyLatency::start(execution, plan, step, &thresholds) {
                     Ok(started) => policies = started,
-                    Err(why) => unjudged.extend(give_up(&name, !thresholds.is_empty(), why)?),
+                    Err(failure) => skipped_thresholds.extend(skip_measurement(
+                        &name,
+                        !thresholds.is_empty(),
+                        failure,
+                    )?),
                 }
             }
-            if name == growth::NAME {
-                growth = Some(Growth::start(execution, job, &thresholds)?);
+            if name == pvc_resize::NAME {
+                pvc_resize = Some(PvcResize::start(execution, job, &thresholds)?);
             }
-            for measure in MEASURES.iter().filter(|known| known.name == name) {
-                let is_of_job = measure.jobs.is_empty() || measure.jobs.contains(&&*job.job_type);
-                if !is_of_job && !job.metrics_aggregate {
+            for definition in MEASUREMENTS
+                .iter()
+                .filter(|candidate| candidate.name == name)
+            {
+                let applies_to_job = definition.job_types.is_empty()
+                    || definition.job_types.contains(&&*job.job_type);
+                if !applies_to_job && !job.metrics_aggregate {
                     continue;
                 }
-                match Followed::start(execution, job, measure, &thresholds) {
+                match MeasurementTracker::start(execution, job, definition, &thresholds) {
                     Err(failure) if failure.code == "no-such-kind" => {
-                        unjudged.extend(give_up(&name, !thresholds.is_empty(), failure)?);
+                        skipped_thresholds.extend(skip_measurement(
+                            &name,
+                            !thresholds.is_empty(),
+                            failure,
+                        )?);
                         break;
                     }
-                    started => followed.push(started?),
+                    result => trackers.push(result?),
                 }
             }
         }
         Ok(Self {
             job: job.name.clone(),
             step,
-            has_to_wait: job.wait_when_finished || job.pod_wait || job.churn().is_some(),
-            followed,
-            growth,
+            waits_for_ready: job.wait_when_finished || job.pod_wait || job.churn().is_some(),
+            trackers,
+            pvc_resize,
             policies,
             pprof,
             services,
-            unjudged,
+            skipped_thresholds,
         })
     }
 
@@ -297,162 +325,172 @@ impl Measured {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.followed.is_empty() && self.pprof.is_none()
+        self.trackers.is_empty() && self.pprof.is_none()
     }
 
     /// Stops the watches and reports the results. Thresholds are not evaluated if the job ended early.
     pub(crate) fn report(
         mut self,
         execution: &mut Execution<'_>,
-        creation: Option<&Creation<'_>>,
-        is_whole: bool,
+        creation: Option<&CreateJob<'_>>,
+        is_complete: bool,
     ) -> Result<(), Failure> {
         // pprof requests that are queued in the host can delay the responses to Service probes.
-        let intervals = self.pprof.as_mut().map_or(Ok(()), Pprof::end_intervals);
-        if is_whole {
+        let intervals = self.pprof.as_mut().map_or(Ok(()), Pprof::stop_periodic);
+        if is_complete {
             intervals?;
         }
-        if self.has_to_wait && is_whole {
+        if self.waits_for_ready && is_complete {
             self.catch_up(creation)?;
         }
-        workload::meanwhile::set(None);
-        if let Some(missed) = self
-            .growth
+        workload::background::set(None);
+        if let Some(violations) = self
+            .pvc_resize
             .as_ref()
-            .and_then(|growth| growth.report(&self.job))
+            .and_then(|resize| resize.report(&self.job))
         {
-            execution.measured_names.insert(growth::PART);
-            for message in missed.into_iter().filter(|_| is_whole) {
+            execution.measured_names.insert(pvc_resize::DISPLAY_NAME);
+            for message in violations.into_iter().filter(|_| is_complete) {
                 execution.problems.add("threshold-exceeded", message);
             }
         }
-        if let Some(policies) = self.policies.take().filter(|_| is_whole) {
-            let has_limits = policies.has_limits();
-            execution.measured_names.insert(policies::NAME);
-            let missed = match policies.finish(execution, &self) {
-                Ok(missed) => missed,
-                Err(why) => Vec::from_iter(give_up(policies::NAME, has_limits, why)?),
+        if let Some(policies) = self.policies.take().filter(|_| is_complete) {
+            let has_thresholds = policies.has_thresholds();
+            execution.measured_names.insert(network_policies::NAME);
+            let violations = match policies.finish(execution, &self) {
+                Ok(violations) => violations,
+                Err(failure) => Vec::from_iter(skip_measurement(
+                    network_policies::NAME,
+                    has_thresholds,
+                    failure,
+                )?),
             };
-            for message in missed {
+            for message in violations {
                 execution.problems.add("threshold-exceeded", message);
             }
         }
-        for message in &self.unjudged {
+        for message in &self.skipped_thresholds {
             if !execution.problems.0.contains(message) {
                 let message = message.clone();
                 execution.problems.add("threshold-exceeded", message);
             }
         }
-        for followed in &self.followed {
-            followed.tracker.stop();
-            followed.machines.iter().for_each(Tracker::stop);
-            let machines = Machines::of(&followed.machines);
+        for tracked in &self.trackers {
+            tracked.tracker.stop();
+            tracked.vm_trackers.iter().for_each(Tracker::stop);
+            let vms = VmCreationTimes::from_trackers(&tracked.vm_trackers);
             if execution.source.report_objects {
-                followed.tracker.report_objects();
-                documents::report(execution, &self, followed, &machines);
+                tracked.tracker.report_objects();
+                documents::report(execution, &self, tracked, &vms);
             }
             // Without objects of this kind, the job had nothing to measure.
-            if followed.count() > 0 {
-                execution.measured_names.insert(followed.measure.name);
-                for missed in self.judge(followed, &machines, is_whole)? {
-                    execution.problems.add("threshold-exceeded", missed);
+            if tracked.count() > 0 {
+                execution.measured_names.insert(tracked.definition.name);
+                for violation in self.report_and_evaluate(tracked, &vms, is_complete)? {
+                    execution.problems.add("threshold-exceeded", violation);
                 }
             }
         }
         self.pprof
-            .filter(|_| is_whole)
+            .filter(|_| is_complete)
             .map_or(Ok(()), |pprof| pprof.collect("end"))
     }
 
     /// Reports the latencies of each condition. Returns a message for each failed threshold.
-    fn judge(
+    fn report_and_evaluate(
         &self,
-        followed: &Followed,
-        machines: &Machines,
-        is_whole: bool,
+        tracked: &MeasurementTracker,
+        vms: &VmCreationTimes,
+        is_complete: bool,
     ) -> Result<Vec<String>, Failure> {
-        let Followed {
-            measure,
+        let MeasurementTracker {
+            definition,
             tracker,
-            before,
+            preexisting,
             thresholds,
-            within,
+            namespace_filter,
             ..
-        } = followed;
+        } = tracked;
         // The tracker's statistics would count pre-existing objects as missing, and cannot measure from VM creation.
-        let has_own_statistics = *before == 0 && machines.is_empty() && within.is_none();
+        let uses_tracker_statistics =
+            *preexisting == 0 && vms.is_empty() && namespace_filter.is_none();
         let counts = tracker.counts();
-        let mut missed = Vec::new();
-        for (name, condition) in measure.conditions {
+        let mut violations = Vec::new();
+        for (name, condition) in definition.conditions {
             // An object without a VM is measured from its own creation.
-            if *condition == "seen" && machines.is_empty() {
+            if *condition == "seen" && vms.is_empty() {
                 continue;
             }
             let reached = counts.milestones.iter().find(|count| count.name == *name);
-            let own = thresholds.iter().filter(|_| is_whole);
-            let own: Vec<&Threshold> = own.filter(|one| one.condition_type == *name).collect();
+            let applicable = thresholds.iter().filter(|_| is_complete);
+            let applicable: Vec<&Threshold> = applicable
+                .filter(|threshold| threshold.condition_type == *name)
+                .collect();
             let mut labels = self.labels();
             labels.push(label("condition", *name));
-            let services = self.services.as_ref().filter(|_| is_whole);
+            let services = self.services.as_ref().filter(|_| is_complete);
             if let Some(services) =
-                services.filter(|_| (measure.name, *name) == (SERVICES, "Ready"))
+                services.filter(|_| (definition.name, *name) == (SERVICE_LATENCY, "Ready"))
             {
-                let (times_ns, all) = services.finish()?;
-                let missing = all as usize - times_ns.len();
-                workload::report_times(measure.distribution, &labels, &times_ns, missing);
-                let latency = limit::latency(&times_ns, all);
-                missed.extend(
-                    own.iter()
-                        .filter_map(|one| judge(SERVICES, one, &latency, &times_ns)),
-                );
+                let (samples_ns, total) = services.finish()?;
+                let missing = total as usize - samples_ns.len();
+                workload::report_latencies(definition.distribution, &labels, &samples_ns, missing);
+                let latency = threshold::summarise(&samples_ns, total);
+                violations.extend(applicable.iter().filter_map(|threshold| {
+                    evaluate(SERVICE_LATENCY, threshold, &latency, &samples_ns)
+                }));
                 continue;
             }
             if reached.is_none_or(|count| count.reached == 0) {
                 // A threshold on `Lost` passes if no PVC was lost.
-                let own = own.iter().filter(|_| *name != "Lost");
-                missed.extend(own.map(|threshold| {
+                let applicable = applicable.iter().filter(|_| *name != "Lost");
+                violations.extend(applicable.map(|threshold| {
                     format!(
                         "{}: no object reached {name}, so its threshold of {} failed",
-                        measure.name,
-                        go_duration::text(u64::try_from(threshold.threshold.ns).unwrap_or(0))
+                        definition.name,
+                        go_duration::format(u64::try_from(threshold.threshold.ns).unwrap_or(0))
                     )
                 }));
                 continue;
             }
-            let is_looked_at = !own.is_empty() || !has_own_statistics;
-            let times_ns = is_looked_at.then(|| times_ns(followed, name, machines));
-            let times_ns = times_ns.unwrap_or_default();
-            let distribution = measure.distribution;
-            let latency = if has_own_statistics {
+            let needs_samples = !applicable.is_empty() || !uses_tracker_statistics;
+            let samples_ns = needs_samples.then(|| latencies_ns(tracked, name, vms));
+            let samples_ns = samples_ns.unwrap_or_default();
+            let distribution = definition.distribution;
+            let latency = if uses_tracker_statistics {
                 let (from, clock) = ("created", clock::RECEIVED);
                 tracker.report_latency(distribution, &labels, from, name, clock)?
             } else {
-                if times_ns.is_empty() && own.is_empty() {
+                if samples_ns.is_empty() && applicable.is_empty() {
                     continue;
                 }
-                run::report_distribution(distribution, &labels, &times_ns);
-                limit::latency(&times_ns, followed.count())
+                run::report_distribution(distribution, &labels, &samples_ns);
+                threshold::summarise(&samples_ns, tracked.count())
             };
-            let judged = own.into_iter();
-            missed.extend(
-                judged.filter_map(|threshold| judge(measure.name, threshold, &latency, &times_ns)),
-            );
+            let to_evaluate = applicable.into_iter();
+            violations.extend(to_evaluate.filter_map(|threshold| {
+                evaluate(definition.name, threshold, &latency, &samples_ns)
+            }));
         }
-        Ok(missed)
+        Ok(violations)
     }
 
     /// Waits until the measurement watches have received the events that the job waited for.
-    fn catch_up(&self, creation: Option<&Creation<'_>>) -> Result<(), Failure> {
-        let awaited = self.followed.iter();
-        let awaited = awaited.filter(|followed| !followed.measure.awaited.is_empty());
-        workload::catch_up(awaited.map(|followed| {
+    fn catch_up(&self, creation: Option<&CreateJob<'_>>) -> Result<(), Failure> {
+        let pending = self.trackers.iter();
+        let pending = pending.filter(|tracked| !tracked.definition.ready_condition.is_empty());
+        workload::catch_up(pending.map(|tracked| {
             let entries = creation.into_iter().flat_map(|creation| &creation.entries);
-            let own = entries.filter(|entry| entry.kind.kind == followed.measure.kind);
-            let created: u64 = own
+            let same_kind = entries.filter(|entry| entry.kind.kind == tracked.definition.kind);
+            let created: u64 = same_kind
                 .filter_map(|entry| Some(entry.group.as_ref()?.created))
                 .sum();
-            let at_least = created + followed.before;
-            (&followed.tracker, followed.measure.awaited, at_least)
+            let min_count = created + tracked.preexisting;
+            (
+                &tracked.tracker,
+                tracked.definition.ready_condition,
+                min_count,
+            )
         }))
     }
 }

@@ -7,9 +7,9 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::{Problems, label, ms, namespaces};
 
 use crate::{
-    execute::{JOB_LABEL, RUN_LABEL, UUID_LABEL, Work},
-    file::{Job, text},
-    pace::Limiter,
+    config_file::{Job, label_text},
+    execute::{JOB_LABEL, JobPlan, RUN_LABEL, UUID_LABEL},
+    rate_limiter::RateLimiter,
 };
 
 /// The namespaces that jobs use.
@@ -18,37 +18,39 @@ pub(crate) struct Namespaces {
     /// The job that created each namespace; `None` if it existed before the run.
     creators: BTreeMap<String, Option<String>>,
     /// True once a template has created a namespace, which a later job may then use as its job namespace.
-    pub(crate) may_be_of_template: bool,
+    pub(crate) has_templated_namespaces: bool,
 }
 
 /// Returns the namespaces of all iterations, including those of the last `incrementalLoad` step.
-pub(crate) fn all_of(work: Work<'_>) -> BTreeSet<String> {
-    let last = work.job.most_iterations().saturating_sub(1);
-    let step = work.job.iterations_per_namespace.max(1);
-    let firsts = (0..=number_of(work, last)).map(|number| number * step);
-    firsts.map(|iteration| name_of(work, iteration)).collect()
+pub(crate) fn names_for_job(plan: JobPlan<'_>) -> BTreeSet<String> {
+    let last = plan.job.max_iterations().saturating_sub(1);
+    let step = plan.job.iterations_per_namespace.max(1);
+    let first_iterations = (0..=index_for_iteration(plan, last)).map(|number| number * step);
+    first_iterations
+        .map(|iteration| name_for_iteration(plan, iteration))
+        .collect()
 }
 
-pub(crate) fn name_of(work: Work<'_>, iteration: u64) -> String {
-    let prefix = work.job.namespace_prefix();
-    if work.job.namespaced_iterations {
-        format!("{prefix}-{}", number_of(work, iteration))
+pub(crate) fn name_for_iteration(plan: JobPlan<'_>, iteration: u64) -> String {
+    let prefix = plan.job.namespace_prefix();
+    if plan.job.namespaced_iterations {
+        format!("{prefix}-{}", index_for_iteration(plan, iteration))
     } else {
         prefix.to_owned()
     }
 }
 
 /// Returns the index of an iteration's namespace.
-pub(crate) fn number_of(work: Work<'_>, iteration: u64) -> u64 {
-    if work.job.namespaced_iterations {
-        iteration / work.job.iterations_per_namespace.max(1)
+pub(crate) fn index_for_iteration(plan: JobPlan<'_>, iteration: u64) -> u64 {
+    if plan.job.namespaced_iterations {
+        iteration / plan.job.iterations_per_namespace.max(1)
     } else {
         0
     }
 }
 
 /// True if the namespace belongs to one of the job's iterations.
-pub(crate) fn is_of(job: &Job, namespace: &str) -> bool {
+pub(crate) fn belongs_to_job(job: &Job, namespace: &str) -> bool {
     let Some(number) = namespace.strip_prefix(job.namespace_prefix()) else {
         return false;
     };
@@ -63,24 +65,24 @@ pub(crate) fn is_of(job: &Job, namespace: &str) -> bool {
 }
 
 impl Namespaces {
-    pub(crate) fn has(&self, name: &str) -> bool {
+    pub(crate) fn contains(&self, name: &str) -> bool {
         self.creators.contains_key(name)
     }
 
     /// True if a job uses a namespace that existed before the run.
-    pub(crate) fn has_found(&self) -> bool {
+    pub(crate) fn has_preexisting(&self) -> bool {
         self.creators.values().any(Option::is_none)
     }
 
-    pub(crate) fn is_of_job(&self, name: &str, work: Work<'_>) -> bool {
+    pub(crate) fn is_created_by(&self, name: &str, plan: JobPlan<'_>) -> bool {
         let creator = self.creators.get(name).and_then(Option::as_ref);
-        creator == Some(&work.job.name)
+        creator == Some(&plan.job.name)
     }
 
-    pub(crate) fn of_job(&self, work: Work<'_>) -> Vec<String> {
+    pub(crate) fn created_by(&self, plan: JobPlan<'_>) -> Vec<String> {
         let names = self.creators.keys();
         names
-            .filter(|name| self.is_of_job(name, work))
+            .filter(|name| self.is_created_by(name, plan))
             .cloned()
             .collect()
     }
@@ -89,33 +91,33 @@ impl Namespaces {
     pub(crate) fn ensure(
         &mut self,
         name: &str,
-        work: Work<'_>,
+        plan: JobPlan<'_>,
         run_id: &str,
-        limiter: &mut Limiter,
+        limiter: &mut RateLimiter,
     ) -> Result<(), Failure> {
-        if self.has(name) {
+        if self.contains(name) {
             return Ok(());
         }
         limiter.wait()?;
-        let job = work.job;
+        let job = plan.job;
         let mut labels = vec![
             label(UUID_LABEL, run_id),
             label(RUN_LABEL, run_id),
             label(JOB_LABEL, &job.name),
         ];
-        let own = job.namespace_labels.iter();
-        labels.extend(own.map(|(key, value)| label(key, text(value))));
+        let job_labels = job.namespace_labels.iter();
+        labels.extend(job_labels.map(|(key, value)| label(key, label_text(value))));
         let creator = loop {
             match create(name, &labels, job) {
                 // The host reports success for a namespace that this run has already created.
-                Ok(()) if self.may_be_of_template => {
-                    let creator = &stored(name)?["metadata"]["labels"][JOB_LABEL];
+                Ok(()) if self.has_templated_namespaces => {
+                    let creator = &get_namespace(name)?["metadata"]["labels"][JOB_LABEL];
                     break Some(creator.as_str().unwrap_or(&job.name).to_owned());
                 }
                 Ok(()) => break Some(job.name.clone()),
                 Err(failure) if matches!(&*failure.code, "already-exists" | "conflict") => {
-                    if !is_leaving(name)? {
-                        report_found(name, work)?;
+                    if !is_terminating(name)? {
+                        warn_preexisting(name, plan)?;
                         break None;
                     }
                     run::progress(&format!("wait for namespace {name} to terminate"), 0, 0);
@@ -133,15 +135,15 @@ impl Namespaces {
     pub(crate) fn delete(
         &mut self,
         names: &[String],
-        work: Work<'_>,
+        plan: JobPlan<'_>,
         problems: &mut Problems,
     ) -> Result<(), Failure> {
         for name in names {
             cluster::delete_namespace(name)?;
             self.creators.remove(name);
         }
-        let deadline = run::now_ns().saturating_add(work.job.max_wait_ns());
-        namespaces::wait_gone(names, deadline, problems)
+        let deadline = run::now_ns().saturating_add(plan.job.max_wait_ns());
+        namespaces::wait_deleted(names, deadline, problems)
     }
 
     /// Forgets a namespace that a `delete` job has deleted.
@@ -155,7 +157,7 @@ fn create(name: &str, labels: &[Label], job: &Job) -> Result<(), Failure> {
         return cluster::create_namespace(name, labels);
     }
     let annotations = job.namespace_annotations.iter();
-    let annotations = annotations.map(|(key, value)| (key.clone(), text(value).into()));
+    let annotations = annotations.map(|(key, value)| (key.clone(), label_text(value).into()));
     let labels = labels.iter();
     let labels = labels.map(|label| (label.key.clone(), label.value.clone().into()));
     let metadata = json!({
@@ -167,7 +169,7 @@ fn create(name: &str, labels: &[Label], job: &Job) -> Result<(), Failure> {
     cluster::create(&namespace.to_string()).map(drop)
 }
 
-fn stored(name: &str) -> Result<Value, Failure> {
+fn get_namespace(name: &str) -> Result<Value, Failure> {
     match cluster::get(&Kind::new("v1", "Namespace"), "", name) {
         Ok(namespace) => Ok(serde_json::from_str(&namespace).unwrap_or_default()),
         // The namespace was deleted after the create request reported a conflict.
@@ -178,14 +180,14 @@ fn stored(name: &str) -> Result<Value, Failure> {
     }
 }
 
-fn is_leaving(name: &str) -> Result<bool, Failure> {
-    Ok(!stored(name)?["metadata"]["deletionTimestamp"].is_null())
+fn is_terminating(name: &str) -> Result<bool, Failure> {
+    Ok(!get_namespace(name)?["metadata"]["deletionTimestamp"].is_null())
 }
 
-fn report_found(name: &str, work: Work<'_>) -> Result<(), Failure> {
-    let job = &*work.job.name;
-    let is_of_earlier_run = stored(name)?["metadata"]["labels"][JOB_LABEL] == job;
-    let more = if is_of_earlier_run {
+fn warn_preexisting(name: &str, plan: JobPlan<'_>) -> Result<(), Failure> {
+    let job = &*plan.job.name;
+    let is_from_earlier_run = get_namespace(name)?["metadata"]["labels"][JOB_LABEL] == job;
+    let detail = if is_from_earlier_run {
         format!(
             "; it is left over from an earlier run of job {job}, and kube-burner would delete it first"
         )
@@ -193,7 +195,7 @@ fn report_found(name: &str, work: Work<'_>) -> Result<(), Failure> {
         String::new()
     };
     let message = format!(
-        "namespace {name} already exists: it is reused, and neither it nor its existing objects will be deleted{more}"
+        "namespace {name} already exists: it is reused, and neither it nor its existing objects will be deleted{detail}"
     );
     findings::warning("namespace-found", &message);
     Ok(())

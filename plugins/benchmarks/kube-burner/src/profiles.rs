@@ -9,15 +9,15 @@ use go_template::{Functions, RenderOptions, Template};
 use kperf_sdk::{benchmark::prelude::*, report::Severity};
 use workload::{Problems, invalid, label, manifest};
 
-use crate::{file::File, search_path::SearchPath, source::ReadFile};
+use crate::{config_file::ConfigFile, loader::ReadFile, search_path::SearchPath};
 
 /// kube-burner's default step of range queries.
-const STEP_S: u64 = 30;
+const DEFAULT_STEP_S: u64 = 30;
 /// Maximum number of a metric's series that are reported for each job.
-const MOST_SERIES: usize = 1000;
+const MAX_SERIES: usize = 1000;
 
 /// The time range of a job on the run's clock.
-pub(crate) struct Window {
+pub(crate) struct JobWindow {
     pub(crate) job: String,
     /// False for a job with `skipIndexing`, for which only alerts are evaluated.
     pub(crate) has_metrics: bool,
@@ -25,7 +25,7 @@ pub(crate) struct Window {
     pub(crate) end_ns: u64,
 }
 
-impl Window {
+impl JobWindow {
     fn length_s(&self) -> u64 {
         seconds(self.end_ns.saturating_sub(self.start_ns)).max(1)
     }
@@ -67,18 +67,18 @@ pub(crate) struct Profiles {
 
 impl Profiles {
     pub(crate) fn read(
-        file: &File,
+        file: &ConfigFile,
         search_path: &SearchPath,
         read_file: ReadFile<'_>,
     ) -> Result<Self, Failure> {
         let mut profiles = Self::default();
-        let named = file.metrics_endpoints.iter().flatten();
-        let named = named.flat_map(|endpoint| {
+        let references = file.metrics_endpoints.iter().flatten();
+        let references = references.flat_map(|endpoint| {
             let step_s = seconds(u64::try_from(endpoint.step.ns).unwrap_or(0));
             let names = endpoint.alerts.iter().chain(&endpoint.metrics);
             names.map(move |name| (name, step_s))
         });
-        for (name, step_s) in named.filter(|(name, _)| !name.is_empty()) {
+        for (name, step_s) in references.filter(|(name, _)| !name.is_empty()) {
             if profiles.names.contains(name) {
                 continue;
             }
@@ -87,13 +87,13 @@ impl Profiles {
                 profiles.missing.push(name.clone());
                 continue;
             };
-            let wrong = |error: &dyn std::fmt::Display| {
+            let invalid_profile = |error: &dyn std::fmt::Display| {
                 invalid("metricsEndpoints", format!("{name}: {error}"))
             };
-            let documents = manifest::documents(&text).map_err(|error| wrong(&error))?;
+            let documents = manifest::documents(&text).map_err(|error| invalid_profile(&error))?;
             let queries = documents.into_iter().next().unwrap_or_default();
             let queries: Vec<Query> =
-                serde_json::from_value(queries).map_err(|error| wrong(&error))?;
+                serde_json::from_value(queries).map_err(|error| invalid_profile(&error))?;
             let queries = queries.into_iter().map(|query| Query { step_s, ..query });
             profiles.queries.extend(queries);
         }
@@ -130,7 +130,11 @@ impl Profiles {
     }
 
     /// Evaluates the profiles over each job's time range.
-    pub(crate) fn judge(&self, windows: &[Window], problems: &mut Problems) -> Result<(), Failure> {
+    pub(crate) fn evaluate(
+        &self,
+        windows: &[JobWindow],
+        problems: &mut Problems,
+    ) -> Result<(), Failure> {
         for window in windows {
             let mut alerts = Vec::new();
             let result = self.evaluate_window(window, problems, &mut alerts);
@@ -147,16 +151,16 @@ impl Profiles {
     /// Evaluates the profiles over the time of one job, and appends the alerts that fire to `alerts`.
     fn evaluate_window(
         &self,
-        window: &Window,
+        window: &JobWindow,
         problems: &mut Problems,
         alerts: &mut Vec<Value>,
     ) -> Result<(), Failure> {
-        let is_due = |query: &&Query| window.has_metrics || !query.expr.is_empty();
-        for query in self.queries.iter().filter(is_due) {
+        let applies = |query: &&Query| window.has_metrics || !query.expr.is_empty();
+        for query in self.queries.iter().filter(applies) {
             run::progress(&format!("query Prometheus for job {}", window.job), 0, 0);
             let now_ns = run::now_ns();
             if query.instant && query.capture_start {
-                let expression = query.at(
+                let expression = query.instant_expression(
                     window,
                     now_ns.saturating_sub(window.start_ns),
                     &self.environment,
@@ -165,7 +169,7 @@ impl Profiles {
                     query.report(window, "-start", &samples);
                 }
             }
-            let expression = query.over(window, now_ns, &self.environment)?;
+            let expression = query.window_expression(window, now_ns, &self.environment)?;
             match prometheus::query(&expression) {
                 Ok(samples) if query.expr.is_empty() => query.report(window, "", &samples),
                 Ok(samples) => {
@@ -186,22 +190,26 @@ impl Profiles {
 
 impl Query {
     /// Returns the expression evaluated over the time range of a job that ended before `now_ns`.
-    fn over(
+    fn window_expression(
         &self,
-        window: &Window,
+        window: &JobWindow,
         now_ns: u64,
         environment: &BTreeMap<String, String>,
     ) -> Result<String, Failure> {
         let ago_ns = now_ns.saturating_sub(window.end_ns);
         let function = match (&*self.expr, self.instant) {
-            ("", true) => return self.at(window, ago_ns, environment),
+            ("", true) => return self.instant_expression(window, ago_ns, environment),
             ("", false) => "avg_over_time",
             // Other functions drop the metric name, and fail for series that differ only by name.
             _ => "last_over_time",
         };
-        let expression = self.rendered(window, environment)?;
+        let expression = self.render_expression(window, environment)?;
         let (length, ago) = (window.length_s(), seconds(ago_ns));
-        let step = if self.step_s > 0 { self.step_s } else { STEP_S };
+        let step = if self.step_s > 0 {
+            self.step_s
+        } else {
+            DEFAULT_STEP_S
+        };
         // A step longer than the job might have no evaluation point within the job.
         let step = step.min(length);
         Ok(format!(
@@ -210,22 +218,22 @@ impl Query {
     }
 
     /// Returns the expression evaluated at an instant `ago_ns` in the past.
-    fn at(
+    fn instant_expression(
         &self,
-        window: &Window,
+        window: &JobWindow,
         ago_ns: u64,
         environment: &BTreeMap<String, String>,
     ) -> Result<String, Failure> {
         let ago = seconds(ago_ns);
-        let expression = self.rendered(window, environment)?;
+        let expression = self.render_expression(window, environment)?;
         Ok(format!(
             "last_over_time(({expression})[1s:1s] offset {ago}s)"
         ))
     }
 
-    fn rendered(
+    fn render_expression(
         &self,
-        window: &Window,
+        window: &JobWindow,
         environment: &BTreeMap<String, String>,
     ) -> Result<String, Failure> {
         let length = window.length_s();
@@ -248,19 +256,24 @@ impl Query {
         Ok(text)
     }
 
-    fn report(&self, window: &Window, suffix: &str, samples: &[prometheus::Sample]) {
+    fn report(&self, window: &JobWindow, suffix: &str, samples: &[prometheus::Sample]) {
         let name = format!("{}{suffix}", self.metric_name);
-        for sample in samples.iter().take(MOST_SERIES) {
+        for sample in samples.iter().take(MAX_SERIES) {
             let mut labels = vec![label("job", &window.job)];
-            labels.extend(sample.labels.iter().map(|own| match &*own.key {
-                "job" => label("series_job", &own.value),
-                _ => own.clone(),
-            }));
+            labels.extend(
+                sample
+                    .labels
+                    .iter()
+                    .map(|series_label| match &*series_label.key {
+                        "job" => label("series_job", &series_label.value),
+                        _ => series_label.clone(),
+                    }),
+            );
             run::report_metric(&name, sample.value, "", &labels);
         }
-        if samples.len() > MOST_SERIES {
+        if samples.len() > MAX_SERIES {
             let message = format!(
-                "{name} has {} series in job {}; only the first {MOST_SERIES} are reported",
+                "{name} has {} series in job {}; only the first {MAX_SERIES} are reported",
                 samples.len(),
                 window.job
             );
@@ -271,7 +284,7 @@ impl Query {
     /// Reports the alert as a finding, and returns its entry for the `alerts` document.
     fn fire(
         &self,
-        window: &Window,
+        window: &JobWindow,
         sample: &prometheus::Sample,
         problems: &mut Problems,
     ) -> Result<Value, Failure> {

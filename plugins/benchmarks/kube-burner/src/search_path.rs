@@ -3,7 +3,7 @@
 use kperf_sdk::Failure;
 use workload::paths;
 
-use crate::{config::Config, source::ReadFile};
+use crate::{config::Config, loader::ReadFile};
 
 /// The directories against which relative paths are resolved.
 #[derive(Clone, Debug, Default)]
@@ -17,7 +17,7 @@ pub(crate) struct SearchPath {
 impl SearchPath {
     pub(crate) fn new(config: &Config) -> Self {
         Self {
-            directory: paths::directory_of(&config.config).to_owned(),
+            directory: paths::parent_directory(&config.config).to_owned(),
             working_directory: config.working_directory.clone(),
         }
     }
@@ -67,10 +67,10 @@ impl SearchPath {
 
     /// Some of kube-burner's own examples omit `templates/`. Other paths start in a parent of the configuration's directory.
     fn fallbacks(&self, name: &str) -> impl Iterator<Item = String> {
-        let own = self.directory.rsplit('/').next().unwrap_or_default();
+        let directory_name = self.directory.rsplit('/').next().unwrap_or_default();
         let rooted = format!("/{name}");
         let from_parent = rooted
-            .rsplit_once(&format!("/{own}/"))
+            .rsplit_once(&format!("/{directory_name}/"))
             .map(|(_, rest)| rest.to_owned());
         std::iter::once(format!("templates/{name}"))
             .chain(from_parent)

@@ -6,7 +6,7 @@
 use serde_json::Value;
 use workload::readiness::{Check, Op};
 
-use crate::file::StatusPath;
+use crate::config_file::StatusPath;
 
 #[derive(Debug, PartialEq)]
 enum Step {
@@ -21,22 +21,22 @@ enum Step {
 }
 
 /// Converts a filter and its expected output to a check. The error names the unsupported part of the filter.
-pub(crate) fn check(status: &StatusPath) -> Result<Check, String> {
+pub(crate) fn to_check(status: &StatusPath) -> Result<Check, String> {
     let mut rest = &*status.key;
     let mut steps = Vec::new();
-    filter(&mut rest, &mut steps)?;
+    parse_filter(&mut rest, &mut steps)?;
     if !rest.is_empty() {
-        return Err(not_understood(rest));
+        return Err(unsupported_syntax(rest));
     }
     let mut path = "/status".to_owned();
-    let (mut is_printed, mut is_lower) = (false, false);
+    let (mut is_stringified, mut is_lowercased) = (false, false);
     let mut steps = steps.into_iter().peekable();
     while let Some(step) = steps.next() {
         match step {
-            Step::Field(name) => path.push_str(&format!("/{}", escaped(&name))),
+            Step::Field(name) => path.push_str(&format!("/{}", escape_pointer(&name))),
             Step::Index(number) => path.push_str(&format!("/{number}")),
-            Step::ToString => is_printed = true,
-            Step::Downcase => is_lower = true,
+            Step::ToString => is_stringified = true,
+            Step::Downcase => is_lowercased = true,
             Step::Select(..) => return Err("`select` is supported only after `[]`".to_owned()),
             Step::Each => match (steps.next(), steps.peek()) {
                 (Some(Step::Select(field, value)), _) => {
@@ -62,90 +62,90 @@ pub(crate) fn check(status: &StatusPath) -> Result<Check, String> {
     Ok(Check::new(
         &path,
         Op::OneOf,
-        accepted(&status.value, is_printed, is_lower).into(),
+        accepted_values(&status.value, is_stringified, is_lowercased).into(),
     ))
 }
 
 /// Returns the field values for which the filter prints `text`.
-fn accepted(text: &str, is_printed: bool, is_lower: bool) -> Vec<Value> {
+fn accepted_values(text: &str, is_stringified: bool, is_lowercased: bool) -> Vec<Value> {
     let mut texts = vec![text.to_owned()];
-    if is_lower {
+    if is_lowercased {
         let mut letters = text.chars();
         let first = letters.next().map(|letter| letter.to_ascii_uppercase());
         texts.push(first.into_iter().chain(letters).collect());
         texts.push(text.to_ascii_uppercase());
     }
     let mut values: Vec<Value> = texts.into_iter().map(Value::from).collect();
-    if is_printed && let Ok(value @ (Value::Bool(_) | Value::Number(_))) = text.parse() {
+    if is_stringified && let Ok(value @ (Value::Bool(_) | Value::Number(_))) = text.parse() {
         values.push(value);
     }
     values
 }
 
 /// Escapes a name as in a JSON pointer.
-fn escaped(name: &str) -> String {
+fn escape_pointer(name: &str) -> String {
     name.replace('~', "~0").replace('/', "~1")
 }
 
-fn not_understood(rest: &str) -> String {
+fn unsupported_syntax(rest: &str) -> String {
     format!("unsupported jq syntax at `{rest}`")
 }
 
 /// Parses steps up to the end or an unmatched closing parenthesis.
-fn filter(rest: &mut &str, steps: &mut Vec<Step>) -> Result<(), String> {
+fn parse_filter(rest: &mut &str, steps: &mut Vec<Step>) -> Result<(), String> {
     loop {
         *rest = rest.trim_start();
         if rest.is_empty() || rest.starts_with(')') {
             return Ok(());
         }
-        if take(rest, "(") {
-            filter(rest, steps)?;
+        if consume(rest, "(") {
+            parse_filter(rest, steps)?;
             expect(rest, ")")?;
-        } else if take(rest, "|") || take(rest, "// []") || take(rest, "//[]") {
+        } else if consume(rest, "|") || consume(rest, "// []") || consume(rest, "//[]") {
             // These tokens have no effect here: a missing list has no elements either way.
-        } else if take(rest, "select(") {
-            steps.push(selection(rest)?);
-        } else if take(rest, "tostring") {
+        } else if consume(rest, "select(") {
+            steps.push(parse_select(rest)?);
+        } else if consume(rest, "tostring") {
             steps.push(Step::ToString);
-        } else if take(rest, "ascii_downcase") {
+        } else if consume(rest, "ascii_downcase") {
             steps.push(Step::Downcase);
-        } else if take(rest, "[]") {
+        } else if consume(rest, "[]") {
             steps.push(Step::Each);
-        } else if take(rest, "[") {
+        } else if consume(rest, "[") {
             steps.push(if rest.starts_with('"') {
-                Step::Field(quoted(rest)?)
+                Step::Field(parse_quoted(rest)?)
             } else {
-                Step::Index(word(rest, |letter| letter.is_ascii_digit())?)
+                Step::Index(parse_word(rest, |letter| letter.is_ascii_digit())?)
             });
             expect(rest, "]")?;
-        } else if take(rest, ".") {
+        } else if consume(rest, ".") {
             if rest.starts_with('"') {
-                steps.push(Step::Field(quoted(rest)?));
-            } else if rest.starts_with(is_of_name) {
-                steps.push(Step::Field(word(rest, is_of_name)?));
+                steps.push(Step::Field(parse_quoted(rest)?));
+            } else if rest.starts_with(is_identifier_char) {
+                steps.push(Step::Field(parse_word(rest, is_identifier_char)?));
             }
         } else {
-            return Err(not_understood(rest));
+            return Err(unsupported_syntax(rest));
         }
     }
 }
 
 /// Parses the remainder of a `select(`, such as `.type == "Ready")`.
-fn selection(rest: &mut &str) -> Result<Step, String> {
+fn parse_select(rest: &mut &str) -> Result<Step, String> {
     expect(rest, ".")?;
-    let field = word(rest, is_of_name)?;
+    let field = parse_word(rest, is_identifier_char)?;
     expect(rest, "==")?;
     *rest = rest.trim_start();
-    let value = quoted(rest)?;
+    let value = parse_quoted(rest)?;
     expect(rest, ")")?;
     Ok(Step::Select(field, value))
 }
 
-fn is_of_name(letter: char) -> bool {
+fn is_identifier_char(letter: char) -> bool {
     letter.is_ascii_alphanumeric() || letter == '_'
 }
 
-fn take(rest: &mut &str, token: &str) -> bool {
+fn consume(rest: &mut &str, token: &str) -> bool {
     let after = rest.strip_prefix(token);
     *rest = after.unwrap_or(rest);
     after.is_some()
@@ -153,24 +153,24 @@ fn take(rest: &mut &str, token: &str) -> bool {
 
 fn expect(rest: &mut &str, token: &str) -> Result<(), String> {
     *rest = rest.trim_start();
-    if take(rest, token) {
+    if consume(rest, token) {
         Ok(())
     } else {
         Err(format!("expected `{token}` before `{rest}`"))
     }
 }
 
-fn word(rest: &mut &str, is_of_word: impl Fn(char) -> bool) -> Result<String, String> {
-    let end = rest.find(|letter| !is_of_word(letter));
+fn parse_word(rest: &mut &str, is_word_char: impl Fn(char) -> bool) -> Result<String, String> {
+    let end = rest.find(|letter| !is_word_char(letter));
     let (word, after) = rest.split_at(end.unwrap_or(rest.len()));
     if word.is_empty() {
-        return Err(not_understood(rest));
+        return Err(unsupported_syntax(rest));
     }
     *rest = after;
     Ok(word.to_owned())
 }
 
-fn quoted(rest: &mut &str) -> Result<String, String> {
+fn parse_quoted(rest: &mut &str) -> Result<String, String> {
     let inside = rest.strip_prefix('"').and_then(|text| text.split_once('"'));
     match inside {
         // A `]` in the text would end the path segment too early.
@@ -178,7 +178,7 @@ fn quoted(rest: &mut &str) -> Result<String, String> {
             *rest = after;
             Ok(text.to_owned())
         }
-        _ => Err(not_understood(rest)),
+        _ => Err(unsupported_syntax(rest)),
     }
 }
 

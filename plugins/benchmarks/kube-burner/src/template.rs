@@ -3,9 +3,9 @@
 use go_template::{Functions, MissingKey, RenderOptions, Template};
 use kperf_sdk::Failure;
 use serde_json::{Map, Value};
-use workload::{invalid, key_twice, manifest};
+use workload::{find_duplicate_key, invalid, manifest};
 
-use crate::file::{Job, Object};
+use crate::config_file::{Job, Object};
 
 /// A template that can render any replica.
 #[derive(Clone, Debug)]
@@ -14,13 +14,13 @@ pub struct ObjectTemplate {
     job_name: String,
     variables: Map<String, Value>,
     /// Number of job iterations per template iteration (`repeatEveryNIterations`).
-    iterations_at_once: u64,
+    repeat_interval: u64,
     /// The namespaces that the documents set without a template action; see [`Self::explicit_namespace`].
     namespaces: Vec<String>,
     /// Number of documents that kube-burner finds before it renders the template.
-    written: usize,
+    unrendered_documents: usize,
     /// True if an undefined variable is rendered as `<no value>`.
-    takes_missing: bool,
+    allows_missing: bool,
 }
 
 impl ObjectTemplate {
@@ -33,10 +33,10 @@ impl ObjectTemplate {
     ) -> Result<Self, Failure> {
         let template = Template::parse(name, text, functions)
             .map_err(|error| invalid("config", format!("job {}: {error}", job.name)))?;
-        let bare = without_actions(text);
-        let namespaces = match manifest::documents(&bare) {
+        let stripped = strip_actions(text);
+        let namespaces = match manifest::documents(&stripped) {
             Ok(documents) if !job.namespace.is_empty() => {
-                documents.iter().map(namespace_of).collect()
+                documents.iter().map(manifest_namespace).collect()
             }
             _ => Vec::new(),
         };
@@ -44,10 +44,10 @@ impl ObjectTemplate {
             template,
             job_name: job.name.clone(),
             variables: object.input_vars.clone(),
-            iterations_at_once: object.repeat_every_n_iterations.max(1),
+            repeat_interval: object.repeat_every_n_iterations.max(1),
             namespaces,
-            written: documents_until_empty(&bare),
-            takes_missing: job.default_missing_keys_with_zero,
+            unrendered_documents: count_documents_until_empty(&stripped),
+            allows_missing: job.default_missing_keys_with_zero,
         })
     }
 
@@ -67,42 +67,39 @@ impl ObjectTemplate {
 
     /// Returns the namespace that a document sets; `first` is its first rendered object. If a template action produces
     /// the name, the job creates the namespace, as in kube-burner. A job without a namespace creates none.
-    pub(crate) fn own_namespace(&self, document: usize, first: &Value) -> String {
-        let named = self.namespaces.get(document).cloned();
-        named.unwrap_or_else(|| namespace_of(first))
+    pub(crate) fn explicit_namespace(&self, document: usize, first: &Value) -> String {
+        let literal = self.namespaces.get(document).cloned();
+        literal.unwrap_or_else(|| manifest_namespace(first))
     }
 
     /// Renders the text for an iteration (0-based) and a replica (1-based).
-    pub fn text(&self, run_id: &str, iteration: u64, replica: u64) -> Result<String, Failure> {
-        let own = [
+    pub fn render(&self, run_id: &str, iteration: u64, replica: u64) -> Result<String, Failure> {
+        let built_in = [
             ("JobName", Value::from(&*self.job_name)),
-            (
-                "Iteration",
-                Value::from(iteration / self.iterations_at_once),
-            ),
+            ("Iteration", Value::from(iteration / self.repeat_interval)),
             ("Replica", Value::from(replica)),
             ("UUID", Value::from(run_id)),
             ("RunID", Value::from(run_id)),
         ];
-        let own = own.map(|(key, value)| (key.to_owned(), value));
-        let mut variables = Map::from_iter(own);
+        let built_in = built_in.map(|(key, value)| (key.to_owned(), value));
+        let mut variables = Map::from_iter(built_in);
         variables.extend(self.variables.clone());
         let options = RenderOptions {
-            missing_key: if self.takes_missing {
+            missing_key: if self.allows_missing {
                 MissingKey::NoValue
             } else {
-                MissingKey::Noted
+                MissingKey::Report
             },
             ..RenderOptions::default()
         };
         let rendered = self
             .template
-            .render_with_notes(&Value::Object(variables), &options)
+            .render_reporting_missing(&Value::Object(variables), &options)
             .map_err(|error| invalid("config", error))?;
         // A template may test whether a variable is set. kube-burner rejects this, but some of its own examples do it.
         // Any other use of a missing value would create a different object than intended.
         match rendered.missing.first() {
-            Some(missing) if !self.takes_missing => {
+            Some(missing) if !self.allows_missing => {
                 let message = format!(
                     "{}:{}: {} has no value; set it in inputVars",
                     missing.source, missing.line, missing.expression
@@ -114,21 +111,24 @@ impl ObjectTemplate {
     }
 
     /// Returns a warning if the first object has a duplicate key. A template that cannot be rendered yet fails later.
-    pub(crate) fn key_twice(&self) -> Option<String> {
-        let twice = key_twice(&self.text("", 0, 1).ok()?)?;
+    pub(crate) fn duplicate_key_warning(&self) -> Option<String> {
+        let duplicate = find_duplicate_key(&self.render("", 0, 1).ok()?)?;
         let name = self.template.name();
         Some(format!(
-            "{name}, when rendered: {twice}; the last value is used"
+            "{name}, when rendered: {duplicate}; the last value is used"
         ))
     }
 
     /// Returns a warning if rendering produces documents that kube-burner would not create.
-    pub(crate) fn more_documents(&self) -> Option<String> {
-        let (all, written) = (self.documents("", 0, 1).ok()?.len(), self.written);
+    pub(crate) fn extra_documents_warning(&self) -> Option<String> {
+        let (rendered_count, unrendered_count) = (
+            self.documents("", 0, 1).ok()?.len(),
+            self.unrendered_documents,
+        );
         let name = self.template.name();
-        (1..all).contains(&written).then(|| {
+        (1..rendered_count).contains(&unrendered_count).then(|| {
             format!(
-                "{name} has {all} documents when rendered, and all are created; kube-burner creates only {written}, because it \
+                "{name} has {rendered_count} documents when rendered, and all are created; kube-burner creates only {unrendered_count}, because it \
                  counts the documents before rendering and stops at the first empty one"
             )
         })
@@ -140,7 +140,7 @@ impl ObjectTemplate {
         iteration: u64,
         replica: u64,
     ) -> Result<Vec<Value>, Failure> {
-        let text = self.text(run_id, iteration, replica)?;
+        let text = self.render(run_id, iteration, replica)?;
         manifest::documents(&text)
             .map_err(|error| invalid("config", format!("{} {error}", self.template.name())))
     }
@@ -154,18 +154,21 @@ impl ObjectTemplate {
         let objects = self.documents(run_id, iteration, replica)?;
         for object in &objects {
             manifest::check(object)
-                .map_err(|why| invalid("config", format!("{} {why}", self.template.name())))?;
+                .map_err(|error| invalid("config", format!("{} {error}", self.template.name())))?;
         }
         Ok(objects)
     }
 }
 
-fn namespace_of(object: &Value) -> String {
-    let named = object.pointer("/metadata/namespace");
-    named.and_then(Value::as_str).unwrap_or_default().to_owned()
+fn manifest_namespace(object: &Value) -> String {
+    let namespace = object.pointer("/metadata/namespace");
+    namespace
+        .and_then(Value::as_str)
+        .unwrap_or_default()
+        .to_owned()
 }
 
-fn documents_until_empty(text: &str) -> usize {
+fn count_documents_until_empty(text: &str) -> usize {
     let lines: Vec<&str> = text.lines().collect();
     let documents = lines.split(|line| line.starts_with("---"));
     let has_content = |line: &&str| !line.trim().is_empty() && !line.trim().starts_with('#');
@@ -177,7 +180,7 @@ fn documents_until_empty(text: &str) -> usize {
 
 /// Returns the text that kube-burner examines before rendering: in each line, everything from the first `{{` to the
 /// last `}}` is removed.
-fn without_actions(text: &str) -> String {
+fn strip_actions(text: &str) -> String {
     let lines = text
         .lines()
         .map(|line| match (line.find("{{"), line.rfind("}}")) {

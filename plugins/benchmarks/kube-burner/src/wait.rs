@@ -9,14 +9,14 @@ use workload::{
 };
 
 use crate::{
+    config_file::{Job, Object, format_selector},
     execute::RUN_LABEL,
-    file::{Job, Object, selector},
-    found::{follow, note_unknown_kind},
+    selection::{report_unknown_kind, start_tracker},
     status_path,
 };
 
 /// Interval between readiness checks.
-const LOOK_MS: u64 = 500;
+const POLL_INTERVAL_MS: u64 = 500;
 
 /// The API server omits this field if it is 0.
 const READY_REPLICAS: &str = "/status/readyReplicas";
@@ -58,8 +58,8 @@ fn readiness(kind: &str, spec: &Value) -> Option<Readiness> {
     let object = json!({"apiVersion": api_version(kind)?, "kind": rule, "spec": spec});
     let checks = match kind {
         "Build" | "BuildConfig" => {
-            let ended = json!(["Complete", "Failed", "Error", "Cancelled"]);
-            Some(vec![Check::new("/status/phase", Op::OneOf, ended)])
+            let final_phases = json!(["Complete", "Failed", "Error", "Cancelled"]);
+            Some(vec![Check::new("/status/phase", Op::OneOf, final_phases)])
         }
         "VolumeSnapshot" => Some(vec![Check::new(
             "/status/readyToUse",
@@ -68,7 +68,7 @@ fn readiness(kind: &str, spec: &Value) -> Option<Readiness> {
         )]),
         _ => None,
     };
-    let mut readiness = Readiness::of(&object, checks.as_deref());
+    let mut readiness = Readiness::for_object(&object, checks.as_deref());
     if kind == "VirtualMachineInstance" {
         "ready".clone_into(&mut readiness.running);
     }
@@ -76,7 +76,7 @@ fn readiness(kind: &str, spec: &Value) -> Option<Readiness> {
 }
 
 /// Returns the checks that a ready object passes.
-fn checks_of(readiness: &Readiness) -> Vec<Check> {
+fn ready_checks(readiness: &Readiness) -> Vec<Check> {
     let mut milestones = readiness.milestones.iter();
     let ready = milestones.find(|milestone| milestone.name == readiness.running);
     let mut checks = ready.map_or_else(Vec::new, |ready| ready.checks.clone());
@@ -90,56 +90,59 @@ fn checks_of(readiness: &Readiness) -> Vec<Check> {
 }
 
 /// Returns the index of the first unsupported item of an object's `customStatusPaths`, and the reason.
-pub(crate) fn refused_path(object: &Object) -> Option<(usize, String)> {
+pub(crate) fn first_unsupported_path(object: &Object) -> Option<(usize, String)> {
     let paths = object.wait_options.custom_status_paths.iter();
-    let mut checked = paths.map(status_path::check).enumerate();
-    checked.find_map(|(at, checked)| Some((at, checked.err()?)))
+    let mut results = paths.map(status_path::to_check).enumerate();
+    results.find_map(|(index, result)| Some((index, result.err()?)))
 }
 
 fn status_checks(object: &Object) -> Result<Vec<Check>, Failure> {
     let paths = object.wait_options.custom_status_paths.iter();
-    let checks = paths.map(status_path::check).collect::<Result<_, _>>();
-    checks.map_err(|why| invalid("waitOptions.customStatusPaths", why))
+    let checks = paths.map(status_path::to_check).collect::<Result<_, _>>();
+    checks.map_err(|reason| invalid("waitOptions.customStatusPaths", reason))
 }
 
 /// Describes how a job waits after it has created an object.
-pub(crate) struct Wait {
+pub(crate) struct WaitSpec {
     /// The readiness rule for each created object; `None` if `waitOptions` selects other objects.
-    pub(crate) own: Option<Readiness>,
-    pub(crate) awaited: Awaited,
+    pub(crate) object_readiness: Option<Readiness>,
+    pub(crate) target: WaitTarget,
 }
 
-impl Wait {
+impl WaitSpec {
     /// `first` is the first object to be created. Returns `None` if the job does not wait.
-    pub(crate) fn of(
+    pub(crate) fn for_object(
         object: &Object,
         first: &Value,
         run_id: &str,
     ) -> Result<Option<Self>, Failure> {
-        let (options, kind) = (&object.wait_options, manifest::Kind::of(first));
-        let Some(mut awaited) = Awaited::of(object, kind.clone(), run_id)? else {
+        let (options, kind) = (&object.wait_options, manifest::Kind::from_manifest(first));
+        let Some(mut target) = WaitTarget::for_object(object, kind.clone(), run_id)? else {
             return Ok(None);
         };
         let has_paths = !options.custom_status_paths.is_empty();
         // In a create job, kube-burner applies `customStatusPaths` to the created kind and ignores `waitOptions.kind`.
-        let names_others = !has_paths && awaited.kind.kind != kind.kind;
-        let own = if names_others || !options.label_selector.is_empty() {
+        let waits_for_other_kind = !has_paths && target.kind.kind != kind.kind;
+        let object_readiness = if waits_for_other_kind || !options.label_selector.is_empty() {
             None
         } else if has_paths {
-            Some(Readiness::of(first, Some(&awaited.checks)))
+            Some(Readiness::for_object(first, Some(&target.checks)))
         } else {
             readiness(&kind.kind, &first["spec"])
         };
-        if own.is_some() {
-            awaited.kind = kind;
+        if object_readiness.is_some() {
+            target.kind = kind;
         }
-        Ok(Some(Self { own, awaited }))
+        Ok(Some(Self {
+            object_readiness,
+            target,
+        }))
     }
 }
 
 /// The existing objects of the run that must be ready.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Awaited {
+pub(crate) struct WaitTarget {
     pub(crate) kind: manifest::Kind,
     pub(crate) selector: String,
     /// Only objects in these namespaces count; `None` = all namespaces.
@@ -153,39 +156,41 @@ pub(crate) struct Awaited {
     pub(crate) since: Option<(&'static str, String)>,
 }
 
-impl Awaited {
+impl WaitTarget {
     /// `default_kind` is the kind of the entry's objects; `waitOptions` may override it. Returns `None` if the job does
     /// not wait.
-    pub(crate) fn of(
+    pub(crate) fn for_object(
         object: &Object,
-        own: manifest::Kind,
+        default_kind: manifest::Kind,
         run_id: &str,
     ) -> Result<Option<Self>, Failure> {
         let options = &object.wait_options;
         let kind = match &*options.kind {
-            "" => own,
-            named => manifest::Kind {
+            "" => default_kind,
+            kind_name => manifest::Kind {
                 api_version: match &*options.api_version {
-                    "" => api_version(named).unwrap_or(&own.api_version).to_owned(),
-                    given => given.to_owned(),
+                    "" => api_version(kind_name)
+                        .unwrap_or(&default_kind.api_version)
+                        .to_owned(),
+                    explicit => explicit.to_owned(),
                 },
-                kind: named.to_owned(),
+                kind: kind_name.to_owned(),
             },
         };
         let mut checks = status_checks(object)?;
         if checks.is_empty() {
             // If the manifest has no `replicas`, the server sets 1.
-            let Some(known) = readiness(&kind.kind, &json!({"replicas": 1})) else {
+            let Some(rule) = readiness(&kind.kind, &json!({"replicas": 1})) else {
                 return Ok(None);
             };
-            checks = checks_of(&known);
+            checks = ready_checks(&rule);
         }
         let labels = if object.kube_virt_op.is_empty() || !options.label_selector.is_empty() {
             &options.label_selector
         } else {
             &object.label_selector
         };
-        let labels = Some(selector(labels)).filter(|labels| !labels.is_empty());
+        let labels = Some(format_selector(labels)).filter(|labels| !labels.is_empty());
         let labels = labels.map_or_else(String::new, |labels| format!(",{labels}"));
         Ok(object.wait.then(|| Self {
             kind,
@@ -211,51 +216,51 @@ impl Awaited {
         problems: &mut Problems,
     ) -> Result<(), Failure> {
         let paths = self.paths();
-        let what = format!("wait for {} to be ready", self.kind.kind);
-        let tracker = follow(&mut self.kind.clone(), |kind| {
+        let activity = format!("wait for {} to be ready", self.kind.kind);
+        let tracker = start_tracker(&mut self.kind.clone(), |kind| {
             let names = self.namespaces.as_ref().filter(|names| names.len() == 1);
-            let only = names.and_then(BTreeSet::first).map_or("", String::as_str);
-            let within = Scope::namespace(only).labels(&self.selector);
-            let options = TrackerOptions::new(&what, kind, within)
+            let namespace = names.and_then(BTreeSet::first).map_or("", String::as_str);
+            let scope = Scope::namespace(namespace).labels(&self.selector);
+            let options = TrackerOptions::new(&activity, kind, scope)
                 .milestone(Milestone::new("deleted").on_deletion());
             (paths.iter()).fold(options, |options, path| options.capture(*path))
         });
         let tracker = match tracker {
             Ok(tracker) => tracker,
             Err(failure) if failure.code == "no-such-kind" => {
-                note_unknown_kind(job, &failure, problems);
+                report_unknown_kind(job, &failure, problems);
                 return Ok(());
             }
             Err(failure) => return Err(failure),
         };
         loop {
-            let (ready, all) = self.count(&tracker, &paths);
-            run::progress(&what, ready, all);
-            if ready + self.tolerated >= all {
+            let (ready, total) = self.count(&tracker, &paths);
+            run::progress(&activity, ready, total);
+            if ready + self.tolerated >= total {
                 return Ok(());
             }
             if run::now_ns() >= deadline {
                 let seconds = job.max_wait_ns() / 1_000_000_000;
                 let kind = &self.kind.kind;
                 let message = format!(
-                    "timed out after {seconds} s: {ready} of {all} {kind} objects were ready"
+                    "timed out after {seconds} s: {ready} of {total} {kind} objects were ready"
                 );
                 problems.add("wait-timeout", message);
                 return Ok(());
             }
-            workload::meanwhile::sleep(LOOK_MS)?;
+            workload::background::sleep(POLL_INTERVAL_MS)?;
         }
     }
 
     /// Paths of all fields that the checks need.
     fn paths(&self) -> Vec<&str> {
-        let others = self.checks.iter().filter_map(|check| match check.op {
+        let compared = self.checks.iter().filter_map(|check| match check.op {
             Op::EqualsField | Op::AtLeastField => check.value.as_ref()?.as_str(),
             _ => None,
         });
         let fields = self.checks.iter().map(|check| &*check.path);
         let since = self.since.iter().map(|(path, _)| *path);
-        let mut paths: Vec<&str> = fields.chain(others).chain(since).collect();
+        let mut paths: Vec<&str> = fields.chain(compared).chain(since).collect();
         paths.sort_unstable();
         paths.dedup();
         paths
@@ -263,12 +268,12 @@ impl Awaited {
 
     /// Returns the number of ready objects and the total number of objects.
     fn count(&self, tracker: &Tracker, paths: &[&str]) -> (u64, u64) {
-        let (mut ready, mut all) = (0, 0);
-        let is_gone = |object: &Tracked| {
+        let (mut ready, mut total) = (0, 0);
+        let is_deleted = |object: &Tracked| {
             let deleted = object.stamps.first();
             deleted.is_some_and(|deleted| deleted.received_ns > 0)
         };
-        let is_within = |object: &Tracked| {
+        let is_included = |object: &Tracked| {
             let names = self.namespaces.as_ref();
             names.is_none_or(|names| names.contains(&object.namespace))
                 && !self
@@ -276,25 +281,26 @@ impl Awaited {
                     .contains(&(object.namespace.clone(), object.name.clone()))
         };
         let objects = workload::tracked::objects(tracker);
-        for object in objects.filter(|object| !is_gone(object) && is_within(object)) {
+        for object in objects.filter(|object| !is_deleted(object) && is_included(object)) {
             let field = |path: &str| {
-                let at = paths.binary_search(&path).ok()?;
-                serde_json::from_str(object.captures.get(at)?).ok()
+                let index = paths.binary_search(&path).ok()?;
+                serde_json::from_str(object.captures.get(index)?).ok()
             };
-            all += 1;
+            total += 1;
             ready += u64::from(self.is_ready(&field));
         }
-        (ready, all)
+        (ready, total)
     }
 
     fn is_ready(&self, field: &dyn Fn(&str) -> Option<Value>) -> bool {
         let field = &|path: &str| field(path).or((path == READY_REPLICAS).then(|| 0.into()));
-        let is_new = |(path, earliest): &(&str, String)| {
+        let is_recent = |(path, earliest): &(&str, String)| {
             let changed = field(path);
             // All API timestamps have the same format, so a string comparison is enough.
             changed.is_some_and(|changed| changed.as_str() >= Some(&**earliest))
         };
-        self.since.as_ref().is_none_or(is_new) && self.checks.iter().all(|check| check.holds(field))
+        self.since.as_ref().is_none_or(is_recent)
+            && self.checks.iter().all(|check| check.matches(field))
     }
 }
 

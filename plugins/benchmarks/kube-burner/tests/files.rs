@@ -3,7 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "test helpers may panic")]
 
 use kperf_sdk::{Failure, benchmark::RunContext};
-use kube_burner::{Config, Source};
+use kube_burner::{Config, LoadedConfig};
 use serde_json::json;
 
 const FILE: &str = "\
@@ -39,7 +39,7 @@ spec:
 fn read(
     config: &serde_json::Value,
     read_file: impl Fn(&str) -> Result<String, Failure> + Sync + 'static,
-) -> Result<Source, Failure> {
+) -> Result<LoadedConfig, Failure> {
     let config: Config = kperf_sdk::config::parse(&config.to_string())?;
     let context = RunContext {
         run_id: "r-1".to_owned(),
@@ -51,7 +51,7 @@ fn read(
     kube_burner::read(&config, &context, Box::leak(Box::new(read_file)))
 }
 
-fn load(config: serde_json::Value, pod: &str) -> Result<Source, Failure> {
+fn load(config: serde_json::Value, pod: &str) -> Result<LoadedConfig, Failure> {
     let pod = pod.to_owned();
     read(&config, move |path| match path {
         "work/density.yml" => Ok(FILE.to_owned()),
@@ -63,7 +63,7 @@ fn load(config: serde_json::Value, pod: &str) -> Result<Source, Failure> {
 }
 
 #[test]
-fn a_file_is_rendered_overridden_and_filled_with_defaults() {
+fn renders_config_with_overrides_and_defaults() {
     let source = load(
         json!({
             "config": "work/density.yml", "userData": "work/data.yml",
@@ -81,17 +81,17 @@ fn a_file_is_rendered_overridden_and_filled_with_defaults() {
     assert_eq!(pods[0]["metadata"]["name"], "make-2-1");
     assert_eq!(pods[0]["metadata"]["labels"]["group"], "1");
     assert_eq!(pods[0]["spec"]["containers"][0]["image"], "pause");
-    assert!(source.notes.is_empty(), "{:?}", source.notes);
+    assert!(source.warnings.is_empty(), "{:?}", source.warnings);
     // kube-burner would not start without the patch file.
     assert!(
-        source.missing[0].contains("gone.json"),
+        source.missing_patches[0].contains("gone.json"),
         "{:?}",
-        source.missing
+        source.missing_patches
     );
 }
 
 #[test]
-fn what_is_wrong_names_its_place() {
+fn config_errors_identify_their_cause() {
     let config = json!({"config": "work/density.yml", "variables": {"ITERATIONS": 1}});
     let error = |config: &serde_json::Value, pod: &str| {
         let source = load(config.clone(), pod);
@@ -112,21 +112,27 @@ fn what_is_wrong_names_its_place() {
     );
     let nameless = error(&config, "apiVersion: v1\nkind: Pod");
     assert!(nameless.contains("without metadata.name"), "{nameless}");
-    let without = error(&json!({"config": "work/density.yml"}), POD);
-    assert!(without.contains("ITERATIONS"), "{without}");
+    let undefined_variable = error(&json!({"config": "work/density.yml"}), POD);
+    assert!(
+        undefined_variable.contains("ITERATIONS"),
+        "{undefined_variable}"
+    );
     let mut set = config;
     set["set"] = json!({"jobs.7.qps": 1});
-    let outside = error(&set, POD);
-    assert!(outside.contains("for a list of length 2"), "{outside}");
+    let out_of_range = error(&set, POD);
+    assert!(
+        out_of_range.contains("for a list of length 2"),
+        "{out_of_range}"
+    );
 }
 
 #[test]
-fn a_missing_variable_is_no_zero() {
+fn undefined_variable_fails_instead_of_rendering_zero() {
     let rendered = |template: &str| {
         let config = json!({"config": "work/density.yml", "variables": {"ITERATIONS": 1}});
         let source = load(config, template).unwrap();
         let template = source.templates[0][0].as_ref().unwrap();
-        template.text("run", 0, 1).map_err(|error| error.message)
+        template.render("run", 0, 1).map_err(|error| error.message)
     };
     for text in [
         "{{.podReplica | int}}",
@@ -134,17 +140,17 @@ fn a_missing_variable_is_no_zero() {
         "{{$n := .podReplica}}{{add $n 1}}",
         "{{range .names}}{{.}}{{end}}",
     ] {
-        let refused = rendered(text).unwrap_err();
-        assert!(refused.contains("has no value"), "{text}: {refused}");
+        let message = rendered(text).unwrap_err();
+        assert!(message.contains("has no value"), "{text}: {message}");
     }
     // kube-burner's own examples test variables that are never set.
-    let asks = "{{if not .simple}}a{{end}}{{.tag | default \"b\"}}";
-    assert_eq!(rendered(asks).unwrap(), "ab");
+    let conditional = "{{if not .simple}}a{{end}}{{.tag | default \"b\"}}";
+    assert_eq!(rendered(conditional).unwrap(), "ab");
     assert_eq!(rendered("{{.none | int}}").unwrap(), "0");
 }
 
 /// Loads and validates a file with these jobs.
-fn checked(jobs: serde_json::Value) -> Result<Source, Failure> {
+fn load_jobs(jobs: serde_json::Value) -> Result<LoadedConfig, Failure> {
     read(
         &json!({"config": "work/sub/jobs.yml"}),
         move |path| match path {
@@ -156,13 +162,13 @@ fn checked(jobs: serde_json::Value) -> Result<Source, Failure> {
 }
 
 #[test]
-fn what_would_act_on_everything_or_look_kept_is_refused() {
+fn rejects_invalid_jobs_selectors_and_thresholds() {
     let pod = json!([{"objectTemplate": "../pod.yml"}]);
-    let limit = |condition: &str, metric: &str| {
-        let limit = json!({"conditionType": condition, "metric": metric, "threshold": "1s"});
-        json!([{"name": "a", "objects": pod, "measurements": [{"name": "podLatency", "thresholds": [limit]}]}])
+    let with_threshold = |condition: &str, metric: &str| {
+        let threshold = json!({"conditionType": condition, "metric": metric, "threshold": "1s"});
+        json!([{"name": "a", "objects": pod, "measurements": [{"name": "podLatency", "thresholds": [threshold]}]}])
     };
-    for (jobs, place, says) in [
+    for (jobs, path, expected) in [
         (
             json!([{"name": "a", "jobType": "delete", "objects": [{"kind": "Namespace"}]}]),
             "jobs[0].objects[0].labelSelector",
@@ -205,43 +211,47 @@ fn what_would_act_on_everything_or_look_kept_is_refused() {
             "jobs[0].objects[0].inputVars.volumeName",
             "is required",
         ),
-        (limit("Raedy", "P99"), "conditionType", "Ready"),
-        (limit("Ready", "p99"), "metric", "P99"),
+        (with_threshold("Raedy", "P99"), "conditionType", "Ready"),
+        (with_threshold("Ready", "p99"), "metric", "P99"),
     ] {
-        let refused = checked(jobs).unwrap_err();
-        let key = refused.find_hint("key").unwrap_or_default();
-        assert!(key.contains(place), "{key}");
-        assert!(refused.message.contains(says), "{}", refused.message);
+        let failure = load_jobs(jobs).unwrap_err();
+        let key = failure.find_hint("key").unwrap_or_default();
+        assert!(key.contains(path), "{key}");
+        assert!(failure.message.contains(expected), "{}", failure.message);
     }
     // Unnamed jobs get a generated name, and templates may be in a parent directory.
-    let source = checked(json!([{"objects": pod}, {"objects": pod}])).unwrap();
+    let source = load_jobs(json!([{"objects": pod}, {"objects": pod}])).unwrap();
     assert_ne!(source.file.jobs[0].name, source.file.jobs[1].name);
     assert!(source.templates[0][0].is_some());
-    assert!(checked(limit("Ready", "P99")).is_ok());
+    assert!(load_jobs(with_threshold("Ready", "P99")).is_ok());
 }
 
 #[test]
-fn pods_that_kube_burner_would_leave_are_named() {
+fn warns_that_deleting_jobs_deletes_their_pods() {
     let jobs = json!({"kind": "Job", "apiVersion": "batch/v1", "labelSelector": {"a": "b"}});
-    let source = checked(json!([{"jobType": "delete", "objects": [jobs]}])).unwrap();
+    let source = load_jobs(json!([{"jobType": "delete", "objects": [jobs]}])).unwrap();
     assert!(
-        source.notes[0].starts_with("deleting a Job also deletes its pods"),
+        source.warnings[0].starts_with("deleting a Job also deletes its pods"),
         "{:?}",
-        source.notes
+        source.warnings
     );
 }
 
 /// The warning appears even if a key in the file has the same name as the variable.
 #[test]
-fn a_variable_that_no_template_reads_is_named() {
+fn warns_about_unused_variable() {
     let variables = json!({"ITERATIONS": 1, "qps": 5});
     let source = load(
         json!({"config": "work/density.yml", "variables": variables}),
         POD,
     )
     .unwrap();
-    let is_said = |note: &String| note.starts_with("no template uses qps; ");
-    assert!(source.notes.iter().any(is_said), "{:?}", source.notes);
+    let is_unused_warning = |warning: &String| warning.starts_with("no template uses qps; ");
+    assert!(
+        source.warnings.iter().any(is_unused_warning),
+        "{:?}",
+        source.warnings
+    );
 }
 
 /// Renders the objects of the configuration's first template. `files` holds the name and content of each file.
@@ -249,12 +259,12 @@ fn objects(files: &'static [(&str, &str)], config: serde_json::Value) -> serde_j
     let mut config = config;
     config["config"] = json!("config.yml");
     let source = read(&config, move |path| {
-        let found = files.iter().find(|(name, _)| *name == path);
-        let text = found.map(|(_, text)| (*text).to_owned());
+        let file = files.iter().find(|(name, _)| *name == path);
+        let text = file.map(|(_, text)| (*text).to_owned());
         text.ok_or_else(|| Failure::new("not-found", format!("there is no {path}")))
     });
     let source = source.unwrap();
-    assert_eq!(source.notes, [""; 0]);
+    assert_eq!(source.warnings, [""; 0]);
     let job = source
         .file
         .jobs
@@ -265,7 +275,7 @@ fn objects(files: &'static [(&str, &str)], config: serde_json::Value) -> serde_j
 }
 
 #[test]
-fn variables_come_from_the_environment_and_the_run() {
+fn templates_receive_environment_variables_and_run_id() {
     let files = &[
         (
             "config.yml",
@@ -277,17 +287,17 @@ fn variables_come_from_the_environment_and_the_run() {
         ),
     ];
     let environment = json!({"COUNT": "2", "PLACE": "here"});
-    let made = objects(files, json!({"environment": environment}));
+    let rendered = objects(files, json!({"environment": environment}));
     assert_eq!(
-        made[0]["data"],
+        rendered[0]["data"],
         json!({"run": "r-1", "mode": "fast", "home": "here"})
     );
 }
 
 /// The host searches the files for variable names, so it cannot find a name that a template computes.
 #[test]
-fn a_variable_whose_name_is_computed_is_told_with_its_line() {
-    let notes = |comment: &str| {
+fn warns_about_computed_variable_name_with_line() {
+    let warnings_for = |comment: &str| {
         let template = format!(
             "apiVersion: v1\nkind: ConfigMap\n{comment}\nmetadata: {{name: a}}\ndata: {{a: '{{{{env (printf \"X_%s\" .JobName)}}}}'}}\n"
         );
@@ -297,18 +307,18 @@ fn a_variable_whose_name_is_computed_is_told_with_its_line() {
             }
             _ => Ok(template.clone()),
         });
-        source.unwrap().notes
+        source.unwrap().warnings
     };
-    let told = notes("#");
-    assert_eq!(told.len(), 1, "{told:?}");
+    let warnings = warnings_for("#");
+    assert_eq!(warnings.len(), 1, "{warnings:?}");
     for part in ["cm.yml:5: ", "(X_one)", "{{/* \"X_one\" */}}"] {
-        assert!(told[0].contains(part), "{told:?}");
+        assert!(warnings[0].contains(part), "{warnings:?}");
     }
-    assert_eq!(notes("{{/* \"X_one\" */}}"), [""; 0]);
+    assert_eq!(warnings_for("{{/* \"X_one\" */}}"), [""; 0]);
 }
 
 #[test]
-fn templates_read_files_and_share_blocks() {
+fn templates_can_read_files_and_call_function_templates() {
     let files = &[
         (
             "config.yml",
@@ -321,12 +331,15 @@ fn templates_read_files_and_share_blocks() {
             "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata: {hello: {{template \"who\"}}, key: {{ReadFile \"key.pub\" | b64enc}}}\n",
         ),
     ];
-    let made = objects(files, json!({}));
-    assert_eq!(made[0]["data"], json!({"hello": "world", "key": "c3No"}));
+    let rendered = objects(files, json!({}));
+    assert_eq!(
+        rendered[0]["data"],
+        json!({"hello": "world", "key": "c3No"})
+    );
 }
 
 #[test]
-fn templates_are_named_from_the_folder_in_which_kube_burner_is_started() {
+fn resolves_template_paths_relative_to_a_parent_directory() {
     let objects =
         json!([{"objectTemplate": "all/work/sub/pod.yml"}, {"objectTemplate": "pod.yml"}]);
     let source = read(&json!({"config": "sub/jobs.yml"}), move |path| match path {
@@ -340,7 +353,7 @@ fn templates_are_named_from_the_folder_in_which_kube_burner_is_started() {
 }
 
 #[test]
-fn values_are_those_of_gos_readers() {
+fn parses_yaml_values_like_go() {
     let files = &[
         (
             "config.yml",
@@ -351,12 +364,12 @@ fn values_are_those_of_gos_readers() {
             "apiVersion: v1\nkind: Pod\nmetadata: {name: a, labels: {word: {{.word | quote}}}}\nspec: {mode: 0600, optional: yes}\n",
         ),
     ];
-    let made = objects(files, json!({}));
-    assert_eq!(made[0]["metadata"]["labels"]["word"], "yes");
-    assert_eq!(made[0]["spec"], json!({"mode": 384, "optional": true}));
+    let rendered = objects(files, json!({}));
+    assert_eq!(rendered[0]["metadata"]["labels"]["word"], "yes");
+    assert_eq!(rendered[0]["spec"], json!({"mode": 384, "optional": true}));
     let source = read(&json!({"config": "config.yml"}), move |path| {
-        let found = files.iter().find(|(name, _)| *name == path);
-        Ok(found.unwrap().1.to_owned())
+        let file = files.iter().find(|(name, _)| *name == path);
+        Ok(file.unwrap().1.to_owned())
     });
     let job = &source.unwrap().file.jobs[1];
     assert_eq!((job.name.as_str(), job.job_iterations), ("007", 2));

@@ -86,7 +86,7 @@ pub(crate) fn default_container_tag() -> String {
 pub enum Name {
     Text(String),
     Number(f64),
-    Truth(bool),
+    Bool(bool),
 }
 
 impl Default for Name {
@@ -100,7 +100,7 @@ impl fmt::Display for Name {
         match self {
             Self::Text(text) => f.write_str(text),
             Self::Number(number) => number.fmt(f),
-            Self::Truth(truth) => truth.fmt(f),
+            Self::Bool(value) => value.fmt(f),
         }
     }
 }
@@ -141,7 +141,7 @@ pub struct WorkloadConfig {
     #[schemars(with = "String", extend("type" = ["string", "number", "boolean"]))]
     pub name: Name,
     /// Number of times to run the workload.
-    #[serde(default = "one")]
+    #[serde(default = "default_count")]
     pub iteration_count: i64,
     /// How long to wait after each iteration.
     #[serde(default)]
@@ -160,7 +160,7 @@ pub struct WorkloadConfig {
     #[serde(default)]
     pub namespaced_iterations: bool,
     /// Timeout of each wait, for all its objects together.
-    #[serde(default = "half_an_hour")]
+    #[serde(default = "default_max_wait_timeout")]
     pub max_wait_timeout: GoDuration,
     /// Objects created per second; 0 = unlimited.
     #[serde(default)]
@@ -175,11 +175,11 @@ pub struct WorkloadConfig {
     pub objects: Vec<ObjectConfig>,
 }
 
-fn one() -> i64 {
+fn default_count() -> i64 {
     1
 }
 
-fn half_an_hour() -> GoDuration {
+fn default_max_wait_timeout() -> GoDuration {
     GoDuration::from_secs(1_800)
 }
 
@@ -194,7 +194,7 @@ pub struct ObjectConfig {
     #[serde(default)]
     pub object_template: Option<String>,
     /// Number of objects to create in each iteration. They are numbered from 1.
-    #[serde(default = "one")]
+    #[serde(default = "default_count")]
     pub replicas: i64,
     /// Template variables. `namespace` is the namespace prefix. An empty `containerPrefix` or `containerTag` is
     /// replaced by the top-level value of the configuration.
@@ -226,7 +226,7 @@ pub struct SingleObjectConfig {
 impl Config {
     /// Returns the workloads from either file format.
     pub fn workloads(&self) -> Result<Vec<Workload>, Failure> {
-        let single = self.keys_of_single_workload();
+        let single = self.single_workload_keys();
         match (&self.workloads, single.first()) {
             (Some(_), Some(key)) => Err(invalid(
                 *key,
@@ -253,16 +253,16 @@ impl Config {
                     .iter()
                     .enumerate()
                     .map(|(index, workload)| {
-                        Workload::of_list(self, workload, &format!("workloads[{index}]"))
+                        Workload::from_list_item(self, workload, &format!("workloads[{index}]"))
                     })
                     .collect()
             }
-            (None, Some(_)) => Ok(vec![Workload::single(self)?]),
+            (None, Some(_)) => Ok(vec![Workload::from_single(self)?]),
         }
     }
 
-    fn keys_of_single_workload(&self) -> Vec<&'static str> {
-        let given = [
+    fn single_workload_keys(&self) -> Vec<&'static str> {
+        let keys = [
             ("name", self.name.is_some()),
             ("type", self.load_type.is_some()),
             ("timeout", self.timeout.is_some()),
@@ -272,9 +272,8 @@ impl Config {
             ("minChurnSleep", self.min_churn_sleep.is_some()),
             ("object", self.object.is_some()),
         ];
-        given
-            .into_iter()
-            .filter(|(_, given)| *given)
+        keys.into_iter()
+            .filter(|(_, is_set)| *is_set)
             .map(|(key, _)| key)
             .collect()
     }

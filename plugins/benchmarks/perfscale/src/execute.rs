@@ -16,21 +16,21 @@
 //! if `iterationDeletionWait` is off, the next iteration may start during the deletion, and the server then rejects its
 //! objects.
 
-mod entry;
+mod object_set;
 
 use std::collections::BTreeSet;
 
 use kperf_sdk::benchmark::prelude::*;
 
-use workload::namespaces::{self, wait_gone};
-use workload::{Pace, Problems, ms, preview};
+use workload::namespaces::{self, wait_deleted};
+use workload::{Problems, RateLimit, ms, preview};
 
-use crate::file::Namespaces;
+use crate::file::NamespaceNaming;
 use crate::plan::{Plan, WorkloadPlan};
-use entry::Entry;
+use object_set::ObjectSet;
 
 /// Reports warnings and differences from perfscale-load-generator before a run.
-fn tell(plan: &Plan) {
+fn report_notices(plan: &Plan) {
     for warning in &plan.warnings {
         findings::warning("workload", warning);
     }
@@ -40,7 +40,11 @@ fn tell(plan: &Plan) {
             "objects keep the labels of their templates, which perfscale-load-generator removes";
         findings::info("workload", message);
     }
-    if plan.workloads.iter().any(|one| one.workload.cleanup) {
+    if plan
+        .workloads
+        .iter()
+        .any(|workload_plan| workload_plan.workload.cleanup)
+    {
         let message = "cleanup deletes all objects in one request, with their own grace period; perfscale-load-generator \
                        deletes them one by one, without a grace period";
         findings::info("workload", message);
@@ -49,28 +53,28 @@ fn tell(plan: &Plan) {
 
 /// Runs the workloads in order.
 pub(crate) fn run_plan(plan: &Plan) -> Result<Verdict, Failure> {
-    tell(plan);
+    report_notices(plan);
     let mut problems = Problems::default();
-    let mut going = BTreeSet::new();
+    let mut terminating = BTreeSet::new();
     let mut objects = 0;
     for workload in &plan.workloads {
-        objects += run_workload(plan, workload, &mut going, &mut problems)?;
+        objects += run_workload(plan, workload, &mut terminating, &mut problems)?;
         if !problems.0.is_empty() {
             break;
         }
     }
     Ok(match problems.0.first() {
         None => Verdict::passed(format!("{} created", kperf_text::count(objects, "object"))),
-        Some(first) => Verdict::failed(first.clone()),
+        Some(problem) => Verdict::failed(problem.clone()),
     })
 }
 
 /// Dry run: reports the objects that would be created, without creating them.
 pub(crate) fn describe(context: &RunContext, plan: &Plan) -> Result<Verdict, Failure> {
-    tell(plan);
+    report_notices(plan);
     for workload in &plan.workloads {
         let settings = &workload.workload;
-        let pace = pace(plan, workload).map_or_else(
+        let pace = effective_pace(plan, workload).map_or_else(
             || "no rate limit".to_owned(),
             |pace| format!("{} objects/s, burst {}", pace.per_sec, pace.burst),
         );
@@ -99,10 +103,10 @@ pub(crate) fn describe(context: &RunContext, plan: &Plan) -> Result<Verdict, Fai
 }
 
 /// Returns the lower of the workload's rate limit and the global rate limit.
-fn pace(plan: &Plan, workload: &WorkloadPlan) -> Option<Pace> {
+fn effective_pace(plan: &Plan, workload: &WorkloadPlan) -> Option<RateLimit> {
     match (workload.workload.pace, plan.global_limit) {
-        (Some(own), Some(global)) if global.per_sec < own.per_sec => Some(global),
-        (Some(own), _) => Some(own),
+        (Some(local), Some(global)) if global.per_sec < local.per_sec => Some(global),
+        (Some(local), _) => Some(local),
         (None, global) => global,
     }
 }
@@ -110,13 +114,13 @@ fn pace(plan: &Plan, workload: &WorkloadPlan) -> Option<Pace> {
 fn run_workload(
     plan: &Plan,
     workload: &WorkloadPlan,
-    going: &mut BTreeSet<String>,
+    terminating: &mut BTreeSet<String>,
     problems: &mut Problems,
 ) -> Result<u64, Failure> {
     let settings = &workload.workload;
     let mut objects = 0;
     for iteration in 1..=settings.iterations {
-        objects += run_iteration(plan, workload, iteration, going, problems)?;
+        objects += run_iteration(plan, workload, iteration, terminating, problems)?;
         if !problems.0.is_empty() {
             return Ok(objects);
         }
@@ -137,16 +141,16 @@ fn run_iteration(
     plan: &Plan,
     workload: &WorkloadPlan,
     iteration: u64,
-    going: &mut BTreeSet<String>,
+    terminating: &mut BTreeSet<String>,
     problems: &mut Problems,
 ) -> Result<u64, Failure> {
     let settings = &workload.workload;
     let start_ns = run::now_ns();
     let mut namespaces: Vec<String> = workload.namespaces(iteration).into_iter().collect();
-    let reused = taken(going, &namespaces);
+    let reused = take_terminating(terminating, &namespaces);
     if !reused.is_empty() {
         let deadline = run::now_ns().saturating_add(settings.max_wait_ns);
-        wait_gone(&reused, deadline, problems)?;
+        wait_deleted(&reused, deadline, problems)?;
         if !problems.0.is_empty() {
             return Ok(0);
         }
@@ -156,10 +160,10 @@ fn run_iteration(
             // The file names a namespace that existed before the run. Use it, and do not delete it.
             Err(failure)
                 if failure.code == "already-exists"
-                    && settings.namespaces == Namespaces::AsWritten =>
+                    && settings.namespaces == NamespaceNaming::AsWritten =>
             {
                 let name = manifest.pointer("/metadata/name").and_then(Value::as_str);
-                namespaces.retain(|own| Some(own.as_str()) != name);
+                namespaces.retain(|namespace| Some(namespace.as_str()) != name);
             }
             result => result?,
         }
@@ -169,34 +173,34 @@ fn run_iteration(
         .objects
         .iter()
         .enumerate()
-        .map(|(index, object)| Entry::start(workload, object, index, iteration))
+        .map(|(index, object)| ObjectSet::start(workload, object, index, iteration))
         .collect::<Result<Vec<_>, _>>()?;
-    let pace = pace(plan, workload);
-    let total = bring_up(workload, &mut entries, iteration, start_ns, pace, problems);
+    let pace = effective_pace(plan, workload);
+    let total = create_and_churn(workload, &mut entries, iteration, start_ns, pace, problems);
     let reported = entries
         .iter()
         .try_for_each(|entry| entry.group.report_creation());
-    let mut done = reported.and(total);
-    if settings.cleanup && done.is_ok() {
-        done = clean_up(workload, &namespaces, &entries, problems).and(done);
+    let mut result = reported.and(total);
+    if settings.cleanup && result.is_ok() {
+        result = clean_up(workload, &namespaces, &entries, problems).and(result);
         if !settings.deletion_wait {
-            going.extend(namespaces);
+            terminating.extend(namespaces);
         }
     }
     // An interrupted run still reports its measurements so far.
     for entry in &entries {
         entry.group.finish();
     }
-    done
+    result
 }
 
 /// Creates the objects of an iteration, waits for them and runs churn. Returns the total number of objects.
-fn bring_up(
+fn create_and_churn(
     workload: &WorkloadPlan,
-    entries: &mut [Entry<'_>],
+    entries: &mut [ObjectSet<'_>],
     iteration: u64,
     start_ns: u64,
-    pace: Option<Pace>,
+    pace: Option<RateLimit>,
     problems: &mut Problems,
 ) -> Result<u64, Failure> {
     let settings = &workload.workload;
@@ -253,36 +257,36 @@ fn create_namespace(manifest: &Value) -> Result<(), Failure> {
 fn clean_up(
     workload: &WorkloadPlan,
     namespaces: &[String],
-    entries: &[Entry<'_>],
+    entries: &[ObjectSet<'_>],
     problems: &mut Problems,
 ) -> Result<(), Failure> {
     let settings = &workload.workload;
     let deadline = run::now_ns().saturating_add(settings.max_wait_ns);
-    let begun: Vec<u64> = entries
+    let request_times_ns: Vec<u64> = entries
         .iter()
         .map(|entry| entry.group.delete_all())
         .collect::<Result<_, Failure>>()?;
     if settings.deletion_wait {
-        for (entry, asked_ns) in entries.iter().zip(begun) {
+        for (entry, requested_ns) in entries.iter().zip(request_times_ns) {
             entry
                 .group
                 .wait_deleted(deadline, settings.max_wait_ns, problems)?;
-            entry.group.report_deletion(asked_ns)?;
+            entry.group.report_deletion(requested_ns)?;
         }
     }
     for namespace in namespaces {
         cluster::delete_namespace(namespace)?;
     }
     if settings.deletion_wait {
-        wait_gone(namespaces, deadline, problems)?;
+        wait_deleted(namespaces, deadline, problems)?;
     }
     Ok(())
 }
 
 /// Removes `namespaces` from `terminating`, and returns the ones that it contained.
-fn taken(going: &mut BTreeSet<String>, namespaces: &[String]) -> Vec<String> {
-    let found = namespaces.iter().filter(|name| going.remove(*name));
-    found.cloned().collect()
+fn take_terminating(terminating: &mut BTreeSet<String>, namespaces: &[String]) -> Vec<String> {
+    let removed = namespaces.iter().filter(|name| terminating.remove(*name));
+    removed.cloned().collect()
 }
 
 #[cfg(test)]
@@ -290,12 +294,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_namespace_that_goes_is_waited_for_once() {
+    fn waits_for_terminating_namespace_only_once() {
         let names =
             |names: &[&str]| -> Vec<String> { names.iter().map(|&name| name.to_owned()).collect() };
-        let mut going: BTreeSet<String> = names(&["a-1", "b-1"]).into_iter().collect();
-        assert_eq!(taken(&mut going, &names(&["c-1", "a-1"])), ["a-1"]);
-        assert!(taken(&mut going, &names(&["c-1", "a-1"])).is_empty());
-        assert!(going.iter().eq(["b-1"]));
+        let mut terminating: BTreeSet<String> = names(&["a-1", "b-1"]).into_iter().collect();
+        assert_eq!(
+            take_terminating(&mut terminating, &names(&["c-1", "a-1"])),
+            ["a-1"]
+        );
+        assert!(take_terminating(&mut terminating, &names(&["c-1", "a-1"])).is_empty());
+        assert!(terminating.iter().eq(["b-1"]));
     }
 }

@@ -4,7 +4,7 @@ use kperf_sdk::Failure;
 use serde_json::{Map, Value};
 
 use workload::readiness::{Check, CheckConfig};
-use workload::{GoDuration, Pace, invalid};
+use workload::{GoDuration, RateLimit, invalid};
 
 use crate::config::{
     Config, LoadType, ObjectConfig, WorkloadConfig, default_container_prefix, default_container_tag,
@@ -13,7 +13,7 @@ use crate::config::{
 const SEC: u64 = 1_000_000_000;
 
 /// client-go's default rate limit. It applies when `QPS` and `Burst` are 0, as perfscale-load-generator sets them.
-const CLIENT: Pace = Pace {
+const CLIENT_GO_DEFAULT_PACE: RateLimit = RateLimit {
     per_sec: 5.0,
     burst: 10,
 };
@@ -32,11 +32,11 @@ pub struct Workload {
     pub cleanup: bool,
     /// Wait until the deleted objects are gone; only with `cleanup`.
     pub deletion_wait: bool,
-    pub namespaces: Namespaces,
+    pub namespaces: NamespaceNaming,
     /// Timeout of each wait.
     pub max_wait_ns: u64,
     /// Rate limit for creations; `None` = unlimited.
-    pub pace: Option<Pace>,
+    pub pace: Option<RateLimit>,
     /// Pause after the last iteration.
     pub wait_when_finished_ns: u64,
     /// If set, objects are replaced in cycles after they were created.
@@ -46,12 +46,12 @@ pub struct Workload {
     /// The objects in creation order.
     pub objects: Vec<Object>,
     /// A warning for each difference from perfscale-load-generator.
-    pub notes: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 /// How a namespace name is derived from its prefix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Namespaces {
+pub enum NamespaceNaming {
     /// `<prefix>-1` for all iterations.
     Shared,
     /// `<prefix>-<iteration>`.
@@ -60,7 +60,7 @@ pub enum Namespaces {
     AsWritten,
 }
 
-impl Namespaces {
+impl NamespaceNaming {
     /// The namespace of an iteration. Iterations count from 1.
     pub fn name(self, prefix: &str, iteration: u64) -> String {
         match self {
@@ -85,14 +85,14 @@ pub struct Churn {
 impl Churn {
     /// Returns the pause before the next cycle, or `None` if there is no next cycle. perfscale-load-generator checks
     /// the time before the pause, so the last cycle may start after the timeout.
-    pub fn next_pause_ns(&self, left_ns: u64) -> Option<u64> {
-        (left_ns > 0 && self.replaced > 0).then_some(self.pause_ns)
+    pub fn next_pause_ns(&self, remaining_ns: u64) -> Option<u64> {
+        (remaining_ns > 0 && self.replaced > 0).then_some(self.pause_ns)
     }
 }
 
 /// Where a template comes from.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Source {
+pub enum TemplateSource {
     /// A file, relative to the directory of the workload file.
     File(String),
     Text(String),
@@ -102,7 +102,7 @@ pub enum Source {
 pub struct Object {
     /// The object's key in the configuration: `workloads[0].objects[1]`.
     pub key: String,
-    pub source: Source,
+    pub source: TemplateSource,
     /// Number of objects, at least 1.
     pub replicas: u64,
     /// Prefix of the namespace.
@@ -115,22 +115,22 @@ pub struct Object {
 
 impl Config {
     /// Returns the rate limit shared by all workloads; `None` = unlimited.
-    pub fn global_limit(&self) -> Result<Option<Pace>, Failure> {
+    pub fn global_limit(&self) -> Result<Option<RateLimit>, Failure> {
         let limit = self.global_config.unwrap_or_default();
-        pace("globalConfig", limit.qps, limit.burst)
+        parse_pace("globalConfig", limit.qps, limit.burst)
     }
 }
 
 impl Workload {
-    pub(crate) fn of_list(
+    pub(crate) fn from_list_item(
         config: &Config,
         workload: &WorkloadConfig,
         key: &str,
     ) -> Result<Self, Failure> {
         let namespaces = if workload.namespaced_iterations {
-            Namespaces::PerIteration
+            NamespaceNaming::PerIteration
         } else {
-            Namespaces::Shared
+            NamespaceNaming::Shared
         };
         if workload.objects.is_empty() {
             let key = format!("{key}.objects");
@@ -145,24 +145,24 @@ impl Workload {
         let time = |name: &str, value| duration_ns(&format!("{key}.{name}"), value);
         Ok(Self {
             name: workload.name.to_string(),
-            iterations: count(&format!("{key}.iterationCount"), workload.iteration_count)?,
+            iterations: positive_count(&format!("{key}.iterationCount"), workload.iteration_count)?,
             interval_ns: time("iterationInterval", workload.iteration_interval)?,
             creation_wait: workload.iteration_creation_wait,
             cleanup: workload.iteration_cleanup,
             deletion_wait: workload.iteration_cleanup && workload.iteration_deletion_wait,
             namespaces,
             max_wait_ns: positive_ns(&format!("{key}.maxWaitTimeout"), workload.max_wait_timeout)?,
-            pace: pace(key, workload.qps, workload.burst)?,
+            pace: parse_pace(key, workload.qps, workload.burst)?,
             wait_when_finished_ns: time("waitWhenFinished", workload.wait_when_finished)?,
             churn: None,
             first_replica: 1,
             objects,
-            notes: Vec::new(),
+            warnings: Vec::new(),
         })
     }
 
     /// Builds the workload of the single-workload format. It always cleans up, whatever its type.
-    pub(crate) fn single(config: &Config) -> Result<Self, Failure> {
+    pub(crate) fn from_single(config: &Config) -> Result<Self, Failure> {
         let Some(object) = &config.object else {
             return Err(invalid("object", "is required for a single workload"));
         };
@@ -173,14 +173,14 @@ impl Workload {
             0 => 300 * SEC,
             ns => ns,
         };
-        let mut notes = Vec::new();
+        let mut warnings = Vec::new();
         if timeout_ns <= 30 * SEC {
-            notes.push(
+            warnings.push(
                 "timeout: perfscale-load-generator replaces a timeout of 30s or less with 5m; kperf-host uses the configured value"
                     .to_owned(),
             );
         }
-        let held = count("count", objects)?;
+        let object_count = positive_count("count", objects)?;
         let object = ObjectConfig {
             template_file: object.template_file.clone(),
             object_template: object.object_template.clone(),
@@ -191,18 +191,18 @@ impl Workload {
         let churn = match config.load_type.unwrap_or_default() {
             LoadType::Burst => {
                 if config.churn.is_some_and(|churn| churn != 0) {
-                    notes.push("churn has no effect without type: steady-state".to_owned());
+                    warnings.push("churn has no effect without type: steady-state".to_owned());
                 }
                 None
             }
             LoadType::SteadyState => {
                 let replaced = u64::try_from(config.churn.unwrap_or(0))
                     .map_err(|_| invalid("churn", "must not be negative"))?;
-                if replaced > held {
-                    let message = format!("must be at most count, which is {held}");
+                if replaced > object_count {
+                    let message = format!("must be at most count, which is {object_count}");
                     return Err(invalid("churn", message));
                 }
-                notes.push(
+                warnings.push(
                     "churn: perfscale-load-generator deletes one more object than it creates in each cycle; kperf-host keeps \
                      the number of objects at count"
                         .to_owned(),
@@ -226,17 +226,17 @@ impl Workload {
             creation_wait: true,
             cleanup: true,
             deletion_wait: true,
-            namespaces: Namespaces::AsWritten,
+            namespaces: NamespaceNaming::AsWritten,
             max_wait_ns: timeout_ns,
             pace: match config.qps {
-                Some(per_sec) => pace("", per_sec, None)?,
-                None => Some(CLIENT),
+                Some(per_sec) => parse_pace("", per_sec, None)?,
+                None => Some(CLIENT_GO_DEFAULT_PACE),
             },
             wait_when_finished_ns: 0,
             first_replica: u64::from(churn.is_none()),
             churn,
             objects: vec![Object::new(config, &object, "object".to_owned())?],
-            notes,
+            warnings,
         })
     }
 }
@@ -244,29 +244,30 @@ impl Workload {
 impl Object {
     fn new(config: &Config, object: &ObjectConfig, key: String) -> Result<Self, Failure> {
         let source = match (&object.template_file, &object.object_template) {
-            (Some(file), None) if !file.is_empty() => Source::File(file.clone()),
-            (None, Some(text)) => Source::Text(text.clone()),
+            (Some(file), None) if !file.is_empty() => TemplateSource::File(file.clone()),
+            (None, Some(text)) => TemplateSource::Text(text.clone()),
             (Some(_), Some(_)) => {
                 let key = format!("{key}.objectTemplate");
                 return Err(invalid(key, "cannot be combined with templateFile"));
             }
             _ => return Err(invalid(format!("{key}.templateFile"), "is required")),
         };
-        let replicas = count(&format!("{key}.replicas"), object.replicas)?;
+        let replicas = positive_count(&format!("{key}.replicas"), object.replicas)?;
         let mut variables = object.input_vars.clone();
         variables.values_mut().for_each(yaml::numbers_to_floats);
         let prefix = (&config.container_prefix, default_container_prefix());
         let tag = (&config.container_tag, default_container_tag());
-        for (name, (given, default), variable) in [
+        for (name, (configured, default), variable) in [
             ("containerPrefix", prefix, "DOCKER_PREFIX"),
             ("containerTag", tag, "DOCKER_TAG"),
         ] {
-            let set = config.environment.get(variable);
-            let set = set.filter(|text| !text.is_empty() && *given == default);
+            let from_environment = config.environment.get(variable);
+            let from_environment =
+                from_environment.filter(|text| !text.is_empty() && *configured == default);
             if let Some(value) = variables.get_mut(name)
                 && value.as_str() == Some("")
             {
-                *value = Value::from(set.unwrap_or(given).as_str());
+                *value = Value::from(from_environment.unwrap_or(configured).as_str());
             }
         }
         let prefix = variables.get("namespace").and_then(Value::as_str);
@@ -334,7 +335,7 @@ pub(crate) fn check_namespace(key: &str, name: &str, is_prefix: bool) -> Result<
     Ok(())
 }
 
-fn count(key: &str, value: i64) -> Result<u64, Failure> {
+fn positive_count(key: &str, value: i64) -> Result<u64, Failure> {
     match u64::try_from(value) {
         Ok(value) if value > 0 => Ok(value),
         _ => Err(invalid(key, "must be at least 1")),
@@ -352,16 +353,16 @@ fn positive_ns(key: &str, value: GoDuration) -> Result<u64, Failure> {
     }
 }
 
-fn pace(key: &str, per_sec: f64, burst: Option<i64>) -> Result<Option<Pace>, Failure> {
+fn parse_pace(key: &str, per_sec: f64, burst: Option<i64>) -> Result<Option<RateLimit>, Failure> {
     if !per_sec.is_finite() || per_sec < 0.0 {
         let key = format!("{key}.qps");
         return Err(invalid(key.trim_start_matches('.'), "must not be negative"));
     }
-    let given = burst
+    let explicit_burst = burst
         .map(u64::try_from)
         .transpose()
         .map_err(|_| invalid(format!("{key}.burst"), "must not be negative"))?;
-    if per_sec == 0.0 || given == Some(0) {
+    if per_sec == 0.0 || explicit_burst == Some(0) {
         return Ok(None);
     }
     #[expect(
@@ -369,9 +370,9 @@ fn pace(key: &str, per_sec: f64, burst: Option<i64>) -> Result<Option<Pace>, Fai
         clippy::cast_sign_loss,
         reason = "the value is positive, and saturation is intended"
     )]
-    let in_a_second = (per_sec.ceil() as u64).max(1);
-    Ok(Some(Pace {
+    let default_burst = (per_sec.ceil() as u64).max(1);
+    Ok(Some(RateLimit {
         per_sec,
-        burst: given.unwrap_or(in_a_second),
+        burst: explicit_burst.unwrap_or(default_burst),
     }))
 }

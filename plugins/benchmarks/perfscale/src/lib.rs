@@ -13,7 +13,7 @@ mod plan;
 pub use config::{
     Config, GlobalConfig, LoadType, Name, ObjectConfig, SingleObjectConfig, WorkloadConfig,
 };
-pub use file::{Churn, Namespaces, Object, Source, Workload};
+pub use file::{Churn, NamespaceNaming, Object, TemplateSource, Workload};
 pub use manifest::{Manifest, WORKLOAD_LABEL};
 pub use plan::{Manifests, ObjectPlan, Plan, WorkloadPlan};
 

@@ -32,7 +32,7 @@ impl Manifest {
     }
 
     pub fn kind(&self) -> Kind {
-        Kind::of(&self.object)
+        Kind::from_manifest(&self.object)
     }
 }
 

@@ -8,16 +8,16 @@ use serde_json::Value;
 
 use workload::manifest::Kind;
 use workload::readiness::Readiness;
-use workload::{Pace, invalid};
+use workload::{RateLimit, invalid};
 
 use crate::config::Config;
-use crate::file::{Namespaces, Object, Source, Workload, check_namespace};
+use crate::file::{NamespaceNaming, Object, TemplateSource, Workload, check_namespace};
 use crate::manifest::{self, Manifest, WORKLOAD_LABEL};
 
 #[derive(Clone, Debug)]
 pub struct Plan {
     /// Rate limit shared by all requests; `None` = unlimited.
-    pub global_limit: Option<Pace>,
+    pub global_limit: Option<RateLimit>,
     /// The workloads, which run in order.
     pub workloads: Vec<WorkloadPlan>,
     /// Warnings about undefined variables, namespaces that the run does not own, and differences from
@@ -49,7 +49,7 @@ pub struct ObjectPlan {
     pub has_labels: bool,
     pub first_replica: u64,
     template: Template,
-    namespaces: Namespaces,
+    namespaces: NamespaceNaming,
     run_id: String,
 }
 
@@ -60,8 +60,8 @@ impl Config {
         let objects = workloads.into_iter().flat_map(|workload| workload.objects);
         Ok(objects
             .filter_map(|object| match object.source {
-                Source::File(file) => Some(file),
-                Source::Text(_) => None,
+                TemplateSource::File(file) => Some(file),
+                TemplateSource::Text(_) => None,
             })
             .collect())
     }
@@ -78,9 +78,12 @@ impl Plan {
         let mut warnings = BTreeSet::new();
         let mut plans = Vec::new();
         let workloads = config.workloads()?;
-        let names: Vec<String> = workloads.iter().map(|one| one.name.clone()).collect();
+        let names: Vec<String> = workloads
+            .iter()
+            .map(|workload| workload.name.clone())
+            .collect();
         for (index, workload) in workloads.into_iter().enumerate() {
-            warnings.extend(workload.notes.iter().cloned());
+            warnings.extend(workload.warnings.iter().cloned());
             let objects = workload
                 .objects
                 .iter()
@@ -107,10 +110,10 @@ impl Plan {
 /// Returns the name of a workload, plus its index in the configuration if another workload has the same name.
 fn title(names: &[String], index: usize) -> String {
     let name = names.get(index).map_or("", String::as_str);
-    let alike = names.iter().filter(|other| *other == name).count();
+    let same_name_count = names.iter().filter(|other| *other == name).count();
     match name {
         "" if names.len() > 1 => format!("workloads[{index}]"),
-        name if alike > 1 => format!("{name}[{index}]"),
+        name if same_name_count > 1 => format!("{name}[{index}]"),
         name => name.to_owned(),
     }
 }
@@ -140,32 +143,38 @@ impl WorkloadPlan {
     /// Checks that objects of one kind never share a name while they exist together.
     fn check_names(&self) -> Result<(), Failure> {
         // Without cleanup, the objects of consecutive iterations share the namespace `<prefix>-1`.
-        let stays = !self.workload.cleanup && self.workload.namespaces == Namespaces::Shared;
-        let together = if stays {
+        let objects_accumulate =
+            !self.workload.cleanup && self.workload.namespaces == NamespaceNaming::Shared;
+        let iterations_to_check = if objects_accumulate {
             self.workload.iterations.min(2)
         } else {
             1
         };
         let mut seen: BTreeMap<(Kind, String, String), (String, u64, u64)> = BTreeMap::new();
-        for iteration in 1..=together {
+        for iteration in 1..=iterations_to_check {
             for object in &self.objects {
-                let more = self.workload.churn.is_some() || object.object.replicas > 1;
-                for manifest in object.manifests(iteration).take(if more { 2 } else { 1 }) {
+                let has_multiple = self.workload.churn.is_some() || object.object.replicas > 1;
+                for manifest in object
+                    .manifests(iteration)
+                    .take(if has_multiple { 2 } else { 1 })
+                {
                     let manifest = manifest?;
                     let Some(name) = manifest.name() else {
                         continue;
                     };
                     let identity = (manifest.kind(), manifest.namespace.clone(), name.to_owned());
                     let key = object.object.key.clone();
-                    let number = (key.clone(), iteration, manifest.replica);
-                    let Some((before, first, replica)) = seen.insert(identity, number) else {
+                    let origin = (key.clone(), iteration, manifest.replica);
+                    let Some((previous_key, previous_iteration, replica)) =
+                        seen.insert(identity, origin)
+                    else {
                         continue;
                     };
-                    let message = if before != key {
+                    let message = if previous_key != key {
                         format!(
-                            "creates an object named {name:?}, as {before} does; use different names"
+                            "creates an object named {name:?}, as {previous_key} does; use different names"
                         )
-                    } else if first != iteration {
+                    } else if previous_iteration != iteration {
                         format!(
                             "creates an object named {name:?} in every iteration without deleting it; add {{{{.iteration}}}} to the name, \
                              or set iterationCleanup or namespacedIterations"
@@ -193,8 +202,8 @@ impl ObjectPlan {
         warnings: &mut BTreeSet<String>,
     ) -> Result<Self, Failure> {
         let (name, text) = match &object.source {
-            Source::Text(text) => (format!("{}.objectTemplate", object.key), text),
-            Source::File(file) => {
+            TemplateSource::Text(text) => (format!("{}.objectTemplate", object.key), text),
+            TemplateSource::File(file) => {
                 let key = format!("{}.templateFile", object.key);
                 let text = templates
                     .get(file)
@@ -223,33 +232,33 @@ impl ObjectPlan {
             namespaces: workload.namespaces,
             run_id: run_id.to_owned(),
         };
-        if plan.namespaces == Namespaces::AsWritten {
+        if plan.namespaces == NamespaceNaming::AsWritten {
             // perfscale-load-generator creates the namespace that the rendered template sets.
             let sample = plan.manifest(1, plan.first_replica)?.object;
-            let written = sample
+            let template_namespace = sample
                 .pointer("/metadata/namespace")
                 .and_then(Value::as_str);
             let object = &mut plan.object;
             let mut source = "inputVars.namespace";
-            if let Some(written) =
-                written.filter(|name| !name.is_empty() && *name != object.namespace_prefix)
+            if let Some(template_namespace) = template_namespace
+                .filter(|name| !name.is_empty() && *name != object.namespace_prefix)
             {
-                written.clone_into(&mut object.namespace_prefix);
+                template_namespace.clone_into(&mut object.namespace_prefix);
                 source = match object.source {
-                    Source::Text(_) => "objectTemplate",
-                    Source::File(_) => "templateFile",
+                    TemplateSource::Text(_) => "objectTemplate",
+                    TemplateSource::File(_) => "templateFile",
                 };
             }
             let key = format!("{}.{source}", object.key);
             check_namespace(&key, &object.namespace_prefix, false)?;
         }
         let first = plan.manifest(1, plan.first_replica)?;
-        warnings.extend(warnings_about(&first, &name, &plan.object.key));
+        warnings.extend(template_warnings(&first, &name, &plan.object.key));
         plan.kind = first.kind();
         let labels = first.object.pointer("/metadata/labels");
         let mut labels = labels.and_then(Value::as_object).into_iter().flatten();
         plan.has_labels = labels.any(|(key, _)| key != WORKLOAD_LABEL);
-        plan.readiness = Readiness::of(&first.object, plan.object.readiness.as_deref());
+        plan.readiness = Readiness::for_object(&first.object, plan.object.readiness.as_deref());
         Ok(plan)
     }
 
@@ -268,14 +277,14 @@ impl ObjectPlan {
         Manifests {
             renderer: self.renderer(iteration),
             next: self.first_replica,
-            left: self.object.replicas,
+            remaining: self.object.replicas,
         }
     }
 
     fn renderer(&self, iteration: u64) -> Renderer<'_> {
         let namespace = self.namespace(iteration);
         let mut variables = self.object.variables.clone();
-        if self.namespaces != Namespaces::AsWritten {
+        if self.namespaces != NamespaceNaming::AsWritten {
             variables.insert("iteration".to_owned(), Value::from(iteration));
             variables.insert("namespace".to_owned(), Value::from(namespace.as_str()));
         }
@@ -293,7 +302,7 @@ impl ObjectPlan {
 }
 
 /// Returns warnings about likely mistakes in a template, based on its first rendered object.
-fn warnings_about(first: &Manifest, template: &str, key: &str) -> Vec<String> {
+fn template_warnings(first: &Manifest, template: &str, key: &str) -> Vec<String> {
     let mut warnings: Vec<String> = first
         .missing
         .iter()
@@ -304,17 +313,17 @@ fn warnings_about(first: &Manifest, template: &str, key: &str) -> Vec<String> {
             )
         })
         .collect();
-    if let Some(twice) = workload::key_twice(&first.text) {
+    if let Some(duplicate) = workload::find_duplicate_key(&first.text) {
         warnings.push(format!(
-            "{template}, when rendered: {twice}; the last value is used"
+            "{template}, when rendered: {duplicate}; the last value is used"
         ));
     }
-    let written = first.object.pointer("/metadata/namespace");
-    if let Some(written) = written.and_then(Value::as_str)
-        && written != first.namespace
+    let template_namespace = first.object.pointer("/metadata/namespace");
+    if let Some(template_namespace) = template_namespace.and_then(Value::as_str)
+        && template_namespace != first.namespace
     {
         warnings.push(format!(
-            "{template}: the object is in namespace {written:?}, but the workload creates namespace {:?}; use {{{{.namespace}}}}",
+            "{template}: the object is in namespace {template_namespace:?}, but the workload creates namespace {:?}; use {{{{.namespace}}}}",
             first.namespace
         ));
     }
@@ -323,8 +332,8 @@ fn warnings_about(first: &Manifest, template: &str, key: &str) -> Vec<String> {
 
 /// True if the template has a slash after the container prefix. The prefix must then not end with a slash.
 fn writes_slash_after_prefix(text: &str) -> bool {
-    text.match_indices(".containerPrefix").any(|(at, name)| {
-        let after = text.get(at + name.len()..).unwrap_or_default();
+    text.match_indices(".containerPrefix").any(|(index, name)| {
+        let after = text.get(index + name.len()..).unwrap_or_default();
         let after = after.trim_start();
         let after = after.strip_prefix('-').unwrap_or(after);
         after
@@ -351,9 +360,9 @@ impl Renderer<'_> {
         }
         let rendered = plan
             .template
-            .render_with_notes(&self.variables, &self.options)
+            .render_reporting_missing(&self.variables, &self.options)
             .map_err(|error| invalid(&plan.object.key, error))?;
-        let mut object = workload::manifest::only(&rendered.text).map_err(|reason| {
+        let mut object = workload::manifest::parse_single(&rendered.text).map_err(|reason| {
             let message = format!("template {} {reason}", plan.template.name());
             invalid(&plan.object.key, message)
         })?;
@@ -374,7 +383,7 @@ impl Renderer<'_> {
 pub struct Manifests<'p> {
     renderer: Renderer<'p>,
     next: u64,
-    left: u64,
+    remaining: u64,
 }
 
 impl Manifests<'_> {
@@ -382,7 +391,7 @@ impl Manifests<'_> {
     #[must_use]
     pub fn numbered(mut self, first: u64, count: u64) -> Self {
         self.next = first;
-        self.left = count;
+        self.remaining = count;
         self
     }
 }
@@ -391,14 +400,14 @@ impl Iterator for Manifests<'_> {
     type Item = Result<Manifest, Failure>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        self.left = self.left.checked_sub(1)?;
+        self.remaining = self.remaining.checked_sub(1)?;
         let manifest = self.renderer.render(self.next);
         self.next += 1;
         Some(manifest)
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {
-        let left = usize::try_from(self.left).unwrap_or(usize::MAX);
-        (left, Some(left))
+        let remaining = usize::try_from(self.remaining).unwrap_or(usize::MAX);
+        (remaining, Some(remaining))
     }
 }

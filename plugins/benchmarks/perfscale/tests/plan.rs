@@ -5,9 +5,9 @@
 use std::collections::BTreeMap;
 
 use kperf_sdk::Failure;
-use kubevirt_density::{Churn, Config, Namespaces, Plan, WORKLOAD_LABEL};
+use kubevirt_density::{Churn, Config, NamespaceNaming, Plan, WORKLOAD_LABEL};
 use serde_json::{Value, json};
-use workload::{Pace, readiness::Op};
+use workload::{RateLimit, readiness::Op};
 
 const POD: &str = "apiVersion: v1\nkind: Pod\nmetadata:\n  name: p-{{.iteration}}-{{.replica}}\n  namespace: {{.namespace}}\n";
 
@@ -21,23 +21,23 @@ fn plan(value: Value) -> Result<Plan, Failure> {
     Plan::new(&config(value)?, &templates, "run-1")
 }
 
-fn with(workload: Value) -> Value {
-    let mut whole = json!({
+fn with_workload(workload: Value) -> Value {
+    let mut merged = json!({
         "name": "w",
         "objects": [{"templateFile": "pod.yaml", "replicas": 3, "inputVars": {"namespace": "ns"}}]
     });
     for (key, value) in workload.as_object().unwrap() {
-        whole[key] = value.clone();
+        merged[key] = value.clone();
     }
-    json!({"workloads": [whole]})
+    json!({"workloads": [merged]})
 }
 
 fn with_object(object: Value) -> Value {
-    let mut whole = json!({"templateFile": "pod.yaml", "inputVars": {"namespace": "ns"}});
+    let mut merged = json!({"templateFile": "pod.yaml", "inputVars": {"namespace": "ns"}});
     for (key, value) in object.as_object().unwrap() {
-        whole[key] = value.clone();
+        merged[key] = value.clone();
     }
-    json!({"workloads": [{"objects": [whole]}]})
+    json!({"workloads": [{"objects": [merged]}]})
 }
 
 fn template(text: &str, variables: Value) -> Value {
@@ -58,7 +58,7 @@ fn example() -> (Config, BTreeMap<String, String>) {
 }
 
 #[test]
-fn the_example_is_read_and_rendered() {
+fn loads_and_renders_example_workload() {
     let (config, templates) = example();
     let files: Vec<_> = config.template_files().unwrap().into_iter().collect();
     assert_eq!(files, ["templates/vmi-ephemeral.yaml"]);
@@ -69,7 +69,7 @@ fn the_example_is_read_and_rendered() {
     assert_eq!(workload.workload.name, "kubevirt-density-100");
     assert_eq!(workload.workload.max_wait_ns, 1_800_000_000_000);
     assert_eq!(workload.workload.wait_when_finished_ns, 30_000_000_000);
-    let pace = Pace {
+    let pace = RateLimit {
         per_sec: 20.0,
         burst: 20,
     };
@@ -98,15 +98,18 @@ fn the_example_is_read_and_rendered() {
 }
 
 #[test]
-fn namespaces_follow_the_iteration_when_asked() {
-    let shared = plan(with(json!({"iterationCount": 2}))).unwrap();
-    assert_eq!(shared.workloads[0].workload.namespaces, Namespaces::Shared);
+fn namespaced_iterations_uses_one_namespace_per_iteration() {
+    let shared = plan(with_workload(json!({"iterationCount": 2}))).unwrap();
+    assert_eq!(
+        shared.workloads[0].workload.namespaces,
+        NamespaceNaming::Shared
+    );
     assert_eq!(shared.workloads[0].objects[0].namespace(2), "ns-1");
-    let own = plan(with(
+    let per_iteration = plan(with_workload(
         json!({"iterationCount": 2, "namespacedIterations": true}),
     ))
     .unwrap();
-    let workload = &own.workloads[0];
+    let workload = &per_iteration.workloads[0];
     assert!(workload.namespaces(2).iter().eq(["ns-2"]));
     let labels = json!({WORKLOAD_LABEL: "run-1"});
     let metadata = json!({"name": "ns-2", "labels": labels});
@@ -117,8 +120,8 @@ fn namespaces_follow_the_iteration_when_asked() {
 }
 
 #[test]
-fn counts_waits_and_flags_arrive() {
-    let plan = plan(with(json!({
+fn workload_options_are_copied_to_the_plan() {
+    let plan = plan(with_workload(json!({
         "uuid": "unused",
         "iterationCount": 4,
         "iterationInterval": "5s",
@@ -138,7 +141,7 @@ fn counts_waits_and_flags_arrive() {
     assert_eq!(workload.wait_when_finished_ns, 90_000_000_000);
     assert_eq!(
         workload.pace,
-        Some(Pace {
+        Some(RateLimit {
             per_sec: 2.5,
             burst: 3
         })
@@ -146,8 +149,8 @@ fn counts_waits_and_flags_arrive() {
 }
 
 #[test]
-fn absent_options_are_as_there() {
-    let plan = plan(with(json!({"iterationDeletionWait": true}))).unwrap();
+fn omitted_options_use_perfscale_defaults() {
+    let plan = plan(with_workload(json!({"iterationDeletionWait": true}))).unwrap();
     let workload = &plan.workloads[0].workload;
     assert_eq!(workload.iterations, 1);
     assert!(!workload.creation_wait && !workload.cleanup);
@@ -161,42 +164,42 @@ fn absent_options_are_as_there() {
 }
 
 #[test]
-fn zero_means_no_limit() {
+fn zero_qps_or_burst_disables_rate_limit() {
     for (limit, pace) in [
         (json!({}), None),
         (json!({"qps": 0, "burst": 5}), None),
         (json!({"qps": 20, "burst": 0}), None),
         (
             json!({"qps": 20, "burst": 7}),
-            Some(Pace {
+            Some(RateLimit {
                 per_sec: 20.0,
                 burst: 7,
             }),
         ),
         (
             json!({"qps": 0.5}),
-            Some(Pace {
+            Some(RateLimit {
                 per_sec: 0.5,
                 burst: 1,
             }),
         ),
     ] {
-        let planned = plan(with(limit.clone())).unwrap();
+        let planned = plan(with_workload(limit.clone())).unwrap();
         assert_eq!(planned.workloads[0].workload.pace, pace, "{limit}");
-        let mut whole = with(json!({}));
-        whole["globalConfig"] = limit.clone();
-        assert_eq!(plan(whole).unwrap().global_limit, pace, "{limit}");
+        let mut file = with_workload(json!({}));
+        file["globalConfig"] = limit.clone();
+        assert_eq!(plan(file).unwrap().global_limit, pace, "{limit}");
     }
 }
 
 #[test]
-fn container_variables_have_defaults_and_one_slash() {
-    let image = |text: &str, whole: Value| {
+fn applies_container_defaults_and_avoids_double_slash() {
+    let image = |text: &str, file: Value| {
         let text = format!("{POD}spec: {{image: {text}}}");
-        let mut whole = whole;
-        whole["workloads"] = template(&text, whole["vars"].clone())["workloads"].clone();
-        whole.as_object_mut().unwrap().remove("vars");
-        let plan = plan(whole).unwrap();
+        let mut file = file;
+        file["workloads"] = template(&text, file["vars"].clone())["workloads"].clone();
+        file.as_object_mut().unwrap().remove("vars");
+        let plan = plan(file).unwrap();
         let object = plan.workloads[0].objects[0].manifest(1, 1).unwrap().object;
         let image = object["spec"]["image"].as_str().unwrap().to_owned();
         (image, plan.warnings.len())
@@ -211,14 +214,14 @@ fn container_variables_have_defaults_and_one_slash() {
     );
     assert_eq!(text, "r/i:t");
     // These values are from the README of perfscale-load-generator.
-    let written = json!({"containerPrefix": "registry:5000/kubevirt/", "containerTag": "x"});
+    let explicit = json!({"containerPrefix": "registry:5000/kubevirt/", "containerTag": "x"});
     assert_eq!(
-        image(slash, json!({"vars": written})).0,
+        image(slash, json!({"vars": explicit})).0,
         "registry:5000/kubevirt/i:x"
     );
     let joined = "'{{.containerPrefix}}i:{{.containerTag}}'";
     assert_eq!(
-        image(joined, json!({"vars": written})).0,
+        image(joined, json!({"vars": explicit})).0,
         "registry:5000/kubevirt/i:x"
     );
     // Unlike an empty variable, an undefined variable gets no default.
@@ -226,7 +229,7 @@ fn container_variables_have_defaults_and_one_slash() {
 }
 
 #[test]
-fn missing_variables_render_empty_and_are_warned_about() {
+fn undefined_variables_render_empty_with_warning() {
     let text = format!("{POD}  labels: {{a: \"{{{{.nope}}}}\"}}\n");
     let plan = plan(template(&text, json!({}))).unwrap();
     let object = plan.workloads[0].objects[0].manifest(1, 1).unwrap().object;
@@ -241,7 +244,7 @@ fn missing_variables_render_empty_and_are_warned_about() {
 }
 
 #[test]
-fn a_foreign_namespace_is_warned_about() {
+fn warns_about_object_outside_workload_namespace() {
     let text = "apiVersion: v1\nkind: Pod\nmetadata: {name: a, namespace: elsewhere}";
     let plan = plan(template(text, json!({}))).unwrap();
     assert!(
@@ -252,7 +255,7 @@ fn a_foreign_namespace_is_warned_about() {
 }
 
 #[test]
-fn manifests_are_made_one_by_one() {
+fn renders_manifests_lazily() {
     let plan = plan(with_object(json!({"replicas": 1_000_000_000}))).unwrap();
     let mut manifests = plan.workloads[0].objects[0].manifests(1);
     assert_eq!(manifests.size_hint().0, 1_000_000_000);
@@ -266,7 +269,7 @@ fn manifests_are_made_one_by_one() {
 }
 
 #[test]
-fn a_single_workload_is_an_iteration_with_clean_up() {
+fn single_workload_runs_one_iteration_with_cleanup() {
     let single = json!({
         "name": "b", "type": "burst", "timeout": "1h", "count": 5,
         "object": {"templateFile": "pod.yaml", "inputVars": {"namespace": "ns"}}
@@ -276,7 +279,7 @@ fn a_single_workload_is_an_iteration_with_clean_up() {
     assert_eq!((workload.name.as_str(), workload.iterations), ("b", 1));
     assert!(workload.creation_wait && workload.cleanup && workload.deletion_wait);
     assert_eq!(workload.max_wait_ns, 3_600_000_000_000);
-    let client = Pace {
+    let client = RateLimit {
         per_sec: 5.0,
         burst: 10,
     };
@@ -300,8 +303,8 @@ fn a_single_workload_is_an_iteration_with_clean_up() {
         plan(steady.clone()).unwrap().workloads[0].workload.churn,
         Some(churn)
     );
-    for (written, pause_ns) in [("0s", 20_000_000_000), ("30s", 30_000_000_000)] {
-        steady["minChurnSleep"] = json!(written);
+    for (configured, pause_ns) in [("0s", 20_000_000_000), ("30s", 30_000_000_000)] {
+        steady["minChurnSleep"] = json!(configured);
         assert_eq!(
             plan(steady.clone()).unwrap().workloads[0].workload.churn,
             Some(Churn { pause_ns, ..churn })
@@ -313,8 +316,8 @@ fn a_single_workload_is_an_iteration_with_clean_up() {
         names(&planned),
         ["p-x-0", "p-x-1", "p-x-2", "p-x-3", "p-x-4"]
     );
-    for (words, warning) in ["churn: ", "timeout: "].iter().zip(&planned.warnings) {
-        assert!(warning.starts_with(words), "{warning}");
+    for (prefix, warning) in ["churn: ", "timeout: "].iter().zip(&planned.warnings) {
+        assert!(warning.starts_with(prefix), "{warning}");
     }
 }
 
@@ -326,7 +329,7 @@ fn names(plan: &Plan) -> Vec<String> {
 }
 
 #[test]
-fn readiness_of_the_user_replaces_that_of_the_kind() {
+fn custom_readiness_overrides_built_in_rule() {
     let checks = json!([
         {"path": "/status/conditions/[type=example.org/Up]/status", "op": "equals", "value": "True"},
         {"path": "/status/ready", "op": "at-least-field", "value": "/spec/ready"},
@@ -344,7 +347,7 @@ fn readiness_of_the_user_replaces_that_of_the_kind() {
 }
 
 /// Asserts that each configuration is rejected with the given key and message.
-fn are_refused<const N: usize>(cases: [(Value, &str, &str); N]) {
+fn assert_rejected<const N: usize>(cases: [(Value, &str, &str); N]) {
     for (value, key, message) in cases {
         let failure = plan(value).unwrap_err();
         assert_eq!(failure.find_hint("key"), Some(key), "{failure:?}");
@@ -357,13 +360,13 @@ fn are_refused<const N: usize>(cases: [(Value, &str, &str); N]) {
 }
 
 #[test]
-fn wrong_workloads_are_named_by_their_keys() {
+fn invalid_workload_errors_name_the_key() {
     let mixed = |key: &str, value: Value| {
-        let mut whole = with(json!({}));
-        whole[key] = value;
-        whole
+        let mut file = with_workload(json!({}));
+        file[key] = value;
+        file
     };
-    are_refused([
+    assert_rejected([
         (json!({}), "workloads", "at least one workload"),
         (
             json!({"workloads": []}),
@@ -381,37 +384,37 @@ fn wrong_workloads_are_named_by_their_keys() {
             "cannot be combined with workloads",
         ),
         (
-            with(json!({"objects": []})),
+            with_workload(json!({"objects": []})),
             "workloads[0].objects",
             "at least one object",
         ),
         (
-            with(json!({"iterationCount": 0})),
+            with_workload(json!({"iterationCount": 0})),
             "workloads[0].iterationCount",
             "must be at least 1",
         ),
         (
-            with(json!({"iterationInterval": "-1s"})),
+            with_workload(json!({"iterationInterval": "-1s"})),
             "workloads[0].iterationInterval",
             "must not be negative",
         ),
         (
-            with(json!({"waitWhenFinished": -1})),
+            with_workload(json!({"waitWhenFinished": -1})),
             "workloads[0].waitWhenFinished",
             "must not be negative",
         ),
         (
-            with(json!({"maxWaitTimeout": 0})),
+            with_workload(json!({"maxWaitTimeout": 0})),
             "workloads[0].maxWaitTimeout",
             "must be greater than 0",
         ),
         (
-            with(json!({"qps": -1})),
+            with_workload(json!({"qps": -1})),
             "workloads[0].qps",
             "must not be negative",
         ),
         (
-            with(json!({"burst": -1})),
+            with_workload(json!({"burst": -1})),
             "workloads[0].burst",
             "must not be negative",
         ),
@@ -419,11 +422,11 @@ fn wrong_workloads_are_named_by_their_keys() {
 }
 
 #[test]
-fn wrong_objects_are_named_by_their_keys() {
+fn invalid_object_errors_name_the_key() {
     let fixed = "apiVersion: v1\nkind: Pod\nmetadata: {name: a}";
     let replicated = json!({"workloads": [{"objects": [{"objectTemplate": fixed, "replicas": 2, "inputVars": {"namespace": "ns"}}]}]});
-    let one = json!({"objectTemplate": fixed, "inputVars": {"namespace": "ns"}});
-    are_refused([
+    let object = json!({"objectTemplate": fixed, "inputVars": {"namespace": "ns"}});
+    assert_rejected([
         (
             with_object(json!({"replicas": 0})),
             "workloads[0].objects[0].replicas",
@@ -480,12 +483,12 @@ fn wrong_objects_are_named_by_their_keys() {
             "replicas 1 and 2 are both named",
         ),
         (
-            json!({"workloads": [{"objects": [one, one]}]}),
+            json!({"workloads": [{"objects": [object, object]}]}),
             "workloads[0].objects[1]",
             "as workloads[0].objects[0] does",
         ),
         (
-            json!({"workloads": [{"iterationCount": 2, "objects": [one]}]}),
+            json!({"workloads": [{"iterationCount": 2, "objects": [object]}]}),
             "workloads[0].objects[0]",
             "in every iteration",
         ),
@@ -493,9 +496,9 @@ fn wrong_objects_are_named_by_their_keys() {
 }
 
 #[test]
-fn wrong_readiness_is_named_by_its_key() {
+fn invalid_readiness_errors_name_the_key() {
     let readiness = |check: Value| with_object(json!({"readiness": [check]}));
-    are_refused([
+    assert_rejected([
         (
             readiness(json!({"path": "/a", "op": "is"})),
             "workloads[0].objects[0].readiness[0].op",
@@ -535,15 +538,15 @@ fn wrong_readiness_is_named_by_its_key() {
 }
 
 #[test]
-fn wrong_single_workloads_are_named_by_their_keys() {
-    let single = |more: Value| {
-        let mut whole = json!({"count": 2, "object": {"templateFile": "pod.yaml", "inputVars": {"namespace": "ns"}}});
-        for (key, value) in more.as_object().unwrap() {
-            whole[key] = value.clone();
+fn invalid_single_workload_errors_name_the_key() {
+    let single = |overrides: Value| {
+        let mut file = json!({"count": 2, "object": {"templateFile": "pod.yaml", "inputVars": {"namespace": "ns"}}});
+        for (key, value) in overrides.as_object().unwrap() {
+            file[key] = value.clone();
         }
-        whole
+        file
     };
-    are_refused([
+    assert_rejected([
         (
             single(json!({"globalConfig": {}})),
             "globalConfig",
@@ -570,12 +573,12 @@ fn wrong_single_workloads_are_named_by_their_keys() {
 }
 
 #[test]
-fn unknown_keys_are_refused() {
+fn rejects_unknown_keys_and_malformed_values() {
     for value in [
         json!({"workload": []}),
-        with(json!({"iterations": 1})),
+        with_workload(json!({"iterations": 1})),
         with_object(json!({"replica": 1})),
-        with(json!({"maxWaitTimeout": "30"})),
+        with_workload(json!({"maxWaitTimeout": "30"})),
         json!({"type": "spike", "count": 1}),
     ] {
         assert_eq!(
@@ -587,24 +590,24 @@ fn unknown_keys_are_refused() {
 }
 
 #[test]
-fn objects_that_do_not_meet_may_share_names() {
-    let one = json!({"objectTemplate": "apiVersion: v1\nkind: Pod\nmetadata: {name: a}", "inputVars": {"namespace": "ns"}});
-    for more in [
+fn allows_same_name_across_isolated_iterations() {
+    let object = json!({"objectTemplate": "apiVersion: v1\nkind: Pod\nmetadata: {name: a}", "inputVars": {"namespace": "ns"}});
+    for options in [
         json!({"iterationCleanup": true}),
         json!({"namespacedIterations": true}),
     ] {
-        let mut whole = with(more);
-        whole["workloads"][0]["iterationCount"] = json!(3);
-        whole["workloads"][0]["objects"] = json!([one]);
-        plan(whole).unwrap();
+        let mut file = with_workload(options);
+        file["workloads"][0]["iterationCount"] = json!(3);
+        file["workloads"][0]["objects"] = json!([object]);
+        plan(file).unwrap();
     }
 }
 
 #[test]
-fn the_schema_describes_limits_and_takes_both_durations() {
+fn schema_documents_rate_limits_and_both_duration_formats() {
     let schema = kperf_sdk::config::schema::<Config>(None);
-    let limit = schema.to_string();
-    assert!(limit.contains("0 = unlimited"), "{limit}");
+    let schema_text = schema.to_string();
+    assert!(schema_text.contains("0 = unlimited"), "{schema_text}");
     assert_eq!(schema["additionalProperties"], json!(false));
     let text = schema["properties"]["timeout"].to_string();
     assert!(
@@ -614,20 +617,23 @@ fn the_schema_describes_limits_and_takes_both_durations() {
 }
 
 #[test]
-fn workloads_are_told_apart_whatever_their_names() {
+fn duplicate_workload_names_get_unique_titles() {
     let titles = |names: &[&str]| -> Vec<String> {
         let workloads: Vec<Value> = names
             .iter()
-            .map(|name| with(json!({ "name": name }))["workloads"][0].clone())
+            .map(|name| with_workload(json!({ "name": name }))["workloads"][0].clone())
             .collect();
         let plan = plan(json!({ "workloads": workloads })).unwrap();
         assert!(
             plan.workloads
                 .iter()
-                .map(|one| one.index)
+                .map(|workload| workload.index)
                 .eq(0..names.len())
         );
-        plan.workloads.into_iter().map(|one| one.title).collect()
+        plan.workloads
+            .into_iter()
+            .map(|workload| workload.title)
+            .collect()
     };
     assert_eq!(titles(&["a", "b"]), ["a", "b"]);
     assert_eq!(titles(&["a", "b", "a"]), ["a[0]", "b", "a[2]"]);
@@ -639,7 +645,7 @@ fn workloads_are_told_apart_whatever_their_names() {
 }
 
 #[test]
-fn single_workloads_have_the_defaults_of_perfscale() {
+fn single_workload_uses_perfscale_defaults() {
     let fixed = "apiVersion: v1\nkind: Pod\nmetadata: {name: 'p-{{.replica}}', namespace: fixed}";
     for (load, variables) in [
         ("burst", json!({})),
@@ -655,15 +661,20 @@ fn single_workloads_have_the_defaults_of_perfscale() {
 }
 
 #[test]
-fn the_namespace_of_a_single_workload_is_a_whole_name() {
+fn single_workload_namespace_is_validated_as_full_name() {
     let in_namespace = |name: &str| {
         let text = POD.replace("{{.namespace}}", name);
         let object = json!({"objectTemplate": text, "inputVars": {"namespace": "mine"}});
         plan(json!({"count": 2, "object": object}))
     };
-    let longest = "a".repeat(63);
-    let planned = in_namespace(&longest).unwrap();
-    assert!(planned.workloads[0].namespaces(1).iter().eq([&longest]));
+    let max_length_name = "a".repeat(63);
+    let planned = in_namespace(&max_length_name).unwrap();
+    assert!(
+        planned.workloads[0]
+            .namespaces(1)
+            .iter()
+            .eq([&max_length_name])
+    );
     for name in ["Bad", &"a".repeat(64)] {
         let failure = in_namespace(name).unwrap_err();
         assert_eq!(failure.find_hint("key"), Some("object.objectTemplate"));
@@ -673,7 +684,7 @@ fn the_namespace_of_a_single_workload_is_a_whole_name() {
 
 /// `Run` in perfscale-load-generator's `steady-state.go` checks its timeout before the pause, not after it.
 #[test]
-fn the_last_cycle_of_a_steady_state_may_begin_after_its_timeout() {
+fn last_churn_cycle_may_start_after_timeout() {
     let churn = |replaced| Churn {
         replaced,
         pause_ns: 30,

@@ -18,14 +18,14 @@
 //! | `highest_count`, `lowest_count_missed` | count | the same bounds for `grow`, which increases a count instead of the rate |
 //! | `objects_without_times` | objects | new objects of a step whose latency to their condition is unknown; omitted if 0 |
 
+mod growth;
 mod pods;
-mod rates;
+mod rate_search;
 mod requests;
-mod sizes;
 
 use kperf_sdk::benchmark::prelude::*;
 
-use rates::{Came, Rates};
+use rate_search::{RateSearch, StepOutcome};
 
 /// The configuration of a capacity search. Set either `profile` or `pod`.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -43,7 +43,7 @@ pub struct Config {
     /// A Pod manifest. The search finds how many such pods can be created per second.
     pod: Option<Value>,
     /// What to increase instead of the rate. `profile` is then optional, and runs at its own rate.
-    grow: Option<sizes::Grow>,
+    grow: Option<growth::Grow>,
     /// Thresholds that must pass, in the syntax of --threshold.
     limits: Vec<String>,
     /// The first rate to try, in requests or pods per second. With `grow`, the first count.
@@ -87,45 +87,45 @@ impl Default for Config {
 
 /// The result of one step.
 #[derive(Clone, Debug)]
-pub(crate) struct Step {
+pub(crate) struct StepResult {
     /// The reasons why the step failed. Empty if it passed.
-    missed: Vec<String>,
+    failures: Vec<String>,
     /// Whether a retry would give the same result.
-    is_certain: bool,
+    is_final: bool,
     /// The metrics of the API servers and of the load generator.
-    numbers: causes::Numbers,
+    metrics: causes::Metrics,
 }
 
 /// The quantity that a search increases, with its names for messages and metrics.
 #[derive(Clone, Copy)]
-struct Subject {
+struct Dimension {
     /// The unit that follows a value in messages, such as `req/s`.
-    what: &'static str,
+    display_unit: &'static str,
     /// The suffix that follows a value in the name of a step. If empty, `display_unit` is used.
-    step: &'static str,
+    step_suffix: &'static str,
     /// The names of the metrics for the highest passing value and the lowest failing value. `unit` is their unit.
-    metrics: [&'static str; 2],
+    metric_names: [&'static str; 2],
     unit: &'static str,
     /// The explanation for a search that ends although all thresholds pass.
-    end: &'static str,
+    upper_bound_hint: &'static str,
 }
 
-const REQUESTS: Subject = Subject {
-    what: "req/s",
-    step: "/s",
-    metrics: ["highest_rate", "lowest_rate_missed"],
+const REQUESTS: Dimension = Dimension {
+    display_unit: "req/s",
+    step_suffix: "/s",
+    metric_names: ["highest_rate", "lowest_rate_missed"],
     unit: "requests-per-second",
-    end: END,
+    upper_bound_hint: RAISE_TO_HINT,
 };
-const PODS: Subject = Subject {
-    what: "pods/s",
+const PODS: Dimension = Dimension {
+    display_unit: "pods/s",
     unit: "objects-per-second",
     ..REQUESTS
 };
 
 /// Explanations for a search that ends although all thresholds pass.
-const END: &str = "the upper bound of the search; raise --to";
-const NO_ROOM: &str =
+const RAISE_TO_HINT: &str = "the upper bound of the search; raise --to";
+const NO_CAPACITY_HINT: &str =
     "and the cluster has no capacity for a step with more pods; add nodes, or use shorter steps";
 
 struct Search;
@@ -135,58 +135,58 @@ impl Benchmark for Search {
 
     fn wanted_grants() -> Vec<String> {
         // Needed to determine the cluster's free pod capacity.
-        let room = ["list:nodes", "list:pods"];
-        let grow = ["create:nodes"];
-        let all = room.into_iter().chain(grow);
-        all.map(str::to_owned).collect()
+        let capacity_grants = ["list:nodes", "list:pods"];
+        let grow_grants = ["create:nodes"];
+        let grants = capacity_grants.into_iter().chain(grow_grants);
+        grants.map(str::to_owned).collect()
     }
 
     fn run(context: RunContext, config: Config) -> Result<Verdict, Failure> {
         if let Some(grow) = &config.grow {
-            return grown(&context, grow, &config);
+            return search_growth(&context, grow, &config);
         }
         match (&config.profile, &config.pod) {
             (Some(profile), None) => {
-                let load = requests::Load::new(profile, &config)?;
-                check(load.limits())?;
+                let load = requests::RequestWorkload::new(profile, &config)?;
+                validate_thresholds(load.thresholds())?;
                 load.validate(config.from)?;
                 if context.dry_run {
-                    findings::info("dry-run", &load.plan());
+                    findings::info("dry-run", &load.describe_plan());
                     return Ok(Verdict::passed("nothing was sent"));
                 }
                 search(
                     &config,
                     REQUESTS,
-                    |rate| load.seconds(rate) as f64,
-                    |rate, name| load.step(rate, name),
+                    |rate| load.step_seconds(rate) as f64,
+                    |rate, name| load.run_step(rate, name),
                 )
             }
             (None, Some(pod)) => {
-                let mut pods = pods::Pods::new(&context, pod, &config)?;
-                check(pods.limits())?;
+                let mut workload = pods::PodWorkload::new(&context, pod, &config)?;
+                validate_thresholds(workload.thresholds())?;
                 if context.dry_run {
-                    findings::info("dry-run", &pods.plan());
-                    declare_copies(&context, pod);
+                    findings::info("dry-run", &workload.describe_plan());
+                    declare_objects(&context, pod);
                     return Ok(Verdict::passed("nothing was created"));
                 }
-                let room = pods.prepare()?;
-                let subject = if room < config.to {
-                    Subject {
-                        end: NO_ROOM,
+                let max_rate = workload.prepare()?;
+                let dimension = if max_rate < config.to {
+                    Dimension {
+                        upper_bound_hint: NO_CAPACITY_HINT,
                         ..PODS
                     }
                 } else {
                     PODS
                 };
                 let config = Config {
-                    to: config.to.min(room),
+                    to: config.to.min(max_rate),
                     ..config.clone()
                 };
                 search(
                     &config,
-                    subject,
-                    |rate| pods.seconds(rate),
-                    |rate, name| pods.step(rate, name),
+                    dimension,
+                    |rate| workload.step_seconds(rate),
+                    |rate, name| workload.run_step(rate, name),
                 )
             }
             _ => Err(Failure::invalid_config(
@@ -200,7 +200,7 @@ impl Benchmark for Search {
 kperf_sdk::export_benchmark!(Search);
 
 /// Declares the objects of a search in a dry run. The host denies these calls, but checks the permissions for them.
-fn declare_copies(context: &RunContext, manifest: &Value) {
+fn declare_objects(context: &RunContext, manifest: &Value) {
     let namespace = context.name("search");
     cluster::create_namespace(&namespace, &[]).ok();
     let copy = json!({
@@ -212,89 +212,95 @@ fn declare_copies(context: &RunContext, manifest: &Value) {
 }
 
 /// Searches for the highest number of nodes, watchers or objects at which all thresholds pass.
-fn grown(context: &RunContext, grow: &sizes::Grow, config: &Config) -> Result<Verdict, Failure> {
-    let mut sizes = sizes::Sizes::new(context, grow, config)?;
-    check(sizes.limits())?;
-    sizes.validate()?;
+fn search_growth(
+    context: &RunContext,
+    grow: &growth::Grow,
+    config: &Config,
+) -> Result<Verdict, Failure> {
+    let mut workload = growth::GrowthWorkload::new(context, grow, config)?;
+    validate_thresholds(workload.thresholds())?;
+    workload.validate()?;
     if context.dry_run {
-        findings::info("dry-run", &sizes.plan());
-        if let sizes::Grow::Objects { manifest, .. } = grow {
-            declare_copies(context, manifest);
+        findings::info("dry-run", &workload.describe_plan());
+        if let growth::Grow::Objects { manifest, .. } = grow {
+            declare_objects(context, manifest);
         }
         return Ok(Verdict::passed("nothing was created"));
     }
-    sizes.prepare()?;
-    let subject = Subject {
-        what: sizes.what(),
-        step: "",
-        metrics: ["highest_count", "lowest_count_missed"],
+    workload.prepare()?;
+    let dimension = Dimension {
+        display_unit: workload.noun(),
+        step_suffix: "",
+        metric_names: ["highest_count", "lowest_count_missed"],
         unit: "count",
-        end: END,
+        upper_bound_hint: RAISE_TO_HINT,
     };
     search(
         config,
-        subject,
-        |_| sizes.seconds() as f64,
-        |size, name| sizes.step(size, name),
+        dimension,
+        |_| workload.step_seconds() as f64,
+        |size, name| workload.run_step(size, name),
     )
 }
 
 /// Validates the syntax of the thresholds before any load is sent.
-fn check(limits: &[String]) -> Result<(), Failure> {
-    run::judge("", limits, None).map(|_| ())
+fn validate_thresholds(thresholds: &[String]) -> Result<(), Failure> {
+    run::judge("", thresholds, None).map(|_| ())
 }
 
 /// The reason why a search stopped before it reached the requested precision.
 #[derive(Clone, Debug)]
-enum Early {
+enum EarlyStop {
     /// The time or the steps ran out. The bounds found so far may still be a valid result.
-    Enough(&'static str),
+    Exhausted(&'static str),
     /// A step could not be run.
-    Broken(String),
+    StepError(String),
 }
 
-impl Early {
-    fn why(&self) -> &str {
+impl EarlyStop {
+    fn reason(&self) -> &str {
         match self {
-            Self::Enough(why) => why,
-            Self::Broken(why) => why,
+            Self::Exhausted(reason) => reason,
+            Self::StepError(reason) => reason,
         }
     }
 }
 
-const TIME_IS_UP: Early = Early::Enough("the time limit was reached");
-const RESTLESS: Early = Early::Enough(
+const TIMED_OUT: EarlyStop = EarlyStop::Exhausted("the time limit was reached");
+const UNSTABLE: EarlyStop = EarlyStop::Exhausted(
     "results are unstable: the same rate both passes and fails; stop other workloads on the server's machine",
 );
 
 /// Keeps the search within the user's time limit.
-struct Clock {
+struct TimeBudget {
     /// `None` means no time limit.
-    end_ns: Option<u64>,
+    deadline_ns: Option<u64>,
     /// How much longer the last step took than planned.
-    besides_ns: u64,
+    overhead_ns: u64,
 }
 
-impl Clock {
+impl TimeBudget {
     fn new(seconds: Option<u64>) -> Self {
         Self {
-            end_ns: seconds.map(|seconds| run::now_ns().saturating_add(seconds * 1_000_000_000)),
-            besides_ns: 0,
+            deadline_ns: seconds
+                .map(|seconds| run::now_ns().saturating_add(seconds * 1_000_000_000)),
+            overhead_ns: 0,
         }
     }
 
     /// Returns true if a step of this duration is expected to end before the deadline.
     fn has_time(&self, planned_ns: u64) -> bool {
-        let end_ns = run::now_ns() + planned_ns + self.besides_ns;
-        self.end_ns.is_none_or(|most| end_ns <= most)
+        let end_ns = run::now_ns() + planned_ns + self.overhead_ns;
+        self.deadline_ns
+            .is_none_or(|deadline_ns| end_ns <= deadline_ns)
     }
 
-    fn time<T>(&mut self, planned_ns: u64, step: impl FnOnce() -> T) -> T {
-        let begin_ns = run::now_ns();
-        let came_to = step();
-        let took_ns = run::now_ns().saturating_sub(begin_ns);
-        self.besides_ns = took_ns.saturating_sub(planned_ns);
-        came_to
+    fn measure<T>(&mut self, planned_ns: u64, step: impl FnOnce() -> T) -> T {
+        let start_ns = run::now_ns();
+        let result = step();
+        let elapsed_ns = run::now_ns().saturating_sub(start_ns);
+        self.overhead_ns = elapsed_ns.saturating_sub(planned_ns);
+        result
     }
 }
 
@@ -302,152 +308,176 @@ impl Clock {
 /// rate.
 fn search(
     config: &Config,
-    subject: Subject,
-    seconds: impl Fn(f64) -> f64,
-    step: impl Fn(f64, &str) -> Result<Step, Failure>,
+    dimension: Dimension,
+    step_seconds: impl Fn(f64) -> f64,
+    run_step: impl Fn(f64, &str) -> Result<StepResult, Failure>,
 ) -> Result<Verdict, Failure> {
-    let what = subject.what;
-    let mut rates = Rates::new(config.from, config.to, config.precision);
+    let unit = dimension.display_unit;
+    let mut rate_search = RateSearch::new(config.from, config.to, config.precision);
     if config.grow.is_some() {
-        rates = rates.whole();
+        rate_search = rate_search.integers_only();
     }
-    let mut steps: Vec<(f64, Step)> = Vec::new();
-    let mut clock = Clock::new(config.timeout_seconds);
-    let mut early = None;
-    while let Some(rate) = rates.next() {
-        let planned_ns = (seconds(rate) * 1e9) as u64;
+    let mut steps: Vec<(f64, StepResult)> = Vec::new();
+    let mut budget = TimeBudget::new(config.timeout_seconds);
+    let mut early_stop = None;
+    while let Some(rate) = rate_search.next() {
+        let planned_ns = (step_seconds(rate) * 1e9) as u64;
         // Always run the first step, so that there is at least one result.
-        if !steps.is_empty() && !clock.has_time(planned_ns) {
-            early = Some(TIME_IS_UP);
+        if !steps.is_empty() && !budget.has_time(planned_ns) {
+            early_stop = Some(TIMED_OUT);
             break;
         }
-        let again = match steps
+        let attempt_suffix = match steps
             .iter()
-            .filter(|(tried, _)| tried.total_cmp(&rate).is_eq())
+            .filter(|(step_rate, _)| step_rate.total_cmp(&rate).is_eq())
             .count()
         {
             0 => String::new(),
             1 => " again".to_owned(),
-            times => format!(", try {}", times + 1),
+            attempts => format!(", try {}", attempts + 1),
         };
-        let name = match subject.step {
-            "" => format!("{rate} {what}{again}"),
-            step => format!("{rate}{step}{again}"),
+        let name = match dimension.step_suffix {
+            "" => format!("{rate} {unit}{attempt_suffix}"),
+            suffix => format!("{rate}{suffix}{attempt_suffix}"),
         };
-        run::progress(&format!("{rate} {what}{again}"), 0, 0);
-        let came_to = match clock.time(planned_ns, || step(rate, &name)) {
-            Ok(came_to) => came_to,
+        run::progress(&format!("{rate} {unit}{attempt_suffix}"), 0, 0);
+        let result = match budget.measure(planned_ns, || run_step(rate, &name)) {
+            Ok(result) => result,
             // If a lower rate passed, an error at this rate means that the server has reached its capacity. Otherwise
             // the search has no result.
-            Err(failure) if rates.highest_held().is_some() => {
-                let why = format!("at {rate} {what}: {}", failure.message);
-                early = Some(Early::Broken(why));
+            Err(failure) if rate_search.highest_passed().is_some() => {
+                let reason = format!("at {rate} {unit}: {}", failure.message);
+                early_stop = Some(EarlyStop::StepError(reason));
                 break;
             }
             Err(failure) => return Err(failure),
         };
-        let came = match &came_to {
-            held if held.missed.is_empty() => Came::Held,
-            missed if missed.is_certain => Came::MissedForGood,
-            _ => Came::Missed,
+        let outcome = match &result {
+            passed if passed.failures.is_empty() => StepOutcome::Passed,
+            failed if failed.is_final => StepOutcome::FailedPermanently,
+            _ => StepOutcome::Failed,
         };
-        rates.note(rate, came);
-        steps.push((rate, came_to));
-        if came == Came::Held && rates.highest_held() == Some(rate) {
+        rate_search.record(rate, outcome);
+        steps.push((rate, result));
+        if outcome == StepOutcome::Passed && rate_search.highest_passed() == Some(rate) {
             run::conclude_from(&name);
         }
         // This description is shown as the result if the user interrupts the search.
-        if let Some(rate) = rates.highest_held() {
-            run::describe(&format!("search: passed at {rate} {what}"));
+        if let Some(rate) = rate_search.highest_passed() {
+            run::describe(&format!("search: passed at {rate} {unit}"));
         }
     }
-    if rates.is_restless() {
-        early = Some(RESTLESS);
+    if rate_search.is_unstable() {
+        early_stop = Some(UNSTABLE);
     }
-    let tries = |rate: Option<f64>, held: bool| {
-        let is_it = move |(tried, step): &&(f64, Step)| {
-            Some(*tried) == rate && step.missed.is_empty() == held
+    let attempts = |rate: Option<f64>, passed: bool| {
+        let is_match = move |(step_rate, step): &&(f64, StepResult)| {
+            Some(*step_rate) == rate && step.failures.is_empty() == passed
         };
-        steps.iter().filter(is_it)
+        steps.iter().filter(is_match)
     };
     // The last passing attempt is the most recent, so it is the most representative.
-    let highest = tries(rates.highest_held(), true).next_back().cloned();
-    let misses: Vec<_> = tries(rates.lowest_missed(), false).collect();
-    let of_misses: Vec<_> = misses.iter().map(|(_, step)| &step.numbers).collect();
-    let of_held = highest.as_ref().map(|(_, step)| step.numbers.clone());
-    let telling = causes::most_telling(&of_misses, &of_held.unwrap_or_default());
-    let lowest_missed = telling.and_then(|at| misses.get(at).copied().cloned());
-    for (name, found) in subject.metrics.into_iter().zip([&highest, &lowest_missed]) {
-        if let Some((rate, _)) = found {
-            run::report_metric(name, *rate, subject.unit, &[]);
+    let highest_passed = attempts(rate_search.highest_passed(), true)
+        .next_back()
+        .cloned();
+    let failed_steps: Vec<_> = attempts(rate_search.lowest_failed(), false).collect();
+    let failed_metrics: Vec<_> = failed_steps.iter().map(|(_, step)| &step.metrics).collect();
+    let baseline = highest_passed
+        .as_ref()
+        .map(|(_, step)| step.metrics.clone());
+    let representative =
+        causes::most_representative(&failed_metrics, &baseline.unwrap_or_default());
+    let lowest_failed = representative.and_then(|index| failed_steps.get(index).copied().cloned());
+    for (name, bound) in dimension
+        .metric_names
+        .into_iter()
+        .zip([&highest_passed, &lowest_failed])
+    {
+        if let Some((rate, _)) = bound {
+            run::report_metric(name, *rate, dimension.unit, &[]);
         }
     }
-    let is_enough = match early {
+    let is_conclusive = match early_stop {
         None => true,
-        Some(Early::Enough(_)) => rates.is_close(),
-        Some(Early::Broken(_)) => false,
+        Some(EarlyStop::Exhausted(_)) => rate_search.is_close(),
+        Some(EarlyStop::StepError(_)) => false,
     };
-    Ok(verdict(subject, highest, lowest_missed, early, is_enough))
+    Ok(conclude(
+        dimension,
+        highest_passed,
+        lowest_failed,
+        early_stop,
+        is_conclusive,
+    ))
 }
 
 /// Builds the conclusion of the search. `is_conclusive` is true if the two bounds are close enough to be a result.
-fn verdict(
-    Subject { what, end, .. }: Subject,
-    highest: Option<(f64, Step)>,
-    lowest_missed: Option<(f64, Step)>,
-    early: Option<Early>,
-    is_enough: bool,
+fn conclude(
+    Dimension {
+        display_unit: unit,
+        upper_bound_hint,
+        ..
+    }: Dimension,
+    highest_passed: Option<(f64, StepResult)>,
+    lowest_failed: Option<(f64, StepResult)>,
+    early_stop: Option<EarlyStop>,
+    is_conclusive: bool,
 ) -> Verdict {
-    let why_missed = |step: &Step| step.missed.join(", ");
-    let ended = early
+    let describe_failures = |step: &StepResult| step.failures.join(", ");
+    let stop_note = early_stop
         .as_ref()
-        .map(|early| format!(". The search stopped early: {}", early.why()))
+        .map(|early_stop| format!(". The search stopped early: {}", early_stop.reason()))
         .unwrap_or_default();
-    let Some((held, of_held)) = highest else {
-        return Verdict::failed(match lowest_missed {
+    let Some((passed_rate, baseline)) = highest_passed else {
+        return Verdict::failed(match lowest_failed {
             Some((rate, step)) => {
-                let streams = match step.numbers.cause(&causes::Numbers::default()) {
-                    cause @ causes::Cause::Streams(_) => format!("; {}", cause.sentence()),
+                let stream_hint = match step.metrics.cause(&causes::Metrics::default()) {
+                    cause @ causes::Cause::Streams(_) => format!("; {}", cause.describe()),
                     _ => String::new(),
                 };
                 format!(
-                    "inconclusive: even the lowest step, {rate} {what}, failed: {}{streams}{ended}",
-                    why_missed(&step)
+                    "inconclusive: even the lowest step, {rate} {unit}, failed: {}{stream_hint}{stop_note}",
+                    describe_failures(&step)
                 )
             }
             None => "inconclusive: the time limit was too short for a step".to_owned(),
         });
     };
-    let Some((rate, step)) = lowest_missed else {
-        return Verdict::failed(match early {
+    let Some((rate, step)) = lowest_failed else {
+        return Verdict::failed(match early_stop {
             Some(_) => {
-                format!("inconclusive: all thresholds passed up to {held} {what}{ended}")
+                format!("inconclusive: all thresholds passed up to {passed_rate} {unit}{stop_note}")
             }
-            None => format!("inconclusive: all thresholds passed up to {held} {what}, {end}"),
+            None => format!(
+                "inconclusive: all thresholds passed up to {passed_rate} {unit}, {upper_bound_hint}"
+            ),
         });
     };
-    if !is_enough {
+    if !is_conclusive {
         return Verdict::failed(format!(
-            "inconclusive: all thresholds passed up to {held} {what}; at {rate}, {}{ended}",
-            why_missed(&step)
+            "inconclusive: all thresholds passed up to {passed_rate} {unit}; at {rate}, {}{stop_note}",
+            describe_failures(&step)
         ));
     }
-    let cause = step.numbers.cause(&of_held.numbers);
-    let in_words = cause.sentence();
-    if matches!(cause, causes::Cause::Client(_) | causes::Cause::Streams(_)) {
+    let cause = step.metrics.cause(&baseline.metrics);
+    let bottleneck = cause.describe();
+    if matches!(
+        cause,
+        causes::Cause::LoadGenerator(_) | causes::Cause::Streams(_)
+    ) {
         // Pods are always created from this machine, so more runners would not help.
-        let in_words = match what {
+        let bottleneck = match unit {
             "pods/s" => {
                 "the load generator cannot create pods any faster: run the search from another machine"
             }
-            _ => &in_words,
+            _ => &bottleneck,
         };
         return Verdict::failed(format!(
-            "inconclusive: the server sustains at least {held} {what}, but {in_words}"
+            "inconclusive: the server sustains at least {passed_rate} {unit}, but {bottleneck}"
         ));
     }
     Verdict::passed(format!(
-        "capacity is between {held} and {rate} {what}: at {rate}, {}. Bottleneck: {in_words}{ended}",
-        why_missed(&step)
+        "capacity is between {passed_rate} and {rate} {unit}: at {rate}, {}. Bottleneck: {bottleneck}{stop_note}",
+        describe_failures(&step)
     ))
 }

@@ -1,27 +1,28 @@
 use super::*;
 
 fn template(language: &str, world: &str) -> Template {
-    let mut all = templates().into_iter();
-    all.find(|one| (one.language, one.world) == (language, world))
+    let mut candidates = templates().into_iter();
+    candidates
+        .find(|template| (template.language, template.world) == (language, world))
         .unwrap()
 }
 
 #[test]
-fn a_project_is_whole_and_stands_alone() {
+fn generated_projects_are_self_contained() {
     for template in templates() {
-        let folder = tempfile::tempdir().unwrap();
-        let dir = folder.path().join("cold-nodes");
+        let temp_dir = tempfile::tempdir().unwrap();
+        let dir = temp_dir.path().join("cold-nodes");
         let written = template.write(&dir, "cold-nodes").unwrap();
         assert!(written.contains(&dir.join("README.md")));
-        let beside = match template.language {
+        let dependency_file = match template.language {
             "rust" => "kperf-sdk/src/bindings/generated.rs",
             _ => "wit/deps/kperf-core/core.wit",
         };
-        assert!(dir.join(beside).is_file());
+        assert!(dir.join(dependency_file).is_file());
         for path in written {
             let text = String::from_utf8_lossy(&fs::read(&path).unwrap()).into_owned();
-            let is_left = text.contains(NAME) || text.contains("hot_pods");
-            assert!(!is_left, "{}", path.display());
+            let has_placeholder = text.contains(PLACEHOLDER_NAME) || text.contains("hot_pods");
+            assert!(!has_placeholder, "{}", path.display());
             // A copied manifest can't inherit from a workspace it is no longer part of.
             let inherits = path.ends_with("Cargo.toml") && text.contains("workspace = true");
             assert!(!inherits, "{}", path.display());
@@ -32,21 +33,21 @@ fn a_project_is_whole_and_stands_alone() {
 }
 
 #[test]
-fn a_folder_with_something_in_it_is_left_alone() {
-    let folder = tempfile::tempdir().unwrap();
-    fs::write(folder.path().join("mine"), "x").unwrap();
+fn rejects_non_empty_project_directory() {
+    let temp_dir = tempfile::tempdir().unwrap();
+    fs::write(temp_dir.path().join("mine"), "x").unwrap();
     let error = template("rust", "generator")
-        .write(folder.path(), "a")
+        .write(temp_dir.path(), "a")
         .unwrap_err();
     assert_eq!(error.kind(), io::ErrorKind::AlreadyExists);
-    assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
+    assert_eq!(fs::read_dir(temp_dir.path()).unwrap().count(), 1);
 }
 
 #[test]
-fn names_are_checked_before_anything_is_written() {
-    let folder = tempfile::tempdir().unwrap();
+fn rejects_invalid_plugin_names_before_writing() {
+    let temp_dir = tempfile::tempdir().unwrap();
     for name in ["", "-a", "a-", "a--b", "A", "a b", "../a", "1a", "a/b", "é"] {
-        let dir = folder.path().join("new");
+        let dir = temp_dir.path().join("new");
         let error = template("rust", "exporter").write(&dir, name).unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::InvalidInput, "{name}");
         assert!(!dir.exists());

@@ -27,7 +27,7 @@ enum Table {
     Metrics,
 }
 
-const REQUESTS: &str =
+const REQUEST_COLUMNS: &str =
     "phase,series,start_unix_seconds,seconds,sent,succeeded,failed,received_bytes";
 const QUANTILES: [(&str, f64); 6] = [
     ("min", 0.0),
@@ -56,10 +56,10 @@ impl Exporter for Csv {
 
     fn finish(self, report: Report) -> Result<(), Failure> {
         let (file, rows) = match self.table {
-            Table::Requests => ("requests.csv", of_phases(&report)),
-            Table::Seconds => ("seconds.csv", of_seconds(&report)),
-            Table::Times => ("times.csv", of_distributions(&report)),
-            Table::Metrics => ("metrics.csv", of_metrics(&report)),
+            Table::Requests => ("requests.csv", phase_rows(&report)),
+            Table::Seconds => ("seconds.csv", interval_rows(&report)),
+            Table::Times => ("times.csv", distribution_rows(&report)),
+            Table::Metrics => ("metrics.csv", metric_rows(&report)),
         };
         let mut output = match &*self.context.sink_kind {
             "directory" => Output::open_in(&self.context.sink, file)?,
@@ -79,57 +79,79 @@ fn with_header<'a>(header: String, rows: impl Iterator<Item = String> + 'a) -> R
     Box::new(std::iter::once(header).chain(rows))
 }
 
-fn of_phases(report: &Report) -> Rows<'_> {
+fn phase_rows(report: &Report) -> Rows<'_> {
     let phases = report.phases.iter();
-    of_requests(phases.map(|one| (&*one.name, one.start_unix_us, one.length_ns, &*one.series)))
+    request_rows(phases.map(|phase| {
+        (
+            &*phase.name,
+            phase.start_unix_us,
+            phase.length_ns,
+            &*phase.series,
+        )
+    }))
 }
 
-fn of_seconds(report: &Report) -> Rows<'_> {
-    let seconds = report.intervals.iter();
-    of_requests(seconds.map(|one| (&*one.phase, one.start_unix_us, one.length_ns, &*one.series)))
+fn interval_rows(report: &Report) -> Rows<'_> {
+    let intervals = report.intervals.iter();
+    request_rows(intervals.map(|interval| {
+        (
+            &*interval.phase,
+            interval.start_unix_us,
+            interval.length_ns,
+            &*interval.series,
+        )
+    }))
 }
 
 /// Builds a row per series and period. A period is a tuple of phase name, start time, duration and request series.
-fn of_requests<'a>(
-    parts: impl Iterator<Item = (&'a str, u64, u64, &'a [Series])> + 'a,
+fn request_rows<'a>(
+    periods: impl Iterator<Item = (&'a str, u64, u64, &'a [Series])> + 'a,
 ) -> Rows<'a> {
-    let rows = parts.flat_map(|(phase, start_unix_us, length_ns, series)| {
-        series.iter().map(move |one| {
+    let rows = periods.flat_map(|(phase, start_unix_us, length_ns, series)| {
+        series.iter().map(move |series| {
             format!(
                 "{},{},{},{},{},{},{},{},{},{}",
-                text(phase),
-                text(&one.name),
+                text_cell(phase),
+                text_cell(&series.name),
                 start_unix_us as f64 / 1e6,
                 length_ns as f64 / 1e9,
-                one.sent,
-                one.succeeded,
-                one.failed,
-                one.received_bytes,
-                quantiles(&one.response_time),
-                quantiles(&one.service_time),
+                series.sent,
+                series.succeeded,
+                series.failed,
+                series.received_bytes,
+                quantile_cells(&series.response_time),
+                quantile_cells(&series.service_time),
             )
         })
     });
-    let (response, service) = (quantile_names("response_"), quantile_names("service_"));
-    with_header(format!("{REQUESTS},{response},{service}"), rows)
+    let (response_columns, service_columns) =
+        (quantile_columns("response_"), quantile_columns("service_"));
+    with_header(
+        format!("{REQUEST_COLUMNS},{response_columns},{service_columns}"),
+        rows,
+    )
 }
 
-fn of_distributions(report: &Report) -> Rows<'_> {
-    let rows = report.distributions.iter().map(|one| {
-        let (name, labels, times) = (text(&one.name), labels(&one.labels), quantiles(&one.times));
+fn distribution_rows(report: &Report) -> Rows<'_> {
+    let rows = report.distributions.iter().map(|distribution| {
+        let (name, labels, quantiles) = (
+            text_cell(&distribution.name),
+            labels(&distribution.labels),
+            quantile_cells(&distribution.times),
+        );
         format!(
-            "{name},{labels},{},{},{times}",
-            one.times.count, one.missing
+            "{name},{labels},{},{},{quantiles}",
+            distribution.times.count, distribution.missing
         )
     });
-    let header = format!("name,labels,count,missing,{}", quantile_names(""));
+    let header = format!("name,labels,count,missing,{}", quantile_columns(""));
     with_header(header, rows)
 }
 
-fn of_metrics(report: &Report) -> Rows<'_> {
+fn metric_rows(report: &Report) -> Rows<'_> {
     let row = |phase: &str, name: &str, labels: &Labels, value: f64, unit: &str| {
         let value = value.is_finite().then(|| value.to_string());
-        let [phase, name, unit] = [phase, name, unit].map(text);
+        let [phase, name, unit] = [phase, name, unit].map(text_cell);
         let (labels, value) = (self::labels(labels), value.unwrap_or_default());
         format!("{phase},{name},{labels},{value},{unit}")
     };
@@ -139,8 +161,16 @@ fn of_metrics(report: &Report) -> Rows<'_> {
         .iter()
         .map(|phase| (&*phase.name, &phase.metrics));
     for (phase, metrics) in phases.chain([("", &report.metrics)]) {
-        let of_metric = |one: &Metric| row(phase, &one.name, &one.labels, one.value, &one.unit);
-        rows.extend(metrics.iter().map(of_metric));
+        let metric_row = |metric: &Metric| {
+            row(
+                phase,
+                &metric.name,
+                &metric.labels,
+                metric.value,
+                &metric.unit,
+            )
+        };
+        rows.extend(metrics.iter().map(metric_row));
     }
     for phase in &report.phases {
         for (name, count) in &phase.counters {
@@ -165,26 +195,26 @@ fn of_metrics(report: &Report) -> Rows<'_> {
     with_header("phase,name,labels,value,unit".to_owned(), rows.into_iter())
 }
 
-fn quantile_names(prefix: &str) -> String {
+fn quantile_columns(prefix: &str) -> String {
     let names = QUANTILES.map(|(name, _)| format!("{prefix}{name}"));
     names.join(",")
 }
 
-fn quantiles(times: &Histogram) -> String {
-    let seconds = |q| Some((times.quantile_ns(q)? as f64 / 1e9).to_string());
+fn quantile_cells(histogram: &Histogram) -> String {
+    let seconds = |q| Some((histogram.quantile_ns(q)? as f64 / 1e9).to_string());
     let cells = QUANTILES.map(|(_, q)| seconds(q).unwrap_or_default());
     cells.join(",")
 }
 
 fn labels(labels: &Labels) -> String {
     let pairs = labels.iter().map(|(key, value)| format!("{key}={value}"));
-    text(&pairs.collect::<Vec<_>>().join(" "))
+    text_cell(&pairs.collect::<Vec<_>>().join(" "))
 }
 
 /// Quotes text from a plugin or a server and guards against CSV injection. Spreadsheets evaluate a cell that starts
 /// like a formula, even within quotes, unless it starts with an apostrophe. Spreadsheets that use semicolons as
 /// separators start a new cell after each semicolon.
-fn text(text: &str) -> String {
+fn text_cell(text: &str) -> String {
     let text = kperf_text::line(text).replace('"', "\"\"");
     let guard = |part: &str| {
         let start = part.trim_start_matches(|c: char| c.is_whitespace() || c == '"');

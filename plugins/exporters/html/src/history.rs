@@ -5,27 +5,31 @@ use kperf_sdk::report::{Metric, Report};
 use crate::chart::{Figure, Line, Unit};
 
 /// Name of the report metrics that hold a metric's value in each run.
-const VALUE: &str = "history";
+const HISTORY_METRIC: &str = "history";
 /// Maximum number of lines. More lines would be hard to distinguish.
-const MOST_LINES: usize = 4;
+const MAX_LINES: usize = 4;
 
 /// Returns true if the report describes a series of runs.
 pub(crate) fn is_history(report: &Report) -> bool {
-    report.metrics.iter().any(|one| one.name == VALUE)
+    report
+        .metrics
+        .iter()
+        .any(|metric| metric.name == HISTORY_METRIC)
 }
 
 /// Plots only durations, because an axis has one unit. The report lists the most important metrics first.
 pub(crate) fn figure(report: &Report) -> Figure {
     let mut lines: Vec<Line> = Vec::new();
-    let mut marks: Vec<(f64, String)> = Vec::new();
-    let values = report.metrics.iter();
-    for value in values.filter(|one| one.name == VALUE && one.unit == "seconds") {
-        let name = format!("{} {}", label(value, "number"), label(value, "measure"));
-        let run = label(value, "index").parse().unwrap_or(0.0);
-        let (point, count) = ((run, value.value), lines.len());
+    let mut markers: Vec<(f64, String)> = Vec::new();
+    let metrics = report.metrics.iter();
+    for metric in metrics.filter(|metric| metric.name == HISTORY_METRIC && metric.unit == "seconds")
+    {
+        let name = format!("{} {}", label(metric, "number"), label(metric, "measure"));
+        let run = label(metric, "index").parse().unwrap_or(0.0);
+        let (point, count) = ((run, metric.value), lines.len());
         match lines.iter_mut().find(|line| line.name == name) {
             Some(line) => line.points.push(point),
-            None if count < MOST_LINES => lines.push(Line {
+            None if count < MAX_LINES => lines.push(Line {
                 name,
                 colour: count,
                 points: vec![point],
@@ -33,8 +37,8 @@ pub(crate) fn figure(report: &Report) -> Figure {
             None => continue,
         }
         // Mark only the first line: the others change at about the same run, and their markers would overlap.
-        if lines.len() == 1 && value.labels.contains_key("verdict") {
-            marks.push((run, label(value, "run").to_owned()));
+        if lines.len() == 1 && metric.labels.contains_key("verdict") {
+            markers.push((run, label(metric, "run").to_owned()));
         }
     }
     Figure {
@@ -43,7 +47,7 @@ pub(crate) fn figure(report: &Report) -> Figure {
         x: Unit::Number,
         y: Unit::Seconds,
         lines,
-        marks,
+        markers,
         shaded: Vec::new(),
     }
 }

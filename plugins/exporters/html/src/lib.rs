@@ -8,20 +8,20 @@
 //! Input: a report, or a comparison and its runs, which are overlaid in the charts. Output: one file, named
 //! `report.html` if the output is a directory.
 
-mod answer;
 mod chart;
 mod figures;
 mod history;
 mod network;
 mod page;
-mod pauses;
+mod stalls;
+mod summary;
 mod table;
 mod units;
 
 use kperf_sdk::exporter::prelude::*;
 
 /// File name used if the output is a directory.
-const FILE: &str = "report.html";
+const FILE_NAME: &str = "report.html";
 
 /// Writes a self-contained HTML report. If the output is a directory, the file is named `report.html`.
 #[derive(Default, Deserialize, JsonSchema)]
@@ -65,11 +65,11 @@ impl Exporter for Html {
 
 impl Html {
     fn write(&self, report: &Report, runs: &[Report]) -> Result<(), Failure> {
-        let page = page::of(report, runs, &self.title).into_string();
+        let page = page::render(report, runs, &self.title).into_string();
         // The page contains untrusted text from plugins, servers and third-party reports, so replace unsafe characters.
         let page = kperf_text::printable(&page);
         let mut output = if self.to_directory {
-            Output::open_in(&self.sink, FILE)?
+            Output::open_in(&self.sink, FILE_NAME)?
         } else {
             Output::open(&self.sink)?
         };

@@ -6,9 +6,9 @@ use kperf_sdk::report::{Labels, Metric, Report, more_is_better};
 use maud::{Markup, html};
 
 use crate::{
-    answer::{Mark, News},
+    summary::{Status, StatusMessage},
     table::{Cell, table},
-    units::{capital, in_unit, with_interval},
+    units::{capitalise, format_value, format_with_interval},
 };
 
 /// Labels that identify a pair: its workers, traffic path and parameters.
@@ -18,17 +18,17 @@ const SERVER: &str = "server_worker";
 const PATH: &str = "traffic_path";
 const VARIANT: &str = "variant";
 /// Per-pair metrics that the benchmark tool does not produce.
-const ABOUT_PAIRS: [&str; 3] = ["network_samples", "network_success", "network_error"];
-const INTERVAL: &str = "_ci95";
+const STATUS_METRICS: [&str; 3] = ["network_samples", "network_success", "network_error"];
+const CI_SUFFIX: &str = "_ci95";
 /// Maximum number of workers in a matrix. With more workers, the matrix is omitted.
-const MOST_WORKERS: usize = 24;
+const MAX_MATRIX_WORKERS: usize = 24;
 /// Maximum number of columns for the tool's additional metrics.
-const MOST_COLUMNS: usize = 12;
+const MAX_EXTRA_COLUMNS: usize = 12;
 
-pub(crate) struct Network<'a> {
+pub(crate) struct NetworkResults<'a> {
     report: &'a Report,
     /// Name of the benchmark's primary metric.
-    main: &'a str,
+    main_metric: &'a str,
     unit: &'a str,
     /// Pairs that could not be measured come first, followed by the others from slowest to fastest.
     pairs: Vec<Pair<'a>>,
@@ -39,54 +39,59 @@ struct Pair<'a> {
     labels: &'a Labels,
     mean: Option<f64>,
     /// Half-width of the confidence interval of the mean.
-    half: Option<f64>,
+    ci_half_width: Option<f64>,
     samples: f64,
     error: Option<&'a str>,
 }
 
-impl<'a> Network<'a> {
+impl<'a> NetworkResults<'a> {
     /// Returns `None` if the report is not from a network benchmark.
-    pub(crate) fn of(report: &'a Report) -> Option<Self> {
+    pub(crate) fn from_report(report: &'a Report) -> Option<Self> {
         let metrics = || report.metrics.iter();
-        let mut measured = metrics().filter(|one| is_measured(one));
-        let main = match report.environment.get("main_metric") {
-            Some(name) => measured.find(|one| one.name.strip_prefix("network_") == Some(&**name)),
+        let mut measured = metrics().filter(|metric| is_tool_metric(metric));
+        let main_metric = match report.environment.get("main_metric") {
+            Some(name) => {
+                measured.find(|metric| metric.name.strip_prefix("network_") == Some(&**name))
+            }
             None => measured.next(),
         };
-        let (main, unit) = main.map_or(("", ""), |one| (&*one.name, &*one.unit));
-        let of = |name: &str, labels: &Labels| {
-            metrics().find(|one| one.name == name && pair_key(&one.labels) == pair_key(labels))
+        let (main_metric, unit) =
+            main_metric.map_or(("", ""), |metric| (&*metric.name, &*metric.unit));
+        let find_metric = |name: &str, labels: &Labels| {
+            metrics()
+                .find(|metric| metric.name == name && pair_key(&metric.labels) == pair_key(labels))
         };
-        let pairs = metrics().filter(|one| one.name == "network_samples");
+        let pairs = metrics().filter(|metric| metric.name == "network_samples");
         let mut pairs: Vec<Pair<'a>> = pairs
-            .map(|one| Pair {
-                labels: &one.labels,
-                mean: of(main, &one.labels).map(|found| found.value),
-                half: of(&format!("{main}{INTERVAL}"), &one.labels).map(|found| found.value),
-                samples: one.value,
-                error: of("network_error", &one.labels)
-                    .and_then(|found| found.labels.get("class"))
+            .map(|metric| Pair {
+                labels: &metric.labels,
+                mean: find_metric(main_metric, &metric.labels).map(|metric| metric.value),
+                ci_half_width: find_metric(&format!("{main_metric}{CI_SUFFIX}"), &metric.labels)
+                    .map(|metric| metric.value),
+                samples: metric.value,
+                error: find_metric("network_error", &metric.labels)
+                    .and_then(|metric| metric.labels.get("class"))
                     .map(String::as_str),
             })
             .collect();
-        let slowness = |pair: &Pair<'_>| match pair.mean {
+        let sort_key = |pair: &Pair<'_>| match pair.mean {
             None => f64::NEG_INFINITY,
             Some(mean) if more_is_better(unit) => mean,
             Some(mean) => -mean,
         };
-        pairs.sort_by(|one, other| slowness(one).total_cmp(&slowness(other)));
+        pairs.sort_by(|a, b| sort_key(a).total_cmp(&sort_key(b)));
         (!pairs.is_empty()).then_some(Self {
             report,
-            main,
+            main_metric,
             unit,
             pairs,
         })
     }
 
     fn workers(&self) -> Vec<&'a str> {
-        let ends = self.pairs.iter();
-        let ends = ends.flat_map(|pair| [label(pair, CLIENT), label(pair, SERVER)]);
-        let mut workers: Vec<&str> = ends.collect();
+        let endpoints = self.pairs.iter();
+        let endpoints = endpoints.flat_map(|pair| [label(pair, CLIENT), label(pair, SERVER)]);
+        let mut workers: Vec<&str> = endpoints.collect();
         workers.sort_unstable();
         workers.dedup();
         workers
@@ -110,75 +115,79 @@ impl<'a> Network<'a> {
         Some((slowest, self.pairs.last()?))
     }
 
-    pub(crate) fn headline(&self) -> News {
+    pub(crate) fn headline(&self) -> StatusMessage {
         let failed = self.pairs.iter().filter(|pair| pair.mean.is_none()).count();
-        let all = self.pairs.len();
-        let (mark, text) = match self.slowest_and_fastest() {
-            None => (Mark::Bad, "No worker pair could be measured".to_owned()),
+        let total = self.pairs.len();
+        let (status, text) = match self.slowest_and_fastest() {
+            None => (
+                Status::Failure,
+                "No worker pair could be measured".to_owned(),
+            ),
             _ if failed > 0 => (
-                Mark::Bad,
-                format!("{failed} of {all} pairs could not be measured"),
+                Status::Failure,
+                format!("{failed} of {total} pairs could not be measured"),
             ),
             Some((slowest, _)) => {
-                let place = match all {
+                let rank = match total {
                     1 => String::new(),
-                    _ => format!(" is the slowest of {all} pairs"),
+                    _ => format!(" is the slowest of {total} pairs"),
                 };
-                let (name, shown) = (self.name(slowest), self.shown(slowest));
-                (Mark::Neutral, format!("{name}{place}: {shown}"))
+                let (name, value) = (self.pair_name(slowest), self.format_result(slowest));
+                (Status::Neutral, format!("{name}{rank}: {value}"))
             }
         };
-        News { mark, text }
+        StatusMessage { status, text }
     }
 
     /// Compares the slowest pair with the fastest and describes the statistical confidence. Empty if no pair was
     /// measured.
-    pub(crate) fn trust(&self) -> String {
+    pub(crate) fn confidence_note(&self) -> String {
         let mut text = String::new();
         let Some((slowest, fastest)) = self.slowest_and_fastest() else {
             return text;
         };
         if !std::ptr::eq(slowest, fastest) {
-            let apart = slowest.mean.unwrap_or(0.0) - fastest.mean.unwrap_or(0.0);
-            let both = slowest.half.unwrap_or(0.0) + fastest.half.unwrap_or(0.0);
-            let chance = if apart.abs() < both {
+            let difference = slowest.mean.unwrap_or(0.0) - fastest.mean.unwrap_or(0.0);
+            let margin =
+                slowest.ci_half_width.unwrap_or(0.0) + fastest.ci_half_width.unwrap_or(0.0);
+            let caveat = if difference.abs() < margin {
                 " (not significant: the confidence intervals overlap)"
             } else {
                 ""
             };
-            let (name, shown) = (self.name(fastest), self.shown(fastest));
-            text = format!("The fastest pair is {name}: {shown}{chance}. ");
+            let (name, value) = (self.pair_name(fastest), self.format_result(fastest));
+            text = format!("The fastest pair is {name}: {value}{caveat}. ");
         }
         let samples = self.pairs.iter().map(|pair| pair.samples);
-        let most = samples.fold(0.0, f64::max);
-        let what = words(self.main);
-        text.push_str(&if most > 1.0 {
+        let max_samples = samples.fold(0.0, f64::max);
+        let metric = display_name(self.main_metric);
+        text.push_str(&if max_samples > 1.0 {
             format!(
-                "Each value is the mean {what} of {most} samples, ± its 95 % confidence interval."
+                "Each value is the mean {metric} of {max_samples} samples, ± its 95 % confidence interval."
             )
         } else {
             format!(
-                "Each value is a single {what} sample. Use --samples 5 to estimate the variance."
+                "Each value is a single {metric} sample. Use --samples 5 to estimate the variance."
             )
         });
         text
     }
 
     /// Names a pair by its client and server, adding the path and variant if they differ between pairs.
-    fn name(&self, pair: &Pair<'_>) -> String {
+    fn pair_name(&self, pair: &Pair<'_>) -> String {
         let mut name = format!("{} → {}", label(pair, CLIENT), label(pair, SERVER));
-        for (key, word) in [(PATH, " via "), (VARIANT, ", ")] {
+        for (key, separator) in [(PATH, " via "), (VARIANT, ", ")] {
             let text = label(pair, key);
             if self.pairs.iter().any(|other| label(other, key) != text) {
-                name.push_str(&format!("{word}{text}"));
+                name.push_str(&format!("{separator}{text}"));
             }
         }
         name
     }
 
-    fn shown(&self, pair: &Pair<'_>) -> String {
+    fn format_result(&self, pair: &Pair<'_>) -> String {
         match (pair.mean, pair.error) {
-            (Some(mean), _) => with_interval(mean, pair.half, self.unit),
+            (Some(mean), _) => format_with_interval(mean, pair.ci_half_width, self.unit),
             (None, Some(error)) => error.to_owned(),
             (None, None) => "–".to_owned(),
         }
@@ -194,35 +203,42 @@ impl<'a> Network<'a> {
             }
         }
         html! {
-            @if self.workers().len() <= MOST_WORKERS {
+            @if self.workers().len() <= MAX_MATRIX_WORKERS {
                 @for (path, variant) in groups { (self.matrix(path, variant)) }
             }
-            (self.places())
-            (self.all())
+            (self.placement_table())
+            (self.pairs_table())
         }
     }
 
     /// Renders a client-by-server matrix. Slower pairs are darker.
     fn matrix(&self, path: &str, variant: &str) -> Markup {
-        let of_group =
+        let in_group =
             |pair: &&Pair<'_>| label(pair, PATH) == path && label(pair, VARIANT) == variant;
-        let pairs: Vec<&Pair<'_>> = self.pairs.iter().filter(of_group).collect();
+        let pairs: Vec<&Pair<'_>> = self.pairs.iter().filter(in_group).collect();
         let fastest = pairs.last().and_then(|pair| pair.mean).unwrap_or(0.0);
-        let slower = |pair: &Pair<'_>| {
+        let shading = |pair: &Pair<'_>| {
             let mean = pair.mean.unwrap_or(0.0);
-            let (least, most) = (mean.min(fastest), mean.max(fastest));
-            let part = if most > 0.0 { 1.0 - least / most } else { 0.0 };
-            format!("--slower: {:.0}%", part * 60.0)
+            let (min, max) = (mean.min(fastest), mean.max(fastest));
+            let slowdown = if max > 0.0 { 1.0 - min / max } else { 0.0 };
+            format!("--slower: {:.0}%", slowdown * 60.0)
         };
         let workers = self.workers();
-        let has = |worker: &&&str, end| pairs.iter().any(|pair| label(pair, end) == **worker);
-        let clients: Vec<&&str> = workers.iter().filter(|one| has(one, CLIENT)).collect();
-        let servers: Vec<&&str> = workers.iter().filter(|one| has(one, SERVER)).collect();
-        let way = [path, variant].into_iter().filter(|text| !text.is_empty());
-        let way = way.collect::<Vec<_>>().join(", ");
+        let has_role =
+            |worker: &&&str, role| pairs.iter().any(|pair| label(pair, role) == **worker);
+        let clients: Vec<&&str> = workers
+            .iter()
+            .filter(|worker| has_role(worker, CLIENT))
+            .collect();
+        let servers: Vec<&&str> = workers
+            .iter()
+            .filter(|worker| has_role(worker, SERVER))
+            .collect();
+        let route = [path, variant].into_iter().filter(|text| !text.is_empty());
+        let route = route.collect::<Vec<_>>().join(", ");
         html! {
             section {
-                h2 { (capital(&words(self.main))) @if !way.is_empty() { " via " (way) } }
+                h2 { (capitalise(&display_name(self.main_metric))) @if !route.is_empty() { " via " (route) } }
                 div.scroll {
                     table.matrix {
                         thead { tr {
@@ -237,7 +253,7 @@ impl<'a> Network<'a> {
                                         @match pairs.iter().find(|pair| {
                                             label(pair, CLIENT) == *client && label(pair, SERVER) == **server
                                         }) {
-                                            Some(pair) => td style=(slower(pair)) { (self.shown(pair)) },
+                                            Some(pair) => td style=(shading(pair)) { (self.format_result(pair)) },
                                             None => td {},
                                         }
                                     }
@@ -251,8 +267,8 @@ impl<'a> Network<'a> {
     }
 
     /// Renders the results grouped by worker placement and traffic path.
-    fn places(&self) -> Markup {
-        let place = |pair: &Pair<'_>| {
+    fn placement_table(&self) -> Markup {
+        let group_name = |pair: &Pair<'_>| {
             let placement = label(pair, "placement").replace('_', " ");
             let parts = [placement, label(pair, PATH).to_owned()];
             parts
@@ -261,70 +277,81 @@ impl<'a> Network<'a> {
                 .collect::<Vec<_>>()
                 .join(", via ")
         };
-        let mut places: Vec<(String, Vec<f64>)> = Vec::new();
+        let mut groups: Vec<(String, Vec<f64>)> = Vec::new();
         for pair in &self.pairs {
-            let (place, Some(mean)) = (place(pair), pair.mean) else {
+            let (group, Some(mean)) = (group_name(pair), pair.mean) else {
                 continue;
             };
-            match places.iter_mut().find(|(known, _)| *known == place) {
+            match groups.iter_mut().find(|(name, _)| *name == group) {
                 Some((_, means)) => means.push(mean),
-                None => places.push((place, vec![mean])),
+                None => groups.push((group, vec![mean])),
             }
         }
         // With a single group, the table would repeat the matrix.
-        if places.len() < 2 {
+        if groups.len() < 2 {
             return html! {};
         }
-        let rows: Vec<_> = places
+        let rows: Vec<_> = groups
             .into_iter()
-            .map(|(place, means)| {
-                let cell = |at: usize| self.cell(means.get(at).copied());
+            .map(|(group, means)| {
+                let cell = |index: usize| self.cell(means.get(index).copied());
                 let cells = vec![
                     Cell::count(means.len() as u64),
                     cell(0),
                     cell(means.len() / 2),
                     cell(means.len() - 1),
                 ];
-                (place, cells)
+                (group, cells)
             })
             .collect();
-        let head = [
+        let columns = [
             "placement and path",
             "pairs",
             "slowest",
             "median",
             "fastest",
         ];
-        table("Results by placement and path", &head, &rows)
+        table("Results by placement and path", &columns, &rows)
     }
 
     fn cell(&self, value: Option<f64>) -> Cell {
         Cell {
             value: value.unwrap_or(0.0),
-            text: value.map_or_else(|| "–".to_owned(), |value| in_unit(value, self.unit)),
+            text: value.map_or_else(|| "–".to_owned(), |value| format_value(value, self.unit)),
         }
     }
 
-    fn all(&self) -> Markup {
+    fn pairs_table(&self) -> Markup {
         let pairs = self.pairs.iter();
-        let of_pairs: BTreeSet<&String> = pairs.flat_map(|pair| pair.labels.keys()).collect();
+        let pair_labels: BTreeSet<&String> = pairs.flat_map(|pair| pair.labels.keys()).collect();
         // A tool may measure a metric in several ways, which it distinguishes by its own labels.
-        let column = |one: &'a Metric| -> (&'a str, Vec<(&'a String, &'a String)>) {
-            let own = one.labels.iter().filter(|(key, _)| !of_pairs.contains(key));
-            (&one.name, own.collect())
+        let column = |metric: &'a Metric| -> (&'a str, Vec<(&'a String, &'a String)>) {
+            let tool_labels = metric
+                .labels
+                .iter()
+                .filter(|(key, _)| !pair_labels.contains(key));
+            (&metric.name, tool_labels.collect())
         };
         let mut columns = Vec::new();
-        for metric in self.report.metrics.iter().filter(|one| is_measured(one)) {
+        for metric in self
+            .report
+            .metrics
+            .iter()
+            .filter(|metric| is_tool_metric(metric))
+        {
             let column = column(metric);
             if !columns.contains(&column) {
                 columns.push(column);
             }
         }
         // The main metric already has a column.
-        if let Some(main) = columns.iter().position(|(name, _)| *name == self.main) {
-            columns.remove(main);
+        if let Some(index) = columns
+            .iter()
+            .position(|(name, _)| *name == self.main_metric)
+        {
+            columns.remove(index);
         }
-        columns.truncate(MOST_COLUMNS);
+        columns.truncate(MAX_EXTRA_COLUMNS);
         let rows: Vec<_> = self
             .pairs
             .iter()
@@ -332,36 +359,39 @@ impl<'a> Network<'a> {
                 let mut cells = vec![
                     Cell {
                         value: pair.mean.unwrap_or(0.0),
-                        text: self.shown(pair),
+                        text: self.format_result(pair),
                     },
                     Cell::count(pair.samples as u64),
                 ];
-                cells.extend(columns.iter().map(|known| {
+                cells.extend(columns.iter().map(|extra_column| {
                     let mut metrics = self.report.metrics.iter();
-                    let found = metrics.find(|one| {
-                        one.name == known.0
-                            && pair_key(&one.labels) == pair_key(pair.labels)
-                            && column(one) == *known
+                    let found = metrics.find(|metric| {
+                        metric.name == extra_column.0
+                            && pair_key(&metric.labels) == pair_key(pair.labels)
+                            && column(metric) == *extra_column
                     });
                     Cell {
-                        value: found.map_or(0.0, |one| one.value),
-                        text: found
-                            .map_or_else(|| "–".to_owned(), |one| in_unit(one.value, &one.unit)),
+                        value: found.map_or(0.0, |metric| metric.value),
+                        text: found.map_or_else(
+                            || "–".to_owned(),
+                            |metric| format_value(metric.value, &metric.unit),
+                        ),
                     }
                 }));
-                (self.name(pair), cells)
+                (self.pair_name(pair), cells)
             })
             .collect();
-        let main = words(self.main);
-        let title = |(name, own): (&str, Vec<(&String, &String)>)| {
-            let own = own.into_iter();
-            let own = own.map(|(key, text)| format!(", {} {text}", key.replace('_', " ")));
-            words(name) + &own.collect::<String>()
+        let main_column = display_name(self.main_metric);
+        let title = |(name, tool_labels): (&str, Vec<(&String, &String)>)| {
+            let tool_labels = tool_labels.into_iter();
+            let tool_labels =
+                tool_labels.map(|(key, text)| format!(", {} {text}", key.replace('_', " ")));
+            display_name(name) + &tool_labels.collect::<String>()
         };
         let columns: Vec<String> = columns.into_iter().map(title).collect();
-        let head = ["pair", &*main, "samples"].into_iter();
-        let head: Vec<&str> = head.chain(columns.iter().map(String::as_str)).collect();
-        table("All pairs, slowest first", &head, &rows)
+        let headers = ["pair", &*main_column, "samples"].into_iter();
+        let headers: Vec<&str> = headers.chain(columns.iter().map(String::as_str)).collect();
+        table("All pairs, slowest first", &headers, &rows)
     }
 }
 
@@ -374,15 +404,15 @@ fn pair_key(labels: &Labels) -> [Option<&String>; 4] {
 }
 
 /// Returns true if the metric is the mean of a value that the tool measured.
-fn is_measured(metric: &Metric) -> bool {
+fn is_tool_metric(metric: &Metric) -> bool {
     metric.labels.contains_key(CLIENT)
         && metric.name.starts_with("network_")
-        && !metric.name.ends_with(INTERVAL)
-        && !ABOUT_PAIRS.contains(&&*metric.name)
+        && !metric.name.ends_with(CI_SUFFIX)
+        && !STATUS_METRICS.contains(&&*metric.name)
 }
 
 /// Returns `bandwidth` for `network_bandwidth_bits_per_second`. The unit is shown with the value instead.
-fn words(name: &str) -> String {
+fn display_name(name: &str) -> String {
     let name = name.trim_start_matches("network_");
     let units = ["_bits_per_second", "_seconds", "_bytes"];
     let name = units

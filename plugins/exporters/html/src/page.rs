@@ -5,15 +5,15 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use serde_json::json;
 
 use crate::{
-    answer::{self, Mark, News},
     chart::{self, Figure, Unit},
     figures, history,
-    network::Network,
+    network::NetworkResults,
+    summary::{self, Status, StatusMessage},
     table::{Cell, table},
-    units::{in_unit, number, percent, time, time_ns},
+    units::{format_nanos, format_number, format_percent, format_seconds, format_value},
 };
 
-const POLICY: &str =
+const CONTENT_SECURITY_POLICY: &str =
     "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; img-src data:";
 const STYLE: &str = include_str!("style.css");
 const SCRIPT: &str = include_str!("script.js");
@@ -21,7 +21,7 @@ const SCRIPT: &str = include_str!("script.js");
 /// Percentile columns of every latency table.
 const QUANTILES: [(&str, f64); 4] = [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("max", 1.0)];
 /// Metrics of a comparison and their column headers.
-const CHANGES: [(&str, &str); 5] = [
+const COMPARISON_COLUMNS: [(&str, &str); 5] = [
     ("before", "before"),
     ("after", "after"),
     ("change", "change"),
@@ -29,15 +29,15 @@ const CHANGES: [(&str, &str); 5] = [
     ("change_high", "CI upper bound"),
 ];
 /// Maximum number of benchmark metrics shown.
-const MOST_METRICS: usize = 40;
+const MAX_METRICS: usize = 40;
 
 /// Renders the whole page. If `runs` is not empty, `report` is their comparison.
-pub(crate) fn of(report: &Report, runs: &[Report], title: &str) -> Markup {
-    let network = Network::of(report).filter(|_| runs.is_empty());
+pub(crate) fn render(report: &Report, runs: &[Report], title: &str) -> Markup {
+    let network = NetworkResults::from_report(report).filter(|_| runs.is_empty());
     let network = network.as_ref();
-    let title = title_of(report, runs, network, title);
-    let is_run = runs.is_empty() && !history::is_history(report);
-    let drawn = if runs.is_empty() {
+    let title = page_title(report, runs, network, title);
+    let is_single_run = runs.is_empty() && !history::is_history(report);
+    let plotted_runs = if runs.is_empty() {
         std::slice::from_ref(report)
     } else {
         runs
@@ -49,7 +49,7 @@ pub(crate) fn of(report: &Report, runs: &[Report], title: &str) -> Markup {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 // The page loads no external resources, and this policy makes the browser enforce that.
-                meta http-equiv="Content-Security-Policy" content=(POLICY);
+                meta http-equiv="Content-Security-Policy" content=(CONTENT_SECURITY_POLICY);
                 title { (title) }
                 // Prevents the browser from requesting a favicon.
                 link rel="icon" href="data:,";
@@ -59,23 +59,23 @@ pub(crate) fn of(report: &Report, runs: &[Report], title: &str) -> Markup {
                 main {
                     header {
                         h1 { (title) }
-                        @if is_run { (origin(report)) }
+                        @if is_single_run { (run_metadata(report)) }
                     }
-                    (answer(report, is_run, network))
+                    (summary_section(report, is_single_run, network))
                     div.figures {
-                        @for figure in figures::of(drawn) { (picture(&figure)) }
+                        @for figure in figures::build(plotted_runs) { (render_figure(&figure)) }
                     }
-                    (phases(report))
-                    (series(report))
-                    (distributions(report))
+                    (phase_table(report))
+                    (series_table(report))
+                    (distribution_table(report))
                     @match network {
                         Some(network) => (network.tables()),
-                        None if is_run => (metrics(report)),
-                        None => (changes(report)),
+                        None if is_single_run => (metric_table(report)),
+                        None => (comparison_table(report)),
                     }
-                    (servers(report))
-                    (of_runs(runs))
-                    (again(drawn))
+                    (server_tables(report))
+                    (run_table(runs))
+                    (reproduction_details(plotted_runs))
                 }
                 script { (PreEscaped(SCRIPT)) }
             }
@@ -83,10 +83,10 @@ pub(crate) fn of(report: &Report, runs: &[Report], title: &str) -> Markup {
     }
 }
 
-fn title_of(
+fn page_title(
     report: &Report,
     runs: &[Report],
-    network: Option<&Network<'_>>,
+    network: Option<&NetworkResults<'_>>,
     title: &str,
 ) -> String {
     let is_simulated = report.is_simulated() || runs.iter().any(Report::is_simulated);
@@ -107,51 +107,55 @@ fn title_of(
     }
 }
 
-fn origin(report: &Report) -> Markup {
-    let day = report.start.get(..10).unwrap_or_default();
-    let hour = report.start.get(11..16).unwrap_or_default();
+fn run_metadata(report: &Report) -> Markup {
+    let date = report.start.get(..10).unwrap_or_default();
+    let time_of_day = report.start.get(11..16).unwrap_or_default();
     html! {
-    p."origin" { (report.server) " · " (day) " " (hour) " UTC · " (time(report.length_ns as f64 / 1e9)) }
+    p."origin" { (report.server) " · " (date) " " (time_of_day) " UTC · " (format_seconds(report.length_ns as f64 / 1e9)) }
         }
 }
 
-fn sentence(news: &News) -> Markup {
-    let sign = match news.mark {
-        Mark::Good => "✓",
-        Mark::Bad => "✗",
-        Mark::Doubtful => "!",
-        Mark::Neutral => "·",
+fn status_item(message: &StatusMessage) -> Markup {
+    let sign = match message.status {
+        Status::Success => "✓",
+        Status::Failure => "✗",
+        Status::Warning => "!",
+        Status::Neutral => "·",
     };
-    html! { li.(news.mark.class()) { span.sign { (sign) } " " (news.text) } }
+    html! { li.(message.status.css_class()) { span.sign { (sign) } " " (message.text) } }
 }
 
-fn answer(report: &Report, is_run: bool, network: Option<&Network<'_>>) -> Markup {
-    let of_pairs = network.map(Network::headline);
-    let (headline, of_pairs) = match of_pairs {
-        Some(of_pairs) if report.answer.message.is_empty() => (of_pairs, None),
-        of_pairs => (answer::headline(report, is_run), of_pairs),
+fn summary_section(
+    report: &Report,
+    is_single_run: bool,
+    network: Option<&NetworkResults<'_>>,
+) -> Markup {
+    let network_headline = network.map(NetworkResults::headline);
+    let (headline, network_headline) = match network_headline {
+        Some(network_headline) if report.answer.message.is_empty() => (network_headline, None),
+        network_headline => (summary::headline(report, is_single_run), network_headline),
     };
     // In a comparison, the table of changes covers the thresholds.
-    let limits = if is_run {
-        answer::limits(report)
+    let thresholds = if is_single_run {
+        summary::thresholds(report)
     } else {
         Vec::new()
     };
-    let notable = answer::notable(report);
+    let warnings = summary::warnings(report);
     html! {
-            section.answer.(headline.mark.class()) {
+            section.answer.(headline.status.css_class()) {
                 h2 { (headline.text) }
-                @if !limits.is_empty() { ul { @for limit in &limits { (sentence(limit)) } } }
-                @if !notable.is_empty() {
+                @if !thresholds.is_empty() { ul { @for threshold in &thresholds { (status_item(threshold)) } } }
+                @if !warnings.is_empty() {
                     h3 { "Warnings" }
-                    ul { @for one in &notable { (sentence(one)) } }
+                    ul { @for warning in &warnings { (status_item(warning)) } }
                 }
-                @if let Some(of_pairs) = &of_pairs { p { (of_pairs.text) } }
+                @if let Some(network_headline) = &network_headline { p { (network_headline.text) } }
                 @if let Some(network) = network {
-    p."trust" { (network.trust()) }
-                } @else if is_run {
+    p."trust" { (network.confidence_note()) }
+                } @else if is_single_run {
     p."trust" {
-                        (trust(report))
+                        (load_generator_note(report))
                         @if report.overall.failed > 0 { " Latency covers successful requests only." }
                     }
                 }
@@ -159,7 +163,7 @@ fn answer(report: &Report, is_run: bool, network: Option<&Network<'_>>) -> Marku
         }
 }
 
-fn trust(report: &Report) -> &'static str {
+fn load_generator_note(report: &Report) -> &'static str {
     match report.load_generator_status() {
         Some(LoadGeneratorStatus::Ok) if report.is_simulated() => {
             "Load generator: ok. The results are from the simulator and are not representative of a real cluster."
@@ -177,36 +181,36 @@ fn trust(report: &Report) -> &'static str {
     }
 }
 
-fn picture(figure: &Figure) -> Markup {
+fn render_figure(figure: &Figure) -> Markup {
     let Some(chart) = chart::draw_figure(figure) else {
         return html! {};
     };
     let lines = figure.lines.iter().map(|line| {
         // Four decimal places exceed the resolution of a chart.
-        let short = |value: f64| format!("{value:.4e}").parse().unwrap_or(value);
+        let round = |value: f64| format!("{value:.4e}").parse().unwrap_or(value);
         let points = line.points.iter();
         let points: Vec<_> = points
-            .map(|(x, y)| json!([short(*x), figure.y.show(*y)]))
+            .map(|(x, y)| json!([round(*x), figure.y.format(*y)]))
             .collect();
         json!({ "name": line.name, "points": points })
     });
-    let words = match figure.x {
-        Unit::Words(words) => words,
+    let categories = match figure.x {
+        Unit::Categories(categories) => categories,
         _ => &[],
     };
     let data = json!({
-        "x": [chart.left, chart.right], "area": chart::AREA, "width": chart::SIZE.0, "words": words,
+        "x": [chart.x_min, chart.x_max], "area": chart::PLOT_AREA, "width": chart::SIZE.0, "words": categories,
         "lines": lines.collect::<Vec<_>>(),
     });
     html! {
         // Replace control characters before serialising. JSON would only escape them, and the script would display them
         // again.
-        figure data-chart=(kperf_text::value(&data)) {
+        figure data-chart=(kperf_text::sanitise_json(&data)) {
             figcaption {
                 strong { (figure.title) }
-                @for (number, line) in figure.lines.iter().enumerate() {
-                    @if !figure.lines.iter().take(number).any(|one| one.name == line.name) {
-                        span.key { i.(format!("line{}", line.colour % chart::COLOURS)) {} (line.name) }
+                @for (index, line) in figure.lines.iter().enumerate() {
+                    @if !figure.lines.iter().take(index).any(|earlier| earlier.name == line.name) {
+                        span.key { i.(format!("line{}", line.colour % chart::COLOUR_COUNT)) {} (line.name) }
                     }
                 }
             }
@@ -217,44 +221,44 @@ fn picture(figure: &Figure) -> Markup {
     }
 }
 
-fn times(of: &Histogram) -> impl Iterator<Item = Cell> + '_ {
+fn percentile_cells(histogram: &Histogram) -> impl Iterator<Item = Cell> + '_ {
     QUANTILES.iter().map(|(_, q)| {
-        let ns = of.quantile_ns(*q);
+        let ns = histogram.quantile_ns(*q);
         Cell {
             value: ns.unwrap_or(0) as f64,
-            text: time_ns(ns),
+            text: format_nanos(ns),
         }
     })
 }
 
 /// Returns the `leading` column headers followed by the percentile headers.
-fn with_times<'a>(before: &[&'a str]) -> Vec<&'a str> {
+fn with_percentile_columns<'a>(leading: &[&'a str]) -> Vec<&'a str> {
     let quantiles = QUANTILES.iter().map(|(name, _)| *name);
-    before.iter().copied().chain(quantiles).collect()
+    leading.iter().copied().chain(quantiles).collect()
 }
 
-fn of_requests(series: &Series) -> Vec<Cell> {
+fn request_cells(series: &Series) -> Vec<Cell> {
     let counts = [Cell::count(series.sent), Cell::count(series.failed)];
     counts
         .into_iter()
-        .chain(times(&series.response_time))
+        .chain(percentile_cells(&series.response_time))
         .collect()
 }
 
-fn series(report: &Report) -> Markup {
+fn series_table(report: &Report) -> Markup {
     let rows: Vec<_> = report
         .series
         .iter()
-        .map(|one| (one.name.clone(), of_requests(one)))
+        .map(|series| (series.name.clone(), request_cells(series)))
         .collect();
     table(
         "Latency by request type",
-        &with_times(&["request", "sent", "failed"]),
+        &with_percentile_columns(&["request", "sent", "failed"]),
         &rows,
     )
 }
 
-fn phases(report: &Report) -> Markup {
+fn phase_table(report: &Report) -> Markup {
     if report.phases.len() < 2 {
         return html! {};
     }
@@ -270,15 +274,15 @@ fn phases(report: &Report) -> Markup {
             };
             let rate = Cell {
                 value: rate,
-                text: number(rate),
+                text: format_number(rate),
             };
-            let cells = [rate].into_iter().chain(of_requests(&phase.overall));
+            let cells = [rate].into_iter().chain(request_cells(&phase.overall));
             (phase.name.clone(), cells.collect())
         })
         .collect();
     table(
         "Phases",
-        &with_times(&["phase", "req/s", "sent", "failed"]),
+        &with_percentile_columns(&["phase", "req/s", "sent", "failed"]),
         &rows,
     )
 }
@@ -294,80 +298,95 @@ fn with_labels(name: &str, labels: &Labels) -> String {
 }
 
 /// Returns true if the labels select a subset of the objects. Another row covers all objects.
-fn is_of_set(labels: &Labels) -> bool {
+fn is_subset(labels: &Labels) -> bool {
     labels.get("set").is_some_and(|set| !set.is_empty())
 }
 
 /// Returns the labels whose values are not the same in all label sets.
-fn telling<'a>(labels: &Labels, all: impl Iterator<Item = &'a Labels> + Clone) -> Labels {
-    let differs = |key: &String, text: &String| all.clone().any(|one| one.get(key) != Some(text));
+fn distinguishing_labels<'a>(
+    labels: &Labels,
+    label_sets: impl Iterator<Item = &'a Labels> + Clone,
+) -> Labels {
+    let differs =
+        |key: &String, text: &String| label_sets.clone().any(|other| other.get(key) != Some(text));
     let labels = labels.iter().filter(|(key, text)| differs(key, text));
     labels
         .map(|(key, text)| (key.clone(), text.clone()))
         .collect()
 }
 
-fn distributions(report: &Report) -> Markup {
+fn distribution_table(report: &Report) -> Markup {
     let rows: Vec<_> = report
         .distributions
         .iter()
-        .filter(|one| one.times.count + one.missing > 0 && !is_of_set(&one.labels))
-        .map(|one| {
-            let counts = [Cell::count(one.times.count), Cell::count(one.missing)];
-            let cells = counts.into_iter().chain(times(&one.times));
-            let labels = telling(
-                &one.labels,
-                report.distributions.iter().map(|one| &one.labels),
+        .filter(|distribution| {
+            distribution.times.count + distribution.missing > 0 && !is_subset(&distribution.labels)
+        })
+        .map(|distribution| {
+            let counts = [
+                Cell::count(distribution.times.count),
+                Cell::count(distribution.missing),
+            ];
+            let cells = counts
+                .into_iter()
+                .chain(percentile_cells(&distribution.times));
+            let labels = distinguishing_labels(
+                &distribution.labels,
+                report.distributions.iter().map(|other| &other.labels),
             );
-            (with_labels(&one.name, &labels), cells.collect())
+            (with_labels(&distribution.name, &labels), cells.collect())
         })
         .collect();
     table(
         "Latency distributions",
-        &with_times(&["metric", "samples", "missing"]),
+        &with_percentile_columns(&["metric", "samples", "missing"]),
         &rows,
     )
 }
 
-fn metrics(report: &Report) -> Markup {
+fn metric_table(report: &Report) -> Markup {
     let rows: Vec<_> = report
         .metrics
         .iter()
-        .filter(|one| !one.name.starts_with("server_") && !one.name.starts_with("runner_"))
-        .filter(|one| one.name != "threshold" && !is_of_set(&one.labels))
-        .take(MOST_METRICS)
-        .map(|one| {
+        .filter(|metric| !metric.name.starts_with("server_") && !metric.name.starts_with("runner_"))
+        .filter(|metric| metric.name != "threshold" && !is_subset(&metric.labels))
+        .take(MAX_METRICS)
+        .map(|metric| {
             let cell = Cell {
-                value: one.value,
-                text: in_unit(one.value, &one.unit),
+                value: metric.value,
+                text: format_value(metric.value, &metric.unit),
             };
-            let name = one.name.replace('_', " ");
-            (with_labels(&name, &one.labels), vec![cell])
+            let name = metric.name.replace('_', " ");
+            (with_labels(&name, &metric.labels), vec![cell])
         })
         .collect();
     table("Metrics", &["metric", "value"], &rows)
 }
 
 /// Renders the comparison result for each metric.
-fn changes(comparison: &Report) -> Markup {
+fn comparison_table(comparison: &Report) -> Markup {
     let metrics = || comparison.metrics.iter();
     let rows: Vec<_> = metrics()
-        .filter(|one| one.name == "before")
+        .filter(|metric| metric.name == "before")
         .map(|before| {
             let cell = |name: &str| {
                 let mut metrics = metrics();
-                let found = metrics.find(|one| one.name == name && one.labels == before.labels);
+                let found =
+                    metrics.find(|metric| metric.name == name && metric.labels == before.labels);
                 Cell {
-                    value: found.map_or(0.0, |one| one.value),
+                    value: found.map_or(0.0, |metric| metric.value),
                     text: match found {
                         None => "–".to_owned(),
-                        Some(one) if name.starts_with("change") => signed(one.value),
-                        Some(one) => in_unit(one.value, &one.unit),
+                        Some(metric) if name.starts_with("change") => format_change(metric.value),
+                        Some(metric) => format_value(metric.value, &metric.unit),
                     },
                 }
             };
             let label = |key: &str| before.labels.get(key).map_or("", String::as_str);
-            let mut cells: Vec<Cell> = CHANGES.iter().map(|(metric, _)| cell(metric)).collect();
+            let mut cells: Vec<Cell> = COMPARISON_COLUMNS
+                .iter()
+                .map(|(metric, _)| cell(metric))
+                .collect();
             cells.push(Cell {
                 value: cell("change").value.abs(),
                 text: label("verdict").to_owned(),
@@ -376,44 +395,48 @@ fn changes(comparison: &Report) -> Markup {
             (name, cells)
         })
         .collect();
-    let columns = CHANGES.iter().map(|(_, column)| *column);
-    let head: Vec<&str> = ["metric"]
+    let columns = COMPARISON_COLUMNS.iter().map(|(_, column)| *column);
+    let headers: Vec<&str> = ["metric"]
         .into_iter()
         .chain(columns)
         .chain(["result"])
         .collect();
-    table("Changes", &head, &rows)
+    table("Changes", &headers, &rows)
 }
 
 /// Formats a relative change with its sign. Changes above a hundredfold are capped, because their exact size does not
 /// matter.
-fn signed(change: f64) -> String {
+fn format_change(change: f64) -> String {
     if change >= 100.0 {
-        return format!("over +{}", percent(100.0));
+        return format!("over +{}", format_percent(100.0));
     }
-    format!("{}{}", if change > 0.0 { "+" } else { "" }, percent(change))
+    format!(
+        "{}{}",
+        if change > 0.0 { "+" } else { "" },
+        format_percent(change)
+    )
 }
 
 /// Builds a row for each series of the first metric, with the values of the other metrics that have the same labels.
 /// Each entry of `metrics` is a metric name and an additional label value that the metric must have (empty for none).
-fn of_server(report: &Report, metrics: &[(&str, &str)]) -> Vec<(String, Vec<Cell>)> {
+fn server_rows(report: &Report, metrics: &[(&str, &str)]) -> Vec<(String, Vec<Cell>)> {
     let first = metrics.first().map_or("", |(name, _)| name);
-    let rows = report.metrics.iter().filter(|one| one.name == first);
+    let rows = report.metrics.iter().filter(|metric| metric.name == first);
     let rows = rows.map(|row| {
         let cells = metrics.iter().map(|(name, label)| {
-            let found = report.metrics.iter().find(|one| {
+            let found = report.metrics.iter().find(|metric| {
                 let mut labels = row.labels.iter();
-                one.name == *name
-                    && labels.all(|(key, text)| one.labels.get(key) == Some(text))
-                    && (label.is_empty() || one.labels.values().any(|text| text == label))
+                metric.name == *name
+                    && labels.all(|(key, text)| metric.labels.get(key) == Some(text))
+                    && (label.is_empty() || metric.labels.values().any(|text| text == label))
             });
             Cell {
-                value: found.map_or(0.0, |one| one.value),
+                value: found.map_or(0.0, |metric| metric.value),
                 text: found.map_or_else(
                     || "–".to_owned(),
-                    |one| match &*one.unit {
-                        "bytes" | "ratio" | "seconds" => in_unit(one.value, &one.unit),
-                        _ => number(one.value),
+                    |metric| match &*metric.unit {
+                        "bytes" | "ratio" | "seconds" => format_value(metric.value, &metric.unit),
+                        _ => format_number(metric.value),
                     },
                 ),
             }
@@ -424,8 +447,8 @@ fn of_server(report: &Report, metrics: &[(&str, &str)]) -> Vec<(String, Vec<Cell
     rows.collect()
 }
 
-fn servers(report: &Report) -> Markup {
-    let rows = |metrics: &[(&str, &str)]| of_server(report, metrics);
+fn server_tables(report: &Report) -> Markup {
+    let rows = |metrics: &[(&str, &str)]| server_rows(report, metrics);
     let instances = rows(&[
         ("server_answered", ""),
         ("server_cores", ""),
@@ -442,23 +465,32 @@ fn servers(report: &Report) -> Markup {
         ("server_webhook_calls", ""),
         ("server_webhook_latency", "0.99"),
     ]);
-    let ended = rows(&[("server_terminated_watchers", "")]);
+    let terminated_watches = rows(&[("server_terminated_watchers", "")]);
     html! {
         (table("API servers", &["instance", "requests served", "CPU cores", "cores used", "memory"], &instances))
         (table("Rejected by API Priority and Fairness", &["flow schema, priority level, reason", "requests"], &rows(&[("server_rejected", "")])))
         (table("Priority levels", &["priority level", "seats in use", "seats", "queued requests"], &levels))
         (table("Webhooks", &["type, webhook", "total time", "calls", "p99"], &webhooks))
-        (table("Watches terminated by the server (slow clients)", &["resource", "watches"], &ended))
+        (table("Watches terminated by the server (slow clients)", &["resource", "watches"], &terminated_watches))
         (table("Storage", &["", "etcd database size"], &rows(&[("server_storage_size", "")])))
     }
 }
 
-fn of_runs(reports: &[Report]) -> Markup {
+fn run_table(reports: &[Report]) -> Markup {
     let rows: Vec<_> = reports
         .iter()
-        .map(|run| (figures::name(run).to_owned(), of_requests(&run.overall)))
+        .map(|run| {
+            (
+                figures::run_name(run).to_owned(),
+                request_cells(&run.overall),
+            )
+        })
         .collect();
-    table("Runs", &with_times(&["run", "sent", "failed"]), &rows)
+    table(
+        "Runs",
+        &with_percentile_columns(&["run", "sent", "failed"]),
+        &rows,
+    )
 }
 
 /// Returns the first run of each side. All runs of a side have the same setup.
@@ -467,7 +499,7 @@ fn first_of_each_side(reports: &[Report]) -> Vec<&Report> {
     for report in reports {
         if first
             .iter()
-            .all(|one| figures::side(one) != figures::side(report))
+            .all(|run| figures::side(run) != figures::side(report))
         {
             first.push(report);
         }
@@ -476,11 +508,11 @@ fn first_of_each_side(reports: &[Report]) -> Vec<&Report> {
 }
 
 /// Renders the details needed to reproduce the run.
-fn again(reports: &[Report]) -> Markup {
+fn reproduction_details(reports: &[Report]) -> Markup {
     html! {
         @for report in first_of_each_side(reports) {
             details {
-                summary { "Reproduction details: settings, plugins and environment (run " (figures::name(report)) ")" }
+                summary { "Reproduction details: settings, plugins and environment (run " (figures::run_name(report)) ")" }
                 dl {
                     @for plugin in &report.plugins {
                         dt { (plugin.world) } dd { (plugin.name) " " (plugin.version) ", SHA-256 " code { (plugin.sha256) } }
@@ -490,7 +522,7 @@ fn again(reports: &[Report]) -> Markup {
                     }
                     @for (name, text) in report.labels.iter().chain(&report.environment) { dt { (name) } dd { (text) } }
                     dt { "kperf-host" } dd { (report.host_version) }
-                    dt { "error rate" } dd { (percent(report.overall.failed as f64 / report.overall.sent.max(1) as f64)) }
+                    dt { "error rate" } dd { (format_percent(report.overall.failed as f64 / report.overall.sent.max(1) as f64)) }
                 }
             }
         }

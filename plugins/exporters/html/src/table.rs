@@ -2,10 +2,10 @@
 
 use maud::{Markup, html};
 
-use crate::units::number;
+use crate::units::format_number;
 
 /// Maximum number of rows in a table, to keep it readable.
-const MOST_ROWS: usize = 200;
+const MAX_ROWS: usize = 200;
 
 /// A numeric value, used for sorting, and its display text.
 pub(crate) struct Cell {
@@ -17,22 +17,22 @@ impl Cell {
     pub(crate) fn count(count: u64) -> Self {
         Self {
             value: count as f64,
-            text: number(count as f64),
+            text: format_number(count as f64),
         }
     }
 }
 
 /// Renders a table. The first column is text and the others are numeric.
-pub(crate) fn table(title: &str, head: &[&str], rows: &[(String, Vec<Cell>)]) -> Markup {
+pub(crate) fn table(title: &str, headers: &[&str], rows: &[(String, Vec<Cell>)]) -> Markup {
     html! {
             @if !rows.is_empty() {
                 section {
                     h2 { (title) }
                     div.scroll {
                         table {
-                            thead { tr { @for name in head { th { button { (name) } } } } }
+                            thead { tr { @for name in headers { th { button { (name) } } } } }
                             tbody {
-                                @for (name, cells) in rows.iter().take(MOST_ROWS) {
+                                @for (name, cells) in rows.iter().take(MAX_ROWS) {
                                     tr {
                                         td { (name) }
                                         @for cell in cells { td data-value=(cell.value) { (cell.text) } }
@@ -41,7 +41,7 @@ pub(crate) fn table(title: &str, head: &[&str], rows: &[(String, Vec<Cell>)]) ->
                             }
                         }
                     }
-    @if rows.len() > MOST_ROWS { p { (kperf_text::count(rows.len() - MOST_ROWS, "more row")) " in the JSON report." } }
+    @if rows.len() > MAX_ROWS { p { (kperf_text::count(rows.len() - MAX_ROWS, "more row")) " in the JSON report." } }
                 }
             }
         }

@@ -4,7 +4,7 @@ use kperf_sdk::{report, report::labels, testing};
 
 use super::*;
 
-fn times(ms: u64) -> report::Histogram {
+fn histogram(ms: u64) -> report::Histogram {
     let quantiles = [0.0, 0.5, 0.75, 0.9, 0.95, 0.99, 0.999, 0.9999, 1.0];
     report::Histogram {
         count: 100,
@@ -19,14 +19,14 @@ fn series(name: &str, sent: u64, failed: u64) -> report::Series {
         sent,
         succeeded: sent - failed,
         failed,
-        response_time: times(5),
-        service_time: times(4),
+        response_time: histogram(5),
+        service_time: histogram(4),
         ..report::Series::default()
     }
 }
 
 /// Builds a ten-second run with no responses in the fifth and sixth seconds.
-fn stalled() -> Report {
+fn stalled_report() -> Report {
     let intervals = (0..10_u32).map(|index| report::Interval {
         phase: "load".to_owned(),
         index,
@@ -63,7 +63,7 @@ fn stalled() -> Report {
     }
 }
 
-fn page(report: Report, runs: Vec<Report>) -> String {
+fn render_html(report: Report, runs: Vec<Report>) -> String {
     testing::reset();
     let context = BeginContext {
         run_id: "r".to_owned(),
@@ -71,35 +71,35 @@ fn page(report: Report, runs: Vec<Report>) -> String {
         sink_kind: "file".to_owned(),
         labels: Vec::new(),
     };
-    let html = Html::begin(context, Config::default()).unwrap();
+    let exporter = Html::begin(context, Config::default()).unwrap();
     if runs.is_empty() {
-        html.finish(report).unwrap();
+        exporter.finish(report).unwrap();
     } else {
-        html.compare(report, runs).unwrap();
+        exporter.compare(report, runs).unwrap();
     }
     String::from_utf8(testing::sink("out").unwrap()).unwrap()
 }
 
 #[test]
-fn the_answer_comes_first_and_says_what_happened() {
-    let mut report = stalled();
+fn shows_result_thresholds_and_warnings_before_charts() {
+    let mut report = stalled_report();
     report.overall.errors = report::counts([("http/429", 120)]);
-    let page = page(report, Vec::new());
-    let at = |text: &str| page.find(text).unwrap_or_else(|| panic!("{text}: {page}"));
-    assert!(at("A threshold failed") < at("response p99 &lt; 1s: 2.50\u{a0}s"));
-    assert!(at("Too Many Requests") < at("stalled from 4 s to 6 s"));
-    assert!(at("The server stalled") < at("<svg"));
+    let page = render_html(report, Vec::new());
+    let position = |text: &str| page.find(text).unwrap_or_else(|| panic!("{text}: {page}"));
+    assert!(position("A threshold failed") < position("response p99 &lt; 1s: 2.50\u{a0}s"));
+    assert!(position("Too Many Requests") < position("stalled from 4 s to 6 s"));
+    assert!(position("The server stalled") < position("<svg"));
 }
 
 #[test]
-fn nothing_is_loaded_and_nothing_from_outside_is_markup() {
-    let mut report = stalled();
+fn escapes_untrusted_text_and_loads_no_external_resources() {
+    let mut report = stalled_report();
     report.description = "<script>alert(1)</script>".to_owned();
-    let page = page(report, Vec::new());
+    let page = render_html(report, Vec::new());
     assert!(!page.contains("<script>alert"), "{page}");
     assert!(page.contains("LIST &lt;pods&gt;"), "{page}");
-    for outside in ["src=", "@import", "url(", "fetch("] {
-        assert!(!page.contains(outside), "{outside}");
+    for external_reference in ["src=", "@import", "url(", "fetch("] {
+        assert!(!page.contains(external_reference), "{external_reference}");
     }
     // Colours are CSS variables, to support light and dark mode.
     assert!(
@@ -110,20 +110,20 @@ fn nothing_is_loaded_and_nothing_from_outside_is_markup() {
 }
 
 #[test]
-fn compared_runs_are_drawn_over_each_other() {
+fn comparison_overlays_before_and_after_runs() {
     let run = |side: &str| Report {
         labels: labels([("side", side), ("file", &*format!("{side}/1"))]),
-        ..stalled()
+        ..stalled_report()
     };
     let comparison = Report {
         answer: report::Answer {
             outcome: "missed".to_owned(),
             message: "regression: load p99 +12 %".to_owned(),
         },
-        thresholds: stalled().thresholds,
+        thresholds: stalled_report().thresholds,
         ..Report::default()
     };
-    let page = page(comparison, vec![run("before"), run("after")]);
+    let page = render_html(comparison, vec![run("before"), run("after")]);
     for part in [
         ">Regression: load p99 +12 %</h2>",
         ">before</span>",
@@ -134,61 +134,63 @@ fn compared_runs_are_drawn_over_each_other() {
 }
 
 #[test]
-fn the_short_rest_of_a_phase_is_no_peak() {
-    let mut report = stalled();
-    let mut rest = report.intervals[0].clone();
-    rest.length_ns = 5_000_000;
-    report.intervals.push(rest);
-    let figures = figures::of(&[report]);
-    let rates = figures.iter().find(|one| one.title == "Throughput (req/s)");
+fn throughput_chart_skips_short_final_interval() {
+    let mut report = stalled_report();
+    let mut partial = report.intervals[0].clone();
+    partial.length_ns = 5_000_000;
+    report.intervals.push(partial);
+    let figures = figures::build(&[report]);
+    let rates = figures
+        .iter()
+        .find(|figure| figure.title == "Throughput (req/s)");
     let points = &rates.unwrap().lines[0].points;
     assert_eq!(points.len(), 10);
     assert!(points.iter().all(|(_, rate)| *rate <= 100.0), "{points:?}");
 }
 
 #[test]
-fn a_pause_is_as_long_as_the_longest_wait() {
-    let mut report = stalled();
+fn stall_duration_equals_max_response_time() {
+    let mut report = stalled_report();
     // The stall starts in the middle of the fourth second, and the first responses after it took three seconds.
     report.intervals[3].series[0].succeeded = 50;
     report.intervals[6].series[0].response_time.max_ns = 3_000_000_000;
-    let pauses = pauses::of(&report);
-    let pause = pauses::Span {
-        begin: 3.5,
+    let stalls = stalls::detect(&report);
+    let expected = stalls::Span {
+        start: 3.5,
         end: 6.5,
     };
-    assert_eq!(pauses, [pause]);
+    assert_eq!(stalls, [expected]);
 }
 
 #[test]
-fn the_servers_numbers_stand_in_tables() {
-    let of_webhook = [("webhook", "slow.example.com"), ("type", "validating")];
-    let p99 = [&of_webhook[..], &[("quantile", "0.99")]].concat();
+fn renders_server_metrics_as_tables() {
+    let webhook_labels = [("webhook", "slow.example.com"), ("type", "validating")];
+    let p99 = [&webhook_labels[..], &[("quantile", "0.99")]].concat();
     let metric = |name: &str, value, unit: &str, pairs: &[(&str, &str)]| report::Metric {
         name: name.to_owned(),
         value,
         unit: unit.to_owned(),
         labels: labels(pairs.iter().copied()),
     };
-    let mut report = stalled();
+    let mut report = stalled_report();
     report.metrics = vec![
-        metric("server_webhook_time", 3.0, "seconds", &of_webhook),
-        metric("server_webhook_calls", 4.0, "requests", &of_webhook),
-        metric("server_webhook_latency", 0.5, "seconds", &of_webhook),
+        metric("server_webhook_time", 3.0, "seconds", &webhook_labels),
+        metric("server_webhook_calls", 4.0, "requests", &webhook_labels),
+        metric("server_webhook_latency", 0.5, "seconds", &webhook_labels),
         metric("server_webhook_latency", 0.9, "seconds", &p99),
         metric("server_storage_size", f64::from(1 << 20), "bytes", &[]),
     ];
-    let shown = page(report, Vec::new()).replace('\u{a0}', " ");
+    let html = render_html(report, Vec::new()).replace('\u{a0}', " ");
     let row = "<td>validating, slow.example.com</td><td data-value=\"3\">3.00 s</td>\
                <td data-value=\"4\">4</td><td data-value=\"0.9\">900 ms</td>";
-    assert!(shown.contains(row), "{shown}");
-    assert!(shown.contains("1.00 MiB"), "{shown}");
-    assert!(!shown.contains("Priority levels"), "{shown}");
+    assert!(html.contains(row), "{html}");
+    assert!(html.contains("1.00 MiB"), "{html}");
+    assert!(!html.contains("Priority levels"), "{html}");
 }
 
 #[test]
-fn a_server_that_does_not_keep_up_is_not_the_load_generators_fault() {
-    let mut report = stalled();
+fn slow_server_is_not_reported_as_saturated_generator() {
+    let mut report = stalled_report();
     report.thresholds.clear();
     report.verdict = "invalid".to_owned();
     report.findings.push(report::Finding {
@@ -196,27 +198,27 @@ fn a_server_that_does_not_keep_up_is_not_the_load_generators_fault() {
         code: "self-check/dropped".to_owned(),
         message: "all clients were busy".to_owned(),
     });
-    let page = page(report, Vec::new());
+    let page = render_html(report, Vec::new());
     assert!(page.contains("all clients were waiting for the server"));
     assert!(!page.contains("Load generator: saturated"));
 }
 
 #[test]
-fn a_simulator_is_named_in_every_title() {
+fn title_names_simulator_for_simulated_runs() {
     let simulated = |description: &str| Report {
         description: description.to_owned(),
         environment: labels([("target", "the simulator in this process")]),
-        ..stalled()
+        ..stalled_report()
     };
     let title = " against the simulator</title>";
-    assert!(page(simulated(""), Vec::new()).contains(title));
-    assert!(page(simulated("nightly"), Vec::new()).contains(&format!("nightly{title}")));
-    assert!(page(stalled(), vec![simulated(""), stalled()]).contains(title));
-    assert!(!page(stalled(), Vec::new()).contains("the simulator"));
+    assert!(render_html(simulated(""), Vec::new()).contains(title));
+    assert!(render_html(simulated("nightly"), Vec::new()).contains(&format!("nightly{title}")));
+    assert!(render_html(stalled_report(), vec![simulated(""), stalled_report()]).contains(title));
+    assert!(!render_html(stalled_report(), Vec::new()).contains("the simulator"));
 }
 
 #[test]
-fn a_network_is_a_matrix_with_the_slowest_pair_in_the_answer() {
+fn network_report_shows_matrix_and_slowest_pair() {
     let metric = |name: &str, client: &str, server: &str, value, unit: &str| report::Metric {
         name: format!("network_{name}"),
         value,
@@ -254,20 +256,23 @@ fn a_network_is_a_matrix_with_the_slowest_pair_in_the_answer() {
         .concat(),
         ..Report::default()
     };
-    let shown = page(report.clone(), Vec::new()).replace(['\u{a0}', '\u{202f}'], " ");
+    let html = render_html(report.clone(), Vec::new()).replace(['\u{a0}', '\u{202f}'], " ");
     for part in [
         "<h1>iperf3-tcp between 3 workers</h1>",
         "b → a is the slowest of 3 pairs: 10.0 ±0.5 Gbit/s",
         "The fastest pair is a → b: 20.0 ±0.5 Gbit/s. Each value is the mean bandwidth of 3 samples",
         "<th>&lt;c&gt;</th>",
     ] {
-        assert!(shown.contains(part), "{part}: {shown}");
+        assert!(html.contains(part), "{part}: {html}");
     }
-    for wrong in ["API server", "Load generator", "client_worker"] {
-        assert!(!shown.contains(wrong), "{wrong}: {shown}");
+    for unexpected in ["API server", "Load generator", "client_worker"] {
+        assert!(!html.contains(unexpected), "{unexpected}: {html}");
     }
-    let at = |name: &str| shown.rfind(&format!("<td>{name}</td>")).expect("a row");
-    assert!(at("b → a") < at("a → &lt;c&gt;") && at("a → &lt;c&gt;") < at("a → b"));
+    let position = |name: &str| html.rfind(&format!("<td>{name}</td>")).expect("a row");
+    assert!(
+        position("b → a") < position("a → &lt;c&gt;")
+            && position("a → &lt;c&gt;") < position("a → b")
+    );
 
     // A metric that the tool measured in two ways gets two columns.
     for (test, value) in [("tcp_bw", 30.0), ("tcp_lat", 60.0)] {
@@ -275,22 +280,22 @@ fn a_network_is_a_matrix_with_the_slowest_pair_in_the_answer() {
         cpu.labels.insert("test".to_owned(), test.to_owned());
         report.metrics.push(cpu);
     }
-    let shown = page(report.clone(), Vec::new()).replace('\u{a0}', " ");
+    let html = render_html(report.clone(), Vec::new()).replace('\u{a0}', " ");
     for part in ["cpu, test tcp_bw", "cpu, test tcp_lat", "30 %", "60 %"] {
-        assert!(shown.contains(part), "{part}: {shown}");
+        assert!(html.contains(part), "{part}: {html}");
     }
 
     // The summary mentions a pair that could not be measured.
-    report.metrics.retain(|one| one.value < 2e10);
-    let shown = page(report, Vec::new());
+    report.metrics.retain(|metric| metric.value < 2e10);
+    let html = render_html(report, Vec::new());
     assert!(
-        shown.contains("1 of 3 pairs could not be measured"),
-        "{shown}"
+        html.contains("1 of 3 pairs could not be measured"),
+        "{html}"
     );
 }
 
 #[test]
-fn a_network_is_compared_only_where_there_are_two_numbers() {
+fn network_summary_handles_one_or_no_measured_pair() {
     let metric = |name: &str, server: &str, value| report::Metric {
         name: format!("network_{name}"),
         value,
@@ -306,35 +311,41 @@ fn a_network_is_compared_only_where_there_are_two_numbers() {
         ],
         ..Report::default()
     };
-    let one = page(report.clone(), Vec::new());
+    let one_measured = render_html(report.clone(), Vec::new());
     assert!(
-        one.contains(">Each value is a single latency sample."),
-        "{one}"
+        one_measured.contains(">Each value is a single latency sample."),
+        "{one_measured}"
     );
     report.metrics.pop();
-    let none = page(report, Vec::new());
-    assert!(none.contains("No worker pair could be measured"), "{none}");
-    assert!(!none.contains("Each value"), "{none}");
+    let none_measured = render_html(report, Vec::new());
+    assert!(
+        none_measured.contains("No worker pair could be measured"),
+        "{none_measured}"
+    );
+    assert!(!none_measured.contains("Each value"), "{none_measured}");
 }
 
 #[test]
-fn an_incident_is_a_band_on_the_curves() {
+fn charts_shade_and_mark_incident_period() {
     let metric = |name: &str, value| report::Metric {
         name: name.to_owned(),
         value,
         unit: "seconds".to_owned(),
         labels: report::Labels::new(),
     };
-    let whole = Report {
+    let report = Report {
         metrics: vec![metric("incident_begin", 3.0), metric("incident_end", 7.0)],
-        ..stalled()
+        ..stalled_report()
     };
-    let figures = figures::of(&[whole]);
+    let figures = figures::build(&[report]);
     let rates = figures
         .iter()
         .find(|figure| figure.title == "Throughput (req/s)")
         .unwrap();
-    let marks = [(0.0, "before"), (3.0, "during"), (7.0, "after")];
-    assert_eq!(rates.marks, marks.map(|(at, name)| (at, name.to_owned())));
-    assert_eq!((rates.shaded[0].begin, rates.shaded[0].end), (3.0, 7.0));
+    let markers = [(0.0, "before"), (3.0, "during"), (7.0, "after")];
+    assert_eq!(
+        rates.markers,
+        markers.map(|(position, name)| (position, name.to_owned()))
+    );
+    assert_eq!((rates.shaded[0].start, rates.shaded[0].end), (3.0, 7.0));
 }

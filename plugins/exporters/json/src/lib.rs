@@ -1,12 +1,12 @@
 //! Exporter `json`: writes the report as a single JSON document to a file or standard output. The types and the schema
 //! are in `sdk/report`.
 
-mod layout;
+mod indent;
 
 use std::io::Write;
 
+use indent::IndentWriter;
 use kperf_sdk::{exporter::prelude::*, samples};
-use layout::Indented;
 
 /// Writes the report (`kperf-host/report/v1`) to a file or standard output.
 #[derive(Deserialize, JsonSchema)]
@@ -65,13 +65,13 @@ impl Exporter for Json {
 
     fn finish(self, mut report: Report) -> Result<(), Failure> {
         samples::load(0, &mut report);
-        self.config.leave_out(&mut report);
+        self.config.strip_excluded(&mut report);
         let mut output = Output::open(&self.sink)?;
         // Stream the document, because a report with raw data is large.
         if self.config.compact {
             serde_json::to_writer(&mut output, &report)?;
         } else {
-            let mut indented = Indented::new(output);
+            let mut indented = IndentWriter::new(output);
             serde_json::to_writer(&mut indented, &report)?;
             output = indented.into_inner();
         }
@@ -81,25 +81,25 @@ impl Exporter for Json {
 }
 
 impl Config {
-    fn leave_out(&self, report: &mut Report) {
+    fn strip_excluded(&self, report: &mut Report) {
         if !self.intervals {
             report.intervals.clear();
         }
         if !self.interval_histograms {
             let intervals = report.intervals.iter_mut();
-            forget(intervals.flat_map(|interval| &mut interval.series));
+            strip_histograms(intervals.flat_map(|interval| &mut interval.series));
         }
         if !self.derived_histograms {
-            forget([&mut report.overall]);
-            forget(&mut report.series);
-            forget(report.phases.iter_mut().map(|phase| &mut phase.overall));
+            strip_histograms([&mut report.overall]);
+            strip_histograms(&mut report.series);
+            strip_histograms(report.phases.iter_mut().map(|phase| &mut phase.overall));
         }
     }
 }
 
 /// Removes the full histograms and keeps the percentiles.
-fn forget<'a>(all: impl IntoIterator<Item = &'a mut Series>) {
-    for series in all {
+fn strip_histograms<'a>(all_series: impl IntoIterator<Item = &'a mut Series>) {
+    for series in all_series {
         series.response_time.hdr_v2_deflate_base64.clear();
         series.service_time.hdr_v2_deflate_base64.clear();
     }

@@ -112,7 +112,7 @@ fn report() -> Report {
 }
 
 /// Runs the plugin as the host would, validates the output against the schema and returns it.
-fn written(config: Value) -> (String, Value) {
+fn export(config: Value) -> (String, Value) {
     testing::reset();
     let context = BeginContext {
         run_id: "run-1".to_owned(),
@@ -140,66 +140,66 @@ fn schema() -> (Schemas, SchemaIndex) {
 }
 
 #[test]
-fn a_full_report_is_valid_and_comes_back() {
-    let (text, _) = written(json!({ "intervalHistograms": true }));
-    let mut back: Report = serde_json::from_str(&text).unwrap();
+fn full_report_matches_schema_and_round_trips() {
+    let (text, _) = export(json!({ "intervalHistograms": true }));
+    let mut parsed: Report = serde_json::from_str(&text).unwrap();
     // JSON cannot represent NaN or infinity.
-    assert!(back.phases[0].metrics[0].value.is_nan());
-    assert!(back.thresholds[1].limit.is_nan());
-    back.phases[0].metrics[0].value = 0.0;
-    back.thresholds[1].limit = 0.0;
-    let mut whole = report();
-    whole.phases[0].metrics[0].value = 0.0;
-    whole.thresholds[1].limit = 0.0;
-    assert_eq!(back, whole);
+    assert!(parsed.phases[0].metrics[0].value.is_nan());
+    assert!(parsed.thresholds[1].limit.is_nan());
+    parsed.phases[0].metrics[0].value = 0.0;
+    parsed.thresholds[1].limit = 0.0;
+    let mut expected = report();
+    expected.phases[0].metrics[0].value = 0.0;
+    expected.thresholds[1].limit = 0.0;
+    assert_eq!(parsed, expected);
 }
 
 #[test]
-fn a_column_is_one_line_and_a_compact_document_too() {
-    let (text, _) = written(json!({}));
+fn writes_scalar_arrays_and_compact_output_on_one_line() {
+    let (text, _) = export(json!({}));
     assert!(text.contains("\"service_ns\": [900000,1900000]"), "{text}");
     assert!(text.contains("\"received_ns\": [5,8]"), "{text}");
     assert!(text.ends_with("}\n"));
-    let (text, _) = written(json!({ "compact": true }));
+    let (text, _) = export(json!({ "compact": true }));
     assert_eq!(text.lines().count(), 1);
 }
 
 #[test]
-fn what_takes_room_can_be_left_out() {
-    let has = |series: &Value| {
-        let times = &series["response_time"];
-        assert!(times["percentiles_ns"]["p99.9"].is_u64());
-        times.get("hdr_v2_deflate_base64").is_some()
+fn options_omit_histograms_and_intervals() {
+    let has_histogram = |series: &Value| {
+        let latency = &series["response_time"];
+        assert!(latency["percentiles_ns"]["p99.9"].is_u64());
+        latency.get("hdr_v2_deflate_base64").is_some()
     };
     for derived in [true, false] {
-        let (_, report) = written(json!({ "derivedHistograms": derived }));
-        assert_eq!(has(&report["overall"]), derived);
-        assert_eq!(has(&report["series"][0]), derived);
-        assert_eq!(has(&report["phases"][0]["overall"]), derived);
-        assert!(has(&report["phases"][0]["series"][0]));
-        assert!(!has(&report["intervals"][0]["series"][0]));
+        let (_, report) = export(json!({ "derivedHistograms": derived }));
+        assert_eq!(has_histogram(&report["overall"]), derived);
+        assert_eq!(has_histogram(&report["series"][0]), derived);
+        assert_eq!(has_histogram(&report["phases"][0]["overall"]), derived);
+        assert!(has_histogram(&report["phases"][0]["series"][0]));
+        assert!(!has_histogram(&report["intervals"][0]["series"][0]));
     }
-    let (_, report) = written(json!({ "intervals": false }));
+    let (_, report) = export(json!({ "intervals": false }));
     assert!(report.get("intervals").is_none());
 }
 
 #[test]
-fn the_schema_lets_documents_grow_and_refuses_what_is_no_report() {
-    let (_, good) = written(json!({}));
+fn schema_allows_unknown_fields_and_rejects_invalid_reports() {
+    let (_, valid) = export(json!({}));
     let (schemas, index) = schema();
     let is_valid = |value: &Value| schemas.validate(value, index).is_ok();
     let changed = |pointer: &str, value: Value| {
-        let mut changed = good.clone();
+        let mut changed = valid.clone();
         *changed.pointer_mut(pointer).unwrap() = value;
         changed
     };
-    let more = changed(
+    let extended = changed(
         "/thresholds/0",
         json!({ "expression": "", "measured": null, "limit": 1, "unit": "", "passed": true, "more": 1 }),
     );
-    assert!(is_valid(&more));
-    assert!(serde_json::from_value::<Report>(more).is_ok());
-    for bad in [
+    assert!(is_valid(&extended));
+    assert!(serde_json::from_value::<Report>(extended).is_ok());
+    for invalid in [
         changed("/schema", json!("kperf-host/report/v2")),
         changed("/length_ns", json!(-1)),
         changed("/objects/0/milestones/0/received_ns", json!(["0"])),
@@ -208,12 +208,12 @@ fn the_schema_lets_documents_grow_and_refuses_what_is_no_report() {
         changed("/overall/response_time/percentiles_ns", json!({ "50": 1 })),
         changed("/phases/0/settings", json!({ "rate": 500 })),
     ] {
-        assert!(!is_valid(&bad));
+        assert!(!is_valid(&invalid));
     }
 }
 
 #[test]
-fn a_url_or_a_directory_is_refused_before_the_run() {
+fn rejects_url_and_directory_outputs() {
     for kind in ["http", "directory"] {
         let context = BeginContext {
             run_id: String::new(),

@@ -20,9 +20,9 @@ use kperf_sdk::report::{self, EndState, Outcome};
 const NOT_MEASURED: &str = "not-measured";
 
 /// Extracts the measurement name from the message of a `not-measured` finding.
-fn measurement(message: &str) -> &str {
-    let named = message.split_once(" is not ");
-    named.map_or_else(|| first_word(message), |(name, _)| name)
+fn measurement_name(message: &str) -> &str {
+    let parts = message.split_once(" is not ");
+    parts.map_or_else(|| first_word(message), |(name, _)| name)
 }
 
 fn first_word(message: &str) -> &str {
@@ -31,13 +31,13 @@ fn first_word(message: &str) -> &str {
 
 pub(crate) struct Suite {
     pub(crate) name: String,
-    pub(crate) length_ns: u64,
+    pub(crate) duration_ns: u64,
     pub(crate) cases: Vec<Case>,
 }
 
 pub(crate) struct Case {
     pub(crate) name: String,
-    pub(crate) length_ns: u64,
+    pub(crate) duration_ns: u64,
     /// One message per failure. Empty if the test case passed.
     pub(crate) failures: Vec<String>,
     /// The reason, if the test case was skipped.
@@ -45,7 +45,7 @@ pub(crate) struct Case {
 }
 
 impl Suite {
-    pub(crate) fn failed(&self) -> usize {
+    pub(crate) fn failure_count(&self) -> usize {
         self.cases
             .iter()
             .filter(|case| !case.failures.is_empty())
@@ -54,77 +54,88 @@ impl Suite {
 }
 
 /// Builds the test suite for a run. Empty names default to values from the report.
-pub(crate) fn suite(whole: &report::Report, suite: &str, test: &str) -> Suite {
-    let config_name = name_of_test_config(whole);
-    let has_steps = whole.phases.iter().any(|one| step(&one.name).is_some());
+pub(crate) fn suite(report: &report::Report, suite: &str, test: &str) -> Suite {
+    let config_name = test_config_name(report);
+    let has_steps = report
+        .phases
+        .iter()
+        .any(|phase| step_prefix(&phase.name).is_some());
     let name = match suite {
         "" if config_name.is_some() || has_steps => "ClusterLoaderV2",
         "" => "kperf-host",
-        given => given,
+        configured => configured,
     };
-    let benchmark = whole.plugins.iter().find(|one| one.world == "benchmark");
-    let known = [
+    let benchmark = report
+        .plugins
+        .iter()
+        .find(|plugin| plugin.world == "benchmark");
+    let candidates = [
         Some(test),
         // A test's identifier in a ClusterLoader2 suite is stored as a run label.
-        whole.label("test"),
+        report.label("test"),
         config_name,
-        benchmark.map(|one| one.name.as_str()),
+        benchmark.map(|plugin| plugin.name.as_str()),
     ];
-    let known = known.into_iter().flatten().find(|name| !name.is_empty());
-    let test = known.unwrap_or("run");
+    let first_candidate = candidates
+        .into_iter()
+        .flatten()
+        .find(|name| !name.is_empty());
+    let test = first_candidate.unwrap_or("run");
 
-    let is_search = benchmark.is_some_and(|one| one.name == "search");
-    let are_one = |one: &report::Phase, next: &report::Phase| {
-        is_search || step(&one.name).is_some() && step(&one.name) == step(&next.name)
+    let is_search = benchmark.is_some_and(|plugin| plugin.name == "search");
+    let is_same_case = |phase: &report::Phase, next: &report::Phase| {
+        is_search
+            || step_prefix(&phase.name).is_some()
+                && step_prefix(&phase.name) == step_prefix(&next.name)
     };
-    let phases = whole.phases.chunk_by(are_one).filter_map(|phases| {
+    let phases = report.phases.chunk_by(is_same_case).filter_map(|phases| {
         let name = if is_search {
             "loads"
         } else {
             &phases.first()?.name
         };
-        of_phases(whole, phases, name, test)
+        phase_case(report, phases, name, test)
     });
-    let measurements = whole.metrics.iter().filter(|one| one.name == "case");
-    let measurements = measurements.map(|one| of_measurement(whole, one, test));
+    let measurements = report.metrics.iter().filter(|metric| metric.name == "case");
+    let measurements = measurements.map(|metric| measurement_case(report, metric, test));
     let mut steps: Vec<(Option<u32>, Case)> = phases.chain(measurements).collect();
     // Sort phase steps and measurement steps by number, followed by everything else.
     steps.sort_by_key(|(number, _)| number.unwrap_or(u32::MAX));
-    let thresholds = whole.thresholds.iter().map(|one| Case {
-        name: format!("{test}: [threshold] {}", one.expression),
-        length_ns: 0,
-        failures: exceeded(one).into_iter().collect(),
+    let thresholds = report.thresholds.iter().map(|threshold| Case {
+        name: format!("{test}: [threshold] {}", threshold.expression),
+        duration_ns: 0,
+        failures: threshold_failure(threshold).into_iter().collect(),
         skipped: None,
     });
-    let not_measured = whole
+    let not_measured = report
         .findings
         .iter()
         .filter(|finding| finding.code == NOT_MEASURED)
         .map(|finding| Case {
-            name: format!("{test}: {}", measurement(&finding.message)),
-            length_ns: 0,
+            name: format!("{test}: {}", measurement_name(&finding.message)),
+            duration_ns: 0,
             failures: Vec::new(),
             skipped: Some(finding.message.clone()),
         });
-    let mut cases = vec![overall(whole, test)];
+    let mut cases = vec![overall_case(report, test)];
     cases.extend(steps.into_iter().map(|(_, case)| case));
     cases.extend(thresholds.chain(not_measured));
-    number_repeated(&mut cases);
+    deduplicate_names(&mut cases);
     Suite {
         name: name.to_owned(),
-        length_ns: whole.length_ns,
+        duration_ns: report.length_ns,
         cases,
     }
 }
 
 /// Appends a number to duplicate names: `run: lists`, `run: lists (2)`.
-fn number_repeated(cases: &mut [Case]) {
-    let mut taken = BTreeSet::new();
+fn deduplicate_names(cases: &mut [Case]) {
+    let mut used_names = BTreeSet::new();
     let mut numbers = BTreeMap::new();
     for case in cases {
         let number = numbers.entry(case.name.clone()).or_insert(1_usize);
         let mut name = case.name.clone();
-        while !taken.insert(name.clone()) {
+        while !used_names.insert(name.clone()) {
             *number += 1;
             name = format!("{} ({number})", case.name);
         }
@@ -133,16 +144,20 @@ fn number_repeated(cases: &mut [Case]) {
 }
 
 /// Returns the name of the ClusterLoader2 test config, if the run had one.
-fn name_of_test_config(whole: &report::Report) -> Option<&str> {
-    let mut distributions = whole.distributions.iter();
-    let mut cases = whole.metrics.iter().filter(|one| one.name == "case");
+fn test_config_name(report: &report::Report) -> Option<&str> {
+    let mut distributions = report.distributions.iter();
+    let mut cases = report.metrics.iter().filter(|metric| metric.name == "case");
     distributions
-        .find_map(|one| one.label("measurement").and(one.label("test")))
-        .or_else(|| cases.find_map(|one| one.labels.get("test").map(String::as_str)))
+        .find_map(|distribution| {
+            distribution
+                .label("measurement")
+                .and(distribution.label("test"))
+        })
+        .or_else(|| cases.find_map(|metric| metric.labels.get("test").map(String::as_str)))
 }
 
 /// Returns the `[step: NN]` prefix of a name, if any.
-fn step(name: &str) -> Option<&str> {
+fn step_prefix(name: &str) -> Option<&str> {
     let (number, _) = name.strip_prefix("[step: ")?.split_once(']')?;
     is_number(number)
         .then(|| name.get(..="[step: ".len() + number.len()))
@@ -154,103 +169,103 @@ fn is_number(text: &str) -> bool {
 }
 
 /// Returns the step number in a name, if any.
-fn number(name: &str) -> Option<u32> {
-    let number = step(name)?.trim_start_matches("[step: ");
+fn step_number(name: &str) -> Option<u32> {
+    let number = step_prefix(name)?.trim_start_matches("[step: ");
     number.trim_end_matches(']').parse().ok()
 }
 
 /// Builds the test case for a measurement and returns it with its step number.
-fn of_measurement(
-    whole: &report::Report,
+fn measurement_case(
+    report: &report::Report,
     metric: &report::Metric,
     test: &str,
 ) -> (Option<u32>, Case) {
     let name = metric.labels.get("case").map_or("", String::as_str);
-    let own = errors(whole).filter(|finding| finding.message.starts_with(name));
+    let case_errors = errors(report).filter(|finding| finding.message.starts_with(name));
     let case = Case {
         name: format!("{test}: {name}"),
-        length_ns: (metric.value * 1e9) as u64,
-        failures: own.map(error).collect(),
+        duration_ns: (metric.value * 1e9) as u64,
+        failures: case_errors.map(format_error).collect(),
         skipped: None,
     };
-    (number(name), case)
+    (step_number(name), case)
 }
 
 /// Builds the test case for a phase, or for all phases of a step, and returns it with the step number.
-fn of_phases(
-    whole: &report::Report,
+fn phase_case(
+    report: &report::Report,
     phases: &[report::Phase],
     mut name: &str,
     test: &str,
 ) -> Option<(Option<u32>, Case)> {
     let failed = phases
         .iter()
-        .filter_map(|phase| phase_failure(whole, phase));
+        .filter_map(|phase| phase_failure(report, phase));
     let mut failures: Vec<String> = failed.collect();
-    if let Some(step) = step(name) {
+    if let Some(step) = step_prefix(name) {
         // Concurrent phases of a step have a numbered suffix.
-        if let Some((of_step, number)) = name.rsplit_once(" [phase ")
+        if let Some((step_name, number)) = name.rsplit_once(" [phase ")
             && number.strip_suffix(']').is_some_and(is_number)
         {
-            name = of_step;
+            name = step_name;
         }
-        let of_step = errors(whole).filter(|finding| finding.message.starts_with(step));
-        failures.extend(of_step.map(error));
+        let step_errors = errors(report).filter(|finding| finding.message.starts_with(step));
+        failures.extend(step_errors.map(format_error));
     }
-    if is_success(whole) {
+    if is_success(report) {
         failures.clear();
     }
     // Phases of one step may overlap.
     let start_us = phases.iter().map(|phase| phase.start_unix_us).min()?;
     let ends_ns = phases.iter().map(|phase| {
-        let begins_ns = (phase.start_unix_us - start_us).saturating_mul(1_000);
-        begins_ns.saturating_add(phase.length_ns)
+        let offset_ns = (phase.start_unix_us - start_us).saturating_mul(1_000);
+        offset_ns.saturating_add(phase.length_ns)
     });
     let case = Case {
         name: format!("{test}: {name}"),
-        length_ns: ends_ns.max()?,
+        duration_ns: ends_ns.max()?,
         failures,
         skipped: None,
     };
-    Some((number(name), case))
+    Some((step_number(name), case))
 }
 
 /// Returns true if the run's exit code is 0. In that case no test case fails, even if a benchmark passed despite a
 /// failed phase.
-fn is_success(whole: &report::Report) -> bool {
+fn is_success(report: &report::Report) -> bool {
     matches!(
-        whole.answer.outcome(),
+        report.answer.outcome(),
         Some(Outcome::Passed | Outcome::Completed)
     )
 }
 
-fn errors(whole: &report::Report) -> impl Iterator<Item = &report::Finding> {
-    whole.findings.iter().filter(|finding| finding.is_error())
+fn errors(report: &report::Report) -> impl Iterator<Item = &report::Finding> {
+    report.findings.iter().filter(|finding| finding.is_error())
 }
 
-fn error(finding: &report::Finding) -> String {
+fn format_error(finding: &report::Finding) -> String {
     format!("{}: {}", finding.code, finding.message)
 }
 
-fn overall(whole: &report::Report, test: &str) -> Case {
-    let failures = if is_success(whole) {
+fn overall_case(report: &report::Report, test: &str) -> Case {
+    let failures = if is_success(report) {
         Vec::new()
     } else {
-        let phases = whole.phases.iter();
-        std::iter::once(whole.answer.message.clone())
-            .chain(phases.filter_map(|phase| phase_failure(whole, phase)))
-            .chain(errors(whole).map(error))
-            .chain(whole.thresholds.iter().filter_map(exceeded))
+        let phases = report.phases.iter();
+        std::iter::once(report.answer.message.clone())
+            .chain(phases.filter_map(|phase| phase_failure(report, phase)))
+            .chain(errors(report).map(format_error))
+            .chain(report.thresholds.iter().filter_map(threshold_failure))
             .collect()
     };
     // ClusterLoader2 appends the path of its config in parentheses.
-    let config = whole.environment.get("config");
+    let config = report.environment.get("config");
     Case {
         name: match config {
             Some(config) => format!("{test} overall ({config})"),
             None => format!("{test} overall"),
         },
-        length_ns: whole.length_ns,
+        duration_ns: report.length_ns,
         failures,
         skipped: None,
     }
@@ -258,22 +273,24 @@ fn overall(whole: &report::Report, test: &str) -> Case {
 
 /// Returns a failure message if the phase ended early. An interrupted phase in a completed run is not a failure,
 /// because the benchmark stopped it.
-fn phase_failure(whole: &report::Report, phase: &report::Phase) -> Option<String> {
-    let is_planned = phase.end_state() == Some(EndState::Interrupted) && whole.is_completed();
+fn phase_failure(report: &report::Report, phase: &report::Phase) -> Option<String> {
+    let is_planned = phase.end_state() == Some(EndState::Interrupted) && report.is_completed();
     (!phase.is_completed() && !is_planned)
         .then(|| format!("phase {} ended early: {}", phase.name, phase.ended))
 }
 
-fn exceeded(one: &report::Threshold) -> Option<String> {
-    if one.passed {
+fn threshold_failure(threshold: &report::Threshold) -> Option<String> {
+    if threshold.passed {
         return None;
     }
-    Some(match one.measured {
-        _ if !one.reason.is_empty() => format!("{}: {}", one.expression, one.reason),
+    Some(match threshold.measured {
+        _ if !threshold.reason.is_empty() => {
+            format!("{}: {}", threshold.expression, threshold.reason)
+        }
         Some(measured) => format!(
             "{}: measured {measured} {}, threshold {}",
-            one.expression, one.unit, one.limit
+            threshold.expression, threshold.unit, threshold.limit
         ),
-        None => format!("{}: no samples", one.expression),
+        None => format!("{}: no samples", threshold.expression),
     })
 }

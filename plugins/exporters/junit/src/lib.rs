@@ -10,7 +10,7 @@ mod xml;
 use kperf_sdk::exporter::prelude::*;
 
 /// File name used if the output is a directory. ClusterLoader2 uses the same name.
-const FILE: &str = "junit.xml";
+const FILE_NAME: &str = "junit.xml";
 
 /// Writes JUnit XML with test cases for the run, its phases and its thresholds. If the output is a directory, the file
 /// is named `junit.xml`.
@@ -47,10 +47,10 @@ impl Exporter for JUnit {
         })
     }
 
-    fn finish(self, whole: Report) -> Result<(), Failure> {
-        let suite = cases::suite(&whole, &self.config.suite, &self.config.test);
+    fn finish(self, report: Report) -> Result<(), Failure> {
+        let suite = cases::suite(&report, &self.config.suite, &self.config.test);
         let mut output = if self.to_directory {
-            Output::open_in(&self.sink, FILE)?
+            Output::open_in(&self.sink, FILE_NAME)?
         } else {
             Output::open(&self.sink)?
         };

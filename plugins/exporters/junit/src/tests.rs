@@ -22,7 +22,7 @@ fn phase(name: &str, ended: &str) -> report::Phase {
     }
 }
 
-fn answer(outcome: &str, message: &str) -> report::Answer {
+fn run_result(outcome: &str, message: &str) -> report::Answer {
     report::Answer {
         outcome: outcome.to_owned(),
         message: message.to_owned(),
@@ -40,9 +40,9 @@ fn threshold(expression: &str, measured: Option<f64>, passed: bool) -> report::T
     }
 }
 
-fn summary(phases: Vec<report::Phase>, thresholds: Vec<report::Threshold>) -> Report {
+fn build_report(phases: Vec<report::Phase>, thresholds: Vec<report::Threshold>) -> Report {
     Report {
-        answer: answer("passed", ""),
+        answer: run_result("passed", ""),
         run_id: "run-1".to_owned(),
         host_version: "0.1.0".to_owned(),
         length_ns: 3_000_000_000,
@@ -55,7 +55,7 @@ fn summary(phases: Vec<report::Phase>, thresholds: Vec<report::Threshold>) -> Re
     }
 }
 
-fn of_clusterloader2(label_pairs: report::Labels) -> report::Distribution {
+fn clusterloader2_distribution(label_pairs: report::Labels) -> report::Distribution {
     report::Distribution {
         name: "pod_startup".to_owned(),
         labels: label_pairs,
@@ -64,7 +64,7 @@ fn of_clusterloader2(label_pairs: report::Labels) -> report::Distribution {
 }
 
 /// Runs the plugin as the host would and returns its output.
-fn written(sink_kind: &str, config: Value, whole: Report) -> String {
+fn export(sink_kind: &str, config: Value, report: Report) -> String {
     testing::reset();
     let context = BeginContext {
         run_id: "run-1".to_owned(),
@@ -75,7 +75,7 @@ fn written(sink_kind: &str, config: Value, whole: Report) -> String {
     let config = kperf_sdk::config::parse(&config.to_string()).unwrap();
     JUnit::begin(context, config)
         .unwrap()
-        .finish(whole)
+        .finish(report)
         .unwrap();
     let name = match sink_kind {
         "directory" => "out/junit.xml",
@@ -104,12 +104,12 @@ fn failure<'a>(case: &Node<'a, 'a>) -> Option<&'a str> {
 }
 
 #[test]
-fn a_run_that_went_well_has_no_failure() {
-    let whole = summary(
+fn passing_run_has_no_failed_cases() {
+    let report = build_report(
         vec![phase("warm-up", "completed"), phase("main", "completed")],
         vec![threshold("response p99 <= 5s", Some(0.25), true)],
     );
-    let text = written("directory", json!({}), whole);
+    let text = export("directory", json!({}), report);
     let document = Document::parse(&text).unwrap();
     let suite = document.root_element();
     for (name, value) in [
@@ -140,24 +140,24 @@ fn a_run_that_went_well_has_no_failure() {
 }
 
 #[test]
-fn whatever_failed_fails_its_case_and_the_run() {
-    let mut whole = summary(
+fn failed_phases_and_thresholds_fail_their_case_and_run() {
+    let mut report = build_report(
         vec![phase("main", "failed"), phase("rest", "completed")],
         vec![
             threshold("pod_startup p99 <= 5s", Some(6.5), false),
             threshold("nothing p99 <= 5s", None, false),
         ],
     );
-    whole.ended = "failed".to_owned();
-    whole.answer = answer("failed", "the run failed");
+    report.ended = "failed".to_owned();
+    report.answer = run_result("failed", "the run failed");
     for severity in ["error", "warning"] {
-        whole.findings.push(report::Finding {
+        report.findings.push(report::Finding {
             severity: severity.to_owned(),
             code: format!("plugin/{severity}"),
             message: "unexpected <value>".to_owned(),
         });
     }
-    let text = written("stdout", json!({}), whole);
+    let text = export("stdout", json!({}), report);
     let document = Document::parse(&text).unwrap();
     assert_eq!(document.root_element().attribute("tests"), Some("5"));
     assert_eq!(document.root_element().attribute("failures"), Some("4"));
@@ -178,8 +178,8 @@ fn whatever_failed_fails_its_case_and_the_run() {
 }
 
 #[test]
-fn a_run_of_clusterloader2_s_measurements_has_its_names() {
-    let mut whole = summary(
+fn clusterloader2_run_uses_clusterloader2_case_names() {
+    let mut report = build_report(
         vec![
             phase("[step: 02] Create deployments", "completed"),
             phase("[step: 04] Scale [them] [phase 0]", "completed"),
@@ -191,31 +191,31 @@ fn a_run_of_clusterloader2_s_measurements_has_its_names() {
         ],
         vec![threshold("pod_startup p99 <= 20s", Some(3.4), true)],
     );
-    whole.answer = answer("failed", "a step failed");
+    report.answer = run_result("failed", "a step failed");
     // The phases of a step run concurrently. These two start 0.5 s apart.
-    whole.phases[1].start_unix_us = 7_000_000;
-    whole.phases[2].start_unix_us = 7_500_000;
-    whole.findings.push(report::Finding {
+    report.phases[1].start_unix_us = 7_000_000;
+    report.phases[2].start_unix_us = 7_500_000;
+    report.findings.push(report::Finding {
         severity: "error".to_owned(),
         code: "plugin/step-failed".to_owned(),
         message: "[step: 02] Create deployments: 1 of 3 operations failed".to_owned(),
     });
     let pair = labels([("measurement", "PodStartupLatency"), ("test", "density")]);
-    whole.distributions.push(of_clusterloader2(pair));
-    whole.environment = labels([("config", "density.yaml")]);
+    report.distributions.push(clusterloader2_distribution(pair));
+    report.environment = labels([("config", "density.yaml")]);
     let case = "[step: 03] Wait [00] - Pods";
-    whole.metrics.push(report::Metric {
+    report.metrics.push(report::Metric {
         name: "case".to_owned(),
         value: 2.5,
         unit: "seconds".to_owned(),
         labels: labels([("case", case)]),
     });
-    whole.findings.push(report::Finding {
+    report.findings.push(report::Finding {
         severity: "error".to_owned(),
         code: "plugin/step-failed".to_owned(),
         message: format!("{case}: timed out"),
     });
-    let text = written("file", json!({}), whole);
+    let text = export("file", json!({}), report);
     let document = Document::parse(&text).unwrap();
     assert_eq!(
         document.root_element().attribute("name"),
@@ -254,40 +254,40 @@ fn a_run_of_clusterloader2_s_measurements_has_its_names() {
 }
 
 #[test]
-fn a_test_of_clusterloader2_without_distributions_has_its_names() {
-    let mut whole = summary(vec![phase("[step: 01] Create", "completed")], Vec::new());
-    let suite_and_first = |whole: &Report| {
-        let text = written("file", json!({}), whole.clone());
+fn detects_clusterloader2_test_name_without_distributions() {
+    let mut report = build_report(vec![phase("[step: 01] Create", "completed")], Vec::new());
+    let suite_and_first = |report: &Report| {
+        let text = export("file", json!({}), report.clone());
         let document = Document::parse(&text).unwrap();
         let suite = document.root_element().attribute("name").unwrap();
         (suite.to_owned(), names(&cases(&document))[0].to_owned())
     };
     let expected = |test: &str| ("ClusterLoaderV2".to_owned(), format!("{test} overall"));
-    assert_eq!(suite_and_first(&whole), expected("run"));
-    whole.metrics.push(report::Metric {
+    assert_eq!(suite_and_first(&report), expected("run"));
+    report.metrics.push(report::Metric {
         name: "case".to_owned(),
         value: 1.0,
         unit: "seconds".to_owned(),
         labels: labels([("case", "[step: 02] Wait [00] - Pods"), ("test", "load")]),
     });
-    assert_eq!(suite_and_first(&whole), expected("load"));
-    whole.labels = labels([("test", "nightly-load")]);
-    assert_eq!(suite_and_first(&whole), expected("nightly-load"));
+    assert_eq!(suite_and_first(&report), expected("load"));
+    report.labels = labels([("test", "nightly-load")]);
+    assert_eq!(suite_and_first(&report), expected("nightly-load"));
 }
 
 #[test]
-fn each_case_has_a_name_of_its_own_that_does_not_depend_on_what_was_measured() {
-    let of = |phases: &[&str], benchmark: &str| {
+fn case_names_are_unique_and_independent_of_results() {
+    let case_names = |phases: &[&str], benchmark: &str| {
         let phases = phases.iter().map(|name| phase(name, "completed"));
-        let limit = threshold("response p99 <= 5s", Some(0.25), true);
-        let mut whole = summary(phases.collect(), vec![limit.clone(), limit]);
-        whole.plugins.push(report::Plugin {
+        let passed = threshold("response p99 <= 5s", Some(0.25), true);
+        let mut report = build_report(phases.collect(), vec![passed.clone(), passed]);
+        report.plugins.push(report::Plugin {
             name: benchmark.to_owned(),
             version: "0.1.0".to_owned(),
             sha256: String::new(),
             world: "benchmark".to_owned(),
         });
-        let text = written("file", json!({}), whole);
+        let text = export("file", json!({}), report);
         let document = Document::parse(&text).unwrap();
         let names: Vec<String> = names(&cases(&document))
             .iter()
@@ -296,7 +296,7 @@ fn each_case_has_a_name_of_its_own_that_does_not_depend_on_what_was_measured() {
         names
     };
     assert_eq!(
-        of(&["a", "a (2)", "a", "b", "a"], "mine"),
+        case_names(&["a", "a (2)", "a", "b", "a"], "mine"),
         [
             "mine overall",
             "mine: a",
@@ -309,22 +309,22 @@ fn each_case_has_a_name_of_its_own_that_does_not_depend_on_what_was_measured() {
         ]
     );
     assert_eq!(
-        of(&["500/s", "1000/s"], "search"),
-        of(&["500/s", "1000/s", "750/s", "750/s again"], "search"),
+        case_names(&["500/s", "1000/s"], "search"),
+        case_names(&["500/s", "1000/s", "750/s", "750/s again"], "search"),
     );
 }
 
 #[test]
-fn names_may_be_given() {
+fn uses_configured_suite_and_test_names() {
     let config = json!({ "suite": "nightly", "test": "list \"pods\"\u{1}" });
-    let text = written("file", config, summary(Vec::new(), Vec::new()));
+    let text = export("file", config, build_report(Vec::new(), Vec::new()));
     let document = Document::parse(&text).unwrap();
     assert_eq!(document.root_element().attribute("name"), Some("nightly"));
     assert_eq!(names(&cases(&document)), ["list \"pods\"\u{fffd} overall"]);
 }
 
 #[test]
-fn a_url_is_refused_before_the_run() {
+fn rejects_url_output() {
     let context = BeginContext {
         run_id: String::new(),
         sink: "out".to_owned(),

@@ -10,48 +10,48 @@ use crate::cases::{Case, Suite};
 pub(crate) fn document(suite: &Suite) -> String {
     let mut text = String::new();
     // Writing to a String cannot fail.
-    let _ = write(&mut text, suite);
+    let _ = write_suite(&mut text, suite);
     text
 }
 
-fn write(to: &mut String, suite: &Suite) -> fmt::Result {
-    writeln!(to, "<?xml version=\"1.0\" encoding=\"UTF-8\"?>")?;
+fn write_suite(out: &mut String, suite: &Suite) -> fmt::Result {
+    writeln!(out, "<?xml version=\"1.0\" encoding=\"UTF-8\"?>")?;
     let name = Escaped(&suite.name);
     writeln!(
-        to,
+        out,
         "  <testsuite name=\"{name}\" tests=\"{}\" failures=\"{}\" errors=\"0\" time=\"{}\">",
         suite.cases.len(),
-        suite.failed(),
-        seconds(suite.length_ns)
+        suite.failure_count(),
+        seconds(suite.duration_ns)
     )?;
     for case in &suite.cases {
-        write_case(to, case, &name)?;
+        write_case(out, case, &name)?;
     }
-    writeln!(to, "  </testsuite>")
+    writeln!(out, "  </testsuite>")
 }
 
-fn write_case(to: &mut String, case: &Case, class: &Escaped<'_>) -> fmt::Result {
+fn write_case(out: &mut String, case: &Case, class: &Escaped<'_>) -> fmt::Result {
     writeln!(
-        to,
+        out,
         "      <testcase name=\"{}\" classname=\"{class}\" time=\"{}\">",
         Escaped(&case.name),
-        seconds(case.length_ns)
+        seconds(case.duration_ns)
     )?;
     if !case.failures.is_empty() {
         writeln!(
-            to,
+            out,
             "          <failure type=\"Failure\">{}</failure>",
             Escaped(&case.failures.join("\n"))
         )?;
     }
-    if let Some(why) = &case.skipped {
+    if let Some(reason) = &case.skipped {
         writeln!(
-            to,
+            out,
             "          <skipped message=\"{}\"></skipped>",
-            Escaped(why)
+            Escaped(reason)
         )?;
     }
-    writeln!(to, "      </testcase>")
+    writeln!(out, "      </testcase>")
 }
 
 fn seconds(ns: u64) -> f64 {

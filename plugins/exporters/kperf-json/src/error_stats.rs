@@ -17,7 +17,7 @@ use kperf_sdk::report;
 /// Format of `errorStats`.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Style {
+pub(crate) enum ErrorStatsFormat {
     /// A map from error class to count.
     #[default]
     Map,
@@ -30,13 +30,13 @@ pub(crate) enum Style {
 #[serde(untagged)]
 pub(crate) enum ErrorStats {
     Map(BTreeMap<String, u64>),
-    Classic(Classic),
+    Classic(ClassicErrorStats),
 }
 
 /// The object that older kperf versions wrote. Its four top-level keys are always present.
 #[derive(Debug, Default, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Classic {
+pub(crate) struct ClassicErrorStats {
     unknown_errors: Vec<String>,
     net_errors: BTreeMap<String, u64>,
     response_codes: BTreeMap<String, u64>,
@@ -62,21 +62,21 @@ impl ErrorStats {
     }
 }
 
-pub(crate) fn error_stats(classes: &report::Counts, style: Style) -> ErrorStats {
+pub(crate) fn error_stats(classes: &report::Counts, style: ErrorStatsFormat) -> ErrorStats {
     match style {
-        Style::Map => {
+        ErrorStatsFormat::Map => {
             let mut map = BTreeMap::new();
             for (class, count) in classes.iter().filter(|(_, count)| **count > 0) {
                 match class.split_once('/') {
                     Some((name, _)) if !is_kperf_class(name) => {
-                        add(&mut map, &format!("unknown/{class}"), *count)
+                        add_count(&mut map, &format!("unknown/{class}"), *count)
                     }
-                    _ => add(&mut map, class, *count),
+                    _ => add_count(&mut map, class, *count),
                 }
             }
             ErrorStats::Map(map)
         }
-        Style::Classic => ErrorStats::Classic(classic(classes)),
+        ErrorStatsFormat::Classic => ErrorStats::Classic(classic_stats(classes)),
     }
 }
 
@@ -86,37 +86,37 @@ pub(crate) fn is_kperf_class(class: &str) -> bool {
     matches!(class, "http" | "http2-protocol" | "connection" | "unknown")
 }
 
-fn classic(classes: &report::Counts) -> Classic {
-    let mut stats = Classic::default();
+fn classic_stats(classes: &report::Counts) -> ClassicErrorStats {
+    let mut stats = ClassicErrorStats::default();
     for (class, &count) in classes.iter().filter(|(_, count)| **count > 0) {
         match class.split_once('/') {
-            Some(("http", code)) => add(&mut stats.response_codes, code, count),
-            Some(("connection", message)) => add(&mut stats.net_errors, message, count),
-            Some(("http2-protocol", message)) if is_of_connection(message) => {
-                add(&mut stats.http2_errors.connection_errors, message, count);
+            Some(("http", code)) => add_count(&mut stats.response_codes, code, count),
+            Some(("connection", message)) => add_count(&mut stats.net_errors, message, count),
+            Some(("http2-protocol", message)) if is_connection_error(message) => {
+                add_count(&mut stats.http2_errors.connection_errors, message, count);
             }
             Some(("http2-protocol", message)) => {
-                add(&mut stats.http2_errors.stream_errors, message, count)
+                add_count(&mut stats.http2_errors.stream_errors, message, count)
             }
-            Some(("unknown", message)) => list(&mut stats.unknown_errors, message, count),
-            _ => list(&mut stats.unknown_errors, class, count),
+            Some(("unknown", message)) => push_repeated(&mut stats.unknown_errors, message, count),
+            _ => push_repeated(&mut stats.unknown_errors, class, count),
         }
     }
     stats
 }
 
-fn is_of_connection(message: &str) -> bool {
+fn is_connection_error(message: &str) -> bool {
     message.contains("GOAWAY") || message.contains("connection lost")
 }
 
-fn add(map: &mut BTreeMap<String, u64>, key: &str, value: u64) {
+fn add_count(map: &mut BTreeMap<String, u64>, key: &str, value: u64) {
     let total = map.entry(key.to_owned()).or_default();
     *total = total.saturating_add(value);
 }
 
-fn list(errors: &mut Vec<String>, message: &str, times: u64) {
-    let room = MAX_UNKNOWN_ERRORS.saturating_sub(errors.len() as u64);
-    errors.extend((0..times.min(room)).map(|_| message.to_owned()));
+fn push_repeated(errors: &mut Vec<String>, message: &str, count: u64) {
+    let capacity = MAX_UNKNOWN_ERRORS.saturating_sub(errors.len() as u64);
+    errors.extend((0..count.min(capacity)).map(|_| message.to_owned()));
 }
 
 #[cfg(test)]

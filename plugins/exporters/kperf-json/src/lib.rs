@@ -10,7 +10,7 @@ mod report;
 use kperf_formats::go_json;
 use kperf_sdk::{exporter::prelude::*, samples};
 
-use error_stats::Style;
+use error_stats::ErrorStatsFormat;
 use serde::Serialize;
 
 /// Writes results in kperf's JSON format. Latencies are response times, measured from the scheduled send time, so they
@@ -24,7 +24,7 @@ struct Config {
     format: Format,
     /// Format of the error counts. `map` writes a map from error class to count. `classic` writes the object with
     /// `responseCodes`, `netErrors`, `http2Errors` and `unknownErrors` that kperf used until December 2024.
-    error_stats: Style,
+    error_stats: ErrorStatsFormat,
 }
 
 #[derive(Clone, Copy, Default, Deserialize, Serialize, JsonSchema)]
@@ -43,7 +43,7 @@ enum Format {
 struct KperfJson {
     sink: String,
     format: Format,
-    style: Style,
+    style: ErrorStatsFormat,
 }
 
 impl Exporter for KperfJson {
@@ -64,13 +64,13 @@ impl Exporter for KperfJson {
         })
     }
 
-    fn finish(self, mut whole: Report) -> Result<(), Failure> {
-        samples::load(0, &mut whole);
+    fn finish(self, mut run: Report) -> Result<(), Failure> {
+        samples::load(0, &mut run);
         let mut output = Output::open(&self.sink)?;
         match self.format {
-            Format::Envelope => go_json::write(&mut output, &report::envelope(&whole, self.style))?,
-            Format::Flat => go_json::write(&mut output, &report::flat(&whole, self.style))?,
-            Format::Group => go_json::write(&mut output, &report::group(&whole, self.style))?,
+            Format::Envelope => go_json::write(&mut output, &report::envelope(&run, self.style))?,
+            Format::Flat => go_json::write(&mut output, &report::flat(&run, self.style))?,
+            Format::Group => go_json::write(&mut output, &report::group(&run, self.style))?,
         }
         output.finish()
     }

@@ -8,7 +8,7 @@ use kperf_formats::go_json;
 use kperf_sdk::report;
 
 /// `[percentile, seconds]` pairs in ascending order.
-pub(crate) type Pairs = Vec<[f64; 2]>;
+pub(crate) type PercentilePairs = Vec<[f64; 2]>;
 
 const PERCENTILES: [f64; 6] = [0.0, 0.5, 0.9, 0.95, 0.99, 1.0];
 
@@ -21,16 +21,16 @@ impl Latencies {
         Self(values_ns)
     }
 
-    pub(crate) fn merged<'a>(parts: impl Iterator<Item = &'a Self>) -> Self {
+    pub(crate) fn merge<'a>(parts: impl Iterator<Item = &'a Self>) -> Self {
         Self::new(parts.flat_map(|part| part.0.iter().copied()).collect())
     }
 
-    pub(crate) fn seconds(self) -> Vec<f64> {
+    pub(crate) fn into_seconds(self) -> Vec<f64> {
         self.0.into_iter().map(go_json::seconds).collect()
     }
 
     /// Uses kperf's rule, without interpolation: the index is `ceil(n × p)`, minus one if it is above zero.
-    pub(crate) fn percentiles(&self) -> Pairs {
+    pub(crate) fn percentiles(&self) -> PercentilePairs {
         let count = self.0.len() as f64;
         PERCENTILES
             .iter()
@@ -45,7 +45,7 @@ impl Latencies {
 }
 
 /// Reads the percentiles from a histogram, using the next higher quantile if the exact one is missing.
-pub(crate) fn of_histogram(histogram: &report::Histogram) -> Pairs {
+pub(crate) fn histogram_percentiles(histogram: &report::Histogram) -> PercentilePairs {
     if histogram.count == 0 {
         return Vec::new();
     }

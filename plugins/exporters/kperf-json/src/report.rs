@@ -18,22 +18,22 @@ use serde::Serialize;
 use kperf_sdk::report;
 
 use crate::{
-    error_stats::{ErrorStats, Style, error_stats, is_kperf_class},
-    percentiles::{Latencies, Pairs, of_histogram},
+    error_stats::{ErrorStats, ErrorStatsFormat, error_stats, is_kperf_class},
+    percentiles::{Latencies, PercentilePairs, histogram_percentiles},
 };
 
 /// The output of `kperf runner run` since v0.3.5.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Envelope {
-    pub(crate) per_spec_results: Vec<Report>,
-    pub(crate) aggregated: Report,
+    pub(crate) per_spec_results: Vec<KperfReport>,
+    pub(crate) aggregated: KperfReport,
 }
 
 /// The output of earlier versions. Both parts of the envelope also have this format.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Report {
+pub(crate) struct KperfReport {
     total: u64,
     duration: String,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -42,35 +42,35 @@ pub(crate) struct Report {
     error_stats: ErrorStats,
     total_received_bytes: u64,
     #[serde(flatten)]
-    response_times: Times,
+    response_times: LatencyStats,
     /// A kperf-host extension that kperf does not write.
-    #[serde(skip_serializing_if = "Times::is_empty")]
-    service_times: Times,
+    #[serde(skip_serializing_if = "LatencyStats::is_empty")]
+    service_times: LatencyStats,
 }
 
 /// Response times or service times, under kperf's field names.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Times {
+struct LatencyStats {
     #[serde(rename = "latenciesByURL", skip_serializing_if = "BTreeMap::is_empty")]
     latencies_by_url: BTreeMap<String, Vec<f64>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    percentile_latencies: Pairs,
+    percentile_latencies: PercentilePairs,
     #[serde(
         rename = "percentileLatenciesByURL",
         skip_serializing_if = "BTreeMap::is_empty"
     )]
-    percentile_latencies_by_url: BTreeMap<String, Pairs>,
+    percentile_latencies_by_url: BTreeMap<String, PercentilePairs>,
 }
 
 /// Selects response time (from the scheduled send) or service time (from the actual send).
 #[derive(Clone, Copy)]
-enum Clock {
+enum LatencyKind {
     Response,
     Service,
 }
 
-impl Clock {
+impl LatencyKind {
     fn histogram(self, series: &report::Series) -> &report::Histogram {
         match self {
             Self::Response => &series.response_time,
@@ -86,19 +86,19 @@ impl Clock {
     }
 }
 
-impl Times {
+impl LatencyStats {
     fn new(
-        clock: Clock,
+        kind: LatencyKind,
         phases: &[report::Phase],
         overall: &report::Series,
         series: &[report::Series],
         server: &str,
     ) -> Self {
-        let raw = raw_latencies(clock, phases, server);
+        let raw = raw_latencies(kind, phases, server);
         Self {
             percentile_latencies: match &raw {
-                Some(by_key) => Latencies::merged(by_key.values()).percentiles(),
-                None => of_histogram(clock.histogram(overall)),
+                Some(by_key) => Latencies::merge(by_key.values()).percentiles(),
+                None => histogram_percentiles(kind.histogram(overall)),
             },
             percentile_latencies_by_url: match &raw {
                 Some(by_key) => by_key
@@ -107,15 +107,20 @@ impl Times {
                     .collect(),
                 None => series
                     .iter()
-                    .map(|one| (one, clock.histogram(one)))
-                    .filter(|(_, times)| times.count > 0)
-                    .map(|(one, times)| (key(&one.name, server), of_histogram(times)))
+                    .map(|series| (series, kind.histogram(series)))
+                    .filter(|(_, histogram)| histogram.count > 0)
+                    .map(|(series, histogram)| {
+                        (
+                            url_key(&series.name, server),
+                            histogram_percentiles(histogram),
+                        )
+                    })
                     .collect(),
             },
             latencies_by_url: raw
                 .unwrap_or_default()
                 .into_iter()
-                .map(|(key, latencies)| (key, latencies.seconds()))
+                .map(|(key, latencies)| (key, latencies.into_seconds()))
                 .collect(),
         }
     }
@@ -142,91 +147,94 @@ struct ResponseError {
 }
 
 /// Builds a report per phase and an aggregated report.
-pub(crate) fn envelope(whole: &report::Report, style: Style) -> Envelope {
-    let server = whole.server.trim_end_matches('/');
+pub(crate) fn envelope(run: &report::Report, style: ErrorStatsFormat) -> Envelope {
+    let server = run.server.trim_end_matches('/');
     Envelope {
-        per_spec_results: whole
+        per_spec_results: run
             .phases
             .iter()
             .map(|phase| phase_report(phase, server, style))
             .collect(),
-        aggregated: aggregated(whole, server, style),
+        aggregated: aggregated(run, server, style),
     }
 }
 
 /// Builds the single report of older versions, from the only phase or from the aggregate of all phases.
-pub(crate) fn flat(whole: &report::Report, style: Style) -> Report {
-    let server = whole.server.trim_end_matches('/');
-    match whole.phases.as_slice() {
-        [only] => phase_report(only, server, style),
-        _ => aggregated(whole, server, style),
+pub(crate) fn flat(run: &report::Report, style: ErrorStatsFormat) -> KperfReport {
+    let server = run.server.trim_end_matches('/');
+    match run.phases.as_slice() {
+        [phase] => phase_report(phase, server, style),
+        _ => aggregated(run, server, style),
     }
 }
 
 /// Builds the single report of a runner group. Pipelines divide the number of failures by its `total`.
-pub(crate) fn group(whole: &report::Report, style: Style) -> Report {
-    let mut report = flat(whole, style);
-    report.total = whole.overall.succeeded;
+pub(crate) fn group(run: &report::Report, style: ErrorStatsFormat) -> KperfReport {
+    let mut report = flat(run, style);
+    report.total = run.overall.succeeded;
     report.response_times.latencies_by_url.clear();
     report.service_times.latencies_by_url.clear();
     report
 }
 
-fn phase_report(phase: &report::Phase, server: &str, style: Style) -> Report {
-    let times = |clock| {
+fn phase_report(phase: &report::Phase, server: &str, style: ErrorStatsFormat) -> KperfReport {
+    let latency_stats = |kind| {
         let phases = std::slice::from_ref(phase);
-        Times::new(clock, phases, &phase.overall, &phase.series, server)
+        LatencyStats::new(kind, phases, &phase.overall, &phase.series, server)
     };
-    Report {
+    KperfReport {
         total: total(phase),
-        duration: go_duration::text(longest_ns(&phase.metrics).unwrap_or(phase.length_ns)),
+        duration: go_duration::format(
+            max_runner_duration_ns(&phase.metrics).unwrap_or(phase.length_ns),
+        ),
         errors: errors(phase, server),
         error_stats: error_stats(&phase.overall.errors, style),
         total_received_bytes: received_bytes(&phase.overall),
-        response_times: times(Clock::Response),
-        service_times: times(Clock::Service),
+        response_times: latency_stats(LatencyKind::Response),
+        service_times: latency_stats(LatencyKind::Service),
     }
 }
 
-fn aggregated(whole: &report::Report, server: &str, style: Style) -> Report {
-    let times = |clock| Times::new(clock, &whole.phases, &whole.overall, &whole.series, server);
-    let length_ns = whole
+fn aggregated(run: &report::Report, server: &str, style: ErrorStatsFormat) -> KperfReport {
+    let latency_stats =
+        |kind| LatencyStats::new(kind, &run.phases, &run.overall, &run.series, server);
+    let length_ns = run
         .phases
         .iter()
         .map(|phase| u128::from(phase.length_ns))
         .sum::<u128>();
-    Report {
-        total: whole.phases.iter().map(total).fold(0, u64::saturating_add),
-        duration: go_duration::text(
-            longest_ns(&whole.metrics)
+    KperfReport {
+        total: run.phases.iter().map(total).fold(0, u64::saturating_add),
+        duration: go_duration::format(
+            max_runner_duration_ns(&run.metrics)
                 .unwrap_or_else(|| u64::try_from(length_ns).unwrap_or(u64::MAX)),
         ),
-        errors: whole
+        errors: run
             .phases
             .iter()
             .flat_map(|phase| errors(phase, server))
             .collect(),
-        error_stats: error_stats(&whole.overall.errors, style),
-        total_received_bytes: received_bytes(&whole.overall),
-        response_times: times(Clock::Response),
-        service_times: times(Clock::Service),
+        error_stats: error_stats(&run.overall.errors, style),
+        total_received_bytes: received_bytes(&run.overall),
+        response_times: latency_stats(LatencyKind::Response),
+        service_times: latency_stats(LatencyKind::Service),
     }
 }
 
 /// kperf counts bodies after decompression.
 fn received_bytes(series: &report::Series) -> u64 {
-    let unpacked = series.counters.get("uncompressed_bytes");
-    unpacked.copied().unwrap_or(series.received_bytes)
+    let uncompressed = series.counters.get("uncompressed_bytes");
+    uncompressed.copied().unwrap_or(series.received_bytes)
 }
 
 /// Returns the duration of the slowest runner, which kperf reports for runner groups. Only merged reports have this
 /// metric.
-fn longest_ns(metrics: &[report::Metric]) -> Option<u64> {
-    let longest = metrics
+fn max_runner_duration_ns(metrics: &[report::Metric]) -> Option<u64> {
+    let metric = metrics
         .iter()
         .find(|metric| metric.name == "longest_runner")?;
-    let longest = Duration::try_from_secs_f64(longest.value).ok()?;
-    u64::try_from(longest.as_nanos()).ok()
+    let duration = Duration::try_from_secs_f64(metric.value).ok()?;
+    u64::try_from(duration.as_nanos()).ok()
 }
 
 /// Returns the configured total, or the number of requests sent if there is none. Merged reports always use the number
@@ -247,7 +255,7 @@ fn total(phase: &report::Phase) -> u64 {
 /// Returns sorted latencies by key, or `None` unless every phase has raw data. Percentiles of a subset of the requests
 /// would be silently wrong.
 fn raw_latencies(
-    clock: Clock,
+    kind: LatencyKind,
     phases: &[report::Phase],
     server: &str,
 ) -> Option<BTreeMap<String, Latencies>> {
@@ -265,10 +273,10 @@ fn raw_latencies(
         let keys: Vec<String> = phase
             .series
             .iter()
-            .map(|series| key(&series.name, server))
+            .map(|series| url_key(&series.name, server))
             .collect();
         let mut columns: Vec<Vec<u64>> = vec![Vec::new(); keys.len()];
-        let exchanges = raw.series.iter().zip(clock.column(raw)).zip(&raw.failure);
+        let exchanges = raw.series.iter().zip(kind.column(raw)).zip(&raw.failure);
         for ((series, ns), failure) in exchanges {
             if let (0, Some(column)) = (*failure, columns.get_mut(*series as usize)) {
                 column.push(*ns);
@@ -302,7 +310,7 @@ fn errors(phase: &report::Phase, server: &str) -> Vec<ResponseError> {
             let name = phase
                 .series
                 .get(*series as usize)
-                .map(|one| one.name.as_str())
+                .map(|series| series.name.as_str())
                 .unwrap_or_default();
             let (method, url) = method_and_url(name, server);
             let (class, code, message) = match failure.class.as_str() {
@@ -313,7 +321,7 @@ fn errors(phase: &report::Phase, server: &str) -> Vec<ResponseError> {
             Some(ResponseError {
                 method,
                 url,
-                timestamp: rfc3339_nano(*intended_unix_us, *response_ns),
+                timestamp: end_timestamp(*intended_unix_us, *response_ns),
                 duration: go_json::seconds(*response_ns),
                 class: class.to_owned(),
                 code,
@@ -324,27 +332,27 @@ fn errors(phase: &report::Phase, server: &str) -> Vec<ResponseError> {
 }
 
 /// Formats the end time of a request in UTC. kperf uses its local time zone. Both use RFC 3339 with nanoseconds.
-fn rfc3339_nano(intended_unix_us: u64, response_ns: u64) -> String {
-    rfc3339::text(u128::from(intended_unix_us) * 1_000 + u128::from(response_ns))
+fn end_timestamp(scheduled_unix_us: u64, response_ns: u64) -> String {
+    rfc3339::format_nanos(u128::from(scheduled_unix_us) * 1_000 + u128::from(response_ns))
 }
 
 /// Turns `LIST /api/v1/pods?limit=1` into `LIST https://10.0.0.1:443/api/v1/pods?limit=1`. A name in another format,
 /// which a third-party generator may use, is returned unchanged.
-fn key(name: &str, server: &str) -> String {
-    match split(name) {
+fn url_key(name: &str, server: &str) -> String {
+    match split_method_and_path(name) {
         Some((method, path)) => format!("{method} {server}{path}"),
         None => name.to_owned(),
     }
 }
 
 fn method_and_url(name: &str, server: &str) -> (String, String) {
-    match split(name) {
+    match split_method_and_path(name) {
         Some((method, path)) => (method.to_owned(), format!("{server}{path}")),
         None => (String::new(), name.to_owned()),
     }
 }
 
-fn split(name: &str) -> Option<(&str, &str)> {
+fn split_method_and_path(name: &str) -> Option<(&str, &str)> {
     let (method, path) = name.split_once(' ')?;
     let is_method =
         !method.is_empty() && method.bytes().all(|b| b.is_ascii_uppercase() || b == b'_');

@@ -50,7 +50,7 @@ fn phase(settings: &[(&str, &str)]) -> report::Phase {
     }
 }
 
-fn summary(phases: Vec<report::Phase>) -> Report {
+fn build_report(phases: Vec<report::Phase>) -> Report {
     Report {
         run_id: "run-1".to_owned(),
         host_version: "0.1.0".to_owned(),
@@ -87,7 +87,7 @@ fn with_raw(mut phase: report::Phase) -> report::Phase {
     phase
 }
 
-fn written(config: Value, whole: Report) -> String {
+fn export(config: Value, run: Report) -> String {
     testing::reset();
     let context = BeginContext {
         run_id: String::new(),
@@ -98,37 +98,39 @@ fn written(config: Value, whole: Report) -> String {
     let config = kperf_sdk::config::parse(&config.to_string()).unwrap();
     KperfJson::begin(context, config)
         .unwrap()
-        .finish(whole)
+        .finish(run)
         .unwrap();
     String::from_utf8(testing::sink("r").unwrap()).unwrap()
 }
 
 #[test]
-fn merged_runners_have_what_they_sent_and_the_longest_of_their_lengths() {
-    let longest = |seconds| report::Metric {
+fn merged_runners_report_requests_sent_and_max_duration() {
+    let longest_runner_metric = |seconds| report::Metric {
         name: "longest_runner".to_owned(),
         value: seconds,
         unit: "seconds".to_owned(),
         ..report::Metric::default()
     };
-    let mut one = phase(&[("total", "4000"), ("runners", "2")]);
-    one.metrics.push(longest(50.000000001));
-    let mut whole = summary(vec![one.clone(), one]);
-    whole.metrics.push(longest(90.25));
-    let report: Value = serde_json::from_str(&written(json!({}), whole.clone())).unwrap();
+    let mut merged_phase = phase(&[("total", "4000"), ("runners", "2")]);
+    merged_phase
+        .metrics
+        .push(longest_runner_metric(50.000000001));
+    let mut run = build_report(vec![merged_phase.clone(), merged_phase]);
+    run.metrics.push(longest_runner_metric(90.25));
+    let report: Value = serde_json::from_str(&export(json!({}), run.clone())).unwrap();
     assert_eq!(report["perSpecResults"][0]["total"], 4);
     assert_eq!(report["perSpecResults"][0]["duration"], "50.000000001s");
     assert_eq!(report["aggregated"]["total"], 8);
     assert_eq!(report["aggregated"]["duration"], "1m30.25s");
-    let flat: Value = serde_json::from_str(&written(json!({"format": "flat"}), whole)).unwrap();
+    let flat: Value = serde_json::from_str(&export(json!({"format": "flat"}), run)).unwrap();
     assert_eq!(flat, report["aggregated"]);
 }
 
 #[test]
-fn the_envelope_is_kperf_s_byte_for_byte() {
-    let text = written(
+fn envelope_matches_kperf_byte_for_byte() {
+    let text = export(
         json!({}),
-        summary(vec![
+        build_report(vec![
             phase(&[("total", "4000")]),
             phase(&[("duration_ns", "5")]),
         ]),
@@ -181,7 +183,10 @@ fn the_envelope_is_kperf_s_byte_for_byte() {
 
 #[test]
 fn raw_data_makes_percentiles_exact_and_lists_errors() {
-    let text = written(json!({}), summary(vec![with_raw(phase(&[("total", "4")]))]));
+    let text = export(
+        json!({}),
+        build_report(vec![with_raw(phase(&[("total", "4")]))]),
+    );
     let json: Value = serde_json::from_str(&text).unwrap();
     let report = &json["perSpecResults"][0];
     let key = "LIST https://10.0.0.1:443/api/v1/pods?limit=500&timeout=1m0s";
@@ -247,26 +252,26 @@ fn raw_data_makes_percentiles_exact_and_lists_errors() {
     .chain(["serviceTimes"])
     .collect();
     let part = &text[text.find("perSpecResults").unwrap()..text.find("aggregated").unwrap()];
-    let places: Vec<usize> = order
+    let offsets: Vec<usize> = order
         .iter()
         .map(|name| part.find(&format!("\"{name}\":")).unwrap())
         .collect();
-    assert!(places.is_sorted(), "{places:?}");
+    assert!(offsets.is_sorted(), "{offsets:?}");
 }
 
 #[test]
-fn raw_data_of_all_phases_is_merged_and_of_some_is_not_used_for_all() {
+fn aggregates_raw_data_only_if_every_phase_has_it() {
     let key = "LIST https://10.0.0.1:443/api/v1/pods?limit=500&timeout=1m0s";
-    let both = summary(vec![with_raw(phase(&[])), with_raw(phase(&[]))]);
-    let json: Value = serde_json::from_str(&written(json!({}), both)).unwrap();
+    let complete = build_report(vec![with_raw(phase(&[])), with_raw(phase(&[]))]);
+    let json: Value = serde_json::from_str(&export(json!({}), complete)).unwrap();
     assert_eq!(
         json["aggregated"]["latenciesByURL"][key],
         json!([0.004, 0.004, 0.005, 0.005, 0.006, 0.006])
     );
     assert_eq!(json["aggregated"]["errors"].as_array().unwrap().len(), 2);
 
-    let one = summary(vec![with_raw(phase(&[])), phase(&[])]);
-    let json: Value = serde_json::from_str(&written(json!({}), one)).unwrap();
+    let partial = build_report(vec![with_raw(phase(&[])), phase(&[])]);
+    let json: Value = serde_json::from_str(&export(json!({}), partial)).unwrap();
     assert!(json["aggregated"].get("latenciesByURL").is_none());
     assert_eq!(
         json["aggregated"]["percentileLatencies"][5][1], 0.02,
@@ -275,22 +280,22 @@ fn raw_data_of_all_phases_is_merged_and_of_some_is_not_used_for_all() {
 }
 
 #[test]
-fn bytes_are_counted_as_if_no_body_was_compressed() {
-    let mut whole = summary(vec![phase(&[])]);
-    let counters = &mut whole.phases[0].overall.counters;
+fn received_bytes_use_uncompressed_size() {
+    let mut run = build_report(vec![phase(&[])]);
+    let counters = &mut run.phases[0].overall.counters;
     counters.insert("uncompressed_bytes".to_owned(), 98_765);
-    let report: Value = serde_json::from_str(&written(json!({}), whole)).unwrap();
+    let report: Value = serde_json::from_str(&export(json!({}), run)).unwrap();
     assert_eq!(report["perSpecResults"][0]["totalReceivedBytes"], 98_765);
     assert_eq!(report["aggregated"]["totalReceivedBytes"], 1234);
 }
 
 #[test]
-fn empty_parts_are_left_out() {
+fn omits_empty_fields() {
     let mut empty = phase(&[]);
     empty.overall = series("", 0, 0);
     empty.series = vec![series(LIST, 0, 0)];
     empty.length_ns = 0;
-    let text = written(json!({ "format": "flat" }), summary(vec![empty]));
+    let text = export(json!({ "format": "flat" }), build_report(vec![empty]));
     assert_eq!(
         text,
         "{\n  \"total\": 0,\n  \"duration\": \"0s\",\n  \"totalReceivedBytes\": 1234\n}\n"
@@ -298,34 +303,37 @@ fn empty_parts_are_left_out() {
 }
 
 #[test]
-fn flat_is_the_only_spec_or_all_of_them() {
-    let one: Value = serde_json::from_str(&written(
+fn flat_format_writes_single_phase_or_aggregate() {
+    let single: Value = serde_json::from_str(&export(
         json!({ "format": "flat" }),
-        summary(vec![phase(&[("total", "7")])]),
+        build_report(vec![phase(&[("total", "7")])]),
     ))
     .unwrap();
     assert_eq!(
-        (&one["total"], &one["errorStats"]["http/429"]),
+        (&single["total"], &single["errorStats"]["http/429"]),
         (&json!(7), &json!(1))
     );
     let config = json!({ "format": "flat", "errorStats": "classic" });
-    let two: Value =
-        serde_json::from_str(&written(config, summary(vec![phase(&[]), phase(&[])]))).unwrap();
-    assert_eq!(two["total"], 8);
-    assert_eq!(two["errorStats"]["responseCodes"], json!({ "429": 2 }));
-    assert_eq!(two["errorStats"]["netErrors"], json!({}));
+    let aggregated: Value =
+        serde_json::from_str(&export(config, build_report(vec![phase(&[]), phase(&[])]))).unwrap();
+    assert_eq!(aggregated["total"], 8);
+    assert_eq!(
+        aggregated["errorStats"]["responseCodes"],
+        json!({ "429": 2 })
+    );
+    assert_eq!(aggregated["errorStats"]["netErrors"], json!({}));
 }
 
 #[test]
-fn a_group_counts_what_succeeded_and_lists_errors_without_latencies() {
+fn group_format_counts_successes_and_omits_raw_latencies() {
     let failing = || {
         let mut failing = with_raw(phase(&[("total", "10")]));
         failing.overall = series("overall", 7, 3);
         failing
     };
-    let mut whole = summary(vec![failing()]);
-    whole.overall = series("overall", 7, 3);
-    let text = written(json!({ "format": "group" }), whole);
+    let mut run = build_report(vec![failing()]);
+    run.overall = series("overall", 7, 3);
+    let text = export(json!({ "format": "group" }), run);
     let report: Value = serde_json::from_str(&text).unwrap();
     assert_eq!(report["total"], 7);
     assert!(report.get("latenciesByURL").is_none(), "{text}");
@@ -334,28 +342,32 @@ fn a_group_counts_what_succeeded_and_lists_errors_without_latencies() {
 }
 
 #[test]
-fn hostile_raw_data_is_skipped_not_indexed() {
-    let mut odd = with_raw(phase(&[]));
-    if let Some(raw) = &mut odd.raw {
+fn skips_raw_data_with_out_of_range_indices() {
+    let mut malformed = with_raw(phase(&[]));
+    if let Some(raw) = &mut malformed.raw {
         raw.series = vec![9, 9, 0];
         raw.failure = vec![0, 77, 0, 0];
         raw.response_ns.truncate(3);
     }
-    let json: Value = serde_json::from_str(&written(json!({}), summary(vec![odd]))).unwrap();
+    let json: Value =
+        serde_json::from_str(&export(json!({}), build_report(vec![malformed]))).unwrap();
     let report = &json["perSpecResults"][0];
     assert_eq!(report["latenciesByURL"].as_object().unwrap().len(), 1);
     assert!(report.get("errors").is_none());
 }
 
 #[test]
-fn options_are_checked() {
-    for bad in [
+fn rejects_invalid_config() {
+    for invalid in [
         r#"{"format": "Flat"}"#,
         r#"{"errorStats": "old"}"#,
         r#"{"errorstats": "map"}"#,
     ] {
         assert_eq!(
-            kperf_sdk::config::parse::<Config>(bad).err().unwrap().code,
+            kperf_sdk::config::parse::<Config>(invalid)
+                .err()
+                .unwrap()
+                .code,
             "invalid-config"
         );
     }

@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 use crate::alerts;
 
 /// Maps the benchmark's distribution names to kube-burner's document names.
-const LATENCIES: [(&str, &str); 11] = [
+const LATENCY_DOCUMENTS: [(&str, &str); 11] = [
     ("pod_latency", "podLatencyQuantilesMeasurement"),
     ("vmi_latency", "vmiLatencyQuantilesMeasurement"),
     ("vmim_latency", "vmimLatencyQuantilesMeasurement"),
@@ -30,21 +30,21 @@ const LATENCIES: [(&str, &str); 11] = [
     ("cudn_latency", "cudnLatencyQuantilesMeasurement"),
     ("node_latency", "nodeLatencyQuantilesMeasurement"),
     ("netpol_latency", "netpolLatencyQuantilesMeasurement"),
-    (OF_SERVICES, "svcLatencyQuantilesMeasurement"),
+    (SERVICE_LATENCY, "svcLatencyQuantilesMeasurement"),
     ("vs_latency", "volumeSnapshotLatencyQuantilesMeasurement"),
 ];
 
 /// kube-burner writes service latencies in nanoseconds and all other latencies in milliseconds.
-const OF_SERVICES: &str = "svc_latency";
+const SERVICE_LATENCY: &str = "svc_latency";
 
 /// Name of the document with a job's configuration, which is embedded in `jobSummary`.
-const CONFIG: &str = "jobConfig";
+const JOB_CONFIG: &str = "jobConfig";
 
 /// Field that holds the ID of an `incrementalLoad` step.
-const STEP: &str = "incrementalLoadUUID";
+const STEP_ID_FIELD: &str = "incrementalLoadUUID";
 
 /// Metrics produced by the benchmark itself, as opposed to a user's metrics profile.
-const OWN: [&str; 13] = [
+const BUILT_IN_METRICS: [&str; 13] = [
     "objects_without_times",
     "job_start",
     "job_elapsed",
@@ -61,10 +61,10 @@ const OWN: [&str; 13] = [
 ];
 
 /// Cluster metadata that kube-burner queries before the run, by key in the report's environment.
-const OF_CLUSTER: [&str; 2] = ["k8sVersion", "totalNodes"];
+const CLUSTER_METADATA: [&str; 2] = ["k8sVersion", "totalNodes"];
 
 /// Maps pod milestones to field names in a pod's document.
-const OF_PODS: [(&str, &str); 6] = [
+const POD_LATENCY_FIELDS: [(&str, &str); 6] = [
     ("PodScheduled", "schedulingLatency"),
     ("PodReadyToStartContainers", "readyToStartContainersLatency"),
     ("Initialized", "initializedLatency"),
@@ -76,71 +76,82 @@ const OF_PODS: [(&str, &str); 6] = [
 /// Documents by file name, without the extension.
 pub(crate) type Files = BTreeMap<String, Vec<Value>>;
 
-pub(crate) fn of(whole: &report::Report) -> Files {
+pub(crate) fn from_report(report: &report::Report) -> Files {
     let mut files = Files::new();
-    let elapsed = whole.metrics.iter().filter(|one| one.name == "job_elapsed");
-    for elapsed in elapsed {
-        let file = files.entry("jobSummary".to_owned()).or_default();
-        file.extend(with_steps(whole, elapsed, job_summary(whole, elapsed)));
-    }
-    let of_profiles = whole
+    let elapsed = report
         .metrics
         .iter()
-        .filter(|one| !OWN.contains(&&*one.name));
-    let end_of = |one: &report::Metric| end_of_job(whole, one.labels.get("job")?);
-    for (one, end_ns) in of_profiles.filter_map(|one| Some((one, end_of(one)?))) {
-        let file = files.entry(one.name.clone()).or_default();
-        file.push(metric(whole, one, end_ns));
+        .filter(|metric| metric.name == "job_elapsed");
+    for elapsed in elapsed {
+        let file = files.entry("jobSummary".to_owned()).or_default();
+        file.extend(split_by_step(report, elapsed, job_summary(report, elapsed)));
+    }
+    let profile_metrics = report
+        .metrics
+        .iter()
+        .filter(|metric| !BUILT_IN_METRICS.contains(&&*metric.name));
+    let job_end = |metric: &report::Metric| job_end_ns(report, metric.labels.get("job")?);
+    for (metric, end_ns) in profile_metrics.filter_map(|metric| Some((metric, job_end(metric)?))) {
+        let file = files.entry(metric.name.clone()).or_default();
+        file.push(metric_document(report, metric, end_ns));
     }
     let has_jobs = !files.is_empty();
-    for alert in alerts::from_report(whole).into_iter().filter(|_| has_jobs) {
+    for alert in alerts::from_report(report).into_iter().filter(|_| has_jobs) {
         let file = files.entry("alert".to_owned()).or_default();
         file.push(json!({
             "metricName": "alert",
-            "uuid": whole.run_id,
-            "timestamp": at(whole, end_of_job(whole, alert.job).unwrap_or(whole.length_ns)),
+            "uuid": report.run_id,
+            "timestamp": timestamp(report, job_end_ns(report, alert.job).unwrap_or(report.length_ns)),
             "severity": alert.severity.as_str(),
             "description": alert.description,
         }));
     }
-    for one in &whole.distributions {
-        let known = LATENCIES.iter().find(|(name, _)| *name == one.name);
-        let (Some((_, document)), Some(job)) = (known, one.label("job")) else {
+    for distribution in &report.distributions {
+        let entry = LATENCY_DOCUMENTS
+            .iter()
+            .find(|(name, _)| *name == distribution.name);
+        let (Some((_, document)), Some(job)) = (entry, distribution.label("job")) else {
             continue;
         };
-        if one.times.count > 0 {
+        if distribution.times.count > 0 {
             let file = files.entry(format!("{document}-{job}")).or_default();
-            file.push(quantiles(whole, document, job, one));
+            file.push(quantiles_document(report, document, job, distribution));
         }
     }
-    for document in whole
+    for document in report
         .documents
         .iter()
-        .filter(|one| one.name != CONFIG && one.name != alerts::DOCUMENT)
+        .filter(|document| document.name != JOB_CONFIG && document.name != alerts::DOCUMENT)
     {
-        let of_objects = serde_json::from_str::<Vec<Value>>(&document.text);
-        if let (Some(job), Ok(mut of_objects)) = (document.labels.get("job"), of_objects) {
-            if let Some(step) = step_id(whole, &document.labels) {
-                for one in &mut of_objects {
-                    one["metadata"][STEP] = (&*step).into();
+        let object_documents = serde_json::from_str::<Vec<Value>>(&document.text);
+        if let (Some(job), Ok(mut object_documents)) =
+            (document.labels.get("job"), object_documents)
+        {
+            if let Some(step) = step_id(report, &document.labels) {
+                for object in &mut object_documents {
+                    object["metadata"][STEP_ID_FIELD] = (&*step).into();
                 }
             }
             let file = files.entry(format!("{}-{job}", document.name));
-            file.or_default().extend(of_objects);
+            file.or_default().extend(object_documents);
         }
     }
     // Reports of the first release have no documents, so build them from the object tables.
-    let tables = whole.objects.iter().filter(|_| whole.documents.is_empty());
+    let tables = report
+        .objects
+        .iter()
+        .filter(|_| report.documents.is_empty());
     for table in tables {
         if let Some(job) = table.name.strip_prefix("podLatency of ") {
-            let pods = (0..table.names.len()).filter_map(|row| pod(whole, job, table, row));
+            let pods =
+                (0..table.names.len()).filter_map(|row| pod_document(report, job, table, row));
             let file = files.entry(format!("podLatencyMeasurement-{job}"));
             file.or_default().extend(pods);
         }
     }
-    leave_out_skipped(&mut files);
-    for fact in OF_CLUSTER {
-        let Some(text) = whole.environment.get(fact) else {
+    remove_skipped_jobs(&mut files);
+    for key in CLUSTER_METADATA {
+        let Some(text) = report.environment.get(key) else {
             continue;
         };
         let value = text
@@ -148,11 +159,11 @@ pub(crate) fn of(whole: &report::Report) -> Files {
             .map_or_else(|_| json!(text), Value::from);
         for (name, documents) in &mut files {
             for document in documents {
-                let place = match &**name {
+                let target = match &**name {
                     "jobSummary" => document,
                     _ => &mut document["metadata"],
                 };
-                place[fact] = value.clone();
+                target[key] = value.clone();
             }
         }
     }
@@ -160,22 +171,23 @@ pub(crate) fn of(whole: &report::Report) -> Files {
 }
 
 /// Removes the documents of jobs with `skipIndexing`.
-fn leave_out_skipped(files: &mut Files) {
+fn remove_skipped_jobs(files: &mut Files) {
     let summaries = files.get("jobSummary").into_iter().flatten();
-    let configs = summaries.map(|summary| &summary[CONFIG]);
+    let configs = summaries.map(|summary| &summary[JOB_CONFIG]);
     let skipped = configs.filter(|config| config["skipIndexing"] == true);
     let skipped: Vec<Value> = skipped.map(|config| config["name"].clone()).collect();
     files.retain(|_, documents| {
-        documents.retain(|one| {
-            !skipped.contains(&one["jobName"]) && !skipped.contains(&one[CONFIG]["name"])
+        documents.retain(|document| {
+            !skipped.contains(&document["jobName"])
+                && !skipped.contains(&document[JOB_CONFIG]["name"])
         });
         !documents.is_empty()
     });
 }
 
 /// Builds the document for a pod. Returns `None` if its creation was not observed.
-fn pod(
-    whole: &report::Report,
+fn pod_document(
+    report: &report::Report,
     job: &str,
     table: &report::ObjectTable,
     row: usize,
@@ -188,76 +200,77 @@ fn pod(
     let created_ns = received_ns("created")?;
     let mut document = json!({
         "metricName": "podLatencyMeasurement",
-        "uuid": whole.run_id,
-        "timestamp": at(whole, created_ns),
+        "uuid": report.run_id,
+        "timestamp": timestamp(report, created_ns),
         "jobName": job,
         "namespace": table.namespaces.get(row),
         "podName": table.names.get(row),
     });
-    for (milestone, name) in OF_PODS {
+    for (milestone, name) in POD_LATENCY_FIELDS {
         // A milestone observed in the same event as the creation has no measurable latency.
         if let Some(reached_ns) = received_ns(milestone).filter(|ns| *ns != created_ns) {
-            put(&mut document, name, reached_ns.saturating_sub(created_ns));
+            insert_latency(&mut document, name, reached_ns.saturating_sub(created_ns));
         }
     }
     Some(document)
 }
 
 /// Inserts a latency in whole milliseconds and in nanoseconds.
-fn put(document: &mut Value, name: &str, ns: u64) {
+fn insert_latency(document: &mut Value, name: &str, ns: u64) {
     document[name] = ((ns + 500_000) / 1_000_000).into();
     document[format!("{name}Ns")] = ns.into();
 }
 
 /// Formats an offset from the start of the run as a timestamp in Go's format.
-fn at(whole: &report::Report, after_ns: u64) -> String {
-    let unix_us = whole.start_unix_us.saturating_add(after_ns / 1000);
-    rfc3339::text(u128::from(unix_us) * 1_000)
+fn timestamp(report: &report::Report, offset_ns: u64) -> String {
+    let unix_us = report.start_unix_us.saturating_add(offset_ns / 1000);
+    rfc3339::format_nanos(u128::from(unix_us) * 1_000)
 }
 
 /// Returns the end of a job, in nanoseconds since the start of the run.
-fn end_of_job(whole: &report::Report, job: &str) -> Option<u64> {
-    let of_job = |name: &str| {
-        let mut metrics = whole.metrics.iter().filter(|known| known.name == name);
-        let found = metrics.find(|known| known.labels.get("job").is_some_and(|own| own == job))?;
+fn job_end_ns(report: &report::Report, job: &str) -> Option<u64> {
+    let job_metric = |name: &str| {
+        let mut metrics = report.metrics.iter().filter(|metric| metric.name == name);
+        let found =
+            metrics.find(|metric| metric.labels.get("job").is_some_and(|label| label == job))?;
         Some(found.value)
     };
-    Some(((of_job("job_start")? + of_job("job_elapsed")?) * 1e9) as u64)
+    Some(((job_metric("job_start")? + job_metric("job_elapsed")?) * 1e9) as u64)
 }
 
-fn metric(whole: &report::Report, one: &report::Metric, end_ns: u64) -> Value {
-    let labels = one.labels.iter().filter(|(key, _)| *key != "job");
+fn metric_document(report: &report::Report, metric: &report::Metric, end_ns: u64) -> Value {
+    let labels = metric.labels.iter().filter(|(key, _)| *key != "job");
     // In the report, `job` is the kube-burner job, so the Prometheus `job` label is stored as `series_job`.
     let labels = labels.map(|(key, value)| (if key == "series_job" { "job" } else { key }, value));
     json!({
-        "metricName": one.name,
-        "uuid": whole.run_id,
-        "timestamp": at(whole, end_ns),
-        "jobName": one.labels.get("job"),
+        "metricName": metric.name,
+        "uuid": report.run_id,
+        "timestamp": timestamp(report, end_ns),
+        "jobName": metric.labels.get("job"),
         "labels": labels.collect::<BTreeMap<_, _>>(),
-        "value": one.value,
+        "value": metric.value,
     })
 }
 
-fn job_summary(whole: &report::Report, elapsed: &report::Metric) -> Value {
-    let of_same = |name: &str| {
-        let mut metrics = whole.metrics.iter();
-        let found = metrics.find(|one| one.name == name && one.labels == elapsed.labels);
-        found.map_or(0.0, |one| one.value)
+fn job_summary(report: &report::Report, elapsed: &report::Metric) -> Value {
+    let job_metric = |name: &str| {
+        let mut metrics = report.metrics.iter();
+        let found = metrics.find(|metric| metric.name == name && metric.labels == elapsed.labels);
+        found.map_or(0.0, |metric| metric.value)
     };
     let label = |name: &str| elapsed.labels.get(name).map_or("", String::as_str);
     let number = |name: &str| label(name).parse::<f64>().unwrap_or(0.0);
-    let (start, problems) = (of_same("job_start"), of_same("job_problems"));
+    let (start, problems) = (job_metric("job_start"), job_metric("job_problems"));
     let ns = |seconds: f64| (seconds * 1e9) as u64;
     let mut summary = json!({
         "metricName": "jobSummary",
-        "uuid": whole.run_id,
-        "timestamp": at(whole, ns(start)),
-        "endTimestamp": at(whole, ns(start + elapsed.value)),
+        "uuid": report.run_id,
+        "timestamp": timestamp(report, ns(start)),
+        "endTimestamp": timestamp(report, ns(start + elapsed.value)),
         "elapsedTime": elapsed.value,
         "passed": problems <= 0.0,
-        "version": format!("kperf-host {}", whole.host_version),
-        "jobConfig": config(whole, label("job")).unwrap_or_else(|| json!({
+        "version": format!("kperf-host {}", report.host_version),
+        "jobConfig": job_config(report, label("job")).unwrap_or_else(|| json!({
             "name": label("job"),
             "jobType": label("type"),
             "jobIterations": number("iterations") as u64,
@@ -265,7 +278,7 @@ fn job_summary(whole: &report::Report, elapsed: &report::Metric) -> Value {
             "burst": number("burst") as u64,
         })),
     });
-    let errors: Vec<String> = alerts::from_report(whole)
+    let errors: Vec<String> = alerts::from_report(report)
         .into_iter()
         .filter(|alert| alert.job == label("job") && alert.severity == Severity::Error)
         .map(|alert| alert.description)
@@ -274,14 +287,18 @@ fn job_summary(whole: &report::Report, elapsed: &report::Metric) -> Value {
         summary["passed"] = false.into();
         summary["executionErrors"] = errors.join(", ").into();
     }
-    for (metric, name) in [
+    for (metric_name, name) in [
         ("churn_start", "churnStartTimestamp"),
         ("churn_end", "churnEndTimestamp"),
     ] {
-        let mut metrics = whole.metrics.iter().filter(|one| one.name == metric);
-        if let Some(moment) = metrics.find(|one| one.labels.get("job") == elapsed.labels.get("job"))
+        let mut metrics = report
+            .metrics
+            .iter()
+            .filter(|metric| metric.name == metric_name);
+        if let Some(offset) =
+            metrics.find(|metric| metric.labels.get("job") == elapsed.labels.get("job"))
         {
-            summary[name] = at(whole, ns(moment.value)).into();
+            summary[name] = timestamp(report, ns(offset.value)).into();
         }
     }
     summary
@@ -289,27 +306,32 @@ fn job_summary(whole: &report::Report, elapsed: &report::Metric) -> Value {
 
 /// Splits the summary of an incremental job into a document per step, plus documents for the periods before the first
 /// step and after the last.
-fn with_steps(whole: &report::Report, elapsed: &report::Metric, summary: Value) -> Vec<Value> {
-    let of_job = |name: &'static str| {
-        let metrics = whole.metrics.iter().filter(move |one| one.name == name);
-        metrics.filter(|one| one.labels.get("job") == elapsed.labels.get("job"))
+fn split_by_step(report: &report::Report, elapsed: &report::Metric, summary: Value) -> Vec<Value> {
+    let job_metrics = |name: &'static str| {
+        let metrics = report
+            .metrics
+            .iter()
+            .filter(move |metric| metric.name == name);
+        metrics.filter(|metric| metric.labels.get("job") == elapsed.labels.get("job"))
     };
-    let during = |start: f64, end: f64| {
+    let summary_between = |start: f64, end: f64| {
         let mut part = summary.clone();
-        part["timestamp"] = at(whole, (start * 1e9) as u64).into();
-        part["endTimestamp"] = at(whole, (end * 1e9) as u64).into();
+        part["timestamp"] = timestamp(report, (start * 1e9) as u64).into();
+        part["endTimestamp"] = timestamp(report, (end * 1e9) as u64).into();
         part["elapsedTime"] = (end - start).into();
         part
     };
-    let start = of_job("job_start").next().map_or(0.0, |one| one.value);
+    let start = job_metrics("job_start")
+        .next()
+        .map_or(0.0, |metric| metric.value);
     let (mut parts, mut last_end) = (Vec::new(), start);
-    for (step, length) in of_job("step_start").zip(of_job("step_elapsed")) {
+    for (step, length) in job_metrics("step_start").zip(job_metrics("step_elapsed")) {
         if parts.is_empty() {
-            parts.push(during(start, step.value));
+            parts.push(summary_between(start, step.value));
         }
         last_end = step.value + length.value;
-        let mut part = during(step.value, last_end);
-        part[STEP] = step_id(whole, &step.labels).into();
+        let mut part = summary_between(step.value, last_end);
+        part[STEP_ID_FIELD] = step_id(report, &step.labels).into();
         let iterations = step.labels.get("iterations");
         let iterations = iterations.and_then(|text| text.parse::<u64>().ok());
         part["jobConfig"]["jobIterations"] = iterations.into();
@@ -318,60 +340,60 @@ fn with_steps(whole: &report::Report, elapsed: &report::Metric, summary: Value) 
     if parts.is_empty() {
         return vec![summary];
     }
-    parts.push(during(last_end, start + elapsed.value));
+    parts.push(summary_between(last_end, start + elapsed.value));
     parts
 }
 
 /// Returns the step ID, if the labels identify a step.
-fn step_id(whole: &report::Report, labels: &report::Labels) -> Option<String> {
+fn step_id(report: &report::Report, labels: &report::Labels) -> Option<String> {
     let (job, iterations) = (labels.get("job")?, labels.get("iterations")?);
-    Some(format!("{}-{job}-{iterations}", whole.run_id))
+    Some(format!("{}-{job}-{iterations}", report.run_id))
 }
 
 /// Returns the configuration of a job, or `None` for reports of the first release.
-fn config(whole: &report::Report, job: &str) -> Option<Value> {
-    let mut documents = whole.documents.iter();
-    let is_own = |one: &&report::Document| {
-        one.name == CONFIG && one.labels.get("job").is_some_and(|name| name == job)
+fn job_config(report: &report::Report, job: &str) -> Option<Value> {
+    let mut documents = report.documents.iter();
+    let is_job_config = |document: &&report::Document| {
+        document.name == JOB_CONFIG && document.labels.get("job").is_some_and(|name| name == job)
     };
-    serde_json::from_str(&documents.find(is_own)?.text).ok()
+    serde_json::from_str(&documents.find(is_job_config)?.text).ok()
 }
 
-fn quantiles(
-    whole: &report::Report,
+fn quantiles_document(
+    report: &report::Report,
     document: &str,
     job: &str,
-    one: &report::Distribution,
+    distribution: &report::Distribution,
 ) -> Value {
     let mut quantiles = json!({
         "metricName": document,
-        "uuid": whole.run_id,
-        "timestamp": at(whole, whole.length_ns),
+        "uuid": report.run_id,
+        "timestamp": timestamp(report, report.length_ns),
         "jobName": job,
-        "quantileName": match one.label("condition").unwrap_or_default() {
+        "quantileName": match distribution.label("condition").unwrap_or_default() {
             "LoadBalancer" => "IPAssigned",
             condition => condition.trim_start_matches("VirtualMachineInstanceMigration"),
         },
     });
-    let times = &one.times;
-    let quantile = |q| times.quantile_ns(q).unwrap_or(0);
+    let histogram = &distribution.times;
+    let quantile = |q| histogram.quantile_ns(q).unwrap_or(0);
     for (name, ns) in [
         ("P99", quantile(0.99)),
         ("P95", quantile(0.95)),
         ("P50", quantile(0.5)),
-        ("min", times.min_ns),
-        ("max", times.max_ns),
-        ("avg", times.mean_ns as u64),
+        ("min", histogram.min_ns),
+        ("max", histogram.max_ns),
+        ("avg", histogram.mean_ns as u64),
     ] {
-        put(&mut quantiles, name, ns);
-        if one.name == OF_SERVICES {
+        insert_latency(&mut quantiles, name, ns);
+        if distribution.name == SERVICE_LATENCY {
             quantiles[name] = ns.into();
         }
     }
     // An incremental load has quantiles for each step.
-    if let Some(iterations) = one.label("iterations") {
+    if let Some(iterations) = distribution.label("iterations") {
         quantiles["jobIterations"] = iterations.parse::<u64>().unwrap_or(0).into();
-        quantiles["metadata"][STEP] = step_id(whole, &one.labels).into();
+        quantiles["metadata"][STEP_ID_FIELD] = step_id(report, &distribution.labels).into();
     }
     quantiles
 }

@@ -40,8 +40,8 @@ impl Exporter for KubeBurnerJson {
         })
     }
 
-    fn finish(self, whole: Report) -> Result<(), Failure> {
-        let files = documents::of(&whole);
+    fn finish(self, report: Report) -> Result<(), Failure> {
+        let files = documents::from_report(&report);
         if files.is_empty() {
             kperf_sdk::warn!(
                 "kube_burner_json has nothing to write: this is not a kube_burner run, or all its jobs set skipIndexing"
@@ -49,14 +49,18 @@ impl Exporter for KubeBurnerJson {
             return Ok(());
         }
         if self.is_url {
-            return self.index(&whole.run_id, files.values().flatten());
+            return self.index(&report.run_id, files.values().flatten());
         }
         for (name, documents) in &files {
             let mut output = Output::open_in(&self.sink, &format!("{}.json", file_name(name)))?;
             output.write_all(&serde_json::to_vec_pretty(documents)?)?;
             output.finish()?;
         }
-        for profile in whole.documents.iter().filter(|one| one.name == "pprof") {
+        for profile in report
+            .documents
+            .iter()
+            .filter(|document| document.name == "pprof")
+        {
             let name = profile.labels.get("file").map_or("", String::as_str);
             let mut output = Output::open_in(&self.sink, &format!("{}.pprof", file_name(name)))?;
             packed::unpack(&profile.text, &mut output)?;
@@ -68,11 +72,11 @@ impl Exporter for KubeBurnerJson {
 
 /// Maximum number of documents in a bulk request. The response has a status per document, and the host keeps only 64
 /// KiB of it.
-const MOST_DOCUMENTS: usize = 1_000;
+const MAX_BATCH_DOCUMENTS: usize = 1_000;
 /// Maximum size of a bulk request, the same as kube-burner's. Hosted indexes reject requests of 10 MB.
-const MOST_BYTES: usize = 5_000_000;
+const MAX_BATCH_BYTES: usize = 5_000_000;
 /// Delay before each attempt. Only documents that the index rejected with HTTP 429 are retried.
-const PAUSES_MS: [u64; 6] = [0, 250, 500, 1_000, 2_000, 4_000];
+const BACKOFF_MS: [u64; 6] = [0, 250, 500, 1_000, 2_000, 4_000];
 
 impl KubeBurnerJson {
     /// Indexes all documents. Document IDs are derived from the run ID, so a retry creates no duplicates.
@@ -81,66 +85,66 @@ impl KubeBurnerJson {
         run_id: &str,
         documents: impl Iterator<Item = &'d Value>,
     ) -> Result<(), Failure> {
-        let with_action = |(number, document): (usize, &Value)| {
-            let action = serde_json::json!({"index": {"_id": format!("{run_id}-{number}")}});
+        let with_action = |(index, document): (usize, &Value)| {
+            let action = serde_json::json!({"index": {"_id": format!("{run_id}-{index}")}});
             format!("{action}\n{document}\n")
         };
-        let mut waiting: Vec<String> = documents.enumerate().map(with_action).collect();
-        let mut refused = Vec::new();
-        for pause_ms in PAUSES_MS {
-            std::thread::sleep(Duration::from_millis(pause_ms));
-            let mut again = Vec::new();
-            let mut rest = &waiting[..];
-            while !rest.is_empty() {
-                let (piece, after) = rest.split_at(length_of_piece(rest));
-                for (document, status) in piece.iter().zip(self.send(piece)?) {
+        let mut pending: Vec<String> = documents.enumerate().map(with_action).collect();
+        let mut rejected = Vec::new();
+        for delay_ms in BACKOFF_MS {
+            std::thread::sleep(Duration::from_millis(delay_ms));
+            let mut to_retry = Vec::new();
+            let mut remaining = &pending[..];
+            while !remaining.is_empty() {
+                let (batch, tail) = remaining.split_at(batch_len(remaining));
+                for (document, status) in batch.iter().zip(self.send_batch(batch)?) {
                     match status {
                         200..300 => {}
-                        429 => again.push(document.clone()),
-                        _ => refused.push(document.clone()),
+                        429 => to_retry.push(document.clone()),
+                        _ => rejected.push(document.clone()),
                     }
                 }
-                rest = after;
+                remaining = tail;
             }
-            waiting = again;
-            if waiting.is_empty() {
+            pending = to_retry;
+            if pending.is_empty() {
                 break;
             }
         }
-        if let Some(first) = refused.first() {
+        if let Some(first) = rejected.first() {
             let receipt = self.post("/_bulk", first.clone())?;
-            let count = refused.len();
+            let count = rejected.len();
             let message =
                 format!("cannot index {count} of the documents: the first was rejected with");
-            return Err(failure(&message, &receipt));
+            return Err(response_failure(&message, &receipt));
         }
-        if waiting.is_empty() {
+        if pending.is_empty() {
             return Ok(());
         }
-        let (count, tries) = (waiting.len(), PAUSES_MS.len());
+        let (count, attempts) = (pending.len(), BACKOFF_MS.len());
         let message = format!(
-            "cannot index {count} of the documents: still rejected with HTTP 429 after {tries} attempts"
+            "cannot index {count} of the documents: still rejected with HTTP 429 after {attempts} attempts"
         );
         Err(Failure::new("refused", message).hint("status", "429"))
     }
 
     /// Sends one bulk request and returns the status of each document.
-    fn send(&self, documents: &[String]) -> Result<Vec<u64>, Failure> {
+    fn send_batch(&self, documents: &[String]) -> Result<Vec<u64>, Failure> {
         let path = "/_bulk?filter_path=errors,items.*.status";
         let receipt = self.post(path, documents.concat())?;
         let is_success = (200..300).contains(&receipt.status);
         if is_success && !String::from_utf8_lossy(&receipt.body).contains("\"errors\":true") {
             return Ok(vec![200; documents.len()]);
         }
-        let answer = serde_json::from_slice::<Value>(&receipt.body).unwrap_or_default();
-        let items = answer["items"].as_array().into_iter().flatten();
+        let response = serde_json::from_slice::<Value>(&receipt.body).unwrap_or_default();
+        let items = response["items"].as_array().into_iter().flatten();
         let statuses: Vec<u64> = items
             .filter_map(|item| item["index"]["status"].as_u64())
             .collect();
         if is_success && statuses.len() == documents.len() {
             return Ok(statuses);
         }
-        Err(failure("bulk request failed with", &receipt))
+        Err(response_failure("bulk request failed with", &receipt))
     }
 
     fn post(&self, path: &str, body: String) -> Result<sink::Receipt, Failure> {
@@ -153,27 +157,30 @@ impl KubeBurnerJson {
 }
 
 /// Returns how many of the documents fit into one bulk request, and at least one.
-fn length_of_piece(documents: &[String]) -> usize {
+fn batch_len(documents: &[String]) -> usize {
     let mut bytes = 0;
-    let fit = documents.iter().take(MOST_DOCUMENTS).take_while(|one| {
-        bytes += one.len();
-        bytes <= MOST_BYTES
-    });
-    fit.count().max(1)
+    let fitting = documents
+        .iter()
+        .take(MAX_BATCH_DOCUMENTS)
+        .take_while(|document| {
+            bytes += document.len();
+            bytes <= MAX_BATCH_BYTES
+        });
+    fitting.count().max(1)
 }
 
-fn failure(what: &str, receipt: &sink::Receipt) -> Failure {
-    let said = String::from_utf8_lossy(&receipt.body);
-    let said: String = said.chars().filter(|c| !c.is_control()).take(500).collect();
-    let message = format!("{what} HTTP {}: {said}", receipt.status);
+fn response_failure(context: &str, receipt: &sink::Receipt) -> Failure {
+    let body = String::from_utf8_lossy(&receipt.body);
+    let body: String = body.chars().filter(|c| !c.is_control()).take(500).collect();
+    let message = format!("{context} HTTP {}: {body}", receipt.status);
     Failure::new("refused", message).hint("status", receipt.status.to_string())
 }
 
 /// Replaces characters that are unsafe in a file name, because job names may contain any character.
 fn file_name(name: &str) -> String {
-    let keep = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.');
+    let is_safe = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.');
     name.chars()
-        .map(|c| if keep(c) { c } else { '_' })
+        .map(|c| if is_safe(c) { c } else { '_' })
         .collect()
 }
 

@@ -86,16 +86,16 @@ fn milestone(name: &str, received_ns: [u64; 2]) -> report::Milestone {
     }
 }
 
-fn written(name: &str) -> Value {
+fn read_output(name: &str) -> Value {
     let bytes = testing::sink(name).unwrap_or_else(|| panic!("{name} was not written"));
     serde_json::from_slice(&bytes).unwrap()
 }
 
 #[test]
-fn a_directory_has_a_file_for_each_kind_and_job() {
+fn writes_one_file_per_document_type_and_job() {
     begin("directory").unwrap().finish(report()).unwrap();
     assert_eq!(
-        written("out/jobSummary.json"),
+        read_output("out/jobSummary.json"),
         json!([{
             "metricName": "jobSummary",
             "uuid": "r1",
@@ -110,7 +110,7 @@ fn a_directory_has_a_file_for_each_kind_and_job() {
         }])
     );
     assert_eq!(
-        written("out/podLatencyQuantilesMeasurement-kubelet_density.json"),
+        read_output("out/podLatencyQuantilesMeasurement-kubelet_density.json"),
         json!([{
             "metricName": "podLatencyQuantilesMeasurement",
             "uuid": "r1",
@@ -142,7 +142,7 @@ fn reads_alerts_from_documents_regardless_of_message() {
         ])
         .to_string(),
     });
-    let files = documents::of(&report);
+    let files = documents::from_report(&report);
     let summary = &files["jobSummary"][0];
     assert_eq!(summary["passed"], false);
     assert_eq!(summary["executionErrors"], "etcd: slow");
@@ -160,25 +160,25 @@ fn parses_alert_message_in_reports_without_alert_documents() {
     report
         .findings
         .push(report::Finding::error("alert", message));
-    let files = documents::of(&report);
+    let files = documents::from_report(&report);
     assert_eq!(files["jobSummary"][0]["executionErrors"], "etcd: slow");
 }
 
 #[test]
-fn an_alert_fails_its_job_and_a_series_keeps_its_own_job() {
-    let mut whole = report();
-    whole.findings.push(report::Finding {
+fn error_alert_fails_job_and_prometheus_job_label_is_restored() {
+    let mut report = report();
+    report.findings.push(report::Finding {
         severity: "error".to_owned(),
         code: "alert".to_owned(),
         message: "alert in job kubelet/density: etcd: slow".to_owned(),
     });
-    whole.metrics.push(report::Metric {
+    report.metrics.push(report::Metric {
         name: "up".to_owned(),
         value: 1.0,
         unit: String::new(),
         labels: labels([("job", "kubelet/density"), ("series_job", "etcd")]),
     });
-    let files = documents::of(&whole);
+    let files = documents::from_report(&report);
     let summary = &files["jobSummary"][0];
     assert_eq!(summary["passed"], false);
     assert_eq!(summary["executionErrors"], "etcd: slow");
@@ -188,39 +188,43 @@ fn an_alert_fails_its_job_and_a_series_keeps_its_own_job() {
 }
 
 #[test]
-fn a_job_that_skips_indexing_has_no_documents() {
-    let mut whole = report();
-    whole.documents.push(report::Document {
+fn omits_jobs_with_skip_indexing() {
+    let mut report = report();
+    report.documents.push(report::Document {
         name: "jobConfig".to_owned(),
         labels: labels([("job", "kubelet/density")]),
         text: json!({"name": "kubelet/density", "skipIndexing": true}).to_string(),
     });
-    assert_eq!(documents::of(&whole), documents::Files::new());
+    assert_eq!(documents::from_report(&report), documents::Files::new());
 }
 
 #[test]
-fn a_job_that_grows_has_a_summary_for_each_step() {
-    let mut whole = report();
+fn incremental_job_has_summary_per_step() {
+    let mut report = report();
     for (name, iterations, value) in [
         ("step_start", "2", 3.0),
         ("step_elapsed", "2", 4.0),
         ("step_start", "5", 8.0),
         ("step_elapsed", "5", 10.0),
     ] {
-        whole.metrics.push(report::Metric {
+        report.metrics.push(report::Metric {
             name: name.to_owned(),
             value,
             unit: String::new(),
             labels: labels([("job", "kubelet/density"), ("iterations", iterations)]),
         });
     }
-    begin("directory").unwrap().finish(whole).unwrap();
-    let summaries = written("out/jobSummary.json");
+    begin("directory").unwrap().finish(report).unwrap();
+    let summaries = read_output("out/jobSummary.json");
     let parts = summaries.as_array().unwrap().iter();
     let parts: Vec<Value> = parts
-        .map(|one| {
-            let iterations = &one["jobConfig"]["jobIterations"];
-            json!([one["elapsedTime"], iterations, one["incrementalLoadUUID"]])
+        .map(|summary| {
+            let iterations = &summary["jobConfig"]["jobIterations"];
+            json!([
+                summary["elapsedTime"],
+                iterations,
+                summary["incrementalLoadUUID"]
+            ])
         })
         .collect();
     assert_eq!(
@@ -235,10 +239,10 @@ fn a_job_that_grows_has_a_summary_for_each_step() {
 }
 
 #[test]
-fn each_pod_has_a_document_if_the_report_has_it() {
+fn builds_pod_documents_from_object_tables() {
     begin("directory").unwrap().finish(report()).unwrap();
     assert_eq!(
-        written("out/podLatencyMeasurement-kubelet_density.json"),
+        read_output("out/podLatencyMeasurement-kubelet_density.json"),
         json!([{
             "metricName": "podLatencyMeasurement",
             "uuid": "r1",
@@ -252,24 +256,24 @@ fn each_pod_has_a_document_if_the_report_has_it() {
 }
 
 #[test]
-fn documents_of_objects_are_written_as_they_are() {
-    let mut whole = report();
-    whole.documents.push(report::Document {
+fn passes_object_documents_through_with_cluster_metadata() {
+    let mut report = report();
+    report.documents.push(report::Document {
         name: "jobLatencyMeasurement".to_owned(),
         labels: labels([("job", "j")]),
         text: r#"[{"k8sJobName": "a"}]"#.to_owned(),
     });
-    whole.environment = labels([("totalNodes", "3"), ("k8sVersion", "v1.34.1")]);
-    begin("directory").unwrap().finish(whole).unwrap();
+    report.environment = labels([("totalNodes", "3"), ("k8sVersion", "v1.34.1")]);
+    begin("directory").unwrap().finish(report).unwrap();
     assert_eq!(
-        written("out/jobLatencyMeasurement-j.json"),
+        read_output("out/jobLatencyMeasurement-j.json"),
         json!([{"k8sJobName": "a", "metadata": {"totalNodes": 3, "k8sVersion": "v1.34.1"}}])
     );
-    assert_eq!(written("out/jobSummary.json")[0]["totalNodes"], 3);
+    assert_eq!(read_output("out/jobSummary.json")[0]["totalNodes"], 3);
 }
 
 #[test]
-fn an_index_gets_documents_that_can_be_sent_again() {
+fn bulk_request_is_retryable_with_stable_document_ids() {
     let exporter = begin("http").unwrap();
     testing::answer(200, br#"{"errors":false,"items":[]}"#);
     exporter.finish(report()).unwrap();
@@ -291,8 +295,8 @@ fn an_index_gets_documents_that_can_be_sent_again() {
 }
 
 /// Returns the sequence numbers of the documents in each request.
-fn numbers_of_requests() -> Vec<Vec<usize>> {
-    let numbers = |body: Vec<u8>| {
+fn document_ids_by_request() -> Vec<Vec<usize>> {
+    let parse_ids = |body: Vec<u8>| {
         let body = String::from_utf8(body).unwrap();
         let ids = body.lines().step_by(2).map(|line| {
             let action: Value = serde_json::from_str(line).unwrap();
@@ -302,11 +306,13 @@ fn numbers_of_requests() -> Vec<Vec<usize>> {
         ids.collect()
     };
     let deliveries = testing::deliveries("out").into_iter();
-    deliveries.map(|one| numbers(one.body)).collect()
+    deliveries
+        .map(|delivery| parse_ids(delivery.body))
+        .collect()
 }
 
 #[test]
-fn only_what_an_index_had_no_time_for_is_sent_again() {
+fn retries_bulk_items_rejected_with_429() {
     let exporter = begin("http").unwrap();
     let statuses = |statuses: &[u16]| {
         let items: Vec<Value> = statuses
@@ -322,15 +328,15 @@ fn only_what_an_index_had_no_time_for_is_sent_again() {
         br#"{"errors":true,"items":[{"index":{"error":"no date"}}]}"#,
     );
     let failure = exporter.finish(report()).unwrap_err();
-    assert_eq!(numbers_of_requests(), [vec![0, 1, 2], vec![0], vec![2]]);
-    for words in ["cannot index 1 of the documents", "no date"] {
-        assert!(failure.message.contains(words), "{}", failure.message);
+    assert_eq!(document_ids_by_request(), [vec![0, 1, 2], vec![0], vec![2]]);
+    for expected in ["cannot index 1 of the documents", "no date"] {
+        assert!(failure.message.contains(expected), "{}", failure.message);
     }
 }
 
 #[test]
-fn bulk_requests_are_bounded() {
-    let mut whole = report();
+fn splits_bulk_requests_by_document_count_and_size() {
+    let mut report = report();
     let document = |bytes: usize| json!({"text": "x".repeat(bytes)});
     let mut documents = vec![document(1); 2_500];
     documents.extend([
@@ -338,13 +344,13 @@ fn bulk_requests_are_bounded() {
         document(3_000_000),
         document(6_000_000),
     ]);
-    whole.documents.push(report::Document {
+    report.documents.push(report::Document {
         name: "podLatencyMeasurement".to_owned(),
         labels: labels([("job", "j")]),
         text: json!(documents).to_string(),
     });
-    begin("http").unwrap().finish(whole).unwrap();
-    let requests = numbers_of_requests();
+    begin("http").unwrap().finish(report).unwrap();
+    let requests = document_ids_by_request();
     let lengths: Vec<usize> = requests.iter().map(Vec::len).collect();
     assert_eq!(lengths[..2], [1_000, 1_000], "{lengths:?}");
     assert_eq!(lengths[lengths.len() - 2..], [1, 1], "{lengths:?}");
@@ -353,7 +359,7 @@ fn bulk_requests_are_bounded() {
 }
 
 #[test]
-fn another_run_has_nothing_to_write() {
+fn warns_without_documents_and_rejects_file_output() {
     begin("directory")
         .unwrap()
         .finish(Report::default())

@@ -11,7 +11,7 @@ mod summaries;
 use kperf_formats::{go_json, packed};
 use kperf_sdk::exporter::prelude::*;
 
-use summaries::{Data, Named};
+use summaries::{Summary, SummaryData};
 
 /// Writes ClusterLoader2's perf-data JSON with p50, p90 and p99 in milliseconds. A directory (`perf-data=results/`)
 /// gets one file per summary, named `<summary>_<test>_<time>.json`. A file or standard output gets a single summary.
@@ -26,7 +26,7 @@ struct Config {
 struct PerfData {
     sink: String,
     to_directory: bool,
-    only: Option<String>,
+    selected_summary: Option<String>,
 }
 
 impl Exporter for PerfData {
@@ -43,54 +43,55 @@ impl Exporter for PerfData {
         Ok(Self {
             sink: context.sink,
             to_directory: context.sink_kind == "directory",
-            only: config.summary,
+            selected_summary: config.summary,
         })
     }
 
-    fn finish(self, whole: Report) -> Result<(), Failure> {
-        let mut all = summaries::of(&whole)?;
-        if let Some(only) = &self.only {
-            let names = names(&all);
-            all.retain(|one| one.name == *only);
-            if all.is_empty() {
-                let message = format!("summary `{only}` not found; available summaries: {names}");
+    fn finish(self, report: Report) -> Result<(), Failure> {
+        let mut summaries = summaries::from_report(&report)?;
+        if let Some(selected) = &self.selected_summary {
+            let available = format_names(&summaries);
+            summaries.retain(|summary| summary.name == *selected);
+            if summaries.is_empty() {
+                let message =
+                    format!("summary `{selected}` not found; available summaries: {available}");
                 return Err(Failure::new("no-such-summary", message).hint("key", "summary"));
             }
         }
         if self.to_directory {
-            return self.write_directory(&all, &whole);
+            return self.write_directory(&summaries, &report);
         }
-        let [one] = all.as_slice() else {
-            return Err(not_exactly_one(&all));
+        let [summary] = summaries.as_slice() else {
+            return Err(summary_count_failure(&summaries));
         };
-        write(Output::open(&self.sink)?, one)
+        write_summary(Output::open(&self.sink)?, summary)
     }
 }
 
 impl PerfData {
-    fn write_directory(&self, all: &[Named], whole: &Report) -> Result<(), Failure> {
-        if all.is_empty() {
+    fn write_directory(&self, summaries: &[Summary], report: &Report) -> Result<(), Failure> {
+        if summaries.is_empty() {
             kperf_sdk::warn!("perf_data wrote no files: the run has no latency samples");
         }
-        let files = file_name::of(all, &file_name::end_of_run(whole));
-        for (one, file) in all.iter().zip(files) {
-            write(Output::open_in(&self.sink, &file)?, one)?;
+        let files = file_name::for_summaries(summaries, &file_name::end_timestamp(report));
+        for (summary, file) in summaries.iter().zip(files) {
+            write_summary(Output::open_in(&self.sink, &file)?, summary)?;
         }
         Ok(())
     }
 }
 
-fn write(mut output: Output, one: &Named) -> Result<(), Failure> {
-    match &one.data {
-        Data::Latencies(latencies) => go_json::write(&mut output, latencies)?,
-        Data::Packed(text) => packed::unpack(text, &mut output)?,
-        Data::Written(text) => output.write_all(text.as_bytes())?,
+fn write_summary(mut output: Output, summary: &Summary) -> Result<(), Failure> {
+    match &summary.data {
+        SummaryData::Latencies(latencies) => go_json::write(&mut output, latencies)?,
+        SummaryData::Packed(text) => packed::unpack(text, &mut output)?,
+        SummaryData::Document(text) => output.write_all(text.as_bytes())?,
     }
     output.finish()
 }
 
-fn not_exactly_one(all: &[Named]) -> Failure {
-    if all.is_empty() {
+fn summary_count_failure(summaries: &[Summary]) -> Failure {
+    if summaries.is_empty() {
         return Failure::new(
             "empty",
             "cannot write a summary: the run has no latency samples",
@@ -98,8 +99,8 @@ fn not_exactly_one(all: &[Named]) -> Failure {
     }
     let message = format!(
         "cannot write {} summaries to a single file or standard output: {}",
-        all.len(),
-        names(all)
+        summaries.len(),
+        format_names(summaries)
     );
     Failure::new("several-summaries", message).hint(
         "next",
@@ -107,11 +108,14 @@ fn not_exactly_one(all: &[Named]) -> Failure {
     )
 }
 
-fn names(all: &[Named]) -> String {
-    if all.is_empty() {
+fn format_names(summaries: &[Summary]) -> String {
+    if summaries.is_empty() {
         return "none".to_owned();
     }
-    let names: Vec<String> = all.iter().map(|one| format!("`{}`", one.name)).collect();
+    let names: Vec<String> = summaries
+        .iter()
+        .map(|summary| format!("`{}`", summary.name))
+        .collect();
     names.join(", ")
 }
 

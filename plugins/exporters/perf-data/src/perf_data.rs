@@ -45,11 +45,11 @@ impl DataItem {
     pub(crate) fn new(
         metric: &str,
         labels: BTreeMap<String, String>,
-        times: &report::Histogram,
+        histogram: &report::Histogram,
     ) -> Result<Self, Failure> {
-        let milliseconds = |q| match times.quantile_ns(q) {
+        let milliseconds = |q| match histogram.quantile_ns(q) {
             Some(ns) => Ok(ns as f64 / 1e6),
-            None if times.count == 0 => Ok(0.0),
+            None if histogram.count == 0 => Ok(0.0),
             None => {
                 let message = format!("invalid report: `{metric}` has samples but no quantile {q}");
                 Err(Failure::new("invalid-report", message))

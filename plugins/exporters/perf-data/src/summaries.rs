@@ -14,19 +14,19 @@ use kperf_sdk::report;
 
 use crate::perf_data::{DataItem, PerfData};
 
-pub(crate) enum Data {
+pub(crate) enum SummaryData {
     Latencies(PerfData),
     /// A document from the benchmark, written unchanged.
-    Written(String),
+    Document(String),
     Packed(String),
 }
 
-pub(crate) struct Named {
+pub(crate) struct Summary {
     /// ClusterLoader2's `SummaryName`.
     pub(crate) name: String,
     /// Name of the test, which becomes part of the file name.
     pub(crate) test: String,
-    pub(crate) data: Data,
+    pub(crate) data: SummaryData,
 }
 
 /// Order of the items in a summary. ClusterLoader2's order is random; this order is taken from the runs used for
@@ -40,71 +40,75 @@ const ITEM_ORDER: [&str; 5] = [
 ];
 
 /// Returns the summaries of a report, starting with ClusterLoader2's in measurement order.
-pub(crate) fn of(whole: &report::Report) -> Result<Vec<Named>, Failure> {
-    let (measurements, others): (Vec<_>, Vec<_>) = whole
+pub(crate) fn from_report(report: &report::Report) -> Result<Vec<Summary>, Failure> {
+    let (measurements, others): (Vec<_>, Vec<_>) = report
         .distributions
         .iter()
-        .partition(|one| one.label("measurement").is_some());
-    let mut named: Vec<Named> = Vec::new();
-    for group in by_measurement(measurements) {
-        named.extend(measurement(whole, group)?);
+        .partition(|distribution| distribution.label("measurement").is_some());
+    let mut summaries: Vec<Summary> = Vec::new();
+    for group in group_by_measurement(measurements) {
+        summaries.extend(measurement_summary(report, group)?);
     }
     // Job configurations, profiles and alerts belong to kube-burner's output and are not summaries.
-    let summaries = whole
+    let documents = report
         .documents
         .iter()
-        .filter(|one| !matches!(&*one.name, "jobConfig" | "pprof" | "alerts"));
-    named.extend(summaries.map(|document| Named {
+        .filter(|document| !matches!(&*document.name, "jobConfig" | "pprof" | "alerts"));
+    summaries.extend(documents.map(|document| Summary {
         name: document.name.clone(),
         test: match document.labels.get("test") {
             Some(test) if !test.is_empty() => test.clone(),
-            _ => test_name(whole, &[]),
+            _ => test_name(report, &[]),
         },
         data: match document.labels.get(packed::LABEL) {
-            Some(encoding) if encoding == packed::ENCODING => Data::Packed(document.text.clone()),
-            _ => Data::Written(document.text.clone()),
+            Some(encoding) if encoding == packed::ENCODING => {
+                SummaryData::Packed(document.text.clone())
+            }
+            _ => SummaryData::Document(document.text.clone()),
         },
     }));
-    let items = if whole.distributions.is_empty() {
-        series_items(&whole.series)?
+    let items = if report.distributions.is_empty() {
+        series_items(&report.series)?
     } else {
         distribution_items(&others)?
     };
     if !items.is_empty() {
-        named.push(Named {
-            name: benchmark_name(whole),
-            test: test_name(whole, &others),
-            data: Data::Latencies(PerfData::new(items)),
+        summaries.push(Summary {
+            name: benchmark_name(report),
+            test: test_name(report, &others),
+            data: SummaryData::Latencies(PerfData::new(items)),
         });
     }
-    Ok(named)
+    Ok(summaries)
 }
 
 /// Groups distributions by measurement, pod set, test and milestone definition.
-fn by_measurement(all: Vec<&report::Distribution>) -> Vec<Vec<&report::Distribution>> {
-    let key = |one: &report::Distribution| {
+fn group_by_measurement(
+    distributions: Vec<&report::Distribution>,
+) -> Vec<Vec<&report::Distribution>> {
+    let key = |distribution: &report::Distribution| {
         ["method", "measurement", "set", "test", "definition"]
-            .map(|label| one.label(label).unwrap_or_default().to_owned())
+            .map(|label| distribution.label(label).unwrap_or_default().to_owned())
     };
     let mut groups: Vec<Vec<&report::Distribution>> = Vec::new();
-    for one in all {
-        let of_one = key(one);
-        let known = groups
+    for distribution in distributions {
+        let group_key = key(distribution);
+        let existing = groups
             .iter_mut()
-            .find(|group| group.first().is_some_and(|first| key(first) == of_one));
-        match known {
-            Some(group) => group.push(one),
-            None => groups.push(vec![one]),
+            .find(|group| group.first().is_some_and(|first| key(first) == group_key));
+        match existing {
+            Some(group) => group.push(distribution),
+            None => groups.push(vec![distribution]),
         }
     }
     groups
 }
 
-fn measurement(
-    whole: &report::Report,
+fn measurement_summary(
+    report: &report::Report,
     mut group: Vec<&report::Distribution>,
-) -> Result<Option<Named>, Failure> {
-    let test = test_name(whole, &group);
+) -> Result<Option<Summary>, Failure> {
+    let test = test_name(report, &group);
     let Some(first) = group.first() else {
         return Ok(None);
     };
@@ -115,48 +119,63 @@ fn measurement(
         first.label("measurement").unwrap_or_default()
     );
     // The sort is stable, so items that are not in `ITEM_ORDER` come last in their original order.
-    group.sort_by_key(|one| {
-        let place = ITEM_ORDER.iter().position(|known| *known == one.name);
-        place.unwrap_or(ITEM_ORDER.len())
+    group.sort_by_key(|distribution| {
+        let position = ITEM_ORDER
+            .iter()
+            .position(|name| *name == distribution.name);
+        position.unwrap_or(ITEM_ORDER.len())
     });
     let items = group
         .iter()
-        .map(|one| DataItem::new(&one.name, BTreeMap::new(), &one.times))
+        .map(|distribution| DataItem::new(&distribution.name, BTreeMap::new(), &distribution.times))
         .collect::<Result<_, _>>()?;
-    Ok(Some(Named {
+    Ok(Some(Summary {
         name,
         test,
-        data: Data::Latencies(PerfData::new(items)),
+        data: SummaryData::Latencies(PerfData::new(items)),
     }))
 }
 
 /// Omits distributions without samples, for which ClusterLoader2 would write a latency of 0.
-fn distribution_items(all: &[&report::Distribution]) -> Result<Vec<DataItem>, Failure> {
-    all.iter()
-        .filter(|one| one.times.count > 0)
-        .map(|one| DataItem::new(&one.name, one.labels.clone(), &one.times))
+fn distribution_items(distributions: &[&report::Distribution]) -> Result<Vec<DataItem>, Failure> {
+    distributions
+        .iter()
+        .filter(|distribution| distribution.times.count > 0)
+        .map(|distribution| {
+            DataItem::new(
+                &distribution.name,
+                distribution.labels.clone(),
+                &distribution.times,
+            )
+        })
         .collect()
 }
 
 /// Uses response times, the appropriate latency to report for a load test.
-fn series_items(all: &[report::Series]) -> Result<Vec<DataItem>, Failure> {
-    all.iter()
-        .filter(|one| one.response_time.count > 0)
-        .map(|one| DataItem::new(&one.name, one.labels.clone(), &one.response_time))
+fn series_items(series: &[report::Series]) -> Result<Vec<DataItem>, Failure> {
+    series
+        .iter()
+        .filter(|series| series.response_time.count > 0)
+        .map(|series| DataItem::new(&series.name, series.labels.clone(), &series.response_time))
         .collect()
 }
 
-fn benchmark_name(whole: &report::Report) -> String {
-    let benchmark = whole.plugins.iter().find(|one| one.world == "benchmark");
-    benchmark.map_or_else(|| "GenericLatency".to_owned(), |one| one.name.clone())
+fn benchmark_name(report: &report::Report) -> String {
+    let benchmark = report
+        .plugins
+        .iter()
+        .find(|plugin| plugin.world == "benchmark");
+    benchmark.map_or_else(|| "GenericLatency".to_owned(), |plugin| plugin.name.clone())
 }
 
 /// Returns the test name from the distributions or the run's labels, falling back to the run ID.
-fn test_name(whole: &report::Report, group: &[&report::Distribution]) -> String {
-    let of_group = group.iter().find_map(|one| one.label("test"));
-    of_group
+fn test_name(report: &report::Report, group: &[&report::Distribution]) -> String {
+    let group_test = group
+        .iter()
+        .find_map(|distribution| distribution.label("test"));
+    group_test
         .filter(|name| !name.is_empty())
-        .or_else(|| whole.label("test"))
-        .unwrap_or(&whole.run_id)
+        .or_else(|| report.label("test"))
+        .unwrap_or(&report.run_id)
         .to_owned()
 }

@@ -5,10 +5,10 @@ use kperf_sdk::{report, report::labels, testing};
 use super::*;
 
 /// Builds a histogram with exact nearest-rank quantiles, as distributions have.
-fn times(values_ns: &[u64]) -> report::Histogram {
+fn histogram(values_ns: &[u64]) -> report::Histogram {
     let mut sorted = values_ns.to_vec();
     sorted.sort_unstable();
-    let at = |q: f64| {
+    let quantile = |q: f64| {
         let rank = (q * sorted.len() as f64).ceil() as usize;
         sorted[rank.saturating_sub(1)]
     };
@@ -20,7 +20,7 @@ fn times(values_ns: &[u64]) -> report::Histogram {
             report::Quantiles::default()
         } else {
             let quantiles = [0.0, 0.5, 0.75, 0.9, 0.95, 0.99, 0.999, 0.9999, 1.0];
-            report::Quantiles::new(&quantiles.map(|q| (q, at(q))))
+            report::Quantiles::new(&quantiles.map(|q| (q, quantile(q))))
         },
         ..report::Histogram::default()
     }
@@ -29,8 +29,8 @@ fn times(values_ns: &[u64]) -> report::Histogram {
 fn series(name: &str, values_ns: &[u64]) -> report::Series {
     report::Series {
         name: name.to_owned(),
-        response_time: times(values_ns),
-        service_time: times(&[]),
+        response_time: histogram(values_ns),
+        service_time: histogram(&[]),
         sent: values_ns.len() as u64,
         succeeded: values_ns.len() as u64,
         ..report::Series::default()
@@ -41,12 +41,12 @@ fn distribution(name: &str, labels: report::Labels, values_ns: &[u64]) -> report
     report::Distribution {
         name: name.to_owned(),
         labels,
-        times: times(values_ns),
+        times: histogram(values_ns),
         ..report::Distribution::default()
     }
 }
 
-fn of_pods(set: &str, name: &str, values_ns: &[u64]) -> report::Distribution {
+fn pod_distribution(set: &str, name: &str, values_ns: &[u64]) -> report::Distribution {
     let labels = labels([
         ("measurement", "PodStartupLatency"),
         ("set", set),
@@ -56,7 +56,7 @@ fn of_pods(set: &str, name: &str, values_ns: &[u64]) -> report::Distribution {
     distribution(name, labels, values_ns)
 }
 
-fn summary(distributions: Vec<report::Distribution>) -> Report {
+fn build_report(distributions: Vec<report::Distribution>) -> Report {
     Report {
         run_id: "run-1".to_owned(),
         host_version: "0.1.0".to_owned(),
@@ -74,32 +74,32 @@ fn summary(distributions: Vec<report::Distribution>) -> Report {
 /// Builds ClusterLoader2's distributions for ten stateless pods, in the sets all, stateless and stateful (empty).
 fn pod_startup() -> Vec<report::Distribution> {
     let ms = |values: &[f64]| -> Vec<u64> { values.iter().map(|ms| (ms * 1e6) as u64).collect() };
-    let whole = ms(&[1713.206, 3216.244, 3236.155]);
-    let ten = |three: &[u64]| -> Vec<u64> {
+    let total = ms(&[1713.206, 3216.244, 3236.155]);
+    let ten_samples = |percentiles: &[u64]| -> Vec<u64> {
         // Repeating the values five times, four times and once makes them p50, p90 and p99.
-        let mut ten = vec![three[0]; 5];
-        ten.extend([three[1]; 4]);
-        ten.push(three[2]);
-        ten
+        let mut samples = vec![percentiles[0]; 5];
+        samples.extend([percentiles[1]; 4]);
+        samples.push(percentiles[2]);
+        samples
     };
-    let mut all = Vec::new();
+    let mut distributions = Vec::new();
     for set in ["", "Stateless", "Stateful"] {
         for (name, values) in [
             ("create_to_schedule", vec![0; 3]),
             ("schedule_to_run", ms(&[1000.0, 2000.0, 2000.0])),
             ("run_to_watch", ms(&[713.206, 1216.244, 1236.155])),
-            ("schedule_to_watch", whole.clone()),
-            ("pod_startup", whole.clone()),
+            ("schedule_to_watch", total.clone()),
+            ("pod_startup", total.clone()),
         ] {
             let values = if set == "Stateful" {
                 vec![]
             } else {
-                ten(&values)
+                ten_samples(&values)
             };
-            all.push(of_pods(set, name, &values));
+            distributions.push(pod_distribution(set, name, &values));
         }
     }
-    all
+    distributions
 }
 
 fn begin(sink_kind: &str, config: Value) -> Result<PerfData, Failure> {
@@ -116,7 +116,7 @@ fn begin(sink_kind: &str, config: Value) -> Result<PerfData, Failure> {
     )
 }
 
-fn text(name: &str) -> String {
+fn read_output(name: &str) -> String {
     String::from_utf8(testing::sink(name).unwrap_or_else(|| panic!("{name} was not written")))
         .unwrap()
 }
@@ -185,29 +185,29 @@ const STATELESS: &str = r#"{
 
 /// Compares the output with a recorded ClusterLoader2 run.
 #[test]
-fn a_summary_is_clusterloader2_s_to_the_byte() {
+fn summary_matches_clusterloader2_byte_for_byte() {
     begin("directory", json!({}))
         .unwrap()
-        .finish(summary(pod_startup()))
+        .finish(build_report(pod_startup()))
         .unwrap();
-    let of = |prefix| {
-        text(&format!(
+    let read_summary = |prefix| {
+        read_output(&format!(
             "out/{prefix}PodStartupLatency_PodStartupLatency_test_2024-07-29T19:29:52Z.json"
         ))
     };
-    assert_eq!(of("Stateless"), STATELESS);
-    assert_eq!(of(""), STATELESS);
-    let stateful: Value = serde_json::from_str(&of("Stateful")).unwrap();
+    assert_eq!(read_summary("Stateless"), STATELESS);
+    assert_eq!(read_summary(""), STATELESS);
+    let stateful: Value = serde_json::from_str(&read_summary("Stateful")).unwrap();
     let items = stateful["dataItems"].as_array().unwrap();
     assert_eq!(items.len(), 5, "an empty pod set has five zero latencies");
     assert!(items.iter().all(|item| item["data"]["Perc99"] == 0));
 }
 
 #[test]
-fn a_file_holds_one_summary_and_says_so() {
+fn file_output_requires_selecting_one_summary() {
     let failure = begin("stdout", json!({}))
         .unwrap()
-        .finish(summary(pod_startup()))
+        .finish(build_report(pod_startup()))
         .unwrap_err();
     assert_eq!(failure.code, "several-summaries");
     for name in ["`PodStartupLatency_", "`StatelessPod", "`StatefulPod"] {
@@ -219,37 +219,37 @@ fn a_file_holds_one_summary_and_says_so() {
     let config = json!({ "summary": "StatelessPodStartupLatency_PodStartupLatency" });
     begin("file", config)
         .unwrap()
-        .finish(summary(pod_startup()))
+        .finish(build_report(pod_startup()))
         .unwrap();
-    assert_eq!(text("out"), STATELESS);
+    assert_eq!(read_output("out"), STATELESS);
 
     let failure = begin("file", json!({ "summary": "Stateless" }))
         .unwrap()
-        .finish(summary(pod_startup()))
+        .finish(build_report(pod_startup()))
         .unwrap_err();
     assert_eq!(failure.code, "no-such-summary");
     assert!(failure.message.contains("`StatefulPodStartupLatency_"));
 }
 
 #[test]
-fn another_benchmark_has_one_summary_with_its_labels() {
-    let mut whole = summary(vec![
+fn other_benchmark_gets_single_summary_with_labels() {
+    let mut report = build_report(vec![
         distribution("vmi_running", labels([("set", "a<b")]), &[5_000_000]),
         distribution("vmi_running", labels([("set", "c")]), &[7_000_001]),
         distribution("never", report::Labels::new(), &[]),
     ]);
-    whole.plugins.push(report::Plugin {
+    report.plugins.push(report::Plugin {
         name: "vm_density".to_owned(),
         version: "0.1.0".to_owned(),
         sha256: String::new(),
         world: "benchmark".to_owned(),
     });
-    whole.series.push(series("GET /x", &[1]));
+    report.series.push(series("GET /x", &[1]));
     begin("directory", json!({}))
         .unwrap()
-        .finish(whole)
+        .finish(report)
         .unwrap();
-    let text = text("out/vm_density_run-1_2024-07-29T19:29:52Z.json");
+    let text = read_output("out/vm_density_run-1_2024-07-29T19:29:52Z.json");
     assert!(text.contains("\"set\": \"a\\u003cb\""), "{text}");
     let data: Value = serde_json::from_str(&text).unwrap();
     assert_eq!(
@@ -270,70 +270,77 @@ fn another_benchmark_has_one_summary_with_its_labels() {
 }
 
 #[test]
-fn a_load_run_has_the_response_times_of_its_series() {
-    let mut whole = summary(Vec::new());
-    whole.labels = labels([("test", "nightly")]);
-    whole.series = vec![series("LIST /pods", &[2_000_000]), series("GET /x", &[])];
+fn load_test_summary_uses_series_response_times() {
+    let mut report = build_report(Vec::new());
+    report.labels = labels([("test", "nightly")]);
+    report.series = vec![series("LIST /pods", &[2_000_000]), series("GET /x", &[])];
     begin("directory", json!({}))
         .unwrap()
-        .finish(whole)
+        .finish(report)
         .unwrap();
-    let text = text("out/GenericLatency_nightly_2024-07-29T19:29:52Z.json");
+    let text = read_output("out/GenericLatency_nightly_2024-07-29T19:29:52Z.json");
     let data: Value = serde_json::from_str(&text).unwrap();
     assert_eq!(data["dataItems"].as_array().unwrap().len(), 1);
     assert_eq!(data["dataItems"][0]["labels"]["Metric"], "LIST /pods");
 }
 
 #[test]
-fn nothing_measured_is_an_empty_directory_and_no_file() {
+fn empty_report_warns_for_directory_and_fails_for_file() {
     begin("directory", json!({}))
         .unwrap()
-        .finish(summary(Vec::new()))
+        .finish(build_report(Vec::new()))
         .unwrap();
     assert_eq!(testing::logs().len(), 1);
     let failure = begin("file", json!({}))
         .unwrap()
-        .finish(summary(Vec::new()))
+        .finish(build_report(Vec::new()))
         .unwrap_err();
     assert_eq!(failure.code, "empty");
 }
 
 #[test]
-fn values_without_quantiles_are_no_zeros() {
-    let mut broken = of_pods("", "pod_startup", &[1]);
+fn rejects_histogram_with_samples_but_no_quantiles() {
+    let mut broken = pod_distribution("", "pod_startup", &[1]);
     broken.times.percentiles_ns.0.clear();
     let failure = begin("file", json!({}))
         .unwrap()
-        .finish(summary(vec![broken]))
+        .finish(build_report(vec![broken]))
         .unwrap_err();
     assert_eq!(failure.code, "invalid-report");
 }
 
 #[test]
-fn a_url_is_refused_before_the_run() {
+fn rejects_url_output() {
     assert_eq!(begin("http", json!({})).err().unwrap().code, "wrong-kind");
 }
 
 /// Covers documents that the benchmark wrote itself and latencies of measurements other than PodStartupLatency.
 #[test]
-fn every_measurement_has_the_name_that_clusterloader2_gives_it() {
-    let of_jobs = labels([
+fn measurement_summaries_use_clusterloader2_names() {
+    let job_labels = labels([
         ("method", "JobLifecycleLatency"),
         ("measurement", "Jobs"),
         ("test", "batch"),
     ]);
-    let mut whole = summary(vec![distribution("create_to_start", of_jobs, &[7_000_000])]);
-    whole.documents.push(report::Document {
+    let mut report = build_report(vec![distribution(
+        "create_to_start",
+        job_labels,
+        &[7_000_000],
+    )]);
+    report.documents.push(report::Document {
         name: "Timer".to_owned(),
         labels: labels([("test", "batch")]),
         text: "{}\n".to_owned(),
     });
     begin("directory", json!({}))
         .unwrap()
-        .finish(whole)
+        .finish(report)
         .unwrap();
-    assert_eq!(text("out/Timer_batch_2024-07-29T19:29:52Z.json"), "{}\n");
-    let jobs = text("out/JobLifecycleLatency_Jobs_batch_2024-07-29T19:29:52Z.json");
+    assert_eq!(
+        read_output("out/Timer_batch_2024-07-29T19:29:52Z.json"),
+        "{}\n"
+    );
+    let jobs = read_output("out/JobLifecycleLatency_Jobs_batch_2024-07-29T19:29:52Z.json");
     let jobs: Value = serde_json::from_str(&jobs).unwrap();
     let item = &jobs["dataItems"][0];
     assert_eq!(item["labels"], json!({"Metric": "create_to_start"}));

@@ -32,9 +32,9 @@ impl Exporter for PerfscaleAudit {
         Ok(Self { sink: context.sink })
     }
 
-    fn finish(self, whole: Report) -> Result<(), Failure> {
+    fn finish(self, report: Report) -> Result<(), Failure> {
         let mut output = Output::open(&self.sink)?;
-        go_json::write(&mut output, &values::of(&whole))?;
+        go_json::write(&mut output, &values::from_report(&report))?;
         output.finish()
     }
 }

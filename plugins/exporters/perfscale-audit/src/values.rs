@@ -8,20 +8,20 @@ use serde::Serialize;
 #[derive(Serialize)]
 pub(crate) struct Results {
     #[serde(rename = "Values")]
-    values: BTreeMap<String, Value>,
+    values: BTreeMap<String, ResultValue>,
 }
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Value {
+struct ResultValue {
     value: f64,
     #[serde(skip_serializing_if = "Option::is_none")]
-    threshold_result: Option<Expectation>,
+    threshold_result: Option<ThresholdResult>,
 }
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Expectation {
+struct ThresholdResult {
     threshold_value: f64,
     /// If set, the threshold applies to the ratio of the value to this metric.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -32,27 +32,30 @@ struct Expectation {
     threshold_exceeded: bool,
 }
 
-pub(crate) fn of(whole: &Report) -> Results {
-    let found = whole.metrics.iter().filter(|one| one.value.is_finite());
-    let mut values: BTreeMap<String, Value> = found
-        .map(|one| {
-            let value = Value {
-                value: one.value,
+pub(crate) fn from_report(report: &Report) -> Results {
+    let metrics = report
+        .metrics
+        .iter()
+        .filter(|metric| metric.value.is_finite());
+    let mut values: BTreeMap<String, ResultValue> = metrics
+        .map(|metric| {
+            let value = ResultValue {
+                value: metric.value,
                 threshold_result: None,
             };
-            (name(one), value)
+            (value_name(metric), value)
         })
         .collect();
-    for limit in &whole.thresholds {
-        let Some((subject, expectation)) = expectation(limit, &values) else {
+    for threshold in &report.thresholds {
+        let Some((subject, result)) = threshold_result(threshold, &values) else {
             continue;
         };
         values.remove(&format!(
             "{subject}/{}",
-            expectation.threshold_metric.as_deref().unwrap_or_default()
+            result.threshold_metric.as_deref().unwrap_or_default()
         ));
         if let Some(value) = values.get_mut(&subject) {
-            value.threshold_result = Some(expectation);
+            value.threshold_result = Some(result);
         }
     }
     Results { values }
@@ -60,35 +63,37 @@ pub(crate) fn of(whole: &Report) -> Results {
 
 /// Builds the name of a value. A query can return several series, which get names such as `PATCH-pods-count` and
 /// `Running-phase-count`.
-fn name(metric: &Metric) -> String {
+fn value_name(metric: &Metric) -> String {
     let labels = ["verb", "resource", "phase"].into_iter();
     let labels = labels.filter_map(|label| metric.label(label));
     labels.chain([&*metric.name]).collect::<Vec<_>>().join("-")
 }
 
 /// Returns the value name and the result of a threshold of the form `"NAME" <= LIMIT` or `"NAME/OTHER" <= RATIO`.
-fn expectation(
-    limit: &Threshold,
-    values: &BTreeMap<String, Value>,
-) -> Option<(String, Expectation)> {
-    let subject = limit.expression.strip_prefix('"')?.split_once('"')?.0;
+fn threshold_result(
+    threshold: &Threshold,
+    values: &BTreeMap<String, ResultValue>,
+) -> Option<(String, ThresholdResult)> {
+    let subject = threshold.expression.strip_prefix('"')?.split_once('"')?.0;
     // Resource names may also contain slashes.
-    let ratio = subject.match_indices('/').find_map(|(at, _)| {
-        let (one, other) = (&subject[..at], &subject[at + 1..]);
-        let of = values.get(other).filter(|_| values.contains_key(one))?;
-        Some((one, other, of.value))
+    let ratio = subject.match_indices('/').find_map(|(index, _)| {
+        let (numerator, denominator) = (&subject[..index], &subject[index + 1..]);
+        let divisor = values
+            .get(denominator)
+            .filter(|_| values.contains_key(numerator))?;
+        Some((numerator, denominator, divisor.value))
     });
-    let (name, other, of) = match ratio {
-        Some((name, other, of)) => (name, Some(other.to_owned()), of),
+    let (name, denominator, scale) = match ratio {
+        Some((name, denominator, scale)) => (name, Some(denominator.to_owned()), scale),
         None => (subject, None, 1.0),
     };
-    let expectation = Expectation {
-        threshold_value: of * limit.limit,
-        threshold_ratio: limit.measured.filter(|_| other.is_some()),
-        threshold_metric: other,
-        threshold_exceeded: !limit.passed,
+    let result = ThresholdResult {
+        threshold_value: scale * threshold.limit,
+        threshold_ratio: threshold.measured.filter(|_| denominator.is_some()),
+        threshold_metric: denominator,
+        threshold_exceeded: !threshold.passed,
     };
-    Some((name.to_owned(), expectation))
+    Some((name.to_owned(), result))
 }
 
 #[cfg(test)]

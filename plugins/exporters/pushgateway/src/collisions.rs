@@ -6,8 +6,8 @@
 use kperf_sdk::exporter::prelude::*;
 
 use crate::{
-    config::{Config, Shape},
-    exposition::sanitised,
+    config::{Config, LatencyType},
+    exposition::sanitise_name,
 };
 
 /// Labels present in every run that sends a request.
@@ -16,16 +16,16 @@ const ALWAYS_PRESENT: [&str; 5] = ["series", "phase", "result", "verdict", "seve
 /// Rejects a grouping label that is certain to overwrite a sample label with a different value.
 pub(crate) fn check(config: &Config, context: &BeginContext) -> Result<(), Failure> {
     let latency_label = match config.latency {
-        Shape::Histogram => "le",
-        Shape::Summary => "quantile",
+        LatencyType::Histogram => "le",
+        LatencyType::Summary => "quantile",
     };
     for (name, value) in &config.grouping {
-        let overwrites_run_label = context.labels.iter().any(|fact| {
-            let exported = fact
+        let overwrites_run_label = context.labels.iter().any(|label| {
+            let exported = label
                 .key
                 .strip_prefix("label/")
-                .map(|key| format!("label_{}", sanitised(key)));
-            exported.as_ref() == Some(name) && !fact.value.is_empty() && fact.value != *value
+                .map(|key| format!("label_{}", sanitise_name(key)));
+            exported.as_ref() == Some(name) && !label.value.is_empty() && label.value != *value
         });
         if ALWAYS_PRESENT.contains(&name.as_str()) || name == latency_label || overwrites_run_label
         {

@@ -23,7 +23,7 @@ pub(crate) struct Config {
     pub(crate) method: Method,
     /// Metric type for latencies. Histograms use `buckets` and can be aggregated across series and runs. Summaries have
     /// more precise quantiles but cannot be aggregated.
-    pub(crate) latency: Shape,
+    pub(crate) latency: LatencyType,
     /// Upper bounds of the histogram buckets in seconds, strictly ascending.
     #[schemars(length(min = 1, max = 200))]
     #[schemars(extend("items" = { "type": "number", "exclusiveMinimum": 0 }))]
@@ -56,7 +56,7 @@ impl Method {
 // Derives `Serialize` so that the schema can show the default.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize, PartialEq, Eq, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Shape {
+pub(crate) enum LatencyType {
     /// A histogram with bucket counts.
     Histogram,
     /// A summary with quantiles.
@@ -69,7 +69,7 @@ impl Default for Config {
             job: "kperf".to_owned(),
             grouping: BTreeMap::new(),
             method: Method::Put,
-            latency: Shape::Histogram,
+            latency: LatencyType::Histogram,
             buckets: vec![
                 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5,
                 1.0, 2.5, 5.0, 10.0, 30.0, 60.0,

@@ -58,9 +58,9 @@ impl Labels {
     }
 
     /// Adds a label from the report under its own name, or with the prefix `label_` if that name is taken.
-    pub(crate) fn with_known(self, name: &str, value: &str) -> Self {
+    pub(crate) fn with_unprefixed(self, name: &str, value: &str) -> Self {
         if self.0.iter().any(|(existing, _)| existing == name) {
-            self.with_foreign(name, value)
+            self.with_prefixed(name, value)
         } else {
             self.with(name, value)
         }
@@ -68,13 +68,13 @@ impl Labels {
 
     /// Adds a label from the report with the prefix `label_`, so that it cannot collide with the labels of this
     /// exporter or of Prometheus. Names that are equal after sanitising get a numeric suffix.
-    pub(crate) fn with_foreign(mut self, name: &str, value: &str) -> Self {
-        let plain = format!("label_{}", sanitised(name));
-        let mut unique = plain.clone();
+    pub(crate) fn with_prefixed(mut self, name: &str, value: &str) -> Self {
+        let prefixed = format!("label_{}", sanitise_name(name));
+        let mut unique = prefixed.clone();
         let mut number = 1_u32;
         while self.0.iter().any(|(existing, _)| *existing == unique) {
             number = number.saturating_add(1);
-            unique = format!("{plain}_{number}");
+            unique = format!("{prefixed}_{number}");
         }
         if !value.is_empty() {
             self.0.push((unique, value.to_owned()));
@@ -160,7 +160,7 @@ impl Exposition {
         renames
     }
 
-    pub(crate) fn text(&self) -> String {
+    pub(crate) fn to_text(&self) -> String {
         let mut text = String::new();
         for (name, family) in &self.families {
             // Writing to a String cannot fail.
@@ -178,7 +178,9 @@ fn rename_label<T>(
     renamed: &str,
 ) -> bool {
     let values = || samples.keys().map(|labels| labels.get(name));
-    if values().all(|own| own.is_none()) || values().all(|own| own == Some(value)) {
+    if values().all(|sample_value| sample_value.is_none())
+        || values().all(|sample_value| sample_value == Some(value))
+    {
         return false;
     }
     for (mut labels, sample) in std::mem::take(samples) {
@@ -191,7 +193,7 @@ fn rename_label<T>(
 }
 
 impl Family {
-    fn write(&self, name: &str, to: &mut String) -> fmt::Result {
+    fn write(&self, name: &str, out: &mut String) -> fmt::Result {
         let kind = match self.samples {
             Samples::Counter(_) => "counter",
             Samples::Gauge(_) => "gauge",
@@ -199,37 +201,37 @@ impl Family {
             Samples::Summary(_) => "summary",
         };
         writeln!(
-            to,
+            out,
             "# HELP {name} {}",
             self.help.replace('\\', "\\\\").replace('\n', "\\n")
         )?;
-        writeln!(to, "# TYPE {name} {kind}")?;
+        writeln!(out, "# TYPE {name} {kind}")?;
         match &self.samples {
             Samples::Counter(samples) => {
                 for (labels, value) in samples {
-                    sample(to, name, "", labels, None, value)?;
+                    write_sample(out, name, "", labels, None, value)?;
                 }
             }
             Samples::Gauge(samples) => {
                 for (labels, value) in samples {
-                    sample(to, name, "", labels, None, number(*value))?;
+                    write_sample(out, name, "", labels, None, format_float(*value))?;
                 }
             }
             Samples::Histogram(samples) => {
                 for (labels, latency) in samples {
                     for (bound, count) in latency.cumulative() {
-                        sample(to, name, "_bucket", labels, Some(("le", bound)), count)?;
+                        write_sample(out, name, "_bucket", labels, Some(("le", bound)), count)?;
                     }
-                    sums(to, name, labels, latency)?;
+                    write_sum_and_count(out, name, labels, latency)?;
                 }
             }
             Samples::Summary(samples) => {
                 for (labels, latency) in samples {
                     for (q, seconds) in latency.quantiles() {
                         let quantile = Some(("quantile", *q));
-                        sample(to, name, "", labels, quantile, number(*seconds))?;
+                        write_sample(out, name, "", labels, quantile, format_float(*seconds))?;
                     }
-                    sums(to, name, labels, latency)?;
+                    write_sum_and_count(out, name, labels, latency)?;
                 }
             }
         }
@@ -237,34 +239,39 @@ impl Family {
     }
 }
 
-fn sums(to: &mut String, name: &str, labels: &Labels, latency: &Latency) -> fmt::Result {
-    let sum = number(latency.sum_seconds());
-    sample(to, name, "_sum", labels, None, sum)?;
-    sample(to, name, "_count", labels, None, latency.count())
+fn write_sum_and_count(
+    out: &mut String,
+    name: &str,
+    labels: &Labels,
+    latency: &Latency,
+) -> fmt::Result {
+    let sum = format_float(latency.sum_seconds());
+    write_sample(out, name, "_sum", labels, None, sum)?;
+    write_sample(out, name, "_count", labels, None, latency.count())
 }
 
-fn sample(
-    to: &mut String,
+fn write_sample(
+    out: &mut String,
     name: &str,
     suffix: &str,
     labels: &Labels,
-    own: Option<(&str, f64)>,
+    extra_label: Option<(&str, f64)>,
     value: impl fmt::Display,
 ) -> fmt::Result {
-    write!(to, "{name}{suffix}")?;
-    let own = own.map(|(name, value)| (name.to_owned(), number(value)));
+    write!(out, "{name}{suffix}")?;
+    let extra_label = extra_label.map(|(name, value)| (name.to_owned(), format_float(value)));
     let mut separator = '{';
-    for (label, value) in labels.0.iter().chain(&own) {
-        write!(to, "{separator}{label}=\"{}\"", escaped(value))?;
+    for (label, value) in labels.0.iter().chain(&extra_label) {
+        write!(out, "{separator}{label}=\"{}\"", escape_label_value(value))?;
         separator = ',';
     }
     if separator == ',' {
-        to.push('}');
+        out.push('}');
     }
-    writeln!(to, " {value}")
+    writeln!(out, " {value}")
 }
 
-fn escaped(value: &str) -> String {
+fn escape_label_value(value: &str) -> String {
     value
         .replace('\\', "\\\\")
         .replace('"', "\\\"")
@@ -272,7 +279,7 @@ fn escaped(value: &str) -> String {
 }
 
 /// Formats a float in Go's syntax: decimal notation, `NaN`, `+Inf` or `-Inf`.
-fn number(value: f64) -> String {
+fn format_float(value: f64) -> String {
     if value == f64::INFINITY {
         "+Inf".to_owned()
     } else if value == f64::NEG_INFINITY {
@@ -283,7 +290,7 @@ fn number(value: f64) -> String {
 }
 
 /// Replaces everything except ASCII letters and digits with `_`.
-pub(crate) fn sanitised(name: &str) -> String {
+pub(crate) fn sanitise_name(name: &str) -> String {
     name.chars()
         .map(|c| if c.is_ascii_alphanumeric() { c } else { '_' })
         .collect()

@@ -26,7 +26,10 @@ pub(crate) struct Latency {
 impl Latency {
     /// Converts a histogram. `bounds` are in seconds, in ascending order. If `bounds` is empty, only the count, sum and
     /// quantiles are read, and the histogram is not decoded.
-    pub(crate) fn read(histogram: &report::Histogram, bounds: &[f64]) -> Result<Self, Failure> {
+    pub(crate) fn from_histogram(
+        histogram: &report::Histogram,
+        bounds: &[f64],
+    ) -> Result<Self, Failure> {
         let mut latency = if bounds.is_empty() || histogram.count == 0 {
             Self {
                 buckets: bounds.iter().map(|bound| (*bound, 0)).collect(),
@@ -59,7 +62,7 @@ impl Latency {
             .percentiles_ns
             .0
             .iter()
-            .map(|one| (one.q, seconds(one.value_ns)))
+            .map(|quantile| (quantile.q, seconds(quantile.value_ns)))
             .collect();
         Ok(latency)
     }
@@ -68,14 +71,14 @@ impl Latency {
     pub(crate) fn from_values(bounds: &[f64], values: &[(u64, u64)]) -> Self {
         let mut buckets: Vec<(f64, u64)> = bounds.iter().map(|bound| (*bound, 0)).collect();
         let (mut count, mut sum_seconds) = (0, 0.0);
-        for &(value_ns, times) in values {
+        for &(value_ns, occurrences) in values {
             let value = seconds(value_ns);
-            let at = buckets.partition_point(|(bound, _)| *bound < value);
-            if let Some((_, bucket)) = buckets.get_mut(at) {
-                *bucket += times;
+            let index = buckets.partition_point(|(bound, _)| *bound < value);
+            if let Some((_, bucket)) = buckets.get_mut(index) {
+                *bucket += occurrences;
             }
-            count += times;
-            sum_seconds += value * times as f64;
+            count += occurrences;
+            sum_seconds += value * occurrences as f64;
         }
         Self {
             buckets,
@@ -109,11 +112,11 @@ impl Latency {
 
     /// Returns the cumulative buckets that Prometheus expects, ending with `+Inf`.
     pub(crate) fn cumulative(&self) -> impl Iterator<Item = (f64, u64)> {
-        let below = self.buckets.iter().scan(0_u64, |sum, (bound, count)| {
+        let finite_buckets = self.buckets.iter().scan(0_u64, |sum, (bound, count)| {
             *sum = sum.saturating_add(*count);
             Some((*bound, *sum))
         });
-        below.chain(std::iter::once((f64::INFINITY, self.count)))
+        finite_buckets.chain(std::iter::once((f64::INFINITY, self.count)))
     }
 
     pub(crate) fn quantiles(&self) -> &[(f64, f64)] {

@@ -18,7 +18,7 @@ mod totals;
 
 use kperf_sdk::exporter::prelude::*;
 
-use config::{Config, Shape};
+use config::{Config, LatencyType};
 use exposition::Exposition;
 use totals::Totals;
 
@@ -28,7 +28,7 @@ struct Pushgateway {
     run_id: String,
     config: Config,
     path: String,
-    so_far: Totals,
+    running_totals: Totals,
 }
 
 impl Exporter for Pushgateway {
@@ -51,7 +51,7 @@ impl Exporter for Pushgateway {
             sink: context.sink,
             run_id: context.run_id,
             config,
-            so_far: Totals::new(),
+            running_totals: Totals::new(),
         })
     }
 
@@ -59,11 +59,11 @@ impl Exporter for Pushgateway {
         if !self.config.per_interval || !self.is_url || batch.is_empty() {
             return Ok(());
         }
-        let bounds = self.bounds();
+        let bounds = self.bucket_bounds();
         for interval in &batch {
-            totals::add_interval(&mut self.so_far, interval, &bounds)?;
+            totals::add_interval(&mut self.running_totals, interval, &bounds)?;
         }
-        let mut exposition = metrics::in_progress(&self.run_id, &self.so_far, &self.config);
+        let mut exposition = metrics::in_progress(&self.run_id, &self.running_totals, &self.config);
         exposition.rename_colliding_labels(&self.config.grouping);
         // Do not retry: newer results would be available by then.
         if let Err(failure) = self.push(&exposition, false) {
@@ -72,16 +72,16 @@ impl Exporter for Pushgateway {
         Ok(())
     }
 
-    fn finish(mut self, whole: Report) -> Result<(), Failure> {
-        let bounds = self.bounds();
-        if let Some(benchmark) = metrics::network_benchmark(&whole) {
+    fn finish(mut self, report: Report) -> Result<(), Failure> {
+        let bounds = self.bucket_bounds();
+        if let Some(benchmark) = metrics::network_benchmark(&report) {
             self.path = grouping::path(
                 &self.config.job,
                 &grouping::with_default(&self.config.grouping, "benchmark", benchmark),
             );
         }
-        let totals = totals::of_phases(&whole.phases, &bounds)?;
-        let mut exposition = metrics::finished(&whole, &totals, &self.config, &bounds)?;
+        let totals = totals::from_phases(&report.phases, &bounds)?;
+        let mut exposition = metrics::finished(&report, &totals, &self.config, &bounds)?;
         if self.is_url {
             for (name, renamed) in exposition.rename_colliding_labels(&self.config.grouping) {
                 kperf_sdk::warn!(
@@ -90,38 +90,38 @@ impl Exporter for Pushgateway {
             }
             self.push(&exposition, true)
         } else {
-            sink::write(&self.sink, exposition.text().as_bytes())
+            sink::write(&self.sink, exposition.to_text().as_bytes())
         }
     }
 }
 
 impl Pushgateway {
     /// Returns the bucket bounds in seconds. Empty for summaries, which need no histogram decoding.
-    fn bounds(&self) -> Vec<f64> {
+    fn bucket_bounds(&self) -> Vec<f64> {
         match self.config.latency {
-            Shape::Histogram => self.config.buckets.clone(),
-            Shape::Summary => Vec::new(),
+            LatencyType::Histogram => self.config.buckets.clone(),
+            LatencyType::Summary => Vec::new(),
         }
     }
 
     fn push(&self, exposition: &Exposition, retry: bool) -> Result<(), Failure> {
         let mut delivery = Delivery::new(self.config.method.as_str(), &self.path)
             .header("content-type", exposition::CONTENT_TYPE)
-            .body(exposition.text());
+            .body(exposition.to_text());
         delivery.retry = retry;
         let receipt = sink::send(&self.sink, &delivery)?;
         if (200..300).contains(&receipt.status) {
             return Ok(());
         }
-        let said: String = String::from_utf8_lossy(&receipt.body)
+        let body: String = String::from_utf8_lossy(&receipt.body)
             .chars()
             .take(1_000)
             .map(|c| if c.is_control() { ' ' } else { c })
             .collect();
         let (status, method, path) = (receipt.status, &delivery.method, &self.path);
         let mut message = format!("the Pushgateway returned HTTP {status} for {method} {path}");
-        if !said.trim().is_empty() {
-            message = format!("{message}: {}", said.trim());
+        if !body.trim().is_empty() {
+            message = format!("{message}: {}", body.trim());
         }
         Err(Failure::new("refused", message).hint("status", receipt.status.to_string()))
     }

@@ -14,8 +14,8 @@ use kperf_sdk::report::{LoadGeneratorStatus, Severity};
 use kperf_sdk::report;
 
 use crate::{
-    config::{Config, Shape},
-    exposition::{Exposition, Labels, sanitised},
+    config::{Config, LatencyType},
+    exposition::{Exposition, Labels, sanitise_name},
     latency::{Latency, seconds},
     totals::{PhaseTotals, SeriesTotals, Totals},
 };
@@ -23,70 +23,75 @@ use crate::{
 pub(crate) fn in_progress(run_id: &str, totals: &Totals, config: &Config) -> Exposition {
     let mut exposition = Exposition::default();
     exposition.grouping = config.grouping.keys().cloned().collect();
-    run_state(&mut exposition, true);
-    let info = own(&exposition, &[("run_id", run_id)]);
+    add_run_state(&mut exposition, true);
+    let info = exporter_labels(&exposition, &[("run_id", run_id)]);
     exposition.gauge("kperf_run_info", RUN_INFO_HELP, info, 1.0);
-    phases(&mut exposition, totals, config.latency);
+    add_phase_metrics(&mut exposition, totals, config.latency);
     exposition
 }
 
 pub(crate) fn finished(
-    whole: &report::Report,
+    report: &report::Report,
     totals: &Totals,
     config: &Config,
     bounds: &[f64],
 ) -> Result<Exposition, Failure> {
-    let shape = config.latency;
+    let latency_type = config.latency;
     let mut exposition = Exposition::default();
     exposition.grouping = config.grouping.keys().cloned().collect();
     // A user may override the `benchmark` label for all benchmarks of a group.
     exposition.grouping.remove("benchmark");
-    run_state(&mut exposition, false);
-    run(&mut exposition, whole);
-    phases(&mut exposition, totals, shape);
-    for one in &whole.distributions {
-        object_times(&mut exposition, one, shape, bounds)?;
+    add_run_state(&mut exposition, false);
+    add_run_metrics(&mut exposition, report);
+    add_phase_metrics(&mut exposition, totals, latency_type);
+    for distribution in &report.distributions {
+        add_object_latency(&mut exposition, distribution, latency_type, bounds)?;
     }
-    for one in &whole.thresholds {
-        threshold(&mut exposition, one);
+    for threshold in &report.thresholds {
+        add_threshold(&mut exposition, threshold);
     }
     Ok(exposition)
 }
 
 /// Adds a latency distribution over objects. Like series, all distributions share one family and have their name as a
 /// label.
-fn object_times(
+fn add_object_latency(
     exposition: &mut Exposition,
-    one: &report::Distribution,
-    shape: Shape,
+    distribution: &report::Distribution,
+    latency_type: LatencyType,
     bounds: &[f64],
 ) -> Result<(), Failure> {
-    let labels = Labels::new().with("distribution", &one.name);
-    let labels = with_foreign(labels, &one.labels);
+    let labels = Labels::new().with("distribution", &distribution.name);
+    let labels = with_report_labels(labels, &distribution.labels);
     exposition.gauge(
         "kperf_objects_missing",
         "Objects without a latency sample because they did not reach the measured state.",
         labels.clone(),
-        one.missing as f64,
+        distribution.missing as f64,
     );
-    let latency = Latency::read(&one.times, bounds)?;
+    let latency = Latency::from_histogram(&distribution.times, bounds)?;
     let help = "Object latency by distribution";
-    distribution(exposition, "object", help, labels, &latency, shape);
+    add_latency(exposition, "object", help, labels, &latency, latency_type);
     Ok(())
 }
 
-fn threshold(exposition: &mut Exposition, one: &report::Threshold) {
-    let labels = Labels::new().with("threshold", &one.expression);
+fn add_threshold(exposition: &mut Exposition, threshold: &report::Threshold) {
+    let labels = Labels::new().with("threshold", &threshold.expression);
     exposition.gauge(
         "kperf_threshold_passed",
         "Whether the threshold passed (1) or not (0).",
         labels.clone(),
-        if one.passed { 1.0 } else { 0.0 },
+        if threshold.passed { 1.0 } else { 0.0 },
     );
-    let labels = labels.with("unit", &one.unit);
+    let labels = labels.with("unit", &threshold.unit);
     let help = "Limit of the threshold, in the unit given by the unit label.";
-    exposition.gauge("kperf_threshold_limit", help, labels.clone(), one.limit);
-    if let Some(measured) = one.measured {
+    exposition.gauge(
+        "kperf_threshold_limit",
+        help,
+        labels.clone(),
+        threshold.limit,
+    );
+    if let Some(measured) = threshold.measured {
         let help = "Measured value that the threshold was evaluated on, in the unit given by the unit label.";
         exposition.gauge("kperf_threshold_measured", help, labels, measured);
     }
@@ -94,7 +99,7 @@ fn threshold(exposition: &mut Exposition, one: &report::Threshold) {
 
 const RUN_INFO_HELP: &str = "Information about the run; always 1.";
 
-fn run_state(exposition: &mut Exposition, in_progress: bool) {
+fn add_run_state(exposition: &mut Exposition, in_progress: bool) {
     let help = "Whether the run was in progress at the time of the push (1) or not (0).";
     exposition.gauge(
         "kperf_run_in_progress",
@@ -104,21 +109,21 @@ fn run_state(exposition: &mut Exposition, in_progress: bool) {
     );
 }
 
-fn run(exposition: &mut Exposition, whole: &report::Report) {
-    let info = own(
+fn add_run_metrics(exposition: &mut Exposition, report: &report::Report) {
+    let info = exporter_labels(
         exposition,
         &[
-            ("run_id", &whole.run_id),
-            ("host_version", &whole.host_version),
-            ("server", &whole.server),
-            ("description", &whole.description),
-            ("ended", &whole.ended),
+            ("run_id", &report.run_id),
+            ("host_version", &report.host_version),
+            ("server", &report.server),
+            ("description", &report.description),
+            ("ended", &report.ended),
         ],
     );
-    let info = with_foreign(info, &whole.labels);
+    let info = with_report_labels(info, &report.labels);
     exposition.gauge("kperf_run_info", RUN_INFO_HELP, info, 1.0);
-    for plugin in &whole.plugins {
-        let labels = own(
+    for plugin in &report.plugins {
+        let labels = exporter_labels(
             exposition,
             &[
                 ("name", &plugin.name),
@@ -132,21 +137,21 @@ fn run(exposition: &mut Exposition, whole: &report::Report) {
     }
 
     let help = "Load generator status (certified = ok, suspect = degraded, invalid = saturated): 1 for the current status, otherwise 0.";
-    let known = LoadGeneratorStatus::ALL
+    let statuses = LoadGeneratorStatus::ALL
         .iter()
         .map(|status| status.as_str());
-    for verdict in known.chain([whole.verdict.as_str()]) {
-        let holds = if verdict == whole.verdict { 1.0 } else { 0.0 };
+    for verdict in statuses.chain([report.verdict.as_str()]) {
+        let value = if verdict == report.verdict { 1.0 } else { 0.0 };
         exposition.gauge(
             "kperf_run_verdict",
             help,
             Labels::new().with("verdict", verdict),
-            holds,
+            value,
         );
     }
     let help = "Number of findings by severity; see the report for their messages.";
     for &severity in Severity::ALL {
-        let found = whole
+        let count = report
             .findings
             .iter()
             .filter(|finding| finding.severity() == Some(severity))
@@ -155,29 +160,29 @@ fn run(exposition: &mut Exposition, whole: &report::Report) {
             "kperf_run_findings",
             help,
             Labels::new().with("severity", severity.as_str()),
-            found as f64,
+            count as f64,
         );
     }
-    let started = whole.start_unix_us as f64 / 1e6;
+    let started = report.start_unix_us as f64 / 1e6;
     exposition.gauge(
         "kperf_run_start_timestamp_seconds",
         "Start time of the run in seconds since the Unix epoch.",
         Labels::new(),
         started,
     );
-    let length = seconds(whole.length_ns);
+    let duration = seconds(report.length_ns);
     exposition.gauge(
         "kperf_run_duration_seconds",
         "Duration of the run in seconds.",
         Labels::new(),
-        length,
+        duration,
     );
-    for metric in &whole.metrics {
-        measured(exposition, "kperf_run", Labels::new(), metric);
+    for metric in &report.metrics {
+        add_report_metric(exposition, "kperf_run", Labels::new(), metric);
     }
 }
 
-fn phases(exposition: &mut Exposition, totals: &Totals, shape: Shape) {
+fn add_phase_metrics(exposition: &mut Exposition, totals: &Totals, latency_type: LatencyType) {
     for (name, phase) in totals {
         let labels = Labels::new().with("phase", name);
         let help = "Duration of the phase in seconds, or its elapsed time if it is still running.";
@@ -187,35 +192,35 @@ fn phases(exposition: &mut Exposition, totals: &Totals, shape: Shape) {
             labels.clone(),
             seconds(phase.length_ns),
         );
-        phase_counters(exposition, &labels, phase);
+        add_phase_counters(exposition, &labels, phase);
         for metric in &phase.metrics {
-            measured(exposition, "kperf_phase", labels.clone(), metric);
+            add_report_metric(exposition, "kperf_phase", labels.clone(), metric);
         }
         for (name, series) in &phase.series {
             let labels = labels.clone().with("series", name);
-            let labels = with_foreign(labels, &series.labels);
-            series_metrics(exposition, &labels, series, shape);
+            let labels = with_report_labels(labels, &series.labels);
+            add_series_metrics(exposition, &labels, series, latency_type);
         }
     }
 }
 
 /// Adds a family per counter: `kperf_phase_late_total`, `kperf_phase_dropped_total`, …
-fn phase_counters(exposition: &mut Exposition, labels: &Labels, phase: &PhaseTotals) {
+fn add_phase_counters(exposition: &mut Exposition, labels: &Labels, phase: &PhaseTotals) {
     for (counter, value) in &phase.counters {
         let name = format!(
             "kperf_phase_{}_total",
-            sanitised(counter).trim_end_matches("_total")
+            sanitise_name(counter).trim_end_matches("_total")
         );
         let help = format!("Phase counter `{counter}`.");
         exposition.counter(&name, &help, labels.clone(), *value);
     }
 }
 
-fn series_metrics(
+fn add_series_metrics(
     exposition: &mut Exposition,
     labels: &Labels,
     series: &SeriesTotals,
-    shape: Shape,
+    latency_type: LatencyType,
 ) {
     let help = "Completed requests by result.";
     for (result, count) in [("success", series.succeeded), ("failure", series.failed)] {
@@ -251,7 +256,7 @@ fn series_metrics(
             *count,
         );
     }
-    let times = [
+    let latencies = [
         (
             "response",
             "Time from the scheduled send to the end of the response (for a watch, its headers); covers successes and timeouts",
@@ -263,26 +268,33 @@ fn series_metrics(
             &series.service_time,
         ),
     ];
-    for (clock, help, latency) in times {
-        distribution(exposition, clock, help, labels.clone(), latency, shape);
+    for (kind, help, latency) in latencies {
+        add_latency(
+            exposition,
+            kind,
+            help,
+            labels.clone(),
+            latency,
+            latency_type,
+        );
     }
 }
 
-fn distribution(
+fn add_latency(
     exposition: &mut Exposition,
-    clock: &str,
+    kind: &str,
     help: &str,
     labels: Labels,
     latency: &Latency,
-    shape: Shape,
+    latency_type: LatencyType,
 ) {
-    match shape {
-        Shape::Histogram => {
-            let name = format!("kperf_{clock}_time_seconds");
+    match latency_type {
+        LatencyType::Histogram => {
+            let name = format!("kperf_{kind}_time_seconds");
             exposition.histogram(&name, &format!("{help} (histogram)."), labels, latency);
         }
-        Shape::Summary => {
-            let name = format!("kperf_{clock}_time_summary_seconds");
+        LatencyType::Summary => {
+            let name = format!("kperf_{kind}_time_summary_seconds");
             exposition.summary(&name, &format!("{help} (summary)."), labels, latency);
         }
     }
@@ -308,8 +320,8 @@ const NETWORK_LABELS: [&str; 13] = [
 
 /// Returns the name of the report's network benchmark, if any. As part of the grouping key, the name prevents
 /// benchmarks of the same job from replacing each other in the Pushgateway.
-pub(crate) fn network_benchmark(whole: &report::Report) -> Option<&str> {
-    whole
+pub(crate) fn network_benchmark(report: &report::Report) -> Option<&str> {
+    report
         .metrics
         .iter()
         .filter(|metric| metric.name.starts_with("network_"))
@@ -319,32 +331,37 @@ pub(crate) fn network_benchmark(whole: &report::Report) -> Option<&str> {
 
 /// Builds labels defined by this exporter. A label that is also in the user's grouping key gets the prefix `label_`,
 /// because the Pushgateway would overwrite its value.
-fn own(exposition: &Exposition, labels: &[(&str, &str)]) -> Labels {
+fn exporter_labels(exposition: &Exposition, labels: &[(&str, &str)]) -> Labels {
     labels.iter().fold(Labels::new(), |labels, (name, value)| {
         if exposition.grouping.contains(*name) {
-            labels.with_foreign(name, value)
+            labels.with_prefixed(name, value)
         } else {
             labels.with(name, value)
         }
     })
 }
 
-fn with_foreign(labels: Labels, from: &report::Labels) -> Labels {
-    from.iter().fold(labels, |labels, (name, value)| {
-        labels.with_foreign(name, value)
+fn with_report_labels(labels: Labels, report_labels: &report::Labels) -> Labels {
+    report_labels.iter().fold(labels, |labels, (name, value)| {
+        labels.with_prefixed(name, value)
     })
 }
 
 /// Adds a metric whose name is not known in advance, as a gauge with its unit in the name.
-fn measured(exposition: &mut Exposition, prefix: &str, labels: Labels, metric: &report::Metric) {
-    let of_network = metric.name.strip_prefix("network_");
+fn add_report_metric(
+    exposition: &mut Exposition,
+    prefix: &str,
+    labels: Labels,
+    metric: &report::Metric,
+) {
+    let network_name = metric.name.strip_prefix("network_");
     let labels = metric.labels.iter().fold(labels, |labels, (name, value)| {
         let keeps_name =
             NETWORK_LABELS.contains(&name.as_str()) && !exposition.grouping.contains(name);
-        if of_network.is_some() && keeps_name {
-            labels.with_known(name, value)
+        if network_name.is_some() && keeps_name {
+            labels.with_unprefixed(name, value)
         } else {
-            labels.with_foreign(name, value)
+            labels.with_prefixed(name, value)
         }
     });
     let help = format!(
@@ -357,7 +374,7 @@ fn measured(exposition: &mut Exposition, prefix: &str, labels: Labels, metric: &
         }
     );
     // The established names of network metrics already include the unit.
-    let name = match of_network {
+    let name = match network_name {
         Some(name) => gauge_name("kperf_network", name, ""),
         None => gauge_name(prefix, &metric.name, &metric.unit),
     };
@@ -365,12 +382,12 @@ fn measured(exposition: &mut Exposition, prefix: &str, labels: Labels, metric: &
 }
 
 fn gauge_name(prefix: &str, name: &str, unit: &str) -> String {
-    let mut full = format!("{prefix}_{}", sanitised(name));
-    let unit = sanitised(unit);
+    let mut full = format!("{prefix}_{}", sanitise_name(name));
+    let unit = sanitise_name(unit);
     if !unit.is_empty()
         && full
             .strip_suffix(&unit)
-            .is_none_or(|rest| !rest.ends_with('_'))
+            .is_none_or(|stem| !stem.ends_with('_'))
     {
         full.push('_');
         full.push_str(&unit);

@@ -10,7 +10,7 @@ use kperf_sdk::{
 use kperf_test_support::Pushgateway as RealGateway;
 
 use super::*;
-use crate::latency::tests::reported;
+use crate::latency::tests::report_histogram;
 
 fn series(name: &str, values_ns: &[u64]) -> report::Series {
     report::Series {
@@ -23,8 +23,8 @@ fn series(name: &str, values_ns: &[u64]) -> report::Series {
             ("a.b", "2"),
             ("empty", ""),
         ]),
-        response_time: reported(values_ns),
-        service_time: reported(values_ns),
+        response_time: report_histogram(values_ns),
+        service_time: report_histogram(values_ns),
         sent: values_ns.len() as u64 + 3,
         succeeded: values_ns.len() as u64,
         failed: 3,
@@ -75,7 +75,7 @@ fn distribution(set: &str, values_ns: &[u64]) -> report::Distribution {
     report::Distribution {
         name: "pod_startup".to_owned(),
         labels: labels([("set", set)]),
-        times: reported(values_ns),
+        times: report_histogram(values_ns),
         missing: 2,
     }
 }
@@ -91,7 +91,7 @@ fn threshold(expression: &str, measured: Option<f64>) -> report::Threshold {
     }
 }
 
-fn summary() -> Report {
+fn build_report() -> Report {
     Report {
         run_id: "run-1".to_owned(),
         host_version: "0.1.0".to_owned(),
@@ -138,7 +138,7 @@ fn context(sink_kind: &str) -> BeginContext {
     }
 }
 
-fn begun(sink_kind: &str, config: &Value) -> Pushgateway {
+fn start_exporter(sink_kind: &str, config: &Value) -> Pushgateway {
     Pushgateway::begin(
         context(sink_kind),
         kperf_sdk::config::parse(&config.to_string()).unwrap(),
@@ -147,21 +147,23 @@ fn begun(sink_kind: &str, config: &Value) -> Pushgateway {
 }
 
 /// Exports a finished run and returns its only delivery.
-fn delivered(config: &Value) -> Delivery {
+fn final_delivery(config: &Value) -> Delivery {
     testing::reset();
-    begun("http", config).finish(summary()).unwrap();
+    start_exporter("http", config)
+        .finish(build_report())
+        .unwrap();
     let mut deliveries = testing::deliveries("gateway");
     assert_eq!(deliveries.len(), 1);
     deliveries.remove(0)
 }
 
-fn text(config: &Value) -> String {
-    String::from_utf8(delivered(config).body).unwrap()
+fn pushed_text(config: &Value) -> String {
+    String::from_utf8(final_delivery(config).body).unwrap()
 }
 
-fn has(text: &str, line: &str) {
+fn assert_has_line(text: &str, line: &str) {
     assert!(
-        text.lines().any(|one| one == line),
+        text.lines().any(|actual| actual == line),
         "no line `{line}` in\n{text}"
     );
 }
@@ -203,7 +205,7 @@ fn check_format(text: &str) {
                 "duplicate sample: {sample}"
             );
             let name = sample.split('{').next().unwrap();
-            let rest = name
+            let suffix = name
                 .strip_prefix(&family.0)
                 .unwrap_or_else(|| panic!("{name} does not belong to family {}", family.0));
             let allowed: &[&str] = match family.1.as_str() {
@@ -211,7 +213,7 @@ fn check_format(text: &str) {
                 "summary" => &["", "_sum", "_count"],
                 _ => &[""],
             };
-            assert!(allowed.contains(&rest), "{line}");
+            assert!(allowed.contains(&suffix), "{line}");
             assert!(
                 matches!(value, "NaN" | "+Inf" | "-Inf") || value.parse::<f64>().is_ok(),
                 "{line}"
@@ -221,10 +223,10 @@ fn check_format(text: &str) {
 }
 
 #[test]
-fn a_push_says_everything_in_well_formed_text() {
-    let text = text(&json!({}));
+fn push_contains_all_metrics_in_valid_exposition_format() {
+    let text = pushed_text(&json!({}));
     check_format(&text);
-    let own = format!(
+    let series_labels = format!(
         "phase=\"spec-1\",series=\"{LIST}\",label_a_b=\"1\",label_a_b_2=\"2\",label_le=\"x\",label_phase=\"y\""
     );
     for line in [
@@ -252,9 +254,9 @@ fn a_push_says_everything_in_well_formed_text() {
         "kperf_threshold_limit{threshold=\"pod_startup p99 <= 5s\",unit=\"seconds\"} 5",
         "kperf_threshold_measured{threshold=\"pod_startup p99 <= 5s\",unit=\"seconds\"} 40",
     ] {
-        has(&text, line);
+        assert_has_line(&text, line);
     }
-    for (name, more, value) in [
+    for (name, extra_labels, value) in [
         ("kperf_requests_total", ",result=\"success\"", "3"),
         ("kperf_requests_total", ",result=\"failure\"", "3"),
         ("kperf_request_errors_total", ",class=\"http/429\"", "2"),
@@ -271,15 +273,18 @@ fn a_push_says_everything_in_well_formed_text() {
         ("kperf_response_time_seconds_bucket", ",le=\"+Inf\"", "3"),
         ("kperf_service_time_seconds_count", "", "3"),
     ] {
-        has(&text, &format!("{name}{{{own}{more}}} {value}"));
+        assert_has_line(
+            &text,
+            &format!("{name}{{{series_labels}{extra_labels}}} {value}"),
+        );
     }
     assert!(text.contains("description=\"two\\nlines \\\"quoted\\\"\""));
     assert!(text.contains("label_run_id=\"mine\",label_team=\"a/b\""));
 }
 
 #[test]
-fn summaries_have_quantiles_under_names_of_their_own() {
-    let summaries = text(&json!({ "latency": "summary" }));
+fn summaries_have_quantiles_and_distinct_metric_names() {
+    let summaries = pushed_text(&json!({ "latency": "summary" }));
     check_format(&summaries);
     let names = |text: &str| -> BTreeSet<String> {
         let types = text.lines().filter_map(|line| line.strip_prefix("# TYPE "));
@@ -298,13 +303,14 @@ fn summaries_have_quantiles_under_names_of_their_own() {
         .map(str::to_owned)
         .into()
     );
-    assert!(names(&text(&json!({}))).contains("kperf_response_time_seconds histogram"));
+    assert!(names(&pushed_text(&json!({}))).contains("kperf_response_time_seconds histogram"));
     assert!(summaries.contains(",quantile=\"0.99\"} "));
 }
 
 #[test]
-fn the_delivery_is_what_a_pushgateway_expects() {
-    let put = delivered(&json!({ "job": "kperf/1", "grouping": { "zone": "a b", "empty": "" } }));
+fn push_uses_expected_method_path_and_content_type() {
+    let put =
+        final_delivery(&json!({ "job": "kperf/1", "grouping": { "zone": "a b", "empty": "" } }));
     assert_eq!(put.method, "PUT");
     assert_eq!(
         put.path,
@@ -316,21 +322,21 @@ fn the_delivery_is_what_a_pushgateway_expects() {
     };
     assert_eq!(header.key, "content-type");
     assert_eq!(header.value, "text/plain; version=0.0.4; charset=utf-8");
-    assert_eq!(delivered(&json!({ "method": "POST" })).method, "POST");
+    assert_eq!(final_delivery(&json!({ "method": "POST" })).method, "POST");
 }
 
 #[test]
-fn network_benchmarks_have_groups_of_their_own() {
+fn adds_network_benchmark_to_grouping_key() {
     let path = |config: &Value| {
-        let mut whole = summary();
-        whole.metrics.push(report::Metric {
+        let mut report = build_report();
+        report.metrics.push(report::Metric {
             name: "network_success".to_owned(),
             value: 1.0,
             unit: String::new(),
             labels: labels([("client_worker", "a"), ("benchmark", "iperf3-tcp")]),
         });
         testing::reset();
-        begun("http", config).finish(whole).unwrap();
+        start_exporter("http", config).finish(report).unwrap();
         testing::deliveries("gateway").remove(0).path
     };
     assert_eq!(path(&json!({})), "/metrics/job/kperf/benchmark/iperf3-tcp");
@@ -342,17 +348,19 @@ fn network_benchmarks_have_groups_of_their_own() {
         path(&json!({ "grouping": { "benchmark": "nightly" } })),
         "/metrics/job/kperf/benchmark/nightly"
     );
-    assert_eq!(delivered(&json!({})).path, "/metrics/job/kperf");
+    assert_eq!(final_delivery(&json!({})).path, "/metrics/job/kperf");
 }
 
 #[test]
-fn a_refusal_is_a_failure_with_the_gateway_s_words() {
+fn rejected_push_reports_status_and_response_body() {
     testing::reset();
     testing::answer(
         400,
         b"text format parsing error in line 1: invalid metric name\n\x1b[2J",
     );
-    let failure = begun("http", &json!({})).finish(summary()).unwrap_err();
+    let failure = start_exporter("http", &json!({}))
+        .finish(build_report())
+        .unwrap_err();
     assert_eq!(failure.code, "refused");
     assert!(failure.message.contains("400"), "{}", failure.message);
     assert!(
@@ -362,11 +370,15 @@ fn a_refusal_is_a_failure_with_the_gateway_s_words() {
     );
     assert!(!failure.message.contains('\x1b'));
     testing::answer(307, b"");
-    let failure = begun("http", &json!({})).finish(summary()).unwrap_err();
+    let failure = start_exporter("http", &json!({}))
+        .finish(build_report())
+        .unwrap_err();
     assert!(failure.message.contains("307"), "{}", failure.message);
     // Older Pushgateway versions respond with 202.
     testing::answer(202, b"");
-    begun("http", &json!({})).finish(summary()).unwrap();
+    start_exporter("http", &json!({}))
+        .finish(build_report())
+        .unwrap();
 }
 
 fn interval(index: u32, values_ns: &[u64]) -> Interval {
@@ -381,9 +393,9 @@ fn interval(index: u32, values_ns: &[u64]) -> Interval {
 }
 
 #[test]
-fn pushes_on_the_way_carry_totals_so_far_and_may_fail() {
+fn interval_pushes_send_running_totals_and_tolerate_failures() {
     testing::reset();
-    let mut exporter = begun("http", &json!({ "perInterval": true }));
+    let mut exporter = start_exporter("http", &json!({ "perInterval": true }));
     testing::answer(503, b"");
     exporter.intervals(vec![interval(0, &[1_000_000])]).unwrap();
     exporter
@@ -395,7 +407,7 @@ fn pushes_on_the_way_carry_totals_so_far_and_may_fail() {
         1,
         "expected one warning for the failed push"
     );
-    exporter.finish(summary()).unwrap();
+    exporter.finish(build_report()).unwrap();
     let deliveries = testing::deliveries("gateway");
     assert_eq!(
         deliveries
@@ -406,48 +418,51 @@ fn pushes_on_the_way_carry_totals_so_far_and_may_fail() {
     );
     let second = String::from_utf8(deliveries[1].body.clone()).unwrap();
     check_format(&second);
-    has(&second, "kperf_run_in_progress 1");
-    has(&second, "kperf_phase_late_total{phase=\"spec-0\"} 3");
+    assert_has_line(&second, "kperf_run_in_progress 1");
+    assert_has_line(&second, "kperf_phase_late_total{phase=\"spec-0\"} 3");
     assert!(
         second
             .lines()
             .any(|line| line.starts_with("kperf_response_time_seconds_count")
                 && line.ends_with(" 3"))
     );
-    has(
+    assert_has_line(
         &String::from_utf8(deliveries[2].body.clone()).unwrap(),
         "kperf_run_in_progress 0",
     );
 }
 
 #[test]
-fn without_the_option_nothing_is_pushed_on_the_way() {
+fn intervals_are_not_pushed_by_default() {
     testing::reset();
-    let mut exporter = begun("http", &json!({}));
+    let mut exporter = start_exporter("http", &json!({}));
     exporter.intervals(vec![interval(0, &[1_000_000])]).unwrap();
     assert!(testing::deliveries("gateway").is_empty());
 }
 
 #[test]
-fn a_file_gets_the_same_text() {
-    let pushed = delivered(&json!({})).body;
+fn file_output_matches_push_body() {
+    let pushed = final_delivery(&json!({})).body;
     testing::reset();
-    let mut exporter = begun("file", &json!({ "perInterval": true }));
+    let mut exporter = start_exporter("file", &json!({ "perInterval": true }));
     exporter.intervals(vec![interval(0, &[1_000_000])]).unwrap();
-    exporter.finish(summary()).unwrap();
+    exporter.finish(build_report()).unwrap();
     assert_eq!(testing::sink("gateway"), Some(pushed));
     assert!(testing::deliveries("gateway").is_empty());
 }
 
 #[test]
-fn a_histogram_that_cannot_be_read_is_a_failure() {
+fn undecodable_histogram_fails_export() {
     testing::reset();
-    let mut whole = summary();
-    whole.phases[0].series[0]
+    let mut report = build_report();
+    report.phases[0].series[0]
         .response_time
         .hdr_v2_deflate_base64 = "AQID".to_owned();
     assert_eq!(
-        begun("http", &json!({})).finish(whole).unwrap_err().code,
+        start_exporter("http", &json!({}))
+            .finish(report)
+            .unwrap_err()
+            .code,
         "invalid-report"
     );
 }
@@ -460,12 +475,12 @@ fn push(gateway: &RealGateway, delivery: &Delivery) -> (u16, String) {
         .map(|header| (&*header.key, &*header.value))
         .collect();
     gateway
-        .ask(&delivery.method, &delivery.path, &headers, &delivery.body)
+        .request(&delivery.method, &delivery.path, &headers, &delivery.body)
         .unwrap()
 }
 
 #[test]
-fn a_real_pushgateway_takes_every_form() {
+fn real_pushgateway_accepts_all_config_variants() {
     let Some(gateway) = RealGateway::start().unwrap() else {
         return;
     };
@@ -478,19 +493,19 @@ fn a_real_pushgateway_takes_every_form() {
         json!({ "grouping": { "sign": "a?b#c&d+e=f;g,h:i@j" } }),
     ] {
         assert_eq!(
-            push(&gateway, &delivered(&config)),
+            push(&gateway, &final_delivery(&config)),
             (200, String::new()),
             "{config}"
         );
     }
     testing::reset();
-    let mut exporter = begun("http", &json!({ "perInterval": true }));
+    let mut exporter = start_exporter("http", &json!({ "perInterval": true }));
     exporter.intervals(vec![interval(0, &[1_000_000])]).unwrap();
     for delivery in testing::deliveries("gateway") {
         assert_eq!(push(&gateway, &delivery), (200, String::new()));
     }
 
-    let (status, metrics) = gateway.ask("GET", "/metrics", &[], b"").unwrap();
+    let (status, metrics) = gateway.request("GET", "/metrics", &[], b"").unwrap();
     assert_eq!(status, 200);
     assert!(metrics.contains("kperf_run_info{"));
     for label in [
@@ -517,13 +532,13 @@ fn a_real_pushgateway_takes_every_form() {
 }
 
 #[test]
-fn no_grouping_key_can_replace_a_label_of_a_sample() {
-    let plain = text(&json!({}));
+fn grouping_labels_never_overwrite_sample_labels() {
+    let plain = pushed_text(&json!({}));
     let mut names = BTreeSet::new();
     for line in plain.lines().filter(|line| !line.starts_with('#')) {
         // No label value in this report contains `="`.
-        for (at, _) in line.match_indices("=\"") {
-            let name = line[..at].rsplit(['{', ',']).next().unwrap();
+        for (index, _) in line.match_indices("=\"") {
+            let name = line[..index].rsplit(['{', ',']).next().unwrap();
             names.insert(name.to_owned());
         }
     }
@@ -531,29 +546,29 @@ fn no_grouping_key_can_replace_a_label_of_a_sample() {
     for name in names {
         let json = json!({"grouping": {&name: "other"}});
         let config: Config = kperf_sdk::config::parse(&json.to_string()).unwrap();
-        if let Err(refused) = Pushgateway::begin(context("http"), config) {
-            assert!(refused.message.contains("would overwrite"), "{name}");
+        if let Err(failure) = Pushgateway::begin(context("http"), config) {
+            assert!(failure.message.contains("would overwrite"), "{name}");
             continue;
         }
-        let text = String::from_utf8(delivered(&json).body).unwrap();
+        let text = String::from_utf8(final_delivery(&json).body).unwrap();
         let is_renamed = |prefix: &str| text.contains(&format!("{prefix}_{name}=\""));
         assert!(is_renamed("label") || is_renamed("exported"), "{name}");
-        for before in ['{', ','] {
-            assert!(!text.contains(&format!("{before}{name}=\"")), "{name}");
+        for delimiter in ['{', ','] {
+            assert!(!text.contains(&format!("{delimiter}{name}=\"")), "{name}");
         }
     }
 }
 
 #[test]
 fn grouping_key_without_collision_leaves_samples_unchanged() {
-    let plain = delivered(&json!({})).body;
+    let plain = final_delivery(&json!({})).body;
     for (name, value) in [
         ("label_zone", "x"),
         ("quantile", "x"),
         ("label_team", "a/b"),
     ] {
         assert_eq!(
-            delivered(&json!({"grouping": {name: value}})).body,
+            final_delivery(&json!({"grouping": {name: value}})).body,
             plain,
             "{name}"
         );
@@ -563,7 +578,7 @@ fn grouping_key_without_collision_leaves_samples_unchanged() {
 #[test]
 fn renames_label_that_only_some_samples_of_a_family_have() {
     let grouping = json!({"grouping": {"label_set": "Stateless", "exported_label_set": "x"}});
-    let text = String::from_utf8(delivered(&grouping).body).unwrap();
+    let text = String::from_utf8(final_delivery(&grouping).body).unwrap();
     assert!(
         text.contains(",exported_exported_label_set=\"Stateless\""),
         "{text}"

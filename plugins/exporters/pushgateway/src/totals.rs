@@ -50,39 +50,39 @@ pub(crate) fn add_interval(
 }
 
 /// Computes the totals of a finished run.
-pub(crate) fn of_phases(phases: &[report::Phase], bounds: &[f64]) -> Result<Totals, Failure> {
+pub(crate) fn from_phases(phases: &[report::Phase], bounds: &[f64]) -> Result<Totals, Failure> {
     let mut totals = Totals::new();
-    for one in phases {
-        let phase = totals.entry(one.name.clone()).or_default();
-        phase.length_ns = phase.length_ns.saturating_add(one.length_ns);
-        phase.metrics.extend(one.metrics.iter().cloned());
-        add_counters(&mut phase.counters, &one.counters);
-        add_series(phase, &one.series, bounds)?;
+    for source in phases {
+        let phase = totals.entry(source.name.clone()).or_default();
+        phase.length_ns = phase.length_ns.saturating_add(source.length_ns);
+        phase.metrics.extend(source.metrics.iter().cloned());
+        add_counters(&mut phase.counters, &source.counters);
+        add_series(phase, &source.series, bounds)?;
     }
     Ok(totals)
 }
 
 fn add_series(
     phase: &mut PhaseTotals,
-    list: &[report::Series],
+    all_series: &[report::Series],
     bounds: &[f64],
 ) -> Result<(), Failure> {
-    for one in list {
-        let series = phase.series.entry(one.name.clone()).or_default();
+    for source in all_series {
+        let series = phase.series.entry(source.name.clone()).or_default();
         if series.labels.is_empty() {
-            series.labels.clone_from(&one.labels);
+            series.labels.clone_from(&source.labels);
         }
-        series.succeeded = series.succeeded.saturating_add(one.succeeded);
-        series.failed = series.failed.saturating_add(one.failed);
-        series.received_bytes = series.received_bytes.saturating_add(one.received_bytes);
-        add_counters(&mut series.errors, &one.errors);
-        add_counters(&mut series.counters, &one.counters);
+        series.succeeded = series.succeeded.saturating_add(source.succeeded);
+        series.failed = series.failed.saturating_add(source.failed);
+        series.received_bytes = series.received_bytes.saturating_add(source.received_bytes);
+        add_counters(&mut series.errors, &source.errors);
+        add_counters(&mut series.counters, &source.counters);
         series
             .response_time
-            .add(&Latency::read(&one.response_time, bounds)?);
+            .add(&Latency::from_histogram(&source.response_time, bounds)?);
         series
             .service_time
-            .add(&Latency::read(&one.service_time, bounds)?);
+            .add(&Latency::from_histogram(&source.service_time, bounds)?);
     }
     Ok(())
 }

@@ -2,7 +2,7 @@ use super::*;
 use kperf_sdk::testing;
 
 #[test]
-fn series_and_path_are_kperfs() {
+fn series_and_path_match_kperf() {
     let config = json!({
         "namespace": "ns1", "name": "p1", "container": "c", "tailLines": 100, "limitBytes": 4096
     });
@@ -18,7 +18,7 @@ fn series_and_path_are_kperfs() {
 }
 
 #[test]
-fn what_is_not_said_is_not_sent() {
+fn omits_unset_query_parameters() {
     let config = json!({"namespace": "a", "name": "b", "tailLines": 0, "limitBytes": null});
     let opened = testing::open::<GetPodLog>(config).unwrap();
     assert_eq!(
@@ -28,7 +28,7 @@ fn what_is_not_said_is_not_sent() {
 }
 
 #[test]
-fn wrong_fields_are_refused() {
+fn rejects_empty_and_unknown_config_fields() {
     for (config, key) in [
         (json!({"namespace": "", "name": "b"}), "namespace"),
         (json!({"namespace": "a", "name": ""}), "name"),
@@ -42,6 +42,6 @@ fn wrong_fields_are_refused() {
 }
 
 #[test]
-fn the_default_opens() {
+fn default_config_is_valid() {
     testing::open::<GetPodLog>(GetPodLog::default_config().unwrap()).unwrap();
 }

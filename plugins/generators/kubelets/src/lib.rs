@@ -21,7 +21,7 @@ use std::{
 
 use kperf_sdk::{generator::prelude::*, random::digest};
 
-use objects::Objects;
+use objects::ObjectBuilder;
 use step::{Action, Step};
 
 /// The nodes to simulate.
@@ -58,18 +58,18 @@ fn default_start_seconds() -> u32 {
 
 const SECOND_NS: u64 = 1_000_000_000;
 /// A quarter of the 40-second lease duration.
-const LEASE_NS: u64 = 10 * SECOND_NS;
-const STATUS_NS: u64 = 300 * SECOND_NS;
+const LEASE_RENEW_INTERVAL_NS: u64 = 10 * SECOND_NS;
+const STATUS_INTERVAL_NS: u64 = 300 * SECOND_NS;
 /// A kubelet's maximum backoff after a failure.
-const RETRY_NS: u64 = 7 * SECOND_NS;
+const RETRY_BACKOFF_NS: u64 = 7 * SECOND_NS;
 /// How far beyond the latest response requests are handed to the host. This must reach past the next lease renewal:
 /// plugins have no clock, so time only advances with responses. Retries are sent after the requests that were already
 /// handed over.
-const AHEAD_NS: u64 = 11 * SECOND_NS;
+const LOOKAHEAD_NS: u64 = 11 * SECOND_NS;
 /// The maximum watch duration that the host allows. The host closes watches when the load ends.
-const HOLD: Duration = Duration::from_secs(24 * 3600);
+const WATCH_DURATION: Duration = Duration::from_secs(24 * 3600);
 /// The host's limit on the number of templates.
-const MOST_TEMPLATES: usize = 10_000;
+const MAX_TEMPLATES: usize = 10_000;
 
 /// The request templates of one node, or those shared by all nodes.
 struct NodeTemplates {
@@ -84,22 +84,22 @@ struct Node {
     number: u32,
     uid: String,
     /// `resourceVersion` of the node's lease.
-    version: String,
+    lease_version: String,
 }
 
 struct Kubelets {
-    objects: Objects,
+    objects: ObjectBuilder,
     /// With `impersonate` each node has its own templates; otherwise all share the first.
-    by_user: Vec<NodeTemplates>,
+    templates_by_user: Vec<NodeTemplates>,
     nodes: Vec<Node>,
-    start_ns: u64,
+    startup_ns: u64,
     random: Random,
-    planned: BinaryHeap<Reverse<Step>>,
+    scheduled: BinaryHeap<Reverse<Step>>,
     /// Send times and requests that the host has not fetched yet.
-    times_ns: VecDeque<u64>,
+    send_times_ns: VecDeque<u64>,
     requests: VecDeque<Step>,
     /// Scheduled time of the last request handed to the host.
-    last_ns: u64,
+    last_queued_ns: u64,
     /// Time of the latest known response.
     now_ns: u64,
 }
@@ -130,23 +130,23 @@ impl NodeTemplates {
                 .capture("/metadata/creationTimestamp")),
             put: add(write(&renewal, "PUT", "application/json")),
             patch: add(write("PATCH /:node-status-or-lease", "PATCH", patch)),
-            watch: add(Template::watch("WATCH /:of-a-kubelet", "", HOLD)),
+            watch: add(Template::watch("WATCH /:of-a-kubelet", "", WATCH_DURATION)),
         }
     }
 }
 
 /// Spreads the node registrations, followed by each round of watches, evenly over `startup_ns`.
-fn first_steps(config: &Config, nodes: &[Node], start_ns: u64) -> BinaryHeap<Reverse<Step>> {
-    let watches = (0..objects::WATCHES + config.objects).map(Action::Watch);
+fn startup_steps(config: &Config, nodes: &[Node], startup_ns: u64) -> BinaryHeap<Reverse<Step>> {
+    let watches = (0..objects::BASE_WATCH_COUNT + config.objects).map(Action::Watch);
     let rounds: Vec<Action> = [Action::Register].into_iter().chain(watches).collect();
     let count = u64::from(config.nodes);
-    let pause_ns = start_ns / (rounds.len() as u64 * count).max(1);
+    let spacing_ns = startup_ns / (rounds.len() as u64 * count).max(1);
     let mut steps = BinaryHeap::new();
     for (round, action) in (0_u64..).zip(rounds) {
-        for (node, known) in (0_u32..).zip(nodes) {
-            let due_ns = pause_ns * (round * count + u64::from(known.number));
+        for (node, state) in (0_u32..).zip(nodes) {
+            let scheduled_ns = spacing_ns * (round * count + u64::from(state.number));
             steps.push(Reverse(Step {
-                due_ns,
+                scheduled_ns,
                 node,
                 action,
             }));
@@ -181,14 +181,14 @@ impl Generator for Kubelets {
     ) -> Result<Self, Failure> {
         let label = |key| context.label(key).unwrap_or_default();
         let run = label("run-id");
-        let words = [run, label("phase"), label("entry")].join("\n");
-        let objects = Objects::new(run, digest(words.as_bytes()) as u32);
+        let identity = [run, label("phase"), label("entry")].join("\n");
+        let objects = ObjectBuilder::new(run, digest(identity.as_bytes()) as u32);
         let nodes: Vec<Node> = (context.shard..config.nodes)
             .step_by(context.shards.max(1) as usize)
             .map(|number| Node {
                 number,
                 uid: String::new(),
-                version: String::new(),
+                lease_version: String::new(),
             })
             .collect();
         let users: Vec<Option<String>> = if config.impersonate {
@@ -199,16 +199,16 @@ impl Generator for Kubelets {
         } else {
             vec![None]
         };
-        let by_user: Vec<NodeTemplates> = users
+        let templates_by_user: Vec<NodeTemplates> = users
             .into_iter()
             .map(|user| NodeTemplates::new(templates, user))
             .collect();
-        if by_user.len() * 4 > MOST_TEMPLATES {
+        if templates_by_user.len() * 4 > MAX_TEMPLATES {
             let message = format!(
                 "a thread can impersonate at most {} nodes, but has {}; use more threads (--shards) or more processes, or disable \
                  `impersonate`",
-                MOST_TEMPLATES / 4,
-                by_user.len()
+                MAX_TEMPLATES / 4,
+                templates_by_user.len()
             );
             return Err(Failure::invalid_config("impersonate", message));
         }
@@ -226,17 +226,17 @@ impl Generator for Kubelets {
                 config.nodes
             );
         }
-        let start_ns = u64::from(config.start_seconds) * SECOND_NS;
+        let startup_ns = u64::from(config.start_seconds) * SECOND_NS;
         Ok(Self {
             objects,
-            by_user,
-            planned: first_steps(&config, &nodes, start_ns),
+            templates_by_user,
+            scheduled: startup_steps(&config, &nodes, startup_ns),
             nodes,
-            start_ns,
+            startup_ns,
             random: context.random(),
-            times_ns: VecDeque::new(),
+            send_times_ns: VecDeque::new(),
             requests: VecDeque::new(),
-            last_ns: 0,
+            last_queued_ns: 0,
             now_ns: 0,
         })
     }
@@ -249,28 +249,41 @@ impl Generator for Kubelets {
             let Some(step) = self.requests.pop_front() else {
                 break;
             };
-            let own = self.by_user.get(step.node as usize);
-            let own = own.or(self.by_user.first());
-            let (Some(own), Some(node)) = (own, self.nodes.get(step.node as usize)) else {
+            let templates = self.templates_by_user.get(step.node as usize);
+            let templates = templates.or(self.templates_by_user.first());
+            let (Some(templates), Some(node)) = (templates, self.nodes.get(step.node as usize))
+            else {
                 break;
             };
             let (objects, name) = (&self.objects, self.objects.name(node.number));
-            let lease = || objects.lease(&name, node, step.due_ns);
+            let lease = || objects.lease(&name, node, step.scheduled_ns);
             let (template, path, body) = match step.action {
-                Action::Register => (own.post, objects::NODES.to_owned(), objects.node(&name)),
-                Action::CreateLease => (own.post, objects::LEASES.to_owned(), lease()),
-                Action::RenewLease => (own.put, format!("{}/{name}", objects::LEASES), lease()),
-                Action::PatchLease => (
-                    own.patch,
+                Action::Register => (
+                    templates.post,
+                    objects::NODES.to_owned(),
+                    objects.node(&name),
+                ),
+                Action::CreateLease => (templates.post, objects::LEASES.to_owned(), lease()),
+                Action::RenewLease => (
+                    templates.put,
                     format!("{}/{name}", objects::LEASES),
-                    objects.renewal(step.due_ns),
+                    lease(),
+                ),
+                Action::PatchLease => (
+                    templates.patch,
+                    format!("{}/{name}", objects::LEASES),
+                    objects.renewal(step.scheduled_ns),
                 ),
                 Action::Status => (
-                    own.patch,
+                    templates.patch,
                     format!("{}/{name}/status", objects::NODES),
-                    objects.status(step.due_ns),
+                    objects.status(step.scheduled_ns),
                 ),
-                Action::Watch(number) => (own.watch, objects::watch(&name, number), String::new()),
+                Action::Watch(number) => (
+                    templates.watch,
+                    objects::watch_path(&name, number),
+                    String::new(),
+                ),
             };
             let request = batch.request(template).path(&path).tag(step.tag());
             if !body.is_empty() {
@@ -285,58 +298,57 @@ impl ReactiveGenerator for Kubelets {
     fn observe(&mut self, outcomes: &Outcomes) -> Result<(), Failure> {
         for outcome in outcomes.iter() {
             let Step {
-                due_ns,
+                scheduled_ns,
                 node,
                 action,
-            } = Step::of_tag(outcome.tag);
+            } = Step::from_tag(outcome.tag);
             let service_ns = u64::try_from(outcome.service.as_nanos()).unwrap_or(u64::MAX);
-            let end_ns = due_ns.saturating_add(service_ns);
+            let end_ns = scheduled_ns.saturating_add(service_ns);
             self.now_ns = self.now_ns.max(end_ns);
-            let Some(known) = self.nodes.get_mut(node as usize) else {
+            let Some(state) = self.nodes.get_mut(node as usize) else {
                 continue;
             };
-            let text = |number| {
-                outcome
-                    .value(number)
-                    .as_str()
-                    .unwrap_or_default()
-                    .to_owned()
-            };
+            let captured = |index| outcome.value(index).as_str().unwrap_or_default().to_owned();
             let is_success = outcome.is_success();
-            let (next, pause_ns) = match action {
+            let (next, delay_ns) = match action {
                 // After a timeout, the node may already exist.
                 Action::Register if is_success || outcome.status == Some(409) => {
-                    known.uid = text(1);
-                    self.objects.learn_time(&text(2), end_ns);
-                    let jitter_ns = self.random.below(STATUS_NS);
-                    self.plan(end_ns + STATUS_NS / 2 + jitter_ns, node, Action::Status);
+                    state.uid = captured(1);
+                    self.objects.sync_clock(&captured(2), end_ns);
+                    let jitter_ns = self.random.below(STATUS_INTERVAL_NS);
+                    self.schedule_step(
+                        end_ns + STATUS_INTERVAL_NS / 2 + jitter_ns,
+                        node,
+                        Action::Status,
+                    );
                     // Kubelets that start at different times renew their leases at different times.
-                    let place_ns = LEASE_NS / self.nodes.len() as u64 * u64::from(node);
-                    let first_ns = (self.start_ns + place_ns).saturating_sub(end_ns);
+                    let stagger_ns =
+                        LEASE_RENEW_INTERVAL_NS / self.nodes.len() as u64 * u64::from(node);
+                    let first_ns = (self.startup_ns + stagger_ns).saturating_sub(end_ns);
                     (Action::CreateLease, first_ns)
                 }
-                Action::Register => (Action::Register, RETRY_NS),
+                Action::Register => (Action::Register, RETRY_BACKOFF_NS),
                 Action::CreateLease | Action::RenewLease | Action::PatchLease if is_success => {
-                    known.version = text(0);
+                    state.lease_version = captured(0);
                     (
                         Action::RenewLease,
-                        LEASE_NS + self.random.below(LEASE_NS / 25),
+                        LEASE_RENEW_INTERVAL_NS + self.random.below(LEASE_RENEW_INTERVAL_NS / 25),
                     )
                 }
                 Action::PatchLease if outcome.status == Some(404) => {
-                    known.version.clear();
+                    state.lease_version.clear();
                     (Action::CreateLease, 0)
                 }
-                Action::PatchLease => (Action::PatchLease, RETRY_NS),
+                Action::PatchLease => (Action::PatchLease, RETRY_BACKOFF_NS),
                 // Only an existing lease can be patched.
-                Action::CreateLease if outcome.status != Some(409) => (action, RETRY_NS),
+                Action::CreateLease if outcome.status != Some(409) => (action, RETRY_BACKOFF_NS),
                 Action::CreateLease | Action::RenewLease => (Action::PatchLease, 0),
-                Action::Status if is_success => (Action::Status, STATUS_NS),
-                Action::Status => (Action::Status, LEASE_NS),
+                Action::Status if is_success => (Action::Status, STATUS_INTERVAL_NS),
+                Action::Status => (Action::Status, LEASE_RENEW_INTERVAL_NS),
                 // A watch's service time only covers establishing the watch.
                 Action::Watch(_) => (action, self.now_ns - end_ns + SECOND_NS),
             };
-            self.plan(end_ns + pause_ns, node, next);
+            self.schedule_step(end_ns + delay_ns, node, next);
         }
         Ok(())
     }
@@ -344,16 +356,16 @@ impl ReactiveGenerator for Kubelets {
 
 impl ReplayGenerator for Kubelets {
     fn schedule(&mut self, limit: u32) -> Result<Vec<u64>, Failure> {
-        while self.times_ns.len() < limit as usize && self.queue_next() {}
-        let portion = self.times_ns.len().min(limit as usize);
-        Ok(self.times_ns.drain(..portion).collect())
+        while self.send_times_ns.len() < limit as usize && self.queue_next() {}
+        let count = self.send_times_ns.len().min(limit as usize);
+        Ok(self.send_times_ns.drain(..count).collect())
     }
 }
 
 impl Kubelets {
-    fn plan(&mut self, due_ns: u64, node: u32, action: Action) {
-        self.planned.push(Reverse(Step {
-            due_ns,
+    fn schedule_step(&mut self, scheduled_ns: u64, node: u32, action: Action) {
+        self.scheduled.push(Reverse(Step {
+            scheduled_ns,
             node,
             action,
         }));
@@ -362,17 +374,17 @@ impl Kubelets {
     /// Queues the next scheduled request for the host. Returns false if none is scheduled within [`LOOKAHEAD_NS`] of
     /// the latest response.
     fn queue_next(&mut self) -> bool {
-        let end_ns = self.start_ns.max(self.now_ns + AHEAD_NS);
-        let next = self.planned.peek();
-        if next.is_none_or(|Reverse(step)| step.due_ns > end_ns) {
+        let horizon_ns = self.startup_ns.max(self.now_ns + LOOKAHEAD_NS);
+        let next = self.scheduled.peek();
+        if next.is_none_or(|Reverse(step)| step.scheduled_ns > horizon_ns) {
             return false;
         }
-        let Some(Reverse(mut step)) = self.planned.pop() else {
+        let Some(Reverse(mut step)) = self.scheduled.pop() else {
             return false;
         };
-        step.due_ns = step.due_ns.max(self.last_ns);
-        self.last_ns = step.due_ns;
-        self.times_ns.push_back(step.due_ns);
+        step.scheduled_ns = step.scheduled_ns.max(self.last_queued_ns);
+        self.last_queued_ns = step.scheduled_ns;
+        self.send_times_ns.push_back(step.scheduled_ns);
         self.requests.push_back(step);
         true
     }

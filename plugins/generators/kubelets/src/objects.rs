@@ -8,25 +8,25 @@ use crate::Node;
 pub(crate) const NODES: &str = "/api/v1/nodes";
 pub(crate) const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
 /// Number of watches of a node without pods.
-pub(crate) const WATCHES: u32 = 3;
+pub(crate) const BASE_WATCH_COUNT: u32 = 3;
 /// Kubelets report at most this many images, which make up most of a Node object's size.
-const IMAGES: u32 = 50;
+const IMAGE_COUNT: u32 = 50;
 /// Placeholder for the node name.
-const NAME: &str = "$name";
+const NAME_PLACEHOLDER: &str = "$name";
 
 /// Builds the request bodies of a run.
-pub(crate) struct Objects {
+pub(crate) struct ObjectBuilder {
     /// Common prefix of all node names.
     prefix: String,
     labels: Value,
     /// The JSON of a node, split at each occurrence of its name.
-    node: Vec<String>,
+    node_parts: Vec<String>,
     /// Start of the phase, in nanoseconds since the Unix epoch. Plugins have no clock, so this is `None` until a
     /// response contains a timestamp.
     start_unix_ns: Option<u64>,
 }
 
-impl Objects {
+impl ObjectBuilder {
     pub(crate) fn new(run: &str, digest: u32) -> Self {
         // `kperf-host cleanup` finds the objects by this label.
         let labels = match run {
@@ -35,7 +35,7 @@ impl Objects {
         };
         Self {
             prefix: format!("kubelet-{digest:08x}"),
-            node: cut(&node(&labels).to_string()),
+            node_parts: split_at_name(&node(&labels).to_string()),
             labels,
             start_unix_ns: None,
         }
@@ -46,21 +46,21 @@ impl Objects {
     }
 
     /// Derives the phase's start time from a server timestamp that was received `elapsed_ns` into the phase.
-    pub(crate) fn learn_time(&mut self, rfc3339: &str, at_ns: u64) {
+    pub(crate) fn sync_clock(&mut self, rfc3339: &str, elapsed_ns: u64) {
         if self.start_unix_ns.is_none() {
-            let now_ns = rfc3339::unix_ns(rfc3339);
-            self.start_unix_ns = now_ns.map(|now_ns| now_ns.saturating_sub(at_ns));
+            let now_ns = rfc3339::parse_unix_ns(rfc3339);
+            self.start_unix_ns = now_ns.map(|now_ns| now_ns.saturating_sub(elapsed_ns));
         }
     }
 
-    fn unix_ns(&self, at_ns: u64) -> u64 {
-        self.start_unix_ns.unwrap_or_default() + at_ns
+    fn unix_ns(&self, elapsed_ns: u64) -> u64 {
+        self.start_unix_ns.unwrap_or_default() + elapsed_ns
     }
 
     /// Formats a timestamp with microsecond precision, which leases require.
-    fn micro_time(&self, at_ns: u64) -> String {
-        let unix_us = self.unix_ns(at_ns) / 1000;
-        let seconds = rfc3339::to_the_second(u128::from(unix_us / 1_000_000));
+    fn micro_time(&self, elapsed_ns: u64) -> String {
+        let unix_us = self.unix_ns(elapsed_ns) / 1000;
+        let seconds = rfc3339::format_seconds(u128::from(unix_us / 1_000_000));
         format!(
             "{}.{:06}Z",
             seconds.trim_end_matches('Z'),
@@ -69,25 +69,25 @@ impl Objects {
     }
 
     pub(crate) fn node(&self, name: &str) -> String {
-        self.node.join(name)
+        self.node_parts.join(name)
     }
 
-    pub(crate) fn status(&self, at_ns: u64) -> String {
-        let now = rfc3339::to_the_second(u128::from(self.unix_ns(at_ns) / 1_000_000_000));
+    pub(crate) fn status(&self, elapsed_ns: u64) -> String {
+        let now = rfc3339::format_seconds(u128::from(self.unix_ns(elapsed_ns) / 1_000_000_000));
         let conditions =
             CONDITIONS.map(|(kind, ..)| json!({"type": kind, "lastHeartbeatTime": now}));
         json!({"status": {"conditions": conditions}}).to_string()
     }
 
-    pub(crate) fn lease(&self, name: &str, node: &Node, at_ns: u64) -> String {
+    pub(crate) fn lease(&self, name: &str, node: &Node, elapsed_ns: u64) -> String {
         let mut lease = json!({
             "apiVersion": "coordination.k8s.io/v1",
             "kind": "Lease",
             "metadata": {"name": name, "namespace": "kube-node-lease", "labels": self.labels},
-            "spec": {"holderIdentity": name, "leaseDurationSeconds": 40, "renewTime": self.micro_time(at_ns)},
+            "spec": {"holderIdentity": name, "leaseDurationSeconds": 40, "renewTime": self.micro_time(elapsed_ns)},
         });
-        if !node.version.is_empty() {
-            lease["metadata"]["resourceVersion"] = json!(node.version);
+        if !node.lease_version.is_empty() {
+            lease["metadata"]["resourceVersion"] = json!(node.lease_version);
         }
         if !node.uid.is_empty() {
             let owner = json!({"apiVersion": "v1", "kind": "Node", "name": name, "uid": node.uid});
@@ -96,8 +96,8 @@ impl Objects {
         lease.to_string()
     }
 
-    pub(crate) fn renewal(&self, at_ns: u64) -> String {
-        json!({"spec": {"renewTime": self.micro_time(at_ns)}}).to_string()
+    pub(crate) fn renewal(&self, elapsed_ns: u64) -> String {
+        json!({"spec": {"renewTime": self.micro_time(elapsed_ns)}}).to_string()
     }
 }
 
@@ -109,8 +109,8 @@ const CONDITIONS: [(&str, &str, &str); 4] = [
     ("Ready", "True", "KubeletReady"),
 ];
 
-fn cut(node: &str) -> Vec<String> {
-    node.split(NAME).map(str::to_owned).collect()
+fn split_at_name(node: &str) -> Vec<String> {
+    node.split(NAME_PLACEHOLDER).map(str::to_owned).collect()
 }
 
 /// A node that controllers ignore as far as Kubernetes allows. Some fields are absent on purpose:
@@ -123,7 +123,7 @@ fn cut(node: &str) -> Vec<String> {
 /// - `spec.providerID`, so that no cloud controller acts on a real instance.
 fn node(labels: &Value) -> Value {
     let mut labels = labels.clone();
-    labels["kubernetes.io/hostname"] = json!(NAME);
+    labels["kubernetes.io/hostname"] = json!(NAME_PLACEHOLDER);
     labels["node.kubernetes.io/exclude-from-external-load-balancers"] = json!("true");
     // The nodes become NotReady after the load. If they counted as an outage, evictions from failed real nodes would slow or stop.
     labels["node.kubernetes.io/exclude-disruption"] = json!("true");
@@ -132,7 +132,7 @@ fn node(labels: &Value) -> Value {
         .map(|effect| json!({"key": "kperf-host.io/kubelets", "effect": effect}));
     let resources =
         json!({"cpu": "32", "memory": "256Gi", "ephemeral-storage": "100Gi", "pods": "110"});
-    let images = (0..IMAGES).map(|number| {
+    let images = (0..IMAGE_COUNT).map(|number| {
         let image = format!("registry.example/team-{}/image-{number}", number % 7);
         json!({
             "names": [format!("{image}@sha256:{number:064x}"), format!("{image}:v1.{number}.0")],
@@ -145,12 +145,12 @@ fn node(labels: &Value) -> Value {
     json!({
         "apiVersion": "v1",
         "kind": "Node",
-        "metadata": {"name": NAME, "labels": labels},
+        "metadata": {"name": NAME_PLACEHOLDER, "labels": labels},
         "spec": {"taints": taints},
         "status": {
             "allocatable": resources,
             "capacity": resources,
-            "addresses": [{"type": "Hostname", "address": NAME}],
+            "addresses": [{"type": "Hostname", "address": NAME_PLACEHOLDER}],
             "conditions": conditions,
             "images": images.collect::<Vec<_>>(),
         },
@@ -159,7 +159,7 @@ fn node(labels: &Value) -> Value {
 
 /// Returns the path of a node's watch by index: first the watches that every kubelet has, then one per ConfigMap and
 /// Secret.
-pub(crate) fn watch(name: &str, number: u32) -> String {
+pub(crate) fn watch_path(name: &str, number: u32) -> String {
     let (collection, selector) = match number {
         0 => (NODES.to_owned(), format!("metadata.name%3D{name}")),
         1 => ("/api/v1/pods".to_owned(), format!("spec.nodeName%3D{name}")),

@@ -17,7 +17,7 @@ pub(crate) enum Action {
 /// A scheduled or completed request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Step {
-    pub(crate) due_ns: u64,
+    pub(crate) scheduled_ns: u64,
     pub(crate) node: u32,
     pub(crate) action: Action,
 }
@@ -34,12 +34,12 @@ impl Step {
             Action::Status => 4,
             Action::Watch(number) => 5 + u64::from(number),
         };
-        (self.due_ns / (SECOND_NS / 100)) << 24 | action << 17 | u64::from(self.node)
+        (self.scheduled_ns / (SECOND_NS / 100)) << 24 | action << 17 | u64::from(self.node)
     }
 
-    pub(crate) fn of_tag(tag: u64) -> Self {
+    pub(crate) fn from_tag(tag: u64) -> Self {
         Self {
-            due_ns: (tag >> 24) * (SECOND_NS / 100),
+            scheduled_ns: (tag >> 24) * (SECOND_NS / 100),
             node: (tag & 0x1_ffff) as u32,
             action: match (tag >> 17 & 0x7f) as u32 {
                 0 => Action::Register,

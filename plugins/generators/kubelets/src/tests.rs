@@ -9,49 +9,51 @@ fn open(config: Value) -> Opened<Kubelets> {
 }
 
 /// Drains the pending requests, each with its send time in seconds.
-fn take(opened: &Opened<Kubelets>) -> Vec<(f64, Request)> {
-    let mut all = Vec::new();
+fn drain_requests(opened: &Opened<Kubelets>) -> Vec<(f64, Request)> {
+    let mut drained = Vec::new();
     loop {
-        let (requests, is_over) = opened.next(16).unwrap();
-        assert!(!is_over);
+        let (requests, is_finished) = opened.next(16).unwrap();
+        assert!(!is_finished);
         let times = opened.schedule(requests.len() as u32).unwrap();
         assert_eq!(times.len(), requests.len());
         if requests.is_empty() {
-            return all;
+            return drained;
         }
         let times = times.into_iter().map(|ns| ns as f64 / 1e9);
-        all.extend(times.zip(requests));
+        drained.extend(times.zip(requests));
     }
 }
 
-fn created(request: &Request, version: &str) -> testing::Answer {
+fn created_response(request: &Request, version: &str) -> testing::Answer {
     let metadata = json!({"resourceVersion": version, "uid": "u", "creationTimestamp": CREATED});
     request.answered(201).body(json!({"metadata": metadata}))
 }
 
 #[test]
-fn a_lease_is_replaced_every_ten_seconds_with_its_version() {
+fn renews_lease_every_ten_seconds_with_resource_version() {
     let opened = open(json!({"nodes": 1, "startSeconds": 4}));
-    let first = take(&opened);
-    let series: Vec<&str> = first.iter().map(|(_, one)| &*one.series).collect();
+    let first = drain_requests(&opened);
+    let series: Vec<&str> = first.iter().map(|(_, request)| &*request.series).collect();
     let watch = "WATCH /:of-a-kubelet";
     assert_eq!(series, ["POST /:node-or-lease", watch, watch, watch]);
-    let times: Vec<f64> = first.iter().map(|one| one.0).collect();
+    let times: Vec<f64> = first.iter().map(|entry| entry.0).collect();
     assert_eq!(times, [0.0, 1.0, 2.0, 3.0]);
-    opened.observe(&[created(&first[0].1, "7")]).unwrap();
+    opened
+        .observe(&[created_response(&first[0].1, "7")])
+        .unwrap();
 
-    let create = take(&opened);
-    let [(at, create)] = &create[..] else {
+    let create = drain_requests(&opened);
+    let [(time_s, create)] = &create[..] else {
         panic!("{create:?}");
     };
-    assert_eq!((*at, &*create.path), (4.0, objects::LEASES));
-    opened.observe(&[created(create, "8")]).unwrap();
+    assert_eq!((*time_s, &*create.path), (4.0, objects::LEASES));
+    opened.observe(&[created_response(create, "8")]).unwrap();
 
-    let renew = take(&opened);
-    let [(at, renew)] = &renew[..] else {
+    let renew = drain_requests(&opened);
+    let [(time_s, renew)] = &renew[..] else {
         panic!("{renew:?}");
     };
-    assert!((14.0..14.5).contains(at), "{at}");
+    assert!((14.0..14.5).contains(time_s), "{time_s}");
     assert_eq!(renew.method, "PUT");
     let lease: Value = serde_json::from_str(&renew.body).unwrap();
     assert_eq!(lease["metadata"]["resourceVersion"], "8");
@@ -62,11 +64,13 @@ fn a_lease_is_replaced_every_ten_seconds_with_its_version() {
 
     // Another client has updated the lease: a patch needs no resource version, and its response contains the new one.
     opened.observe(&[renew.answered(409)]).unwrap();
-    let patch = take(&opened);
+    let patch = drain_requests(&opened);
     assert_eq!(patch[0].1.method, "PATCH");
-    opened.observe(&[created(&patch[0].1, "12")]).unwrap();
+    opened
+        .observe(&[created_response(&patch[0].1, "12")])
+        .unwrap();
     assert!(
-        take(&opened)[0]
+        drain_requests(&opened)[0]
             .1
             .body
             .contains(r#""resourceVersion":"12""#)
@@ -74,9 +78,9 @@ fn a_lease_is_replaced_every_ten_seconds_with_its_version() {
 }
 
 #[test]
-fn the_watches_of_a_node_use_one_connection() {
+fn watches_of_one_node_share_a_connection() {
     let opened = open(json!({"nodes": 5, "objects": 2}));
-    let first = take(&opened);
+    let first = drain_requests(&opened);
     assert_eq!(first.len(), 5 * (1 + 3 + 2));
     let node = |request: &Request| {
         let (_, rest) = request.path.split_once("kubelet-")?;
@@ -88,11 +92,11 @@ fn the_watches_of_a_node_use_one_connection() {
             assert_eq!(node as usize, client % 5, "{}", request.path);
         }
     }
-    assert!(first.is_sorted_by(|one, other| one.0 <= other.0));
+    assert!(first.is_sorted_by(|left, right| left.0 <= right.0));
 }
 
 #[test]
-fn a_node_may_send_in_its_own_name() {
+fn impersonates_each_node_up_to_template_limit() {
     let opened = open(json!({"nodes": 2, "impersonate": true}));
     let user = |number: usize| &opened.templates[number].headers[2].value;
     assert!(user(0).starts_with("system:node:kubelet-"), "{}", user(0));
@@ -105,7 +109,7 @@ fn a_node_may_send_in_its_own_name() {
 }
 
 #[test]
-fn a_tag_says_which_request_was_answered() {
+fn step_round_trips_through_tag() {
     for action in [
         Action::Register,
         Action::CreateLease,
@@ -115,11 +119,11 @@ fn a_tag_says_which_request_was_answered() {
         Action::Watch(102),
     ] {
         let step = Step {
-            due_ns: 3_000_000 * SECOND_NS,
+            scheduled_ns: 3_000_000 * SECOND_NS,
             node: 99_999,
             action,
         };
-        assert_eq!(Step::of_tag(step.tag()), step);
+        assert_eq!(Step::from_tag(step.tag()), step);
         assert!(step.tag() < 1 << 53);
     }
 }

@@ -49,19 +49,19 @@ struct Config {
 struct Patch {
     template: TemplateId,
     keys: KeySpace,
-    numbered: Option<Numbered>,
+    numbered: Option<NumberedBody>,
     /// The patched objects; `None` once the check for no-op patches has run.
-    unchecked: Option<Objects>,
+    pending_noop_check: Option<PatchTarget>,
 }
 
 /// A body split at its placeholder, and the next number to insert there.
-struct Numbered {
+struct NumberedBody {
     before: String,
     next: u64,
     after: String,
 }
 
-impl Numbered {
+impl NumberedBody {
     /// Returns `None` if there is no placeholder.
     fn new(context: &OpenContext, body: &str, placeholder: &str) -> Result<Option<Self>, Failure> {
         if placeholder.is_empty() {
@@ -76,46 +76,49 @@ impl Numbered {
         // The numbers depend on the run ID, because the objects may still hold the patches of an earlier run with the
         // same seed.
         let run = digest(context.label("run-id").unwrap_or_default().as_bytes());
-        let own = context.random().below(u64::MAX);
+        let instance_seed = context.random().below(u64::MAX);
         Ok(Some(Self {
             before: (*before).to_owned(),
-            next: Random::of(&[run, own]).below(1 << 48),
+            next: Random::of(&[run, instance_seed]).below(1 << 48),
             after: (*after).to_owned(),
         }))
     }
 }
 
 /// The series of the requests, and the name prefix of the objects.
-type Objects = (String, String);
+type PatchTarget = (String, String);
 
 /// The fields that a body sets.
-struct Writes {
+struct FieldWrites {
     /// Values keyed by JSON pointer; each pointer ends with a slash.
     fields: Vec<(String, Value)>,
     /// True if the body has a placeholder or appends to a list.
     always_changes: bool,
 }
 
-impl Writes {
-    fn of(body: Value, is_numbered: bool) -> Self {
-        let mut open = match body {
+impl FieldWrites {
+    fn from_body(body: Value, is_numbered: bool) -> Self {
+        let mut pending = match body {
             Value::Array(operations) => operations
                 .iter()
-                .filter(|one| one["op"] != "test")
-                .filter_map(|one| {
-                    Some((format!("{}/", one["path"].as_str()?), one["value"].clone()))
+                .filter(|operation| operation["op"] != "test")
+                .filter_map(|operation| {
+                    Some((
+                        format!("{}/", operation["path"].as_str()?),
+                        operation["value"].clone(),
+                    ))
                 })
                 .collect(),
             body => vec![("/".to_owned(), body)],
         };
-        let always_changes = is_numbered || open.iter().any(|(path, _)| path.ends_with("/-/"));
+        let always_changes = is_numbered || pending.iter().any(|(path, _)| path.ends_with("/-/"));
         let mut fields = Vec::new();
-        while let Some((path, value)) = open.pop() {
+        while let Some((path, value)) = pending.pop() {
             let Value::Object(members) = value else {
                 fields.push((path, value));
                 continue;
             };
-            open.extend(members.into_iter().map(|(key, value)| {
+            pending.extend(members.into_iter().map(|(key, value)| {
                 let key = key.replace('~', "~0").replace('/', "~1");
                 (format!("{path}{key}/"), value)
             }));
@@ -128,33 +131,33 @@ impl Writes {
 }
 
 /// Returns true if some body always sets the same values and no other body overwrites any of them.
-fn has_fixed_body(bodies: &[Writes]) -> bool {
+fn has_fixed_body(bodies: &[FieldWrites]) -> bool {
     // The value of each field; `None` if it varies.
     let mut values = BTreeMap::new();
     for body in bodies {
         for (path, value) in &body.fields {
-            let known = values.entry(path.as_str()).or_insert(Some(value));
-            *known = known.filter(|known| *known == value && !body.always_changes);
+            let constant = values.entry(path.as_str()).or_insert(Some(value));
+            *constant = constant.filter(|previous| *previous == value && !body.always_changes);
         }
     }
-    let is_undone = |path: &str| {
+    let is_overwritten = |path: &str| {
         let mut ancestors = path
             .rmatch_indices('/')
             .skip(1)
-            .filter_map(|(at, _)| path.get(..=at));
+            .filter_map(|(index, _)| path.get(..=index));
         let next = values.range(path..).nth(1);
         values.get(path) == Some(&None)
             || next.is_some_and(|(next, _)| next.starts_with(path))
             || ancestors.any(|ancestor| values.contains_key(ancestor))
     };
-    bodies
-        .iter()
-        .any(|body| !body.always_changes && !body.fields.iter().any(|(path, _)| is_undone(path)))
+    bodies.iter().any(|body| {
+        !body.always_changes && !body.fields.iter().any(|(path, _)| is_overwritten(path))
+    })
 }
 
 thread_local! {
     /// The bodies that a phase sends.
-    static BODIES: RefCell<BTreeMap<Objects, Vec<Writes>>> = const { RefCell::new(BTreeMap::new()) };
+    static BODIES: RefCell<BTreeMap<PatchTarget, Vec<FieldWrites>>> = const { RefCell::new(BTreeMap::new()) };
 }
 
 /// Returns the content type for one of kperf's patch types.
@@ -199,12 +202,12 @@ impl Generator for Patch {
             return Err(Failure::invalid_config("body", "body is required"));
         }
         let content_type = content_type(&config.patch_type)?;
-        let numbered = Numbered::new(context, body, &config.placeholder)?;
-        let first = match &numbered {
-            Some(Numbered { before, after, .. }) => format!("{before}0{after}"),
+        let numbered = NumberedBody::new(context, body, &config.placeholder)?;
+        let initial_body = match &numbered {
+            Some(NumberedBody { before, after, .. }) => format!("{before}0{after}"),
             None => body.to_owned(),
         };
-        let Ok(parsed) = serde_json::from_str(&first) else {
+        let Ok(parsed) = serde_json::from_str(&initial_body) else {
             let message = format!("invalid JSON in patch body: {:?}", config.body);
             return Err(Failure::invalid_config("body", message));
         };
@@ -218,39 +221,39 @@ impl Generator for Patch {
         let template = keys
             .template("PATCH")
             .header("content-type", content_type)
-            .body(first);
+            .body(initial_body);
         // Check only once across all shards, and not when the host opens the plugin for validation before the run.
         let is_first = context.shard == 0 && context.label("run-id").is_some();
-        let objects = (template.series.clone(), config.name);
+        let target = (template.series.clone(), config.name);
         if is_first {
             BODIES.with_borrow_mut(|bodies| {
-                let bodies = bodies.entry(objects.clone()).or_default();
-                bodies.push(Writes::of(parsed, numbered.is_some()));
+                let bodies = bodies.entry(target.clone()).or_default();
+                bodies.push(FieldWrites::from_body(parsed, numbered.is_some()));
             });
         }
         Ok(Self {
             template: templates.add(template),
             keys,
-            unchecked: is_first.then_some(objects),
+            pending_noop_check: is_first.then_some(target),
             numbered,
         })
     }
 
     fn next(&mut self, batch: &mut Batch) -> Result<(), Failure> {
-        if let Some(objects) = self.unchecked.take()
-            && let Some(bodies) = BODIES.with_borrow_mut(|bodies| bodies.remove(&objects))
+        if let Some(target) = self.pending_noop_check.take()
+            && let Some(bodies) = BODIES.with_borrow_mut(|bodies| bodies.remove(&target))
             && has_fixed_body(&bodies)
         {
             kperf_sdk::warn!(
                 "{}: a patch always sets the same values and no other patch changes them, so it writes each object once and \
                  later requests are no-ops, as with kperf; use a `placeholder` in its body to vary the values",
-                objects.0
+                target.0
             );
         }
         while batch.has_room() {
             let key = self.keys.choose();
             let request = batch.request(self.template).path(self.keys.path(key));
-            if let Some(Numbered {
+            if let Some(NumberedBody {
                 before,
                 next,
                 after,

@@ -3,15 +3,15 @@ use std::collections::BTreeSet;
 use super::*;
 use kperf_sdk::testing;
 
-fn with(key: &str, value: Value) -> Value {
+fn config_with(key: &str, value: Value) -> Value {
     let mut config = Patch::default_config().unwrap();
     config[key] = value;
     config
 }
 
 #[test]
-fn series_is_masked_and_paths_are_kperfs() {
-    let opened = testing::open::<Patch>(with("namespace", json!("ns1"))).unwrap();
+fn series_masks_object_name_and_paths_match_kperf() {
+    let opened = testing::open::<Patch>(config_with("namespace", json!("ns1"))).unwrap();
     let (requests, _) = opened.next(500).unwrap();
     assert_eq!(requests.len(), 500);
     for request in &requests {
@@ -33,13 +33,13 @@ fn series_is_masked_and_paths_are_kperfs() {
 }
 
 #[test]
-fn the_content_type_follows_the_patch_type() {
+fn content_type_follows_patch_type() {
     for (patch_type, content_type) in [
         ("json", "application/json-patch+json"),
         ("merge", "application/merge-patch+json"),
         ("strategic-merge", "application/strategic-merge-patch+json"),
     ] {
-        let opened = testing::open::<Patch>(with("patchType", json!(patch_type))).unwrap();
+        let opened = testing::open::<Patch>(config_with("patchType", json!(patch_type))).unwrap();
         let header = &opened.templates[0].headers[0];
         assert_eq!(
             (header.key.as_str(), header.value.as_str()),
@@ -49,9 +49,9 @@ fn the_content_type_follows_the_patch_type() {
 }
 
 #[test]
-fn a_number_makes_each_patch_another() {
+fn placeholder_makes_each_patch_unique() {
     let config = |body: &str| {
-        let mut config = with("body", json!(body));
+        let mut config = config_with("body", json!(body));
         config["placeholder"] = json!("NUMBER");
         config
     };
@@ -75,7 +75,7 @@ fn a_number_makes_each_patch_another() {
 }
 
 #[test]
-fn patches_that_change_nothing_are_warned_about() {
+fn warns_about_noop_patches() {
     let set = r#"{"data":{"k":"v"}}"#;
     for (bodies, warnings) in [
         (&[set][..], 1),
@@ -87,34 +87,37 @@ fn patches_that_change_nothing_are_warned_about() {
         (&[r#"[{"op":"add","path":"/list/-","value":1}]"#], 0),
     ] {
         testing::reset();
-        let open = |body: &&str| testing::open::<Patch>(with("body", json!(body))).unwrap();
+        let open = |body: &&str| testing::open::<Patch>(config_with("body", json!(body))).unwrap();
         let opened: Vec<_> = bodies.iter().map(open).collect();
-        for one in opened.iter().chain(&opened) {
-            one.next(1).unwrap();
+        for generator in opened.iter().chain(&opened) {
+            generator.next(1).unwrap();
         }
         let logs = testing::logs();
         assert_eq!(logs.len(), warnings, "{bodies:?}");
         assert!(
             logs.iter()
-                .all(|(_, said)| said.contains("writes each object once"))
+                .all(|(_, message)| message.contains("writes each object once"))
         );
     }
 }
 
 #[test]
-fn a_body_with_many_fields_is_checked_quickly() {
+fn noop_check_scales_to_large_bodies() {
     let fields = (0..100_000).map(|key| (key.to_string(), json!("v")));
-    assert!(has_fixed_body(&[Writes::of(fields.collect(), false)]));
+    assert!(has_fixed_body(&[FieldWrites::from_body(
+        fields.collect(),
+        false
+    )]));
 }
 
 #[test]
-fn the_body_is_trimmed() {
-    let opened = testing::open::<Patch>(with("body", json!("  {\"a\": 1}\n"))).unwrap();
+fn trims_whitespace_around_body() {
+    let opened = testing::open::<Patch>(config_with("body", json!("  {\"a\": 1}\n"))).unwrap();
     assert_eq!(opened.templates[0].body, b"{\"a\": 1}");
 }
 
 #[test]
-fn wrong_fields_are_refused_in_kperfs_words() {
+fn rejects_invalid_config_with_kperf_messages() {
     for (key, value, message) in [
         ("version", json!(""), "kube metadata: version is required"),
         ("resource", json!(""), "kube metadata: resource is required"),
@@ -133,7 +136,9 @@ fn wrong_fields_are_refused_in_kperfs_words() {
         ("keySpaceSize", json!(0), "keySpaceSize must > 0"),
         ("keySpaceSize", json!(-3), "keySpaceSize must > 0"),
     ] {
-        let failure = testing::open::<Patch>(with(key, value)).err().unwrap();
+        let failure = testing::open::<Patch>(config_with(key, value))
+            .err()
+            .unwrap();
         assert_eq!(
             (failure.code.as_str(), failure.message.as_str()),
             ("invalid-config", message)
@@ -143,7 +148,7 @@ fn wrong_fields_are_refused_in_kperfs_words() {
 }
 
 #[test]
-fn keys_repeat_with_the_seed_and_differ_by_shard() {
+fn keys_are_reproducible_and_differ_by_shard() {
     let paths = |shard| {
         let context = OpenContext {
             shard,

@@ -12,8 +12,8 @@ mod pod;
 use kperf_sdk::generator::prelude::*;
 use kube_requests::{Resource, base_query, encode_path, template};
 
-use created::Created;
-use names::Names;
+use created::CreatedQueue;
+use names::NameGenerator;
 use pod::PodBody;
 
 /// Which objects to create and delete.
@@ -56,9 +56,9 @@ struct PostDel {
     random: Random,
     delete_ratio: f64,
     payload_bytes: usize,
-    names: Names,
+    names: NameGenerator,
     pod: PodBody,
-    created: Created,
+    created: CreatedQueue,
     /// The part of an object's path before the number in its name, and the part after it.
     path: String,
     suffix: String,
@@ -106,7 +106,7 @@ impl Generator for PostDel {
         }
         let query = base_query(context);
         let collection = resource.path(&config.namespace);
-        let names = Names::new(context);
+        let names = NameGenerator::new(context);
         // The template's path is never sent: each delete request sets its own path.
         let delete = template("DELETE", "DELETE", &format!("{collection}/:name"), &query);
         Ok(Self {
@@ -116,7 +116,7 @@ impl Generator for PostDel {
             delete_ratio: config.delete_ratio,
             payload_bytes,
             pod: PodBody::new(&config.namespace, &names, config.virtual_nodes),
-            created: Created::default(),
+            created: CreatedQueue::default(),
             path: format!("{}/{}", encode_path(&collection), names.prefix()),
             suffix: query.suffix(),
             names,
@@ -126,8 +126,8 @@ impl Generator for PostDel {
     fn next(&mut self, batch: &mut Batch) -> Result<(), Failure> {
         while batch.has_room() {
             // Sample in steps of 0.001, as kperf does.
-            let draw = self.random.below(1_000) as f64 / 1_000.0;
-            let oldest = if draw < self.delete_ratio {
+            let sample = self.random.below(1_000) as f64 / 1_000.0;
+            let oldest = if sample < self.delete_ratio {
                 self.created.take_oldest()
             } else {
                 None
@@ -136,10 +136,10 @@ impl Generator for PostDel {
                 let request = batch.request(self.delete).tag(number);
                 request.path((&self.path, number, &self.suffix));
             } else {
-                let number = self.names.take();
+                let number = self.names.next_number();
                 let payload = self.random.alphanumeric(self.payload_bytes);
                 let request = batch.request(self.create).tag(number);
-                request.body(self.pod.of(number, payload));
+                request.body(self.pod.render(number, payload));
             }
         }
         Ok(())
@@ -156,7 +156,7 @@ impl ReactiveGenerator for PostDel {
                 !outcome.is_success() && outcome.status != Some(404)
             };
             if exists {
-                self.created.put(outcome.tag);
+                self.created.push(outcome.tag);
             }
         }
         Ok(())

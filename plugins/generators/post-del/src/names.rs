@@ -9,23 +9,23 @@ use kperf_sdk::random::digest;
 
 /// Generates the names of the objects that one plugin instance creates.
 #[derive(Debug)]
-pub(crate) struct Names {
+pub(crate) struct NameGenerator {
     prefix: String,
     run_label: String,
     next: u64,
 }
 
-impl Names {
+impl NameGenerator {
     pub(crate) fn new(context: &OpenContext) -> Self {
         let label = |key| context.label(key).unwrap_or_default();
         let run = label("run-id");
-        let words = [
+        let identity = [
             run,
             &context.seed.to_string(),
             label("phase"),
             label("entry"),
         ];
-        let digest = digest(words.join("\n").as_bytes());
+        let digest = digest(identity.join("\n").as_bytes());
         let run_label = if is_label_value(run) {
             run.to_owned()
         } else {
@@ -48,7 +48,7 @@ impl Names {
         &self.run_label
     }
 
-    pub(crate) fn take(&mut self) -> u64 {
+    pub(crate) fn next_number(&mut self) -> u64 {
         let number = self.next;
         self.next += 1;
         number
@@ -58,10 +58,10 @@ impl Names {
 /// Returns true if `text` is a valid Kubernetes label value. The empty value is rejected, because it would not identify
 /// the run.
 fn is_label_value(text: &str) -> bool {
-    let ends_well = |byte: Option<u8>| byte.is_some_and(|byte| byte.is_ascii_alphanumeric());
+    let is_alphanumeric = |byte: Option<u8>| byte.is_some_and(|byte| byte.is_ascii_alphanumeric());
     text.len() <= 63
-        && ends_well(text.bytes().next())
-        && ends_well(text.bytes().last())
+        && is_alphanumeric(text.bytes().next())
+        && is_alphanumeric(text.bytes().last())
         && text
             .bytes()
             .all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte))

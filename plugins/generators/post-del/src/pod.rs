@@ -3,7 +3,7 @@
 use kperf_sdk::generator::Part;
 use kperf_sdk::serde_json::{Value, json};
 
-use crate::names::Names;
+use crate::names::NameGenerator;
 
 /// Placeholders for the parts that differ between pods. The JSON is split at them.
 const NUMBER: &str = "\u{1}number\u{1}";
@@ -18,13 +18,18 @@ pub(crate) struct PodBody {
 }
 
 impl PodBody {
-    pub(crate) fn new(namespace: &str, names: &Names, virtual_nodes: bool) -> Self {
+    pub(crate) fn new(namespace: &str, names: &NameGenerator, virtual_nodes: bool) -> Self {
         let text = pod(namespace, names, virtual_nodes).to_string();
-        let mark = |mark| Value::from(mark).to_string().replace('"', "");
+        let placeholder_json =
+            |placeholder_json| Value::from(placeholder_json).to_string().replace('"', "");
         // The user's namespace may contain anything, even these placeholders. It comes between the name and the
         // payload, so the first number placeholder and the last payload placeholder are the real ones.
-        let (rest, after) = text.rsplit_once(&mark(PAYLOAD)).unwrap_or((&text, ""));
-        let (before, between) = rest.split_once(&mark(NUMBER)).unwrap_or((rest, ""));
+        let (rest, after) = text
+            .rsplit_once(&placeholder_json(PAYLOAD))
+            .unwrap_or((&text, ""));
+        let (before, between) = rest
+            .split_once(&placeholder_json(NUMBER))
+            .unwrap_or((rest, ""));
         Self {
             before: before.to_owned(),
             between: between.to_owned(),
@@ -34,12 +39,12 @@ impl PodBody {
 
     /// Returns the body of the pod with this number.
     #[inline]
-    pub(crate) fn of(&self, number: u64, payload: impl Part) -> impl Part {
+    pub(crate) fn render(&self, number: u64, payload: impl Part) -> impl Part {
         (&self.before, number, &self.between, payload, &self.after)
     }
 }
 
-fn pod(namespace: &str, names: &Names, virtual_nodes: bool) -> Value {
+fn pod(namespace: &str, names: &NameGenerator, virtual_nodes: bool) -> Value {
     let mut spec = json!({
         "containers": [{
             "name": "fake-container",

@@ -2,7 +2,7 @@ use super::*;
 use kperf_sdk::testing::{self, Opened, Request};
 use std::collections::BTreeSet;
 
-fn with(key: &str, value: Value) -> Value {
+fn config_with(key: &str, value: Value) -> Value {
     let mut config = PostDel::default_config().unwrap();
     config[key] = value;
     config
@@ -29,7 +29,7 @@ fn drive(
     method: &str,
     status: impl Fn(&str) -> u32,
 ) -> Vec<Request> {
-    let mut seen = Vec::new();
+    let mut matching = Vec::new();
     for _ in 0..1_000 {
         let (requests, done) = opened.next(16).unwrap();
         assert!(!done);
@@ -38,17 +38,17 @@ fn drive(
             .map(|r| r.answered(status(&r.method)))
             .collect();
         opened.observe(&outcomes).unwrap();
-        seen.extend(requests.into_iter().filter(|r| r.method == method));
-        if seen.len() >= n {
+        matching.extend(requests.into_iter().filter(|r| r.method == method));
+        if matching.len() >= n {
             break;
         }
     }
-    seen
+    matching
 }
 
 #[test]
-fn series_and_paths_are_kperfs() {
-    let opened = open(with("namespace", json!("ns1")));
+fn series_and_paths_match_kperf() {
+    let opened = open(config_with("namespace", json!("ns1")));
     let [create, delete] = &opened.templates[..] else {
         panic!("expected two templates");
     };
@@ -66,7 +66,7 @@ fn series_and_paths_are_kperfs() {
 }
 
 #[test]
-fn the_pod_is_kperfs() {
+fn pod_body_matches_kperf() {
     let (requests, _) = open(PostDel::default_config().unwrap()).next(1).unwrap();
     let pod: Value = serde_json::from_str(&requests[0].body).unwrap();
     assert_eq!(
@@ -87,8 +87,10 @@ fn the_pod_is_kperfs() {
 }
 
 #[test]
-fn pods_for_virtual_nodes_select_and_tolerate_them() {
-    let (requests, _) = open(with("virtualNodes", json!(true))).next(1).unwrap();
+fn virtual_nodes_adds_node_selector_and_toleration() {
+    let (requests, _) = open(config_with("virtualNodes", json!(true)))
+        .next(1)
+        .unwrap();
     let pod: Value = serde_json::from_str(&requests[0].body).unwrap();
     assert_eq!(
         pod["spec"]["nodeSelector"],
@@ -98,9 +100,11 @@ fn pods_for_virtual_nodes_select_and_tolerate_them() {
 }
 
 #[test]
-fn odd_namespaces_stay_inside_their_string() {
+fn escapes_special_characters_in_namespace() {
     for namespace in ["a\"}b", "\u{1}number\u{1}", "\u{1}payload\u{1}"] {
-        let (requests, _) = open(with("namespace", json!(namespace))).next(2).unwrap();
+        let (requests, _) = open(config_with("namespace", json!(namespace)))
+            .next(2)
+            .unwrap();
         let pod: Value = serde_json::from_str(&requests[1].body).unwrap();
         assert_eq!(pod["metadata"]["namespace"], namespace);
         assert!(pod["metadata"]["name"].as_str().unwrap().ends_with("-0-1"));
@@ -108,7 +112,7 @@ fn odd_namespaces_stay_inside_their_string() {
 }
 
 #[test]
-fn nothing_is_deleted_before_a_creation_succeeded() {
+fn never_deletes_pods_whose_creation_failed() {
     for status in [0, 409, 500] {
         let opened = open(PostDel::default_config().unwrap());
         let posts = drive(&opened, 300, "POST", |_| status);
@@ -120,7 +124,7 @@ fn nothing_is_deleted_before_a_creation_succeeded() {
 }
 
 #[test]
-fn the_oldest_is_deleted_first_and_once() {
+fn deletes_oldest_pod_first_and_only_once() {
     let opened = open(PostDel::default_config().unwrap());
     let deletes = drive(&opened, 100, "DELETE", |method| {
         if method == "POST" { 201 } else { 200 }
@@ -137,7 +141,7 @@ fn the_oldest_is_deleted_first_and_once() {
 }
 
 #[test]
-fn the_delete_ratio_holds() {
+fn share_of_deletes_matches_delete_ratio() {
     let opened = open(PostDel::default_config().unwrap());
     let mut deletes = 0;
     for _ in 0..250 {
@@ -148,14 +152,14 @@ fn the_delete_ratio_holds() {
     }
     // 4000 samples at p = 0.4, within five standard deviations; the first batches have nothing to delete.
     assert!((1_430..=1_755).contains(&deletes), "{deletes}");
-    let none = open(with("deleteRatio", json!(0)));
-    assert!(drive(&none, 200, "POST", |_| 201).len() >= 200);
-    assert!(drive(&none, 1, "DELETE", |_| 201).is_empty());
+    let without_deletes = open(config_with("deleteRatio", json!(0)));
+    assert!(drive(&without_deletes, 200, "POST", |_| 201).len() >= 200);
+    assert!(drive(&without_deletes, 1, "DELETE", |_| 201).is_empty());
 }
 
 #[test]
-fn a_failed_delete_comes_back_at_the_end_unless_the_object_is_gone() {
-    for (status, comes_back) in [
+fn requeues_failed_delete_unless_not_found() {
+    for (status, is_retried) in [
         (500, true),
         (0, true),
         (409, true),
@@ -176,7 +180,7 @@ fn a_failed_delete_comes_back_at_the_end_unless_the_object_is_gone() {
                 opened.observe(&[requests[0].answered(status)]).unwrap();
             }
         }
-        if comes_back {
+        if is_retried {
             assert!(
                 deletes.starts_with(&[0, 1, 0, 1, 0]),
                 "{status}: {deletes:?}"
@@ -188,7 +192,7 @@ fn a_failed_delete_comes_back_at_the_end_unless_the_object_is_gone() {
 }
 
 #[test]
-fn choices_repeat_with_the_seed_and_names_differ_by_shard() {
+fn requests_are_seeded_and_names_differ_by_shard() {
     let bodies = |seed, shard| {
         let context = OpenContext {
             seed,
@@ -218,7 +222,7 @@ fn choices_repeat_with_the_seed_and_names_differ_by_shard() {
 }
 
 #[test]
-fn wrong_fields_are_refused_in_kperfs_words() {
+fn rejects_invalid_config_with_kperf_messages() {
     let ratio = |ratio: &str| {
         format!(
             "delete ratio must be between 0 and 0.5: {ratio}, create proportion should be greater than delete"
@@ -248,12 +252,14 @@ fn wrong_fields_are_refused_in_kperfs_words() {
             "payloadSize must >= 0: -1".to_owned(),
         ),
     ] {
-        let failure = testing::open::<PostDel>(with(key, value)).err().unwrap();
+        let failure = testing::open::<PostDel>(config_with(key, value))
+            .err()
+            .unwrap();
         assert_eq!(
             (failure.code.as_str(), &failure.message),
             ("invalid-config", &message)
         );
         assert_eq!(failure.find_hint("key"), Some(key));
     }
-    assert!(testing::open::<PostDel>(with("deleteRatio", json!(0.5))).is_ok());
+    assert!(testing::open::<PostDel>(config_with("deleteRatio", json!(0.5))).is_ok());
 }

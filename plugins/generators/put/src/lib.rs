@@ -51,12 +51,12 @@ struct Put {
     between: String,
 }
 
-const AFTER: &str = "\"}}";
+const BODY_END: &str = "\"}}";
 
 impl Config {
     fn payload_bytes(&self) -> Result<usize, Failure> {
         let (key, size) = match (self.payload_size, self.value_size) {
-            (Some(size), Some(older)) if size != older => {
+            (Some(size), Some(alias_size)) if size != alias_size => {
                 let message =
                     "payloadSize and its deprecated alias valueSize are set to different values";
                 return Err(Failure::invalid_config("valueSize", message));
@@ -91,12 +91,12 @@ impl Generator for Put {
         templates: &mut Templates,
     ) -> Result<Self, Failure> {
         Resource::new(&config.group, &config.version, &config.resource)?;
-        for (key, value, known) in [
+        for (key, value, allowed) in [
             ("group", &config.group, ["", "core"]),
             ("version", &config.version, ["v1", "v1"]),
             ("resource", &config.resource, ["configmaps", "configmaps"]),
         ] {
-            if !known.contains(&value.as_str()) {
+            if !allowed.contains(&value.as_str()) {
                 let message = format!(
                     "put currently only supports core/v1 configmaps, got group={} version={} resource={}",
                     config.group, config.version, config.resource
@@ -119,8 +119,8 @@ impl Generator for Put {
         if config.namespace.is_empty() {
             kperf_sdk::warn!("put has no namespace; the API server will reject its requests");
         }
-        let name = json_text(&config.name);
-        let namespace = json_text(&config.namespace);
+        let name = escape_json(&config.name);
+        let namespace = escape_json(&config.namespace);
         Ok(Self {
             template: templates.add(keys.template("PUT")),
             keys,
@@ -137,14 +137,14 @@ impl Generator for Put {
             let key = self.keys.choose();
             let request = batch.request(self.template).path(self.keys.path(key));
             let payload = self.keys.random().alphanumeric(self.payload_bytes);
-            request.body((&self.before, key, &self.between, payload, AFTER));
+            request.body((&self.before, key, &self.between, payload, BODY_END));
         }
         Ok(())
     }
 }
 
 /// Escapes text for use inside a JSON string.
-fn json_text(text: &str) -> String {
+fn escape_json(text: &str) -> String {
     let quoted = Value::from(text).to_string();
     let inside = quoted
         .strip_prefix('"')

@@ -1,16 +1,16 @@
 use super::*;
 use kperf_sdk::testing;
 
-fn with(key: &str, value: Value) -> Value {
+fn config_with(key: &str, value: Value) -> Value {
     let mut config = Put::default_config().unwrap();
     config[key] = value;
     config
 }
 
 #[test]
-fn series_is_masked_and_bodies_are_kperfs() {
+fn series_masks_object_name_and_bodies_match_kperf() {
     for group in ["", "core"] {
-        let opened = testing::open::<Put>(with("group", json!(group))).unwrap();
+        let opened = testing::open::<Put>(config_with("group", json!(group))).unwrap();
         assert!(opened.templates[0].headers.is_empty());
         let (requests, _) = opened.next(50).unwrap();
         assert_eq!(requests.len(), 50);
@@ -40,8 +40,8 @@ fn series_is_masked_and_bodies_are_kperfs() {
 }
 
 #[test]
-fn odd_names_stay_inside_their_strings() {
-    let opened = testing::open::<Put>(with("name", json!("a\"}b\""))).unwrap();
+fn escapes_special_characters_in_name() {
+    let opened = testing::open::<Put>(config_with("name", json!("a\"}b\""))).unwrap();
     let (requests, _) = opened.next(1).unwrap();
     let body: Value = serde_json::from_str(&requests[0].body).unwrap();
     assert!(
@@ -58,22 +58,22 @@ fn odd_names_stay_inside_their_strings() {
 }
 
 #[test]
-fn the_older_spelling_of_the_size_counts() {
-    let mut config = with("valueSize", json!(7));
+fn accepts_value_size_alias_unless_conflicting() {
+    let mut config = config_with("valueSize", json!(7));
     config.as_object_mut().unwrap().remove("payloadSize");
     let opened = testing::open::<Put>(config).unwrap();
     let body: Value = serde_json::from_str(&opened.next(1).unwrap().0[0].body).unwrap();
     assert_eq!(body["data"]["payload"].as_str().unwrap().len(), 7);
-    let failure = testing::open::<Put>(with("valueSize", json!(7)))
+    let failure = testing::open::<Put>(config_with("valueSize", json!(7)))
         .err()
         .unwrap();
     assert_eq!(failure.find_hint("key"), Some("valueSize"));
-    assert!(testing::open::<Put>(with("valueSize", json!(1024))).is_ok());
+    assert!(testing::open::<Put>(config_with("valueSize", json!(1024))).is_ok());
 }
 
 #[test]
-fn wrong_fields_are_refused_in_kperfs_words() {
-    let only = |group: &str, version: &str, resource: &str| {
+fn rejects_invalid_config_with_kperf_messages() {
+    let unsupported = |group: &str, version: &str, resource: &str| {
         format!(
             "put currently only supports core/v1 configmaps, got group={group} version={version} resource={resource}"
         )
@@ -89,9 +89,13 @@ fn wrong_fields_are_refused_in_kperfs_words() {
             json!(""),
             "kube metadata: resource is required".to_owned(),
         ),
-        ("group", json!("apps"), only("apps", "v1", "configmaps")),
-        ("version", json!("v2"), only("", "v2", "configmaps")),
-        ("resource", json!("pods"), only("", "v1", "pods")),
+        (
+            "group",
+            json!("apps"),
+            unsupported("apps", "v1", "configmaps"),
+        ),
+        ("version", json!("v2"), unsupported("", "v2", "configmaps")),
+        ("resource", json!("pods"), unsupported("", "v1", "pods")),
         ("name", json!(""), "name pattern is required".to_owned()),
         ("keySpaceSize", json!(0), "keySpaceSize must > 0".to_owned()),
         ("payloadSize", json!(0), "payloadSize must > 0".to_owned()),
@@ -102,7 +106,7 @@ fn wrong_fields_are_refused_in_kperfs_words() {
             "payloadSize must > 0".to_owned(),
         ),
     ] {
-        let failure = testing::open::<Put>(with(key, value)).err().unwrap();
+        let failure = testing::open::<Put>(config_with(key, value)).err().unwrap();
         assert_eq!(
             (failure.code.as_str(), &failure.message),
             ("invalid-config", &message)

@@ -13,13 +13,13 @@
 //! configuration enables them, and writes of secrets are always skipped. An update becomes a merge patch if its kind
 //! cannot be updated without the current resource version. Each shard sends every n-th request.
 
+mod extract;
 mod lines;
 mod log;
 mod record;
 mod rename;
 mod request;
 mod watches;
-mod wrapped;
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -27,11 +27,11 @@ use std::{
 };
 
 use kperf_sdk::generator::prelude::*;
-use log::{Log, MAX_SHAPES, Rules, Timed};
+use log::{Log, MAX_SHAPES, ReplayRules, TimedRequest};
 pub use record::Record;
-use rename::Rename;
-pub use request::Place;
-use request::Shape;
+use rename::NamespaceRenamer;
+pub use request::PathInfo;
+use request::RequestShape;
 
 /// Which requests to replay, and how.
 #[derive(Deserialize, JsonSchema)]
@@ -44,7 +44,7 @@ pub struct Config {
     /// the form `TIME METHOD PATH [SECONDS [BODY]]`. The file may be compressed with gzip.
     log: String,
     /// Replay speed relative to the recording: 2 sends the requests in half the time.
-    #[serde(default = "one")]
+    #[serde(default = "default_speed")]
     #[schemars(range(min = 0.001, max = 1000.0))]
     speed: f64,
     /// Namespace renames, in which `*` matches any text: `{"team-*": "copy-of-team-*"}`.
@@ -59,50 +59,50 @@ pub struct Config {
     impersonate: bool,
 }
 
-fn one() -> f64 {
+fn default_speed() -> f64 {
     1.0
 }
 
 /// Delay before the first recorded request, which leaves time to fetch the current resource version.
-const LEAD_NS: u64 = 100_000_000;
+const START_DELAY_NS: u64 = 100_000_000;
 /// How long a fetched resource version is used. Servers compact older changes after a few minutes.
-const REVISION_AGE_NS: u64 = 60_000_000_000;
+const RESOURCE_VERSION_TTL_NS: u64 = 60_000_000_000;
 /// The latest time at which a request can be scheduled: the host rejects times above 2^53.
-const LAST_NS: u64 = 100 * 24 * 3600 * 1_000_000_000;
+const MAX_SCHEDULE_NS: u64 = 100 * 24 * 3600 * 1_000_000_000;
 /// Maximum number of requests read per call. It is small because reading delays pending requests.
-const PORTION: u32 = 16;
+const MAX_REQUESTS_PER_CALL: u32 = 16;
 
 pub struct Replay {
     log: Log,
     /// True if the log was not fully read before the first request.
-    is_long: bool,
+    is_streaming: bool,
     /// True if all remaining requests are scheduled after [`MAX_SCHEDULE_NS`].
-    is_over: bool,
+    is_past_max_schedule: bool,
     speed: f64,
-    templates: BTreeMap<Shape, TemplateId>,
+    templates: BTreeMap<RequestShape, TemplateId>,
     shard: u64,
     shards: u64,
     /// Number of requests read so far, across all shards.
-    count: u64,
-    last_ns: u64,
+    request_count: u64,
+    last_scheduled_ns: u64,
     /// Send times and requests that the host has not fetched yet.
-    times_ns: VecDeque<u64>,
-    requests: VecDeque<Due>,
-    revision: Revision,
+    send_times_ns: VecDeque<u64>,
+    requests: VecDeque<PendingRequest>,
+    resource_version: ResourceVersionState,
 }
 
-enum Due {
-    Request(Box<Timed>),
-    Revision(TemplateId),
+enum PendingRequest {
+    Recorded(Box<TimedRequest>),
+    FetchResourceVersion(TemplateId),
 }
 
-struct Revision {
+struct ResourceVersionState {
     /// Template of the request that fetches the resource version; `None` if no watch needs one.
-    ask: Option<TemplateId>,
+    fetch_template: Option<TemplateId>,
     /// When to fetch the resource version again.
-    next_ns: u64,
+    next_fetch_ns: u64,
     /// The resource version: `None` before the first response, and empty if the server did not return one.
-    known: Option<String>,
+    current: Option<String>,
 }
 
 impl Generator for Replay {
@@ -113,16 +113,16 @@ impl Generator for Replay {
         config: Config,
         templates: &mut Templates,
     ) -> Result<Self, Failure> {
-        let rules = Rules {
+        let rules = ReplayRules {
             log: config.log,
-            rename: Rename::new(config.namespaces)?,
+            rename: NamespaceRenamer::new(config.namespaces)?,
             writes: config.writes,
             impersonate: config.impersonate,
         };
-        let (path, is_by_user, writes) = (rules.log.clone(), rules.impersonate, rules.writes);
+        let (path, impersonates, writes) = (rules.log.clone(), rules.impersonate, rules.writes);
         // Without a run ID, the host is opening the plugin for validation before the run: summarise the log.
         let log = if context.label("run-id").is_none() {
-            let log = Log::look(rules)?;
+            let log = Log::open_for_summary(rules)?;
             kperf_sdk::warn!("{}", log.summary());
             log
         } else {
@@ -136,7 +136,7 @@ impl Generator for Replay {
         }
         let shapes = log.shapes()?;
         let count = shapes.len();
-        if count > MAX_SHAPES && is_by_user {
+        if count > MAX_SHAPES && impersonates {
             return Err(Failure::invalid_config(
                 "impersonate",
                 format!(
@@ -144,97 +144,97 @@ impl Generator for Replay {
                 ),
             ));
         }
-        let is_long = !log.is_read();
-        let others = if !is_by_user && (is_long || count > MAX_SHAPES) {
-            Shape::others(writes)
+        let is_streaming = !log.is_fully_read();
+        let fallbacks = if !impersonates && (is_streaming || count > MAX_SHAPES) {
+            RequestShape::all_fallbacks(writes)
         } else {
             Vec::new()
         };
-        let mut known = BTreeMap::new();
-        for shape in shapes.into_iter().take(MAX_SHAPES).chain(others) {
+        let mut template_ids = BTreeMap::new();
+        for shape in shapes.into_iter().take(MAX_SHAPES).chain(fallbacks) {
             let id = templates.add(template(&shape));
-            known.insert(shape, id);
+            template_ids.insert(shape, id);
         }
-        let wants_revision = log.wants_revision();
-        let ask = (is_long || wants_revision).then(|| {
+        let needs_resource_version = log.needs_resource_version();
+        let fetch_template = (is_streaming || needs_resource_version).then(|| {
             let path = "/api/v1/namespaces?limit=1";
             let series = format!("LIST {path} (resource version for watches)");
             // Captures need JSON responses, whatever content type the load profile requests.
-            let ask = Template::get(series, path).header("accept", "application/json");
-            templates.add(ask.capture("/metadata/resourceVersion"))
+            let list = Template::get(series, path).header("accept", "application/json");
+            templates.add(list.capture("/metadata/resourceVersion"))
         });
         let mut replay = Self {
             log,
-            is_long,
-            is_over: false,
+            is_streaming,
+            is_past_max_schedule: false,
             speed: config.speed,
-            templates: known,
+            templates: template_ids,
             shard: context.shard.into(),
             shards: context.shards.max(1).into(),
-            count: 0,
-            last_ns: 0,
-            times_ns: VecDeque::new(),
+            request_count: 0,
+            last_scheduled_ns: 0,
+            send_times_ns: VecDeque::new(),
             requests: VecDeque::new(),
-            revision: Revision {
-                ask,
-                next_ns: 0,
-                known: None,
+            resource_version: ResourceVersionState {
+                fetch_template,
+                next_fetch_ns: 0,
+                current: None,
             },
         };
-        if wants_revision {
-            replay.ask_for_revision(0);
+        if needs_resource_version {
+            replay.schedule_version_fetch(0);
         }
         Ok(replay)
     }
 
     fn next(&mut self, batch: &mut Batch) -> Result<(), Failure> {
-        for _ in 0..PORTION {
+        for _ in 0..MAX_REQUESTS_PER_CALL {
             if !batch.has_room() {
                 break;
             }
-            if self.requests.is_empty() && !self.read()? {
+            if self.requests.is_empty() && !self.queue_next()? {
                 batch.finish();
                 break;
             }
-            let Some(due) = self.requests.pop_front() else {
+            let Some(pending) = self.requests.pop_front() else {
                 break;
             };
-            let timed = match due {
-                Due::Request(timed) => timed,
-                Due::Revision(ask) => {
-                    batch.request(ask);
+            let timed = match pending {
+                PendingRequest::Recorded(timed) => timed,
+                PendingRequest::FetchResourceVersion(fetch_template) => {
+                    batch.request(fetch_template);
                     continue;
                 }
             };
-            let wants_revision = timed.request.wants_revision;
-            if wants_revision && self.revision.known.is_none() {
+            let needs_resource_version = timed.request.needs_resource_version;
+            if needs_resource_version && self.resource_version.current.is_none() {
                 // Wait for the response that contains the resource version.
-                self.requests.push_front(Due::Request(timed));
+                self.requests.push_front(PendingRequest::Recorded(timed));
                 break;
             }
-            let Timed {
+            let TimedRequest {
                 hold_ns, request, ..
             } = *timed;
-            let known = self.templates.get(&request.shape);
-            let Some(&template) = known.or_else(|| self.templates.get(&request.shape.other()))
+            let exact = self.templates.get(&request.shape);
+            let Some(&template) = exact.or_else(|| self.templates.get(&request.shape.fallback()))
             else {
                 return Err("the log changed while it was being read".into());
             };
-            let mut made = batch.request(template).path(&request.uri);
-            if let Some(revision) = self
-                .revision
-                .known
+            let mut builder = batch.request(template).path(&request.uri);
+            if let Some(version) = self
+                .resource_version
+                .current
                 .as_deref()
-                .filter(|known| wants_revision && !known.is_empty())
+                .filter(|version| needs_resource_version && !version.is_empty())
             {
-                let before = if request.uri.contains('?') { "&" } else { "?" };
-                made = made.path((before, "resourceVersion=", revision));
+                let separator = if request.uri.contains('?') { "&" } else { "?" };
+                builder = builder.path((separator, "resourceVersion=", version));
             }
             if !request.body.is_empty() {
-                made = made.body(&request.body);
+                builder = builder.body(&request.body);
             }
             if request.shape.verb == "WATCH" {
-                made.hold(Duration::from_nanos((hold_ns as f64 / self.speed) as u64));
+                builder.hold(Duration::from_nanos((hold_ns as f64 / self.speed) as u64));
             }
         }
         Ok(())
@@ -243,17 +243,17 @@ impl Generator for Replay {
 
 impl ReactiveGenerator for Replay {
     fn observe(&mut self, outcomes: &Outcomes) -> Result<(), Failure> {
-        let asked = outcomes
+        let version_outcomes = outcomes
             .iter()
-            .filter(|outcome| Some(outcome.template) == self.revision.ask);
-        for outcome in asked {
+            .filter(|outcome| Some(outcome.template) == self.resource_version.fetch_template);
+        for outcome in version_outcomes {
             match outcome.value(0).as_str() {
-                Some(revision) => self.revision.known = Some(revision.to_owned()),
-                None if self.revision.known.is_none() => {
+                Some(version) => self.resource_version.current = Some(version.to_owned()),
+                None if self.resource_version.current.is_none() => {
                     kperf_sdk::warn!(
                         "the server did not return a resource version, so watches start with the existing objects"
                     );
-                    self.revision.known = Some(String::new());
+                    self.resource_version.current = Some(String::new());
                 }
                 None => {}
             }
@@ -264,62 +264,67 @@ impl ReactiveGenerator for Replay {
 
 impl ReplayGenerator for Replay {
     fn schedule(&mut self, limit: u32) -> Result<Vec<u64>, Failure> {
-        while self.times_ns.is_empty() && self.read()? {}
-        let portion = self.times_ns.len().min(limit as usize);
-        Ok(self.times_ns.drain(..portion).collect())
+        while self.send_times_ns.is_empty() && self.queue_next()? {}
+        let count = self.send_times_ns.len().min(limit as usize);
+        Ok(self.send_times_ns.drain(..count).collect())
     }
 }
 
 impl Replay {
     /// Reads until a request for this shard is queued. Returns false at the end of the log.
-    fn read(&mut self) -> Result<bool, Failure> {
-        while !self.is_over
+    fn queue_next(&mut self) -> Result<bool, Failure> {
+        while !self.is_past_max_schedule
             && let Some(timed) = self.log.next()?
         {
-            self.count += 1;
+            self.request_count += 1;
             if self.shard == 0
-                && let Some(disorder) = self.log.new_disorder()
+                && let Some(warning) = self.log.take_out_of_order_warning()
             {
-                kperf_sdk::warn!("{disorder}");
+                kperf_sdk::warn!("{warning}");
             }
-            if self.count % self.shards != self.shard {
+            if self.request_count % self.shards != self.shard {
                 continue;
             }
             let since_first_ns = timed.start_ns.saturating_sub(self.log.first_ns);
-            let due_ns = LEAD_NS.saturating_add((since_first_ns as f64 / self.speed) as u64);
-            if due_ns > LAST_NS {
+            let scheduled_ns =
+                START_DELAY_NS.saturating_add((since_first_ns as f64 / self.speed) as u64);
+            if scheduled_ns > MAX_SCHEDULE_NS {
                 kperf_sdk::warn!(
                     "skipping requests scheduled more than 100 days ahead: the log has an invalid timestamp, or `speed` is too low"
                 );
-                self.is_over = true;
+                self.is_past_max_schedule = true;
                 break;
             }
-            self.last_ns = self.last_ns.max(due_ns);
-            if timed.request.wants_revision && self.last_ns >= self.revision.next_ns {
-                self.ask_for_revision(self.last_ns);
+            self.last_scheduled_ns = self.last_scheduled_ns.max(scheduled_ns);
+            if timed.request.needs_resource_version
+                && self.last_scheduled_ns >= self.resource_version.next_fetch_ns
+            {
+                self.schedule_version_fetch(self.last_scheduled_ns);
             }
-            self.times_ns.push_back(self.last_ns);
-            self.requests.push_back(Due::Request(Box::new(timed)));
+            self.send_times_ns.push_back(self.last_scheduled_ns);
+            self.requests
+                .push_back(PendingRequest::Recorded(Box::new(timed)));
             return Ok(true);
         }
         // The skipped requests are only known once the whole log has been read.
-        if std::mem::take(&mut self.is_long) && self.shard == 0 {
+        if std::mem::take(&mut self.is_streaming) && self.shard == 0 {
             kperf_sdk::warn!("{}", self.log.summary());
         }
         Ok(false)
     }
 
-    fn ask_for_revision(&mut self, at_ns: u64) {
-        let Some(ask) = self.revision.ask else {
+    fn schedule_version_fetch(&mut self, scheduled_ns: u64) {
+        let Some(fetch_template) = self.resource_version.fetch_template else {
             return;
         };
-        self.times_ns.push_back(at_ns);
-        self.requests.push_back(Due::Revision(ask));
-        self.revision.next_ns = at_ns + REVISION_AGE_NS;
+        self.send_times_ns.push_back(scheduled_ns);
+        self.requests
+            .push_back(PendingRequest::FetchResourceVersion(fetch_template));
+        self.resource_version.next_fetch_ns = scheduled_ns + RESOURCE_VERSION_TTL_NS;
     }
 }
 
-fn template(shape: &Shape) -> Template {
+fn template(shape: &RequestShape) -> Template {
     let series = format!("{} {}", shape.verb, shape.path);
     let template = match shape.verb {
         // Only a default: each watch request sets its own duration.

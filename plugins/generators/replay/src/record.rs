@@ -6,10 +6,10 @@ use kperf_formats::rfc3339;
 use serde::Deserialize;
 use serde_json::{Value, json, value::RawValue};
 
-use crate::request::{LeftOut, Place};
+use crate::request::{PathInfo, SkipReason};
 
-const UNREADABLE: LeftOut = "unreadable line";
-const OTHER_SERVICES: LeftOut = "entry of another Google service";
+const UNREADABLE: SkipReason = "unreadable line";
+const OTHER_SERVICES: SkipReason = "entry of another Google service";
 
 #[derive(Debug)]
 pub struct Record<'a> {
@@ -26,7 +26,7 @@ pub struct Record<'a> {
     /// Path and query.
     pub uri: Cow<'a, str>,
     /// True for a Cloud Logging entry, which has only one timestamp and no query string.
-    pub is_of_gke: bool,
+    pub is_gke: bool,
     /// The body as JSON.
     pub body: Option<Cow<'a, str>>,
     /// The [`User`] that the server authorised, as JSON.
@@ -70,7 +70,7 @@ struct Event<'a> {
 
 /// Returns the JSON of an object in an event. Log Analytics exports objects as strings, and replaces oversized objects
 /// with a notice.
-fn object(value: &RawValue) -> Option<Cow<'_, str>> {
+fn embedded_json(value: &RawValue) -> Option<Cow<'_, str>> {
     let value = value.get();
     if !value.starts_with('"') {
         return Some(Cow::Borrowed(value));
@@ -85,38 +85,38 @@ impl<'a> Record<'a> {
         clippy::result_unit_err,
         reason = "an unreadable line is the only possible error"
     )]
-    pub fn read(line: &'a [u8]) -> Result<Option<Self>, ()> {
-        Self::of_line(line).map_err(drop)
+    pub fn parse(line: &'a [u8]) -> Result<Option<Self>, ()> {
+        Self::from_line(line).map_err(drop)
     }
 
-    pub(crate) fn of_line(line: &'a [u8]) -> Result<Option<Self>, LeftOut> {
+    pub(crate) fn from_line(line: &'a [u8]) -> Result<Option<Self>, SkipReason> {
         let line = line.trim_ascii();
         if line.starts_with(b"{") {
             if let Ok(event) = serde_json::from_slice(line) {
-                return Self::of_event(event).map_err(|()| UNREADABLE);
+                return Self::from_event(event).map_err(|()| UNREADABLE);
             }
             let entry: Value = serde_json::from_slice(line).or(Err(UNREADABLE))?;
             let service = entry.pointer("/protoPayload/serviceName");
             if service.is_some_and(|service| service != "k8s.io") {
                 return Err(OTHER_SERVICES);
             }
-            return Self::of_gke(&entry).map(Some).ok_or(UNREADABLE);
+            return Self::from_gke_entry(&entry).map(Some).ok_or(UNREADABLE);
         }
         let line = std::str::from_utf8(line).or(Err(UNREADABLE))?;
         if line.is_empty() || line.starts_with('#') {
             return Ok(None);
         }
-        Self::of_trace(line).map(Some).ok_or(UNREADABLE)
+        Self::from_trace_line(line).map(Some).ok_or(UNREADABLE)
     }
 
-    fn of_event(event: Event<'a>) -> Result<Option<Self>, ()> {
+    fn from_event(event: Event<'a>) -> Result<Option<Self>, ()> {
         let is_open = match &*event.stage {
             "ResponseComplete" | "Panic" => false,
             "ResponseStarted" => true,
             _ => return Ok(None),
         };
-        let start_ns = rfc3339::unix_ns(&event.request_received_timestamp).ok_or(())?;
-        let end_ns = rfc3339::unix_ns(&event.stage_timestamp).ok_or(())?;
+        let start_ns = rfc3339::parse_unix_ns(&event.request_received_timestamp).ok_or(())?;
+        let end_ns = rfc3339::parse_unix_ns(&event.stage_timestamp).ok_or(())?;
         Ok(Some(Self {
             start_ns,
             end_ns: end_ns.max(start_ns),
@@ -124,39 +124,42 @@ impl<'a> Record<'a> {
             id: event.audit_id,
             verb: event.verb,
             uri: event.request_uri,
-            is_of_gke: false,
-            body: event.request_object.and_then(object),
-            user: event.impersonated_user.or(event.user).and_then(object),
+            is_gke: false,
+            body: event.request_object.and_then(embedded_json),
+            user: event
+                .impersonated_user
+                .or(event.user)
+                .and_then(embedded_json),
         }))
     }
 
     /// Converts a Google Cloud Logging entry. GKE writes the method as `io.k8s.apps.v1.deployments.list` and the
     /// resource as `apps/v1/namespaces/default/deployments`, with `core` for the core group.
-    fn of_gke(entry: &Value) -> Option<Self> {
+    fn from_gke_entry(entry: &Value) -> Option<Self> {
         let text = |path| entry.pointer(path).and_then(Value::as_str);
         let (kind, verb) = text("/protoPayload/methodName")?.rsplit_once('.')?;
         let resource = text("/protoPayload/resourceName")?;
         let uri = match resource.split_once('/') {
             // Non-resource requests have their path as the resource: `readyz`, `apis/apps/v1`.
             _ if kind == "io.k8s" => format!("/{}", resource.trim_start_matches('/')),
-            Some(("core", path)) => uri_of(verb, &format!("/api/{path}")),
-            Some(_) => uri_of(verb, &format!("/apis/{resource}")),
+            Some(("core", path)) => gke_request_uri(verb, &format!("/api/{path}")),
+            Some(_) => gke_request_uri(verb, &format!("/apis/{resource}")),
             None => return None,
         };
-        let time_ns = rfc3339::unix_ns(text("/timestamp")?)?;
+        let time_ns = rfc3339::parse_unix_ns(text("/timestamp")?)?;
         // Watches and other long-running requests have one entry for their start and one for their end.
         let operation = &entry["operation"];
-        let (is_begin, is_end) = (operation["first"] == true, operation["last"] == true);
-        let ends_watch = verb == "watch" && is_end && !is_begin;
+        let (is_start, is_end) = (operation["first"] == true, operation["last"] == true);
+        let ends_watch = verb == "watch" && is_end && !is_start;
         let user = text("/protoPayload/authenticationInfo/principalEmail");
         Some(Self {
             start_ns: if ends_watch { 0 } else { time_ns },
             end_ns: time_ns,
-            is_open: is_begin && !is_end,
+            is_open: is_start && !is_end,
             id: text("/operation/id").unwrap_or_default().to_owned().into(),
             verb: verb.to_owned().into(),
             uri: uri.into(),
-            is_of_gke: true,
+            is_gke: true,
             body: entry
                 .pointer("/protoPayload/request")
                 .map(|body| body.to_string().into()),
@@ -164,16 +167,20 @@ impl<'a> Record<'a> {
         })
     }
 
-    fn of_trace(line: &'a str) -> Option<Self> {
-        let (start, rest) = word(line);
-        let (method, rest) = word(rest);
-        let (uri, rest) = word(rest);
-        let (took, body) = word(rest);
+    fn from_trace_line(line: &'a str) -> Option<Self> {
+        let (start, rest) = split_word(line);
+        let (method, rest) = split_word(rest);
+        let (uri, rest) = split_word(rest);
+        let (duration, body) = split_word(rest);
         if uri.is_empty() {
             return None;
         }
-        let start_ns = ns(start).or_else(|| rfc3339::unix_ns(start))?;
-        let took_ns = if took.is_empty() { 0 } else { ns(took)? };
+        let start_ns = parse_seconds_as_ns(start).or_else(|| rfc3339::parse_unix_ns(start))?;
+        let duration_ns = if duration.is_empty() {
+            0
+        } else {
+            parse_seconds_as_ns(duration)?
+        };
         let is_watch = uri.contains("watch=true") || uri.contains("watch=1");
         let verb = match method {
             "GET" if is_watch => "watch",
@@ -186,12 +193,12 @@ impl<'a> Record<'a> {
         };
         Some(Self {
             start_ns,
-            end_ns: start_ns.saturating_add(took_ns),
+            end_ns: start_ns.saturating_add(duration_ns),
             is_open: false,
             id: Cow::Borrowed(""),
             verb: Cow::Borrowed(verb),
             uri: Cow::Borrowed(uri),
-            is_of_gke: false,
+            is_gke: false,
             body: Some(body.trim_ascii())
                 // Other tools write additional columns, such as the status code.
                 .filter(|body| body.starts_with(['{', '[']))
@@ -203,14 +210,16 @@ impl<'a> Record<'a> {
 
 /// Returns the path and query of a resource request. GKE names the object even if the request was sent to its
 /// collection.
-fn uri_of(verb: &str, path: &str) -> String {
-    let place = Place::of(path);
-    let is_object = !place.is_collection && place.subresource.is_empty();
+fn gke_request_uri(verb: &str, path: &str) -> String {
+    let info = PathInfo::parse(path);
+    let is_object = !info.is_collection && info.subresource.is_empty();
     match (verb, path.rsplit_once('/').filter(|_| is_object)) {
-        ("create", Some((all, _))) => all.to_owned(),
-        ("list", Some((all, name))) => format!("{all}?fieldSelector=metadata.name%3D{name}"),
-        ("watch", Some((all, name))) => {
-            format!("{all}?fieldSelector=metadata.name%3D{name}&watch=true")
+        ("create", Some((collection, _))) => collection.to_owned(),
+        ("list", Some((collection, name))) => {
+            format!("{collection}?fieldSelector=metadata.name%3D{name}")
+        }
+        ("watch", Some((collection, name))) => {
+            format!("{collection}?fieldSelector=metadata.name%3D{name}&watch=true")
         }
         ("watch", None) => format!("{path}?watch=true"),
         _ => path.to_owned(),
@@ -218,14 +227,14 @@ fn uri_of(verb: &str, path: &str) -> String {
 }
 
 /// Splits a line after its first word.
-fn word(line: &str) -> (&str, &str) {
+fn split_word(line: &str) -> (&str, &str) {
     let line = line.trim_ascii_start();
-    let end = line.find(|one: char| one.is_ascii_whitespace());
+    let end = line.find(|c: char| c.is_ascii_whitespace());
     line.split_at(end.unwrap_or(line.len()))
 }
 
 /// Converts a number of seconds to nanoseconds.
-fn ns(text: &str) -> Option<u64> {
+fn parse_seconds_as_ns(text: &str) -> Option<u64> {
     let seconds: f64 = text.parse().ok()?;
     (seconds.is_finite() && seconds >= 0.0).then_some((seconds * 1e9) as u64)
 }

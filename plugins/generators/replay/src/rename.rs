@@ -6,43 +6,43 @@ use kperf_sdk::Failure;
 
 /// Patterns and their replacements. The first matching pattern wins.
 #[derive(Debug, Default)]
-pub(crate) struct Rename(Vec<(Pattern, Pattern)>);
+pub(crate) struct NamespaceRenamer(Vec<(Pattern, Pattern)>);
 
 /// A name with at most one `*`, which matches any text.
 #[derive(Debug)]
 struct Pattern {
-    before: String,
-    after: Option<String>,
+    prefix: String,
+    suffix: Option<String>,
 }
 
 impl Pattern {
     fn new(text: &str) -> Self {
-        let (before, after) = match text.split_once('*') {
-            Some((before, after)) => (before, Some(after.to_owned())),
+        let (prefix, suffix) = match text.split_once('*') {
+            Some((prefix, suffix)) => (prefix, Some(suffix.to_owned())),
             None => (text, None),
         };
         Self {
-            before: before.to_owned(),
-            after,
+            prefix: prefix.to_owned(),
+            suffix,
         }
     }
 
     /// Returns the text that `*` matches in `name`, or `None` if the pattern does not match.
-    fn find<'a>(&self, name: &'a str) -> Option<&'a str> {
-        let rest = name.strip_prefix(&*self.before)?;
-        match &self.after {
-            Some(after) => rest.strip_suffix(&**after),
+    fn capture<'a>(&self, name: &'a str) -> Option<&'a str> {
+        let rest = name.strip_prefix(&*self.prefix)?;
+        match &self.suffix {
+            Some(suffix) => rest.strip_suffix(&**suffix),
             None => rest.is_empty().then_some(""),
         }
     }
 }
 
-impl Rename {
+impl NamespaceRenamer {
     pub(crate) fn new(patterns: BTreeMap<String, String>) -> Result<Self, Failure> {
-        let several = |text: &str| text.matches('*').count() > 1;
+        let has_multiple_wildcards = |text: &str| text.matches('*').count() > 1;
         if let Some((from, to)) = patterns
             .iter()
-            .find(|(from, to)| several(from) || several(to))
+            .find(|(from, to)| has_multiple_wildcards(from) || has_multiple_wildcards(to))
         {
             return Err(Failure::invalid_config(
                 "namespaces",
@@ -57,10 +57,10 @@ impl Rename {
     pub(crate) fn namespace<'a>(&self, name: &'a str) -> Cow<'a, str> {
         let mut patterns = self.0.iter();
         let renamed = patterns.find_map(|(from, to)| {
-            let part = from.find(name)?;
-            Some(match &to.after {
-                Some(after) => format!("{}{part}{after}", to.before),
-                None => to.before.clone(),
+            let captured = from.capture(name)?;
+            Some(match &to.suffix {
+                Some(suffix) => format!("{}{captured}{suffix}", to.prefix),
+                None => to.prefix.clone(),
             })
         });
         renamed.map_or(Cow::Borrowed(name), Cow::Owned)
@@ -68,13 +68,13 @@ impl Rename {
 
     /// Renames a user or group, because the names of service accounts contain their namespace.
     pub(crate) fn user(&self, name: &str) -> String {
-        let beginnings = ["system:serviceaccount:", "system:serviceaccounts:"];
-        let account = |before| Some((before, name.strip_prefix(before)?));
-        let Some((before, rest)) = beginnings.into_iter().find_map(account) else {
+        let prefixes = ["system:serviceaccount:", "system:serviceaccounts:"];
+        let split_prefix = |prefix| Some((prefix, name.strip_prefix(prefix)?));
+        let Some((prefix, rest)) = prefixes.into_iter().find_map(split_prefix) else {
             return name.to_owned();
         };
         let (namespace, account) = rest.split_at(rest.find(':').unwrap_or(rest.len()));
-        format!("{before}{}{account}", self.namespace(namespace))
+        format!("{prefix}{}{account}", self.namespace(namespace))
     }
 
     pub(crate) fn path(&self, path: &str) -> String {

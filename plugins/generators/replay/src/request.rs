@@ -4,22 +4,22 @@ use serde_json::Value;
 
 use crate::{
     record::{Record, User},
-    rename::Rename,
+    rename::NamespaceRenamer,
 };
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Request {
-    pub(crate) shape: Shape,
+    pub(crate) shape: RequestShape,
     /// Path and query.
     pub(crate) uri: String,
     pub(crate) body: Vec<u8>,
     /// True for a watch that starts at the current resource version, which must still be added to its query.
-    pub(crate) wants_revision: bool,
+    pub(crate) needs_resource_version: bool,
 }
 
 /// The properties that all requests of one series share.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Shape {
+pub(crate) struct RequestShape {
     pub(crate) method: &'static str,
     /// `LIST`, `WATCH`, or the method.
     pub(crate) verb: &'static str,
@@ -31,24 +31,24 @@ pub(crate) struct Shape {
     pub(crate) user: Option<User>,
 }
 
-impl Shape {
+impl RequestShape {
     /// The path for shapes that were not known at the start. They are measured together, by verb.
-    const OTHER: &str = "/:other";
+    const FALLBACK_PATH: &str = "/:other";
 
-    pub(crate) fn other(&self) -> Self {
+    pub(crate) fn fallback(&self) -> Self {
         Self {
-            path: Self::OTHER.to_owned(),
+            path: Self::FALLBACK_PATH.to_owned(),
             ..self.clone()
         }
     }
 
-    pub(crate) fn others(writes: bool) -> Vec<Self> {
+    pub(crate) fn all_fallbacks(writes: bool) -> Vec<Self> {
         let reads = [
             ("GET", "GET", ""),
             ("GET", "LIST", ""),
             ("GET", "WATCH", ""),
         ];
-        let written = [
+        let write_shapes = [
             ("POST", "POST", JSON),
             ("PUT", "PUT", JSON),
             ("DELETE", "DELETE", ""),
@@ -58,14 +58,14 @@ impl Shape {
             ("PATCH", "PATCH", STRATEGIC_PATCH),
             ("PATCH", "PATCH", MERGE_PATCH),
         ];
-        let written = written.into_iter().filter(|_| writes);
+        let write_shapes = write_shapes.into_iter().filter(|_| writes);
         reads
             .into_iter()
-            .chain(written)
+            .chain(write_shapes)
             .map(|(method, verb, content_type)| Self {
                 method,
                 verb,
-                path: Self::OTHER.to_owned(),
+                path: Self::FALLBACK_PATH.to_owned(),
                 content_type,
                 user: None,
             })
@@ -80,7 +80,7 @@ const STRATEGIC_PATCH: &str = "application/strategic-merge-patch+json";
 const MERGE_PATCH: &str = "application/merge-patch+json";
 
 /// API groups whose kinds accept updates without a resource version. The core group's name is empty.
-const UNVERSIONED: [&str; 8] = [
+const UNCONDITIONAL_UPDATE_GROUPS: [&str; 8] = [
     "",
     "apps",
     "autoscaling",
@@ -92,7 +92,7 @@ const UNVERSIONED: [&str; 8] = [
 ];
 
 /// The remaining built-in API groups. They are listed because the groups of custom resources may also end in `.k8s.io`.
-const VERSIONED: [&str; 16] = [
+const OTHER_BUILTIN_GROUPS: [&str; 16] = [
     "admissionregistration.k8s.io",
     "apiextensions.k8s.io",
     "apiregistration.k8s.io",
@@ -113,26 +113,30 @@ const VERSIONED: [&str; 16] = [
 
 /// Fields of `metadata` that refer to objects and versions on the recorded server. The garbage collector deletes
 /// objects whose owners do not exist.
-const OF_RECORDED_SERVER: [&str; 3] = ["resourceVersion", "uid", "ownerReferences"];
+const SERVER_SPECIFIC_METADATA: [&str; 3] = ["resourceVersion", "uid", "ownerReferences"];
 
 /// The reason why a record is not replayed.
-pub(crate) type LeftOut = &'static str;
+pub(crate) type SkipReason = &'static str;
 
-pub(crate) const CONNECTIONS: LeftOut = "exec/attach/port-forward/proxy/log-follow request";
-pub(crate) const WRITES: LeftOut = "write (set `writes: true` to replay writes)";
-pub(crate) const WITHOUT_BODY: LeftOut = "write without a recorded body";
-pub(crate) const SECRETS: LeftOut = "write of a secret or token";
-pub(crate) const UNKNOWN: LeftOut = "request with an unknown method";
+pub(crate) const STREAMING: SkipReason = "exec/attach/port-forward/proxy/log-follow request";
+pub(crate) const WRITES: SkipReason = "write (set `writes: true` to replay writes)";
+pub(crate) const WITHOUT_BODY: SkipReason = "write without a recorded body";
+pub(crate) const SECRETS: SkipReason = "write of a secret or token";
+pub(crate) const UNKNOWN_METHOD: SkipReason = "request with an unknown method";
 
 impl Request {
-    pub(crate) fn of(record: &Record<'_>, rename: &Rename, writes: bool) -> Result<Self, LeftOut> {
+    pub(crate) fn from_record(
+        record: &Record<'_>,
+        rename: &NamespaceRenamer,
+        writes: bool,
+    ) -> Result<Self, SkipReason> {
         let (path, query) = record.uri.split_once('?').unwrap_or((&record.uri, ""));
-        let place = Place::of(path);
-        if is_connection(&place, query) {
-            return Err(CONNECTIONS);
+        let info = PathInfo::parse(path);
+        if is_streaming(&info, query) {
+            return Err(STREAMING);
         }
         let (method, verb) = match &*record.verb {
-            "get" if place.is_collection => ("GET", "LIST"),
+            "get" if info.is_collection => ("GET", "LIST"),
             "get" => ("GET", "GET"),
             "list" => ("GET", "LIST"),
             "watch" => ("GET", "WATCH"),
@@ -140,28 +144,29 @@ impl Request {
             "update" | "put" => ("PUT", "PUT"),
             "patch" => ("PATCH", "PATCH"),
             "delete" | "deletecollection" => ("DELETE", "DELETE"),
-            _ => return Err(UNKNOWN),
+            _ => return Err(UNKNOWN_METHOD),
         };
         let mut request = Self {
-            shape: Shape {
+            shape: RequestShape {
                 method,
                 verb,
-                path: place.masked,
+                path: info.masked,
                 content_type: "",
                 user: None,
             },
             uri: rename.path(path),
             body: Vec::new(),
-            wants_revision: false,
+            needs_resource_version: false,
         };
         if method == "GET" {
-            request.wants_revision = present(&mut request.uri, query, verb == "WATCH");
+            request.needs_resource_version =
+                append_read_query(&mut request.uri, query, verb == "WATCH");
             return Ok(request);
         }
         if !writes {
             return Err(WRITES);
         }
-        if matches!(place.resource, "secrets" | "tokenreviews") || place.subresource == "token" {
+        if matches!(info.resource, "secrets" | "tokenreviews") || info.subresource == "token" {
             return Err(SECRETS);
         }
         if !query.is_empty() {
@@ -169,20 +174,20 @@ impl Request {
             request.uri.push_str(query);
         }
         request.body = match record.body.as_deref() {
-            Some(body) => fresh(body, place.resource == "namespaces", rename),
+            Some(body) => sanitise_body(body, info.resource == "namespaces", rename),
             None if method == "DELETE" => Vec::new(),
             None => return Err(WITHOUT_BODY),
         };
         if !request.body.is_empty() {
-            let is_list = request.body.starts_with(b"[");
+            let is_array = request.body.starts_with(b"[");
             request.shape.content_type = match method {
-                "PATCH" if is_list => JSON_PATCH,
+                "PATCH" if is_array => JSON_PATCH,
                 "PATCH" if query.contains("force=") => APPLY_PATCH,
                 // The log does not record the patch type. Built-in kinds accept strategic and merge patches; all other
                 // kinds accept only merge patches.
-                "PATCH" if is_builtin(place.group) => STRATEGIC_PATCH,
+                "PATCH" if is_builtin(info.group) => STRATEGIC_PATCH,
                 "PATCH" => MERGE_PATCH,
-                "PUT" if !UNVERSIONED.contains(&place.group) => {
+                "PUT" if !UNCONDITIONAL_UPDATE_GROUPS.contains(&info.group) => {
                     // The server rejects an update without the current resource version, but accepts a patch.
                     request.shape.method = "PATCH";
                     request.shape.verb = "PATCH";
@@ -195,7 +200,7 @@ impl Request {
     }
 }
 
-pub struct Place<'a> {
+pub struct PathInfo<'a> {
     /// API group; empty for the core group.
     pub group: &'a str,
     pub resource: &'a str,
@@ -205,8 +210,8 @@ pub struct Place<'a> {
     pub masked: String,
 }
 
-impl<'a> Place<'a> {
-    pub fn of(path: &'a str) -> Self {
+impl<'a> PathInfo<'a> {
+    pub fn parse(path: &'a str) -> Self {
         let parts: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).collect();
         let (group, rest) = match parts.as_slice() {
             ["api", _, rest @ ..] => (&parts[..2], rest),
@@ -259,11 +264,11 @@ impl<'a> Place<'a> {
 }
 
 fn is_builtin(group: &str) -> bool {
-    UNVERSIONED.contains(&group) || VERSIONED.contains(&group)
+    UNCONDITIONAL_UPDATE_GROUPS.contains(&group) || OTHER_BUILTIN_GROUPS.contains(&group)
 }
 
-fn is_connection(place: &Place<'_>, query: &str) -> bool {
-    match place.subresource {
+fn is_streaming(info: &PathInfo<'_>, query: &str) -> bool {
+    match info.subresource {
         "exec" | "attach" | "portforward" | "proxy" => true,
         "log" => query
             .split('&')
@@ -275,45 +280,44 @@ fn is_connection(place: &Place<'_>, query: &str) -> bool {
 /// Appends the query of a read request, without continue tokens and resource versions, which are only valid on the
 /// recorded server. The server does the same work as for the original: a read from the cache or from etcd, or a watch
 /// without initial events. Returns true if the query needs the current resource version.
-fn present(uri: &mut String, query: &str, is_watch: bool) -> bool {
+fn append_read_query(uri: &mut String, query: &str, is_watch: bool) -> bool {
     let value = |key: &str| {
         let mut pairs = query.split('&').filter_map(|pair| pair.split_once('='));
-        pairs
-            .find(|(known, _)| *known == key)
-            .map(|(_, value)| value)
+        pairs.find(|(name, _)| *name == key).map(|(_, value)| value)
     };
-    let is_past = value("resourceVersion").is_some_and(|version| !matches!(version, "" | "0"));
+    let has_recorded_version =
+        value("resourceVersion").is_some_and(|version| !matches!(version, "" | "0"));
     let has_initial_events = value("sendInitialEvents").is_some();
     // Pages and exact versions are read from etcd. A request for any version not older than a past one is served from
     // the cache.
-    let from_cache = is_past
+    let from_cache = has_recorded_version
         && !is_watch
         && value("limit").is_none()
         && value("resourceVersionMatch") != Some("Exact");
-    let keeps = |pair: &&str| {
+    let should_keep = |pair: &&str| {
         let (key, _) = pair.split_once('=').unwrap_or((pair, ""));
         match key {
             "" | "continue" => false,
-            "resourceVersion" => !is_past,
-            "resourceVersionMatch" => !is_past || has_initial_events,
+            "resourceVersion" => !has_recorded_version,
+            "resourceVersionMatch" => !has_recorded_version || has_initial_events,
             // The replay ends a watch when the recorded watch ended, not through this parameter.
             "timeoutSeconds" => !is_watch,
             _ => true,
         }
     };
-    let mut before = '?';
+    let mut separator = '?';
     let added = from_cache.then_some("resourceVersion=0");
-    for pair in query.split('&').filter(keeps).chain(added) {
-        uri.push(before);
+    for pair in query.split('&').filter(should_keep).chain(added) {
+        uri.push(separator);
         uri.push_str(pair);
-        before = '&';
+        separator = '&';
     }
-    is_watch && is_past && !has_initial_events
+    is_watch && has_recorded_version && !has_initial_events
 }
 
 /// Removes the fields that were only valid at recording time from a body, and applies namespace renames. The body may
 /// be an object, a patch or delete options.
-fn fresh(body: &str, is_namespace: bool, rename: &Rename) -> Vec<u8> {
+fn sanitise_body(body: &str, is_namespace: bool, rename: &NamespaceRenamer) -> Vec<u8> {
     let Ok(mut object) = serde_json::from_str::<Value>(body) else {
         return body.into();
     };
@@ -327,11 +331,11 @@ fn fresh(body: &str, is_namespace: bool, rename: &Rename) -> Vec<u8> {
             let path = operation.get("path").and_then(Value::as_str);
             let field = path.and_then(|path| path.strip_prefix("/metadata/"));
             let field = field.and_then(|field| field.split('/').next());
-            !field.is_some_and(|field| OF_RECORDED_SERVER.contains(&field))
+            !field.is_some_and(|field| SERVER_SPECIFIC_METADATA.contains(&field))
         });
     }
     if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
-        for field in OF_RECORDED_SERVER {
+        for field in SERVER_SPECIFIC_METADATA {
             metadata.remove(field);
         }
         let key = if is_namespace { "name" } else { "namespace" };

@@ -7,25 +7,25 @@ use kperf_sdk::Failure;
 use memchr::memmem::Finder;
 
 use crate::{
-    lines::Lines,
-    log::{Rules, Timed},
+    lines::LineReader,
+    log::{ReplayRules, TimedRequest},
     record::Record,
-    request::{Request, Shape},
+    request::{Request, RequestShape},
 };
 
 /// How far to read ahead. Clients end a watch after five to ten minutes, and 1000 req/s produce about 700 KB of log per
 /// second.
-pub(crate) const AHEAD_BYTES: u64 = 512 << 20;
+pub(crate) const WATCH_READ_AHEAD_BYTES: u64 = 512 << 20;
 /// Maximum number of watches in memory; each takes about half a kilobyte.
-const MOST: usize = 100_000;
+const MAX_PENDING_WATCHES: usize = 100_000;
 
 /// The start time of a watch, and an ID that distinguishes watches with the same start time.
 type Key = (u64, String);
 
-pub(crate) struct Watches {
-    lines: Lines,
-    word: Finder<'static>,
-    known: BTreeMap<Key, Watch>,
+pub(crate) struct WatchScanner {
+    lines: LineReader,
+    watch_finder: Finder<'static>,
+    pending: BTreeMap<Key, Watch>,
     /// Watches that were sent before their end appeared in the log.
     sent: BTreeSet<Key>,
     /// Start times of the open Cloud Logging watches, by ID.
@@ -34,53 +34,61 @@ pub(crate) struct Watches {
     pub(crate) last_ns: u64,
     /// Number of watches so far, used as the ID of watches that have none.
     count: u64,
-    is_read: bool,
+    is_fully_read: bool,
 }
 
 struct Watch {
     request: Request,
-    end: End,
+    end: WatchEnd,
 }
 
 #[derive(Clone, Copy)]
-enum End {
+enum WatchEnd {
     At(u64),
     /// The end has not appeared in the log yet. If the client requested a timeout, the server ends the watch at that
     /// time.
     Open(Option<u64>),
 }
 
-impl Watches {
+impl WatchScanner {
     pub(crate) fn open(log: &str) -> Result<Self, Failure> {
         Ok(Self {
-            lines: Lines::open(log)?,
-            word: Finder::new("watch"),
-            known: BTreeMap::new(),
+            lines: LineReader::open(log)?,
+            watch_finder: Finder::new("watch"),
+            pending: BTreeMap::new(),
             sent: BTreeSet::new(),
             starts_ns: BTreeMap::new(),
             last_ns: 0,
             count: 0,
-            is_read: false,
+            is_fully_read: false,
         })
     }
 
     /// Scans up to byte `offset`, reading at most `max_lines` lines.
-    pub(crate) fn read(&mut self, rules: &Rules, offset: u64, lines: u64) -> Result<(), Failure> {
-        for _ in 0..lines {
-            if self.is_read || self.lines.bytes >= offset || self.known.len() >= MOST {
+    pub(crate) fn scan(
+        &mut self,
+        rules: &ReplayRules,
+        offset: u64,
+        max_lines: u64,
+    ) -> Result<(), Failure> {
+        for _ in 0..max_lines {
+            if self.is_fully_read
+                || self.lines.bytes_read >= offset
+                || self.pending.len() >= MAX_PENDING_WATCHES
+            {
                 break;
             }
             let Some(line) = self.lines.next()? else {
-                self.is_read = true;
-                if let Ok(Some(record)) = Record::read(self.lines.last()) {
+                self.is_fully_read = true;
+                if let Ok(Some(record)) = Record::parse(self.lines.last()) {
                     self.last_ns = self.last_ns.max(record.end_ns);
                 }
                 break;
             };
-            if self.word.find(line).is_none() {
+            if self.watch_finder.find(line).is_none() {
                 continue;
             }
-            let Ok(Some(mut record)) = Record::read(line) else {
+            let Ok(Some(mut record)) = Record::parse(line) else {
                 continue;
             };
             self.last_ns = self.last_ns.max(record.end_ns);
@@ -92,12 +100,12 @@ impl Watches {
                 "" => format!("{:020}", self.count),
                 id => id.to_owned(),
             };
-            if record.is_of_gke {
+            if record.is_gke {
                 // Each of a watch's two entries has only its own timestamp. In a newest-first log, the end comes first.
                 if !record.is_open {
                     record.start_ns = self.starts_ns.remove(&id).unwrap_or(record.start_ns);
-                } else if let Some(ended) = self.known.remove(&(0, id.clone()))
-                    && let End::At(end_ns) = ended.end
+                } else if let Some(ended) = self.pending.remove(&(0, id.clone()))
+                    && let WatchEnd::At(end_ns) = ended.end
                 {
                     (record.end_ns, record.is_open) = (end_ns, false);
                 } else {
@@ -106,58 +114,58 @@ impl Watches {
             }
             let key = (record.start_ns, id);
             let end = if record.is_open {
-                End::Open(asked_end(&record))
+                WatchEnd::Open(requested_end(&record))
             } else {
-                End::At(record.end_ns)
+                WatchEnd::At(record.end_ns)
             };
-            let is_old = match end {
-                End::At(_) => self.sent.remove(&key),
-                End::Open(_) => self.sent.contains(&key) || self.known.contains_key(&key),
+            let is_duplicate = match end {
+                WatchEnd::At(_) => self.sent.remove(&key),
+                WatchEnd::Open(_) => self.sent.contains(&key) || self.pending.contains_key(&key),
             };
-            if is_old {
+            if is_duplicate {
                 continue;
             }
-            if let Ok(request) = rules.request(&mut record) {
-                self.known.insert(key, Watch { request, end });
+            if let Ok(request) = rules.build_request(&mut record) {
+                self.pending.insert(key, Watch { request, end });
             }
         }
         Ok(())
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.known.len()
+        self.pending.len()
     }
 
-    pub(crate) fn shapes(&self) -> impl Iterator<Item = &Shape> {
-        self.known.values().map(|watch| &watch.request.shape)
+    pub(crate) fn shapes(&self) -> impl Iterator<Item = &RequestShape> {
+        self.pending.values().map(|watch| &watch.request.shape)
     }
 
-    pub(crate) fn want_revision(&self) -> bool {
-        self.known
+    pub(crate) fn needs_resource_version(&self) -> bool {
+        self.pending
             .values()
-            .any(|watch| watch.request.wants_revision)
+            .any(|watch| watch.request.needs_resource_version)
     }
 
     /// Returns the start time of the first watch that starts at or after `ns`.
     pub(crate) fn first_since(&self, ns: u64) -> Option<u64> {
-        let mut since = self.known.range((ns, String::new())..);
+        let mut since = self.pending.range((ns, String::new())..);
         since.next().map(|((start_ns, _), _)| *start_ns)
     }
 
     /// Removes and returns the next watch, with its start time clamped to no earlier than `now_ns`.
-    pub(crate) fn pop(&mut self, now_ns: u64) -> Option<Timed> {
-        let (key, watch) = self.known.pop_first()?;
+    pub(crate) fn pop(&mut self, now_ns: u64) -> Option<TimedRequest> {
+        let (key, watch) = self.pending.pop_first()?;
         let start_ns = key.0.max(now_ns);
         let end_ns = match watch.end {
-            End::At(end_ns) => end_ns,
+            WatchEnd::At(end_ns) => end_ns,
             // The watch was still open when the log ended.
-            End::Open(_) if self.is_read => self.last_ns,
-            End::Open(asked_ns) => {
+            WatchEnd::Open(_) if self.is_fully_read => self.last_ns,
+            WatchEnd::Open(requested_end_ns) => {
                 self.sent.insert(key);
-                asked_ns.unwrap_or(self.last_ns)
+                requested_end_ns.unwrap_or(self.last_ns)
             }
         };
-        Some(Timed {
+        Some(TimedRequest {
             start_ns,
             hold_ns: end_ns.saturating_sub(start_ns),
             request: watch.request,
@@ -166,7 +174,7 @@ impl Watches {
 }
 
 /// Returns the time at which the client's `timeoutSeconds` expires.
-fn asked_end(record: &Record<'_>) -> Option<u64> {
+fn requested_end(record: &Record<'_>) -> Option<u64> {
     let (_, query) = record.uri.split_once('?')?;
     let mut pairs = query.split('&');
     let seconds = pairs.find_map(|pair| pair.strip_prefix("timeoutSeconds="))?;

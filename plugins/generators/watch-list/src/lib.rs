@@ -4,7 +4,7 @@
 use kperf_sdk::generator::prelude::*;
 use kube_requests::{
     base_query,
-    list::{WatchListConfig, read_slowly},
+    list::{WatchListConfig, with_read_rate_limit},
     template,
 };
 
@@ -31,7 +31,7 @@ impl Generator for WatchList {
             .set("allowWatchBookmarks", "true");
         let mut watch = template("WATCHLIST", "GET", &path, &query);
         "watch-list".clone_into(&mut watch.kind);
-        let watch = read_slowly(watch, config.bytes_per_second);
+        let watch = with_read_rate_limit(watch, config.bytes_per_second);
         Ok(Self(templates.add(watch)))
     }
 

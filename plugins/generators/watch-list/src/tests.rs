@@ -2,7 +2,7 @@ use super::*;
 use kperf_sdk::testing;
 
 #[test]
-fn series_and_path_are_kperfs() {
+fn series_and_path_match_kperf() {
     let opened = testing::open::<WatchList>(WatchList::default_config().unwrap()).unwrap();
     let path = "/api/v1/configmaps?allowWatchBookmarks=true&resourceVersionMatch=NotOlderThan\
                 &sendInitialEvents=true&timeout=1m0s&watch=true";
@@ -17,7 +17,7 @@ fn series_and_path_are_kperfs() {
 }
 
 #[test]
-fn selectors_and_namespace_are_kept() {
+fn path_includes_namespace_and_label_selector() {
     let config = json!({"version": "v1", "resource": "pods", "namespace": "a", "seletor": "x=y"});
     let opened = testing::open::<WatchList>(config).unwrap();
     let path = &opened.templates[0].path;
@@ -27,7 +27,7 @@ fn selectors_and_namespace_are_kept() {
 }
 
 #[test]
-fn wrong_fields_are_refused() {
+fn rejects_empty_and_unknown_config_fields() {
     for config in [
         json!({"version": "v1", "resource": "pods", "limit": 5}),
         json!({"version": "v1", "resource": ""}),

@@ -9,12 +9,12 @@ use std::time::Duration;
 use kperf_sdk::generator::prelude::*;
 use kube_requests::{
     Query,
-    list::{WatchConfig, read_slowly},
+    list::{WatchConfig, with_read_rate_limit},
     template,
 };
 
 /// The maximum watch duration that the host allows. The host closes watches when the load ends.
-const WHOLE_LOAD: Duration = Duration::from_secs(24 * 3600);
+const MAX_WATCH_DURATION: Duration = Duration::from_secs(24 * 3600);
 
 struct Watch {
     template: TemplateId,
@@ -22,7 +22,7 @@ struct Watch {
     /// start.
     resumed: (TemplateId, u32),
     /// Number of watches that have yet to start; `None` means unlimited.
-    left: Option<u32>,
+    remaining: Option<u32>,
 }
 
 impl Generator for Watch {
@@ -48,23 +48,26 @@ impl Generator for Watch {
             .set("watch", "true")
             .set("allowWatchBookmarks", "true");
         let shards = context.shards.max(1);
-        let share = |all: u32| all / shards + u32::from(context.shard < all % shards);
-        let (hold, left) = match config.watchers {
+        let share = |total: u32| total / shards + u32::from(context.shard < total % shards);
+        let (hold, remaining) = match config.watchers {
             0 => (Duration::from_secs(config.hold_seconds.into()), None),
-            all => (WHOLE_LOAD, Some(share(all))),
+            total => (MAX_WATCH_DURATION, Some(share(total))),
         };
         let mut add = |query: &Query| {
-            let shape = template("WATCH", "GET", &path, query);
-            let watch = Template::watch(shape.series, shape.path, hold);
-            templates.add(read_slowly(watch, config.bytes_per_second))
+            let base = template("WATCH", "GET", &path, query);
+            let watch = Template::watch(base.series, base.path, hold);
+            templates.add(with_read_rate_limit(watch, config.bytes_per_second))
         };
         let later = (config.resumed > 0).then(|| add(&query));
         query.set("resourceVersion", version);
         let first = add(&query);
         Ok(Self {
             template: later.unwrap_or(first),
-            resumed: (first, share(config.resumed).min(left.unwrap_or(u32::MAX))),
-            left,
+            resumed: (
+                first,
+                share(config.resumed).min(remaining.unwrap_or(u32::MAX)),
+            ),
+            remaining,
         })
     }
 
@@ -73,17 +76,17 @@ impl Generator for Watch {
         while *resumed > 0 && batch.has_room() {
             batch.request(*first);
             *resumed -= 1;
-            self.left = self.left.map(|left| left - 1);
+            self.remaining = self.remaining.map(|remaining| remaining - 1);
         }
-        let Some(left) = &mut self.left else {
+        let Some(remaining) = &mut self.remaining else {
             batch.fill(self.template);
             return Ok(());
         };
-        while *left > 0 && batch.has_room() {
+        while *remaining > 0 && batch.has_room() {
             batch.request(self.template);
-            *left -= 1;
+            *remaining -= 1;
         }
-        if *left == 0 {
+        if *remaining == 0 {
             batch.finish();
         }
         Ok(())

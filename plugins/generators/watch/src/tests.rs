@@ -2,7 +2,7 @@ use super::*;
 use kperf_sdk::testing;
 
 #[test]
-fn a_watch_is_held() {
+fn builds_watch_template_with_hold_duration() {
     let config = json!({"version": "v1", "resource": "pods", "namespace": "a", "selector": "x=y", "holdSeconds": 5});
     let opened = testing::open::<Watch>(config).unwrap();
     let template = &opened.templates[0];
@@ -14,7 +14,7 @@ fn a_watch_is_held() {
 }
 
 #[test]
-fn a_watch_begins_at_a_version_written_either_way() {
+fn accepts_resource_version_as_string_or_number() {
     for version in [json!("812"), json!(812)] {
         let config = json!({
             "version": "v1", "resource": "pods", "fieldSelector": "spec.nodeName=a", "resourceVersion": version,
@@ -26,9 +26,9 @@ fn a_watch_begins_at_a_version_written_either_way() {
 }
 
 #[test]
-fn so_many_watches_are_held_as_long_as_the_load_goes_on() {
+fn watchers_are_split_across_shards_and_held_throughout() {
     let config = json!({"version": "v1", "resource": "pods", "watchers": 5, "bytesPerSecond": 100});
-    let mut all = 0;
+    let mut total = 0;
     for shard in 0..2 {
         let context = OpenContext {
             shard,
@@ -42,20 +42,20 @@ fn so_many_watches_are_held_as_long_as_the_load_goes_on() {
             hints,
             [("hold-ms", "86400000"), ("bytes-per-second", "100")]
         );
-        let (first, is_over) = opened.next(2).unwrap();
-        assert!(is_over || shard == 0);
-        all += first.len() + opened.next(64).unwrap().0.len();
+        let (first, is_finished) = opened.next(2).unwrap();
+        assert!(is_finished || shard == 0);
+        total += first.len() + opened.next(64).unwrap().0.len();
     }
-    assert_eq!(all, 5);
+    assert_eq!(total, 5);
 }
 
 #[test]
-fn only_the_first_watches_resume() {
+fn only_first_watches_resume_from_resource_version() {
     let config = json!({"version": "v1", "resource": "pods", "resourceVersion": 812, "resumed": 2});
     let opened = testing::open::<Watch>(config).unwrap();
     let (watches, _) = opened.next(4).unwrap();
     let resumes = watches
         .iter()
-        .map(|one| one.path.contains("resourceVersion=812"));
+        .map(|watch| watch.path.contains("resourceVersion=812"));
     assert_eq!(resumes.collect::<Vec<_>>(), [true, true, false, false]);
 }

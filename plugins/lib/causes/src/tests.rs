@@ -3,156 +3,156 @@ use kperf_sdk::benchmark::prelude::Label;
 use super::*;
 
 /// A step that fails a 1 s threshold although the server is idle and reports all its metrics.
-fn calm() -> Numbers {
-    Numbers {
+fn idle_server() -> Metrics {
+    Metrics {
         requests: 1000.0,
-        time_p99: Some(1.2),
+        latency_p99: Some(1.2),
         thread_cpu: Some(0.5),
         // A send lag of 20 ms does not explain a latency of over a second.
-        lag: Some(0.02),
+        send_lag: Some(0.02),
         cores: Some(2.0),
         cores_used: Some(0.5),
         core_wait_p99: Some(0.0005),
         queue_p99: Some(0.0),
         etcd_p99: Some(0.02),
-        ..Numbers::default()
+        ..Metrics::default()
     }
 }
 
 #[test]
-fn each_cause_is_named_by_its_numbers() {
-    for (numbers, cause) in [
-        (calm(), Cause::Unknown(None)),
+fn identifies_each_bottleneck_from_metrics() {
+    for (metrics, cause) in [
+        (idle_server(), Cause::Unknown(None)),
         (
-            Numbers {
+            Metrics {
                 thread_cpu: Some(0.95),
                 cores_used: Some(1.9),
-                ..calm()
+                ..idle_server()
             },
-            Cause::Client(false),
+            Cause::LoadGenerator(false),
         ),
         (
-            Numbers {
-                lag: Some(0.2),
-                without_core: Some(1.5),
-                ..calm()
+            Metrics {
+                send_lag: Some(0.2),
+                runnable_threads: Some(1.5),
+                ..idle_server()
             },
-            Cause::Client(true),
+            Cause::LoadGenerator(true),
         ),
         (
-            Numbers {
+            Metrics {
                 cores_used: Some(1.9),
                 etcd_p99: Some(0.9),
-                ..calm()
+                ..idle_server()
             },
             Cause::ServerCpu(1.9, 2.0),
         ),
         // The server used 5 s of CPU time and waited 7 s for cores, within 6 s. That makes etcd seem slow.
         (
-            Numbers {
+            Metrics {
                 cores_used: Some(0.83),
-                without_core: Some(1.18),
+                runnable_threads: Some(1.18),
                 core_wait_p99: Some(0.058),
                 etcd_p99: Some(0.9),
-                ..calm()
+                ..idle_server()
             },
             Cause::SharedCores(0.83, 2.0),
         ),
         (
-            Numbers {
+            Metrics {
                 core_wait_p99: Some(0.058),
                 etcd_p99: Some(0.9),
-                ..calm()
+                ..idle_server()
             },
             Cause::CoreWait(0.058),
         ),
         (
-            Numbers {
+            Metrics {
                 throttled: Some(0.4),
-                without_core: Some(2.0),
-                ..calm()
+                runnable_threads: Some(2.0),
+                ..idle_server()
             },
             Cause::Throttled(0.4),
         ),
         (
-            Numbers {
+            Metrics {
                 busy_clients: Some(4),
                 etcd_p99: Some(0.9),
-                ..calm()
+                ..idle_server()
             },
             Cause::Clients(4),
         ),
         (
-            Numbers {
+            Metrics {
                 rejected: Some(30.0),
                 queue_p99: Some(0.8),
-                ..calm()
+                ..idle_server()
             },
             Cause::Fairness(0.03, 0.8, None),
         ),
         // Requests in webhook calls hold the APF seats that other requests wait for.
         (
-            Numbers {
+            Metrics {
                 webhooks_p99: Some(0.7),
                 queue_p99: Some(0.9),
-                ..calm()
+                ..idle_server()
             },
             Cause::Webhooks(0.7, None, None),
         ),
         (
-            Numbers {
-                short_of_memory: Some(1.0),
+            Metrics {
+                memory_limited: Some(1.0),
                 cores_used: Some(2.0),
-                ..calm()
+                ..idle_server()
             },
             Cause::Memory,
         ),
         (
-            Numbers {
+            Metrics {
                 restarted: Some(1.0),
-                lag: Some(0.5),
-                ..calm()
+                send_lag: Some(0.5),
+                ..idle_server()
             },
             Cause::Restart,
         ),
         (
-            Numbers {
+            Metrics {
                 etcd_p99: Some(0.7),
-                ..calm()
+                ..idle_server()
             },
             Cause::Etcd(0.7, false),
         ),
         (
-            Numbers {
+            Metrics {
                 etcd_p99: Some(0.7),
                 etcd_cores_used: Some(0.1),
-                etcd_without_core: Some(0.4),
-                ..calm()
+                etcd_runnable_threads: Some(0.4),
+                ..idle_server()
             },
             Cause::Etcd(0.7, true),
         ),
         // This is the lowest bucket of the histogram, so the true latency may be much lower.
         (
-            Numbers {
-                time_p99: Some(0.006),
-                lag: None,
+            Metrics {
+                latency_p99: Some(0.006),
+                send_lag: None,
                 etcd_p99: Some(0.005),
-                ..calm()
+                ..idle_server()
             },
             Cause::Unknown(None),
         ),
     ] {
-        assert_eq!(numbers.cause(&Numbers::default()), cause, "{numbers:?}");
+        assert_eq!(metrics.cause(&Metrics::default()), cause, "{metrics:?}");
     }
 }
 
 #[test]
-fn the_priority_level_and_the_webhook_that_did_most_are_named() {
-    let measure = |name: &str, label: &str, value_of_label: &str, value| Measure {
+fn cause_names_worst_priority_level_and_slowest_webhook() {
+    let measure = |name: &str, label: &str, label_value: &str, value| Measure {
         name: name.to_owned(),
         labels: vec![Label {
             key: label.to_owned(),
-            value: value_of_label.to_owned(),
+            value: label_value.to_owned(),
         }],
         value,
         unit: String::new(),
@@ -161,29 +161,29 @@ fn the_priority_level_and_the_webhook_that_did_most_are_named() {
         measure("server_queue_wait", "priority_level", "a", 0.1),
         measure("server_queue_wait", "priority_level", "b", 0.8),
     ];
-    let full = Numbers {
+    let saturated = Metrics {
         queue_p99: Some(0.8),
-        ..calm()
+        ..idle_server()
     };
-    let words = |numbers: &Numbers| numbers.cause(&calm()).sentence();
-    assert!(words(&full.clone().named(&waits)).contains("level `b` saturated"));
+    let describe = |metrics: &Metrics| metrics.cause(&idle_server()).describe();
+    assert!(describe(&saturated.clone().with_labels(&waits)).contains("level `b` saturated"));
     let rejected = [
         &waits[..],
         &[measure("server_rejected", "priority_level", "a", 3.0)],
     ]
     .concat();
-    let full = Numbers {
+    let saturated = Metrics {
         rejected: Some(300.0),
-        ..full
+        ..saturated
     };
-    assert!(words(&full.named(&rejected)).contains("level `a` saturated"));
+    assert!(describe(&saturated.with_labels(&rejected)).contains("level `a` saturated"));
 
-    let slow = Numbers {
+    let slow = Metrics {
         webhooks_p99: Some(0.9),
-        ..calm()
+        ..idle_server()
     };
     assert_eq!(
-        words(&slow.clone().named(&[])),
+        describe(&slow.clone().with_labels(&[])),
         "an admission webhook (p99 latency 0.90 s)"
     );
     let time = |name, seconds| measure("server_webhook_time", "webhook", name, seconds);
@@ -194,119 +194,125 @@ fn the_priority_level_and_the_webhook_that_did_most_are_named() {
         calls,
         waits[1].clone(),
     ];
-    let held = Numbers {
+    let queued = Metrics {
         queue_p99: Some(0.8),
         ..slow
     };
     assert_eq!(
-        words(&held.named(&webhooks)),
+        describe(&queued.with_labels(&webhooks)),
         "the admission webhook `slow` (mean latency 500ms), whose requests held APF seats that other requests in \
          priority level `b` were waiting for"
     );
 }
 
 #[test]
-fn what_the_server_does_not_show_is_said() {
-    let blind = Numbers {
+fn unknown_cause_lists_missing_server_metrics() {
+    let without_metrics = Metrics {
         cores_used: None,
-        ..calm()
+        ..idle_server()
     }
-    .unread(Some("the server".to_owned()));
-    let words = blind.cause(&calm()).sentence();
+    .with_scrape_error(Some("the server".to_owned()));
+    let description = without_metrics.cause(&idle_server()).describe();
     assert_eq!(
-        words,
+        description,
         "unknown, because server metrics are unavailable: the server"
     );
-    let half = Numbers {
+    let without_core_wait = Metrics {
         core_wait_p99: None,
-        ..calm()
+        ..idle_server()
     };
-    let words = half.cause(&calm()).sentence();
-    assert!(words.contains("no `go_sched_latencies_seconds`"), "{words}");
-    let without_etcd = Numbers {
-        etcd_p99: None,
-        ..calm()
-    };
-    let words = without_etcd.cause(&calm()).sentence();
+    let description = without_core_wait.cause(&idle_server()).describe();
     assert!(
-        words.ends_with(
+        description.contains("no `go_sched_latencies_seconds`"),
+        "{description}"
+    );
+    let without_etcd = Metrics {
+        etcd_p99: None,
+        ..idle_server()
+    };
+    let description = without_etcd.cause(&idle_server()).describe();
+    assert!(
+        description.ends_with(
             "does not report etcd latency (`/metrics` has no `etcd_request_duration_seconds`)"
         ),
-        "{words}"
+        "{description}"
     );
 }
 
 #[test]
-fn one_try_does_not_outvote_the_others() {
-    let slow_etcd = Numbers {
+fn picks_last_attempt_with_most_frequent_cause() {
+    let slow_etcd = Metrics {
         etcd_p99: Some(0.9),
-        ..calm()
+        ..idle_server()
     };
-    let late = Numbers {
-        lag: Some(0.5),
-        ..calm()
+    let late = Metrics {
+        send_lag: Some(0.5),
+        ..idle_server()
     };
-    let of = |tries: &[&Numbers]| most_telling(tries, &calm());
-    assert_eq!(of(&[&slow_etcd, &slow_etcd, &late]), Some(1));
-    assert_eq!(of(&[&late, &slow_etcd]), Some(1));
-    assert_eq!(of(&[]), None);
+    let pick = |attempts: &[&Metrics]| most_representative(attempts, &idle_server());
+    assert_eq!(pick(&[&slow_etcd, &slow_etcd, &late]), Some(1));
+    assert_eq!(pick(&[&late, &slow_etcd]), Some(1));
+    assert_eq!(pick(&[]), None);
 }
 
 #[test]
-fn the_start_of_a_pod_is_more_than_its_creation() {
-    let creation = Numbers {
-        time_p99: Some(0.03),
-        lag: None,
-        ..calm()
+fn cause_is_relative_to_pod_startup_latency() {
+    let creation = Metrics {
+        latency_p99: Some(0.03),
+        send_lag: None,
+        ..idle_server()
     };
-    assert_eq!(creation.cause(&calm()), Cause::Etcd(0.02, false));
-    let start = creation.slow(Some(6.0));
-    assert_eq!(start.cause(&calm()), Cause::Unknown(None));
-    let late = start.late(Some(2.0));
-    assert_eq!(late.cause(&calm()), Cause::Client(false));
+    assert_eq!(creation.cause(&idle_server()), Cause::Etcd(0.02, false));
+    let startup = creation.with_latency(Some(6.0));
+    assert_eq!(startup.cause(&idle_server()), Cause::Unknown(None));
+    let late = startup.with_send_lag(Some(2.0));
+    assert_eq!(late.cause(&idle_server()), Cause::LoadGenerator(false));
 }
 
 #[test]
-fn what_was_there_before_is_no_cause() {
-    let rejected = |requests: f64, rejected: f64| Numbers {
+fn rejections_at_baseline_ratio_are_not_the_cause() {
+    let rejected = |requests: f64, rejected: f64| Metrics {
         requests,
         rejected: Some(rejected),
-        ..calm()
+        ..idle_server()
     };
-    let held = rejected(400.0, 20.0);
-    assert_eq!(rejected(900.0, 45.0).cause(&held), Cause::Unknown(None));
+    let baseline = rejected(400.0, 20.0);
+    assert_eq!(rejected(900.0, 45.0).cause(&baseline), Cause::Unknown(None));
     assert_eq!(
-        rejected(900.0, 450.0).cause(&held),
+        rejected(900.0, 450.0).cause(&baseline),
         Cause::Fairness(0.5, 0.0, None)
     );
 }
 
 #[test]
-fn a_client_that_waits_for_a_core_is_busy() {
-    let mut measured = [None; MEASURED.len()];
+fn cpu_wait_or_send_lag_indicates_saturated_load_generator() {
+    let mut measured = [None; METRIC_EXPRESSIONS.len()];
     (measured[1], measured[2]) = (Some(0.5), Some(0.45));
-    let numbers = Numbers::new(&measured, 1000.0);
-    assert_eq!(numbers.cause(&Numbers::default()), Cause::Client(false));
+    let metrics = Metrics::new(&measured, 1000.0);
+    assert_eq!(
+        metrics.cause(&Metrics::default()),
+        Cause::LoadGenerator(false)
+    );
     // A send lag of half a second is significant only with enough requests.
     (measured[1], measured[3]) = (None, Some(0.5));
     let is_late = |requests| {
-        let numbers = Numbers::new(&measured, requests);
-        numbers.cause(&Numbers::default()) == Cause::Client(false)
+        let metrics = Metrics::new(&measured, requests);
+        metrics.cause(&Metrics::default()) == Cause::LoadGenerator(false)
     };
     assert!(is_late(1000.0) && !is_late(20.0));
 }
 
 #[test]
 fn stream_wait_is_the_cause_unless_the_server_is_saturated() {
-    let cause = |numbers: Numbers, wait| numbers.stream_wait(Some(wait)).cause(&calm());
-    assert_eq!(cause(calm(), 0.9), Cause::Streams(0.9));
-    assert_eq!(cause(calm(), 0.05), Cause::Unknown(None));
-    let busy = || calm().busy_clients(Some(200));
+    let cause = |metrics: Metrics, wait| metrics.with_stream_wait(Some(wait)).cause(&idle_server());
+    assert_eq!(cause(idle_server(), 0.9), Cause::Streams(0.9));
+    assert_eq!(cause(idle_server(), 0.05), Cause::Unknown(None));
+    let busy = || idle_server().with_busy_clients(Some(200));
     assert_eq!(cause(busy(), 0.05), Cause::Streams(0.05));
     assert_eq!(cause(busy(), 0.0), Cause::Clients(200));
-    let saturated = Numbers {
+    let saturated = Metrics {
         cores_used: Some(1.9),
-        ..calm()
+        ..idle_server()
     };
     assert_eq!(cause(saturated, 0.9), Cause::ServerCpu(1.9, 2.0));
 }

@@ -14,7 +14,7 @@ use kperf_sdk::{
     serde_json::Value,
 };
 
-use crate::{chosen, info};
+use crate::{info, select_plugin};
 
 pub trait Benchmarks: 'static {
     /// All benchmarks of the component; at least one.
@@ -59,23 +59,23 @@ macro_rules! export_benchmarks {
 #[derive(Debug)]
 pub struct Component<B, I>(PhantomData<(B, I)>);
 
-fn one<B: Benchmarks>() -> &'static Benchmark {
-    chosen(B::ALL, |benchmark| benchmark.name)
+fn selected<B: Benchmarks>() -> &'static Benchmark {
+    select_plugin(B::ALL, |benchmark| benchmark.name)
 }
 
 impl<B: Benchmarks, I: Identity> identity::Guest for Component<B, I> {
     fn describe() -> PluginInfo {
-        let benchmark = one::<B>();
+        let benchmark = selected::<B>();
         info::<I>(benchmark.name, &(benchmark.schema)())
     }
 }
 
 impl<B: Benchmarks, I: Identity> world::Guest for Component<B, I> {
     fn wanted_grants() -> Vec<String> {
-        (one::<B>().wanted_grants)()
+        (selected::<B>().wanted_grants)()
     }
 
     fn run(context: RunContext, config: String) -> Result<Verdict, Failure> {
-        (one::<B>().run)(context, config)
+        (selected::<B>().run)(context, config)
     }
 }

@@ -15,7 +15,7 @@ use kperf_sdk::{
 
 use name::{MARK, TEXT_BYTES};
 
-static TEXT: [u8; MARK.len() + TEXT_BYTES] = {
+static NAME_SLOT: [u8; MARK.len() + TEXT_BYTES] = {
     let mut bytes = [b' '; MARK.len() + TEXT_BYTES];
     let mut index = 0;
     while index < MARK.len() {
@@ -26,23 +26,24 @@ static TEXT: [u8; MARK.len() + TEXT_BYTES] = {
 };
 
 /// Returns the name and summary that were patched into this component.
-fn written() -> Option<(&'static str, &'static str)> {
+fn patched_identity() -> Option<(&'static str, &'static str)> {
     // `black_box` prevents the compiler from treating the slot as a constant.
-    let text = black_box(&TEXT).get(MARK.len()..)?;
+    let text = black_box(&NAME_SLOT).get(MARK.len()..)?;
     std::str::from_utf8(text).ok()?.trim_end().split_once('\n')
 }
 
 /// Returns the plugin whose name was patched into this component, or else the first plugin.
-fn chosen<P>(plugins: &'static [P], name_of: impl Fn(&P) -> &str) -> &'static P {
-    let is_meant = |plugin: &&P| written().is_some_and(|(name, _)| name == name_of(plugin));
-    plugins.iter().find(is_meant).unwrap_or(&plugins[0])
+fn select_plugin<P>(plugins: &'static [P], plugin_name: impl Fn(&P) -> &str) -> &'static P {
+    let is_selected =
+        |plugin: &&P| patched_identity().is_some_and(|(name, _)| name == plugin_name(plugin));
+    plugins.iter().find(is_selected).unwrap_or(&plugins[0])
 }
 
 fn info<I: Identity>(name: &str, schema: &Value) -> PluginInfo {
     PluginInfo {
         name: name.to_owned(),
         version: I::VERSION.to_owned(),
-        summary: written()
+        summary: patched_identity()
             .map_or(I::SUMMARY, |(_, summary)| summary)
             .to_owned(),
         config_schema: schema.to_string(),

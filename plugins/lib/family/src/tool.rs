@@ -14,7 +14,7 @@ use kperf_sdk::{
     tool::{self, Output, Plan, PlanContext, Reading},
 };
 
-use crate::{chosen, info};
+use crate::{info, select_plugin};
 
 pub trait Tools: 'static {
     /// All tools of the component; at least one.
@@ -38,7 +38,7 @@ impl Tool {
             name,
             schema: || config::schema::<T::Config>(T::default_config()),
             plan: |context, config| T::plan(&context, config::parse(&config)?),
-            parse: |finished| T::parse(&finished),
+            parse: |output| T::parse(&output),
         }
     }
 }
@@ -59,23 +59,23 @@ macro_rules! export_tools {
 #[derive(Debug)]
 pub struct Component<T, I>(PhantomData<(T, I)>);
 
-fn one<T: Tools>() -> &'static Tool {
-    chosen(T::ALL, |tool| tool.name)
+fn selected<T: Tools>() -> &'static Tool {
+    select_plugin(T::ALL, |tool| tool.name)
 }
 
 impl<T: Tools, I: Identity> identity::Guest for Component<T, I> {
     fn describe() -> PluginInfo {
-        let tool = one::<T>();
+        let tool = selected::<T>();
         info::<I>(tool.name, &(tool.schema)())
     }
 }
 
 impl<T: Tools, I: Identity> world::Guest for Component<T, I> {
     fn plan(context: PlanContext, config: String) -> Result<Plan, Failure> {
-        (one::<T>().plan)(context, config)
+        (selected::<T>().plan)(context, config)
     }
 
-    fn parse(finished: Output) -> Result<Vec<Reading>, Failure> {
-        (one::<T>().parse)(finished)
+    fn parse(output: Output) -> Result<Vec<Reading>, Failure> {
+        (selected::<T>().parse)(output)
     }
 }

@@ -12,7 +12,7 @@ pub(crate) enum Node {
     Range(Branch),
     /// `{{template "name" pipe}}`.
     Call {
-        at: usize,
+        offset: usize,
         name: String,
         pipe: Option<Pipe>,
     },
@@ -23,22 +23,22 @@ pub(crate) enum Node {
 /// `{{if pipe}} body {{else}} else_body {{end}}`; `range` and `with` have the same form.
 #[derive(Clone, Debug)]
 pub(crate) struct Branch {
-    pub(crate) at: usize,
+    pub(crate) offset: usize,
     pub(crate) pipe: Pipe,
     pub(crate) body: Vec<Node>,
-    pub(crate) otherwise: Vec<Node>,
+    pub(crate) else_body: Vec<Node>,
 }
 
 /// `$a, $b := command | command`.
 #[derive(Clone, Debug)]
 pub(crate) struct Pipe {
-    pub(crate) at: usize,
+    pub(crate) offset: usize,
     /// The pipeline as written, for reporting missing values.
     pub(crate) source: String,
     /// Names of the declared or assigned variables, with the `$`.
     pub(crate) variables: Vec<String>,
     /// True for `=`, false for `:=`.
-    pub(crate) assigns: bool,
+    pub(crate) is_assignment: bool,
     pub(crate) commands: Vec<Command>,
 }
 
@@ -52,7 +52,7 @@ pub(crate) struct Command {
 /// One word of a command.
 #[derive(Clone, Debug)]
 pub(crate) struct Operand {
-    pub(crate) at: usize,
+    pub(crate) offset: usize,
     pub(crate) term: Term,
 }
 

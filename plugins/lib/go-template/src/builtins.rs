@@ -5,10 +5,10 @@ use std::cmp::Ordering;
 
 use serde_json::Value;
 
+use crate::comparison::{equal, integer, is_true, order, type_name};
 use crate::functions::Arity;
 use crate::print::{TooLong, print};
 use crate::printf::printf;
-use crate::truth::{equal, integer, is_true, order, type_name};
 
 /// `and` and `or` short-circuit, so the interpreter evaluates them itself instead of using [`call`].
 const BUILTINS: [(&str, Arity); 17] = [
@@ -60,8 +60,8 @@ pub(crate) fn call(name: &str, arguments: &[&Value], max_bytes: usize) -> Result
         }
         ("ne", [left, right]) => Ok((!equal(left, right)?).into()),
         ("lt", [left, right]) => Ok((order(left, right)? == Some(Ordering::Less)).into()),
-        ("le", [left, right]) => Ok(at_most(left, right)?.into()),
-        ("gt", [left, right]) => Ok((!at_most(left, right)?).into()),
+        ("le", [left, right]) => Ok(less_or_equal(left, right)?.into()),
+        ("gt", [left, right]) => Ok((!less_or_equal(left, right)?).into()),
         ("ge", [left, right]) => Ok((order(left, right)? != Some(Ordering::Less)).into()),
         ("not", [value]) => Ok((!is_true(value)).into()),
         ("len", [value]) => length(value).map(Value::from),
@@ -100,7 +100,7 @@ pub(crate) fn call(name: &str, arguments: &[&Value], max_bytes: usize) -> Result
     }
 }
 
-fn at_most(left: &Value, right: &Value) -> Result<bool, String> {
+fn less_or_equal(left: &Value, right: &Value) -> Result<bool, String> {
     Ok(matches!(
         order(left, right)?,
         Some(Ordering::Less | Ordering::Equal)
@@ -110,14 +110,14 @@ fn at_most(left: &Value, right: &Value) -> Result<bool, String> {
 /// Go's `fmt.Sprint`: adds a space between two operands if neither is a string.
 fn print_all(values: &[impl Borrow<Value>], max_bytes: usize) -> Result<String, TooLong> {
     let mut out = String::new();
-    let mut before: Option<&Value> = None;
+    let mut previous: Option<&Value> = None;
     for value in values {
         let value = value.borrow();
-        if before.is_some_and(|before| !before.is_string() && !value.is_string()) {
+        if previous.is_some_and(|previous| !previous.is_string() && !value.is_string()) {
             out.push(' ');
         }
         print(&mut out, value, max_bytes)?;
-        before = Some(value);
+        previous = Some(value);
     }
     Ok(out)
 }
@@ -144,7 +144,7 @@ fn length(value: &Value) -> Result<usize, String> {
 }
 
 /// Validates an index into a sequence of `length` elements. With `allow_end`, the index may equal `length`.
-fn position(index: &Value, length: usize, to_end: bool) -> Result<usize, String> {
+fn checked_index(index: &Value, length: usize, allow_end: bool) -> Result<usize, String> {
     let Some(number) = integer(index) else {
         return Err(match index {
             Value::Null => "cannot index slice/array with nil".to_owned(),
@@ -153,7 +153,7 @@ fn position(index: &Value, length: usize, to_end: bool) -> Result<usize, String>
     };
     usize::try_from(number)
         .ok()
-        .filter(|position| *position < length + usize::from(to_end))
+        .filter(|position| *position < length + usize::from(allow_end))
         .ok_or_else(|| format!("index out of range: {number}"))
 }
 
@@ -166,8 +166,8 @@ fn index(item: &Value, indexes: &[&Value]) -> Result<Value, String> {
     for index in rest.by_ref() {
         item = match item {
             Value::Array(items) => {
-                let at = position(index, items.len(), false)?;
-                items.get(at).unwrap_or(&Value::Null)
+                let position = checked_index(index, items.len(), false)?;
+                items.get(position).unwrap_or(&Value::Null)
             }
             Value::Object(entries) => {
                 let Value::String(key) = index else {
@@ -179,8 +179,8 @@ fn index(item: &Value, indexes: &[&Value]) -> Result<Value, String> {
                 entries.get(key).unwrap_or(&Value::Null)
             }
             Value::String(text) => {
-                let at = position(index, text.len(), false)?;
-                let byte = text.as_bytes().get(at).copied().unwrap_or_default();
+                let position = checked_index(index, text.len(), false)?;
+                let byte = text.as_bytes().get(position).copied().unwrap_or_default();
                 return match rest.next() {
                     None => Ok(byte.into()),
                     Some(_) => Err("can't index item of type uint8".to_owned()),
@@ -208,7 +208,7 @@ fn slice(item: &Value, indexes: &[&Value]) -> Result<Value, String> {
     };
     let mut bounds = [0, length, length];
     for (bound, index) in bounds.iter_mut().zip(indexes) {
-        *bound = position(index, length, true)?;
+        *bound = checked_index(index, length, true)?;
     }
     let [from, to, cap] = bounds;
     for (low, high) in [(from, to), (to, cap)] {
@@ -243,18 +243,18 @@ fn escape_html(text: &str) -> String {
 }
 
 fn escape_query(text: &str) -> String {
-    escape(text, "-_.~", "+")
+    percent_encode(text, "-_.~", "+")
 }
 
 /// Percent-encodes a URL component, except letters, digits and the characters in `unreserved`.
-pub(crate) fn escape(text: &str, kept: &str, blank: &str) -> String {
+pub(crate) fn percent_encode(text: &str, unreserved: &str, space_replacement: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for byte in text.bytes() {
-        let letter = char::from(byte);
-        if byte.is_ascii_alphanumeric() || kept.contains(letter) {
-            out.push(letter);
+        let character = char::from(byte);
+        if byte.is_ascii_alphanumeric() || unreserved.contains(character) {
+            out.push(character);
         } else if byte == b' ' {
-            out.push_str(blank);
+            out.push_str(space_replacement);
         } else {
             out.push_str(&format!("%{byte:02X}"));
         }

@@ -31,30 +31,30 @@ impl std::error::Error for TemplateError {}
 
 /// An error whose position is a byte offset that has not yet been converted to a line and column.
 #[derive(Debug)]
-pub(crate) struct Located {
-    pub(crate) at_byte: usize,
+pub(crate) struct OffsetError {
+    pub(crate) byte_offset: usize,
     /// Index of the source that the offset refers to; `None` means the main source.
     pub(crate) source: Option<usize>,
     pub(crate) message: String,
 }
 
-impl Located {
-    pub(crate) fn new(at_byte: usize, message: impl Into<String>) -> Self {
+impl OffsetError {
+    pub(crate) fn new(byte_offset: usize, message: impl Into<String>) -> Self {
         Self {
-            at_byte,
+            byte_offset,
             source: None,
             message: message.into(),
         }
     }
 
     /// Sets the source index unless it is already set, so that the innermost template call wins.
-    pub(crate) fn of_source(mut self, source: usize) -> Self {
+    pub(crate) fn or_source(mut self, source: usize) -> Self {
         self.source.get_or_insert(source);
         self
     }
 
-    pub(crate) fn within(self, name: &str, text: &str) -> TemplateError {
-        let (line, column) = line_and_column(text, self.at_byte);
+    pub(crate) fn into_template_error(self, name: &str, text: &str) -> TemplateError {
+        let (line, column) = line_and_column(text, self.byte_offset);
         TemplateError {
             name: name.to_owned(),
             line,
@@ -65,10 +65,10 @@ impl Located {
 }
 
 /// Converts a byte offset to a line and column, both starting at 1. An offset past the end is treated as the end.
-pub(crate) fn line_and_column(text: &str, at_byte: usize) -> (usize, usize) {
+pub(crate) fn line_and_column(text: &str, byte_offset: usize) -> (usize, usize) {
     let before = text
         .char_indices()
-        .take_while(|(offset, _)| *offset < at_byte)
+        .take_while(|(offset, _)| *offset < byte_offset)
         .map(|(_, character)| character);
     let (mut line, mut column) = (1, 1);
     for character in before {

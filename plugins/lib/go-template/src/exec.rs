@@ -8,16 +8,16 @@ use std::rc::Rc;
 use serde_json::Value;
 
 use crate::ast::{Branch, Node, Operand, Pipe, Term};
-use crate::error::Located;
+use crate::comparison::{integer, is_true};
+use crate::error::OffsetError;
 use crate::print::{self, print};
 use crate::printf::quote;
-use crate::truth::{integer, is_true};
 use crate::{MissingKey, RenderOptions, Template};
 
-type Result<T> = std::result::Result<T, Located>;
+type Result<T> = std::result::Result<T, OffsetError>;
 
 /// Expressions that were printed without a value, keyed by source index and byte offset.
-type Missing = BTreeMap<(usize, usize), String>;
+type MissingExpressions = BTreeMap<(usize, usize), String>;
 
 /// The name under which `.` is stored on the variable stack.
 const DOT: &str = ".";
@@ -27,9 +27,9 @@ pub(crate) fn execute(
     template: &Template,
     dot: &Value,
     options: &RenderOptions,
-) -> Result<(String, Missing)> {
+) -> Result<(String, MissingExpressions)> {
     let dot = Item::Borrowed(dot);
-    let mut run = Run {
+    let mut interpreter = Interpreter {
         template,
         options,
         out: String::new(),
@@ -39,45 +39,45 @@ pub(crate) fn execute(
         steps: 0,
         missing: BTreeMap::new(),
     };
-    run.walk(&template.root)?;
-    Ok((run.out, run.missing))
+    interpreter.walk(&template.root)?;
+    Ok((interpreter.out, interpreter.missing))
 }
 
 /// A value during evaluation: borrowed from the input data, or computed by the template.
 #[derive(Clone)]
 enum Item<'d> {
     Borrowed(&'d Value),
-    Made(Rc<Value>),
+    Owned(Rc<Value>),
     /// The value of a key that is missing from the data.
     Missing,
 }
 
 impl<'d> Item<'d> {
-    fn of(value: Value) -> Self {
-        Self::Made(Rc::new(value))
+    fn owned(value: Value) -> Self {
+        Self::Owned(Rc::new(value))
     }
 
     fn value(&self) -> &Value {
         match self {
             Self::Borrowed(value) => value,
-            Self::Made(value) => value,
+            Self::Owned(value) => value,
             Self::Missing => &Value::Null,
         }
     }
 
-    fn is_same(&self, other: &Self) -> bool {
+    fn ptr_eq(&self, other: &Self) -> bool {
         match (self, other) {
-            (Self::Borrowed(one), Self::Borrowed(other)) => std::ptr::eq(*one, *other),
-            (Self::Made(one), Self::Made(other)) => Rc::ptr_eq(one, other),
+            (Self::Borrowed(left), Self::Borrowed(other)) => std::ptr::eq(*left, *other),
+            (Self::Owned(left), Self::Owned(other)) => Rc::ptr_eq(left, other),
             _ => false,
         }
     }
 
     /// Returns the nested value that `select` finds. It is cloned unless it is borrowed from the input data.
-    fn part(&self, pick: impl Fn(&Value) -> Option<&Value>) -> Option<Self> {
+    fn project(&self, select: impl Fn(&Value) -> Option<&Value>) -> Option<Self> {
         match self {
-            Self::Borrowed(value) => pick(value).map(Item::Borrowed),
-            Self::Made(value) => pick(value).cloned().map(Item::of),
+            Self::Borrowed(value) => select(value).map(Item::Borrowed),
+            Self::Owned(value) => select(value).cloned().map(Item::owned),
             Self::Missing => None,
         }
     }
@@ -91,7 +91,7 @@ enum Flow {
     Continue,
 }
 
-struct Run<'t, 'd> {
+struct Interpreter<'t, 'd> {
     template: &'t Template,
     options: &'t RenderOptions,
     out: String,
@@ -101,35 +101,35 @@ struct Run<'t, 'd> {
     source: usize,
     depth: usize,
     steps: u64,
-    missing: Missing,
+    missing: MissingExpressions,
 }
 
-impl<'t, 'd> Run<'t, 'd> {
-    fn step(&mut self, at: usize, steps: u64) -> Result<()> {
+impl<'t, 'd> Interpreter<'t, 'd> {
+    fn charge_steps(&mut self, offset: usize, steps: u64) -> Result<()> {
         self.steps = self.steps.saturating_add(steps);
         if self.steps > self.options.max_steps {
             let message = format!(
                 "rendering exceeds the limit of {} steps",
                 self.options.max_steps
             );
-            return Err(Located::new(at, message));
+            return Err(OffsetError::new(offset, message));
         }
         Ok(())
     }
 
-    fn enter(&mut self, at: usize) -> Result<()> {
+    fn enter(&mut self, offset: usize) -> Result<()> {
         self.depth += 1;
         if self.depth > self.options.max_depth {
             let message = format!("nested deeper than {} levels", self.options.max_depth);
-            return Err(Located::new(at, message));
+            return Err(OffsetError::new(offset, message));
         }
         Ok(())
     }
 
-    fn check_output(&self, at: usize) -> Result<()> {
+    fn check_output(&self, offset: usize) -> Result<()> {
         if self.out.len() > self.options.max_output_bytes {
             let message = format!("output longer than {} bytes", self.options.max_output_bytes);
-            return Err(Located::new(at, message));
+            return Err(OffsetError::new(offset, message));
         }
         Ok(())
     }
@@ -144,7 +144,7 @@ impl<'t, 'd> Run<'t, 'd> {
                     Flow::Next
                 }
                 Node::Action(pipe) => {
-                    self.step(pipe.at, 1)?;
+                    self.charge_steps(pipe.offset, 1)?;
                     let value = self.pipe(pipe)?;
                     if pipe.variables.is_empty() {
                         self.print(pipe, &value)?;
@@ -154,8 +154,8 @@ impl<'t, 'd> Run<'t, 'd> {
                 Node::If(branch) => self.conditional(branch, false)?,
                 Node::With(branch) => self.conditional(branch, true)?,
                 Node::Range(branch) => self.range(branch)?,
-                Node::Call { at, name, pipe } => {
-                    self.call_template(*at, name, pipe.as_ref())?;
+                Node::Call { offset, name, pipe } => {
+                    self.call_template(*offset, name, pipe.as_ref())?;
                     Flow::Next
                 }
                 Node::Break => Flow::Break,
@@ -171,26 +171,26 @@ impl<'t, 'd> Run<'t, 'd> {
     fn print(&mut self, pipe: &Pipe, value: &Item<'d>) -> Result<()> {
         if value.value().is_null() {
             self.missing
-                .insert((self.source, pipe.at), pipe.source.clone());
+                .insert((self.source, pipe.offset), pipe.source.clone());
             if self.options.missing_key != MissingKey::Empty {
                 self.out.push_str("<no value>");
             }
-            return self.check_output(pipe.at);
+            return self.check_output(pipe.offset);
         }
         let max_bytes = self.options.max_output_bytes;
         // If the value was too long to print, `check_output` reports the error.
         let _ = print(&mut self.out, value.value(), max_bytes);
-        self.check_output(pipe.at)
+        self.check_output(pipe.offset)
     }
 
-    fn conditional(&mut self, branch: &'t Branch, with: bool) -> Result<Flow> {
-        self.step(branch.at, 1)?;
-        self.enter(branch.at)?;
+    fn conditional(&mut self, branch: &'t Branch, sets_dot: bool) -> Result<Flow> {
+        self.charge_steps(branch.offset, 1)?;
+        self.enter(branch.offset)?;
         let scope = self.variables.len();
         let value = self.pipe(&branch.pipe)?;
         let flow = if !is_true(value.value()) {
-            self.walk(&branch.otherwise)?
-        } else if with {
+            self.walk(&branch.else_body)?
+        } else if sets_dot {
             self.variables.push((DOT, value));
             self.walk(&branch.body)?
         } else {
@@ -202,21 +202,21 @@ impl<'t, 'd> Run<'t, 'd> {
     }
 
     fn range(&mut self, branch: &'t Branch) -> Result<Flow> {
-        self.step(branch.at, 1)?;
-        self.enter(branch.at)?;
+        self.charge_steps(branch.offset, 1)?;
+        self.enter(branch.offset)?;
         let scope = self.variables.len();
-        let over = self.commands(&branch.pipe)?;
+        let collection = self.eval_commands(&branch.pipe)?;
         if let [list] = &*branch.pipe.commands {
-            self.note_missing("range", &list.first, &over);
+            self.record_missing("range", &list.first, &collection);
         }
-        let mut rounds = 0_usize;
-        match over.value() {
+        let mut iterations = 0_usize;
+        match collection.value() {
             Value::Null => {}
             Value::Array(items) => {
                 for index in 0..items.len() {
-                    rounds += 1;
-                    let item = over.part(|value| value.get(index));
-                    if !self.round(branch, Some(index.into()), item)? {
+                    iterations += 1;
+                    let item = collection.project(|value| value.get(index));
+                    if !self.run_iteration(branch, Some(index.into()), item)? {
                         break;
                     }
                 }
@@ -227,9 +227,9 @@ impl<'t, 'd> Run<'t, 'd> {
                     .map(|(key, _)| key.clone())
                     .collect();
                 for key in keys {
-                    rounds += 1;
-                    let item = over.part(|value| value.get(&key));
-                    if !self.round(branch, Some(key.into()), item)? {
+                    iterations += 1;
+                    let item = collection.project(|value| value.get(&key));
+                    if !self.run_iteration(branch, Some(key.into()), item)? {
                         break;
                     }
                 }
@@ -239,30 +239,30 @@ impl<'t, 'd> Run<'t, 'd> {
                     let mut text = String::new();
                     let _ = print(&mut text, value, 80);
                     let message = format!("range can't iterate over {text}");
-                    return Err(Located::new(branch.pipe.at, message));
+                    return Err(OffsetError::new(branch.pipe.offset, message));
                 };
                 if branch.pipe.variables.len() > 1 {
                     let message =
                         format!("can't use {count} to iterate over more than one variable");
-                    return Err(Located::new(branch.pipe.at, message));
+                    return Err(OffsetError::new(branch.pipe.offset, message));
                 }
                 let count = u64::try_from(count).unwrap_or(0);
                 for index in 0..count {
-                    rounds += 1;
-                    if !self.round(branch, None, Some(Item::of(index.into())))? {
+                    iterations += 1;
+                    if !self.run_iteration(branch, None, Some(Item::owned(index.into())))? {
                         break;
                     }
                 }
             }
         }
         let mut flow = Flow::Next;
-        if rounds == 0 {
-            if !branch.pipe.assigns {
+        if iterations == 0 {
+            if !branch.pipe.is_assignment {
                 for name in &branch.pipe.variables {
-                    self.variables.push((name, over.clone()));
+                    self.variables.push((name, collection.clone()));
                 }
             }
-            flow = self.walk(&branch.otherwise)?;
+            flow = self.walk(&branch.else_body)?;
         }
         self.variables.truncate(scope);
         self.depth -= 1;
@@ -270,15 +270,15 @@ impl<'t, 'd> Run<'t, 'd> {
     }
 
     /// Runs one loop iteration. Returns false after a `break`.
-    fn round(
+    fn run_iteration(
         &mut self,
         branch: &'t Branch,
         index: Option<Value>,
         item: Option<Item<'d>>,
     ) -> Result<bool> {
-        self.step(branch.at, 1)?;
-        let item = item.unwrap_or_else(|| Item::of(Value::Null));
-        let index = Item::of(index.unwrap_or_default());
+        self.charge_steps(branch.offset, 1)?;
+        let item = item.unwrap_or_else(|| Item::owned(Value::Null));
+        let index = Item::owned(index.unwrap_or_default());
         let scope = self.variables.len();
         let values = match branch.pipe.variables.as_slice() {
             [] => Vec::new(),
@@ -286,7 +286,7 @@ impl<'t, 'd> Run<'t, 'd> {
             [first, second, ..] => vec![(first, index), (second, item.clone())],
         };
         for (name, value) in values {
-            if branch.pipe.assigns {
+            if branch.pipe.is_assignment {
                 self.assign(name, value);
             } else {
                 self.variables.push((name, value));
@@ -298,24 +298,24 @@ impl<'t, 'd> Run<'t, 'd> {
         Ok(flow != Flow::Break)
     }
 
-    fn call_template(&mut self, at: usize, name: &str, pipe: Option<&'t Pipe>) -> Result<()> {
-        self.step(at, 1)?;
+    fn call_template(&mut self, offset: usize, name: &str, pipe: Option<&'t Pipe>) -> Result<()> {
+        self.charge_steps(offset, 1)?;
         let template: &'t Template = self.template;
-        let Some(definition) = template.defined.get(name) else {
+        let Some(definition) = template.definitions.get(name) else {
             let message = format!("template {} not defined", quote(name, false));
-            return Err(Located::new(at, message));
+            return Err(OffsetError::new(offset, message));
         };
-        self.enter(at)?;
+        self.enter(offset)?;
         let dot = match pipe {
             Some(pipe) => self.pipe(pipe)?,
-            None => Item::of(Value::Null),
+            None => Item::owned(Value::Null),
         };
-        let own = vec![("$", dot.clone()), (DOT, dot)];
-        let outer = std::mem::replace(&mut self.variables, own);
+        let callee_variables = vec![("$", dot.clone()), (DOT, dot)];
+        let caller_variables = std::mem::replace(&mut self.variables, callee_variables);
         let source = std::mem::replace(&mut self.source, definition.source);
         self.walk(&definition.body)
-            .map_err(|error| error.of_source(definition.source))?;
-        self.variables = outer;
+            .map_err(|error| error.or_source(definition.source))?;
+        self.variables = caller_variables;
         self.source = source;
         self.depth -= 1;
         Ok(())
@@ -335,7 +335,7 @@ impl<'t, 'd> Run<'t, 'd> {
 
     /// Writes a mutated map back to the variable or field that `operand` refers to, and to every variable that holds
     /// the same value, because Go maps are references.
-    fn change(&mut self, operand: &Operand, changed: &Value) {
+    fn write_back(&mut self, operand: &Operand, mutated: &Value) {
         let (name, path) = match &operand.term {
             Term::Dot => (DOT, [].as_slice()),
             Term::Field(path) => (DOT, path.as_slice()),
@@ -345,14 +345,14 @@ impl<'t, 'd> Run<'t, 'd> {
         let Some(before) = self.variable(name).cloned() else {
             return;
         };
-        let mut whole = before.value().clone();
-        let mut steps = path.iter();
-        let found = steps.try_fold(&mut whole, |within, key| within.get_mut(key));
-        let Some(found) = found else { return };
-        *found = changed.clone();
-        let after = Item::of(whole);
-        let same = self.variables.iter_mut();
-        for (_, value) in same.filter(|(_, value)| value.is_same(&before)) {
+        let mut root = before.value().clone();
+        let mut keys = path.iter();
+        let target = keys.try_fold(&mut root, |parent, key| parent.get_mut(key));
+        let Some(target) = target else { return };
+        *target = mutated.clone();
+        let after = Item::owned(root);
+        let variables = self.variables.iter_mut();
+        for (_, value) in variables.filter(|(_, value)| value.ptr_eq(&before)) {
             *value = after.clone();
         }
     }

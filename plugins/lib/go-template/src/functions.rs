@@ -6,7 +6,7 @@ pub mod kube_burner;
 mod random;
 pub mod sprig;
 
-pub(crate) use sprig::part_of_text;
+pub(crate) use sprig::string_field;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -70,9 +70,9 @@ impl Arity {
 pub struct Functions {
     by_name: BTreeMap<String, (Arity, Arc<Function>)>,
     /// Functions that mutate their first argument: the result is written back to the variable or field that was passed.
-    changing: &'static [&'static str],
+    mutating: &'static [&'static str],
     /// Functions that exist in Go but are not supported here, each with the reason.
-    refused: &'static [(&'static str, &'static str)],
+    unsupported: &'static [(&'static str, &'static str)],
 }
 
 impl Functions {
@@ -92,9 +92,9 @@ impl Functions {
             .insert(name.into(), (arity, Arc::new(function)));
     }
 
-    fn alias(&mut self, name: &str, other: &str) {
+    fn alias(&mut self, name: &str, alias: &str) {
         if let Some(function) = self.by_name.get(name).cloned() {
-            self.by_name.insert(other.to_owned(), function);
+            self.by_name.insert(alias.to_owned(), function);
         }
     }
 
@@ -104,13 +104,13 @@ impl Functions {
             .map(|(arity, function)| (*arity, function.as_ref()))
     }
 
-    pub(crate) fn changes_first(&self, name: &str) -> bool {
-        self.changing.contains(&name)
+    pub(crate) fn mutates_first_argument(&self, name: &str) -> bool {
+        self.mutating.contains(&name)
     }
 
-    pub(crate) fn refused(&self, name: &str) -> Option<&'static str> {
-        let mut refused = self.refused.iter();
-        refused.find_map(|(refused, why)| (*refused == name).then_some(*why))
+    pub(crate) fn unsupported_reason(&self, name: &str) -> Option<&'static str> {
+        let mut unsupported = self.unsupported.iter();
+        unsupported.find_map(|(function, reason)| (*function == name).then_some(*reason))
     }
 
     /// Names of all functions, sorted.

@@ -1,9 +1,9 @@
 //! Splits a template into tokens, and applies Go's trim markers.
 
-use crate::error::Located;
+use crate::error::OffsetError;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum TokenKind {
     Text,
     /// `{{`.
     Open,
@@ -31,8 +31,8 @@ pub(crate) enum Kind {
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Token<'t> {
-    pub(crate) kind: Kind,
-    pub(crate) at: usize,
+    pub(crate) kind: TokenKind,
+    pub(crate) offset: usize,
     pub(crate) text: &'t str,
 }
 
@@ -41,22 +41,22 @@ const CLOSE: &str = "}}";
 
 struct Lexer<'t> {
     text: &'t str,
-    at: usize,
+    position: usize,
     tokens: Vec<Token<'t>>,
 }
 
 /// Tokenises `text`. The last token is always [`TokenKind::End`].
-pub(crate) fn lex(text: &str) -> Result<Vec<Token<'_>>, Located> {
+pub(crate) fn lex(text: &str) -> Result<Vec<Token<'_>>, OffsetError> {
     let mut lexer = Lexer {
         text,
-        at: 0,
+        position: 0,
         tokens: Vec::new(),
     };
     let mut trim = false;
     while lexer.text_until_action(trim)? {
         trim = lexer.action()?;
     }
-    lexer.emit(Kind::End, lexer.at);
+    lexer.emit(TokenKind::End, lexer.position);
     Ok(lexer.tokens)
 }
 
@@ -64,18 +64,18 @@ fn is_space(character: char) -> bool {
     matches!(character, ' ' | '\t' | '\r' | '\n')
 }
 
-fn is_word(character: char) -> bool {
+fn is_word_char(character: char) -> bool {
     character == '_' || character.is_alphanumeric()
 }
 
 /// Returns true if `rest`, the text after `{{`, starts with the trim marker `- `, which removes preceding whitespace.
-fn opens_trimmed(rest: &str) -> bool {
+fn has_left_trim_marker(rest: &str) -> bool {
     rest.strip_prefix('-')
         .is_some_and(|rest| rest.starts_with(is_space))
 }
 
 /// If `rest` starts with a closing delimiter, returns its length and whether it trims the following whitespace.
-fn closing(rest: &str) -> Option<(usize, bool)> {
+fn closing_delimiter(rest: &str) -> Option<(usize, bool)> {
     if rest.starts_with(CLOSE) {
         return Some((CLOSE.len(), false));
     }
@@ -88,7 +88,7 @@ fn closing(rest: &str) -> Option<(usize, bool)> {
 
 impl<'t> Lexer<'t> {
     fn rest(&self) -> &'t str {
-        self.text.get(self.at..).unwrap_or_default()
+        self.text.get(self.position..).unwrap_or_default()
     }
 
     fn peek(&self) -> Option<char> {
@@ -97,154 +97,159 @@ impl<'t> Lexer<'t> {
 
     fn next(&mut self) -> Option<char> {
         let character = self.peek()?;
-        self.at += character.len_utf8();
+        self.position += character.len_utf8();
         Some(character)
     }
 
-    fn emit(&mut self, kind: Kind, from: usize) {
+    fn emit(&mut self, kind: TokenKind, start: usize) {
         self.tokens.push(Token {
             kind,
-            at: from,
-            text: self.text.get(from..self.at).unwrap_or_default(),
+            offset: start,
+            text: self.text.get(start..self.position).unwrap_or_default(),
         });
     }
 
     /// Emits the literal text up to the next action. Returns false at the end of the template.
-    fn text_until_action(&mut self, mut trim: bool) -> Result<bool, Located> {
+    fn text_until_action(&mut self, mut trim: bool) -> Result<bool, OffsetError> {
         loop {
             if trim {
-                self.at += self.rest().len() - self.rest().trim_start_matches(is_space).len();
+                self.position += self.rest().len() - self.rest().trim_start_matches(is_space).len();
             }
-            let from = self.at;
+            let start = self.position;
             let Some(length) = self.rest().find(OPEN) else {
-                self.at = self.text.len();
-                if self.at > from {
-                    self.emit(Kind::Text, from);
+                self.position = self.text.len();
+                if self.position > start {
+                    self.emit(TokenKind::Text, start);
                 }
                 return Ok(false);
             };
-            let open = from + length;
+            let open = start + length;
             let after = self.text.get(open + OPEN.len()..).unwrap_or_default();
-            let trims = opens_trimmed(after);
+            let trims = has_left_trim_marker(after);
             let text = &self.rest()[..length];
-            let kept = if trims {
+            let text_length = if trims {
                 text.trim_end_matches(is_space).len()
             } else {
                 length
             };
-            if kept > 0 {
-                self.at = from + kept;
-                self.emit(Kind::Text, from);
+            if text_length > 0 {
+                self.position = start + text_length;
+                self.emit(TokenKind::Text, start);
             }
-            self.at = open + OPEN.len() + if trims { 2 } else { 0 };
+            self.position = open + OPEN.len() + if trims { 2 } else { 0 };
             if !self.rest().starts_with("/*") {
                 self.tokens.push(Token {
-                    kind: Kind::Open,
-                    at: open,
+                    kind: TokenKind::Open,
+                    offset: open,
                     text: OPEN,
                 });
                 return Ok(true);
             }
             let Some(end) = self.rest().find("*/") else {
-                return Err(Located::new(open, "unclosed comment"));
+                return Err(OffsetError::new(open, "unclosed comment"));
             };
-            self.at += end + 2;
-            let Some((length, trims)) = closing(self.rest()) else {
-                return Err(Located::new(
-                    self.at,
+            self.position += end + 2;
+            let Some((length, trims)) = closing_delimiter(self.rest()) else {
+                return Err(OffsetError::new(
+                    self.position,
                     "a comment must be alone between {{ and }}",
                 ));
             };
-            self.at += length;
+            self.position += length;
             trim = trims;
         }
     }
 
     /// Reads the tokens of an action, including the closing delimiter. Returns true if the delimiter trims the
     /// following whitespace.
-    fn action(&mut self) -> Result<bool, Located> {
-        let opened = self.at;
+    fn action(&mut self) -> Result<bool, OffsetError> {
+        let action_start = self.position;
         loop {
-            let from = self.at;
-            if let Some((length, trims)) = closing(self.rest()) {
-                self.at += length;
-                self.emit(Kind::Close, from);
+            let start = self.position;
+            if let Some((length, trims)) = closing_delimiter(self.rest()) {
+                self.position += length;
+                self.emit(TokenKind::Close, start);
                 return Ok(trims);
             }
             let Some(character) = self.next() else {
-                return Err(Located::new(opened, "unclosed action: }} is missing"));
+                return Err(OffsetError::new(
+                    action_start,
+                    "unclosed action: }} is missing",
+                ));
             };
             let kind = match character {
                 character if is_space(character) => {
-                    while self.peek().is_some_and(is_space) && closing(self.rest()).is_none() {
+                    while self.peek().is_some_and(is_space)
+                        && closing_delimiter(self.rest()).is_none()
+                    {
                         self.next();
                     }
-                    Kind::Space
+                    TokenKind::Space
                 }
-                '=' => Kind::Assign,
+                '=' => TokenKind::Assign,
                 ':' => {
                     if self.next() != Some('=') {
-                        return Err(Located::new(from, "expected :="));
+                        return Err(OffsetError::new(start, "expected :="));
                     }
-                    Kind::Declare
+                    TokenKind::Declare
                 }
-                '|' => Kind::Pipe,
-                ',' => Kind::Comma,
-                '(' => Kind::OpenParenthesis,
-                ')' => Kind::CloseParenthesis,
-                '"' => self.quoted('"', from)?,
-                '\'' => self.quoted('\'', from)?,
+                '|' => TokenKind::Pipe,
+                ',' => TokenKind::Comma,
+                '(' => TokenKind::OpenParenthesis,
+                ')' => TokenKind::CloseParenthesis,
+                '"' => self.quoted('"', start)?,
+                '\'' => self.quoted('\'', start)?,
                 '`' => {
                     let Some(length) = self.rest().find('`') else {
-                        return Err(Located::new(from, "unterminated raw quoted string"));
+                        return Err(OffsetError::new(start, "unterminated raw quoted string"));
                     };
-                    self.at += length + 1;
-                    Kind::Raw
+                    self.position += length + 1;
+                    TokenKind::Raw
                 }
                 '$' => {
-                    self.word(from)?;
-                    Kind::Variable
+                    self.word(start)?;
+                    TokenKind::Variable
                 }
                 '.' if !self.peek().is_some_and(|next| next.is_ascii_digit()) => {
-                    self.word(from)?;
-                    if self.at == from + 1 {
-                        Kind::Dot
+                    self.word(start)?;
+                    if self.position == start + 1 {
+                        TokenKind::Dot
                     } else {
-                        Kind::Field
+                        TokenKind::Field
                     }
                 }
-                '.' | '+' | '-' | '0'..='9' => self.number(from)?,
-                character if is_word(character) => {
-                    self.word(from)?;
-                    Kind::Identifier
+                '.' | '+' | '-' | '0'..='9' => self.number(start)?,
+                character if is_word_char(character) => {
+                    self.word(start)?;
+                    TokenKind::Identifier
                 }
                 character => {
                     let message = format!("unexpected {character:?} in an action");
-                    return Err(Located::new(from, message));
+                    return Err(OffsetError::new(start, message));
                 }
             };
-            self.emit(kind, from);
+            self.emit(kind, start);
         }
     }
 
     /// Reads letters and digits, and checks that the next character may terminate a word.
-    fn word(&mut self, from: usize) -> Result<(), Located> {
-        while self.peek().is_some_and(is_word) {
+    fn word(&mut self, start: usize) -> Result<(), OffsetError> {
+        while self.peek().is_some_and(is_word_char) {
             self.next();
         }
         match self.peek() {
             None | Some('.' | ',' | '|' | ':' | ')' | '(') => Ok(()),
             Some(next) if is_space(next) || self.rest().starts_with(CLOSE) => Ok(()),
             Some(next) => {
-                let word = self.text.get(from..self.at).unwrap_or_default();
+                let word = self.text.get(start..self.position).unwrap_or_default();
                 let message = format!("unexpected {next:?} after {word:?}");
-                Err(Located::new(self.at, message))
+                Err(OffsetError::new(self.position, message))
             }
         }
     }
 
-    fn quoted(&mut self, quote: char, from: usize) -> Result<Kind, Located> {
-        let what = if quote == '"' {
+    fn quoted(&mut self, quote: char, start: usize) -> Result<TokenKind, OffsetError> {
+        let literal_kind = if quote == '"' {
             "quoted string"
         } else {
             "character constant"
@@ -255,41 +260,50 @@ impl<'t> Lexer<'t> {
                     self.next();
                 }
                 Some('\\' | '\n') | None => {
-                    return Err(Located::new(from, format!("unterminated {what}")));
+                    return Err(OffsetError::new(
+                        start,
+                        format!("unterminated {literal_kind}"),
+                    ));
                 }
                 Some(character) if character == quote => break,
                 Some(_) => {}
             }
         }
         Ok(if quote == '"' {
-            Kind::Quoted
+            TokenKind::Quoted
         } else {
-            Kind::Character
+            TokenKind::Character
         })
     }
 
     /// Reads anything that looks like a number. The parser validates it later.
-    fn number(&mut self, from: usize) -> Result<Kind, Located> {
-        let mut before = self.text.get(from..self.at).and_then(|t| t.chars().next());
+    fn number(&mut self, start: usize) -> Result<TokenKind, OffsetError> {
+        let mut previous = self
+            .text
+            .get(start..self.position)
+            .and_then(|t| t.chars().next());
         let hexadecimal = {
-            let digits = self.text.get(from..).unwrap_or_default();
+            let digits = self.text.get(start..).unwrap_or_default();
             let digits = digits.trim_start_matches(['+', '-']);
             digits.starts_with("0x") || digits.starts_with("0X")
         };
         while let Some(next) = self.peek() {
             let exponent = if hexadecimal { ['p', 'P'] } else { ['e', 'E'] };
-            let sign_of_exponent =
-                matches!(next, '+' | '-') && before.is_some_and(|b| exponent.contains(&b));
-            if !(is_word(next) || next == '.' || sign_of_exponent) {
+            let is_exponent_sign =
+                matches!(next, '+' | '-') && previous.is_some_and(|b| exponent.contains(&b));
+            if !(is_word_char(next) || next == '.' || is_exponent_sign) {
                 break;
             }
-            before = Some(next);
+            previous = Some(next);
             self.next();
         }
         if matches!(self.peek(), Some('+' | '-')) {
-            let text = self.text.get(from..self.at).unwrap_or_default();
-            return Err(Located::new(from, format!("bad number syntax: {text:?}")));
+            let text = self.text.get(start..self.position).unwrap_or_default();
+            return Err(OffsetError::new(
+                start,
+                format!("bad number syntax: {text:?}"),
+            ));
         }
-        Ok(Kind::Number)
+        Ok(TokenKind::Number)
     }
 }

@@ -27,6 +27,7 @@
 
 mod ast;
 mod builtins;
+mod comparison;
 mod error;
 mod exec;
 pub mod functions;
@@ -35,7 +36,6 @@ mod literal;
 mod parse;
 mod print;
 mod printf;
-mod truth;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -53,7 +53,7 @@ pub enum MissingKey {
     /// Print nothing, like Go's `html/template` and therefore KubeVirt's load generator.
     Empty,
     /// Print `<no value>`, and report every use of the key except tests of its value, such as `{{if .key}}`.
-    Noted,
+    Report,
     /// Fail with an error that names the key, like Go's `missingkey=error`. Any use of the key fails, even
     /// `{{if .key}}`.
     Error,
@@ -112,10 +112,10 @@ pub struct Template {
     sources: Vec<Source>,
     root: Vec<ast::Node>,
     /// The blocks of `{{define}}` and `{{block}}`, by name.
-    defined: BTreeMap<String, Definition>,
-    keys: BTreeSet<String>,
-    texts: BTreeSet<String>,
-    computed: Vec<MissingValue>,
+    definitions: BTreeMap<String, Definition>,
+    field_names: BTreeSet<String>,
+    string_literals: BTreeSet<String>,
+    computed_env_names: Vec<MissingValue>,
     functions: Functions,
 }
 
@@ -138,13 +138,13 @@ impl Template {
         let mut template = Self {
             sources: Vec::new(),
             root: Vec::new(),
-            defined: BTreeMap::new(),
-            keys: BTreeSet::new(),
-            texts: BTreeSet::new(),
-            computed: Vec::new(),
+            definitions: BTreeMap::new(),
+            field_names: BTreeSet::new(),
+            string_literals: BTreeSet::new(),
+            computed_env_names: Vec::new(),
             functions: functions.clone(),
         };
-        template.root = template.add(name, text)?;
+        template.root = template.add_source(name, text)?;
         Ok(template)
     }
 
@@ -152,49 +152,53 @@ impl Template {
     /// Existing blocks with the same names are replaced.
     pub fn define(&mut self, name: &str, text: &str) -> Result<(), TemplateError> {
         let source = self.sources.len();
-        let body = self.add(name, text)?;
-        let whole = Definition { body, source };
-        self.defined.insert(name.to_owned(), whole);
+        let body = self.add_source(name, text)?;
+        let definition = Definition { body, source };
+        self.definitions.insert(name.to_owned(), definition);
         Ok(())
     }
 
-    fn add(&mut self, name: &str, text: &str) -> Result<Vec<ast::Node>, TemplateError> {
-        let parsed =
-            parse::parse(name, text, &self.functions).map_err(|error| error.within(name, text))?;
+    fn add_source(&mut self, name: &str, text: &str) -> Result<Vec<ast::Node>, TemplateError> {
+        let parsed = parse::parse(name, text, &self.functions)
+            .map_err(|error| error.into_template_error(name, text))?;
         let source = self.sources.len();
         self.sources.push(Source {
             name: name.to_owned(),
             text: text.to_owned(),
         });
-        let defined = parsed.defined.into_iter();
-        self.defined
+        let defined = parsed.definitions.into_iter();
+        self.definitions
             .extend(defined.map(|(name, body)| (name, Definition { body, source })));
-        self.keys.extend(parsed.keys);
-        self.texts.extend(parsed.texts);
-        let computed = parsed.computed.into_iter();
-        self.computed.extend(computed.map(|(at, expression)| {
-            let (line, column) = error::line_and_column(text, at);
-            MissingValue {
-                source: name.to_owned(),
-                line,
-                column,
-                expression,
-            }
-        }));
+        self.field_names.extend(parsed.field_names);
+        self.string_literals.extend(parsed.string_literals);
+        let computed = parsed.computed_env_names.into_iter();
+        self.computed_env_names
+            .extend(computed.map(|(offset, expression)| {
+                let (line, column) = error::line_and_column(text, offset);
+                MissingValue {
+                    source: name.to_owned(),
+                    line,
+                    column,
+                    expression,
+                }
+            }));
         Ok(parsed.root)
     }
 
     /// The name that the template was given when it was parsed.
     pub fn name(&self) -> &str {
-        self.sources.first().map_or("", |own| &own.name)
+        self.sources.first().map_or("", |source| &source.name)
     }
 
     /// Returns the variables that the template may read: `Nodes` for `.Nodes` and `$.Nodes`, and any of `candidates`
     /// that appears as a string literal, as in `index . "Nodes"`. Inside `range` and `with`, `.` is a different value;
     /// its fields are included too.
-    pub fn variables<'t>(&'t self, given: impl Iterator<Item = &'t String>) -> BTreeSet<String> {
-        let named = given.filter(|name| self.texts.contains(*name));
-        self.keys.iter().chain(named).cloned().collect()
+    pub fn variables<'t>(
+        &'t self,
+        candidates: impl Iterator<Item = &'t String>,
+    ) -> BTreeSet<String> {
+        let quoted = candidates.filter(|name| self.string_literals.contains(*name));
+        self.field_names.iter().chain(quoted).cloned().collect()
     }
 
     /// Returns true if `word` appears in any action of the template, including comments.
@@ -209,17 +213,17 @@ impl Template {
 
     /// Returns the expressions that compute the name of an environment variable, as in `env (printf "%s_URL" .name)`. A
     /// caller cannot find such names by searching the source.
-    pub fn computed_names(&self) -> &[MissingValue] {
-        &self.computed
+    pub fn computed_env_names(&self) -> &[MissingValue] {
+        &self.computed_env_names
     }
 
     /// Renders the template with `dot` as the value of `.` and `$`.
     pub fn render(&self, dot: &Value, options: &RenderOptions) -> Result<String, TemplateError> {
-        Ok(self.render_with_notes(dot, options)?.text)
+        Ok(self.render_reporting_missing(dot, options)?.text)
     }
 
     /// Renders the template, and also returns the expressions that were printed without a value.
-    pub fn render_with_notes(
+    pub fn render_reporting_missing(
         &self,
         dot: &Value,
         options: &RenderOptions,
@@ -229,13 +233,13 @@ impl Template {
             let (name, text) = source.map_or(("", ""), |source| {
                 (source.name.as_str(), source.text.as_str())
             });
-            error.within(name, text)
+            error.into_template_error(name, text)
         })?;
         let missing = missing
             .into_iter()
-            .filter_map(|((source, at), expression)| {
+            .filter_map(|((source, offset), expression)| {
                 let source = self.sources.get(source)?;
-                let (line, column) = error::line_and_column(&source.text, at);
+                let (line, column) = error::line_and_column(&source.text, offset);
                 Some(MissingValue {
                     source: source.name.clone(),
                     line,

@@ -4,7 +4,7 @@ use serde_json::{Number, Value};
 
 /// Parses a number. The result is an integer unless the literal has a decimal point or an exponent.
 pub(crate) fn number(text: &str) -> Result<Value, String> {
-    let bad = || format!("bad number syntax: {text:?}");
+    let syntax_error = || format!("bad number syntax: {text:?}");
     let (negative, digits) = match text.as_bytes().first() {
         Some(b'-') => (true, &text[1..]),
         Some(b'+') => (false, &text[1..]),
@@ -21,10 +21,10 @@ pub(crate) fn number(text: &str) -> Result<Value, String> {
         _ => 10,
     };
     if radix == 10 && lower.contains(['.', 'e']) {
-        if !underscores_separate(&lower) || !lower.contains(|c: char| c.is_ascii_digit()) {
-            return Err(bad());
+        if !has_valid_underscores(&lower) || !lower.contains(|c: char| c.is_ascii_digit()) {
+            return Err(syntax_error());
         }
-        let value: f64 = text.replace('_', "").parse().map_err(|_| bad())?;
+        let value: f64 = text.replace('_', "").parse().map_err(|_| syntax_error())?;
         return Number::from_f64(value)
             .map(Value::Number)
             .ok_or_else(|| format!("{text} overflows float64"));
@@ -32,25 +32,25 @@ pub(crate) fn number(text: &str) -> Result<Value, String> {
     if radix == 16 && lower.contains(['.', 'p']) {
         return Err(format!("hexadecimal floats are not supported: {text}"));
     }
-    if !underscores_separate(&lower) {
-        return Err(bad());
+    if !has_valid_underscores(&lower) {
+        return Err(syntax_error());
     }
-    let plain = lower.replace('_', "");
+    let bare_digits = lower.replace('_', "");
     // A leading zero without a letter means octal.
-    let (radix, plain) = match plain.as_str() {
-        _ if radix != 10 => (radix, &plain[2..]),
+    let (radix, bare_digits) = match bare_digits.as_str() {
+        _ if radix != 10 => (radix, &bare_digits[2..]),
         "0" => (10, "0"),
-        zero if zero.starts_with('0') => (8, &zero[1..]),
+        octal if octal.starts_with('0') => (8, &octal[1..]),
         other => (10, other),
     };
-    if plain.is_empty()
-        || plain.starts_with(['+', '-'])
-        || !plain.chars().all(|c| c.is_digit(radix))
+    if bare_digits.is_empty()
+        || bare_digits.starts_with(['+', '-'])
+        || !bare_digits.chars().all(|c| c.is_digit(radix))
     {
-        return Err(bad());
+        return Err(syntax_error());
     }
     let magnitude =
-        u64::from_str_radix(plain, radix).map_err(|_| format!("{text} overflows int"))?;
+        u64::from_str_radix(bare_digits, radix).map_err(|_| format!("{text} overflows int"))?;
     let value = if negative {
         0_i64.checked_sub_unsigned(magnitude)
     } else {
@@ -62,7 +62,7 @@ pub(crate) fn number(text: &str) -> Result<Value, String> {
 }
 
 /// Returns true if every `_` is between digits or follows a base prefix.
-fn underscores_separate(digits: &str) -> bool {
+fn has_valid_underscores(digits: &str) -> bool {
     !digits.starts_with('_')
         && !digits.ends_with('_')
         && !digits.contains("__")
@@ -110,7 +110,7 @@ fn unescape(inner: &str, quote: char) -> Result<String, String> {
             continue;
         }
         let escape = rest.next().ok_or("string ends with an unescaped \\")?;
-        let plain = match escape {
+        let unescaped = match escape {
             'a' => '\x07',
             'b' => '\x08',
             'f' => '\x0c',
@@ -119,15 +119,15 @@ fn unescape(inner: &str, quote: char) -> Result<String, String> {
             't' => '\t',
             'v' => '\x0b',
             '\\' => '\\',
-            same if same == quote => same,
+            escaped_quote if escaped_quote == quote => escaped_quote,
             'x' => {
-                let code = digits(&mut rest, 2, 16, 0)?;
+                let code = read_digits(&mut rest, 2, 16, 0)?;
                 // A single byte, which may be part of a multi-byte character.
                 bytes.push(u8::try_from(code).map_err(|e| e.to_string())?);
                 continue;
             }
             '0'..='7' => {
-                let code = digits(&mut rest, 2, 8, escape.to_digit(8).unwrap_or(0))?;
+                let code = read_digits(&mut rest, 2, 8, escape.to_digit(8).unwrap_or(0))?;
                 bytes.push(
                     u8::try_from(code)
                         .map_err(|_| format!("octal escape \\{code:o} exceeds \\377"))?,
@@ -136,20 +136,20 @@ fn unescape(inner: &str, quote: char) -> Result<String, String> {
             }
             'u' | 'U' => {
                 let length = if escape == 'u' { 4 } else { 8 };
-                let code = digits(&mut rest, length, 16, 0)?;
+                let code = read_digits(&mut rest, length, 16, 0)?;
                 char::from_u32(code).ok_or_else(|| {
                     format!("\\{escape}{code:x} is not a valid Unicode code point")
                 })?
             }
             other => return Err(format!("unknown escape \\{other}")),
         };
-        push(&mut bytes, plain);
+        push(&mut bytes, unescaped);
     }
     String::from_utf8(bytes).map_err(|_| "string is not valid UTF-8".to_owned())
 }
 
 /// Reads `count` more digits, and appends them to `value`.
-fn digits(
+fn read_digits(
     rest: &mut std::str::Chars<'_>,
     count: u32,
     radix: u32,

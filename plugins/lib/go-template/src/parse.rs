@@ -5,9 +5,9 @@ mod pipeline;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::ast::{Branch, Node};
-use crate::error::Located;
+use crate::error::OffsetError;
 use crate::functions::Functions;
-use crate::lex::{Kind, Token, lex};
+use crate::lex::{Token, TokenKind, lex};
 use crate::literal;
 
 /// Maximum nesting depth of blocks and parentheses.
@@ -17,20 +17,20 @@ const KEYWORDS: [&str; 10] = [
     "block", "break", "continue", "define", "else", "end", "if", "range", "template", "with",
 ];
 
-pub(crate) struct Parsed {
+pub(crate) struct ParsedSource {
     pub(crate) root: Vec<Node>,
-    pub(crate) defined: BTreeMap<String, Vec<Node>>,
+    pub(crate) definitions: BTreeMap<String, Vec<Node>>,
     /// Names of the fields that are read from `.` and `$`.
-    pub(crate) keys: BTreeSet<String>,
+    pub(crate) field_names: BTreeSet<String>,
     /// All string literals.
-    pub(crate) texts: BTreeSet<String>,
+    pub(crate) string_literals: BTreeSet<String>,
     /// Byte offset and source text of each call that reads an environment variable whose name is not a literal.
-    pub(crate) computed: Vec<(usize, String)>,
+    pub(crate) computed_env_names: Vec<(usize, String)>,
 }
 
 /// The keyword that terminated a list of nodes.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Ending {
+enum Terminator {
     End,
     Else,
     /// An `else` followed by an `if`, which has not been consumed yet.
@@ -38,138 +38,155 @@ enum Ending {
     ElseWith,
 }
 
-pub(crate) fn parse(name: &str, text: &str, functions: &Functions) -> Result<Parsed, Located> {
+pub(crate) fn parse(
+    name: &str,
+    text: &str,
+    functions: &Functions,
+) -> Result<ParsedSource, OffsetError> {
     let mut parser = Parser {
         text,
         tokens: lex(text)?,
-        at: 0,
+        position: 0,
         functions,
         variables: vec!["$".to_owned()],
         range_depth: 0,
         depth: 0,
-        defined: BTreeMap::new(),
-        keys: BTreeSet::new(),
-        texts: BTreeSet::new(),
-        computed: Vec::new(),
+        definitions: BTreeMap::new(),
+        field_names: BTreeSet::new(),
+        string_literals: BTreeSet::new(),
+        computed_env_names: Vec::new(),
     };
     let mut root = Vec::new();
-    while parser.peek().kind != Kind::End {
+    while parser.peek().kind != TokenKind::End {
         if parser.define()? {
             continue;
         }
         match parser.node()? {
-            Step::Node(node) => root.push(node),
-            Step::Ending(at, ending) => {
-                let word = if ending == Ending::End { "end" } else { "else" };
-                return Err(Located::new(at, format!("unexpected {{{{{word}}}}}")));
+            NodeOrTerminator::Node(node) => root.push(node),
+            NodeOrTerminator::Terminator(offset, terminator) => {
+                let keyword = if terminator == Terminator::End {
+                    "end"
+                } else {
+                    "else"
+                };
+                return Err(OffsetError::new(
+                    offset,
+                    format!("unexpected {{{{{keyword}}}}}"),
+                ));
             }
         }
     }
     // A template may define a block with its own name, and call it.
-    if parser.defined.contains_key(name) {
+    if parser.definitions.contains_key(name) {
         parser.add_definition(0, name.to_owned(), root.clone())?;
-        root = parser.defined.get(name).cloned().unwrap_or_default();
-    } else if calls(&root, name) {
-        parser.defined.insert(name.to_owned(), root.clone());
+        root = parser.definitions.get(name).cloned().unwrap_or_default();
+    } else if calls_template(&root, name) {
+        parser.definitions.insert(name.to_owned(), root.clone());
     }
-    Ok(Parsed {
+    Ok(ParsedSource {
         root,
-        defined: parser.defined,
-        keys: parser.keys,
-        texts: parser.texts,
-        computed: parser.computed,
+        definitions: parser.definitions,
+        field_names: parser.field_names,
+        string_literals: parser.string_literals,
+        computed_env_names: parser.computed_env_names,
     })
 }
 
 /// Returns true if `nodes` contain a direct call of the block `name`.
-fn calls(nodes: &[Node], name: &str) -> bool {
+fn calls_template(nodes: &[Node], name: &str) -> bool {
     nodes.iter().any(|node| match node {
         Node::Call { name: called, .. } => called == name,
         Node::If(branch) | Node::With(branch) | Node::Range(branch) => {
-            calls(&branch.body, name) || calls(&branch.otherwise, name)
+            calls_template(&branch.body, name) || calls_template(&branch.else_body, name)
         }
         _ => false,
     })
 }
 
-enum Step {
+enum NodeOrTerminator {
     Node(Node),
-    Ending(usize, Ending),
+    Terminator(usize, Terminator),
 }
 
 struct Parser<'t> {
     text: &'t str,
     tokens: Vec<Token<'t>>,
-    at: usize,
+    position: usize,
     functions: &'t Functions,
     /// Variables in scope, with the `$`.
     variables: Vec<String>,
     range_depth: usize,
     depth: usize,
-    defined: BTreeMap<String, Vec<Node>>,
-    keys: BTreeSet<String>,
-    texts: BTreeSet<String>,
-    computed: Vec<(usize, String)>,
+    definitions: BTreeMap<String, Vec<Node>>,
+    field_names: BTreeSet<String>,
+    string_literals: BTreeSet<String>,
+    computed_env_names: Vec<(usize, String)>,
 }
 
 impl<'t> Parser<'t> {
     /// Returns the token `ahead` positions after the current one, or the end token.
-    fn look(&self, ahead: usize) -> Token<'t> {
+    fn peek_nth(&self, ahead: usize) -> Token<'t> {
         let end = Token {
-            kind: Kind::End,
-            at: self.text.len(),
+            kind: TokenKind::End,
+            offset: self.text.len(),
             text: "",
         };
-        self.tokens.get(self.at + ahead).copied().unwrap_or(end)
+        self.tokens
+            .get(self.position + ahead)
+            .copied()
+            .unwrap_or(end)
     }
 
     fn peek(&self) -> Token<'t> {
-        self.look(0)
+        self.peek_nth(0)
     }
 
     fn next(&mut self) -> Token<'t> {
         let token = self.peek();
-        self.at += 1;
+        self.position += 1;
         token
     }
 
     fn skip_spaces(&mut self) {
-        while self.peek().kind == Kind::Space {
-            self.at += 1;
+        while self.peek().kind == TokenKind::Space {
+            self.position += 1;
         }
     }
 
-    fn peek_word(&mut self) -> Token<'t> {
+    fn peek_non_space(&mut self) -> Token<'t> {
         self.skip_spaces();
         self.peek()
     }
 
-    fn next_word(&mut self) -> Token<'t> {
+    fn next_non_space(&mut self) -> Token<'t> {
         self.skip_spaces();
         self.next()
     }
 
-    fn unexpected(token: Token<'_>, context: &str) -> Located {
-        let what = match token.kind {
-            Kind::End => "end of the template".to_owned(),
+    fn unexpected(token: Token<'_>, context: &str) -> OffsetError {
+        let description = match token.kind {
+            TokenKind::End => "end of the template".to_owned(),
             _ => format!("{:?}", token.text),
         };
-        Located::new(token.at, format!("unexpected {what} in {context}"))
+        OffsetError::new(
+            token.offset,
+            format!("unexpected {description} in {context}"),
+        )
     }
 
-    fn expect_close(&mut self, context: &str) -> Result<(), Located> {
-        let token = self.next_word();
-        if token.kind == Kind::Close {
+    fn expect_close(&mut self, context: &str) -> Result<(), OffsetError> {
+        let token = self.next_non_space();
+        if token.kind == TokenKind::Close {
             return Ok(());
         }
         Err(Self::unexpected(token, context))
     }
 
-    fn enter(&mut self, at: usize) -> Result<(), Located> {
+    fn enter(&mut self, offset: usize) -> Result<(), OffsetError> {
         self.depth += 1;
         if self.depth > MAX_DEPTH {
-            return Err(Located::new(
-                at,
+            return Err(OffsetError::new(
+                offset,
                 format!("nested deeper than {MAX_DEPTH} levels"),
             ));
         }
@@ -177,30 +194,30 @@ impl<'t> Parser<'t> {
     }
 
     /// Reads `{{define "name"}} … {{end}}`, which is allowed only at the top level.
-    fn define(&mut self) -> Result<bool, Located> {
-        let start = self.at;
-        if self.next().kind == Kind::Open {
-            let word = self.next_word();
-            if word.kind == Kind::Identifier && word.text == "define" {
-                let (at, name) = self.template_name("define clause")?;
+    fn define(&mut self) -> Result<bool, OffsetError> {
+        let start = self.position;
+        if self.next().kind == TokenKind::Open {
+            let word = self.next_non_space();
+            if word.kind == TokenKind::Identifier && word.text == "define" {
+                let (offset, name) = self.template_name("define clause")?;
                 self.expect_close("define clause")?;
-                let body = self.own_scope("define clause")?;
-                self.add_definition(at, name, body)?;
+                let body = self.definition_body("define clause")?;
+                self.add_definition(offset, name, body)?;
                 return Ok(true);
             }
         }
-        self.at = start;
+        self.position = start;
         Ok(false)
     }
 
     /// Parses the body of a `define` or `block`, in which only the variable `$` is visible.
-    fn own_scope(&mut self, context: &str) -> Result<Vec<Node>, Located> {
+    fn definition_body(&mut self, context: &str) -> Result<Vec<Node>, OffsetError> {
         let variables = std::mem::replace(&mut self.variables, vec!["$".to_owned()]);
         let range_depth = std::mem::take(&mut self.range_depth);
-        let (body, at, ending) = self.list(context)?;
-        if ending != Ending::End {
-            return Err(Located::new(
-                at,
+        let (body, offset, terminator) = self.list(context)?;
+        if terminator != Terminator::End {
+            return Err(OffsetError::new(
+                offset,
                 format!("unexpected {{{{else}}}} in {context}"),
             ));
         }
@@ -209,85 +226,90 @@ impl<'t> Parser<'t> {
         Ok(body)
     }
 
-    fn add_definition(&mut self, at: usize, name: String, body: Vec<Node>) -> Result<(), Located> {
-        let empty = |nodes: &[Node]| {
+    fn add_definition(
+        &mut self,
+        offset: usize,
+        name: String,
+        body: Vec<Node>,
+    ) -> Result<(), OffsetError> {
+        let is_empty = |nodes: &[Node]| {
             nodes
                 .iter()
                 .all(|node| matches!(node, Node::Text(text) if text.trim().is_empty()))
         };
-        match self.defined.get(&name) {
-            Some(old) if !empty(old) && !empty(&body) => {
+        match self.definitions.get(&name) {
+            Some(old) if !is_empty(old) && !is_empty(&body) => {
                 let message = format!("multiple definition of template {name:?}");
-                Err(Located::new(at, message))
+                Err(OffsetError::new(offset, message))
             }
             // An empty definition does not replace an existing one.
-            Some(_) if empty(&body) => Ok(()),
+            Some(_) if is_empty(&body) => Ok(()),
             _ => {
-                self.defined.insert(name, body);
+                self.definitions.insert(name, body);
                 Ok(())
             }
         }
     }
 
     /// Parses nodes up to an `end` or `else`. Also returns the offset of that keyword.
-    fn list(&mut self, context: &str) -> Result<(Vec<Node>, usize, Ending), Located> {
-        self.enter(self.peek().at)?;
+    fn list(&mut self, context: &str) -> Result<(Vec<Node>, usize, Terminator), OffsetError> {
+        self.enter(self.peek().offset)?;
         let mut nodes = Vec::new();
         loop {
-            if self.peek().kind == Kind::End {
+            if self.peek().kind == TokenKind::End {
                 let message =
                     format!("unexpected end of the template in {context}: {{{{end}}}} is missing");
-                return Err(Located::new(self.text.len(), message));
+                return Err(OffsetError::new(self.text.len(), message));
             }
             match self.node()? {
-                Step::Node(node) => nodes.push(node),
-                Step::Ending(at, ending) => {
+                NodeOrTerminator::Node(node) => nodes.push(node),
+                NodeOrTerminator::Terminator(offset, terminator) => {
                     self.depth -= 1;
-                    return Ok((nodes, at, ending));
+                    return Ok((nodes, offset, terminator));
                 }
             }
         }
     }
 
-    fn node(&mut self) -> Result<Step, Located> {
+    fn node(&mut self) -> Result<NodeOrTerminator, OffsetError> {
         let token = self.next();
         match token.kind {
-            Kind::Text => Ok(Step::Node(Node::Text(token.text.to_owned()))),
-            Kind::Open => self.action(token.at),
+            TokenKind::Text => Ok(NodeOrTerminator::Node(Node::Text(token.text.to_owned()))),
+            TokenKind::Open => self.action(token.offset),
             _ => Err(Self::unexpected(token, "template")),
         }
     }
 
-    fn action(&mut self, open: usize) -> Result<Step, Located> {
-        let word = self.peek_word();
-        if word.kind != Kind::Identifier || !KEYWORDS.contains(&word.text) {
-            let pipe = self.pipe("command", Kind::Close)?;
-            return Ok(Step::Node(Node::Action(pipe)));
+    fn action(&mut self, open: usize) -> Result<NodeOrTerminator, OffsetError> {
+        let word = self.peek_non_space();
+        if word.kind != TokenKind::Identifier || !KEYWORDS.contains(&word.text) {
+            let pipe = self.pipe("command", TokenKind::Close)?;
+            return Ok(NodeOrTerminator::Node(Node::Action(pipe)));
         }
         self.next();
         let node = match word.text {
             "end" => {
                 self.expect_close("end")?;
-                return Ok(Step::Ending(open, Ending::End));
+                return Ok(NodeOrTerminator::Terminator(open, Terminator::End));
             }
             "else" => {
-                let next = self.peek_word();
-                let ending = match (next.kind, next.text) {
-                    (Kind::Identifier, "if") => Ending::ElseIf,
-                    (Kind::Identifier, "with") => Ending::ElseWith,
+                let next = self.peek_non_space();
+                let terminator = match (next.kind, next.text) {
+                    (TokenKind::Identifier, "if") => Terminator::ElseIf,
+                    (TokenKind::Identifier, "with") => Terminator::ElseWith,
                     _ => {
                         self.expect_close("else")?;
-                        Ending::Else
+                        Terminator::Else
                     }
                 };
-                return Ok(Step::Ending(open, ending));
+                return Ok(NodeOrTerminator::Terminator(open, terminator));
             }
             "break" | "continue" => {
                 let context = format!("{{{{{}}}}}", word.text);
                 self.expect_close(&context)?;
                 if self.range_depth == 0 {
-                    return Err(Located::new(
-                        word.at,
+                    return Err(OffsetError::new(
+                        word.offset,
                         format!("{context} outside {{{{range}}}}"),
                     ));
                 }
@@ -297,86 +319,92 @@ impl<'t> Parser<'t> {
                     Node::Continue
                 }
             }
-            "if" => Node::If(self.branch("if", word.at)?),
-            "with" => Node::With(self.branch("with", word.at)?),
-            "range" => Node::Range(self.branch("range", word.at)?),
+            "if" => Node::If(self.branch("if", word.offset)?),
+            "with" => Node::With(self.branch("with", word.offset)?),
+            "range" => Node::Range(self.branch("range", word.offset)?),
             "template" => {
-                let (at, name) = self.template_name("template clause")?;
-                let pipe = if self.peek_word().kind == Kind::Close {
+                let (offset, name) = self.template_name("template clause")?;
+                let pipe = if self.peek_non_space().kind == TokenKind::Close {
                     self.next();
                     None
                 } else {
-                    Some(self.pipe("template clause", Kind::Close)?)
+                    Some(self.pipe("template clause", TokenKind::Close)?)
                 };
-                Node::Call { at, name, pipe }
+                Node::Call { offset, name, pipe }
             }
             "block" => {
-                let (at, name) = self.template_name("block clause")?;
-                let pipe = Some(self.pipe("block clause", Kind::Close)?);
-                let body = self.own_scope("block clause")?;
-                self.add_definition(at, name.clone(), body)?;
-                Node::Call { at, name, pipe }
+                let (offset, name) = self.template_name("block clause")?;
+                let pipe = Some(self.pipe("block clause", TokenKind::Close)?);
+                let body = self.definition_body("block clause")?;
+                self.add_definition(offset, name.clone(), body)?;
+                Node::Call { offset, name, pipe }
             }
             _ => {
                 let message = format!(
                     "{{{{{}}}}} is only allowed at the top level of a template",
                     word.text
                 );
-                return Err(Located::new(word.at, message));
+                return Err(OffsetError::new(word.offset, message));
             }
         };
-        Ok(Step::Node(node))
+        Ok(NodeOrTerminator::Node(node))
     }
 
-    fn template_name(&mut self, context: &str) -> Result<(usize, String), Located> {
-        let token = self.next_word();
+    fn template_name(&mut self, context: &str) -> Result<(usize, String), OffsetError> {
+        let token = self.next_non_space();
         match token.kind {
-            Kind::Quoted => literal::quoted(token.text)
-                .map(|name| (token.at, name))
-                .map_err(|message| Located::new(token.at, message)),
-            Kind::Raw => Ok((token.at, literal::raw(token.text))),
+            TokenKind::Quoted => literal::quoted(token.text)
+                .map(|name| (token.offset, name))
+                .map_err(|message| OffsetError::new(token.offset, message)),
+            TokenKind::Raw => Ok((token.offset, literal::raw(token.text))),
             _ => Err(Self::unexpected(token, context)),
         }
     }
 
     /// Parses `pipe}} body {{else}} else_body {{end}}`. An `else if` becomes a branch inside `else_body`, and shares
     /// the same `end`.
-    fn branch(&mut self, context: &'static str, at: usize) -> Result<Branch, Located> {
-        self.enter(at)?;
+    fn branch(&mut self, context: &'static str, offset: usize) -> Result<Branch, OffsetError> {
+        self.enter(offset)?;
         let scope = self.variables.len();
-        let pipe = self.pipe(context, Kind::Close)?;
+        let pipe = self.pipe(context, TokenKind::Close)?;
         self.range_depth += usize::from(context == "range");
-        let (body, ended, ending) = self.list(context)?;
+        let (body, end_offset, terminator) = self.list(context)?;
         self.range_depth -= usize::from(context == "range");
-        let otherwise = match ending {
-            Ending::End => Vec::new(),
-            Ending::ElseIf if context == "if" => {
-                let word = self.next_word();
-                vec![Node::If(self.branch("if", word.at)?)]
+        let else_body = match terminator {
+            Terminator::End => Vec::new(),
+            Terminator::ElseIf if context == "if" => {
+                let word = self.next_non_space();
+                vec![Node::If(self.branch("if", word.offset)?)]
             }
-            Ending::ElseWith if context == "with" => {
-                let word = self.next_word();
-                vec![Node::With(self.branch("with", word.at)?)]
+            Terminator::ElseWith if context == "with" => {
+                let word = self.next_non_space();
+                vec![Node::With(self.branch("with", word.offset)?)]
             }
-            Ending::ElseIf | Ending::ElseWith => {
-                let message = format!("{{{{else {}}}}} in {context}", self.peek_word().text);
-                return Err(Located::new(ended, format!("unexpected {message}")));
+            Terminator::ElseIf | Terminator::ElseWith => {
+                let message = format!("{{{{else {}}}}} in {context}", self.peek_non_space().text);
+                return Err(OffsetError::new(
+                    end_offset,
+                    format!("unexpected {message}"),
+                ));
             }
-            Ending::Else => {
-                let (otherwise, at, ending) = self.list(context)?;
-                if ending != Ending::End {
-                    return Err(Located::new(at, "expected {{end}}, found another {{else}}"));
+            Terminator::Else => {
+                let (else_body, offset, terminator) = self.list(context)?;
+                if terminator != Terminator::End {
+                    return Err(OffsetError::new(
+                        offset,
+                        "expected {{end}}, found another {{else}}",
+                    ));
                 }
-                otherwise
+                else_body
             }
         };
         self.variables.truncate(scope);
         self.depth -= 1;
         Ok(Branch {
-            at,
+            offset,
             pipe,
             body,
-            otherwise,
+            else_body,
         })
     }
 }

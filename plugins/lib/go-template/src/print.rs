@@ -55,12 +55,12 @@ pub(crate) fn sorted(entries: &serde_json::Map<String, Value>) -> Vec<(&String, 
 
 /// Formats a float like `%v`: the shortest representation that round-trips, with an exponent from one million upwards.
 pub(crate) fn shortest(value: f64) -> String {
-    let (negative, digits, exponent) = decimal(value);
-    general(negative, &digits, exponent, 6)
+    let (negative, digits, exponent) = decompose(value);
+    format_general(negative, &digits, exponent, 6)
 }
 
 /// Returns the sign, the shortest digits and the decimal exponent of a value: 12.5 gives `125` and 1.
-fn decimal(value: f64) -> (bool, String, i32) {
+fn decompose(value: f64) -> (bool, String, i32) {
     let text = format!("{:e}", value.abs());
     let (mantissa, exponent) = text.split_once('e').unwrap_or((&text, "0"));
     let digits = mantissa.replace('.', "");
@@ -72,7 +72,7 @@ fn decimal(value: f64) -> (bool, String, i32) {
 }
 
 /// Formats digits like `%g`: uses an exponent if it is below -4 or at least `limit`.
-fn general(negative: bool, digits: &str, exponent: i32, limit: i32) -> String {
+fn format_general(negative: bool, digits: &str, exponent: i32, limit: i32) -> String {
     let sign = if negative { "-" } else { "" };
     if exponent < -4 || exponent >= limit {
         let (first, rest) = digits.split_at(digits.len().min(1));
@@ -88,14 +88,14 @@ fn general(negative: bool, digits: &str, exponent: i32, limit: i32) -> String {
         text.push_str(digits);
         return text;
     }
-    let whole = usize::try_from(exponent).unwrap_or(0) + 1;
-    if digits.len() <= whole {
+    let integer_digits = usize::try_from(exponent).unwrap_or(0) + 1;
+    if digits.len() <= integer_digits {
         text.push_str(digits);
-        text.extend(std::iter::repeat_n('0', whole - digits.len()));
+        text.extend(std::iter::repeat_n('0', integer_digits - digits.len()));
     } else {
-        text.push_str(&digits[..whole]);
+        text.push_str(&digits[..integer_digits]);
         text.push('.');
-        text.push_str(&digits[whole..]);
+        text.push_str(&digits[integer_digits..]);
     }
     text
 }
@@ -113,37 +113,41 @@ pub(crate) fn float(value: f64, verb: char, precision: Option<usize>) -> String 
         ('e', precision) => {
             let text = format!("{value:.*e}", precision.unwrap_or(6));
             let (mantissa, exponent) = text.split_once('e').unwrap_or((&text, "0"));
-            let mut whole = mantissa.to_owned();
+            let mut formatted = mantissa.to_owned();
             let _ = write!(
-                whole,
+                formatted,
                 "{}",
                 exponent_text(exponent.parse().unwrap_or(0), 'e')
             );
-            whole
+            formatted
         }
         (_, None) => {
-            let (negative, digits, exponent) = decimal(value);
-            general(negative, &digits, exponent, 6)
+            let (negative, digits, exponent) = decompose(value);
+            format_general(negative, &digits, exponent, 6)
         }
         (_, Some(precision)) => {
             let precision = precision.max(1);
             let text = format!("{:.*e}", precision - 1, value.abs());
             let (mantissa, exponent) = text.split_once('e').unwrap_or((&text, "0"));
             let digits = mantissa.replace('.', "");
-            let kept = digits.trim_end_matches('0');
-            let kept = if kept.is_empty() { "0" } else { kept };
+            let significant = digits.trim_end_matches('0');
+            let significant = if significant.is_empty() {
+                "0"
+            } else {
+                significant
+            };
             let limit = i32::try_from(precision).unwrap_or(i32::MAX);
-            let limit = if limit > i32::try_from(kept.len()).unwrap_or(i32::MAX)
-                && kept.len()
+            let limit = if limit > i32::try_from(significant.len()).unwrap_or(i32::MAX)
+                && significant.len()
                     >= 1_usize.saturating_add_signed(exponent.parse::<isize>().unwrap_or(0))
             {
-                i32::try_from(kept.len()).unwrap_or(limit)
+                i32::try_from(significant.len()).unwrap_or(limit)
             } else {
                 limit
             };
-            general(
+            format_general(
                 value.is_sign_negative(),
-                kept,
+                significant,
                 exponent.parse().unwrap_or(0),
                 limit,
             )

@@ -2,14 +2,14 @@
 
 use serde_json::Value;
 
+use crate::comparison::{float, integer, type_name};
 use crate::print::{self, print};
-use crate::truth::{float, integer, type_name};
 
 /// As in Go, wider fields are an error.
 const MAX_WIDTH: usize = 1_000_000;
 
 #[derive(Clone, Copy, Default)]
-struct Spec {
+struct FormatSpec {
     minus: bool,
     plus: bool,
     sharp: bool,
@@ -37,7 +37,7 @@ pub(crate) fn printf(format: &str, values: &[&Value], max_bytes: usize) -> Resul
             formatter.out.push(character);
             continue;
         }
-        let mut spec = Spec::default();
+        let mut spec = FormatSpec::default();
         while let Some(flag) = rest.next_if(|next| "-+# 0".contains(*next)) {
             match flag {
                 '-' => {
@@ -67,7 +67,7 @@ pub(crate) fn printf(format: &str, values: &[&Value], max_bytes: usize) -> Resul
                 Some(value) => formatter.value(value, verb, spec)?,
             },
         }
-        formatter.check()?;
+        formatter.check_length()?;
     }
     let extra: Vec<&&Value> = values.collect();
     if !extra.is_empty() {
@@ -99,7 +99,7 @@ fn digits(rest: &mut std::iter::Peekable<std::str::Chars<'_>>) -> Result<Option<
 }
 
 impl Formatter {
-    fn check(&self) -> Result<(), String> {
+    fn check_length(&self) -> Result<(), String> {
         if self.out.len() > self.max_bytes {
             return Err(format!("text longer than {} bytes", self.max_bytes));
         }
@@ -120,7 +120,7 @@ impl Formatter {
         self.plain(value)
     }
 
-    fn value(&mut self, value: &Value, verb: char, spec: Spec) -> Result<(), String> {
+    fn value(&mut self, value: &Value, verb: char, spec: FormatSpec) -> Result<(), String> {
         if verb == 'T' {
             self.pad(type_name(value), spec);
             return Ok(());
@@ -142,7 +142,7 @@ impl Formatter {
                         self.out.push(' ');
                     }
                     self.value(item, verb, spec)?;
-                    self.check()?;
+                    self.check_length()?;
                 }
                 self.out.push(']');
             }
@@ -155,7 +155,7 @@ impl Formatter {
                     self.value(&Value::String(key.clone()), verb, spec)?;
                     self.out.push(':');
                     self.value(item, verb, spec)?;
-                    self.check()?;
+                    self.check_length()?;
                 }
                 self.out.push(']');
             }
@@ -173,7 +173,7 @@ impl Formatter {
         Ok(())
     }
 
-    fn string(&mut self, text: &str, verb: char, spec: Spec) {
+    fn string(&mut self, text: &str, verb: char, spec: FormatSpec) {
         let shortened: String;
         let text = match spec.precision {
             Some(precision) if text.chars().count() > precision => {
@@ -223,7 +223,7 @@ impl Formatter {
         }
     }
 
-    fn number(&mut self, value: &Value, verb: char, spec: Spec) -> Result<(), String> {
+    fn number(&mut self, value: &Value, verb: char, spec: FormatSpec) -> Result<(), String> {
         if let Some(number) = integer(value) {
             let (radix, prefix) = match verb {
                 'v' | 'd' => (10, ""),
@@ -267,7 +267,7 @@ impl Formatter {
             if spec.precision == Some(0) && number == 0 {
                 self.pad(
                     "",
-                    Spec {
+                    FormatSpec {
                         zero: false,
                         ..spec
                     },
@@ -291,7 +291,7 @@ impl Formatter {
             }
             self.pad(
                 &format!("{sign}{prefix}{digits}"),
-                Spec {
+                FormatSpec {
                     zero: false,
                     ..spec
                 },
@@ -312,7 +312,7 @@ impl Formatter {
         };
         self.pad(
             &text,
-            Spec {
+            FormatSpec {
                 zero: false,
                 ..spec
             },
@@ -320,20 +320,20 @@ impl Formatter {
         Ok(())
     }
 
-    fn pad(&mut self, text: &str, spec: Spec) {
-        let missing = spec.width.unwrap_or(0).saturating_sub(text.chars().count());
+    fn pad(&mut self, text: &str, spec: FormatSpec) {
+        let padding = spec.width.unwrap_or(0).saturating_sub(text.chars().count());
         if spec.minus {
             self.out.push_str(text);
-            self.out.extend(std::iter::repeat_n(' ', missing));
+            self.out.extend(std::iter::repeat_n(' ', padding));
         } else {
             let fill = if spec.zero { '0' } else { ' ' };
-            self.out.extend(std::iter::repeat_n(fill, missing));
+            self.out.extend(std::iter::repeat_n(fill, padding));
             self.out.push_str(text);
         }
     }
 }
 
-fn sign(negative: bool, spec: Spec) -> &'static str {
+fn sign(negative: bool, spec: FormatSpec) -> &'static str {
     match (negative, spec.plus, spec.space) {
         (true, _, _) => "-",
         (false, true, _) => "+",
@@ -342,11 +342,11 @@ fn sign(negative: bool, spec: Spec) -> &'static str {
     }
 }
 
-fn in_radix(number: u128, radix: u32, capitals: bool) -> String {
+fn in_radix(number: u128, radix: u32, uppercase: bool) -> String {
     match radix {
         2 => format!("{number:b}"),
         8 => format!("{number:o}"),
-        16 if capitals => format!("{number:X}"),
+        16 if uppercase => format!("{number:X}"),
         16 => format!("{number:x}"),
         _ => number.to_string(),
     }

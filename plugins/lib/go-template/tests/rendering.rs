@@ -21,7 +21,7 @@ fn render(text: &str, data: &Value) -> Result<String, String> {
 }
 
 #[test]
-fn errors_say_where_and_what() {
+fn errors_report_position_and_cause() {
     let data = json!({"n": 1, "name": "a", "list": []});
     for (text, message) in [
         (
@@ -87,9 +87,9 @@ fn errors_say_where_and_what() {
 }
 
 #[test]
-fn missing_keys_are_what_the_options_say() {
+fn missing_key_option_controls_output_and_errors() {
     let data = json!({"a": {}, "null": null});
-    let with = |missing_key, text: &str| {
+    let render_in_mode = |missing_key, text: &str| {
         let options = RenderOptions {
             missing_key,
             ..RenderOptions::default()
@@ -98,9 +98,9 @@ fn missing_keys_are_what_the_options_say() {
     };
     let text = "{{.a.b}}|{{.c}}|{{.null}}|{{if .c}}x{{else}}y{{end}}";
     let no_value = "<no value>|<no value>|<no value>|y";
-    assert_eq!(with(MissingKey::NoValue, text).unwrap(), no_value);
-    assert_eq!(with(MissingKey::Empty, text).unwrap(), "|||y");
-    let error = |text| with(MissingKey::Error, text).unwrap_err();
+    assert_eq!(render_in_mode(MissingKey::NoValue, text).unwrap(), no_value);
+    assert_eq!(render_in_mode(MissingKey::Empty, text).unwrap(), "|||y");
+    let error = |text| render_in_mode(MissingKey::Error, text).unwrap_err();
     assert_eq!(error(text), "density.yaml:1:3: .a.b has no value");
     assert_eq!(
         error("{{if .c}}{{end}}"),
@@ -110,15 +110,18 @@ fn missing_keys_are_what_the_options_say() {
         error("{{$x := .a}}{{$x.b.c}}"),
         "density.yaml:1:15: $x.b has no value"
     );
-    assert_eq!(with(MissingKey::Error, "{{.null}}").unwrap(), "<no value>");
+    assert_eq!(
+        render_in_mode(MissingKey::Error, "{{.null}}").unwrap(),
+        "<no value>"
+    );
 }
 
 #[test]
-fn what_had_no_value_is_noted_where_it_was_printed() {
+fn reports_positions_of_printed_missing_values() {
     let text = "{{.a}}\n{{if .b}}{{end}}{{range .c}}{{end}}{{range 2}} {{$.d.e}}{{end}}{{printf \"%v\" .f}}";
     let template = Template::parse("t", text, &Functions::new()).unwrap();
     let rendered = template
-        .render_with_notes(&json!({}), &RenderOptions::default())
+        .render_reporting_missing(&json!({}), &RenderOptions::default())
         .unwrap();
     let missing: Vec<_> = rendered
         .missing
@@ -129,7 +132,7 @@ fn what_had_no_value_is_noted_where_it_was_printed() {
 }
 
 #[test]
-fn registered_functions_are_called_and_come_first() {
+fn registered_functions_are_callable_and_override_builtins() {
     let mut functions = Functions::new();
     functions.insert("len", Arity::at_least(0), |arguments| Ok(json!(arguments)));
     let template = Template::parse("t", "{{len 1 \"a\"}} {{.x | len 2}}", &functions).unwrap();
@@ -142,7 +145,7 @@ fn registered_functions_are_called_and_come_first() {
 }
 
 #[test]
-fn hostile_templates_end_in_errors() {
+fn hostile_templates_hit_resource_limits() {
     let small = RenderOptions {
         max_output_bytes: 1_000,
         max_steps: 10_000,
@@ -206,7 +209,7 @@ fn hostile_templates_end_in_errors() {
 }
 
 #[test]
-fn the_deepest_that_is_allowed_fits_the_stack() {
+fn maximum_nesting_depth_does_not_overflow_stack() {
     let nested = format!(
         "{}{}{}",
         "{{if 1}}".repeat(45),
@@ -220,9 +223,9 @@ fn the_deepest_that_is_allowed_fits_the_stack() {
 }
 
 /// A simple seeded random number generator for tests.
-struct Dice(u64);
+struct TestRng(u64);
 
-impl Dice {
+impl TestRng {
     fn below(&mut self, count: usize) -> usize {
         self.0 = self
             .0
@@ -233,7 +236,7 @@ impl Dice {
 }
 
 #[test]
-fn no_template_panics() {
+fn fuzzed_templates_never_panic() {
     let table: Value = serde_json::from_str(include_str!("go-text-template.json")).unwrap();
     let data = &table["data"];
     let templates: Vec<Vec<char>> = table["cases"]
@@ -247,36 +250,39 @@ fn no_template_panics() {
         max_output_bytes: 100_000,
         ..RenderOptions::default()
     };
-    let spice: Vec<char> = "{}{}-.$|()\"'`\\:=,0x9é_ \n%*abf/".chars().collect();
-    let mut dice = Dice(7);
-    let (mut rendered, mut refused) = (0, 0);
+    let special_chars: Vec<char> = "{}{}-.$|()\"'`\\:=,0x9é_ \n%*abf/".chars().collect();
+    let mut rng = TestRng(7);
+    let (mut rendered, mut rejected) = (0, 0);
     for _ in 0..40_000 {
-        let mut text = templates[dice.below(templates.len())].clone();
-        for _ in 0..=dice.below(3) {
-            let at = dice.below(text.len() + 1);
-            match dice.below(4) {
-                0 if at < text.len() => {
-                    text.remove(at);
+        let mut text = templates[rng.below(templates.len())].clone();
+        for _ in 0..=rng.below(3) {
+            let index = rng.below(text.len() + 1);
+            match rng.below(4) {
+                0 if index < text.len() => {
+                    text.remove(index);
                 }
-                1 => text.insert(at, spice[dice.below(spice.len())]),
-                2 => text.truncate(at),
+                1 => text.insert(index, special_chars[rng.below(special_chars.len())]),
+                2 => text.truncate(index),
                 _ => {
-                    let other = &templates[dice.below(templates.len())];
-                    let from = dice.below(other.len() + 1);
-                    text.splice(at..at, other[from..].iter().copied());
+                    let other = &templates[rng.below(templates.len())];
+                    let from = rng.below(other.len() + 1);
+                    text.splice(index..index, other[from..].iter().copied());
                 }
             }
         }
         let text: String = text.into_iter().collect();
         let result = Template::parse("t", &text, &Functions::new())
-            .and_then(|template| template.render_with_notes(data, &options));
+            .and_then(|template| template.render_reporting_missing(data, &options));
         match result {
             Ok(_) => rendered += 1,
             Err(error) => {
                 assert!(error.line >= 1 && error.column >= 1 && !error.message.is_empty());
-                refused += 1;
+                rejected += 1;
             }
         }
     }
-    assert!(rendered > 1_000 && refused > 1_000, "{rendered} {refused}");
+    assert!(
+        rendered > 1_000 && rejected > 1_000,
+        "{rendered} {rejected}"
+    );
 }

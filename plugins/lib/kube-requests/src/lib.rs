@@ -25,7 +25,7 @@ pub fn base_query(context: &OpenContext) -> Query {
     if let Some(deadline) = context.deadline() {
         query.set(
             "timeout",
-            go_duration::text(u64::try_from(deadline.as_nanos()).unwrap_or(u64::MAX)),
+            go_duration::format(u64::try_from(deadline.as_nanos()).unwrap_or(u64::MAX)),
         );
     }
     query

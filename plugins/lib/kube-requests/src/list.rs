@@ -110,7 +110,7 @@ config! {
 }
 
 /// Limits the rate at which the host reads responses; 0 means no limit.
-pub fn read_slowly(template: Template, bytes_per_second: u32) -> Template {
+pub fn with_read_rate_limit(template: Template, bytes_per_second: u32) -> Template {
     match bytes_per_second {
         0 => template,
         bytes => template.hint("bytes-per-second", bytes.to_string()),

@@ -32,15 +32,15 @@ impl Query {
 }
 
 /// Go's `url.QueryEscape`.
-fn escape(value: &str, into: &mut String) {
+fn escape(value: &str, out: &mut String) {
     for byte in value.bytes() {
         match byte {
             b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' => {
-                into.push(char::from(byte));
+                out.push(char::from(byte));
             }
-            b' ' => into.push('+'),
+            b' ' => out.push('+'),
             // Writing to a String can't fail.
-            _ => drop(write!(into, "%{byte:02X}")),
+            _ => drop(write!(out, "%{byte:02X}")),
         }
     }
 }

@@ -5,7 +5,7 @@ use std::marker::PhantomData;
 use kperf_sdk::failure::{Failure, Label};
 use kperf_sdk::tool as wit;
 
-use crate::clean::clean;
+use crate::normalise::normalise_output;
 use crate::{Command, Exit, Host, Mesh, Metric, Output, Plan, Purpose, Ready, Tool};
 
 /// The type that `kperf_sdk::export_tool!` needs for a [`Tool`].
@@ -23,13 +23,13 @@ impl<T: Tool + 'static> wit::Tool for Component<T> {
         let plan = Host::new(&context.server_host)
             .and_then(|server| T::plan(&config, &server))
             .map_err(|error| Failure::invalid_config(error.key, error.message))?;
-        Ok(plan_of(plan, T::MAIN_METRIC))
+        Ok(to_wit_plan(plan, T::MAIN_METRIC))
     }
 
     fn parse(finished: &wit::Output) -> Result<Vec<wit::Reading>, Failure> {
         let output = Output {
-            stdout: clean(&finished.stdout).into_owned(),
-            stderr: clean(&finished.stderr).into_owned(),
+            stdout: normalise_output(&finished.stdout).into_owned(),
+            stderr: normalise_output(&finished.stderr).into_owned(),
             exit: match (finished.timed_out, &*finished.signal, finished.exit_code) {
                 (true, _, _) => Exit::TimedOut,
                 (false, "", Some(code)) => Exit::Code(code),
@@ -40,13 +40,13 @@ impl<T: Tool + 'static> wit::Tool for Component<T> {
             clipped: finished.clipped,
         };
         match T::parse(&output) {
-            Ok(metrics) => Ok(metrics.into_iter().map(reading).collect()),
+            Ok(metrics) => Ok(metrics.into_iter().map(to_wit_reading).collect()),
             Err(error) => Err(Failure::new(error.class.as_str(), error.message)),
         }
     }
 }
 
-fn label((key, value): (String, String)) -> Label {
+fn to_wit_label((key, value): (String, String)) -> Label {
     Label { key, value }
 }
 
@@ -54,20 +54,20 @@ fn to_wit_command(command: Command) -> wit::Command {
     wit::Command {
         program: command.program,
         arguments: command.args,
-        environment: command.env.into_iter().map(label).collect(),
+        environment: command.env.into_iter().map(to_wit_label).collect(),
     }
 }
 
-fn reading(metric: Metric) -> wit::Reading {
+fn to_wit_reading(metric: Metric) -> wit::Reading {
     wit::Reading {
         name: metric.name,
         value: metric.value,
         unit: metric.unit.to_owned(),
-        labels: metric.labels.into_iter().map(label).collect(),
+        labels: metric.labels.into_iter().map(to_wit_label).collect(),
     }
 }
 
-fn plan_of(plan: Plan, main_metric: &str) -> wit::Plan {
+fn to_wit_plan(plan: Plan, main_metric: &str) -> wit::Plan {
     wit::Plan {
         server: to_wit_command(plan.server),
         client: to_wit_command(plan.client),
@@ -93,7 +93,7 @@ fn plan_of(plan: Plan, main_metric: &str) -> wit::Plan {
         one_client_at_a_time: plan.one_client_at_a_time,
         mesh_refused: match plan.mesh {
             Mesh::Allowed => String::new(),
-            Mesh::Refused(why) => why.to_owned(),
+            Mesh::Unsupported(reason) => reason.to_owned(),
         },
         main_metric: main_metric.to_owned(),
         hints: Vec::new(),

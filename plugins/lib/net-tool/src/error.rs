@@ -64,7 +64,7 @@ impl ErrorClass {
     ///
     /// Only phrases are compared, not whole messages, because the rest of the wording differs between versions of a
     /// tool.
-    pub fn of_message(message: &str) -> Option<Self> {
+    pub fn from_message(message: &str) -> Option<Self> {
         let message = message.to_lowercase();
         PHRASES
             .iter()
@@ -150,7 +150,7 @@ pub struct ToolError {
 }
 
 /// Maximum message length in characters: enough for a sentence from any tool, but not for a usage text.
-const LONGEST_MESSAGE: usize = 500;
+const MAX_MESSAGE_CHARS: usize = 500;
 
 impl ToolError {
     /// Creates an error. The message is truncated to one line of limited length, without control characters.
@@ -159,7 +159,7 @@ impl ToolError {
         let message: String = line
             .chars()
             .map(|char| if char.is_control() { ' ' } else { char })
-            .take(LONGEST_MESSAGE)
+            .take(MAX_MESSAGE_CHARS)
             .collect();
         let message = match message.trim() {
             "" => "the tool printed no error message".to_owned(),
@@ -181,9 +181,9 @@ impl ToolError {
     }
 
     /// Creates an error from the tool's own message. Known phrases determine the class; the default is `Malformed`.
-    pub fn said(message: impl AsRef<str>) -> Self {
+    pub fn from_message(message: impl AsRef<str>) -> Self {
         let message = message.as_ref();
-        let class = ErrorClass::of_message(message).unwrap_or(ErrorClass::Malformed);
+        let class = ErrorClass::from_message(message).unwrap_or(ErrorClass::Malformed);
         Self::new(class, message)
     }
 }

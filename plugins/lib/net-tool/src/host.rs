@@ -13,7 +13,7 @@ impl Host {
     /// Accepts an IPv4 address, an IPv6 address or a DNS name.
     pub fn new(text: impl Into<String>) -> Result<Self, ParamError> {
         let text = text.into();
-        let name = |text: &str| {
+        let is_dns_name = |text: &str| {
             text.len() <= 253
                 && text.split('.').all(|label| {
                     (1..=63).contains(&label.len())
@@ -24,7 +24,7 @@ impl Host {
                         && !label.ends_with('-')
                 })
         };
-        if text.parse::<IpAddr>().is_ok() || name(&text) {
+        if text.parse::<IpAddr>().is_ok() || is_dns_name(&text) {
             return Ok(Self(text));
         }
         let message = format!("`{text}` is neither an IP address nor a DNS name");
@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_option_passes_for_a_host() {
+    fn accepts_only_ip_addresses_and_dns_names() {
         for good in ["10.0.0.1", "fd00::1", "worker-1.net.svc", "localhost"] {
             assert!(Host::new(good).is_ok(), "{good}");
         }
@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn ports_beside_ipv6() {
+    fn with_port_brackets_ipv6_addresses() {
         assert_eq!(Host::new("::1").unwrap().with_port(80), "[::1]:80");
         assert_eq!(Host::new("a").unwrap().with_port(80), "a:80");
     }

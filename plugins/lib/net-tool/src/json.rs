@@ -12,30 +12,30 @@ pub struct Scan<'a> {
     /// Complete objects, in order.
     pub objects: Vec<Cow<'a, str>>,
     /// The first object that is truncated or malformed.
-    pub broken: Option<Broken>,
+    pub invalid: Option<InvalidObject>,
 }
 
 impl Scan<'_> {
     /// Fails if the text contains a truncated or malformed object.
-    pub fn check_whole(&self) -> Result<(), ToolError> {
-        let Some(broken) = &self.broken else {
+    pub fn check_complete(&self) -> Result<(), ToolError> {
+        let Some(invalid) = &self.invalid else {
             return Ok(());
         };
-        let class = if broken.cut {
+        let class = if invalid.truncated {
             ErrorClass::Truncated
         } else {
             ErrorClass::Malformed
         };
-        let message = format!("truncated or invalid JSON: {}", broken.reason);
+        let message = format!("truncated or invalid JSON: {}", invalid.reason);
         Err(ToolError::new(class, message))
     }
 }
 
 /// A JSON object that is truncated or malformed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Broken {
+pub struct InvalidObject {
     /// True if the text ends before the object does, false if the object is malformed.
-    pub cut: bool,
+    pub truncated: bool,
     pub reason: String,
 }
 
@@ -57,19 +57,19 @@ pub fn scan(text: &str) -> Scan<'_> {
                     rest = tail;
                 }
                 Some(Err(error)) => {
-                    if let Some((object, tail)) = without_other_lines(rest) {
+                    if let Some((object, tail)) = read_interleaved_object(rest) {
                         scan.objects.push(Cow::Owned(object));
                         rest = tail;
                     } else {
                         // Lines before the error are part of the invalid object. The line with the error may start
                         // something else.
                         lines = error.line().saturating_sub(1).max(1);
-                        let cut = error.is_eof();
-                        scan.broken.get_or_insert_with(|| Broken {
-                            cut,
+                        let truncated = error.is_eof();
+                        scan.invalid.get_or_insert_with(|| InvalidObject {
+                            truncated,
                             reason: error.to_string(),
                         });
-                        if cut {
+                        if truncated {
                             break;
                         }
                     }
@@ -85,7 +85,7 @@ pub fn scan(text: &str) -> Scan<'_> {
 
 /// Reads the indented object at the start of a text, skipping stderr lines that a container log may have interleaved
 /// with it. Also returns the text after the object.
-fn without_other_lines(text: &str) -> Option<(String, &str)> {
+fn read_interleaved_object(text: &str) -> Option<(String, &str)> {
     let is_json = |text: &str| serde_json::from_str::<IgnoredAny>(text).is_ok();
     let mut lines = text.split_inclusive('\n');
     let mut object = lines
@@ -102,7 +102,7 @@ fn without_other_lines(text: &str) -> Option<(String, &str)> {
             }
             "{" => return None,
             _ if line.starts_with([' ', '\t']) => object.push_str(line),
-            other if is_damaged(other) && !is_json(other) => return None,
+            other if is_json_fragment(other) && !is_json(other) => return None,
             _ => {}
         }
         end += line.len();
@@ -112,7 +112,7 @@ fn without_other_lines(text: &str) -> Option<(String, &str)> {
 
 /// True if an unindented line appears to belong to an object. Log lines also contain quotes and braces, but only after
 /// some words or after `key=`.
-fn is_damaged(line: &str) -> bool {
+fn is_json_fragment(line: &str) -> bool {
     line.split_once(['"', '{', '}']).is_some_and(|(before, _)| {
         let is_log = before.contains('=') || before.split_whitespace().nth(1).is_some();
         !is_log || line.ends_with(',')

@@ -7,12 +7,12 @@
 //! Every tool follows two rules. Output that is invalid, truncated, interleaved or malicious yields an error, never a
 //! panic or a metric. Only measured values are reported: a 0 or -1 that means "unknown" is omitted.
 
-mod clean;
 mod component;
 mod error;
 mod host;
 pub mod json;
 mod metric;
+mod normalise;
 pub mod number;
 mod output;
 mod plan;
@@ -21,7 +21,7 @@ pub use component::Component;
 pub use error::{ErrorClass, ToolError};
 pub use host::Host;
 pub use metric::{Metric, Metrics};
-pub use output::{Exit, Output, option};
+pub use output::{Exit, Output, option_value};
 pub use plan::{Command, Mesh, ParamError, Plan, Port, Purpose, Ready};
 
 use schemars::JsonSchema;

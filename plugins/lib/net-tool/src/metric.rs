@@ -16,9 +16,9 @@ pub struct Metric {
 
 impl Metric {
     /// Derives the base unit from the suffix of a metric name.
-    pub fn unit_of(name: &str) -> &'static str {
+    pub fn unit_for_name(name: &str) -> &'static str {
         // Longer suffixes first: `_bits_per_second` also ends with `_per_second`.
-        const ENDINGS: [(&str, &str); 7] = [
+        const SUFFIXES: [(&str, &str); 7] = [
             ("_bits_per_second", "bits-per-second"),
             ("_per_second", "per-second"),
             ("_seconds", "seconds"),
@@ -27,9 +27,9 @@ impl Metric {
             ("_ratio", "ratio"),
             ("", "count"),
         ];
-        ENDINGS
+        SUFFIXES
             .iter()
-            .find(|(ending, _)| name.ends_with(ending))
+            .find(|(suffix, _)| name.ends_with(suffix))
             .map_or("count", |&(_, unit)| unit)
     }
 }
@@ -37,7 +37,7 @@ impl Metric {
 /// Collects metrics, and rejects duplicates and negative or non-finite values.
 #[derive(Debug, Default)]
 pub struct Metrics {
-    found: Vec<Metric>,
+    items: Vec<Metric>,
 }
 
 impl Metrics {
@@ -45,7 +45,7 @@ impl Metrics {
         self.add_labelled(name, value, &[])
     }
 
-    pub fn add_some(
+    pub fn add_optional(
         &mut self,
         name: impl Into<String>,
         value: Option<f64>,
@@ -70,7 +70,7 @@ impl Metrics {
             .map(|&(name, value)| (name.to_owned(), value.to_owned()))
             .collect();
         if self
-            .found
+            .items
             .iter()
             .any(|other| other.name == name && other.labels == labels)
         {
@@ -78,10 +78,10 @@ impl Metrics {
                 "the output contains {name} more than once"
             )));
         }
-        let unit = Metric::unit_of(&name);
+        let unit = Metric::unit_for_name(&name);
         // Turns -0.0 into 0.0.
         let value = value.abs();
-        self.found.push(Metric {
+        self.items.push(Metric {
             name,
             value,
             unit,
@@ -91,7 +91,7 @@ impl Metrics {
     }
 
     pub fn finish(self) -> Vec<Metric> {
-        self.found
+        self.items
     }
 }
 

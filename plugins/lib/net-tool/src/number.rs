@@ -9,11 +9,11 @@ pub fn decimal(text: &str) -> Option<f64> {
         Some((mantissa, exponent)) => (mantissa, Some(exponent)),
         None => (text, None),
     };
-    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, "0"));
-    let digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+    let (integer, fraction) = mantissa.split_once('.').unwrap_or((mantissa, "0"));
+    let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     let exponent_ok = exponent
-        .is_none_or(|exponent| digits(exponent.strip_prefix(['+', '-']).unwrap_or(exponent)));
-    if !digits(whole) || !digits(fraction) || !exponent_ok {
+        .is_none_or(|exponent| is_digits(exponent.strip_prefix(['+', '-']).unwrap_or(exponent)));
+    if !is_digits(integer) || !is_digits(fraction) || !exponent_ok {
         return None;
     }
     text.parse().ok().filter(|value: &f64| value.is_finite())
@@ -23,12 +23,12 @@ pub fn decimal(text: &str) -> Option<f64> {
 pub fn grouped_count(text: &str) -> Option<u64> {
     let mut groups = text.split(',');
     let first = groups.next()?;
-    let digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-    let commas = text.contains(',');
-    if first.is_empty() || !digits(first) || (commas && first.len() > 3) {
+    let is_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
+    let has_commas = text.contains(',');
+    if first.is_empty() || !is_digits(first) || (has_commas && first.len() > 3) {
         return None;
     }
-    if !groups.all(|group| group.len() == 3 && digits(group)) {
+    if !groups.all(|group| group.len() == 3 && is_digits(group)) {
         return None;
     }
     text.replace(',', "").parse().ok()

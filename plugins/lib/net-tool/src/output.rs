@@ -64,16 +64,18 @@ impl Output {
     pub fn check_exit_code(&self) -> Result<(), ToolError> {
         match self.exit {
             Exit::Code(code) if code != 0 => {
-                let last = |text: &str| {
+                let last_line = |text: &str| {
                     text.lines()
                         .map(str::trim)
                         .rfind(|line| !line.is_empty())
                         .map(str::to_owned)
                 };
-                let words = last(&self.stderr)
-                    .or_else(|| last(&self.stdout))
+                let message = last_line(&self.stderr)
+                    .or_else(|| last_line(&self.stdout))
                     .unwrap_or_default();
-                Err(ToolError::malformed(format!("exit status {code}: {words}")))
+                Err(ToolError::malformed(format!(
+                    "exit status {code}: {message}"
+                )))
             }
             _ => Ok(()),
         }
@@ -87,19 +89,19 @@ impl Output {
 
 /// Returns the value of the last occurrence of any of these options in `args`: the next argument, or the rest of the
 /// same argument (`--time=10`; for short options also `-l10`).
-pub fn option<'a>(args: &'a [String], names: &[&str]) -> Option<&'a str> {
+pub fn option_value<'a>(args: &'a [String], names: &[&str]) -> Option<&'a str> {
     let mut value = None;
     for (index, arg) in args.iter().enumerate() {
         for name in names {
             let Some(rest) = arg.strip_prefix(name) else {
                 continue;
             };
-            let long = name.starts_with("--") || name.len() > 2;
+            let is_long = name.starts_with("--") || name.len() > 2;
             if rest.is_empty() {
                 value = args.get(index + 1).map(String::as_str).or(value);
             } else if let Some(joined) = rest.strip_prefix('=') {
                 value = Some(joined);
-            } else if !long {
+            } else if !is_long {
                 value = Some(rest);
             }
         }

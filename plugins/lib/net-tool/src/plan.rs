@@ -47,8 +47,8 @@ impl Port {
     /// The ports of a server that uses one for control and another for the test's traffic. They are the parameters
     /// `port` and `dataPort`.
     pub fn control_and_data(control: u16, data: u16) -> Result<Vec<Self>, ParamError> {
-        ParamError::within("port", control, 1, u16::MAX)?;
-        ParamError::within("dataPort", data, 1, u16::MAX)?;
+        ParamError::check_range("port", control, 1, u16::MAX)?;
+        ParamError::check_range("dataPort", data, 1, u16::MAX)?;
         if control == data {
             let message = format!("dataPort must differ from port; both are {data}");
             return Err(ParamError::new("dataPort", message));
@@ -74,7 +74,7 @@ pub enum Mesh {
     /// Allowed, because all traffic uses the listed ports.
     Allowed,
     /// Sidecars must not be injected. Holds the reason.
-    Refused(&'static str),
+    Unsupported(&'static str),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -109,16 +109,16 @@ impl ParamError {
         }
     }
 
-    pub fn within<T: PartialOrd + fmt::Display>(
+    pub fn check_range<T: PartialOrd + fmt::Display>(
         key: &str,
         value: T,
-        least: T,
-        most: T,
+        min: T,
+        max: T,
     ) -> Result<(), Self> {
-        if value >= least && value <= most {
+        if value >= min && value <= max {
             return Ok(());
         }
-        let message = format!("{key} is {value}; it must be from {least} to {most}");
+        let message = format!("{key} is {value}; it must be from {min} to {max}");
         Err(Self::new(key, message))
     }
 }
@@ -136,12 +136,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bounds_are_inclusive_and_named() {
-        assert_eq!(ParamError::within("n", 1, 1, 3), Ok(()));
-        assert_eq!(ParamError::within("n", 3, 1, 3), Ok(()));
-        let error = ParamError::within("streams", 129, 1, 128).unwrap_err();
+    fn range_check_is_inclusive_and_names_parameter() {
+        assert_eq!(ParamError::check_range("n", 1, 1, 3), Ok(()));
+        assert_eq!(ParamError::check_range("n", 3, 1, 3), Ok(()));
+        let error = ParamError::check_range("streams", 129, 1, 128).unwrap_err();
         assert_eq!(error.key, "streams");
         assert_eq!(error.message, "streams is 129; it must be from 1 to 128");
-        assert!(ParamError::within("n", f64::NAN, 0.0, 1.0).is_err());
+        assert!(ParamError::check_range("n", f64::NAN, 0.0, 1.0).is_err());
     }
 }

@@ -24,9 +24,9 @@ impl GoDuration {
 
 impl<'de> Deserialize<'de> for GoDuration {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Reader;
+        struct DurationVisitor;
 
-        impl Visitor<'_> for Reader {
+        impl Visitor<'_> for DurationVisitor {
             type Value = GoDuration;
 
             fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -49,7 +49,7 @@ impl<'de> Deserialize<'de> for GoDuration {
             }
         }
 
-        deserializer.deserialize_any(Reader)
+        deserializer.deserialize_any(DurationVisitor)
     }
 }
 
@@ -73,13 +73,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_bare_number_is_nanoseconds() {
-        let read = |json: &str| serde_json::from_str::<GoDuration>(json);
-        assert_eq!(read("30").unwrap().ns, 30);
-        assert_eq!(read("\"30s\"").unwrap(), GoDuration::from_secs(30));
-        assert!(read("1.5").is_err());
+    fn parses_bare_integer_as_nanoseconds() {
+        let parse = |json: &str| serde_json::from_str::<GoDuration>(json);
+        assert_eq!(parse("30").unwrap().ns, 30);
+        assert_eq!(parse("\"30s\"").unwrap(), GoDuration::from_secs(30));
+        assert!(parse("1.5").is_err());
         assert!(
-            read("\"30\"")
+            parse("\"30\"")
                 .unwrap_err()
                 .to_string()
                 .contains("missing unit")

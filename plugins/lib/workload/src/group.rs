@@ -5,11 +5,11 @@ use kperf_sdk::benchmark::prelude::*;
 use crate::{Problems, label, manifest, ms, readiness::Readiness};
 
 /// Interval between checks for failed objects while waiting for the others.
-const LOOK_MS: u64 = 2_000;
+const POLL_INTERVAL_MS: u64 = 2_000;
 /// Time allowed for the watch to deliver the events of completed deletions.
-const NEWS_MS: u64 = 10_000;
+const DELETION_EVENT_TIMEOUT_MS: u64 = 10_000;
 /// Maximum number of objects listed in a message.
-const MAX_NAMED: usize = 10;
+const MAX_LISTED_OBJECTS: usize = 10;
 
 #[derive(Clone, Copy, Debug)]
 pub struct GroupOptions<'a> {
@@ -36,19 +36,19 @@ pub struct Group {
     tracker: Tracker,
     labels: Vec<Label>,
     /// The milestone that latencies are measured from: `sent`, or `created` if the server generates the names.
-    base: &'static str,
+    latency_origin: &'static str,
     /// Number of objects created, excluding those deleted before they ran. The benchmark increments this count.
     pub created: u64,
     deleted: u64,
     never_ran: u64,
     /// Number of created objects that are no longer waited for; see [`Group::abandon_pending`].
-    given_up: u64,
+    abandoned: u64,
 }
 
 impl Group {
     /// Starts tracking the group. Returns once the watch is established.
     pub fn start(options: &GroupOptions<'_>) -> Result<Self, Failure> {
-        let (tracker, namespace) = follow(options)?;
+        let (tracker, namespace) = start_tracker(options)?;
         Ok(Self {
             kind: options.kind.clone(),
             readiness: options.readiness.clone(),
@@ -56,7 +56,7 @@ impl Group {
             namespace,
             tracker,
             labels: options.labels.to_vec(),
-            base: if options.has_generated_names {
+            latency_origin: if options.has_generated_names {
                 "created"
             } else {
                 "sent"
@@ -64,7 +64,7 @@ impl Group {
             created: 0,
             deleted: 0,
             never_ran: 0,
-            given_up: 0,
+            abandoned: 0,
         })
     }
 
@@ -84,32 +84,32 @@ impl Group {
     /// Starts deleting all objects. Returns the time of the request, in nanoseconds since the start of the run.
     pub fn delete_all(&self) -> Result<u64, Failure> {
         run::progress("delete objects", 0, self.created);
-        let asked_ns = run::now_ns();
+        let requested_ns = run::now_ns();
         if self.kind.to_string() == "v1 Namespace" {
             // The API server does not support deletecollection for namespaces.
             self.for_each_object(|object| cluster::delete_namespace(&object.name))?;
         } else {
-            let within = Scope::namespace(&self.namespace).labels(&self.selector);
-            cluster::delete_all(&Kind::from(&self.kind), &within)?;
+            let scope = Scope::namespace(&self.namespace).labels(&self.selector);
+            cluster::delete_all(&Kind::from(&self.kind), &scope)?;
         }
-        Ok(asked_ns)
+        Ok(requested_ns)
     }
 
     fn for_each_object(
         &self,
-        mut each: impl FnMut(&Tracked) -> Result<(), Failure>,
+        mut visit: impl FnMut(&Tracked) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
-        crate::tracked::objects(&self.tracker).try_for_each(|object| each(&object))
+        crate::tracked::objects(&self.tracker).try_for_each(|object| visit(&object))
     }
 
     /// Returns the number of objects that have reached a milestone.
     pub fn reached(&self, milestone: &str) -> u64 {
         let counts = self.tracker.counts();
-        let found = counts
+        let milestone_count = counts
             .milestones
             .iter()
             .find(|count| count.name == milestone);
-        found.map_or(0, |count| count.reached)
+        milestone_count.map_or(0, |count| count.reached)
     }
 
     /// Waits until all objects are running. Objects that fail or are not ready by the deadline are added to `problems`;
@@ -122,19 +122,19 @@ impl Group {
     ) -> Result<(), Failure> {
         let readiness = &self.readiness;
         let kind = &self.kind.kind;
-        let wanted = self.wanted();
+        let expected = self.expected_running();
         loop {
             run::progress(
                 &format!("wait for {kind} to run"),
                 self.reached(&readiness.running),
-                wanted,
+                expected,
             );
-            let left_ms = ms(deadline.saturating_sub(run::now_ns()));
-            match crate::meanwhile::wait(
+            let remaining_ms = ms(deadline.saturating_sub(run::now_ns()));
+            match crate::background::wait(
                 &self.tracker,
                 &readiness.running,
-                wanted,
-                left_ms.min(LOOK_MS),
+                expected,
+                remaining_ms.min(POLL_INTERVAL_MS),
             ) {
                 Ok(()) => return Ok(()),
                 Err(failure) if failure.code != "timeout" => return Err(failure),
@@ -142,26 +142,26 @@ impl Group {
             }
             let running = self.reached(&readiness.running);
             let failed: u64 = readiness.failed.iter().map(|name| self.reached(name)).sum();
-            let message = if failed > 0 && running + failed >= wanted {
-                format!("{failed} of {} {kind} failed", wanted)
+            let message = if failed > 0 && running + failed >= expected {
+                format!("{failed} of {} {kind} failed", expected)
             } else if run::now_ns() >= deadline {
                 format!(
                     "only {running} of {} {kind} ran within {} s",
-                    wanted,
+                    expected,
                     max_wait_ns / 1_000_000_000
                 )
             } else {
                 continue;
             };
-            self.name_those_that_do_not_run();
+            self.report_not_running();
             problems.add("creation-timeout", message);
             return Ok(());
         }
     }
 
     /// Stops waiting for objects that never appeared. Call this after some creations have failed.
-    pub fn forget_missing(&mut self) -> Result<(), Failure> {
-        match crate::meanwhile::wait(&self.tracker, "created", self.created, LOOK_MS) {
+    pub fn exclude_missing(&mut self) -> Result<(), Failure> {
+        match crate::background::wait(&self.tracker, "created", self.created, POLL_INTERVAL_MS) {
             Err(failure) if failure.code == "interrupted" => return Err(failure),
             _ => self.created = self.created.min(self.reached("created")),
         }
@@ -169,48 +169,57 @@ impl Group {
     }
 
     /// Excludes the objects that did not start running in time from later waits.
-    pub fn give_up(&mut self) {
+    pub fn abandon_pending(&mut self) {
         let running = self.reached(&self.readiness.running);
-        self.given_up = self.created.saturating_sub(running);
+        self.abandoned = self.created.saturating_sub(running);
     }
 
-    fn wanted(&self) -> u64 {
-        self.created.saturating_sub(self.given_up)
+    fn expected_running(&self) -> u64 {
+        self.created.saturating_sub(self.abandoned)
     }
 
     /// Records that objects were deleted, and stops waiting for those that never ran.
-    pub fn forget(&mut self, deleted: u64) -> Result<(), Failure> {
+    pub fn record_deletions(&mut self, deleted: u64) -> Result<(), Failure> {
         self.deleted += deleted;
-        if self.reached(&self.readiness.running) >= self.wanted() {
+        if self.reached(&self.readiness.running) >= self.expected_running() {
             return Ok(());
         }
-        match crate::meanwhile::wait(&self.tracker, "gone", self.deleted, NEWS_MS) {
+        match crate::background::wait(
+            &self.tracker,
+            "gone",
+            self.deleted,
+            DELETION_EVENT_TIMEOUT_MS,
+        ) {
             Err(failure) if failure.code != "timeout" => return Err(failure),
             // Some objects were created and deleted while the watch was interrupted.
             _ => {}
         }
         let milestones = &self.readiness.milestones;
         let running = &self.readiness.running;
-        let running = milestones.iter().position(|one| one.name == *running);
-        let gone = milestones.iter().position(|one| one.on_deletion);
+        let running = milestones
+            .iter()
+            .position(|milestone| milestone.name == *running);
+        let gone = milestones
+            .iter()
+            .position(|milestone| milestone.on_deletion);
         let mut never_ran = 0;
         self.for_each_object(|object| {
-            let at = |index: Option<usize>| {
-                let stamp = index.and_then(|index| object.stamps.get(index));
-                stamp.is_some_and(|stamp| stamp.received_ns > 0)
+            let has_reached = |index: Option<usize>| {
+                let timestamp = index.and_then(|index| object.stamps.get(index));
+                timestamp.is_some_and(|timestamp| timestamp.received_ns > 0)
             };
-            never_ran += u64::from(at(gone) && !at(running));
+            never_ran += u64::from(has_reached(gone) && !has_reached(running));
             Ok(())
         })?;
-        let more = never_ran.saturating_sub(self.never_ran);
-        self.created = self.created.saturating_sub(more);
-        self.given_up = self.given_up.saturating_sub(more);
+        let newly_excluded = never_ran.saturating_sub(self.never_ran);
+        self.created = self.created.saturating_sub(newly_excluded);
+        self.abandoned = self.abandoned.saturating_sub(newly_excluded);
         self.never_ran = never_ran;
         Ok(())
     }
 
     /// Reports the first ten objects that are not running, each with its last milestone.
-    fn name_those_that_do_not_run(&self) {
+    fn report_not_running(&self) {
         let milestones = &self.readiness.milestones;
         let Some(running) = milestones
             .iter()
@@ -219,20 +228,23 @@ impl Group {
             return;
         };
         let describe = |object: Tracked| {
-            let at = |index: usize| object.stamps.get(index).is_some_and(|s| s.received_ns > 0);
-            let last = (0..milestones.len()).rev().find(|&index| at(index));
+            let has_reached =
+                |index: usize| object.stamps.get(index).is_some_and(|s| s.received_ns > 0);
+            let last = (0..milestones.len())
+                .rev()
+                .find(|&index| has_reached(index));
             let last = last.and_then(|index| milestones.get(index));
             let last = last.map_or("none", |milestone| milestone.name.as_str());
-            (!at(running)).then(|| format!("{} ({last})", object.name))
+            (!has_reached(running)).then(|| format!("{} ({last})", object.name))
         };
-        let named = crate::tracked::objects(&self.tracker).filter_map(describe);
-        let named: Vec<String> = named.take(MAX_NAMED).collect();
-        if !named.is_empty() {
+        let descriptions = crate::tracked::objects(&self.tracker).filter_map(describe);
+        let descriptions: Vec<String> = descriptions.take(MAX_LISTED_OBJECTS).collect();
+        if !descriptions.is_empty() {
             let mut message = format!(
                 "objects not running (last milestone in parentheses): {}",
-                named.join(", ")
+                descriptions.join(", ")
             );
-            if let Some(reason) = self.reason() {
+            if let Some(reason) = self.first_false_condition() {
                 message.push_str("; ");
                 message.push_str(&reason);
             }
@@ -242,11 +254,11 @@ impl Group {
 
     /// Returns the message of the first false condition. Pods are checked first, because their conditions are more
     /// informative than their owners'.
-    fn reason(&self) -> Option<String> {
-        let within = Scope::namespace(&self.namespace).labels(&self.selector);
+    fn first_false_condition(&self) -> Option<String> {
+        let scope = Scope::namespace(&self.namespace).labels(&self.selector);
         [Kind::new("v1", "Pod"), Kind::from(&self.kind)]
             .iter()
-            .flat_map(|kind| cluster::list(kind, &within).unwrap_or_default())
+            .flat_map(|kind| cluster::list(kind, &scope).unwrap_or_default())
             .find_map(|object| {
                 let object: Value = serde_json::from_str(&object).ok()?;
                 let conditions = object.pointer("/status/conditions")?.as_array()?;
@@ -269,8 +281,8 @@ impl Group {
         problems: &mut Problems,
     ) -> Result<(), Failure> {
         run::progress("wait for objects to be deleted", 0, self.created);
-        let left_ms = ms(deadline.saturating_sub(run::now_ns()));
-        match crate::meanwhile::wait(&self.tracker, "present", 0, left_ms) {
+        let remaining_ms = ms(deadline.saturating_sub(run::now_ns()));
+        match crate::background::wait(&self.tracker, "present", 0, remaining_ms) {
             Err(failure) if failure.code == "timeout" => {
                 problems.add(
                     "deletion-timeout",
@@ -292,13 +304,13 @@ impl Group {
         let milestones = &self.readiness.milestones;
         for milestone in milestones.iter().filter(|milestone| !milestone.on_deletion) {
             let name = &milestone.name;
-            if self.base == name || self.reached(name) == 0 {
+            if self.latency_origin == name || self.reached(name) == 0 {
                 continue;
             }
             self.tracker.report_latency(
-                &format!("{}_to_{name}", self.base),
+                &format!("{}_to_{name}", self.latency_origin),
                 &self.labels,
-                self.base,
+                self.latency_origin,
                 name,
                 clock::RECEIVED,
             )?;
@@ -331,7 +343,7 @@ impl Group {
     }
 
     /// Reports deletion latencies, measured from the request that deleted all objects.
-    pub fn report_deletion(&self, asked_ns: u64) -> Result<(), Failure> {
+    pub fn report_deletion(&self, requested_ns: u64) -> Result<(), Failure> {
         let milestones = &self.readiness.milestones;
         let Some(deleted) = milestones
             .iter()
@@ -341,10 +353,11 @@ impl Group {
         };
         let mut values = Vec::new();
         self.for_each_object(|object| {
-            let stamp = object.stamps.get(deleted);
+            let timestamp = object.stamps.get(deleted);
             // Objects deleted by churn were gone before this request.
-            let after = stamp.filter(|stamp| stamp.exact && stamp.received_ns >= asked_ns);
-            values.extend(after.map(|stamp| stamp.received_ns - asked_ns));
+            let after_request = timestamp
+                .filter(|timestamp| timestamp.exact && timestamp.received_ns >= requested_ns);
+            values.extend(after_request.map(|timestamp| timestamp.received_ns - requested_ns));
             Ok(())
         })?;
         run::report_distribution("deletion", &self.labels, &values);
@@ -359,12 +372,12 @@ impl Group {
 }
 
 /// Starts the tracker. Returns it with its namespace, which is empty for cluster-scoped kinds.
-fn follow(options: &GroupOptions<'_>) -> Result<(Tracker, String), Failure> {
+fn start_tracker(options: &GroupOptions<'_>) -> Result<(Tracker, String), Failure> {
     let start = |namespace: &str| {
         let kind = Kind::from(options.kind);
-        let within = Scope::namespace(namespace).labels(options.selector);
-        let tracked = TrackerOptions::new(options.name, kind, within);
-        Tracker::start(&options.readiness.of_tracker(tracked))
+        let scope = Scope::namespace(namespace).labels(options.selector);
+        let tracker_options = TrackerOptions::new(options.name, kind, scope);
+        Tracker::start(&options.readiness.add_to_tracker(tracker_options))
     };
     match start(options.namespace) {
         Ok(tracker) => Ok((tracker, options.namespace.to_owned())),
@@ -373,16 +386,16 @@ fn follow(options: &GroupOptions<'_>) -> Result<(Tracker, String), Failure> {
             "install the CRD for this kind (for KubeVirt, its operator), or try --sim kubevirt=true",
         )),
         // Only the host knows which kinds are cluster-scoped: it rejects a namespaced watch for them.
-        Err(refused) if refused.code == "invalid" => match start("") {
+        Err(rejection) if rejection.code == "invalid" => match start("") {
             Ok(tracker) => Ok((tracker, String::new())),
             Err(failure) if failure.code == "denied" => {
                 let next = format!(
                     "{}; cluster-scoped objects need a grant for list, watch, create and deletecollection, plus delete for a steady state",
                     failure.message
                 );
-                Err(refused.hint("next", next))
+                Err(rejection.hint("next", next))
             }
-            Err(failure) if failure.code == "invalid" => Err(refused),
+            Err(failure) if failure.code == "invalid" => Err(rejection),
             Err(failure) => Err(failure),
         },
         Err(failure) if failure.code == "denied" => Err(with_all_verbs(failure)),
@@ -393,7 +406,7 @@ fn follow(options: &GroupOptions<'_>) -> Result<(Tracker, String), Failure> {
 /// Extends the grant suggested in a denial to all verbs that a group needs. The host names only the verb of the first
 /// request.
 fn with_all_verbs(mut denied: Failure) -> Failure {
-    let all = "--grant 'list,watch,create,delete,deletecollection:";
-    denied.message = denied.message.replace("--grant 'list:", all);
+    let full_grant = "--grant 'list,watch,create,delete,deletecollection:";
+    denied.message = denied.message.replace("--grant 'list:", full_grant);
     denied
 }

@@ -6,23 +6,23 @@
 //!
 //! [`readiness`] defines when an object of each kind counts as running. Each benchmark parses its own file format.
 
+pub mod background;
 mod calls;
-pub mod changes;
 mod duration;
 mod group;
 pub mod manifest;
-pub mod meanwhile;
 pub mod namespaces;
+pub mod operations;
 pub mod paths;
 pub mod preview;
 pub mod readiness;
 pub mod tracked;
 
-pub use calls::{NOW, reply, report_packed, running_pods};
-pub use changes::Pace;
+pub use calls::{IMMEDIATELY, report_packed, wait_for_reply, wait_for_running_pods};
 pub use duration::GoDuration;
 pub use group::{Group, GroupOptions};
-pub use yaml::key_twice;
+pub use operations::RateLimit;
+pub use yaml::find_duplicate_key;
 
 use std::collections::BTreeSet;
 
@@ -48,7 +48,7 @@ impl Problems {
 }
 
 /// Timeout of [`catch_up`].
-const CATCH_UP_NS: u64 = 2_000_000_000;
+const CATCH_UP_TIMEOUT_NS: u64 = 2_000_000_000;
 
 /// Waits until trackers have received the events that another watch has already delivered, because one watch can lag
 /// behind another. Call this before stopping the trackers.
@@ -58,15 +58,15 @@ const CATCH_UP_NS: u64 = 2_000_000_000;
 pub fn catch_up<'t>(
     trackers: impl IntoIterator<Item = (&'t Tracker, &'t str, u64)>,
 ) -> Result<(), Failure> {
-    let until_ns = run::now_ns() + CATCH_UP_NS;
-    for (tracker, milestone, at_least) in trackers {
+    let deadline_ns = run::now_ns() + CATCH_UP_TIMEOUT_NS;
+    for (tracker, milestone, min_count) in trackers {
         loop {
-            let count = tracker.counts().seen.max(at_least);
-            let left_ms = ms(until_ns.saturating_sub(run::now_ns()));
-            match tracker.wait(milestone, count, left_ms) {
+            let count = tracker.counts().seen.max(min_count);
+            let remaining_ms = ms(deadline_ns.saturating_sub(run::now_ns()));
+            match tracker.wait(milestone, count, remaining_ms) {
                 Err(failure) if failure.code == "interrupted" => return Err(failure),
                 // The tracker saw more objects during the wait.
-                Ok(()) if left_ms > 0 && tracker.counts().seen > count => {}
+                Ok(()) if remaining_ms > 0 && tracker.counts().seen > count => {}
                 _ => break,
             }
         }
@@ -76,35 +76,46 @@ pub fn catch_up<'t>(
 
 /// Reports a latency distribution, preceded by the number of objects without a sample, which the host counts as
 /// missing.
-pub fn report_times(name: &str, labels: &[Label], times_ns: &[u64], missing: usize) {
+pub fn report_latencies(name: &str, labels: &[Label], latencies_ns: &[u64], missing: usize) {
     if missing > 0 {
         let labels = [labels, &[label("transition", name)]].concat();
         run::report_metric("objects_without_times", missing as f64, "objects", &labels);
     }
-    run::report_distribution(name, labels, times_ns);
+    run::report_distribution(name, labels, latencies_ns);
 }
 
 /// Maximum number of variables listed in a message.
-const MAX_TOLD: usize = 12;
+const MAX_LISTED_VARIABLES: usize = 12;
 
 /// Returns a warning about variables that no template uses, which may be misspelt. The warning also lists the variables
 /// in use.
-pub fn unread<'v>(
+pub fn unused_variables_warning<'v>(
     variables: impl Iterator<Item = &'v String>,
-    read: &BTreeSet<String>,
+    used: &BTreeSet<String>,
 ) -> Option<String> {
-    let unread: Vec<&str> = variables
-        .filter(|name| !read.contains(*name))
+    let unused: Vec<&str> = variables
+        .filter(|name| !used.contains(*name))
         .map(String::as_str)
         .collect();
-    if unread.is_empty() {
+    if unused.is_empty() {
         return None;
     }
-    let mut message = format!("no template uses {}", unread.join(", "));
-    if !read.is_empty() {
-        let known: Vec<&str> = read.iter().take(MAX_TOLD).map(String::as_str).collect();
-        let more = if read.len() > MAX_TOLD { ", …" } else { "" };
-        message.push_str(&format!("; variables in use: {}{more}", known.join(", ")));
+    let mut message = format!("no template uses {}", unused.join(", "));
+    if !used.is_empty() {
+        let listed: Vec<&str> = used
+            .iter()
+            .take(MAX_LISTED_VARIABLES)
+            .map(String::as_str)
+            .collect();
+        let ellipsis = if used.len() > MAX_LISTED_VARIABLES {
+            ", …"
+        } else {
+            ""
+        };
+        message.push_str(&format!(
+            "; variables in use: {}{ellipsis}",
+            listed.join(", ")
+        ));
     }
     Some(message)
 }
@@ -133,13 +144,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_misspelt_variable_is_told_with_those_there_are() {
-        let read = ["CL2_PODS", "Nodes"].map(str::to_owned).into();
-        let given = ["CL2_PODS", "PODS"].map(str::to_owned);
+    fn unused_variable_warning_lists_variables_in_use() {
+        let used = ["CL2_PODS", "Nodes"].map(str::to_owned).into();
+        let provided = ["CL2_PODS", "PODS"].map(str::to_owned);
         assert_eq!(
-            unread(given.iter(), &read).unwrap(),
+            unused_variables_warning(provided.iter(), &used).unwrap(),
             "no template uses PODS; variables in use: CL2_PODS, Nodes"
         );
-        assert_eq!(unread(given[..1].iter(), &read), None);
+        assert_eq!(unused_variables_warning(provided[..1].iter(), &used), None);
     }
 }

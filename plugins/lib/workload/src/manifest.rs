@@ -29,7 +29,7 @@ impl fmt::Display for Kind {
 
 impl Kind {
     /// Fields that are missing from the manifest become empty strings.
-    pub fn of(manifest: &Value) -> Self {
+    pub fn from_manifest(manifest: &Value) -> Self {
         let text = |key: &str| {
             manifest
                 .get(key)
@@ -55,15 +55,15 @@ pub fn documents(text: &str) -> Result<Vec<Value>, String> {
 }
 
 /// Parses YAML that must contain exactly one object.
-pub fn only(text: &str) -> Result<Value, String> {
+pub fn parse_single(text: &str) -> Result<Value, String> {
     let documents = documents(text)?;
     let count = documents.len();
     let mut documents = documents.into_iter();
     match (documents.next(), count) {
         (None, _) => Err("renders to nothing".to_owned()),
-        (Some(only), 1) => {
-            check(&only)?;
-            Ok(only)
+        (Some(object), 1) => {
+            check(&object)?;
+            Ok(object)
         }
         _ => Err(format!(
             "renders to {count} documents, but a template must produce one object; add an entry to objects for each document"
@@ -76,17 +76,17 @@ pub fn check(object: &Value) -> Result<(), String> {
     let Some(fields) = object.as_object() else {
         return Err("does not render to an object".to_owned());
     };
-    let is_text = |value: Option<&Value>| {
+    let is_non_empty_string = |value: Option<&Value>| {
         let text = value.and_then(Value::as_str);
         text.is_some_and(|text| !text.is_empty())
     };
     for field in ["apiVersion", "kind"] {
-        if !is_text(fields.get(field)) {
+        if !is_non_empty_string(fields.get(field)) {
             return Err(format!("renders to an object without {field}"));
         }
     }
-    let metadata = map_in(fields, "metadata")?;
-    let has = |key: &str| metadata.is_some_and(|metadata| is_text(metadata.get(key)));
+    let metadata = optional_map(fields, "metadata")?;
+    let has = |key: &str| metadata.is_some_and(|metadata| is_non_empty_string(metadata.get(key)));
     if !has("name") && !has("generateName") {
         return Err(
             "renders to an object without metadata.name (a string) or metadata.generateName"
@@ -94,12 +94,12 @@ pub fn check(object: &Value) -> Result<(), String> {
         );
     }
     if let Some(metadata) = metadata {
-        map_in(metadata, "labels").map_err(|reason| format!("{reason} in metadata"))?;
+        optional_map(metadata, "labels").map_err(|reason| format!("{reason} in metadata"))?;
     }
     Ok(())
 }
 
-fn map_in<'o>(
+fn optional_map<'o>(
     fields: &'o Map<String, Value>,
     key: &str,
 ) -> Result<Option<&'o Map<String, Value>>, String> {
@@ -111,27 +111,27 @@ fn map_in<'o>(
 }
 
 /// Returns the map at `path`, creating it if it is missing. Returns `None` if the path holds another type of value.
-pub fn fields_at<'o>(object: &'o mut Value, path: &[&str]) -> Option<&'o mut Map<String, Value>> {
-    let mut at = object;
+pub fn map_at_path<'o>(object: &'o mut Value, path: &[&str]) -> Option<&'o mut Map<String, Value>> {
+    let mut current = object;
     for key in path {
-        at = at.as_object_mut()?.entry(*key).or_insert(Value::Null);
-        if at.is_null() {
-            *at = Value::Object(Map::new());
+        current = current.as_object_mut()?.entry(*key).or_insert(Value::Null);
+        if current.is_null() {
+            *current = Value::Object(Map::new());
         }
     }
-    at.as_object_mut()
+    current.as_object_mut()
 }
 
 /// Merges labels into an object's labels.
 pub fn add_labels<'l>(object: &mut Value, labels: impl IntoIterator<Item = (&'l str, &'l str)>) {
-    if let Some(own) = fields_at(object, &["metadata", "labels"]) {
+    if let Some(existing) = map_at_path(object, &["metadata", "labels"]) {
         let labels = labels.into_iter();
-        own.extend(labels.map(|(key, value)| (key.to_owned(), Value::from(value))));
+        existing.extend(labels.map(|(key, value)| (key.to_owned(), Value::from(value))));
     }
 }
 
 /// Sets an object's namespace unless it already has one. An empty `namespace` removes the field.
-pub fn place(object: &mut Value, namespace: &str) {
+pub fn default_namespace(object: &mut Value, namespace: &str) {
     let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) else {
         return;
     };
@@ -139,7 +139,7 @@ pub fn place(object: &mut Value, namespace: &str) {
         metadata.remove("namespace");
     } else if metadata
         .get("namespace")
-        .is_none_or(|own| own.is_null() || own == "")
+        .is_none_or(|current| current.is_null() || current == "")
     {
         metadata.insert("namespace".to_owned(), namespace.into());
     }

@@ -5,11 +5,11 @@ use kperf_sdk::benchmark::prelude::*;
 use crate::{Problems, ms};
 
 /// Creates a namespace that the run then owns. `name_setting` tells the user where to choose a different name.
-pub fn create(name: &str, labels: &[Label], rename: &str) -> Result<(), Failure> {
+pub fn create(name: &str, labels: &[Label], name_setting: &str) -> Result<(), Failure> {
     cluster::create_namespace(name, labels).map_err(|failure| {
         if failure.code == "already-exists" {
             let message = format!(
-                "namespace {name} already exists and does not belong to this run; delete it, or change {rename}"
+                "namespace {name} already exists and does not belong to this run; delete it, or change {name_setting}"
             );
             return Failure::new("already-exists", message);
         }
@@ -19,10 +19,14 @@ pub fn create(name: &str, labels: &[Label], rename: &str) -> Result<(), Failure>
 
 /// Waits until deleted namespaces are gone. Namespaces that remain at the deadline are added to `problems`; they do not
 /// cause an error.
-pub fn wait_gone(names: &[String], deadline: u64, problems: &mut Problems) -> Result<(), Failure> {
+pub fn wait_deleted(
+    names: &[String],
+    deadline: u64,
+    problems: &mut Problems,
+) -> Result<(), Failure> {
     run::progress("wait for namespaces to be deleted", 0, names.len() as u64);
-    let left_ms = ms(deadline.saturating_sub(run::now_ns()));
-    match cluster::wait_namespaces_gone(names, left_ms) {
+    let remaining_ms = ms(deadline.saturating_sub(run::now_ns()));
+    match cluster::wait_namespaces_gone(names, remaining_ms) {
         Err(failure) if failure.code == "timeout" => {
             problems.add("deletion-timeout", failure.message);
             Ok(())

@@ -18,7 +18,7 @@ pub fn join(directory: &str, path: &str) -> String {
 }
 
 /// Returns the parent directory of a path, which is empty for a bare file name.
-pub fn directory_of(path: &str) -> &str {
+pub fn parent_directory(path: &str) -> &str {
     path.rsplit_once('/').map_or("", |(directory, _)| directory)
 }
 
@@ -27,13 +27,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_path_is_relative_to_the_file_that_names_it() {
+    fn resolves_paths_relative_to_referencing_file() {
         assert_eq!(join("", "a.yaml"), "a.yaml");
         assert_eq!(join("x/y", "../m/a.yaml"), "x/m/a.yaml");
         assert_eq!(join("x", "../../a.yaml"), "../a.yaml");
         assert_eq!(join("x", "/modules/a.yaml"), "x/modules/a.yaml");
         assert_eq!(join("/x", "./a.yaml"), "/x/a.yaml");
-        assert_eq!(directory_of("x/y/config.yaml"), "x/y");
-        assert_eq!(directory_of("config.yaml"), "");
+        assert_eq!(parent_directory("x/y/config.yaml"), "x/y");
+        assert_eq!(parent_directory("config.yaml"), "");
     }
 }

@@ -4,7 +4,7 @@
 use kperf_sdk::benchmark::prelude::*;
 
 /// Number of operations passed to the host in one call.
-const CHUNK: usize = 100;
+const BATCH_SIZE: usize = 100;
 
 /// Does nothing outside a dry run, where the host would perform the operations.
 pub fn declare(context: &RunContext, operations: impl IntoIterator<Item = Operation>) {
@@ -14,7 +14,7 @@ pub fn declare(context: &RunContext, operations: impl IntoIterator<Item = Operat
     let bulk = Bulk::new(&BulkOptions::unpaced("dry run", 1));
     let mut actions = operations.into_iter().map(Action::of).peekable();
     while actions.peek().is_some() {
-        let chunk: Vec<Action> = actions.by_ref().take(CHUNK).collect();
+        let chunk: Vec<Action> = actions.by_ref().take(BATCH_SIZE).collect();
         // The denial is expected.
         bulk.push(&chunk).ok();
     }
@@ -34,8 +34,8 @@ pub fn namespace_creation() -> Operation {
 }
 
 /// Warns that the preview is missing objects. The dry run continues, because a missing permission must not fail it.
-pub fn warn_incomplete(place: &str, failure: &Failure) {
+pub fn warn_incomplete(location: &str, failure: &Failure) {
     let reason = &failure.message;
-    let message = format!("{place}: cannot list the objects that it would change: {reason}");
+    let message = format!("{location}: cannot list the objects that it would change: {reason}");
     findings::warning("preview-incomplete", &message);
 }

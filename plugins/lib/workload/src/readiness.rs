@@ -100,16 +100,16 @@ impl Check {
     pub fn from_config(check: &CheckConfig, key: &str) -> Result<Self, Failure> {
         let op = Op::ALL.into_iter().find(|op| op.name() == check.op);
         let Some(op) = op else {
-            let known: Vec<_> = Op::ALL.iter().map(|op| op.name()).collect();
+            let operators: Vec<_> = Op::ALL.iter().map(|op| op.name()).collect();
             let message = format!(
                 "unknown operator {:?}; expected one of {}",
                 check.op,
-                known.join(", ")
+                operators.join(", ")
             );
             return Err(invalid(format!("{key}.op"), message));
         };
         check_path(&check.path).map_err(|reason| invalid(format!("{key}.path"), reason))?;
-        let wrong = match (op, &check.value) {
+        let value_error = match (op, &check.value) {
             (Op::Exists | Op::Absent, None) | (Op::Equals | Op::NotEquals, Some(_)) => None,
             (Op::Exists | Op::Absent, Some(_)) => Some("must be omitted".to_owned()),
             (Op::OneOf, Some(Value::Array(values))) if !values.is_empty() => None,
@@ -124,7 +124,7 @@ impl Check {
             }
             (Op::Equals | Op::NotEquals, None) => Some("is required".to_owned()),
         };
-        if let Some(reason) = wrong {
+        if let Some(reason) = value_error {
             let message = format!("{reason} with op {}", op.name());
             return Err(invalid(format!("{key}.value"), message));
         }
@@ -138,11 +138,11 @@ impl Check {
 
 impl Check {
     /// Evaluates the check. `field` returns the object's value at a path.
-    pub fn holds(&self, field: &dyn Fn(&str) -> Option<Value>) -> bool {
+    pub fn matches(&self, field: &dyn Fn(&str) -> Option<Value>) -> bool {
         let (left, right) = (field(&self.path), self.value.as_ref());
         let other = || field(right?.as_str()?);
         let number = |value: &Option<Value>| value.as_ref().and_then(Value::as_f64);
-        let limit = right.and_then(Value::as_f64);
+        let bound = right.and_then(Value::as_f64);
         match self.op {
             Op::Exists => left.is_some(),
             Op::Absent => left.is_none(),
@@ -151,13 +151,11 @@ impl Check {
             Op::OneOf => right
                 .and_then(Value::as_array)
                 .is_some_and(|values| values.iter().any(|value| left.as_ref() == Some(value))),
-            Op::AtLeast => number(&left)
-                .zip(limit)
-                .is_some_and(|(n, least)| n >= least),
-            Op::AtMost => number(&left).zip(limit).is_some_and(|(n, most)| n <= most),
+            Op::AtLeast => number(&left).zip(bound).is_some_and(|(n, min)| n >= min),
+            Op::AtMost => number(&left).zip(bound).is_some_and(|(n, max)| n <= max),
             Op::EqualsField => left == other(),
             Op::AtLeastField => {
-                number(&other()).is_some_and(|least| number(&left).unwrap_or(0.0) >= least)
+                number(&other()).is_some_and(|min| number(&left).unwrap_or(0.0) >= min)
             }
         }
     }
@@ -172,12 +170,15 @@ fn check_path(path: &str) -> Result<(), String> {
     }
     // A value in brackets may contain slashes.
     let mut rest = path;
-    while let Some(step) = rest.strip_prefix('/') {
-        if let Some(inner) = step.strip_prefix('[') {
-            let Some((pick, after)) = inner.split_once(']') else {
+    while let Some(segment) = rest.strip_prefix('/') {
+        if let Some(inner) = segment.strip_prefix('[') {
+            let Some((selector, after)) = inner.split_once(']') else {
                 return Err(format!("{path:?}: missing ]"));
             };
-            if pick.split_once('=').is_none_or(|(key, _)| key.is_empty()) {
+            if selector
+                .split_once('=')
+                .is_none_or(|(key, _)| key.is_empty())
+            {
                 return Err(format!(
                     "{path:?}: a list selector must have the form [key=value]"
                 ));
@@ -187,7 +188,7 @@ fn check_path(path: &str) -> Result<(), String> {
             }
             rest = after;
         } else {
-            rest = step.find('/').map_or("", |end| step.split_at(end).1);
+            rest = segment.find('/').map_or("", |end| segment.split_at(end).1);
         }
     }
     Ok(())
@@ -216,7 +217,7 @@ impl Milestone {
         }
     }
 
-    fn at(mut self, api_time: &str) -> Self {
+    fn with_api_time(mut self, api_time: &str) -> Self {
         self.api_time = Some(api_time.to_owned());
         self
     }
@@ -236,22 +237,26 @@ pub struct Readiness {
 impl Readiness {
     /// Returns the rules for an object that is about to be created. The user's `checks` replace the defaults for its
     /// kind.
-    pub fn of(object: &Value, checks: Option<&[Check]>) -> Self {
+    pub fn for_object(object: &Value, checks: Option<&[Check]>) -> Self {
         let text = |key: &str| object.get(key).and_then(Value::as_str).unwrap_or_default();
         let (group, kind) = match text("apiVersion").split_once('/') {
             Some((group, _)) => (group, text("kind")),
             None => ("", text("kind")),
         };
         if let Some(checks) = checks {
-            return Self::reaching(vec![Milestone::new("ready", checks.to_vec())], "ready", &[]);
+            return Self::from_milestones(
+                vec![Milestone::new("ready", checks.to_vec())],
+                "ready",
+                &[],
+            );
         }
         match (group, kind) {
             ("kubevirt.io", "VirtualMachineInstance") => virtual_machine_instance(),
             ("kubevirt.io", "VirtualMachine") => {
                 let ready = vec![Check::new("/status/ready", Op::Equals, json!(true))];
-                let ready =
-                    Milestone::new("ready", ready).at(&condition("Ready", "lastTransitionTime"));
-                Self::reaching(vec![ready], "ready", &[])
+                let ready = Milestone::new("ready", ready)
+                    .with_api_time(&condition_path("Ready", "lastTransitionTime"));
+                Self::from_milestones(vec![ready], "ready", &[])
             }
             ("kubevirt.io", "VirtualMachineInstanceReplicaSet") => {
                 replicas(object, "/status/readyReplicas", false)
@@ -260,7 +265,7 @@ impl Readiness {
             | ("cdi.kubevirt.io", "DataVolume") => {
                 let phase = |name: &str, phase: &str| Milestone::new(name, vec![phase_is(phase)]);
                 let milestones = vec![phase("succeeded", "Succeeded"), phase("failed", "Failed")];
-                Self::reaching(milestones, "succeeded", &["failed"])
+                Self::from_milestones(milestones, "succeeded", &["failed"])
             }
             ("", "Pod") => pod(),
             ("apps", "Deployment") => replicas(object, "/status/availableReplicas", true),
@@ -270,25 +275,27 @@ impl Readiness {
             ("apps", "DaemonSet") => {
                 let scheduled = json!("/status/desiredNumberScheduled");
                 let ready = vec![
-                    observed(),
+                    generation_observed(),
                     Check::new("/status/numberReady", Op::AtLeastField, scheduled),
                 ];
-                Self::reaching(vec![Milestone::new("ready", ready)], "ready", &[])
+                Self::from_milestones(vec![Milestone::new("ready", ready)], "ready", &[])
             }
             ("batch", "Job") => {
                 let milestones = vec![
-                    when_condition("complete", "Complete"),
-                    when_condition("failed", "Failed"),
+                    condition_milestone("complete", "Complete"),
+                    condition_milestone("failed", "Failed"),
                 ];
-                Self::reaching(milestones, "complete", &["failed"])
+                Self::from_milestones(milestones, "complete", &["failed"])
             }
-            ("", "Node") => Self::reaching(vec![when_condition("ready", "Ready")], "ready", &[]),
-            ("", "Namespace") => Self::reaching(
+            ("", "Node") => {
+                Self::from_milestones(vec![condition_milestone("ready", "Ready")], "ready", &[])
+            }
+            ("", "Namespace") => Self::from_milestones(
                 vec![Milestone::new("active", vec![phase_is("Active")])],
                 "active",
                 &[],
             ),
-            ("", "PersistentVolumeClaim") => Self::reaching(
+            ("", "PersistentVolumeClaim") => Self::from_milestones(
                 vec![Milestone::new("bound", vec![phase_is("Bound")])],
                 "bound",
                 &[],
@@ -296,22 +303,22 @@ impl Readiness {
             // The other built-in kinds only hold data, and are ready as soon as they exist. Their groups have no dot,
             // or end in `k8s.io`.
             (group, _) if !group.contains('.') || group.ends_with(".k8s.io") => {
-                Self::reaching(Vec::new(), "created", &[])
+                Self::from_milestones(Vec::new(), "created", &[])
             }
-            _ => Self::reaching(vec![when_condition("ready", "Ready")], "ready", &[]),
+            _ => Self::from_milestones(vec![condition_milestone("ready", "Ready")], "ready", &[]),
         }
     }
 
     /// True if an object is ready as soon as it is created.
-    pub fn is_mere_data(&self) -> bool {
+    pub fn is_ready_on_creation(&self) -> bool {
         self.running == "created"
     }
 
     /// Adds the milestones to a tracker's options.
-    pub fn of_tracker(&self, mut options: TrackerOptions) -> TrackerOptions {
-        for known in &self.milestones {
-            let mut milestone = tracking::Milestone::new(&known.name);
-            for check in &known.checks {
+    pub fn add_to_tracker(&self, mut options: TrackerOptions) -> TrackerOptions {
+        for definition in &self.milestones {
+            let mut milestone = tracking::Milestone::new(&definition.name);
+            for check in &definition.checks {
                 milestone = milestone.when(tracking::Check {
                     path: check.path.clone(),
                     op: check.op.name().to_owned(),
@@ -321,10 +328,10 @@ impl Readiness {
                         .map_or_else(String::new, Value::to_string),
                 });
             }
-            if let Some(path) = &known.api_time {
+            if let Some(path) = &definition.api_time {
                 milestone = milestone.api_time(path);
             }
-            if known.on_deletion {
+            if definition.on_deletion {
                 milestone = milestone.on_deletion();
             }
             options = options.milestone(milestone);
@@ -332,10 +339,11 @@ impl Readiness {
         options
     }
 
-    fn reaching(between: Vec<Milestone>, running: &str, failed: &[&str]) -> Self {
-        let mut milestones =
-            vec![Milestone::new("created", Vec::new()).at("/metadata/creationTimestamp")];
-        milestones.extend(between);
+    fn from_milestones(intermediate: Vec<Milestone>, running: &str, failed: &[&str]) -> Self {
+        let mut milestones = vec![
+            Milestone::new("created", Vec::new()).with_api_time("/metadata/creationTimestamp"),
+        ];
+        milestones.extend(intermediate);
         milestones.push(Milestone {
             on_deletion: true,
             ..Milestone::new("deleted", Vec::new())
@@ -348,13 +356,13 @@ impl Readiness {
     }
 }
 
-fn condition(kind: &str, field: &str) -> String {
+fn condition_path(kind: &str, field: &str) -> String {
     format!("/status/conditions/[type={kind}]/{field}")
 }
 
-fn when_condition(name: &str, kind: &str) -> Milestone {
-    let check = Check::new(&condition(kind, "status"), Op::Equals, json!("True"));
-    Milestone::new(name, vec![check]).at(&condition(kind, "lastTransitionTime"))
+fn condition_milestone(name: &str, kind: &str) -> Milestone {
+    let check = Check::new(&condition_path(kind, "status"), Op::Equals, json!("True"));
+    Milestone::new(name, vec![check]).with_api_time(&condition_path(kind, "lastTransitionTime"))
 }
 
 fn phase_is(phase: &str) -> Check {
@@ -362,13 +370,13 @@ fn phase_is(phase: &str) -> Check {
 }
 
 /// Returns a check that the status reflects the current generation of the spec.
-fn observed() -> Check {
+fn generation_observed() -> Check {
     let generation = json!("/metadata/generation");
     Check::new("/status/observedGeneration", Op::AtLeastField, generation)
 }
 
 fn virtual_machine_instance() -> Readiness {
-    let stamp = |phase: &str| {
+    let timestamp_path = |phase: &str| {
         format!("/status/phaseTransitionTimestamps/[phase={phase}]/phaseTransitionTimestamp")
     };
     // A VMI that succeeded must have been running. A failed VMI may have failed in any phase.
@@ -379,48 +387,51 @@ fn virtual_machine_instance() -> Readiness {
         .map(|(index, phase)| {
             let reached = json!(phases.get(index..).unwrap_or_default());
             let check = Check::new("/status/phase", Op::OneOf, reached);
-            Milestone::new(&phase.to_lowercase(), vec![check]).at(&stamp(phase))
+            Milestone::new(&phase.to_lowercase(), vec![check]).with_api_time(&timestamp_path(phase))
         })
         .collect();
-    milestones.insert(4, when_condition("ready", "Ready"));
-    milestones.push(Milestone::new("failed", vec![phase_is("Failed")]).at(&stamp("Failed")));
-    Readiness::reaching(milestones, "running", &["failed"])
+    milestones.insert(4, condition_milestone("ready", "Ready"));
+    milestones.push(
+        Milestone::new("failed", vec![phase_is("Failed")]).with_api_time(&timestamp_path("Failed")),
+    );
+    Readiness::from_milestones(milestones, "running", &["failed"])
 }
 
 fn pod() -> Readiness {
     let phase = |values: Value| vec![Check::new("/status/phase", Op::OneOf, values)];
     let mut ready = phase(json!(["Running"]));
     ready.push(Check::new(
-        &condition("Ready", "status"),
+        &condition_path("Ready", "status"),
         Op::Equals,
         json!("True"),
     ));
     let milestones = vec![
-        when_condition("scheduled", "PodScheduled"),
+        condition_milestone("scheduled", "PodScheduled"),
         // The pod's `startTime` is when the kubelet accepted it, before images are pulled, so use a container's start
         // time instead. The first container represents all of them.
         Milestone::new("running", phase(json!(["Running", "Succeeded"])))
-            .at("/status/containerStatuses/0/state/running/startedAt"),
-        Milestone::new("ready", ready).at(&condition("Ready", "lastTransitionTime")),
+            .with_api_time("/status/containerStatuses/0/state/running/startedAt"),
+        Milestone::new("ready", ready)
+            .with_api_time(&condition_path("Ready", "lastTransitionTime")),
         Milestone::new("failed", vec![phase_is("Failed")]),
     ];
-    Readiness::reaching(milestones, "ready", &["failed"])
+    Readiness::from_milestones(milestones, "ready", &["failed"])
 }
 
 /// Ready when all replicas are ready. If the object has no `spec.replicas`, one replica is expected.
-fn replicas(object: &Value, ready: &str, observes: bool) -> Readiness {
-    let asked = object
+fn replicas(object: &Value, ready_path: &str, has_observed_generation: bool) -> Readiness {
+    let has_replicas = object
         .pointer("/spec/replicas")
         .is_some_and(|replicas| !replicas.is_null());
-    let enough = if asked {
-        Check::new(ready, Op::AtLeastField, json!("/spec/replicas"))
+    let enough = if has_replicas {
+        Check::new(ready_path, Op::AtLeastField, json!("/spec/replicas"))
     } else {
-        Check::new(ready, Op::AtLeast, json!(1))
+        Check::new(ready_path, Op::AtLeast, json!(1))
     };
-    let checks = observes
-        .then(observed)
+    let checks = has_observed_generation
+        .then(generation_observed)
         .into_iter()
         .chain([enough])
         .collect();
-    Readiness::reaching(vec![Milestone::new("ready", checks)], "ready", &[])
+    Readiness::from_milestones(vec![Milestone::new("ready", checks)], "ready", &[])
 }

@@ -14,7 +14,7 @@ pub fn objects(tracker: &Tracker) -> impl Iterator<Item = Tracked> {
 }
 
 /// Returns the value of a captured field, or null if the object does not have it.
-pub fn capture(object: &Tracked, at: usize) -> Value {
-    let json = object.captures.get(at).map_or("", String::as_str);
+pub fn capture(object: &Tracked, index: usize) -> Value {
+    let json = object.captures.get(index).map_or("", String::as_str);
     serde_json::from_str(json).unwrap_or_default()
 }

@@ -4,20 +4,22 @@ use serde_json::{Value, json};
 use workload::readiness::Readiness;
 
 fn field<'o>(object: &'o Value, path: &str) -> Option<&'o Value> {
-    path.split('/').skip(1).try_fold(object, |at, step| {
-        let pick = step
-            .strip_prefix('[')
-            .and_then(|step| step.strip_suffix(']'));
-        match pick.and_then(|pick| pick.split_once('=')) {
-            Some((key, value)) => at.as_array()?.iter().find(|item| item[key] == value),
-            None => at.get(step),
-        }
-    })
+    path.split('/')
+        .skip(1)
+        .try_fold(object, |current, segment| {
+            let selector = segment
+                .strip_prefix('[')
+                .and_then(|step| step.strip_suffix(']'));
+            match selector.and_then(|selector| selector.split_once('=')) {
+                Some((key, value)) => current.as_array()?.iter().find(|item| item[key] == value),
+                None => current.get(segment),
+            }
+        })
 }
 
 /// Returns the milestones that `object` matches, using the rules derived from `created`.
 fn reached(created: &Value, object: &Value) -> Vec<String> {
-    Readiness::of(created, None)
+    Readiness::for_object(created, None)
         .milestones
         .into_iter()
         .filter(|milestone| !milestone.on_deletion)
@@ -25,25 +27,30 @@ fn reached(created: &Value, object: &Value) -> Vec<String> {
             milestone
                 .checks
                 .iter()
-                .all(|check| check.holds(&|path| field(object, path).cloned()))
+                .all(|check| check.matches(&|path| field(object, path).cloned()))
         })
         .map(|milestone| milestone.name)
         .collect()
 }
 
-fn of(api_version: &str, kind: &str) -> Value {
+fn new_object(api_version: &str, kind: &str) -> Value {
     json!({"apiVersion": api_version, "kind": kind, "metadata": {"name": "a", "generation": 2}})
 }
 
-fn with(mut object: Value, key: &str, value: Value) -> Value {
+fn with_field(mut object: Value, key: &str, value: Value) -> Value {
     object[key] = value;
     object
 }
 
 #[test]
-fn phases_of_an_instance_that_were_skipped_count() {
-    let vmi = of("kubevirt.io/v1", "VirtualMachineInstance");
-    let phase = |phase: &str| reached(&vmi, &with(vmi.clone(), "status", json!({"phase": phase})));
+fn vmi_phase_implies_earlier_milestones() {
+    let vmi = new_object("kubevirt.io/v1", "VirtualMachineInstance");
+    let phase = |phase: &str| {
+        reached(
+            &vmi,
+            &with_field(vmi.clone(), "status", json!({"phase": phase})),
+        )
+    };
     assert_eq!(reached(&vmi, &vmi), ["created"]);
     assert_eq!(phase("Pending"), ["created", "pending"]);
     assert_eq!(
@@ -56,7 +63,7 @@ fn phases_of_an_instance_that_were_skipped_count() {
     );
     assert_eq!(phase("Failed"), ["created", "failed"]);
     assert!(phase("Succeeded").ends_with(&["running".to_owned(), "succeeded".to_owned()]));
-    let readiness = Readiness::of(&vmi, None);
+    let readiness = Readiness::for_object(&vmi, None);
     assert_eq!(
         (readiness.running.as_str(), readiness.failed.len()),
         ("running", 1)
@@ -80,7 +87,7 @@ fn phases_of_an_instance_that_were_skipped_count() {
 }
 
 #[test]
-fn other_kinds_run_when_their_status_says_so() {
+fn readiness_follows_kind_specific_status_fields() {
     let conditions =
         |kind: &str, status: &str| json!({"conditions": [{"type": kind, "status": status}]});
     for (api_version, kind, running, status, not_yet) in [
@@ -127,11 +134,18 @@ fn other_kinds_run_when_their_status_says_so() {
             json!({"phase": "Pending"}),
         ),
     ] {
-        let object = of(api_version, kind);
-        assert_eq!(Readiness::of(&object, None).running, running, "{kind}");
+        let object = new_object(api_version, kind);
+        assert_eq!(
+            Readiness::for_object(&object, None).running,
+            running,
+            "{kind}"
+        );
         let ready = |status: &Value| {
-            reached(&object, &with(object.clone(), "status", status.clone()))
-                .contains(&running.to_owned())
+            reached(
+                &object,
+                &with_field(object.clone(), "status", status.clone()),
+            )
+            .contains(&running.to_owned())
         };
         assert!(
             ready(&status) && !ready(&not_yet) && !ready(&json!({})),
@@ -144,14 +158,14 @@ fn other_kinds_run_when_their_status_says_so() {
         ("policy/v1", "PodDisruptionBudget"),
     ] {
         assert_eq!(
-            Readiness::of(&of(api_version, kind), None).running,
+            Readiness::for_object(&new_object(api_version, kind), None).running,
             "created"
         );
     }
 }
 
 #[test]
-fn replicas_are_counted_against_what_is_asked_for() {
+fn ready_replicas_are_compared_with_spec_replicas() {
     for (api_version, kind, field) in [
         (
             "kubevirt.io/v1",
@@ -161,20 +175,29 @@ fn replicas_are_counted_against_what_is_asked_for() {
         ("apps/v1", "Deployment", "availableReplicas"),
         ("apps/v1", "StatefulSet", "readyReplicas"),
     ] {
-        let object = with(of(api_version, kind), "spec", json!({"replicas": 3}));
+        let object = with_field(
+            new_object(api_version, kind),
+            "spec",
+            json!({"replicas": 3}),
+        );
         let ready = |object: &Value, count: u64| {
             let status = json!({field: count, "observedGeneration": 2});
-            reached(object, &with(object.clone(), "status", status)).contains(&"ready".to_owned())
+            reached(object, &with_field(object.clone(), "status", status))
+                .contains(&"ready".to_owned())
         };
         assert!(
             ready(&object, 3) && ready(&object, 4) && !ready(&object, 2),
             "{kind}"
         );
-        let default = with(object, "spec", json!({}));
+        let default = with_field(object, "spec", json!({}));
         assert!(ready(&default, 1) && !ready(&default, 0), "{kind}");
     }
-    let deployment = with(of("apps/v1", "Deployment"), "spec", json!({"replicas": 1}));
-    let stale = with(
+    let deployment = with_field(
+        new_object("apps/v1", "Deployment"),
+        "spec",
+        json!({"replicas": 1}),
+    );
+    let stale = with_field(
         deployment.clone(),
         "status",
         json!({"availableReplicas": 1, "observedGeneration": 1}),
@@ -183,14 +206,14 @@ fn replicas_are_counted_against_what_is_asked_for() {
 }
 
 #[test]
-fn a_pod_is_ready_when_it_runs_and_says_so() {
-    let pod = of("v1", "Pod");
+fn pod_is_ready_when_running_with_ready_condition() {
+    let pod = new_object("v1", "Pod");
     let status = |phase: &str, ready: &str| {
         let conditions =
             json!([{"type": "PodScheduled", "status": "True"}, {"type": "Ready", "status": ready}]);
         reached(
             &pod,
-            &with(
+            &with_field(
                 pod.clone(),
                 "status",
                 json!({"phase": phase, "conditions": conditions}),
@@ -217,14 +240,17 @@ fn a_pod_is_ready_when_it_runs_and_says_so() {
 }
 
 #[test]
-fn a_pod_runs_from_the_start_of_its_container() {
-    let readiness = Readiness::of(&of("v1", "Pod"), None);
+fn pod_running_timestamp_is_container_start_time() {
+    let readiness = Readiness::for_object(&new_object("v1", "Pod"), None);
     let milestones = &readiness.milestones;
-    let running = milestones.iter().find(|one| one.name == "running").unwrap();
+    let running = milestones
+        .iter()
+        .find(|milestone| milestone.name == "running")
+        .unwrap();
     let pod = json!({"status": {
         "startTime": "2024-07-29T19:29:40Z",
         "containerStatuses": [{"state": {"running": {"startedAt": "2024-07-29T19:29:52Z"}}}]
     }});
-    let at = pod.pointer(running.api_time.as_deref().unwrap());
-    assert_eq!(at, Some(&json!("2024-07-29T19:29:52Z")));
+    let timestamp = pod.pointer(running.api_time.as_deref().unwrap());
+    assert_eq!(timestamp, Some(&json!("2024-07-29T19:29:52Z")));
 }

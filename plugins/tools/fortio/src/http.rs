@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::load::{MAX_PAYLOAD_BYTES, params};
-use crate::{Kind, parse};
+use crate::{Protocol, parse};
 
 params! {
     /// HTTP load test with fortio against an echo server. Measures throughput (req/s) and latency.
@@ -21,7 +21,7 @@ params! {
 }
 
 /// The largest response size that a path requests from fortio's server, as in `/echo?size=1024:10,524288:5`.
-fn answer_bytes(path: &str) -> u32 {
+fn max_response_bytes(path: &str) -> u32 {
     path.split(['?', '&'])
         .filter_map(|pair| pair.strip_prefix("size="))
         .flat_map(|sizes| sizes.split(|c: char| !c.is_ascii_digit()))
@@ -33,7 +33,7 @@ fn answer_bytes(path: &str) -> u32 {
 
 /// Default buffer size of fortio's HTTP client, which mistakes the remainder of a larger response for the start of the
 /// next response.
-const USUAL_BUFFER_KIB: u32 = 128;
+const DEFAULT_BUFFER_KIB: u32 = 128;
 /// Allowance for response headers and chunk lengths.
 const HEADERS_KIB: u32 = 16;
 
@@ -56,8 +56,8 @@ impl Tool for FortioHttp {
             );
             return Err(ParamError::new("path", message));
         }
-        let load = params.load(answer_bytes(path));
-        if load.answer_bytes > MAX_PAYLOAD_BYTES {
+        let load = params.load(max_response_bytes(path));
+        if load.response_bytes > MAX_PAYLOAD_BYTES {
             let message = format!(
                 "path requests a response that exceeds the limit of {MAX_PAYLOAD_BYTES} bytes"
             );
@@ -65,7 +65,7 @@ impl Tool for FortioHttp {
         }
         let mut extra = Vec::new();
         let buffer_kib = load.largest_payload_bytes().div_ceil(1024) + HEADERS_KIB;
-        if buffer_kib > USUAL_BUFFER_KIB {
+        if buffer_kib > DEFAULT_BUFFER_KIB {
             extra.extend(["-httpbufferkb".to_owned(), buffer_kib.to_string()]);
         }
         if !params.keep_alive {
@@ -79,6 +79,6 @@ impl Tool for FortioHttp {
     }
 
     fn parse(output: &Output) -> Result<Vec<Metric>, ToolError> {
-        parse(output, Kind::Http)
+        parse(output, Protocol::Http)
     }
 }

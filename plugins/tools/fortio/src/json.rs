@@ -6,8 +6,8 @@ use net_tool::number::go_duration_seconds;
 use net_tool::{ToolError, json::Scan};
 use serde::{Deserialize, de::IgnoredAny};
 
-use crate::Kind;
-use crate::run::{Asked, Run};
+use crate::Protocol;
+use crate::run::{RequestedLength, Run};
 
 /// The fields that distinguish a result from a log line.
 #[derive(Deserialize)]
@@ -74,15 +74,15 @@ struct Percentile {
 }
 
 /// Parses the single result among the scanned objects; `None` if there is no result.
-pub(crate) fn result(found: &Scan<'_>) -> Result<Option<Run>, ToolError> {
+pub(crate) fn parse_result(scanned: &Scan<'_>) -> Result<Option<Run>, ToolError> {
     let mut results = Vec::new();
-    for object in &found.objects {
+    for object in &scanned.objects {
         let probe = serde_json::from_str::<Probe>(object).ok();
         if let Some(run_type) = probe.and_then(Probe::into_run_type) {
             results.push((run_type, object));
         }
     }
-    found.check_whole()?;
+    scanned.check_complete()?;
     let (run_type, object) = match results.as_slice() {
         [] => return Ok(None),
         [(run_type, object)] => (run_type.as_str(), object),
@@ -93,8 +93,8 @@ pub(crate) fn result(found: &Scan<'_>) -> Result<Option<Run>, ToolError> {
         }
     };
     let kind = match run_type {
-        "TCP" => Kind::Tcp,
-        "HTTP" => Kind::Http,
+        "TCP" => Protocol::Tcp,
+        "HTTP" => Protocol::Http,
         other => {
             return Err(ToolError::malformed(format!(
                 "unsupported run type {other}"
@@ -103,24 +103,24 @@ pub(crate) fn result(found: &Scan<'_>) -> Result<Option<Run>, ToolError> {
     };
     let document: Document = serde_json::from_str(object)
         .map_err(|error| ToolError::malformed(format!("invalid fortio result: {error}")))?;
-    document.run(kind).map(Some)
+    document.into_run(kind).map(Some)
 }
 
 impl Document {
-    fn run(self, kind: Kind) -> Result<Run, ToolError> {
+    fn into_run(self, kind: Protocol) -> Result<Run, ToolError> {
         let Self {
             requested_duration,
             duration_histogram: calls,
             ..
         } = self;
-        let asked = if requested_duration.contains("interrupted") {
-            Asked::Interrupted(requested_duration)
+        let requested = if requested_duration.contains("interrupted") {
+            RequestedLength::Interrupted(requested_duration)
         } else if self.exactly > 0 {
-            Asked::Calls(self.exactly)
+            RequestedLength::Calls(self.exactly)
         } else {
             match go_duration_seconds(&requested_duration) {
-                Some(seconds) => Asked::Seconds(seconds),
-                None => Asked::Unknown,
+                Some(seconds) => RequestedLength::Seconds(seconds),
+                None => RequestedLength::Unknown,
             }
         };
         let percentiles = calls.percentiles.unwrap_or_default();
@@ -131,7 +131,7 @@ impl Document {
         let duration_seconds = self.actual_duration as f64 / 1e9;
         Ok(Run {
             kind,
-            asked,
+            requested,
             duration_seconds,
             calls: calls.count,
             calls_per_second: self.actual_qps,
@@ -141,9 +141,9 @@ impl Document {
             stddev_seconds: calls.std_dev,
             percentiles: percentiles
                 .iter()
-                .map(|one| (one.percentile, one.value))
+                .map(|entry| (entry.percentile, entry.value))
                 .collect(),
-            endings: self.ret_codes.into_iter().collect(),
+            return_codes: self.ret_codes.into_iter().collect(),
             sent_bytes: self.bytes_sent,
             received_bytes: self.bytes_received,
             connections: self.socket_count,

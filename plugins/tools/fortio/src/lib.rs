@@ -20,22 +20,22 @@ use net_tool::{Component, Metric, Output, ToolError, json::scan};
 use plugin_family::tool::{Tool, Tools};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum Protocol {
     Tcp,
     Http,
 }
 
 /// Parses the metrics of a run that is expected to use the given protocol.
-fn parse(output: &Output, kind: Kind) -> Result<Vec<Metric>, ToolError> {
+fn parse(output: &Output, kind: Protocol) -> Result<Vec<Metric>, ToolError> {
     output.check()?;
-    if let Some(error) = log::usage(output).or_else(|| log::cut_payload(output)) {
+    if let Some(error) = log::usage_error(output).or_else(|| log::truncated_payload_error(output)) {
         return Err(error);
     }
-    let found = scan(&output.stdout);
-    let run = match json::result(&found)? {
+    let scanned = scan(&output.stdout);
+    let run = match json::parse_result(&scanned)? {
         Some(run) => run,
         // If its first calls fail, fortio exits with a message instead of a result.
-        None => match log::abort(output) {
+        None => match log::abort_error(output) {
             Some(error) => return Err(error),
             None => text_result(output)?,
         },
@@ -51,11 +51,11 @@ fn parse(output: &Output, kind: Kind) -> Result<Vec<Metric>, ToolError> {
 
 /// Parses the human-readable text, but only if JSON was not requested: otherwise the JSON was lost.
 fn text_result(output: &Output) -> Result<run::Run, ToolError> {
-    let asked = output
+    let json_requested = output
         .args
         .iter()
         .any(|arg| matches!(arg.trim_start_matches('-').split('=').next(), Some("json")));
-    if asked {
+    if json_requested {
         let first = output.lines().find(|line| !line.trim().is_empty());
         let message = format!(
             "expected JSON output, but found: {}",
@@ -63,7 +63,7 @@ fn text_result(output: &Output) -> Result<run::Run, ToolError> {
         );
         return Err(ToolError::malformed(message));
     }
-    text::result(output)
+    text::parse_result(output)
 }
 
 struct Fortio;

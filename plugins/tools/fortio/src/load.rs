@@ -69,7 +69,7 @@ macro_rules! params {
         }
 
         impl $name {
-            fn load(&self, answer_bytes: u32) -> crate::load::Load<'_> {
+fn load(&self, response_bytes: u32) -> crate::load::Load<'_> {
                 crate::load::Load {
                     duration_seconds: self.duration_seconds,
                     requests: self.requests,
@@ -79,7 +79,7 @@ macro_rules! params {
                     resolution_seconds: self.resolution_seconds,
                     timeout_seconds: self.timeout_seconds,
                     payload_bytes: self.payload_bytes,
-                    answer_bytes,
+response_bytes,
                     uniform: self.uniform,
                     jitter: self.jitter,
                     catch_up: self.catch_up,
@@ -103,7 +103,7 @@ pub(crate) struct Load<'a> {
     pub(crate) timeout_seconds: u32,
     pub(crate) payload_bytes: Option<u32>,
     /// The largest response size that the URL requests; 0 if it specifies no size.
-    pub(crate) answer_bytes: u32,
+    pub(crate) response_bytes: u32,
     pub(crate) uniform: bool,
     pub(crate) jitter: bool,
     pub(crate) catch_up: bool,
@@ -116,12 +116,12 @@ const MARGIN_SECONDS: u32 = 5;
 pub(crate) const MAX_PAYLOAD_BYTES: u32 = 1 << 28;
 /// fortio truncates larger payloads to this size unless `-maxpayloadsizekb` allows more, and reports that only in its
 /// log.
-const USUAL_PAYLOAD_BYTES: u32 = 256 << 10;
+const DEFAULT_MAX_PAYLOAD_BYTES: u32 = 256 << 10;
 
 impl Load<'_> {
     /// The largest payload in either direction.
     pub(crate) fn largest_payload_bytes(&self) -> u32 {
-        self.answer_bytes.max(self.payload_bytes.unwrap_or(0))
+        self.response_bytes.max(self.payload_bytes.unwrap_or(0))
     }
 
     /// Builds the plan for a load. `extra` holds the protocol-specific options. All options must come before the URL.
@@ -131,7 +131,7 @@ impl Load<'_> {
         extra: &[String],
         url: String,
     ) -> Result<Plan, ParamError> {
-        self.check()?;
+        self.validate()?;
         let percentiles: Vec<_> = self.percentiles.iter().map(f64::to_string).collect();
         let mut client = Command::new("fortio", ["load", "-loglevel", "error", "-json", "-"]);
         let mut option = |name: &str, value: String| client.args([name.to_owned(), value]);
@@ -148,17 +148,17 @@ impl Load<'_> {
             option("-payload-size", bytes.to_string());
         }
         let largest_bytes = self.largest_payload_bytes();
-        let allowed = (largest_bytes > USUAL_PAYLOAD_BYTES).then(|| {
+        let max_payload_args = (largest_bytes > DEFAULT_MAX_PAYLOAD_BYTES).then(|| {
             let kib = largest_bytes.div_ceil(1024).to_string();
             ["-maxpayloadsizekb".to_owned(), kib]
         });
-        client.args(allowed.clone().into_iter().flatten());
-        for (flag, on) in [
+        client.args(max_payload_args.clone().into_iter().flatten());
+        for (flag, enabled) in [
             ("-uniform", self.uniform),
             ("-jitter", self.jitter),
             ("-nocatchup", !self.catch_up),
         ] {
-            if on {
+            if enabled {
                 client.args([flag]);
             }
         }
@@ -185,7 +185,7 @@ impl Load<'_> {
                 "",
             ],
         );
-        server.args(allowed.into_iter().flatten());
+        server.args(max_payload_args.into_iter().flatten());
         Ok(Plan {
             server,
             client,
@@ -201,19 +201,19 @@ impl Load<'_> {
         })
     }
 
-    fn check(&self) -> Result<(), ParamError> {
-        ParamError::within("durationSeconds", self.duration_seconds, 1, 86_400)?;
+    fn validate(&self) -> Result<(), ParamError> {
+        ParamError::check_range("durationSeconds", self.duration_seconds, 1, 86_400)?;
         if let Some(requests) = self.requests {
-            ParamError::within("requests", requests, 1, 1_000_000_000_000)?;
+            ParamError::check_range("requests", requests, 1, 1_000_000_000_000)?;
         }
         let rate = self.requests_per_second;
-        ParamError::within("requestsPerSecond", rate, 0.0, 1e9)?;
-        ParamError::within("connections", self.connections, 1, 10_000)?;
-        ParamError::within("resolutionSeconds", self.resolution_seconds, 1e-9, 1.0)?;
-        ParamError::within("timeoutSeconds", self.timeout_seconds, 1, 3_600)?;
-        ParamError::within("port", self.port, 1, u16::MAX)?;
+        ParamError::check_range("requestsPerSecond", rate, 0.0, 1e9)?;
+        ParamError::check_range("connections", self.connections, 1, 10_000)?;
+        ParamError::check_range("resolutionSeconds", self.resolution_seconds, 1e-9, 1.0)?;
+        ParamError::check_range("timeoutSeconds", self.timeout_seconds, 1, 3_600)?;
+        ParamError::check_range("port", self.port, 1, u16::MAX)?;
         if let Some(bytes) = self.payload_bytes {
-            ParamError::within("payloadBytes", bytes, 1, MAX_PAYLOAD_BYTES)?;
+            ParamError::check_range("payloadBytes", bytes, 1, MAX_PAYLOAD_BYTES)?;
         }
         if self.percentiles.is_empty() || self.percentiles.len() > 100 {
             let message = format!(

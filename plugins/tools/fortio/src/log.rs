@@ -11,8 +11,8 @@ struct Line {
 }
 
 /// Finds the message with which fortio rejects its command line. The option list that follows is ignored.
-pub(crate) fn usage(output: &Output) -> Option<ToolError> {
-    const BEGINNINGS: [&str; 5] = [
+pub(crate) fn usage_error(output: &Output) -> Option<ToolError> {
+    const PREFIXES: [&str; 5] = [
         "flag provided but not defined:",
         "flag needs an argument:",
         "invalid value ",
@@ -21,52 +21,55 @@ pub(crate) fn usage(output: &Output) -> Option<ToolError> {
     ];
     output
         .lines()
-        .find(|line| BEGINNINGS.iter().any(|begin| line.starts_with(begin)))
+        .find(|line| PREFIXES.iter().any(|prefix| line.starts_with(prefix)))
         .map(|line| ToolError::new(ErrorClass::Usage, line))
 }
 
 /// Detects that fortio continued with a smaller payload than requested, so that its results describe a different test.
-pub(crate) fn cut_payload(output: &Output) -> Option<ToolError> {
+pub(crate) fn truncated_payload_error(output: &Output) -> Option<ToolError> {
     output.lines().find_map(|line| {
         let (_, sizes) = line.split_once("Requested size ")?;
-        let (asked, rest) = sizes.split_once(" greater than max size ")?;
-        let (most, _) = rest.split_once(',')?;
+        let (requested, rest) = sizes.split_once(" greater than max size ")?;
+        let (max, _) = rest.split_once(',')?;
         let message = format!(
-            "fortio truncated the payload from {asked} to {most} bytes; raise -maxpayloadsizekb for client and server"
+            "fortio truncated the payload from {requested} to {max} bytes; raise -maxpayloadsizekb for client and server"
         );
         Some(ToolError::new(ErrorClass::Usage, message))
     })
 }
 
-pub(crate) fn abort(output: &Output) -> Option<ToolError> {
-    let last_words = output
+pub(crate) fn abort_error(output: &Output) -> Option<ToolError> {
+    let abort_line = output
         .lines()
         .find(|line| line.starts_with("Aborting because of "))?;
-    if let Some(class) = ErrorClass::of_message(last_words) {
-        return Some(ToolError::new(class, last_words));
+    if let Some(class) = ErrorClass::from_message(abort_line) {
+        return Some(ToolError::new(class, abort_line));
     }
     // The final message is often generic. An earlier message has the cause.
-    Some(reason(output).unwrap_or_else(|| ToolError::no_data(last_words)))
+    Some(first_known_error(output).unwrap_or_else(|| ToolError::no_data(abort_line)))
 }
 
 /// The first logged error that has a known class.
-pub(crate) fn reason(output: &Output) -> Option<ToolError> {
-    output.lines().filter_map(complaint).find_map(|words| {
-        let class = ErrorClass::of_message(&words)?;
-        Some(ToolError::new(class, words))
-    })
+pub(crate) fn first_known_error(output: &Output) -> Option<ToolError> {
+    output
+        .lines()
+        .filter_map(problem_message)
+        .find_map(|message| {
+            let class = ErrorClass::from_message(&message)?;
+            Some(ToolError::new(class, message))
+        })
 }
 
 /// The text of a log line that reports a problem.
-fn complaint(line: &str) -> Option<String> {
+fn problem_message(line: &str) -> Option<String> {
     if let Ok(line) = serde_json::from_str::<Line>(line) {
-        let bad = matches!(line.level.as_str(), "warn" | "err" | "crit" | "fatal");
-        return bad.then(|| match line.err {
+        let is_problem = matches!(line.level.as_str(), "warn" | "err" | "crit" | "fatal");
+        return is_problem.then(|| match line.err {
             Some(err) => format!("{}: {err}", line.msg),
             None => line.msg,
         });
     }
-    let (start, words) = line.split_once("> ")?;
+    let (start, message) = line.split_once("> ")?;
     let level = start.split(' ').nth(1)?;
-    matches!(level, "W" | "E" | "C" | "F").then(|| words.to_owned())
+    matches!(level, "W" | "E" | "C" | "F").then(|| message.to_owned())
 }

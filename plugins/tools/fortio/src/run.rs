@@ -2,12 +2,12 @@
 
 use net_tool::{ErrorClass, Metric, Metrics, Output, ToolError};
 
-use crate::{Kind, log};
+use crate::{Protocol, log};
 
 #[derive(Debug)]
 pub(crate) struct Run {
-    pub(crate) kind: Kind,
-    pub(crate) asked: Asked,
+    pub(crate) kind: Protocol,
+    pub(crate) requested: RequestedLength,
     pub(crate) duration_seconds: f64,
     /// Number of calls. Like the latencies, it includes failed calls.
     pub(crate) calls: u64,
@@ -19,7 +19,7 @@ pub(crate) struct Run {
     /// Pairs of percentile and latency in seconds.
     pub(crate) percentiles: Vec<(f64, f64)>,
     /// Number of calls by return code: a status or -1 for HTTP, `OK` or an error message for TCP.
-    pub(crate) endings: Vec<(String, u64)>,
+    pub(crate) return_codes: Vec<(String, u64)>,
     pub(crate) sent_bytes: Option<u64>,
     pub(crate) received_bytes: Option<u64>,
     /// Total number of connections opened. If it is higher than requested, some connections were lost.
@@ -28,7 +28,7 @@ pub(crate) struct Run {
 
 /// The requested length of the run.
 #[derive(Debug)]
-pub(crate) enum Asked {
+pub(crate) enum RequestedLength {
     Seconds(f64),
     Calls(u64),
     /// fortio's message that the run was interrupted.
@@ -38,23 +38,23 @@ pub(crate) enum Asked {
 
 /// A run counts as interrupted if it lasted less than this fraction of the requested duration. fortio does not report
 /// that.
-const WHOLE_RUN: f64 = 0.9;
+const MIN_DURATION_RATIO: f64 = 0.9;
 
 /// The plan allows 100 percentiles. More than this limit indicates corrupt output.
-const MOST_PERCENTILES: usize = 1_000;
+const MAX_PERCENTILES: usize = 1_000;
 
 impl Run {
     pub(crate) fn metrics(&self, output: &Output) -> Result<Vec<Metric>, ToolError> {
-        self.check_numbers()?;
-        self.check_whole()?;
-        let errors = self.errors()?;
+        self.check_consistency()?;
+        self.check_complete()?;
+        let errors = self.count_errors()?;
         self.check_errors(errors, output)?;
-        let calls = number(self.calls);
+        let calls = to_f64(self.calls);
         let mut metrics = Metrics::default();
         metrics.add("requests_per_second", self.calls_per_second)?;
         metrics.add(
             "successful_requests_per_second",
-            number(self.calls - errors) / self.duration_seconds,
+            to_f64(self.calls - errors) / self.duration_seconds,
         )?;
         for (name, seconds) in [
             ("min", self.min_seconds),
@@ -64,7 +64,7 @@ impl Run {
         ] {
             metrics.add(format!("latency_{name}_seconds"), seconds)?;
         }
-        if self.percentiles.len() > MOST_PERCENTILES {
+        if self.percentiles.len() > MAX_PERCENTILES {
             let message = format!("too many percentiles: {}", self.percentiles.len());
             return Err(ToolError::malformed(message));
         }
@@ -78,29 +78,29 @@ impl Run {
             metrics.add(format!("latency_p{name}_seconds"), seconds)?;
         }
         metrics.add("requests", calls)?;
-        metrics.add("errors", number(errors))?;
-        metrics.add("error_ratio", number(errors) / calls)?;
+        metrics.add("errors", to_f64(errors))?;
+        metrics.add("error_ratio", to_f64(errors) / calls)?;
         metrics.add("duration_seconds", self.duration_seconds)?;
-        metrics.add_some("sent_bytes", self.sent_bytes.map(number))?;
-        metrics.add_some("received_bytes", self.received_bytes.map(number))?;
-        metrics.add_some("connections", self.connections.map(number))?;
+        metrics.add_optional("sent_bytes", self.sent_bytes.map(to_f64))?;
+        metrics.add_optional("received_bytes", self.received_bytes.map(to_f64))?;
+        metrics.add_optional("connections", self.connections.map(to_f64))?;
         Ok(metrics.finish())
     }
 
-    fn errors(&self) -> Result<u64, ToolError> {
+    fn count_errors(&self) -> Result<u64, ToolError> {
         let mut errors = 0;
-        for (ending, calls) in &self.endings {
-            let good = match self.kind {
-                Kind::Tcp => ending == "OK",
-                Kind::Http => {
-                    let status: i64 = ending.parse().map_err(|_| {
-                        ToolError::malformed(format!("invalid HTTP status `{ending}`"))
+        for (code, calls) in &self.return_codes {
+            let is_success = match self.kind {
+                Protocol::Tcp => code == "OK",
+                Protocol::Http => {
+                    let status: i64 = code.parse().map_err(|_| {
+                        ToolError::malformed(format!("invalid HTTP status `{code}`"))
                     })?;
                     // fortio also counts 418 as a success.
                     (200..300).contains(&status) || status == 418
                 }
             };
-            if !good {
+            if !is_success {
                 errors += calls;
             }
         }
@@ -108,22 +108,22 @@ impl Run {
     }
 
     /// Checks that the counts and latencies are consistent with each other, which detects most corrupted digits.
-    fn check_numbers(&self) -> Result<(), ToolError> {
+    fn check_consistency(&self) -> Result<(), ToolError> {
         if self.calls == 0 {
             return Err(ToolError::no_data("the run made 0 calls"));
         }
-        let endings = self
-            .endings
+        let total = self
+            .return_codes
             .iter()
             .try_fold(0_u64, |sum, (_, calls)| sum.checked_add(*calls));
-        if endings != Some(self.calls) {
+        if total != Some(self.calls) {
             let message = format!(
                 "the return code counts do not add up to the number of calls ({})",
                 self.calls
             );
             return Err(ToolError::malformed(message));
         }
-        let rate = number(self.calls) / self.duration_seconds;
+        let rate = to_f64(self.calls) / self.duration_seconds;
         if !rate.is_finite() || (rate - self.calls_per_second).abs() > rate * 0.01 {
             let message = format!(
                 "{} calls in {} s do not match the reported rate of {} req/s",
@@ -142,19 +142,23 @@ impl Run {
         Ok(())
     }
 
-    fn check_whole(&self) -> Result<(), ToolError> {
-        let message = match &self.asked {
-            Asked::Interrupted(words) => words.clone(),
-            Asked::Seconds(asked) if self.duration_seconds < asked * WHOLE_RUN => {
+    fn check_complete(&self) -> Result<(), ToolError> {
+        let message = match &self.requested {
+            RequestedLength::Interrupted(message) => message.clone(),
+            RequestedLength::Seconds(requested)
+                if self.duration_seconds < requested * MIN_DURATION_RATIO =>
+            {
                 format!(
-                    "the run stopped after {}s of {asked}s",
+                    "the run stopped after {}s of {requested}s",
                     self.duration_seconds
                 )
             }
-            Asked::Calls(asked) if self.calls < *asked => {
-                format!("the run stopped after {} of {asked} calls", self.calls)
+            RequestedLength::Calls(requested) if self.calls < *requested => {
+                format!("the run stopped after {} of {requested} calls", self.calls)
             }
-            Asked::Seconds(_) | Asked::Calls(_) | Asked::Unknown => return Ok(()),
+            RequestedLength::Seconds(_) | RequestedLength::Calls(_) | RequestedLength::Unknown => {
+                return Ok(());
+            }
         };
         Err(ToolError::new(ErrorClass::Interrupted, message))
     }
@@ -164,31 +168,30 @@ impl Run {
         if errors == 0 {
             return Ok(());
         }
-        let dominating = self
-            .endings
+        let most_frequent = self
+            .return_codes
             .iter()
-            .filter(|(ending, _)| ending != "OK")
+            .filter(|(code, _)| code != "OK")
             .max_by_key(|(_, calls)| *calls);
-        let (ending, calls) =
-            dominating.map_or(("", 0), |(ending, calls)| (ending.as_str(), *calls));
+        let (code, calls) = most_frequent.map_or(("", 0), |(code, calls)| (code.as_str(), *calls));
         // For HTTP, fortio reports -1 whenever there is no response. Only its log has the reason.
         let reason = match self.kind {
-            Kind::Http if ending == "-1" => log::reason(output),
-            Kind::Http => None,
-            Kind::Tcp => {
-                let mut words = self.endings.iter().map(|(ending, _)| ending.as_str());
-                let refused = words.find(|words| {
-                    ErrorClass::of_message(words) == Some(ErrorClass::ConnectionRefused)
+            Protocol::Http if code == "-1" => log::first_known_error(output),
+            Protocol::Http => None,
+            Protocol::Tcp => {
+                let mut codes = self.return_codes.iter().map(|(code, _)| code.as_str());
+                let connection_refused = codes.find(|message| {
+                    ErrorClass::from_message(message) == Some(ErrorClass::ConnectionRefused)
                 });
-                let words = refused.unwrap_or(ending);
-                ErrorClass::of_message(words).map(|class| ToolError::new(class, words))
+                let message = connection_refused.unwrap_or(code);
+                ErrorClass::from_message(message).map(|class| ToolError::new(class, message))
             }
         };
         if errors == self.calls {
             return Err(match reason {
                 Some(reason) => reason,
                 None => ToolError::no_data(format!(
-                    "all calls failed; {calls} of {} returned `{ending}`",
+                    "all calls failed; {calls} of {} returned `{code}`",
                     self.calls
                 )),
             });
@@ -210,6 +213,6 @@ impl Run {
     clippy::cast_precision_loss,
     reason = "counts of calls and bytes stay below 2^53"
 )]
-pub(crate) fn number(count: u64) -> f64 {
+pub(crate) fn to_f64(count: u64) -> f64 {
     count as f64
 }

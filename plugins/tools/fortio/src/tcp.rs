@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::load::params;
-use crate::{Kind, parse};
+use crate::{Protocol, parse};
 
 params! {
     /// TCP load test with fortio against an echo server. Measures throughput (req/s) and latency.
@@ -28,6 +28,6 @@ impl Tool for FortioTcp {
     }
 
     fn parse(output: &Output) -> Result<Vec<Metric>, ToolError> {
-        parse(output, Kind::Tcp)
+        parse(output, Protocol::Tcp)
     }
 }

@@ -3,12 +3,12 @@
 use fortio::{FortioHttp, FortioTcp};
 use net_tool::{ErrorClass, Exit, Metric, Output, Tool, ToolError};
 
-fn document(kind: &str, asked: &str, exactly: u64, endings: &str) -> String {
+fn document(kind: &str, requested: &str, exactly: u64, return_codes: &str) -> String {
     format!(
         r#"{{
-  "RunType": "{kind}", "RequestedDuration": "{asked}", "ActualQPS": 10, "ActualDuration": 1000000000, "Exactly": {exactly},
+  "RunType": "{kind}", "RequestedDuration": "{requested}", "ActualQPS": 10, "ActualDuration": 1000000000, "Exactly": {exactly},
   "DurationHistogram": {{"Count": 10, "Min": 0.1, "Max": 0.3, "Avg": 0.2, "StdDev": 0.05, "Percentiles": null}},
-  "RetCodes": {endings}
+  "RetCodes": {return_codes}
 }}
 "#
     )
@@ -22,24 +22,24 @@ fn output(stdout: String) -> Output {
     }
 }
 
-fn http(text: String) -> Result<Vec<Metric>, ToolError> {
+fn parse_http(text: String) -> Result<Vec<Metric>, ToolError> {
     FortioHttp::parse(&output(text))
 }
 
 #[test]
-fn a_run_without_percentiles_is_a_run() {
-    let found = http(document("HTTP", "1s", 0, r#"{"200": 9, "418": 1}"#)).unwrap();
-    let errors = found.iter().find(|metric| metric.name == "errors");
+fn parses_run_without_percentiles() {
+    let metrics = parse_http(document("HTTP", "1s", 0, r#"{"200": 9, "418": 1}"#)).unwrap();
+    let errors = metrics.iter().find(|metric| metric.name == "errors");
     assert_eq!(errors.map(|metric| metric.value), Some(0.0));
     assert!(
-        !found
+        !metrics
             .iter()
             .any(|metric| metric.name.starts_with("latency_p"))
     );
 }
 
 #[test]
-fn how_a_run_ended_decides() {
+fn classifies_interrupted_failed_and_malformed_runs() {
     for (text, expected) in [
         (
             document("HTTP", "10s", 0, r#"{"200": 10}"#),
@@ -84,25 +84,26 @@ fn how_a_run_ended_decides() {
             ErrorClass::Malformed,
         ),
     ] {
-        let error = http(text.clone()).unwrap_err();
+        let error = parse_http(text.clone()).unwrap_err();
         assert_eq!(error.class, expected, "{text}: {error}");
     }
 }
 
 #[test]
-fn some_failures_are_part_of_a_result_and_a_lost_server_is_not() {
-    let tcp = |endings: &str| FortioTcp::parse(&output(document("TCP", "1s", 0, endings)));
+fn tolerates_some_failures_but_not_an_unreachable_server() {
+    let tcp =
+        |return_codes: &str| FortioTcp::parse(&output(document("TCP", "1s", 0, return_codes)));
     assert!(tcp(r#"{"OK": 9, "short read": 1}"#).is_ok());
     let lost = tcp(r#"{"OK": 9, "dial tcp h:1: connect: connection refused": 1}"#).unwrap_err();
     assert_eq!(lost.class, ErrorClass::ConnectionLost);
     let lost = tcp(r#"{"dial tcp h:1: connect: connection refused": 10}"#).unwrap_err();
     assert_eq!(lost.class, ErrorClass::ConnectionRefused);
-    let late = tcp(r#"{"read tcp h:1: i/o timeout": 10}"#).unwrap_err();
-    assert_eq!(late.class, ErrorClass::TimedOut);
+    let timed_out = tcp(r#"{"read tcp h:1: i/o timeout": 10}"#).unwrap_err();
+    assert_eq!(timed_out.class, ErrorClass::TimedOut);
 }
 
 #[test]
-fn numbers_that_cannot_be_are_errors() {
+fn rejects_inconsistent_values_and_duplicate_results() {
     let good = document("HTTP", "1s", 0, r#"{"200": 10}"#);
     for (from, to) in [
         ("\"ActualQPS\": 10", "\"ActualQPS\": 100"),
@@ -120,13 +121,13 @@ fn numbers_that_cannot_be_are_errors() {
     ] {
         let bad = good.replacen(from, to, 1);
         assert_ne!(bad, good);
-        assert!(http(bad.clone()).is_err(), "{bad}");
+        assert!(parse_http(bad.clone()).is_err(), "{bad}");
     }
-    assert!(http(format!("{good}{good}")).is_err());
+    assert!(parse_http(format!("{good}{good}")).is_err());
 }
 
 #[test]
-fn lost_json_is_not_made_up_for_by_the_text() {
+fn no_text_fallback_when_json_was_requested() {
     let stderr = "Fortio 1.60.0 running at 100 queries per second, 2->2 procs, for 1s: http://h:1/\n\
         Ended after 1s : 10 calls. qps=10\n\
         Aggregated Function Time : count 10 avg 0.2 +/- 0.05 min 0.1 max 0.3 sum 2\n\
@@ -145,34 +146,35 @@ fn lost_json_is_not_made_up_for_by_the_text() {
 }
 
 #[test]
-fn a_payload_that_was_cut_is_no_result() {
-    let words = "Requested size 300000 greater than max size 262144, using max instead";
+fn truncated_payload_is_usage_error() {
+    let warning = "Requested size 300000 greater than max size 262144, using max instead";
     for line in [
-        format!("09:00:00 W network.go:577> {words}"),
-        format!(r#"{{"level":"warn","msg":"{words}"}}"#),
+        format!("09:00:00 W network.go:577> {warning}"),
+        format!(r#"{{"level":"warn","msg":"{warning}"}}"#),
     ] {
         let run = document("HTTP", "1s", 0, r#"{"200": 10}"#);
-        let error = http(format!("{line}\n{run}")).unwrap_err();
+        let error = parse_http(format!("{line}\n{run}")).unwrap_err();
         assert_eq!(error.class, ErrorClass::Usage);
         assert!(error.message.contains("-maxpayloadsizekb"), "{error}");
     }
 }
 
 #[test]
-fn a_quiet_text_has_its_rate_in_the_last_line() {
+fn derives_rate_and_duration_from_quiet_output() {
     let text = "Fortio 1.60.0 running at 5 queries per second, 2->2 procs, for 2s: http://h:1/\n\
         Aggregated Function Time : count 10 avg 0.2 +/- 0.05 min 0.1 max 0.3 sum 2\n\
         Code 200 : 10 (100.0 %)\nAll done 10 calls (plus 2 warmup) 200 ms avg, 5.0 qps\n";
-    let found = http(text.to_owned()).unwrap();
+    let metrics = parse_http(text.to_owned()).unwrap();
     for (name, value) in [("requests_per_second", 5.0), ("duration_seconds", 2.0)] {
-        let metric = found.iter().find(|metric| metric.name == name);
+        let metric = metrics.iter().find(|metric| metric.name == name);
         assert_eq!(metric.map(|metric| metric.value), Some(value));
     }
     // 10 calls in 7 s are 1.43 req/s.
-    let rounded =
-        |seconds: &str, rate: &str| http(text.replace("2s:", seconds).replace("5.0 qps", rate));
-    let found = rounded("7s:", "1.4 qps").unwrap();
-    let duration = found
+    let rounded = |seconds: &str, rate: &str| {
+        parse_http(text.replace("2s:", seconds).replace("5.0 qps", rate))
+    };
+    let metrics = rounded("7s:", "1.4 qps").unwrap();
+    let duration = metrics
         .iter()
         .find(|metric| metric.name == "duration_seconds");
     assert_eq!(duration.map(|metric| metric.value), Some(7.0));
@@ -186,5 +188,5 @@ fn a_quiet_text_has_its_rate_in_the_last_line() {
         assert!(error.message.contains("-quiet"), "{error:?}");
     }
     // Output with a `Starting at` line is not quiet, so the missing `Ended after` line is an error.
-    assert!(http(format!("Starting at 5 qps\n{text}")).is_err());
+    assert!(parse_http(format!("Starting at 5 qps\n{text}")).is_err());
 }

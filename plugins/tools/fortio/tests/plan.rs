@@ -4,7 +4,7 @@ use fortio::{FortioHttp, FortioTcp, HttpParams, TcpParams};
 use net_tool::{Host, Mesh, Ready, Tool};
 
 #[test]
-fn tcp() {
+fn plans_default_tcp_commands() {
     let host = Host::new("10.0.0.2").unwrap();
     let plan = FortioTcp::plan(&TcpParams::default(), &host).unwrap();
     assert_eq!(
@@ -22,7 +22,7 @@ fn tcp() {
 }
 
 #[test]
-fn http_with_everything_before_the_url() {
+fn passes_http_options_before_url() {
     let params: HttpParams = serde_json::from_str(
         r#"{"requests": 50, "requestsPerSecond": 0, "connections": 2, "payloadBytes": 1024, "uniform": true,
             "jitter": true, "catchUp": false, "keepAlive": false, "http2": true, "path": "/echo?status=503:20"}"#,
@@ -39,18 +39,18 @@ fn http_with_everything_before_the_url() {
 
 /// By default, fortio truncates larger payloads to 256 KiB and reports that only in its log.
 #[test]
-fn large_payloads_are_allowed_on_both_sides() {
+fn raises_payload_limit_on_client_and_server() {
     let host = Host::new("worker-b").unwrap();
     let http = |json: &str| {
         let plan = FortioHttp::plan(&serde_json::from_str(json).unwrap(), &host).unwrap();
-        let ends = |args: &[String], flag: &str| {
-            let at = args.iter().position(|arg| arg == flag)?;
-            args.get(at + 1).cloned()
+        let flag_value = |args: &[String], flag: &str| {
+            let index = args.iter().position(|arg| arg == flag)?;
+            args.get(index + 1).cloned()
         };
         (
-            ends(&plan.client.args, "-maxpayloadsizekb"),
-            ends(&plan.server.args, "-maxpayloadsizekb"),
-            ends(&plan.client.args, "-httpbufferkb"),
+            flag_value(&plan.client.args, "-maxpayloadsizekb"),
+            flag_value(&plan.server.args, "-maxpayloadsizekb"),
+            flag_value(&plan.client.args, "-httpbufferkb"),
         )
     };
     let kib = |kib: &str| Some(kib.to_owned());
@@ -76,7 +76,7 @@ fn large_payloads_are_allowed_on_both_sides() {
 }
 
 #[test]
-fn mistakes_name_their_parameter() {
+fn validation_errors_name_invalid_parameter() {
     let host = Host::new("worker-b").unwrap();
     for (json, key) in [
         (r#"{"durationSeconds": 0}"#, "durationSeconds"),

@@ -3,29 +3,29 @@
 use fortio::{FortioHttp, FortioTcp};
 
 #[test]
-fn every_sample_parses_to_what_its_row_says() {
-    tool_samples::assert_samples::<FortioTcp>();
-    tool_samples::assert_samples::<FortioHttp>();
+fn captured_outputs_parse_as_expected() {
+    tool_samples::assert_parses_samples::<FortioTcp>();
+    tool_samples::assert_parses_samples::<FortioHttp>();
 }
 
 #[test]
-fn outputs_of_other_runs_and_tools_are_refused() {
-    tool_samples::assert_strangers::<FortioTcp>();
-    tool_samples::assert_strangers::<FortioHttp>();
+fn rejects_output_of_other_tools_and_protocols() {
+    tool_samples::assert_rejects_other_benchmarks::<FortioTcp>();
+    tool_samples::assert_rejects_other_benchmarks::<FortioHttp>();
 }
 
 #[test]
-fn damaged_tcp_runs_are_no_numbers() {
-    tool_samples::assert_survives::<FortioTcp>(40_000);
+fn corrupt_tcp_output_yields_no_bogus_metrics() {
+    tool_samples::assert_handles_mutations::<FortioTcp>(40_000);
 }
 
 #[test]
-fn damaged_http_runs_are_no_numbers() {
-    tool_samples::assert_survives::<FortioHttp>(40_000);
+fn corrupt_http_output_yields_no_bogus_metrics() {
+    tool_samples::assert_handles_mutations::<FortioHttp>(40_000);
 }
 
 #[test]
-fn endless_repetition_is_refused() {
-    tool_samples::assert_bounded::<FortioTcp>();
-    tool_samples::assert_bounded::<FortioHttp>();
+fn rejects_huge_repetitive_output() {
+    tool_samples::assert_rejects_large_repetitive_input::<FortioTcp>();
+    tool_samples::assert_rejects_large_repetitive_input::<FortioHttp>();
 }

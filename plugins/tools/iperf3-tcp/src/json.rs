@@ -3,7 +3,7 @@
 use net_tool::{Metric, ToolError, json};
 use serde::Deserialize;
 
-use crate::said;
+use crate::classify_error;
 use crate::summary::{self, End, Start, metrics};
 
 /// The object that `-J` prints. Up to 3.13, `start` repeats some keys for each stream, so only the required keys can be
@@ -25,11 +25,11 @@ struct Event<'a> {
 }
 
 /// Parses the metrics in a text; `None` if it contains no JSON.
-pub(crate) fn find(text: &str) -> Result<Option<Vec<Metric>>, ToolError> {
-    let found = json::scan(text);
-    let objects = match found.objects.as_slice() {
+pub(crate) fn parse(text: &str) -> Result<Option<Vec<Metric>>, ToolError> {
+    let scanned = json::scan(text);
+    let objects = match scanned.objects.as_slice() {
         // Some builds of 3.16 and 3.17 print their result twice.
-        [once, again] if once == again => std::slice::from_ref(once),
+        [first, second] if first == second => std::slice::from_ref(first),
         objects => objects,
     };
     // An error reported by iperf3 takes precedence, even if the rest of the text is corrupt.
@@ -42,15 +42,15 @@ pub(crate) fn find(text: &str) -> Result<Option<Vec<Metric>>, ToolError> {
         }
         let document: Document = serde_json::from_str(object)
             .map_err(|error| ToolError::malformed(format!("invalid iperf3 JSON: {error}")))?;
-        if let Some(words) = &document.error {
-            return Err(said(words));
+        if let Some(message) = &document.error {
+            return Err(classify_error(message));
         }
         documents.push(document);
     }
-    found.check_whole()?;
+    scanned.check_complete()?;
     if !events.is_empty() {
         // --json-stream-full prints all events, and then repeats them as one object.
-        return stream(&events).map(Some);
+        return parse_events(&events).map(Some);
     }
     match documents.as_slice() {
         [] => Ok(None),
@@ -67,16 +67,17 @@ pub(crate) fn find(text: &str) -> Result<Option<Vec<Metric>>, ToolError> {
     }
 }
 
-fn stream(events: &[Event<'_>]) -> Result<Vec<Metric>, ToolError> {
-    let of_kind = |kind: &'static str| events.iter().filter(move |event| event.event == kind);
-    if let Some(error) = of_kind("error").next() {
-        let words: String = serde_json::from_str(error.data.get())
+fn parse_events(events: &[Event<'_>]) -> Result<Vec<Metric>, ToolError> {
+    let events_of_kind =
+        |kind: &'static str| events.iter().filter(move |event| event.event == kind);
+    if let Some(error) = events_of_kind("error").next() {
+        let message: String = serde_json::from_str(error.data.get())
             .map_err(|error| ToolError::malformed(format!("invalid `error` event: {error}")))?;
-        return Err(said(&words));
+        return Err(classify_error(&message));
     }
-    let one = |kind: &'static str| {
-        let mut found = of_kind(kind);
-        match (found.next(), found.next()) {
+    let single_event = |kind: &'static str| {
+        let mut matching = events_of_kind(kind);
+        match (matching.next(), matching.next()) {
             (Some(event), None) => Ok(event.data.get()),
             (None, _) => Err(ToolError::truncated(format!(
                 "the `{kind}` event is missing"
@@ -87,8 +88,9 @@ fn stream(events: &[Event<'_>]) -> Result<Vec<Metric>, ToolError> {
             }
         }
     };
-    let reason = |error: serde_json::Error| ToolError::malformed(format!("invalid event: {error}"));
-    let start: Start = serde_json::from_str(one("start")?).map_err(reason)?;
-    let end: End = serde_json::from_str(one("end")?).map_err(reason)?;
+    let invalid_event =
+        |error: serde_json::Error| ToolError::malformed(format!("invalid event: {error}"));
+    let start: Start = serde_json::from_str(single_event("start")?).map_err(invalid_event)?;
+    let end: End = serde_json::from_str(single_event("end")?).map_err(invalid_event)?;
     metrics(&start, &end)
 }

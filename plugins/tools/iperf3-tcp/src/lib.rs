@@ -28,12 +28,16 @@ impl Tool for Iperf3Tcp {
     fn parse(output: &Output) -> Result<Vec<Metric>, ToolError> {
         output.check()?;
         // Search both streams for error messages: if the streams were merged, all messages are in `stdout`.
-        if let Some(error) = output.lines().filter_map(message).min_by_key(class_of) {
+        if let Some(error) = output
+            .lines()
+            .filter_map(parse_error_line)
+            .min_by_key(error_class)
+        {
             return Err(error);
         }
         // With `--get-server-output`, the client's text may be followed by the server's JSON.
-        let own = output.stdout.split("\nServer JSON output:").next();
-        let metrics = match json::find(own.unwrap_or_default())? {
+        let client_output = output.stdout.split("\nServer JSON output:").next();
+        let metrics = match json::parse(client_output.unwrap_or_default())? {
             Some(metrics) => metrics,
             None => text::parse(&output.stdout)?,
         };
@@ -42,27 +46,32 @@ impl Tool for Iperf3Tcp {
     }
 }
 
-fn class_of(error: &ToolError) -> ErrorClass {
+fn error_class(error: &ToolError) -> ErrorClass {
     error.class
 }
 
 /// Parses a line in which iperf3 reports an error.
-fn message(line: &str) -> Option<ToolError> {
+fn parse_error_line(line: &str) -> Option<ToolError> {
     // `--timestamps` prefixes the line with a timestamp.
-    let error = line.split_once("iperf3: error - ").map(|(_, words)| words);
-    error.or_else(|| line.strip_prefix("iperf3: ")).map(said)
+    let error = line
+        .split_once("iperf3: error - ")
+        .map(|(_, message)| message);
+    error
+        .or_else(|| line.strip_prefix("iperf3: "))
+        .map(classify_error)
 }
 
 /// Classifies an iperf3 error message, which is the same in text and JSON output.
-fn said(words: &str) -> ToolError {
-    let mut error = ToolError::said(words);
+fn classify_error(message: &str) -> ToolError {
+    let mut error = ToolError::from_message(message);
     // Up to 3.12, a failed name lookup is reported with the wrong errno.
-    if words.contains("unable to connect") && words.contains("Resource temporarily unavailable") {
+    if message.contains("unable to connect") && message.contains("Resource temporarily unavailable")
+    {
         error.class = ErrorClass::HostUnresolved;
     } else if error.class == ErrorClass::Malformed {
-        if words.contains("unable to connect") {
+        if message.contains("unable to connect") {
             error.class = ErrorClass::ConnectionRefused;
-        } else if words.contains("unable to") {
+        } else if message.contains("unable to") {
             error.class = ErrorClass::ConnectionLost;
         }
     }

@@ -87,7 +87,7 @@ const MARGIN_SECONDS: u32 = 5;
 
 impl Params {
     pub(crate) fn plan(&self, server: &Host) -> Result<Plan, ParamError> {
-        self.check()?;
+        self.validate()?;
         let port = self.port.to_string();
         // Without --forceflush, the line "Server listening" would stay in a buffer.
         let server_command = command(["-s", "-p", &port, "--forceflush"]);
@@ -109,13 +109,13 @@ impl Params {
         if self.streams > 1 {
             option("-P", self.streams.to_string());
         }
-        let numbers = [
+        let numeric_options = [
             ("-b", self.bitrate_bits_per_second),
             ("-l", self.write_size_bytes.map(u64::from)),
             ("-w", self.window_bytes.map(u64::from)),
             ("-M", self.mss_bytes.map(u64::from)),
         ];
-        for (name, value) in numbers {
+        for (name, value) in numeric_options {
             if let Some(value) = value {
                 option(name, value.to_string());
             }
@@ -157,18 +157,18 @@ impl Params {
         })
     }
 
-    fn check(&self) -> Result<(), ParamError> {
-        ParamError::within("durationSeconds", self.duration_seconds, 1, 86_400)?;
-        ParamError::within("omitSeconds", self.omit_seconds, 0, 60)?;
-        ParamError::within("streams", self.streams, 1, 128)?;
-        ParamError::within(
+    fn validate(&self) -> Result<(), ParamError> {
+        ParamError::check_range("durationSeconds", self.duration_seconds, 1, 86_400)?;
+        ParamError::check_range("omitSeconds", self.omit_seconds, 0, 60)?;
+        ParamError::check_range("streams", self.streams, 1, 128)?;
+        ParamError::check_range(
             "connectTimeoutSeconds",
             self.connect_timeout_seconds,
             1,
             600,
         )?;
-        ParamError::within("port", self.port, 1, u16::MAX)?;
-        let numbers = [
+        ParamError::check_range("port", self.port, 1, u16::MAX)?;
+        let ranges = [
             ("bytes", self.bytes, 1, u64::MAX),
             (
                 "bitrateBitsPerSecond",
@@ -190,18 +190,18 @@ impl Params {
             ),
             ("mssBytes", self.mss_bytes.map(u64::from), 88, 9_216),
         ];
-        for (key, value, least, most) in numbers {
+        for (key, value, min, max) in ranges {
             if let Some(value) = value {
-                ParamError::within(key, value, least, most)?;
+                ParamError::check_range(key, value, min, max)?;
             }
         }
         if let Some(name) = &self.congestion_control {
             let mut bytes = name.bytes();
-            let good = name.len() <= 16
+            let is_valid = name.len() <= 16
                 && bytes.next().is_some_and(|byte| byte.is_ascii_lowercase())
                 && bytes
                     .all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_');
-            if !good {
+            if !is_valid {
                 let message =
                     format!("congestionControl is `{name}`; it must be a name such as `cubic`");
                 return Err(ParamError::new("congestionControl", message));

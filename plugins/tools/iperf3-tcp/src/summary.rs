@@ -38,9 +38,9 @@ pub(crate) struct End {
 /// Up to 3.10, the sums for both directions of `--bidir` have the same keys. The sums for the data that the client sent
 /// come first; the others are renamed here to the keys that newer versions use.
 pub(crate) fn both_directions<'de, D: Deserializer<'de>>(end: D) -> Result<Option<End>, D::Error> {
-    struct Members;
+    struct MembersVisitor;
 
-    impl<'de> Visitor<'de> for Members {
+    impl<'de> Visitor<'de> for MembersVisitor {
         type Value = Map<String, Value>;
 
         fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -59,7 +59,7 @@ pub(crate) fn both_directions<'de, D: Deserializer<'de>>(end: D) -> Result<Optio
         }
     }
 
-    let end = Value::Object(end.deserialize_map(Members)?);
+    let end = Value::Object(end.deserialize_map(MembersVisitor)?);
     End::deserialize(end).map(Some).map_err(D::Error::custom)
 }
 
@@ -104,22 +104,27 @@ struct Cpu {
 }
 
 /// A run counts as interrupted if it lasted less than this fraction of the requested duration.
-const WHOLE_RUN: f64 = 0.9;
+const MIN_DURATION_RATIO: f64 = 0.9;
 
 /// The metrics of a run that reported no error.
 pub(crate) fn metrics(start: &Start, end: &End) -> Result<Vec<Metric>, ToolError> {
     let mut metrics = Metrics::default();
-    let asked_seconds = start.test_start.as_ref().and_then(|test| test.duration);
+    let requested_seconds = start.test_start.as_ref().and_then(|test| test.duration);
     let received = match (&end.sum_received, &end.sum) {
         (Some(received), _) => received,
         // Before 3.11, UDP has one sum for each direction, with the sender's rate.
         (None, Some(sum)) => {
-            return sum_alone(metrics, sum, end.sum_bidir_reverse.as_ref(), asked_seconds);
+            return legacy_udp_metrics(
+                metrics,
+                sum,
+                end.sum_bidir_reverse.as_ref(),
+                requested_seconds,
+            );
         }
         (None, None) => return Err(ToolError::no_data("iperf3 reported no totals")),
     };
-    received.check("sum_received", ROUNDED)?;
-    whole(received, asked_seconds)?;
+    received.check("sum_received", RATE_TOLERANCE)?;
+    check_complete(received, requested_seconds)?;
     if received.bytes == 0.0 {
         return Err(ToolError::no_data("0 bytes received"));
     }
@@ -127,17 +132,17 @@ pub(crate) fn metrics(start: &Start, end: &End) -> Result<Vec<Metric>, ToolError
     metrics.add("received_bytes", received.bytes)?;
     metrics.add("duration_seconds", received.seconds)?;
     if let Some(sent) = &end.sum_sent {
-        sent.check("sum_sent", ROUNDED)?;
+        sent.check("sum_sent", RATE_TOLERANCE)?;
         // A receiver reports 0 bytes sent, because it does not know the number.
         if sent.bytes > 0.0 {
             metrics.add("sent_bandwidth_bits_per_second", sent.bits_per_second)?;
             metrics.add("sent_bytes", sent.bytes)?;
-            metrics.add_some("retransmits", known(sent.retransmits))?;
+            metrics.add_optional("retransmits", known_count(sent.retransmits))?;
         }
     }
-    reverse(&mut metrics, end)?;
-    datagrams(&mut metrics, received)?;
-    round_trips(&mut metrics, &end.streams)?;
+    add_reverse_metrics(&mut metrics, end)?;
+    add_udp_metrics(&mut metrics, received)?;
+    add_rtt_metrics(&mut metrics, &end.streams)?;
     if let Some(cpu) = &end.cpu_utilization_percent {
         let local = [cpu.host_total, cpu.host_user, cpu.host_system];
         let remote = [cpu.remote_total, cpu.remote_user, cpu.remote_system];
@@ -152,11 +157,11 @@ pub(crate) fn metrics(start: &Start, end: &End) -> Result<Vec<Metric>, ToolError
 }
 
 /// Adds the metrics for the reverse direction of `--bidir`.
-fn reverse(metrics: &mut Metrics, end: &End) -> Result<(), ToolError> {
+fn add_reverse_metrics(metrics: &mut Metrics, end: &End) -> Result<(), ToolError> {
     let Some(received) = &end.sum_received_bidir_reverse else {
         return Ok(());
     };
-    received.check("sum_received_bidir_reverse", ROUNDED)?;
+    received.check("sum_received_bidir_reverse", RATE_TOLERANCE)?;
     if received.bytes == 0.0 {
         return Err(ToolError::no_data(
             "0 bytes received in the reverse direction",
@@ -167,24 +172,24 @@ fn reverse(metrics: &mut Metrics, end: &End) -> Result<(), ToolError> {
         received.bits_per_second,
     )?;
     let sent = end.sum_sent_bidir_reverse.as_ref();
-    let retransmits = sent.and_then(|sent| known(sent.retransmits));
-    metrics.add_some("reverse_retransmits", retransmits)
+    let retransmits = sent.and_then(|sent| known_count(sent.retransmits));
+    metrics.add_optional("reverse_retransmits", retransmits)
 }
 
 /// Adds the UDP-only metrics.
-fn datagrams(metrics: &mut Metrics, sum: &Sum) -> Result<(), ToolError> {
-    metrics.add_some("jitter_seconds", sum.jitter_ms.map(|ms| ms / 1e3))?;
-    let (Some(lost), Some(packets)) = (known(sum.lost_packets), sum.packets) else {
+fn add_udp_metrics(metrics: &mut Metrics, sum: &Sum) -> Result<(), ToolError> {
+    metrics.add_optional("jitter_seconds", sum.jitter_ms.map(|ms| ms / 1e3))?;
+    let (Some(lost), Some(packets)) = (known_count(sum.lost_packets), sum.packets) else {
         return Ok(());
     };
     metrics.add("lost_packets", lost)?;
     metrics.add("packets", packets)?;
-    metrics.add_some("lost_ratio", sum.lost_percent.map(|percent| percent / 1e2))
+    metrics.add_optional("lost_ratio", sum.lost_percent.map(|percent| percent / 1e2))
 }
 
 /// Adds the round-trip times of the streams on which the client sends. For other streams the client does not know the
 /// TCP state, and reports 0.
-fn round_trips(metrics: &mut Metrics, streams: &[Stream]) -> Result<(), ToolError> {
+fn add_rtt_metrics(metrics: &mut Metrics, streams: &[Stream]) -> Result<(), ToolError> {
     let sending: Vec<_> = streams
         .iter()
         .filter_map(|stream| stream.sender.as_ref())
@@ -203,34 +208,34 @@ fn round_trips(metrics: &mut Metrics, streams: &[Stream]) -> Result<(), ToolErro
         let mean_us = means.iter().sum::<f64>() / means.len() as f64;
         metrics.add("rtt_mean_seconds", mean_us / 1e6)?;
     }
-    let least = values(|sender| sender.min_rtt).into_iter().reduce(f64::min);
-    let most = values(|sender| sender.max_rtt).into_iter().reduce(f64::max);
-    metrics.add_some("rtt_min_seconds", least.map(|us| us / 1e6))?;
-    metrics.add_some("rtt_max_seconds", most.map(|us| us / 1e6))
+    let min_us = values(|sender| sender.min_rtt).into_iter().reduce(f64::min);
+    let max_us = values(|sender| sender.max_rtt).into_iter().reduce(f64::max);
+    metrics.add_optional("rtt_min_seconds", min_us.map(|us| us / 1e6))?;
+    metrics.add_optional("rtt_max_seconds", max_us.map(|us| us / 1e6))
 }
 
 /// Returns the metrics of a UDP run before 3.11, including the reverse direction of `--bidir`.
-fn sum_alone(
+fn legacy_udp_metrics(
     mut metrics: Metrics,
     sum: &Sum,
-    back: Option<&Sum>,
-    asked_seconds: Option<f64>,
+    reverse_sum: Option<&Sum>,
+    requested_seconds: Option<f64>,
 ) -> Result<Vec<Metric>, ToolError> {
-    whole(sum, asked_seconds)?;
-    metrics.add("bandwidth_bits_per_second", sum.arrived()?)?;
+    check_complete(sum, requested_seconds)?;
+    metrics.add("bandwidth_bits_per_second", sum.received_rate()?)?;
     metrics.add("duration_seconds", sum.seconds)?;
     metrics.add("sent_bandwidth_bits_per_second", sum.bits_per_second)?;
     metrics.add("sent_bytes", sum.bytes)?;
-    let back = back.map(Sum::arrived).transpose()?;
-    metrics.add_some("reverse_bandwidth_bits_per_second", back)?;
-    datagrams(&mut metrics, sum)?;
+    let reverse_rate = reverse_sum.map(Sum::received_rate).transpose()?;
+    metrics.add_optional("reverse_bandwidth_bits_per_second", reverse_rate)?;
+    add_udp_metrics(&mut metrics, sum)?;
     Ok(metrics.finish())
 }
 
-fn whole(sum: &Sum, asked_seconds: Option<f64>) -> Result<(), ToolError> {
-    match asked_seconds {
-        Some(asked) if sum.seconds < asked * WHOLE_RUN => {
-            let message = format!("the run stopped after {} of {asked} s", sum.seconds);
+fn check_complete(sum: &Sum, requested_seconds: Option<f64>) -> Result<(), ToolError> {
+    match requested_seconds {
+        Some(requested) if sum.seconds < requested * MIN_DURATION_RATIO => {
+            let message = format!("the run stopped after {} of {requested} s", sum.seconds);
             Err(ToolError::new(ErrorClass::Interrupted, message))
         }
         _ => Ok(()),
@@ -238,26 +243,26 @@ fn whole(sum: &Sum, asked_seconds: Option<f64>) -> Result<(), ToolError> {
 }
 
 /// Filters out the -1 that means "unknown".
-fn known(count: Option<f64>) -> Option<f64> {
+fn known_count(count: Option<f64>) -> Option<f64> {
     count.filter(|&count| count >= 0.0)
 }
 
 /// Allowed relative difference between a rate and bytes divided by time. Most corrupted digits cause a larger
 /// difference.
-const ROUNDED: f64 = 0.01;
+const RATE_TOLERANCE: f64 = 0.01;
 /// The tolerance if the time is the receiver's and the rate is the sender's: one side finishes up to tens of
 /// milliseconds later.
-const OTHER_TIME: f64 = 0.1;
+const CROSS_HOST_RATE_TOLERANCE: f64 = 0.1;
 
 impl Sum {
     /// Checks that rate, bytes and time are consistent.
-    fn check(&self, name: &str, most: f64) -> Result<(), ToolError> {
+    fn check(&self, name: &str, tolerance: f64) -> Result<(), ToolError> {
         if self.bytes == 0.0 && self.bits_per_second == 0.0 {
             return Ok(());
         }
         let rate = self.bytes * 8.0 / self.seconds;
-        let fits = (self.bits_per_second - rate).abs() <= rate * most;
-        if self.seconds > 0.0 && fits {
+        let is_consistent = (self.bits_per_second - rate).abs() <= rate * tolerance;
+        if self.seconds > 0.0 && is_consistent {
             return Ok(());
         }
         Err(ToolError::malformed(format!(
@@ -268,9 +273,9 @@ impl Sum {
 
     /// The receive rate, computed from a sum with the sender's bytes and rate and the receiver's losses. All datagrams
     /// have the same size, so the lost fraction can be subtracted from the send rate.
-    fn arrived(&self) -> Result<f64, ToolError> {
-        self.check("sum", OTHER_TIME)?;
-        let (Some(lost), Some(packets)) = (known(self.lost_packets), self.packets) else {
+    fn received_rate(&self) -> Result<f64, ToolError> {
+        self.check("sum", CROSS_HOST_RATE_TOLERANCE)?;
+        let (Some(lost), Some(packets)) = (known_count(self.lost_packets), self.packets) else {
             return Err(ToolError::no_data("iperf3 reported no received datagrams"));
         };
         if packets <= 0.0 || lost >= packets {

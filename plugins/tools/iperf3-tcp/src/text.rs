@@ -5,14 +5,14 @@
 use net_tool::{Metric, Metrics, ToolError, number::decimal};
 
 /// Maximum number of opening brackets to try as the start of a row: a title or timestamp may contain brackets too.
-const MOST_BRACKETS: usize = 4;
+const MAX_BRACKETS: usize = 4;
 
 struct Row<'a> {
     /// `[5]` or `[SUM]`.
     id: &'a str,
     /// True for `[RX-C]`, the reverse direction of `--bidir`.
     reverse: bool,
-    sends: bool,
+    is_sender: bool,
     seconds: f64,
     bits_per_second: f64,
     /// The words between the rate and the last word.
@@ -21,22 +21,22 @@ struct Row<'a> {
 
 pub(crate) fn parse(text: &str) -> Result<Vec<Metric>, ToolError> {
     let mut rows = Vec::new();
-    let (mut known, mut done, mut is_of_server) = (false, false, false);
+    let (mut started, mut done, mut in_server_output) = (false, false, false);
     for line in text.lines() {
-        let (begins, ends) = (
+        let (is_start, is_end) = (
             line.contains("Connecting to host "),
             line.ends_with("iperf Done."),
         );
-        if begins && known || ends && done {
+        if is_start && started || is_end && done {
             return Err(ToolError::malformed(
                 "the output contains more than one result",
             ));
         }
-        known |= begins;
-        done |= ends;
+        started |= is_start;
+        done |= is_end;
         // `--get-server-output` adds the server's text before the last line.
-        is_of_server = !ends && (is_of_server || line.ends_with("Server output:"));
-        if is_of_server {
+        in_server_output = !is_end && (in_server_output || line.ends_with("Server output:"));
+        if in_server_output {
             continue;
         }
         if line.contains("Server listening on") {
@@ -44,25 +44,25 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Metric>, ToolError> {
                 "expected client output, but found server output",
             ));
         }
-        if known && (line.ends_with("sender") || line.ends_with("receiver")) {
-            let mut starts = line.match_indices('[').take(MOST_BRACKETS);
-            let row = starts.find_map(|(at, _)| row(line.get(at..)?));
+        if started && (line.ends_with("sender") || line.ends_with("receiver")) {
+            let mut starts = line.match_indices('[').take(MAX_BRACKETS);
+            let row = starts.find_map(|(start, _)| parse_row(line.get(start..)?));
             rows.push(row.ok_or_else(|| {
                 ToolError::malformed(format!("cannot parse summary row: {}", line.trim()))
             })?);
         }
     }
-    if !known {
+    if !started {
         let first = text.lines().next().unwrap_or_default();
         if text.trim_start().starts_with("Usage:") {
-            return Err(ToolError::said(first));
+            return Err(ToolError::from_message(first));
         }
         return Err(ToolError::malformed(format!("not iperf3 output: {first}")));
     }
     if !done {
         return Err(ToolError::truncated("the last line is not `iperf Done.`"));
     }
-    let received = total(&rows, false, false)?
+    let received = find_summary_row(&rows, false, false)?
         .ok_or_else(|| ToolError::malformed("the output has no `receiver` summary row"))?;
     if received.bits_per_second == 0.0 {
         return Err(ToolError::no_data("0 bytes received"));
@@ -70,11 +70,11 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Metric>, ToolError> {
     let mut metrics = Metrics::default();
     metrics.add("bandwidth_bits_per_second", received.bits_per_second)?;
     metrics.add("duration_seconds", received.seconds)?;
-    if let Some(sent) = total(&rows, false, true)? {
+    if let Some(sent) = find_summary_row(&rows, false, true)? {
         metrics.add("sent_bandwidth_bits_per_second", sent.bits_per_second)?;
-        metrics.add_some("retransmits", sent.retransmits())?;
+        metrics.add_optional("retransmits", sent.retransmits())?;
     }
-    if let Some(received) = total(&rows, true, false)? {
+    if let Some(received) = find_summary_row(&rows, true, false)? {
         if received.bits_per_second == 0.0 {
             return Err(ToolError::no_data(
                 "0 bytes received in the reverse direction",
@@ -85,22 +85,22 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Metric>, ToolError> {
             received.bits_per_second,
         )?;
     }
-    if let Some(sent) = total(&rows, true, true)? {
-        metrics.add_some("reverse_retransmits", sent.retransmits())?;
+    if let Some(sent) = find_summary_row(&rows, true, true)? {
+        metrics.add_optional("reverse_retransmits", sent.retransmits())?;
     }
-    received.datagrams(&mut metrics)?;
+    received.add_udp_metrics(&mut metrics)?;
     Ok(metrics.finish())
 }
 
 /// The row for one direction and side: `[SUM]` if there are several streams.
-fn total<'a, 'b>(
+fn find_summary_row<'a, 'b>(
     rows: &'a [Row<'b>],
     reverse: bool,
-    sends: bool,
+    is_sender: bool,
 ) -> Result<Option<&'a Row<'b>>, ToolError> {
     let rows: Vec<_> = rows
         .iter()
-        .filter(|row| row.reverse == reverse && row.sends == sends)
+        .filter(|row| row.reverse == reverse && row.is_sender == is_sender)
         .collect();
     let sums: Vec<_> = rows.iter().copied().filter(|row| row.id == "SUM").collect();
     match (sums.as_slice(), rows.as_slice()) {
@@ -112,7 +112,7 @@ fn total<'a, 'b>(
 }
 
 /// `[  5]   0.00-2.00   sec  3.32 GBytes  14.2 Gbits/sec    5             sender`
-fn row(line: &str) -> Option<Row<'_>> {
+fn parse_row(line: &str) -> Option<Row<'_>> {
     let (id, rest) = line.strip_prefix('[')?.split_once(']')?;
     let id = id.trim();
     if id != "SUM" && id.parse::<u32>().is_err() {
@@ -141,7 +141,7 @@ fn row(line: &str) -> Option<Row<'_>> {
     else {
         return None;
     };
-    let sends = match *side {
+    let is_sender = match *side {
         "sender" => true,
         "receiver" => false,
         _ => return None,
@@ -154,24 +154,24 @@ fn row(line: &str) -> Option<Row<'_>> {
     Some(Row {
         id,
         reverse,
-        sends,
+        is_sender,
         seconds,
-        bits_per_second: decimal(rate)? * bits_of(rate_unit.strip_suffix("/sec")?)?,
+        bits_per_second: decimal(rate)? * bits_per_unit(rate_unit.strip_suffix("/sec")?)?,
         rest: rest.to_vec(),
     })
 }
 
 /// Bits per unit. Prefixes are powers of 1000 for bits, and powers of 1024 for bytes.
-fn bits_of(unit: &str) -> Option<f64> {
-    let (prefix, step, bits) = match (unit.strip_suffix("bits"), unit.strip_suffix("Bytes")) {
+fn bits_per_unit(unit: &str) -> Option<f64> {
+    let (prefix, base, bits) = match (unit.strip_suffix("bits"), unit.strip_suffix("Bytes")) {
         (Some(prefix), _) => (prefix, 1e3_f64, 1.0),
         (_, Some(prefix)) => (prefix, 1024.0, 8.0),
         _ => return None,
     };
     let power = ["", "K", "M", "G", "T"]
         .iter()
-        .position(|known| *known == prefix)?;
-    Some(bits * step.powi(i32::try_from(power).ok()?))
+        .position(|candidate| *candidate == prefix)?;
+    Some(bits * base.powi(i32::try_from(power).ok()?))
 }
 
 impl Row<'_> {
@@ -184,15 +184,15 @@ impl Row<'_> {
     }
 
     /// Adds the UDP metrics that follow the rate: `0.006 ms  0/77 (0%)`.
-    fn datagrams(&self, metrics: &mut Metrics) -> Result<(), ToolError> {
+    fn add_udp_metrics(&self, metrics: &mut Metrics) -> Result<(), ToolError> {
         let [jitter_ms, "ms", counts, _percent] = self.rest.as_slice() else {
             return Ok(());
         };
-        let wrong = || ToolError::malformed("cannot parse the UDP columns of the summary row");
-        let (lost, packets) = counts.split_once('/').ok_or_else(wrong)?;
-        let jitter_ms = decimal(jitter_ms).ok_or_else(wrong)?;
-        let lost = decimal(lost).ok_or_else(wrong)?;
-        let packets = decimal(packets).ok_or_else(wrong)?;
+        let invalid = || ToolError::malformed("cannot parse the UDP columns of the summary row");
+        let (lost, packets) = counts.split_once('/').ok_or_else(invalid)?;
+        let jitter_ms = decimal(jitter_ms).ok_or_else(invalid)?;
+        let lost = decimal(lost).ok_or_else(invalid)?;
+        let packets = decimal(packets).ok_or_else(invalid)?;
         metrics.add("jitter_seconds", jitter_ms / 1e3)?;
         metrics.add("lost_packets", lost)?;
         metrics.add("packets", packets)?;

@@ -8,7 +8,7 @@ fn plan(params: &Params) -> Result<Plan, ParamError> {
 }
 
 #[test]
-fn nothing_asked_for_is_ten_seconds_over_one_connection() {
+fn default_plan_is_ten_seconds_with_one_connection() {
     let plan = plan(&Params::default()).unwrap();
     assert_eq!(plan.server.program, "iperf3");
     assert_eq!(plan.server.args.join(" "), "-s -p 5201 --forceflush");
@@ -26,7 +26,7 @@ fn nothing_asked_for_is_ten_seconds_over_one_connection() {
 }
 
 #[test]
-fn everything_asked_for_is_passed_on() {
+fn passes_all_parameters_to_client() {
     let params = serde_json::from_str(
         r#"{"bytes": 1000, "streams": 4, "direction": "bidirectional", "bitrateBitsPerSecond": 10000000,
             "writeSizeBytes": 8192, "windowBytes": 65536, "mssBytes": 1400, "congestionControl": "cubic",
@@ -43,7 +43,7 @@ fn everything_asked_for_is_passed_on() {
 }
 
 #[test]
-fn mistakes_name_their_parameter() {
+fn validation_errors_name_invalid_parameter() {
     for (json, key) in [
         (r#"{"streams": 0}"#, "streams"),
         (r#"{"streams": 129}"#, "streams"),

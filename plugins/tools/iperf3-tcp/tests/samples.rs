@@ -3,21 +3,21 @@
 use iperf3_tcp::Iperf3Tcp;
 
 #[test]
-fn every_sample_parses_to_what_its_row_says() {
-    tool_samples::assert_samples::<Iperf3Tcp>();
+fn captured_outputs_parse_as_expected() {
+    tool_samples::assert_parses_samples::<Iperf3Tcp>();
 }
 
 #[test]
-fn outputs_of_other_tools_are_refused() {
-    tool_samples::assert_strangers::<Iperf3Tcp>();
+fn rejects_output_of_other_tools() {
+    tool_samples::assert_rejects_other_benchmarks::<Iperf3Tcp>();
 }
 
 #[test]
-fn damaged_outputs_are_no_numbers() {
-    tool_samples::assert_survives::<Iperf3Tcp>(40_000);
+fn corrupt_output_yields_no_bogus_metrics() {
+    tool_samples::assert_handles_mutations::<Iperf3Tcp>(40_000);
 }
 
 #[test]
-fn endless_repetition_is_refused() {
-    tool_samples::assert_bounded::<Iperf3Tcp>();
+fn rejects_huge_repetitive_output() {
+    tool_samples::assert_rejects_large_repetitive_input::<Iperf3Tcp>();
 }

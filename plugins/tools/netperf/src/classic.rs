@@ -4,40 +4,40 @@
 use net_tool::ToolError;
 
 use crate::args::Args;
-use crate::fields::{Fields, Kind, is_numbers};
-use crate::message::{is_banner, is_remark};
+use crate::errors::{is_banner, is_ignored_line};
+use crate::fields::{Fields, TestKind, is_numeric_row};
 
 /// Parses the result; `None` if the text has a different layout.
-pub(crate) fn read(
+pub(crate) fn parse(
     text: &str,
-    kind: Kind,
+    kind: TestKind,
     args: &Args,
     banner: Option<&str>,
-    selected: bool,
+    has_selectors: bool,
 ) -> Result<Option<Fields>, ToolError> {
-    let titles: Vec<_> = text
+    let headers: Vec<_> = text
         .lines()
-        .filter(|line| !is_remark(line) && !is_banner(line) && !is_numbers(line))
+        .filter(|line| !is_ignored_line(line) && !is_banner(line) && !is_numeric_row(line))
         .collect();
-    let own_titles = titles.iter().any(|line| line.contains("Socket"));
+    let has_classic_headers = headers.iter().any(|line| line.contains("Socket"));
     // Numbers under other headers, or with selected columns, are not a classic table.
-    if banner.is_some() && !own_titles || banner.is_none() && selected {
+    if banner.is_some() && !has_classic_headers || banner.is_none() && has_selectors {
         return Ok(None);
     }
     let (width, width_with_cpu) = match kind {
-        Kind::RequestResponse => (6, 10),
-        Kind::Stream => (5, 9),
+        TestKind::RequestResponse => (6, 10),
+        TestKind::Stream => (5, 9),
     };
     let rows: Vec<Vec<&str>> = text
         .lines()
-        .filter(|line| is_numbers(line))
+        .filter(|line| is_numeric_row(line))
         .map(|line| line.split_whitespace().collect())
         .collect();
     let mut results = rows
         .iter()
         .enumerate()
         .filter(|(_, row)| row.len() == width || row.len() == width_with_cpu);
-    let Some((place, row)) = results.next() else {
+    let Some((index, row)) = results.next() else {
         return Ok(None);
     };
     if results.next().is_some() {
@@ -46,11 +46,11 @@ pub(crate) fn read(
         ));
     }
     let mut fields = Fields::default();
-    fields.classic = true;
+    fields.is_classic = true;
     let cpu = match (kind, row.as_slice()) {
-        (Kind::RequestResponse, [_, _, _, _, elapsed, rate, cpu @ ..]) => {
+        (TestKind::RequestResponse, [_, _, _, _, elapsed, rate, cpu @ ..]) => {
             // A second row has the peer's socket sizes. If it is missing, the first row may be truncated.
-            if rows.get(place + 1).is_none_or(|next| next.len() != 2) {
+            if rows.get(index + 1).is_none_or(|next| next.len() != 2) {
                 return Err(ToolError::truncated(
                     "the second row of the result table is missing",
                 ));
@@ -59,15 +59,15 @@ pub(crate) fn read(
             fields.insert("TRANSACTION_RATE", rate)?;
             let burst = match banner {
                 Some(banner) => !banner.trim_end().ends_with("first burst 0"),
-                None => !args.known || args.burst(),
+                None => !args.available || args.is_burst(),
             };
             fields.insert("BURST_SIZE", if burst { "" } else { "0" })?;
             cpu
         }
-        (Kind::Stream, [_, _, _, elapsed, throughput, cpu @ ..]) => {
+        (TestKind::Stream, [_, _, _, elapsed, throughput, cpu @ ..]) => {
             fields.insert("ELAPSED_TIME", elapsed)?;
             fields.insert("THROUGHPUT", throughput)?;
-            let unit = titles
+            let unit = headers
                 .iter()
                 .find_map(|line| line.split_once("secs."))
                 .and_then(|(_, rest)| rest.split_whitespace().next());

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use net_tool::{ErrorClass, Exit, Output, ToolError, number::decimal};
 
 use crate::args::{Args, Layout};
-use crate::message::{is_banner, message};
-use crate::{classic, titled};
+use crate::errors::{find_error, is_banner};
+use crate::{classic, tabular};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum TestKind {
     RequestResponse,
     Stream,
 }
@@ -19,7 +19,7 @@ pub(crate) enum Kind {
 pub(crate) struct Fields {
     values: BTreeMap<String, String>,
     /// True if the result is a classic table.
-    pub(crate) classic: bool,
+    pub(crate) is_classic: bool,
 }
 
 impl Fields {
@@ -54,22 +54,26 @@ impl Fields {
     }
 }
 
-pub(crate) fn read(output: &Output, kind: Kind, args: &Args) -> Result<Fields, ToolError> {
+pub(crate) fn parse_fields(
+    output: &Output,
+    kind: TestKind,
+    args: &Args,
+) -> Result<Fields, ToolError> {
     output.check()?;
-    if let Some(error) = message(output) {
+    if let Some(error) = find_error(output) {
         return Err(error);
     }
     let text = &output.stdout;
     let selectors = args.selectors();
-    let banner = one_banner(text, kind)?;
+    let banner = find_single_banner(text, kind)?;
     let has_keys = text.lines().any(is_key_value);
     let fields = if has_keys {
-        key_values(text)?
-    } else if let Some(fields) = classic::read(text, kind, args, banner, selectors.is_some())? {
+        parse_key_values(text)?
+    } else if let Some(fields) = classic::parse(text, kind, args, banner, selectors.is_some())? {
         fields
-    } else if let Some(fields) = titled::read(text, selectors.as_ref())? {
+    } else if let Some(fields) = tabular::parse(text, selectors.as_ref())? {
         fields
-    } else if banner.is_some() || text.lines().any(is_numbers) {
+    } else if banner.is_some() || text.lines().any(is_numeric_row) {
         return Err(ToolError::truncated("the output contains no result"));
     } else {
         let first = output.lines().find(|line| !line.trim().is_empty());
@@ -80,14 +84,15 @@ pub(crate) fn read(output: &Output, kind: Kind, args: &Args) -> Result<Fields, T
     let last_selector = last_selector.map(String::as_str);
     // Without selectors, only the end of the text can show that nothing is missing.
     let has_end = !has_keys || selectors.is_some() || fields.text("ELAPSED_TIME").is_some();
-    let is_all = text.ends_with('\n') || has_end && is_whole(text, kind, has_keys, last_selector);
-    if !is_all {
+    let is_complete = text.ends_with('\n')
+        || has_end && is_last_value_complete(text, kind, has_keys, last_selector);
+    if !is_complete {
         return Err(ToolError::truncated("the last line is incomplete"));
     }
     if let Some((layout, selectors)) = &selectors
         && (*layout == Layout::KeyValue) == has_keys
     {
-        complete(&fields, selectors)?;
+        check_selectors(&fields, selectors)?;
     }
     match fields.text("PROTOCOL") {
         None | Some("TCP") => {}
@@ -101,7 +106,12 @@ pub(crate) fn read(output: &Output, kind: Kind, args: &Args) -> Result<Fields, T
 
 /// True if the last value of a text is complete. Editors may drop the final newline, so the value itself is checked:
 /// decimals have at least two fractional digits, and the last number in a stream table is a decimal.
-fn is_whole(text: &str, kind: Kind, has_keys: bool, last_selector: Option<&str>) -> bool {
+fn is_last_value_complete(
+    text: &str,
+    kind: TestKind,
+    has_keys: bool,
+    last_selector: Option<&str>,
+) -> bool {
     let last = text
         .rsplit([' ', '=', ',', '\n'])
         .next()
@@ -115,14 +125,14 @@ fn is_whole(text: &str, kind: Kind, has_keys: bool, last_selector: Option<&str>)
     match last.split_once('.') {
         Some((_, digits)) => digits.len() >= 2,
         // A decimal that is truncated before its point looks like an integer.
-        None if name.is_some_and(has_point) => false,
-        None => has_keys || kind != Kind::Stream || last.parse::<u64>().is_err(),
+        None if name.is_some_and(is_decimal_selector) => false,
+        None => has_keys || kind != TestKind::Stream || last.parse::<u64>().is_err(),
     }
 }
 
 /// True for selectors whose values netperf prints with a decimal point.
-fn has_point(name: &str) -> bool {
-    const ENDS: [&str; 6] = [
+fn is_decimal_selector(name: &str) -> bool {
+    const SUFFIXES: [&str; 6] = [
         "_RATE",
         "_TIME",
         "_UTIL",
@@ -130,24 +140,24 @@ fn has_point(name: &str) -> bool {
         "STDDEV_LATENCY",
         "THROUGHPUT",
     ];
-    ENDS.iter().any(|end| name.ends_with(end))
+    SUFFIXES.iter().any(|suffix| name.ends_with(suffix))
 }
 
 /// Rejects a run that is shorter than requested. netperf does not report that it was interrupted, for example by
 /// SIGINT.
-pub(crate) fn whole_run(fields: &Fields, args: &Args) -> Result<(), ToolError> {
+pub(crate) fn check_duration(fields: &Fields, args: &Args) -> Result<(), ToolError> {
     let elapsed = fields.number("ELAPSED_TIME")?;
-    if let (Some(elapsed), Some(asked)) = (elapsed, args.seconds())
-        && elapsed < asked * 0.9
+    if let (Some(elapsed), Some(requested)) = (elapsed, args.seconds())
+        && elapsed < requested * 0.9
     {
-        let message = format!("the run stopped after {elapsed} of {asked} s");
+        let message = format!("the run stopped after {elapsed} of {requested} s");
         return Err(ToolError::new(ErrorClass::Interrupted, message));
     }
     Ok(())
 }
 
 /// Rejects the results if netperf failed with an unrecognised message.
-pub(crate) fn exit(output: &Output) -> Result<(), ToolError> {
+pub(crate) fn check_exit_status(output: &Output) -> Result<(), ToolError> {
     match output.exit {
         Exit::Code(_) => output.check_exit_code(),
         _ => Ok(()),
@@ -156,19 +166,19 @@ pub(crate) fn exit(output: &Output) -> Result<(), ToolError> {
 
 /// True for `NAME=value` with an upper-case name.
 pub(crate) fn is_key_value(line: &str) -> bool {
-    key_value(line).is_some()
+    parse_key_value(line).is_some()
 }
 
-fn key_value(line: &str) -> Option<(&str, &str)> {
+fn parse_key_value(line: &str) -> Option<(&str, &str)> {
     let (name, value) = line.split_once('=')?;
-    let good = name.starts_with(|first: char| first.is_ascii_uppercase())
+    let is_valid = name.starts_with(|first: char| first.is_ascii_uppercase())
         && name
             .bytes()
             .all(|byte| byte.is_ascii_uppercase() || byte.is_ascii_digit() || byte == b'_');
-    good.then_some((name, value))
+    is_valid.then_some((name, value))
 }
 
-pub(crate) fn is_numbers(line: &str) -> bool {
+pub(crate) fn is_numeric_row(line: &str) -> bool {
     let mut words = line.split_whitespace().peekable();
     words.peek().is_some()
         && words.all(|word| {
@@ -177,9 +187,9 @@ pub(crate) fn is_numbers(line: &str) -> bool {
         })
 }
 
-fn key_values(text: &str) -> Result<Fields, ToolError> {
+fn parse_key_values(text: &str) -> Result<Fields, ToolError> {
     let mut fields = Fields::default();
-    for (name, value) in text.lines().filter_map(key_value) {
+    for (name, value) in text.lines().filter_map(parse_key_value) {
         fields.insert(name, value)?;
     }
     Ok(fields)
@@ -187,14 +197,15 @@ fn key_values(text: &str) -> Result<Fields, ToolError> {
 
 /// Checks that all selected values are present; otherwise the output was truncated. netperf omits selectors that it
 /// does not know, so only the selectors that this crate uses are checked.
-fn complete(fields: &Fields, selectors: &[String]) -> Result<(), ToolError> {
-    let all = selectors.iter().any(|name| name == "ALL");
-    let last_of_all = ["COMMAND_LINE"];
-    let needed = selectors
-        .iter()
-        .map(String::as_str)
-        .filter(|name| titled::TITLES.iter().any(|(selector, _)| selector == name));
-    let mut needed = needed.chain(last_of_all.into_iter().filter(|_| all));
+fn check_selectors(fields: &Fields, selectors: &[String]) -> Result<(), ToolError> {
+    let selects_all = selectors.iter().any(|name| name == "ALL");
+    let last_selector_of_all = ["COMMAND_LINE"];
+    let needed = selectors.iter().map(String::as_str).filter(|name| {
+        tabular::HEADERS
+            .iter()
+            .any(|(selector, _)| selector == name)
+    });
+    let mut needed = needed.chain(last_selector_of_all.into_iter().filter(|_| selects_all));
     match needed.find(|name| fields.text(name).is_none()) {
         Some(missing) => {
             let message = format!("the requested value {missing} is missing");
@@ -204,7 +215,7 @@ fn complete(fields: &Fields, selectors: &[String]) -> Result<(), ToolError> {
     }
 }
 
-fn one_banner(text: &str, kind: Kind) -> Result<Option<&str>, ToolError> {
+fn find_single_banner(text: &str, kind: TestKind) -> Result<Option<&str>, ToolError> {
     let mut banners = text.lines().filter(|line| is_banner(line));
     let Some(banner) = banners.next() else {
         return Ok(None);
@@ -216,11 +227,11 @@ fn one_banner(text: &str, kind: Kind) -> Result<Option<&str>, ToolError> {
     }
     let test = banner.split(" from ").next().unwrap_or_default();
     let upper = test.to_uppercase();
-    let fits = match kind {
-        Kind::RequestResponse => upper.contains("TCP") && upper.contains("REQUEST/RESPONSE"),
-        Kind::Stream => upper.contains("TCP STREAM") || upper.contains("TCP MAERTS"),
+    let is_expected = match kind {
+        TestKind::RequestResponse => upper.contains("TCP") && upper.contains("REQUEST/RESPONSE"),
+        TestKind::Stream => upper.contains("TCP STREAM") || upper.contains("TCP MAERTS"),
     };
-    if fits {
+    if is_expected {
         return Ok(Some(banner));
     }
     Err(ToolError::malformed(format!(

@@ -6,12 +6,12 @@
 
 mod args;
 mod classic;
+mod errors;
 mod fields;
-mod message;
 mod rr;
 mod server;
 mod stream;
-mod titled;
+mod tabular;
 
 pub use rr::{RrParams, TcpRr};
 pub use stream::{Direction, StreamParams, TcpStream};

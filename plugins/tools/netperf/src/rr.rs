@@ -5,8 +5,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::args::Args;
-use crate::fields::{Fields, Kind, exit, read, whole_run};
-use crate::server::plan;
+use crate::fields::{Fields, TestKind, check_duration, check_exit_status, parse_fields};
+use crate::server::base_plan;
 
 /// Measures the transaction rate and latency between two hosts over one TCP connection with netperf.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
@@ -66,10 +66,10 @@ impl Tool for TcpRr {
     const MAIN_METRIC: &'static str = "transaction_rate_per_second";
 
     fn plan(params: &RrParams, server: &Host) -> Result<Plan, ParamError> {
-        ParamError::within("requestBytes", params.request_bytes, 1, 16_777_216)?;
-        ParamError::within("responseBytes", params.response_bytes, 1, 16_777_216)?;
+        ParamError::check_range("requestBytes", params.request_bytes, 1, 16_777_216)?;
+        ParamError::check_range("responseBytes", params.response_bytes, 1, 16_777_216)?;
         let ports = [params.port, params.data_port];
-        let mut plan = plan(server, "TCP_RR", params.duration_seconds, params.cpu, ports)?;
+        let mut plan = base_plan(server, "TCP_RR", params.duration_seconds, params.cpu, ports)?;
         let mut selectors = vec!["THROUGHPUT", "THROUGHPUT_UNITS"];
         selectors.extend(LATENCIES.map(|(selector, _)| selector));
         selectors.extend([
@@ -97,17 +97,17 @@ impl Tool for TcpRr {
 
     fn parse(output: &Output) -> Result<Vec<Metric>, ToolError> {
         let args = Args::new(&output.args);
-        let fields = read(output, Kind::RequestResponse, &args)?;
+        let fields = parse_fields(output, TestKind::RequestResponse, &args)?;
         let mut metrics = Metrics::default();
-        let rate = rate(&fields)?;
-        whole_run(&fields, &args)?;
+        let rate = transaction_rate(&fields)?;
+        check_duration(&fields, &args)?;
         metrics.add("transaction_rate_per_second", rate)?;
-        if fields.classic && fields.text("BURST_SIZE") == Some("0") {
+        if fields.is_classic && fields.text("BURST_SIZE") == Some("0") {
             metrics.add("latency_mean_seconds", 1.0 / rate)?;
         }
         for (selector, name) in LATENCIES {
             let seconds = fields.number(selector)?.map(|us| us / 1e6);
-            metrics.add_some(format!("latency_{name}_seconds"), seconds)?;
+            metrics.add_optional(format!("latency_{name}_seconds"), seconds)?;
         }
         let retransmits = [
             fields.number("LOCAL_TRANSPORT_RETRANS")?,
@@ -121,15 +121,15 @@ impl Tool for TcpRr {
             ("LOCAL_CPU_UTIL", "cpu_local_percent"),
             ("REMOTE_CPU_UTIL", "cpu_remote_percent"),
         ] {
-            metrics.add_some(name, fields.number(selector)?)?;
+            metrics.add_optional(name, fields.number(selector)?)?;
         }
-        exit(output)?;
+        check_exit_status(output)?;
         Ok(metrics.finish())
     }
 }
 
 /// Transactions per second. THROUGHPUT has a different meaning if another unit was requested.
-fn rate(fields: &Fields) -> Result<f64, ToolError> {
+fn transaction_rate(fields: &Fields) -> Result<f64, ToolError> {
     let rate = match fields.text("THROUGHPUT_UNITS") {
         Some("Trans/s") => fields.number("THROUGHPUT")?,
         _ => None,

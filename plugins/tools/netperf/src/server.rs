@@ -9,14 +9,14 @@ const CONNECT_SECONDS: u32 = 10;
 const MARGIN_SECONDS: u32 = 5;
 
 /// Builds a plan without the client's test-specific arguments.
-pub(crate) fn plan(
+pub(crate) fn base_plan(
     server: &Host,
     test: &str,
     duration_seconds: u32,
     cpu: bool,
     [port, data_port]: [u16; 2],
 ) -> Result<Plan, ParamError> {
-    ParamError::within("durationSeconds", duration_seconds, 1, 86_400)?;
+    ParamError::check_range("durationSeconds", duration_seconds, 1, 86_400)?;
     let control = port.to_string();
     let mut client = Command::new("netperf", ["-H", server.as_str(), "-p", &control]);
     if server.is_ipv4() {
@@ -36,6 +36,8 @@ pub(crate) fn plan(
         time_limit_seconds: duration_seconds + CONNECT_SECONDS + MARGIN_SECONDS,
         // netserver starts a process for each client, but there is only one data port.
         one_client_at_a_time: true,
-        mesh: Mesh::Refused("netperf opens data connections in addition to its control connection"),
+        mesh: Mesh::Unsupported(
+            "netperf opens data connections in addition to its control connection",
+        ),
     })
 }

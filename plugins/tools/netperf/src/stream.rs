@@ -5,8 +5,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::args::Args;
-use crate::fields::{Fields, Kind, exit, read, whole_run};
-use crate::server::plan;
+use crate::fields::{Fields, TestKind, check_duration, check_exit_status, parse_fields};
+use crate::server::base_plan;
 
 /// Measures the bandwidth between two hosts over one TCP connection with netperf.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
@@ -71,12 +71,12 @@ impl Tool for TcpStream {
     const MAIN_METRIC: &'static str = "bandwidth_bits_per_second";
 
     fn plan(params: &StreamParams, server: &Host) -> Result<Plan, ParamError> {
-        for (key, value, most) in [
+        for (key, value, max) in [
             ("messageBytes", params.message_bytes, 16_777_216),
             ("socketBufferBytes", params.socket_buffer_bytes, 536_870_912),
         ] {
             if let Some(value) = value {
-                ParamError::within(key, value, 1, most)?;
+                ParamError::check_range(key, value, 1, max)?;
             }
         }
         let ports = [params.port, params.data_port];
@@ -84,7 +84,7 @@ impl Tool for TcpStream {
             Direction::Forward => ("TCP_STREAM", "-m"),
             Direction::Reverse => ("TCP_MAERTS", "-M"),
         };
-        let mut plan = plan(server, test, params.duration_seconds, params.cpu, ports)?;
+        let mut plan = base_plan(server, test, params.duration_seconds, params.cpu, ports)?;
         let client = &mut plan.client;
         client.args(["-f", "m", "--", "-P", &format!(",{}", params.data_port)]);
         if let Some(bytes) = params.message_bytes {
@@ -116,30 +116,30 @@ impl Tool for TcpStream {
 
     fn parse(output: &Output) -> Result<Vec<Metric>, ToolError> {
         let args = Args::new(&output.args);
-        let fields = read(output, Kind::Stream, &args)?;
+        let fields = parse_fields(output, TestKind::Stream, &args)?;
         let mut metrics = Metrics::default();
         let throughput = match fields.number("THROUGHPUT")? {
             Some(throughput) if throughput > 0.0 => throughput,
             Some(_) => return Err(ToolError::no_data("the throughput is 0")),
             None => return Err(ToolError::malformed("the output contains no throughput")),
         };
-        let bits = bits_of_unit(&fields, &args)?;
-        whole_run(&fields, &args)?;
+        let bits = bits_per_unit(&fields, &args)?;
+        check_duration(&fields, &args)?;
         metrics.add("bandwidth_bits_per_second", throughput * bits)?;
-        let senders = if server_sends(&fields, &args)? {
+        let retransmits_selector = if server_sends(&fields, &args)? {
             "REMOTE_TRANSPORT_RETRANS"
         } else {
             "LOCAL_TRANSPORT_RETRANS"
         };
         for (selector, name) in [
-            (senders, "retransmits"),
+            (retransmits_selector, "retransmits"),
             ("ELAPSED_TIME", "duration_seconds"),
             ("LOCAL_CPU_UTIL", "cpu_local_percent"),
             ("REMOTE_CPU_UTIL", "cpu_remote_percent"),
         ] {
-            metrics.add_some(name, fields.number(selector)?)?;
+            metrics.add_optional(name, fields.number(selector)?)?;
         }
-        exit(output)?;
+        check_exit_status(output)?;
         Ok(metrics.finish())
     }
 }
@@ -156,9 +156,9 @@ fn server_sends(fields: &Fields, args: &Args) -> Result<bool, ToolError> {
 
 /// Bits per unit of THROUGHPUT. Prefixes are powers of 1000 for bits, and powers of 1024 for bytes. If the output does
 /// not name the unit, the requested unit applies, or 10^6 bits by default.
-fn bits_of_unit(fields: &Fields, args: &Args) -> Result<f64, ToolError> {
+fn bits_per_unit(fields: &Fields, args: &Args) -> Result<f64, ToolError> {
     let Some(unit) = fields.text("THROUGHPUT_UNITS") else {
-        if !fields.classic && !args.known {
+        if !fields.is_classic && !args.available {
             return Err(ToolError::malformed("the unit of THROUGHPUT is missing"));
         }
         let letter = args.unit().unwrap_or("m");
@@ -179,10 +179,10 @@ fn bits_of_unit(fields: &Fields, args: &Args) -> Result<f64, ToolError> {
         };
         return Ok(bits);
     };
-    let plain = unit
+    let size_unit = unit
         .strip_suffix("/sec")
         .or_else(|| unit.strip_suffix("/s"));
-    let bits = match plain {
+    let bits = match size_unit {
         Some("10^0bits" | "bits") => 1.0,
         Some("10^3bits") => 1e3,
         Some("10^6bits") => 1e6,

@@ -4,7 +4,7 @@ use net_tool::{Host, Mesh, Ready, Tool};
 use netperf::{Direction, RrParams, StreamParams, TcpRr, TcpStream};
 
 #[test]
-fn transactions() {
+fn plans_default_tcp_rr_commands() {
     let host = Host::new("10.0.0.2").unwrap();
     let plan = TcpRr::plan(&RrParams::default(), &host).unwrap();
     assert_eq!(plan.server.program, "netserver");
@@ -18,11 +18,11 @@ fn transactions() {
     );
     assert_eq!(plan.time_limit_seconds, 10 + 10 + 5);
     assert_eq!(plan.ready, Ready::Connect { port: 12_865 });
-    assert!(matches!(plan.mesh, Mesh::Refused(_)));
+    assert!(matches!(plan.mesh, Mesh::Unsupported(_)));
 }
 
 #[test]
-fn a_stream_the_other_way_over_ipv6() {
+fn plans_reverse_stream_over_ipv6() {
     let params = StreamParams {
         direction: Direction::Reverse,
         message_bytes: Some(1_024),
@@ -43,7 +43,7 @@ fn a_stream_the_other_way_over_ipv6() {
 }
 
 #[test]
-fn mistakes_name_their_parameter() {
+fn validation_errors_name_invalid_parameter() {
     let host = Host::new("worker-b").unwrap();
     let rr = RrParams::default;
     for (params, key) in [

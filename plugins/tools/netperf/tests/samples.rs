@@ -3,29 +3,29 @@
 use netperf::{TcpRr, TcpStream};
 
 #[test]
-fn every_sample_parses_to_what_its_row_says() {
-    tool_samples::assert_samples::<TcpRr>();
-    tool_samples::assert_samples::<TcpStream>();
+fn captured_outputs_parse_as_expected() {
+    tool_samples::assert_parses_samples::<TcpRr>();
+    tool_samples::assert_parses_samples::<TcpStream>();
 }
 
 #[test]
-fn outputs_of_other_tests_and_tools_are_refused() {
-    tool_samples::assert_strangers::<TcpRr>();
-    tool_samples::assert_strangers::<TcpStream>();
+fn rejects_output_of_other_tools_and_test_types() {
+    tool_samples::assert_rejects_other_benchmarks::<TcpRr>();
+    tool_samples::assert_rejects_other_benchmarks::<TcpStream>();
 }
 
 #[test]
-fn damaged_transactions_are_no_numbers() {
-    tool_samples::assert_survives::<TcpRr>(40_000);
+fn corrupt_tcp_rr_output_yields_no_bogus_metrics() {
+    tool_samples::assert_handles_mutations::<TcpRr>(40_000);
 }
 
 #[test]
-fn damaged_streams_are_no_numbers() {
-    tool_samples::assert_survives::<TcpStream>(40_000);
+fn corrupt_tcp_stream_output_yields_no_bogus_metrics() {
+    tool_samples::assert_handles_mutations::<TcpStream>(40_000);
 }
 
 #[test]
-fn endless_repetition_is_refused() {
-    tool_samples::assert_bounded::<TcpRr>();
-    tool_samples::assert_bounded::<TcpStream>();
+fn rejects_huge_repetitive_output() {
+    tool_samples::assert_rejects_large_repetitive_input::<TcpRr>();
+    tool_samples::assert_rejects_large_repetitive_input::<TcpStream>();
 }

@@ -7,7 +7,7 @@ use net_tool::{ErrorClass, Output, ToolError};
 use crate::units;
 
 /// More tests than any loop would run.
-const MOST_TESTS: usize = 1_000;
+const MAX_TESTS: usize = 1_000;
 
 #[derive(Debug)]
 pub(crate) struct Block<'a> {
@@ -18,10 +18,10 @@ pub(crate) struct Block<'a> {
 
 impl Block<'_> {
     /// The value of the first of these rows that exists, in its base unit.
-    pub(crate) fn first(
+    pub(crate) fn first_value(
         &self,
         names: &[&str],
-        unit: fn(&str) -> Option<f64>,
+        parse_value: fn(&str) -> Option<f64>,
     ) -> Result<Option<f64>, ToolError> {
         let row = names
             .iter()
@@ -29,37 +29,37 @@ impl Block<'_> {
         let Some((name, text)) = row else {
             return Ok(None);
         };
-        unit(text).map(Some).ok_or_else(|| {
+        parse_value(text).map(Some).ok_or_else(|| {
             ToolError::malformed(format!("{}: invalid value `{text}` for {name}", self.test))
         })
     }
 }
 
 /// Parses all test blocks. Any line that qperf would not print is an error.
-pub(crate) fn blocks(output: &Output) -> Result<Vec<Block<'_>>, ToolError> {
-    if let Some(error) = message(output) {
+pub(crate) fn parse_blocks(output: &Output) -> Result<Vec<Block<'_>>, ToolError> {
+    if let Some(error) = find_error(output) {
         return Err(error);
     }
     let text = output.stdout.trim_end();
     // Editors may drop the final newline. A value that ends with its unit is complete; counts and versions have no
     // unit.
-    let is_whole = text
+    let is_complete = text
         .rsplit('\n')
         .next()
-        .and_then(row)
+        .and_then(parse_row)
         .is_some_and(|(name, value)| {
-            let mut units = units::ALL.iter();
-            let has_none = name.ends_with("_msgs") || name.ends_with("_qperf");
-            has_none || units.any(|unit| unit(value).is_some())
+            let mut parsers = units::PARSERS.iter();
+            let is_unitless = name.ends_with("_msgs") || name.ends_with("_qperf");
+            is_unitless || parsers.any(|parse_value| parse_value(value).is_some())
         });
-    if !is_whole && !output.stdout.ends_with('\n') {
+    if !is_complete && !output.stdout.ends_with('\n') {
         return Err(ToolError::truncated("the last line is incomplete"));
     }
     let mut blocks: Vec<Block<'_>> = Vec::new();
     for line in text.lines() {
-        if blocks.len() > MOST_TESTS {
+        if blocks.len() > MAX_TESTS {
             return Err(ToolError::malformed(format!(
-                "the output contains more than {MOST_TESTS} tests"
+                "the output contains more than {MAX_TESTS} tests"
             )));
         }
         if let Some(test) = test_name(line) {
@@ -67,7 +67,7 @@ pub(crate) fn blocks(output: &Output) -> Result<Vec<Block<'_>>, ToolError> {
                 test,
                 rows: BTreeMap::new(),
             });
-        } else if let Some((name, value)) = row(line) {
+        } else if let Some((name, value)) = parse_row(line) {
             let Some(block) = blocks.last_mut() else {
                 return Err(ToolError::malformed(format!(
                     "row outside a test block: {line}"
@@ -85,27 +85,27 @@ pub(crate) fn blocks(output: &Output) -> Result<Vec<Block<'_>>, ToolError> {
 }
 
 /// Finds the error message that qperf exited with.
-fn message(output: &Output) -> Option<ToolError> {
+fn find_error(output: &Output) -> Option<ToolError> {
     output
         .lines()
-        .filter(|line| test_name(line).is_none() && row(line).is_none())
-        .filter_map(|line| Some(ToolError::new(ErrorClass::of_message(line)?, line)))
+        .filter(|line| test_name(line).is_none() && parse_row(line).is_none())
+        .filter_map(|line| Some(ToolError::new(ErrorClass::from_message(line)?, line)))
         .min_by_key(|error| error.class)
 }
 
 fn test_name(line: &str) -> Option<&str> {
     let name = line.strip_suffix(':')?;
-    let good = name
+    let is_valid = name
         .bytes()
         .all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_');
-    (good && !name.is_empty()).then_some(name)
+    (is_valid && !name.is_empty()).then_some(name)
 }
 
-fn row(line: &str) -> Option<(&str, &str)> {
+fn parse_row(line: &str) -> Option<(&str, &str)> {
     let (name, value) = line.strip_prefix("    ")?.split_once(" =  ")?;
     let name = name.trim_end();
-    let good = name
+    let is_valid = name
         .bytes()
         .all(|byte| byte.is_ascii_lowercase() || byte == b'_');
-    (good && !name.is_empty()).then_some((name, value.trim()))
+    (is_valid && !name.is_empty()).then_some((name, value.trim()))
 }

@@ -10,7 +10,7 @@ pub use params::{Params, Test};
 
 use net_tool::{Exit, Host, Metric, Metrics, Output, ParamError, Plan, Tool, ToolError};
 
-use blocks::{Block, blocks};
+use blocks::{Block, parse_blocks};
 
 #[derive(Clone, Copy, Debug)]
 pub struct QperfTcp;
@@ -27,9 +27,9 @@ impl Tool for QperfTcp {
 
     fn parse(output: &Output) -> Result<Vec<Metric>, ToolError> {
         output.check()?;
-        let blocks = blocks(output)?;
+        let blocks = parse_blocks(output)?;
         let mut metrics = Metrics::default();
-        let mut strangers = Vec::new();
+        let mut other_tests = Vec::new();
         for block in &blocks {
             // A loop (`-oo`) repeats the same test.
             let repeated = blocks
@@ -38,22 +38,22 @@ impl Tool for QperfTcp {
                 .count()
                 > 1;
             match block.test {
-                "tcp_bw" => bandwidth(&mut metrics, block, repeated, &output.exit)?,
-                "tcp_lat" => latency(&mut metrics, block, repeated, &output.exit)?,
-                other => strangers.push(other),
+                "tcp_bw" => add_bandwidth_metrics(&mut metrics, block, repeated, &output.exit)?,
+                "tcp_lat" => add_latency_metrics(&mut metrics, block, repeated, &output.exit)?,
+                other => other_tests.push(other),
             }
         }
-        for asked in ["tcp_bw", "tcp_lat"] {
-            let found = blocks.iter().any(|block| block.test == asked);
-            if !found && output.args.iter().any(|arg| arg == asked) {
-                let message = format!("the result of the requested test {asked} is missing");
+        for requested in ["tcp_bw", "tcp_lat"] {
+            let is_present = blocks.iter().any(|block| block.test == requested);
+            if !is_present && output.args.iter().any(|arg| arg == requested) {
+                let message = format!("the result of the requested test {requested} is missing");
                 return Err(ToolError::truncated(message));
             }
         }
         let metrics = metrics.finish();
         if metrics.is_empty() {
-            let tests = strangers.join(", ");
-            return Err(match strangers.as_slice() {
+            let tests = other_tests.join(", ");
+            return Err(match other_tests.as_slice() {
                 // `conf` prints settings and `quit` stops the server.
                 ["conf" | "quit", ..] => {
                     ToolError::no_data(format!("{tests} produces no measurements"))
@@ -66,7 +66,7 @@ impl Tool for QperfTcp {
     }
 }
 
-fn bandwidth(
+fn add_bandwidth_metrics(
     metrics: &mut Metrics,
     block: &Block<'_>,
     repeated: bool,
@@ -77,14 +77,14 @@ fn bandwidth(
         .iter()
         .map(|size| ("message_bytes", size.as_str()))
         .collect();
-    let rate = main(block, "bw", units::bits_per_second, exit)?;
+    let rate = main_value(block, "bw", units::bits_per_second, exit)?;
     metrics.add_labelled("bandwidth_bits_per_second", rate, &label)?;
     // With `-un`, rows are named after the node (`loc`, `rem`), otherwise after its role (`send`, `recv`).
     for (name, rows) in [
         ("sent_bytes", ["send_bytes", "loc_send_bytes"]),
         ("received_bytes", ["recv_bytes", "rem_recv_bytes"]),
     ] {
-        if let Some(bytes) = block.first(&rows, units::bytes)? {
+        if let Some(bytes) = block.first_value(&rows, units::bytes)? {
             metrics.add_labelled(name, bytes, &label)?;
         }
     }
@@ -92,17 +92,17 @@ fn bandwidth(
         ["send_cpus_used", "loc_cpus_used"],
         ["recv_cpus_used", "rem_cpus_used"],
     ];
-    of_both(metrics, block, size.as_deref(), cpus)
+    add_common_metrics(metrics, block, size.as_deref(), cpus)
 }
 
-fn latency(
+fn add_latency_metrics(
     metrics: &mut Metrics,
     block: &Block<'_>,
     repeated: bool,
     exit: &Exit,
 ) -> Result<(), ToolError> {
     let size = loop_label(block, repeated)?;
-    let seconds = main(block, "latency", units::seconds, exit)?;
+    let seconds = main_value(block, "latency", units::seconds, exit)?;
     let mut labels = vec![("path", "one_way")];
     labels.extend(size.iter().map(|size| ("message_bytes", size.as_str())));
     metrics.add_labelled("latency_mean_seconds", seconds, &labels)?;
@@ -110,11 +110,11 @@ fn latency(
         ["loc_cpus_used", "send_cpus_used"],
         ["rem_cpus_used", "recv_cpus_used"],
     ];
-    of_both(metrics, block, size.as_deref(), cpus)
+    add_common_metrics(metrics, block, size.as_deref(), cpus)
 }
 
 /// Adds the metrics that both tests report. The label `test` distinguishes them.
-fn of_both(
+fn add_common_metrics(
     metrics: &mut Metrics,
     block: &Block<'_>,
     size: Option<&str>,
@@ -125,15 +125,15 @@ fn of_both(
     for (name, value) in [
         (
             "message_rate_per_second",
-            block.first(&["msg_rate"], units::per_second)?,
+            block.first_value(&["msg_rate"], units::per_second)?,
         ),
         (
             "cpu_local_percent",
-            block.first(&local, units::percent_of_core)?,
+            block.first_value(&local, units::percent_of_core)?,
         ),
         (
             "cpu_remote_percent",
-            block.first(&remote, units::percent_of_core)?,
+            block.first_value(&remote, units::percent_of_core)?,
         ),
     ] {
         if let Some(value) = value {
@@ -144,13 +144,13 @@ fn of_both(
 }
 
 /// The main value of a test. Its row is present even if qperf omits other rows with the value 0.
-fn main(
+fn main_value(
     block: &Block<'_>,
     row: &str,
-    unit: fn(&str) -> Option<f64>,
+    parse_value: fn(&str) -> Option<f64>,
     exit: &Exit,
 ) -> Result<f64, ToolError> {
-    match block.first(&[row], unit)? {
+    match block.first_value(&[row], parse_value)? {
         Some(value) if value > 0.0 => Ok(value),
         Some(_) => Err(ToolError::no_data(format!("{}: {row} is 0", block.test))),
         None if *exit == Exit::Code(0) && block.rows.is_empty() => {
@@ -168,7 +168,7 @@ fn loop_label(block: &Block<'_>, repeated: bool) -> Result<Option<String>, ToolE
     if !repeated {
         return Ok(None);
     }
-    let size = block.first(&["msg_size"], units::bytes)?;
+    let size = block.first_value(&["msg_size"], units::bytes)?;
     let size = size.map(|bytes| format!("{bytes:.0}"));
     size.map(Some).ok_or_else(|| {
         ToolError::malformed(format!(

@@ -25,7 +25,8 @@ pub struct Params {
     pub connect_timeout_seconds: u32,
     /// Timeout for a response from the peer.
     #[schemars(range(min = 1, max = 600))]
-    pub answer_timeout_seconds: u32,
+    #[serde(rename = "answerTimeoutSeconds")]
+    pub response_timeout_seconds: u32,
     /// The server's control port.
     #[schemars(range(min = 1))]
     pub port: u16,
@@ -52,7 +53,7 @@ impl Default for Params {
             bandwidth_message_bytes: 65_536,
             latency_message_bytes: 1,
             connect_timeout_seconds: 5,
-            answer_timeout_seconds: 5,
+            response_timeout_seconds: 5,
             port: 19_765,
             data_port: 19_766,
         }
@@ -66,7 +67,7 @@ const MARGIN_SECONDS: u32 = 5;
 
 impl Params {
     pub(crate) fn plan(&self, server: &Host) -> Result<Plan, ParamError> {
-        self.check()?;
+        self.validate()?;
         let port = self.port.to_string();
         let mut client = Command::new(PROGRAM, ["-lp", &port, server.as_str()]);
         client.args([
@@ -75,7 +76,7 @@ impl Params {
             "-t".to_owned(),
             self.duration_seconds.to_string(),
             "-to".to_owned(),
-            self.answer_timeout_seconds.to_string(),
+            self.response_timeout_seconds.to_string(),
             "-ws".to_owned(),
             self.connect_timeout_seconds.to_string(),
         ]);
@@ -89,7 +90,7 @@ impl Params {
             };
             // An option applies to the tests that come after it.
             client.args(["-m", &message_bytes.to_string(), name]);
-            time_limit_seconds += self.duration_seconds + self.answer_timeout_seconds;
+            time_limit_seconds += self.duration_seconds + self.response_timeout_seconds;
         }
         Ok(Plan {
             server: Command::new(PROGRAM, ["-lp", &port]),
@@ -99,28 +100,28 @@ impl Params {
             ready: Ready::Connect { port: self.port },
             time_limit_seconds,
             one_client_at_a_time: true,
-            mesh: Mesh::Refused(
+            mesh: Mesh::Unsupported(
                 "qperf opens data connections in addition to its control connection",
             ),
         })
     }
 
-    fn check(&self) -> Result<(), ParamError> {
-        ParamError::within("durationSeconds", self.duration_seconds, 1, 86_400)?;
+    fn validate(&self) -> Result<(), ParamError> {
+        ParamError::check_range("durationSeconds", self.duration_seconds, 1, 86_400)?;
         for (key, value) in [
             ("connectTimeoutSeconds", self.connect_timeout_seconds),
-            ("answerTimeoutSeconds", self.answer_timeout_seconds),
+            ("answerTimeoutSeconds", self.response_timeout_seconds),
         ] {
-            ParamError::within(key, value, 1, 600)?;
+            ParamError::check_range(key, value, 1, 600)?;
         }
         for (key, value) in [
             ("bandwidthMessageBytes", self.bandwidth_message_bytes),
             ("latencyMessageBytes", self.latency_message_bytes),
         ] {
-            ParamError::within(key, value, 1, 1 << 30)?;
+            ParamError::check_range(key, value, 1, 1 << 30)?;
         }
-        let twice = matches!(self.tests.as_slice(), [first, second] if first == second);
-        if self.tests.is_empty() || self.tests.len() > 2 || twice {
+        let has_duplicate = matches!(self.tests.as_slice(), [first, second] if first == second);
+        if self.tests.is_empty() || self.tests.len() > 2 || has_duplicate {
             let message = "tests must contain `bandwidth`, `latency` or both, without duplicates";
             return Err(ParamError::new("tests", message));
         }

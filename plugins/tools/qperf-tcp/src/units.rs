@@ -5,7 +5,7 @@
 use net_tool::number::{decimal, grouped_count};
 
 /// Parsers for all kinds of values.
-pub(crate) const ALL: [fn(&str) -> Option<f64>; 5] =
+pub(crate) const PARSERS: [fn(&str) -> Option<f64>; 5] =
     [bits_per_second, bytes, seconds, per_second, percent_of_core];
 
 /// `1.59 GB/sec`, `8.21 Gb/sec`: 1000-based.
@@ -16,8 +16,8 @@ pub(crate) fn bits_per_second(text: &str) -> Option<f64> {
         "bits" => 1.0,
         "bytes" => 8.0,
         _ => match (unit.strip_suffix('b'), unit.strip_suffix('B')) {
-            (Some(prefix), _) => power(1e3, prefix)?,
-            (_, Some(prefix)) => power(1e3, prefix)? * 8.0,
+            (Some(prefix), _) => prefix_factor(1e3, prefix)?,
+            (_, Some(prefix)) => prefix_factor(1e3, prefix)? * 8.0,
             _ => return None,
         },
     };
@@ -37,8 +37,8 @@ pub(crate) fn bytes(text: &str) -> Option<f64> {
     let factor = match unit {
         "bytes" => 1.0,
         _ => match unit.strip_suffix("iB") {
-            Some(prefix) => power(1024.0, prefix)?,
-            None => power(1e3, unit.strip_suffix('B')?)?,
+            Some(prefix) => prefix_factor(1024.0, prefix)?,
+            None => prefix_factor(1e3, unit.strip_suffix('B')?)?,
         },
     };
     Some(decimal(number)? * factor)
@@ -47,14 +47,14 @@ pub(crate) fn bytes(text: &str) -> Option<f64> {
 /// `12.7 us`.
 pub(crate) fn seconds(text: &str) -> Option<f64> {
     let (number, unit) = text.split_once(' ')?;
-    let parts = match unit {
+    let units_per_second = match unit {
         "ns" => 1e9,
         "us" => 1e6,
         "ms" => 1e3,
         "sec" => 1.0,
         _ => return None,
     };
-    Some(decimal(number)? / parts)
+    Some(decimal(number)? / units_per_second)
 }
 
 /// `16.1 K/sec`, `20994 /sec`.
@@ -62,7 +62,7 @@ pub(crate) fn per_second(text: &str) -> Option<f64> {
     let (number, unit) = text.split_once(' ')?;
     let factor = match unit.strip_suffix("/sec")? {
         "" => 1.0,
-        prefix => power(1e3, prefix)?,
+        prefix => prefix_factor(1e3, prefix)?,
     };
     Some(decimal(number)? * factor)
 }
@@ -72,10 +72,10 @@ pub(crate) fn percent_of_core(text: &str) -> Option<f64> {
     decimal(text.strip_suffix(" % cpus")?)
 }
 
-fn power(base: f64, prefix: &str) -> Option<f64> {
+fn prefix_factor(base: f64, prefix: &str) -> Option<f64> {
     let exponent = ["K", "M", "G", "T"]
         .iter()
-        .position(|known| *known == prefix)?;
+        .position(|candidate| *candidate == prefix)?;
     Some(base.powi(i32::try_from(exponent).ok()? + 1))
 }
 

@@ -3,7 +3,7 @@
 use net_tool::{ErrorClass, Exit, Output, Tool};
 use qperf_tcp::QperfTcp;
 
-fn class(stdout: &str, args: &str) -> Option<ErrorClass> {
+fn error_class(stdout: &str, args: &str) -> Option<ErrorClass> {
     let output = Output {
         stdout: stdout.to_owned(),
         exit: Exit::Code(0),
@@ -14,7 +14,7 @@ fn class(stdout: &str, args: &str) -> Option<ErrorClass> {
 }
 
 #[test]
-fn wrong_rows_are_errors() {
+fn rejects_invalid_duplicate_and_truncated_rows() {
     for (text, expected) in [
         ("tcp_bw:\n    bw  =  1,59 GB/sec\n", ErrorClass::Malformed),
         ("tcp_bw:\n    bw  =  -1 GB/sec\n", ErrorClass::Malformed),
@@ -40,17 +40,17 @@ fn wrong_rows_are_errors() {
             ErrorClass::ConnectionLost,
         ),
     ] {
-        assert_eq!(class(text, ""), Some(expected), "{text}");
+        assert_eq!(error_class(text, ""), Some(expected), "{text}");
     }
 }
 
 #[test]
-fn every_test_asked_for_must_be_there() {
+fn missing_requested_test_is_reported_as_truncated() {
     let text = "tcp_bw:\n    bw  =  1 GB/sec\n";
-    assert_eq!(class(text, "h -t 2 tcp_bw"), None);
-    assert_eq!(class(text.trim_end(), "h -t 2 tcp_bw"), None);
+    assert_eq!(error_class(text, "h -t 2 tcp_bw"), None);
+    assert_eq!(error_class(text.trim_end(), "h -t 2 tcp_bw"), None);
     assert_eq!(
-        class(text, "h -t 2 tcp_bw tcp_lat"),
+        error_class(text, "h -t 2 tcp_bw tcp_lat"),
         Some(ErrorClass::Truncated)
     );
 }

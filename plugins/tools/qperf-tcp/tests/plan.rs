@@ -4,7 +4,7 @@ use net_tool::{Host, Mesh, Ready, Tool};
 use qperf_tcp::{Params, QperfTcp, Test};
 
 #[test]
-fn nothing_asked_for_is_both_tests_in_the_smallest_units() {
+fn default_plan_runs_bandwidth_and_latency_tests() {
     let host = Host::new("10.0.0.2").unwrap();
     let plan = QperfTcp::plan(&Params::default(), &host).unwrap();
     assert_eq!(plan.server.args.join(" "), "-lp 19765");
@@ -14,14 +14,14 @@ fn nothing_asked_for_is_both_tests_in_the_smallest_units() {
     );
     assert_eq!(plan.time_limit_seconds, 2 * (10 + 5) + 5 + 5);
     assert_eq!(plan.ready, Ready::Connect { port: 19_765 });
-    assert!(matches!(plan.mesh, Mesh::Refused(_)));
+    assert!(matches!(plan.mesh, Mesh::Unsupported(_)));
     assert!(plan.one_client_at_a_time);
     let ports: Vec<_> = plan.ports.iter().map(|port| port.number).collect();
     assert_eq!(ports, [19_765, 19_766]);
 }
 
 #[test]
-fn one_test_alone() {
+fn plans_latency_test_only() {
     let params = Params {
         tests: vec![Test::Latency],
         latency_message_bytes: 256,
@@ -35,7 +35,7 @@ fn one_test_alone() {
 }
 
 #[test]
-fn mistakes_name_their_parameter() {
+fn validation_errors_name_invalid_parameter() {
     let host = Host::new("10.0.0.2").unwrap();
     let defaults = Params::default;
     for (params, key) in [
@@ -69,7 +69,7 @@ fn mistakes_name_their_parameter() {
         ),
         (
             Params {
-                answer_timeout_seconds: 601,
+                response_timeout_seconds: 601,
                 ..defaults()
             },
             "answerTimeoutSeconds",

@@ -3,21 +3,21 @@
 use qperf_tcp::QperfTcp;
 
 #[test]
-fn every_sample_parses_to_what_its_row_says() {
-    tool_samples::assert_samples::<QperfTcp>();
+fn captured_outputs_parse_as_expected() {
+    tool_samples::assert_parses_samples::<QperfTcp>();
 }
 
 #[test]
-fn outputs_of_other_tools_are_refused() {
-    tool_samples::assert_strangers::<QperfTcp>();
+fn rejects_output_of_other_tools() {
+    tool_samples::assert_rejects_other_benchmarks::<QperfTcp>();
 }
 
 #[test]
-fn damaged_outputs_are_no_numbers() {
-    tool_samples::assert_survives::<QperfTcp>(40_000);
+fn corrupt_output_yields_no_bogus_metrics() {
+    tool_samples::assert_handles_mutations::<QperfTcp>(40_000);
 }
 
 #[test]
-fn endless_repetition_is_refused() {
-    tool_samples::assert_bounded::<QperfTcp>();
+fn rejects_huge_repetitive_output() {
+    tool_samples::assert_rejects_large_repetitive_input::<QperfTcp>();
 }

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn as_go_reads_them() {
+fn parses_durations_like_go() {
     for (text, ns) in [
         ("0", 0),
         ("-0", 0),
@@ -30,7 +30,7 @@ fn as_go_reads_them() {
 }
 
 #[test]
-fn what_go_refuses() {
+fn rejects_invalid_durations_with_go_errors() {
     for (text, reason) in [
         ("", "invalid duration \"\""),
         ("-", "invalid duration \"-\""),
@@ -54,8 +54,8 @@ fn what_go_refuses() {
 }
 
 #[test]
-fn as_go_writes_it() {
-    for (nanos, written) in [
+fn formats_durations_like_go() {
+    for (nanos, expected) in [
         (0, "0s"),
         (1, "1ns"),
         (999, "999ns"),
@@ -75,7 +75,7 @@ fn as_go_writes_it() {
         (3_600_000_000_000, "1h0m0s"),
         (18_367_001_000_000, "5h6m7.001s"),
     ] {
-        assert_eq!(text(nanos), written);
+        assert_eq!(format(nanos), expected);
     }
 }
 

@@ -1,6 +1,6 @@
 use super::*;
 
-fn written<T: Serialize>(value: &T) -> String {
+fn to_json<T: Serialize>(value: &T) -> String {
     let mut bytes = Vec::new();
     write(&mut bytes, value).unwrap();
     String::from_utf8(bytes).unwrap()
@@ -8,7 +8,7 @@ fn written<T: Serialize>(value: &T) -> String {
 
 /// The expected values are the output of Go's `json.Marshal`.
 #[test]
-fn floats_are_go_s() {
+fn formats_floats_like_go() {
     for (value, text) in [
         (0.0, "0"),
         (1.0, "1"),
@@ -26,31 +26,31 @@ fn floats_are_go_s() {
         (f64::MAX, "1.7976931348623157e+308"),
         (5e-324, "5e-324"),
     ] {
-        assert_eq!(float(value), text);
+        assert_eq!(format_float(value), text);
     }
 }
 
 #[test]
-fn seconds_keep_every_nanosecond() {
-    assert_eq!(float(seconds(367_139_837)), "0.367139837");
-    assert_eq!(float(seconds(60_000_000_001)), "60.000000001");
-    assert_eq!(float(seconds(120)), "1.2e-7");
+fn seconds_preserve_nanosecond_precision() {
+    assert_eq!(format_float(seconds(367_139_837)), "0.367139837");
+    assert_eq!(format_float(seconds(60_000_000_001)), "60.000000001");
+    assert_eq!(format_float(seconds(120)), "1.2e-7");
 }
 
 #[test]
-fn strings_escape_what_go_escapes() {
+fn escapes_strings_like_go() {
     assert_eq!(
-        written(&"a?b=1&c=<d>\u{2028}\u{2029}\"\\\n\r\t\u{8}\u{c}\u{1f}\u{7f}é/"),
+        to_json(&"a?b=1&c=<d>\u{2028}\u{2029}\"\\\n\r\t\u{8}\u{c}\u{1f}\u{7f}é/"),
         "\"a?b=1\\u0026c=\\u003cd\\u003e\\u2028\\u2029\\\"\\\\\\n\\r\\t\\b\\f\\u001f\u{7f}é/\"\n"
     );
 }
 
 #[test]
-fn layout_is_two_spaces_and_a_line_feed() {
+fn indents_with_two_spaces_and_ends_with_newline() {
     let pairs: Vec<[f64; 2]> = vec![[0.0, 0.001], [1.0, 2.0]];
     assert_eq!(
-        written(&pairs),
+        to_json(&pairs),
         "[\n  [\n    0,\n    0.001\n  ],\n  [\n    1,\n    2\n  ]\n]\n"
     );
-    assert_eq!(written(&Vec::<u8>::new()), "[]\n");
+    assert_eq!(to_json(&Vec::<u8>::new()), "[]\n");
 }

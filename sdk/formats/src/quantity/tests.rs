@@ -4,7 +4,7 @@ use super::*;
 
 /// The forms and examples in the documentation of `Quantity` in `k8s.io/apimachinery/pkg/api/resource`.
 #[test]
-fn every_form_of_the_documentation_is_read() {
+fn parses_all_documented_quantity_forms() {
     for (text, expected) in [
         // <number>: <digits>, <digits>.<digits>, <digits>., .<digits>
         ("12", 12_000),
@@ -49,7 +49,7 @@ fn every_form_of_the_documentation_is_read() {
         ("0.07", 70),
         ("2.01", 2010),
     ] {
-        assert_eq!(milli(&json!(text)), Some(expected), "{text}");
+        assert_eq!(parse_milli(&json!(text)), Some(expected), "{text}");
     }
     for (text, expected) in [
         ("1k", 1000),
@@ -60,18 +60,18 @@ fn every_form_of_the_documentation_is_read() {
         ("0.5Ki", 512),
         ("100E", i64::MAX),
     ] {
-        assert_eq!(whole(&json!(text)), Some(expected), "{text}");
+        assert_eq!(parse_units(&json!(text)), Some(expected), "{text}");
     }
-    assert_eq!(whole(&json!(110)), Some(110));
-    assert_eq!(milli(&json!(0.5)), Some(500));
+    assert_eq!(parse_units(&json!(110)), Some(110));
+    assert_eq!(parse_milli(&json!(0.5)), Some(500));
 }
 
 #[test]
-fn what_is_none_is_not_read() {
+fn rejects_invalid_quantities() {
     for text in [
         "", ".", "-", "x", "k", "1Xi", "1K", "1ki", "1e", "1 Gi", " 1", "1.2.3", "1e1.5", "--1",
     ] {
-        assert_eq!(milli(&json!(text)), None, "{text}");
+        assert_eq!(parse_milli(&json!(text)), None, "{text}");
     }
-    assert_eq!(whole(&Value::Null), None);
+    assert_eq!(parse_units(&Value::Null), None);
 }

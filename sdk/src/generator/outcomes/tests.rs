@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn empty_columns_are_zero_and_captures_are_cut_from_the_arena() {
+fn decodes_outcome_columns_and_captures() {
     let outcomes = Outcomes::new(wit::Outcomes {
         count: 3,
         tag: vec![5, 6, 7],
@@ -24,15 +24,21 @@ fn empty_columns_are_zero_and_captures_are_cut_from_the_arena() {
             },
         ],
     });
-    let all: Vec<_> = outcomes.iter().collect();
-    assert_eq!(all.len(), 3);
-    assert!(all[0].is_success() && !all[1].is_success() && !all[2].is_success());
-    assert_eq!((all[1].status, all[1].failure), (None, Some("timeout")));
-    assert_eq!(all[2].failure, Some("http"));
-    assert_eq!(all[2].tag, 7);
-    assert_eq!(all[0].captured, b"[1]");
-    assert_eq!((all[0].value(0), all[0].value(1)), (1.into(), Value::Null));
-    assert_eq!(all[1].captured, b"");
+    let decoded: Vec<_> = outcomes.iter().collect();
+    assert_eq!(decoded.len(), 3);
+    assert!(decoded[0].is_success() && !decoded[1].is_success() && !decoded[2].is_success());
+    assert_eq!(
+        (decoded[1].status, decoded[1].failure),
+        (None, Some("timeout"))
+    );
+    assert_eq!(decoded[2].failure, Some("http"));
+    assert_eq!(decoded[2].tag, 7);
+    assert_eq!(decoded[0].captured, b"[1]");
+    assert_eq!(
+        (decoded[0].value(0), decoded[0].value(1)),
+        (1.into(), Value::Null)
+    );
+    assert_eq!(decoded[1].captured, b"");
     // A length beyond the end of the arena must not panic, and returns the remaining bytes.
-    assert_eq!(all[2].captured, b"[22]");
+    assert_eq!(decoded[2].captured, b"[22]");
 }

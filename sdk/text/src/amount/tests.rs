@@ -1,8 +1,8 @@
 use super::*;
 
 #[test]
-fn a_number_is_the_same_everywhere() {
-    for (value, unit, shown) in [
+fn formats_amounts_by_unit() {
+    for (value, unit, expected) in [
         (0.0, "seconds", "0s"),
         (999e-9, "seconds", "999ns"),
         (1.234e-6, "seconds", "1.23us"),
@@ -34,31 +34,42 @@ fn a_number_is_the_same_everywhere() {
         (-0.0, "", "0"),
         (f64::INFINITY, "seconds", "+Inf"),
     ] {
-        assert_eq!(Amount::new(value, unit).to_string(), shown, "{value}");
+        assert_eq!(Amount::new(value, unit).to_string(), expected, "{value}");
     }
     assert_eq!(time(12_345_678), "12.3ms");
     assert_eq!(bytes(1536), "1.50KiB");
 }
 
 #[test]
-fn a_limit_missed_by_little_looks_missed() {
-    let shown = |value, limit, unit| Amount::beside(value, limit, unit).to_string();
-    assert_eq!(shown(0.012, 0.005, "seconds"), "12.0ms");
-    assert_eq!(shown(0.005_001, 0.005, "seconds"), "5.001ms");
-    assert_eq!(shown(499.97, 500.0, "requests"), "499.97 requests");
-    assert_eq!(shown(500.0, 500.0, ""), "500");
+fn adds_digits_to_distinguish_value_from_threshold() {
+    let formatted =
+        |value, threshold, unit| Amount::distinct_from(value, threshold, unit).to_string();
+    assert_eq!(formatted(0.012, 0.005, "seconds"), "12.0ms");
+    assert_eq!(formatted(0.005_001, 0.005, "seconds"), "5.001ms");
+    assert_eq!(formatted(499.97, 500.0, "requests"), "499.97 requests");
+    assert_eq!(formatted(500.0, 500.0, ""), "500");
 }
 
 #[test]
-fn an_interval_is_in_the_unit_of_the_larger_number() {
-    let shown = |value, half, unit| Amount::with_interval(value, Some(half), unit).to_string();
-    assert_eq!(shown(10.5e9, 0.35e9, "bits-per-second"), "10.5 ±0.4 Gbit/s");
-    assert_eq!(shown(12.34e-6, 400e-9, "seconds"), "12.3 ±0.4us");
-    assert_eq!(shown(2.0, 0.5, "cores"), "2.000 ±0.500 cores");
+fn confidence_interval_uses_unit_of_larger_value() {
+    let formatted =
+        |value, half_width, unit| Amount::with_interval(value, Some(half_width), unit).to_string();
     assert_eq!(
-        shown(941.2e6, 0.3e6, "bits-per-second"),
+        formatted(10.5e9, 0.35e9, "bits-per-second"),
+        "10.5 ±0.4 Gbit/s"
+    );
+    assert_eq!(formatted(12.34e-6, 400e-9, "seconds"), "12.3 ±0.4us");
+    assert_eq!(formatted(2.0, 0.5, "cores"), "2.000 ±0.500 cores");
+    assert_eq!(
+        formatted(941.2e6, 0.3e6, "bits-per-second"),
         "941.2 ±0.3 Mbit/s"
     );
-    assert_eq!(shown(0.2e6, 35e6, "bits-per-second"), "0.2 ±35.0 Mbit/s");
-    assert_eq!(shown(10.5e9, 1e-6, "bits-per-second"), "10.5 ±0.0 Gbit/s");
+    assert_eq!(
+        formatted(0.2e6, 35e6, "bits-per-second"),
+        "0.2 ±35.0 Mbit/s"
+    );
+    assert_eq!(
+        formatted(10.5e9, 1e-6, "bits-per-second"),
+        "10.5 ±0.0 Gbit/s"
+    );
 }

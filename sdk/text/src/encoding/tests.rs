@@ -3,7 +3,7 @@ use super::*;
 const TEXT: &str = "a: ü\nb: \u{1f600}\n";
 
 /// Encodes `text` in every supported encoding, with and without a BOM, and with both kinds of line endings.
-fn saved(text: &str) -> Vec<Vec<u8>> {
+fn encodings(text: &str) -> Vec<Vec<u8>> {
     let utf16 = |text: &str, bytes: fn(u16) -> [u8; 2]| -> Vec<u8> {
         text.encode_utf16().flat_map(bytes).collect()
     };
@@ -11,47 +11,50 @@ fn saved(text: &str) -> Vec<Vec<u8>> {
     [text, &windows]
         .iter()
         .flat_map(|text| {
-            let marked = format!("{BOM}{text}");
+            let with_bom = format!("{BOM}{text}");
             [
                 text.as_bytes().to_vec(),
-                marked.clone().into_bytes(),
+                with_bom.clone().into_bytes(),
                 utf16(text, u16::to_le_bytes),
                 utf16(text, u16::to_be_bytes),
-                utf16(&marked, u16::to_le_bytes),
-                utf16(&marked, u16::to_be_bytes),
+                utf16(&with_bom, u16::to_le_bytes),
+                utf16(&with_bom, u16::to_be_bytes),
             ]
         })
         .collect()
 }
 
 #[test]
-fn a_text_is_the_same_however_it_was_saved() {
-    for bytes in saved(TEXT) {
+fn decodes_utf8_and_utf16_with_any_bom_or_line_ending() {
+    for bytes in encodings(TEXT) {
         assert_eq!(decode(&bytes).as_deref(), Ok(TEXT), "{bytes:x?}");
     }
-    let old = TEXT.replace('\n', "\r");
-    assert_eq!(decode(old.as_bytes()).as_deref(), Ok(TEXT));
+    let cr_only = TEXT.replace('\n', "\r");
+    assert_eq!(decode(cr_only.as_bytes()).as_deref(), Ok(TEXT));
     let empty = ["", "\u{feff}"].map(|text| decode(text.as_bytes()).unwrap().into_owned());
     assert_eq!(empty, ["", ""]);
 }
 
 #[test]
-fn a_long_text_is_decoded_as_it_flows() {
+fn decodes_long_streams_in_chunks() {
     let long = TEXT.repeat(5_000);
-    for bytes in saved(&long) {
+    for bytes in encodings(&long) {
         let mut text = String::new();
         // Read in small pieces, as from a pipe.
         let pieces = bytes.chunks(4097).fold(
             Box::new(std::io::empty()) as Box<dyn Read + Send>,
             |before, piece| Box::new(before.chain(piece)),
         );
-        decoded(pieces).unwrap().read_to_string(&mut text).unwrap();
+        decoding_reader(pieces)
+            .unwrap()
+            .read_to_string(&mut text)
+            .unwrap();
         assert!(text.replace("\r\n", "\n") == long, "{:x?}", &bytes[..8]);
     }
 }
 
 #[test]
-fn what_is_no_text_flows_as_it_is() {
+fn stream_passes_non_text_bytes_through_unchanged() {
     for bytes in [
         &b"a line\n\xff\xe9\n"[..],
         b"A\0B\0\x01\0\x02\0",
@@ -61,14 +64,17 @@ fn what_is_no_text_flows_as_it_is() {
         b"",
     ] {
         let mut read = Vec::new();
-        decoded(bytes).unwrap().read_to_end(&mut read).unwrap();
+        decoding_reader(bytes)
+            .unwrap()
+            .read_to_end(&mut read)
+            .unwrap();
         assert_eq!(read, bytes);
     }
 }
 
 #[test]
-fn messages_name_the_cause_and_the_line() {
-    for (bytes, says) in [
+fn encoding_errors_name_cause_and_line() {
+    for (bytes, expected) in [
         (
             &b"a: 1\n# M\xfcller\n"[..],
             "is not UTF-8: byte 0xfc in line 2 looks like Latin-1; save the file as UTF-8",
@@ -89,6 +95,6 @@ fn messages_name_the_cause_and_the_line() {
         ),
     ] {
         let error = decode(bytes).unwrap_err().to_string();
-        assert!(error.contains(says), "{error}");
+        assert!(error.contains(expected), "{error}");
     }
 }

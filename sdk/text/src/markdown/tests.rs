@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn a_sentence_stays_as_it_is() {
+fn plain_text_is_not_escaped() {
     for plain in [
         "load p50",
         "regression: overall latency +12.0 % and 2 more (3 runs before, 3 after)",
@@ -12,7 +12,7 @@ fn a_sentence_stays_as_it_is() {
 }
 
 #[test]
-fn what_could_be_markup_is_code() {
+fn wraps_potential_markup_in_code_spans() {
     for (text, expected) in [
         (
             "![i](http://h/i) <b>fine</b>",

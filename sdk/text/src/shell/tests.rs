@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn a_shell_reads_what_was_meant_and_runs_nothing() {
+fn quoting_prevents_shell_injection() {
     for hostile in [
         "$(touch RAN)",
         "`touch RAN`",
@@ -24,7 +24,7 @@ fn a_shell_reads_what_was_meant_and_runs_nothing() {
 }
 
 #[test]
-fn ordinary_values_stay_as_they_are() {
+fn plain_values_are_not_quoted() {
     for plain in [
         "sh",
         "json=a/b.json",
@@ -33,20 +33,20 @@ fn ordinary_values_stay_as_they_are() {
         "50%",
         "a,b",
     ] {
-        assert_eq!(word(plain), plain);
+        assert_eq!(shell_quote(plain), plain);
     }
     assert_eq!(flag("--output", "a b"), "--output 'a b'");
 }
 
 #[test]
-fn a_value_is_no_flag() {
+fn value_with_leading_dash_is_joined_with_equals() {
     assert_eq!(flag("--allow", "--grant=*:*"), "--allow='--grant=*:*'");
 }
 
 #[test]
-fn control_characters_do_not_reach_the_shell() {
+fn shell_quote_replaces_control_characters() {
     assert_eq!(
-        word("a\ntouch RAN\0\u{3}\t\u{202e}"),
+        shell_quote("a\ntouch RAN\0\u{3}\t\u{202e}"),
         "'a\u{fffd}touch RAN\u{fffd}\u{fffd}\u{fffd}\u{fffd}'"
     );
 }

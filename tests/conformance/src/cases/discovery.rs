@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::{
-    api::{Api, Reply, configmap, items},
+    api::{Api, Response, configmap, items},
     case::Case,
 };
 
@@ -11,12 +11,12 @@ pub(super) const CASES: &[Case] = &[
     Case::new("discovery: /api", api_versions),
     Case::new("discovery: /apis", groups),
     Case::new("discovery: a single API group", group),
-    Case::new("discovery: resources of the core group", core),
-    Case::new("discovery: resources of the apps group", apps),
+    Case::new("discovery: resources of the core group", core_resources),
+    Case::new("discovery: resources of the apps group", apps_resources),
     Case::new("discovery: aggregated", aggregated),
     Case::new(
         "discovery: an unknown aggregated version falls back to APIGroupList",
-        aggregated_unknown,
+        aggregated_unknown_version,
     ),
     Case::new("discovery: /version", version),
     Case::new("discovery: health endpoints", health),
@@ -27,19 +27,19 @@ pub(super) const CASES: &[Case] = &[
 
 fn api_versions(api: &Api) -> anyhow::Result<()> {
     api.get("/api")
-        .ok(200)?
-        .is("/kind", "APIVersions")?
-        .is("/versions", json!(["v1"]))?
-        .has("/serverAddressByClientCIDRs/0/serverAddress")?;
+        .expect_status(200)?
+        .expect_field("/kind", "APIVersions")?
+        .expect_field("/versions", json!(["v1"]))?
+        .expect_present("/serverAddressByClientCIDRs/0/serverAddress")?;
     Ok(())
 }
 
 fn groups(api: &Api) -> anyhow::Result<()> {
-    let reply = api
+    let response = api
         .get("/apis")
-        .ok(200)?
-        .is("/kind", "APIGroupList")?
-        .is("/apiVersion", "v1")?;
+        .expect_status(200)?
+        .expect_field("/kind", "APIGroupList")?
+        .expect_field("/apiVersion", "v1")?;
     for name in [
         "apps",
         "batch",
@@ -47,14 +47,14 @@ fn groups(api: &Api) -> anyhow::Result<()> {
         "rbac.authorization.k8s.io",
         "apiextensions.k8s.io",
     ] {
-        let group = items(reply.at("/groups")).find(|group| group["name"] == name);
+        let group = items(response.at("/groups")).find(|group| group["name"] == name);
         let preferred = json!({"groupVersion": format!("{name}/v1"), "version": "v1"});
-        let fits = group.is_some_and(|group| {
+        let matches = group.is_some_and(|group| {
             group["preferredVersion"] == preferred
                 && items(&group["versions"]).any(|version| *version == preferred)
         });
-        if !fits {
-            return Err(reply.differs(&format!("{name} with v1"), format!("{group:?}")));
+        if !matches {
+            return Err(response.mismatch(&format!("{name} with v1"), format!("{group:?}")));
         }
     }
     Ok(())
@@ -62,11 +62,11 @@ fn groups(api: &Api) -> anyhow::Result<()> {
 
 fn group(api: &Api) -> anyhow::Result<()> {
     api.get("/apis/apps")
-        .ok(200)?
-        .is("/kind", "APIGroup")?
-        .is("/apiVersion", "v1")?
-        .is("/name", "apps")?
-        .is(
+        .expect_status(200)?
+        .expect_field("/kind", "APIGroup")?
+        .expect_field("/apiVersion", "v1")?
+        .expect_field("/name", "apps")?
+        .expect_field(
             "/preferredVersion",
             json!({"groupVersion": "apps/v1", "version": "v1"}),
         )?;
@@ -74,28 +74,28 @@ fn group(api: &Api) -> anyhow::Result<()> {
 }
 
 /// Finds a resource by name in an `APIResourceList`.
-fn resource(reply: &Reply, name: &str) -> anyhow::Result<Value> {
-    items(reply.at("/resources"))
+fn find_resource(response: &Response, name: &str) -> anyhow::Result<Value> {
+    items(response.at("/resources"))
         .find(|resource| resource["name"] == name)
         .cloned()
-        .ok_or_else(|| reply.differs(&format!("the resource {name}"), "none"))
+        .ok_or_else(|| response.mismatch(&format!("the resource {name}"), "none"))
 }
 
 /// Checks the fields of a resource that clients use. Ignores `storageVersionHash`, which is internal to the server.
-fn compare(reply: &Reply, expected: Value) -> anyhow::Result<()> {
-    let mut got = resource(reply, expected["name"].as_str().unwrap_or_default())?;
-    if let Some(got) = got.as_object_mut() {
-        got.remove("storageVersionHash");
+fn expect_resource(response: &Response, expected: Value) -> anyhow::Result<()> {
+    let mut actual = find_resource(response, expected["name"].as_str().unwrap_or_default())?;
+    if let Some(actual) = actual.as_object_mut() {
+        actual.remove("storageVersionHash");
     }
-    if got == expected {
+    if actual == expected {
         Ok(())
     } else {
-        Err(reply.differs(&expected.to_string(), got))
+        Err(response.mismatch(&expected.to_string(), actual))
     }
 }
 
-fn core(api: &Api) -> anyhow::Result<()> {
-    let all = [
+fn core_resources(api: &Api) -> anyhow::Result<()> {
+    let all_verbs = [
         "create",
         "delete",
         "deletecollection",
@@ -105,24 +105,24 @@ fn core(api: &Api) -> anyhow::Result<()> {
         "update",
         "watch",
     ];
-    let reply = api
+    let response = api
         .get("/api/v1")
-        .ok(200)?
-        .is("/kind", "APIResourceList")?
-        .is("/groupVersion", "v1")?
-        .lacks("/apiVersion")?;
+        .expect_status(200)?
+        .expect_field("/kind", "APIResourceList")?
+        .expect_field("/groupVersion", "v1")?
+        .expect_absent("/apiVersion")?;
     for expected in [
         json!({
-            "name": "pods", "singularName": "pod", "namespaced": true, "kind": "Pod", "verbs": all,
+            "name": "pods", "singularName": "pod", "namespaced": true, "kind": "Pod", "verbs": all_verbs,
             "shortNames": ["po"], "categories": ["all"],
         }),
         json!({
             "name": "configmaps", "singularName": "configmap", "namespaced": true,
-            "kind": "ConfigMap", "verbs": all, "shortNames": ["cm"],
+            "kind": "ConfigMap", "verbs": all_verbs, "shortNames": ["cm"],
         }),
         json!({
             "name": "nodes", "singularName": "node", "namespaced": false, "kind": "Node",
-            "verbs": all, "shortNames": ["no"],
+            "verbs": all_verbs, "shortNames": ["no"],
         }),
         json!({
             "name": "namespaces", "singularName": "namespace", "namespaced": false,
@@ -131,7 +131,7 @@ fn core(api: &Api) -> anyhow::Result<()> {
         }),
         json!({
             "name": "services", "singularName": "service", "namespaced": true, "kind": "Service",
-            "verbs": all, "shortNames": ["svc"], "categories": ["all"],
+            "verbs": all_verbs, "shortNames": ["svc"], "categories": ["all"],
         }),
         json!({
             "name": "bindings", "singularName": "binding", "namespaced": true, "kind": "Binding",
@@ -158,28 +158,28 @@ fn core(api: &Api) -> anyhow::Result<()> {
             "kind": "Namespace", "verbs": ["update"],
         }),
     ] {
-        compare(&reply, expected)?;
+        expect_resource(&response, expected)?;
     }
     Ok(())
 }
 
-fn apps(api: &Api) -> anyhow::Result<()> {
-    let reply = api
+fn apps_resources(api: &Api) -> anyhow::Result<()> {
+    let response = api
         .get("/apis/apps/v1")
-        .ok(200)?
-        .is("/kind", "APIResourceList")?
-        .is("/apiVersion", "v1")?
-        .is("/groupVersion", "apps/v1")?;
-    compare(
-        &reply,
+        .expect_status(200)?
+        .expect_field("/kind", "APIResourceList")?
+        .expect_field("/apiVersion", "v1")?
+        .expect_field("/groupVersion", "apps/v1")?;
+    expect_resource(
+        &response,
         json!({
             "name": "deployments", "singularName": "deployment", "namespaced": true,
             "kind": "Deployment", "shortNames": ["deploy"], "categories": ["all"],
             "verbs": ["create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"],
         }),
     )?;
-    compare(
-        &reply,
+    expect_resource(
+        &response,
         json!({
             "name": "deployments/scale", "singularName": "", "namespaced": true,
             "group": "autoscaling", "version": "v1", "kind": "Scale",
@@ -189,20 +189,20 @@ fn apps(api: &Api) -> anyhow::Result<()> {
 }
 
 fn aggregated(api: &Api) -> anyhow::Result<()> {
-    let media = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
+    let media_type = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
     for (path, group, name) in [
         ("/api", Value::Null, "pods"),
         ("/apis", json!("apps"), "deployments"),
     ] {
-        let reply = api
+        let response = api
             .get(path)
-            .accept(&format!("{media},application/json"))
-            .ok(200)?
-            .header("content-type", media)?
-            .is("/kind", "APIGroupDiscoveryList")?
-            .is("/apiVersion", "apidiscovery.k8s.io/v2")?;
-        let found = items(reply.at("/items")).find(|item| item["metadata"]["name"] == group);
-        let resource = found
+            .accept(&format!("{media_type},application/json"))
+            .expect_status(200)?
+            .expect_header("content-type", media_type)?
+            .expect_field("/kind", "APIGroupDiscoveryList")?
+            .expect_field("/apiVersion", "apidiscovery.k8s.io/v2")?;
+        let api_group = items(response.at("/items")).find(|item| item["metadata"]["name"] == group);
+        let resource = api_group
             .into_iter()
             .flat_map(|group| items(&group["versions"]))
             .filter(|version| version["version"] == "v1" && version["freshness"] == "Current")
@@ -211,52 +211,58 @@ fn aggregated(api: &Api) -> anyhow::Result<()> {
             .cloned()
             .unwrap_or_default();
         let kind = &resource["responseKind"];
-        let fits = resource["scope"] == "Namespaced"
+        let matches = resource["scope"] == "Namespaced"
             && kind["kind"].is_string()
             && resource["verbs"]
                 .as_array()
                 .is_some_and(|verbs| verbs.len() == 8)
-            && items(&resource["subresources"]).any(|sub| {
-                sub["subresource"] == "status" && sub["verbs"] == json!(["get", "patch", "update"])
+            && items(&resource["subresources"]).any(|subresource| {
+                subresource["subresource"] == "status"
+                    && subresource["verbs"] == json!(["get", "patch", "update"])
             });
-        if !fits {
-            return Err(reply.differs(&format!("the resource {name} in group {group}"), resource));
+        if !matches {
+            return Err(
+                response.mismatch(&format!("the resource {name} in group {group}"), resource)
+            );
         }
     }
     Ok(())
 }
 
-fn aggregated_unknown(api: &Api) -> anyhow::Result<()> {
+fn aggregated_unknown_version(api: &Api) -> anyhow::Result<()> {
     api.get("/apis")
         .accept(
             "application/json;g=apidiscovery.k8s.io;v=v9;as=APIGroupDiscoveryList,application/json",
         )
-        .ok(200)?
-        .is("/kind", "APIGroupList")?;
+        .expect_status(200)?
+        .expect_field("/kind", "APIGroupList")?;
     Ok(())
 }
 
 fn version(api: &Api) -> anyhow::Result<()> {
-    let reply = api.get("/version").ok(200)?.is("/major", "1")?;
-    let (minor, git) = (reply.str("/minor")?, reply.str("/gitVersion")?);
+    let response = api
+        .get("/version")
+        .expect_status(200)?
+        .expect_field("/major", "1")?;
+    let (minor, git_version) = (response.str("/minor")?, response.str("/gitVersion")?);
     let prefix = format!("v1.{}.", minor.trim_end_matches('+'));
-    let fits = git.starts_with(&prefix) && reply.at("/platform").is_string();
-    reply.check("a gitVersion that matches major and minor", fits)?;
+    let matches = git_version.starts_with(&prefix) && response.at("/platform").is_string();
+    response.check("a gitVersion that matches major and minor", matches)?;
     Ok(())
 }
 
 fn health(api: &Api) -> anyhow::Result<()> {
     for path in ["/healthz", "/readyz", "/livez", "/livez/ping"] {
-        let reply = api
+        let response = api
             .get(path)
-            .ok(200)?
-            .header("content-type", "text/plain; charset=utf-8")?;
-        let text = reply.text();
-        reply.check("ok", text == "ok")?;
+            .expect_status(200)?
+            .expect_header("content-type", "text/plain; charset=utf-8")?;
+        let text = response.text();
+        response.check("ok", text == "ok")?;
     }
-    let reply = api.get("/readyz?verbose").ok(200)?;
-    let text = reply.text();
-    reply.check(
+    let response = api.get("/readyz?verbose").expect_status(200)?;
+    let text = response.text();
+    response.check(
         "a line for each check, followed by the overall result",
         text.contains("[+]ping ok\n") && text.ends_with("readyz check passed\n"),
     )?;
@@ -264,21 +270,28 @@ fn health(api: &Api) -> anyhow::Result<()> {
 }
 
 fn openapi(api: &Api) -> anyhow::Result<()> {
-    api.get("/openapi/v2").ok(200)?.is("/swagger", "2.0")?;
-    let index = api.get("/openapi/v3").ok(200)?;
+    api.get("/openapi/v2")
+        .expect_status(200)?
+        .expect_field("/swagger", "2.0")?;
+    let index = api.get("/openapi/v3").expect_status(200)?;
     let url = index.str("/paths/apis~1apps~1v1/serverRelativeURL")?;
     api.get(url)
-        .ok(200)?
-        .is("/openapi", "3.0.0")?
-        .has("/paths/~1apis~1apps~1v1~1namespaces~1{namespace}~1deployments~1{name}/patch")?;
+        .expect_status(200)?
+        .expect_field("/openapi", "3.0.0")?
+        .expect_present(
+            "/paths/~1apis~1apps~1v1~1namespaces~1{namespace}~1deployments~1{name}/patch",
+        )?;
     Ok(())
 }
 
 fn metrics(api: &Api) -> anyhow::Result<()> {
-    api.get("/api/v1/namespaces/default").ok(200)?;
-    let reply = api.get("/metrics").accept("text/plain").ok(200)?;
-    let text = reply.text();
-    reply.check(
+    api.get("/api/v1/namespaces/default").expect_status(200)?;
+    let response = api
+        .get("/metrics")
+        .accept("text/plain")
+        .expect_status(200)?;
+    let text = response.text();
+    response.check(
         "apiserver_request_total",
         text.contains("# TYPE apiserver_request_total counter"),
     )?;
@@ -287,15 +300,18 @@ fn metrics(api: &Api) -> anyhow::Result<()> {
 
 fn request_metrics(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("request-metrics")?;
-    let one = ns.core("configmaps/a");
+    let path = ns.core("configmaps/a");
     let object = configmap("a", json!({"k": "v"}));
-    api.apply(one.clone(), "one", &object).ok(201)?;
-    api.patch("merge", one, &json!({"data": {"k": "w"}}))
-        .ok(200)?;
+    api.apply(path.clone(), "one", &object).expect_status(201)?;
+    api.patch("merge", path, &json!({"data": {"k": "w"}}))
+        .expect_status(200)?;
     // The server counts the deletion of a collection as DELETE.
-    api.delete(ns.core("configmaps")).ok(200)?;
-    let mut reply = api.get("/metrics").accept("text/plain").ok(200)?;
-    let text = reply.text();
+    api.delete(ns.core("configmaps")).expect_status(200)?;
+    let mut response = api
+        .get("/metrics")
+        .accept("text/plain")
+        .expect_status(200)?;
+    let text = response.text();
     for (verb, scope) in [
         ("APPLY", "resource"),
         ("PATCH", "resource"),
@@ -307,8 +323,8 @@ fn request_metrics(api: &Api) -> anyhow::Result<()> {
         for bound in ["30", "45", "60", "+Inf"] {
             let line =
                 format!("\napiserver_request_duration_seconds_bucket{{{labels},le=\"{bound}\"}} ");
-            let fits = text.contains(&line);
-            reply = reply.check(&line, fits)?;
+            let matches = text.contains(&line);
+            response = response.check(&line, matches)?;
         }
     }
     Ok(())

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::{
-    api::{Api, Reply, configmap, idle_pod, items},
+    api::{Api, Response, configmap, items, unscheduled_pod},
     case::Case,
 };
 
@@ -11,27 +11,29 @@ pub(super) const CASES: &[Case] = &[
     Case::new("table: columns of pods", pod_columns),
     Case::new("table: columns of nodes", node_columns),
     Case::new("table: columns of configmaps", configmap_columns),
-    Case::new("table: columns of other common kinds", usual_columns),
+    Case::new("table: columns of other common kinds", common_kind_columns),
     Case::new("table: cells of a pod", pod_cells),
-    Case::new("table: a single object", one_object),
+    Case::new("table: a single object", single_object),
     Case::new("table: includeObject", include_object),
-    Case::new("table: pagination", table_pages),
+    Case::new("table: pagination", table_pagination),
     Case::new("table: watch", table_watch),
     Case::new("metadata: list, object and watch", metadata),
     Case::new("yaml: list", yaml),
     Case::new("yaml: error response", yaml_error),
     Case::new("yaml: watch is not supported", yaml_watch),
-    Case::new("cbor: list and error", cbor).gated(),
-    Case::new("cbor: create request body", cbor_body).gated(),
-    Case::new("cbor: watch", cbor_watch).gated(),
+    Case::new("cbor: list and error", cbor).feature_gated(),
+    Case::new("cbor: create request body", cbor_body).feature_gated(),
+    Case::new("cbor: watch", cbor_watch).feature_gated(),
     Case::new("protobuf: as the only accepted type", protobuf),
     Case::new("protobuf: preferred over a JSON fallback", protobuf_or_json),
-    Case::new("protobuf: CustomResourceDefinitions", protobuf_definitions)
-        .limit(kperf_sim::limit::PROTOBUF, "expected status 200\n  got 406"),
+    Case::new("protobuf: CustomResourceDefinitions", protobuf_crds).known_limitation(
+        kperf_sim::limitations::PROTOBUF,
+        "expected status 200\n  got 406",
+    ),
     Case::new("protobuf: create request body", protobuf_body),
     Case::new(
         "negotiation: wildcard and unsupported types fall back to JSON",
-        anything,
+        falls_back_to_json,
     ),
     Case::new(
         "gzip: responses of 128 KiB or more are compressed if accepted",
@@ -47,14 +49,18 @@ const METADATA_LIST: &str =
 const PROTOBUF: &str = "application/vnd.kubernetes.protobuf";
 
 /// Checks the name, type, format and priority of a table's columns.
-fn columns(api: &Api, path: &str, expected: &[(&str, &str, u8)]) -> anyhow::Result<Reply> {
-    let reply = api
+fn expect_columns(
+    api: &Api,
+    path: &str,
+    expected: &[(&str, &str, u8)],
+) -> anyhow::Result<Response> {
+    let response = api
         .get(path)
         .accept(TABLE)
-        .ok(200)?
-        .is("/kind", "Table")?
-        .is("/apiVersion", "meta.k8s.io/v1")?;
-    let got: Vec<Value> = items(reply.at("/columnDefinitions"))
+        .expect_status(200)?
+        .expect_field("/kind", "Table")?
+        .expect_field("/apiVersion", "meta.k8s.io/v1")?;
+    let actual: Vec<Value> = items(response.at("/columnDefinitions"))
         .map(|column| {
             json!([
                 column["name"],
@@ -71,16 +77,16 @@ fn columns(api: &Api, path: &str, expected: &[(&str, &str, u8)]) -> anyhow::Resu
             json!([name, kind, format, priority])
         })
         .collect();
-    if got == expected {
-        Ok(reply)
+    if actual == expected {
+        Ok(response)
     } else {
-        let got = Value::Array(got);
-        Err(reply.differs(&format!("columns {}", Value::Array(expected)), got))
+        let actual = Value::Array(actual);
+        Err(response.mismatch(&format!("columns {}", Value::Array(expected)), actual))
     }
 }
 
 fn pod_columns(api: &Api) -> anyhow::Result<()> {
-    columns(
+    expect_columns(
         api,
         "/api/v1/pods",
         &[
@@ -99,7 +105,7 @@ fn pod_columns(api: &Api) -> anyhow::Result<()> {
 }
 
 fn node_columns(api: &Api) -> anyhow::Result<()> {
-    columns(
+    expect_columns(
         api,
         "/api/v1/nodes",
         &[
@@ -124,8 +130,8 @@ fn configmap_columns(api: &Api) -> anyhow::Result<()> {
         ns.core("configmaps"),
         &configmap("zzz", json!({"k": "1", "l": "2"})),
     )
-    .ok(201)?;
-    let reply = columns(
+    .expect_status(201)?;
+    let response = expect_columns(
         api,
         &ns.core("configmaps?labelSelector=&fieldSelector=metadata.name%3Dzzz"),
         &[
@@ -134,18 +140,18 @@ fn configmap_columns(api: &Api) -> anyhow::Result<()> {
             ("Age", "string", 0),
         ],
     )?;
-    reply
-        .is("/rows/0/cells/0", "zzz")?
-        .is("/rows/0/cells/1", 2)?
-        .is("/rows/0/object/kind", "PartialObjectMetadata")?
-        .is("/rows/0/object/apiVersion", "meta.k8s.io/v1")?
-        .is("/rows/0/object/metadata/name", "zzz")?
-        .lacks("/rows/0/object/data")?
-        .has("/metadata/resourceVersion")?;
+    response
+        .expect_field("/rows/0/cells/0", "zzz")?
+        .expect_field("/rows/0/cells/1", 2)?
+        .expect_field("/rows/0/object/kind", "PartialObjectMetadata")?
+        .expect_field("/rows/0/object/apiVersion", "meta.k8s.io/v1")?
+        .expect_field("/rows/0/object/metadata/name", "zzz")?
+        .expect_absent("/rows/0/object/data")?
+        .expect_present("/metadata/resourceVersion")?;
     Ok(())
 }
 
-fn usual_columns(api: &Api) -> anyhow::Result<()> {
+fn common_kind_columns(api: &Api) -> anyhow::Result<()> {
     for (path, expected) in [
         (
             "/api/v1/namespaces",
@@ -224,46 +230,49 @@ fn usual_columns(api: &Api) -> anyhow::Result<()> {
             ],
         ),
     ] {
-        columns(api, path, expected)?;
+        expect_columns(api, path, expected)?;
     }
     Ok(())
 }
 
 fn pod_cells(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("pod-table")?;
-    api.post(ns.core("pods"), &idle_pod("a")).ok(201)?;
+    api.post(ns.core("pods"), &unscheduled_pod("a"))
+        .expect_status(201)?;
     api.get(ns.core("pods"))
         .accept(TABLE)
-        .ok(200)?
-        .is("/rows/0/cells/0", "a")?
-        .is("/rows/0/cells/1", "0/1")?
-        .is("/rows/0/cells/2", "Pending")?
-        .is("/rows/0/cells/3", "0")?
-        .is("/rows/0/cells/5", "<none>")?
-        .is("/rows/0/cells/6", "<none>")?
-        .is("/rows/0/cells/7", "<none>")?
-        .is("/rows/0/cells/8", "<none>")?;
+        .expect_status(200)?
+        .expect_field("/rows/0/cells/0", "a")?
+        .expect_field("/rows/0/cells/1", "0/1")?
+        .expect_field("/rows/0/cells/2", "Pending")?
+        .expect_field("/rows/0/cells/3", "0")?
+        .expect_field("/rows/0/cells/5", "<none>")?
+        .expect_field("/rows/0/cells/6", "<none>")?
+        .expect_field("/rows/0/cells/7", "<none>")?
+        .expect_field("/rows/0/cells/8", "<none>")?;
     Ok(())
 }
 
-fn one_object(api: &Api) -> anyhow::Result<()> {
+fn single_object(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("table-one")?;
-    let made = api.post(ns.core("pods"), &idle_pod("a")).ok(201)?;
+    let created = api
+        .post(ns.core("pods"), &unscheduled_pod("a"))
+        .expect_status(201)?;
     api.get(ns.core("pods/a"))
         .accept(TABLE)
-        .ok(200)?
-        .header("content-type", "application/json")?
-        .is("/kind", "Table")?
-        .is("/rows/0/cells/0", "a")?
-        .lacks("/rows/1")?
-        .is(
+        .expect_status(200)?
+        .expect_header("content-type", "application/json")?
+        .expect_field("/kind", "Table")?
+        .expect_field("/rows/0/cells/0", "a")?
+        .expect_absent("/rows/1")?
+        .expect_field(
             "/metadata/resourceVersion",
-            made.str("/metadata/resourceVersion")?,
+            created.str("/metadata/resourceVersion")?,
         )?;
     // An error is still returned as a Status.
     api.get(ns.core("pods/none"))
         .accept(TABLE)
-        .refused(404, "NotFound")?;
+        .expect_error(404, "NotFound")?;
     Ok(())
 }
 
@@ -273,75 +282,75 @@ fn include_object(api: &Api) -> anyhow::Result<()> {
         ns.core("secrets"),
         &json!({"metadata": {"name": "a"}, "stringData": {"k": "v"}}),
     )
-    .ok(201)?;
-    let ask = |include: &str| {
+    .expect_status(201)?;
+    let list = |include: &str| {
         api.get(ns.core("secrets"))
             .accept(TABLE)
             .query("includeObject", include)
     };
-    ask("None")
-        .ok(200)?
-        .is("/rows/0/cells/0", "a")?
-        .is("/rows/0/object", Value::Null)?;
-    ask("Metadata")
-        .ok(200)?
-        .is("/rows/0/object/kind", "PartialObjectMetadata")?
-        .lacks("/rows/0/object/data")?;
-    ask("Object")
-        .ok(200)?
-        .is("/rows/0/object/kind", "Secret")?
-        .is("/rows/0/object/apiVersion", "v1")?
-        .has("/rows/0/object/data/k")?;
-    ask("Everything").refused(400, "BadRequest")?;
+    list("None")
+        .expect_status(200)?
+        .expect_field("/rows/0/cells/0", "a")?
+        .expect_field("/rows/0/object", Value::Null)?;
+    list("Metadata")
+        .expect_status(200)?
+        .expect_field("/rows/0/object/kind", "PartialObjectMetadata")?
+        .expect_absent("/rows/0/object/data")?;
+    list("Object")
+        .expect_status(200)?
+        .expect_field("/rows/0/object/kind", "Secret")?
+        .expect_field("/rows/0/object/apiVersion", "v1")?
+        .expect_present("/rows/0/object/data/k")?;
+    list("Everything").expect_error(400, "BadRequest")?;
     Ok(())
 }
 
-fn table_pages(api: &Api) -> anyhow::Result<()> {
+fn table_pagination(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("table-pages")?;
     for name in ["a", "b", "c"] {
         api.post(ns.core("secrets"), &json!({"metadata": {"name": name}}))
-            .ok(201)?;
+            .expect_status(201)?;
     }
     let first = api
         .get(ns.core("secrets"))
         .accept(TABLE)
         .query("limit", "2")
-        .ok(200)?
-        .is("/rows/1/cells/0", "b")?
-        .is("/metadata/remainingItemCount", 1)?;
+        .expect_status(200)?
+        .expect_field("/rows/1/cells/0", "b")?
+        .expect_field("/metadata/remainingItemCount", 1)?;
     api.get(ns.core("secrets"))
         .accept(TABLE)
         .query("limit", "2")
         .query("continue", &first.str("/metadata/continue")?)
-        .ok(200)?
-        .is("/rows/0/cells/0", "c")?
-        .lacks("/rows/1")?;
+        .expect_status(200)?
+        .expect_field("/rows/0/cells/0", "c")?
+        .expect_absent("/rows/1")?;
     Ok(())
 }
 
 fn table_watch(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("table-watch")?;
     api.post(ns.core("secrets"), &json!({"metadata": {"name": "a"}}))
-        .ok(201)?;
+        .expect_status(201)?;
     let mut events = api
         .get(ns.core("secrets"))
         .accept(TABLE)
         .query("timeoutSeconds", "30")
         .watch()?;
     let first = events.expect("ADDED", "")?;
-    api.delete(ns.core("secrets/a")).ok(200)?;
+    api.delete(ns.core("secrets/a")).expect_status(200)?;
     let second = events.expect("DELETED", "")?;
     // Only the first event has the columns.
-    let fits = first["kind"] == "Table"
+    let matches = first["kind"] == "Table"
         && first["rows"][0]["cells"][0] == "a"
         && first["columnDefinitions"]
             .as_array()
-            .is_some_and(|c| c.len() == 4)
+            .is_some_and(|columns| columns.len() == 4)
         && second["columnDefinitions"]
             .as_array()
             .is_none_or(Vec::is_empty)
         && second["rows"][0]["object"]["metadata"]["name"] == "a";
-    anyhow::ensure!(fits, "expected two tables, got {first} and {second}");
+    anyhow::ensure!(matches, "expected two tables, got {first} and {second}");
     Ok(())
 }
 
@@ -351,22 +360,22 @@ fn metadata(api: &Api) -> anyhow::Result<()> {
         ns.core("secrets"),
         &json!({"metadata": {"name": "a"}, "stringData": {"k": "v"}}),
     )
-    .ok(201)?;
+    .expect_status(201)?;
     api.get(ns.core("secrets"))
         .accept(METADATA_LIST)
-        .ok(200)?
-        .is("/kind", "PartialObjectMetadataList")?
-        .is("/apiVersion", "meta.k8s.io/v1")?
-        .has("/metadata/resourceVersion")?
-        .names(&["a"])?
-        .lacks("/items/0/data")?;
+        .expect_status(200)?
+        .expect_field("/kind", "PartialObjectMetadataList")?
+        .expect_field("/apiVersion", "meta.k8s.io/v1")?
+        .expect_present("/metadata/resourceVersion")?
+        .expect_names(&["a"])?
+        .expect_absent("/items/0/data")?;
     api.get(ns.core("secrets/a"))
         .accept(METADATA)
-        .ok(200)?
-        .is("/kind", "PartialObjectMetadata")?
-        .is("/apiVersion", "meta.k8s.io/v1")?
-        .is("/metadata/name", "a")?
-        .lacks("/data")?;
+        .expect_status(200)?
+        .expect_field("/kind", "PartialObjectMetadata")?
+        .expect_field("/apiVersion", "meta.k8s.io/v1")?
+        .expect_field("/metadata/name", "a")?
+        .expect_absent("/data")?;
     let mut events = api
         .get(ns.core("secrets"))
         .accept(METADATA)
@@ -382,13 +391,13 @@ fn metadata(api: &Api) -> anyhow::Result<()> {
 
 fn yaml(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("yaml-list")?;
-    let reply = api
+    let response = api
         .get(ns.core("secrets"))
         .accept("application/yaml")
-        .ok(200)?
-        .header("content-type", "application/yaml")?;
-    let text = reply.text();
-    reply.check(
+        .expect_status(200)?
+        .expect_header("content-type", "application/yaml")?;
+    let text = response.text();
+    response.check(
         "YAML of a SecretList",
         text.contains("kind: SecretList\n") && text.contains("apiVersion: v1\n"),
     )?;
@@ -396,13 +405,13 @@ fn yaml(api: &Api) -> anyhow::Result<()> {
 }
 
 fn yaml_error(api: &Api) -> anyhow::Result<()> {
-    let reply = api
+    let response = api
         .get("/api/v1/namespaces/default/secrets/none")
         .accept("application/yaml")
-        .ok(404)?
-        .header("content-type", "application/yaml")?;
-    let text = reply.text();
-    reply.check("a Status", text.contains("reason: NotFound\n"))?;
+        .expect_status(404)?
+        .expect_header("content-type", "application/yaml")?;
+    let text = response.text();
+    response.check("a Status", text.contains("reason: NotFound\n"))?;
     Ok(())
 }
 
@@ -411,7 +420,7 @@ fn yaml_watch(api: &Api) -> anyhow::Result<()> {
         .accept("application/yaml")
         .query("watch", "true")
         .query("timeoutSeconds", "1")
-        .ok(406)?;
+        .expect_status(406)?;
     Ok(())
 }
 
@@ -419,14 +428,19 @@ const CBOR: &str = "application/cbor";
 
 /// Checks that the body starts with the CBOR self-describe tag and contains all `parts`. In these, each string is
 /// prefixed with its length.
-fn has_cbor(reply: Reply, parts: &[&[u8]]) -> anyhow::Result<()> {
-    let has = |part: &&[u8]| reply.body.windows(part.len()).any(|bytes| bytes == *part);
-    let fits = reply.body.starts_with(b"\xd9\xd9\xf7") && parts.iter().all(has);
+fn expect_cbor(response: Response, parts: &[&[u8]]) -> anyhow::Result<()> {
+    let contains = |part: &&[u8]| {
+        response
+            .body
+            .windows(part.len())
+            .any(|bytes| bytes == *part)
+    };
+    let matches = response.body.starts_with(b"\xd9\xd9\xf7") && parts.iter().all(contains);
     let parts: Vec<_> = parts
         .iter()
         .map(|part| part.escape_ascii().to_string())
         .collect();
-    reply.check(&parts.join(" and "), fits)?;
+    response.check(&parts.join(" and "), matches)?;
     Ok(())
 }
 
@@ -444,53 +458,53 @@ fn cbor(api: &Api) -> anyhow::Result<()> {
             [b"\x44kind\x46Status", b"\x44code\x19\x01\x94"],
         ),
     ] {
-        let reply = api.get(path).accept(CBOR).ok(status)?;
-        has_cbor(reply.header("content-type", CBOR)?, &parts)?;
+        let response = api.get(path).accept(CBOR).expect_status(status)?;
+        expect_cbor(response.expect_header("content-type", CBOR)?, &parts)?;
     }
     // Tables are not available in CBOR.
     api.get(ns.core("secrets"))
         .accept("application/cbor;as=Table;v=v1;g=meta.k8s.io")
-        .refused(406, "NotAcceptable")?;
+        .expect_error(406, "NotAcceptable")?;
     Ok(())
 }
 
 fn cbor_body(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("cbor-body")?;
     let create = |body: &[u8]| {
-        api.call("POST", ns.core("configmaps"))
+        api.request("POST", ns.core("configmaps"))
             .bytes(CBOR, body.to_vec())
     };
     create(b"\xd9\xd9\xf7\xa2\x48metadata\xa1\x44name\x41a\x44data\xa1\x41k\x61v")
-        .ok(201)?
-        .is("/metadata/name", "a")?
-        .is("/data", json!({"k": "v"}))?;
-    create(b"no CBOR").refused(400, "BadRequest")?;
+        .expect_status(201)?
+        .expect_field("/metadata/name", "a")?
+        .expect_field("/data", json!({"k": "v"}))?;
+    create(b"no CBOR").expect_error(400, "BadRequest")?;
     Ok(())
 }
 
 fn cbor_watch(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("cbor-watch")?;
     api.post(ns.core("secrets"), &json!({"metadata": {"name": "a"}}))
-        .ok(201)?;
-    let reply = api
+        .expect_status(201)?;
+    let response = api
         .get(ns.core("secrets"))
         .accept(CBOR)
         .query("watch", "true")
         .query("timeoutSeconds", "1")
-        .ok(200)?
-        .header("content-type", "application/cbor-seq")?;
-    has_cbor(reply, &[b"\x44type\x45ADDED", b"\x46object\xd9\xd9\xf7"])
+        .expect_status(200)?
+        .expect_header("content-type", "application/cbor-seq")?;
+    expect_cbor(response, &[b"\x44type\x45ADDED", b"\x46object\xd9\xd9\xf7"])
 }
 
 fn protobuf(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("protobuf")?;
-    let reply = api
+    let response = api
         .get(ns.core("secrets"))
         .accept(PROTOBUF)
-        .ok(200)?
-        .header("content-type", PROTOBUF)?;
-    let fits = reply.body.starts_with(b"k8s\0");
-    reply.check("the magic number k8s\\0", fits)?;
+        .expect_status(200)?
+        .expect_header("content-type", PROTOBUF)?;
+    let matches = response.body.starts_with(b"k8s\0");
+    response.check("the magic number k8s\\0", matches)?;
     Ok(())
 }
 
@@ -498,15 +512,15 @@ fn protobuf_or_json(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("protobuf-or-json")?;
     api.get(ns.core("secrets"))
         .accept(&format!("{PROTOBUF},application/json"))
-        .ok(200)?
-        .header("content-type", PROTOBUF)?;
+        .expect_status(200)?
+        .expect_header("content-type", PROTOBUF)?;
     Ok(())
 }
 
-fn protobuf_definitions(api: &Api) -> anyhow::Result<()> {
+fn protobuf_crds(api: &Api) -> anyhow::Result<()> {
     api.get("/apis/apiextensions.k8s.io/v1/customresourcedefinitions")
         .accept(PROTOBUF)
-        .ok(200)?;
+        .expect_status(200)?;
     Ok(())
 }
 
@@ -522,14 +536,14 @@ fn protobuf_body(api: &Api) -> anyhow::Result<()> {
     let entry = [field(1, b"k"), field(2, b"v")].concat();
     let object = [field(1, &field(1, b"a")), field(2, &entry)].concat();
     let body = [b"k8s\0".to_vec(), field(1, &kind), field(2, &object)].concat();
-    api.call("POST", ns.core("configmaps"))
+    api.request("POST", ns.core("configmaps"))
         .bytes(PROTOBUF, body)
-        .ok(201)?
-        .is("/metadata/name", "a")?
-        .is("/data", json!({"k": "v"}))?;
-    api.call("POST", ns.core("configmaps"))
+        .expect_status(201)?
+        .expect_field("/metadata/name", "a")?
+        .expect_field("/data", json!({"k": "v"}))?;
+    api.request("POST", ns.core("configmaps"))
         .bytes(PROTOBUF, b"no protobuf".to_vec())
-        .refused(400, "BadRequest")?;
+        .expect_error(400, "BadRequest")?;
     Ok(())
 }
 
@@ -539,21 +553,24 @@ fn gzip(api: &Api) -> anyhow::Result<()> {
     for (name, bytes, encoding) in [("small", 120_000, "none"), ("large", 140_000, "gzip")] {
         let data = json!({"text": "x".repeat(bytes)});
         api.post(ns.core("configmaps"), &configmap(name, data))
-            .ok(201)?;
-        get(name).ok(200)?.encoded("none")?;
-        get(name).gzip().ok(200)?.encoded(encoding)?;
+            .expect_status(201)?;
+        get(name).expect_status(200)?.expect_encoding("none")?;
+        get(name)
+            .accept_gzip()
+            .expect_status(200)?
+            .expect_encoding(encoding)?;
     }
     Ok(())
 }
 
-fn anything(api: &Api) -> anyhow::Result<()> {
+fn falls_back_to_json(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("anything")?;
     for accept in ["*/*", "text/html, application/json;q=0.5"] {
         api.get(ns.core("secrets"))
             .accept(accept)
-            .ok(200)?
-            .header("content-type", "application/json")?
-            .is("/kind", "SecretList")?;
+            .expect_status(200)?
+            .expect_header("content-type", "application/json")?
+            .expect_field("/kind", "SecretList")?;
     }
     Ok(())
 }

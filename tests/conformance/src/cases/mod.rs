@@ -6,13 +6,13 @@ mod custom;
 mod delete;
 mod discovery;
 mod encoding;
+mod errors;
 mod expiry;
 mod initial_events;
 mod list;
 mod pagination;
 mod patch;
-mod refusal;
-mod revision;
+mod resource_version;
 mod selector;
 mod subresource;
 mod types;
@@ -21,16 +21,16 @@ mod watch;
 
 use crate::case::Case;
 
-pub(crate) fn table() -> Vec<Case> {
+pub(crate) fn all() -> Vec<Case> {
     [
         list::CASES,
         pagination::CASES,
-        revision::CASES,
+        resource_version::CASES,
         expiry::CASES,
         selector::CASES,
         watch::CASES,
         initial_events::CASES,
-        refusal::CASES,
+        errors::CASES,
         create::CASES,
         types::CASES,
         update::CASES,

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::{
-    api::{Api, idle_pod},
+    api::{Api, unscheduled_pod},
     case::Case,
     namespace::Namespace,
 };
@@ -12,20 +12,29 @@ pub(super) const CASES: &[Case] = &[
     Case::new("selector: labels", labels),
     Case::new(
         "selector: a malformed label selector is rejected",
-        bad_labels,
+        malformed_label_selector,
     ),
     Case::new("selector: metadata fields of any kind", metadata_fields),
     Case::new("selector: fields of pods", pod_fields),
     Case::new("selector: type of secrets", secret_type),
-    Case::new("selector: unsupported fields are rejected", bad_fields),
+    Case::new(
+        "selector: unsupported fields are rejected",
+        unsupported_fields,
+    ),
     Case::new(
         "selector: a malformed field selector is rejected",
-        no_fields,
+        malformed_field_selector,
     ),
-    Case::new("selector: label and field selectors combined", both),
+    Case::new(
+        "selector: label and field selectors combined",
+        combined_selectors,
+    ),
 ];
 
-fn labelled<'a>(api: &'a Api, prefix: &str) -> anyhow::Result<Namespace<'a>> {
+fn namespace_with_labelled_secrets<'a>(
+    api: &'a Api,
+    prefix: &str,
+) -> anyhow::Result<Namespace<'a>> {
     let ns = api.namespace(prefix)?;
     for (name, labels) in [
         ("a", json!({"app": "web", "tier": "front", "n": "1"})),
@@ -34,13 +43,13 @@ fn labelled<'a>(api: &'a Api, prefix: &str) -> anyhow::Result<Namespace<'a>> {
         ("d", json!({})),
     ] {
         let secret = json!({"metadata": {"name": name, "labels": labels}});
-        api.post(ns.core("secrets"), &secret).ok(201)?;
+        api.post(ns.core("secrets"), &secret).expect_status(201)?;
     }
     Ok(ns)
 }
 
 fn labels(api: &Api) -> anyhow::Result<()> {
-    let ns = labelled(api, "labels")?;
+    let ns = namespace_with_labelled_secrets(api, "labels")?;
     for (selector, expected) in [
         ("app=web", &["a", "c"][..]),
         ("app==web", &["a", "c"]),
@@ -61,14 +70,14 @@ fn labels(api: &Api) -> anyhow::Result<()> {
     ] {
         api.get(ns.core("secrets"))
             .query("labelSelector", selector)
-            .ok(200)?
-            .names(expected)?;
+            .expect_status(200)?
+            .expect_names(expected)?;
     }
     Ok(())
 }
 
-fn bad_labels(api: &Api) -> anyhow::Result<()> {
-    for (selector, part) in [
+fn malformed_label_selector(api: &Api) -> anyhow::Result<()> {
+    for (selector, message) in [
         ("app in web", "found 'web' expected: '('"),
         ("app in (web", "found '', expected: ',' or ')'"),
         (
@@ -90,14 +99,14 @@ fn bad_labels(api: &Api) -> anyhow::Result<()> {
     ] {
         api.get("/api/v1/secrets")
             .query("labelSelector", selector)
-            .refused(400, "BadRequest")?
-            .mentions(part)?;
+            .expect_error(400, "BadRequest")?
+            .expect_message_contains(message)?;
     }
     Ok(())
 }
 
 fn metadata_fields(api: &Api) -> anyhow::Result<()> {
-    let ns = labelled(api, "metadata-fields")?;
+    let ns = namespace_with_labelled_secrets(api, "metadata-fields")?;
     for (selector, expected) in [
         ("metadata.name=b", &["b"][..]),
         ("metadata.name==b", &["b"]),
@@ -107,22 +116,22 @@ fn metadata_fields(api: &Api) -> anyhow::Result<()> {
     ] {
         api.get(ns.core("secrets"))
             .query("fieldSelector", selector)
-            .ok(200)?
-            .names(expected)?;
+            .expect_status(200)?
+            .expect_names(expected)?;
     }
     api.get("/api/v1/secrets")
         .query("fieldSelector", &format!("metadata.namespace={}", ns.name))
-        .ok(200)?
-        .names(&["a", "b", "c", "d"])?;
+        .expect_status(200)?
+        .expect_names(&["a", "b", "c", "d"])?;
     Ok(())
 }
 
 fn pod_fields(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("pod-fields")?;
     for (name, policy) in [("a", "Always"), ("b", "Never")] {
-        let mut pod = idle_pod(name);
+        let mut pod = unscheduled_pod(name);
         pod["spec"]["restartPolicy"] = json!(policy);
-        api.post(ns.core("pods"), &pod).ok(201)?;
+        api.post(ns.core("pods"), &pod).expect_status(201)?;
     }
     for (selector, expected) in [
         ("status.phase=Pending", &["a", "b"][..]),
@@ -136,27 +145,27 @@ fn pod_fields(api: &Api) -> anyhow::Result<()> {
     ] {
         api.get(ns.core("pods"))
             .query("fieldSelector", selector)
-            .ok(200)?
-            .names(expected)?;
+            .expect_status(200)?
+            .expect_names(expected)?;
     }
     Ok(())
 }
 
 fn secret_type(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("secret-type")?;
-    let own = json!({"metadata": {"name": "own"}, "type": "example.com/own"});
-    api.post(ns.core("secrets"), &own).ok(201)?;
+    let custom = json!({"metadata": {"name": "own"}, "type": "example.com/own"});
+    api.post(ns.core("secrets"), &custom).expect_status(201)?;
     api.post(ns.core("secrets"), &json!({"metadata": {"name": "plain"}}))
-        .ok(201)?
-        .is("/type", "Opaque")?;
+        .expect_status(201)?
+        .expect_field("/type", "Opaque")?;
     api.get(ns.core("secrets"))
         .query("fieldSelector", "type=Opaque")
-        .ok(200)?
-        .names(&["plain"])?;
+        .expect_status(200)?
+        .expect_names(&["plain"])?;
     Ok(())
 }
 
-fn bad_fields(api: &Api) -> anyhow::Result<()> {
+fn unsupported_fields(api: &Api) -> anyhow::Result<()> {
     for (resource, selector, message) in [
         (
             "pods",
@@ -176,26 +185,28 @@ fn bad_fields(api: &Api) -> anyhow::Result<()> {
     ] {
         api.get(format!("/api/v1/{resource}"))
             .query("fieldSelector", selector)
-            .refused(400, "BadRequest")?
-            .mentions(message)?;
+            .expect_error(400, "BadRequest")?
+            .expect_message_contains(message)?;
     }
     Ok(())
 }
 
-fn no_fields(api: &Api) -> anyhow::Result<()> {
+fn malformed_field_selector(api: &Api) -> anyhow::Result<()> {
     api.get("/api/v1/pods")
         .query("fieldSelector", "spec.nodeName")
-        .refused(400, "BadRequest")?
-        .mentions("invalid selector: 'spec.nodeName'; can't understand 'spec.nodeName'")?;
+        .expect_error(400, "BadRequest")?
+        .expect_message_contains(
+            "invalid selector: 'spec.nodeName'; can't understand 'spec.nodeName'",
+        )?;
     Ok(())
 }
 
-fn both(api: &Api) -> anyhow::Result<()> {
-    let ns = labelled(api, "both-selectors")?;
+fn combined_selectors(api: &Api) -> anyhow::Result<()> {
+    let ns = namespace_with_labelled_secrets(api, "both-selectors")?;
     api.get(ns.core("secrets"))
         .query("labelSelector", "app=web")
         .query("fieldSelector", "metadata.name!=a")
-        .ok(200)?
-        .names(&["c"])?;
+        .expect_status(200)?
+        .expect_names(&["c"])?;
     Ok(())
 }

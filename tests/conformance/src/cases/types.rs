@@ -3,15 +3,15 @@
 use serde_json::{Value, json};
 
 use crate::{
-    api::{Api, configmap, deployment, idle_pod},
+    api::{Api, configmap, deployment, unscheduled_pod},
     case::Case,
 };
 
 pub(super) const CASES: &[Case] = &[
     Case::new("types: create", create),
-    Case::new("types: values that the Go decoder accepts", taken),
+    Case::new("types: values that the Go decoder accepts", accepted_values),
     Case::new("types: update", update),
-    Case::new("types: JSON and merge patch", decoded_patches),
+    Case::new("types: JSON and merge patch", json_and_merge_patch),
     Case::new("types: strategic merge patch", strategic),
     Case::new("types: apply", apply),
     Case::new(
@@ -21,9 +21,9 @@ pub(super) const CASES: &[Case] = &[
 ];
 
 /// Returns the object with the value at a JSON pointer replaced.
-fn with(mut object: Value, pointer: &str, value: Value) -> Value {
-    let at = pointer.trim_start_matches('/').split('/');
-    let slot = at.fold(&mut object, |object, key| match key.parse::<usize>() {
+fn with_value(mut object: Value, pointer: &str, value: Value) -> Value {
+    let segments = pointer.trim_start_matches('/').split('/');
+    let slot = segments.fold(&mut object, |object, key| match key.parse::<usize>() {
         Ok(index) => &mut object[index],
         Err(_) => &mut object[key],
     });
@@ -33,14 +33,20 @@ fn with(mut object: Value, pointer: &str, value: Value) -> Value {
 
 fn create(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("types-create")?;
-    let pod = |pointer: &str, value: Value| ("pods", "Pod", with(idle_pod("a"), pointer, value));
-    let map = |pointer: &str, value: Value| {
-        let object = with(configmap("a", json!({})), pointer, value);
+    let pod = |pointer: &str, value: Value| {
+        (
+            "pods",
+            "Pod",
+            with_value(unscheduled_pod("a"), pointer, value),
+        )
+    };
+    let config_map = |pointer: &str, value: Value| {
+        let object = with_value(configmap("a", json!({})), pointer, value);
         ("configmaps", "ConfigMap", object)
     };
     let volume = json!([{"name": "v", "configMap": {"name": "c", "defaultMode": "0600"}}]);
-    let quantity = "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'";
-    for ((resource, kind, object), why) in [
+    let quantity_error = "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'";
+    for ((resource, kind, object), message) in [
         (
             pod("/spec/hostNetwork", json!("yes")),
             "json: cannot unmarshal string into Go struct field PodSpec.spec.hostNetwork of type bool",
@@ -84,7 +90,7 @@ fn create(api: &Api) -> anyhow::Result<()> {
                 "/spec/containers/0/resources",
                 json!({"limits": {"cpu": "much"}}),
             ),
-            quantity,
+            quantity_error,
         ),
         (
             pod("/metadata/labels", json!({"a": 1})),
@@ -99,76 +105,82 @@ fn create(api: &Api) -> anyhow::Result<()> {
             "json: cannot unmarshal array into Go struct field Pod.spec of type v1.PodSpec",
         ),
         (
-            map("/data", json!({"a": true})),
+            config_map("/data", json!({"a": true})),
             "json: cannot unmarshal bool into Go struct field ConfigMap.data of type string",
         ),
         (
-            map("/binaryData", json!({"a": "!"})),
+            config_map("/binaryData", json!({"a": "!"})),
             "illegal base64 data at input byte 0",
         ),
     ] {
         api.post(ns.core(resource), &object)
-            .refused(400, "BadRequest")?
-            .says(&format!(
-                "{kind} in version \"v1\" cannot be handled as a {kind}: {why}"
+            .expect_error(400, "BadRequest")?
+            .expect_message(&format!(
+                "{kind} in version \"v1\" cannot be handled as a {kind}: {message}"
             ))?;
     }
     let body = json!({"kind": 5, "metadata": {"name": "a"}});
     api.post(ns.core("configmaps"), &body)
-        .refused(400, "BadRequest")?
-        .mentions("json: cannot unmarshal number into Go struct field .kind of type string")?;
+        .expect_error(400, "BadRequest")?
+        .expect_message_contains(
+            "json: cannot unmarshal number into Go struct field .kind of type string",
+        )?;
     Ok(())
 }
 
-fn taken(api: &Api) -> anyhow::Result<()> {
+fn accepted_values(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("types-taken")?;
     let container = json!({
         "name": "app", "image": "one", "env": null, "resources": {"limits": {"cpu": 1, "memory": "1.5Gi"}},
         "livenessProbe": {"httpGet": {"port": "http"}}, "readinessProbe": {"httpGet": {"port": 80}},
     });
-    let pod = with(idle_pod("a"), "/spec/containers/0", container);
-    api.post(ns.core("pods"), &pod).ok(201)?;
+    let pod = with_value(unscheduled_pod("a"), "/spec/containers/0", container);
+    api.post(ns.core("pods"), &pod).expect_status(201)?;
     Ok(())
 }
 
-const REPLICAS: &str =
+const REPLICAS_ERROR: &str =
     "json: cannot unmarshal string into Go struct field DeploymentSpec.spec.replicas of type int32";
 
 fn update(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("types-update")?;
     let path = ns.apps("deployments/a");
-    let wrong = with(deployment("a"), "/spec/replicas", json!("3"));
-    let why = format!("Deployment in version \"v1\" cannot be handled as a Deployment: {REPLICAS}");
-    api.post(ns.apps("deployments"), &deployment("a")).ok(201)?;
+    let invalid = with_value(deployment("a"), "/spec/replicas", json!("3"));
+    let message =
+        format!("Deployment in version \"v1\" cannot be handled as a Deployment: {REPLICAS_ERROR}");
+    api.post(ns.apps("deployments"), &deployment("a"))
+        .expect_status(201)?;
     for path in [path.clone(), format!("{path}/status")] {
-        api.put(path, &wrong)
-            .refused(400, "BadRequest")?
-            .says(&why)?;
+        api.put(path, &invalid)
+            .expect_error(400, "BadRequest")?
+            .expect_message(&message)?;
     }
     Ok(())
 }
 
-fn decoded_patches(api: &Api) -> anyhow::Result<()> {
+fn json_and_merge_patch(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("types-patch")?;
-    api.post(ns.apps("deployments"), &deployment("a")).ok(201)?;
-    let steps = json!([{"op": "replace", "path": "/spec/replicas", "value": "3"}]);
+    api.post(ns.apps("deployments"), &deployment("a"))
+        .expect_status(201)?;
+    let operations = json!([{"op": "replace", "path": "/spec/replicas", "value": "3"}]);
     for (kind, patch) in [
-        ("json", steps),
+        ("json", operations),
         ("merge", json!({"spec": {"replicas": "3"}})),
     ] {
         api.patch(kind, ns.apps("deployments/a"), &patch)
-            .refused(422, "Invalid")?
-            .causes(&[("FieldValueInvalid", "patch")])?
-            .mentions(" \"\" is invalid: patch: Invalid value: \"{")?
-            .mentions(&format!("}}\": {REPLICAS}"))?;
+            .expect_error(422, "Invalid")?
+            .expect_causes(&[("FieldValueInvalid", "patch")])?
+            .expect_message_contains(" \"\" is invalid: patch: Invalid value: \"{")?
+            .expect_message_contains(&format!("}}\": {REPLICAS_ERROR}"))?;
     }
     Ok(())
 }
 
 fn strategic(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("types-strategic")?;
-    api.post(ns.apps("deployments"), &deployment("a")).ok(201)?;
-    for (patch, why) in [
+    api.post(ns.apps("deployments"), &deployment("a"))
+        .expect_status(201)?;
+    for (patch, message) in [
         (
             json!({"spec": {"replicas": "3"}}),
             "\"map[spec:map[replicas:3]]\": unrecognized type: int32",
@@ -199,8 +211,10 @@ fn strategic(api: &Api) -> anyhow::Result<()> {
         ),
     ] {
         api.patch("strategic-merge", ns.apps("deployments/a"), &patch)
-            .refused(422, "Invalid")?
-            .says(&format!(" \"\" is invalid: patch: Invalid value: {why}"))?;
+            .expect_error(422, "Invalid")?
+            .expect_message(&format!(
+                " \"\" is invalid: patch: Invalid value: {message}"
+            ))?;
     }
     Ok(())
 }
@@ -209,8 +223,8 @@ fn apply(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("types-apply")?;
     let body = |spec: Value| json!({"apiVersion": "apps/v1", "kind": "Deployment", "spec": spec});
     let container = json!({"name": "c", "env": [{"name": "A", "value": 1}]});
-    let failed = "failed to create typed patch object (/; apps/v1, Kind=Deployment): ";
-    for (spec, why) in [
+    let prefix = "failed to create typed patch object (/; apps/v1, Kind=Deployment): ";
+    for (spec, message) in [
         (
             json!({"replicas": "3"}),
             ".spec.replicas: expected numeric (int or float), got string",
@@ -225,28 +239,30 @@ fn apply(api: &Api) -> anyhow::Result<()> {
         ),
     ] {
         api.apply(ns.apps("deployments/a"), "one", &body(spec))
-            .refused(500, "")?
-            .says(&format!("{failed}{why}"))?;
+            .expect_error(500, "")?
+            .expect_message(&format!("{prefix}{message}"))?;
     }
     Ok(())
 }
 
 fn subresources(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("types-subresources")?;
-    api.post(ns.apps("deployments"), &deployment("a")).ok(201)?;
-    api.post(ns.core("pods"), &idle_pod("a")).ok(201)?;
+    api.post(ns.apps("deployments"), &deployment("a"))
+        .expect_status(201)?;
+    api.post(ns.core("pods"), &unscheduled_pod("a"))
+        .expect_status(201)?;
     let scale = json!({"spec": {"replicas": "3"}});
     api.put(ns.apps("deployments/a/scale"), &scale)
-        .refused(400, "BadRequest")?
-        .says("Scale in version \"v1\" cannot be handled as a Scale: json: cannot unmarshal string into Go struct field ScaleSpec.spec.replicas of type int32")?;
+        .expect_error(400, "BadRequest")?
+        .expect_message("Scale in version \"v1\" cannot be handled as a Scale: json: cannot unmarshal string into Go struct field ScaleSpec.spec.replicas of type int32")?;
     api.patch("merge", ns.apps("deployments/a/scale"), &scale)
-        .refused(422, "Invalid")?;
+        .expect_error(422, "Invalid")?;
     api.post(ns.core("pods/a/binding"), &json!({"target": {"name": 5}}))
-        .refused(400, "BadRequest")?
-        .says("Binding in version \"v1\" cannot be handled as a Binding: json: cannot unmarshal number into Go struct field ObjectReference.target.name of type string")?;
+        .expect_error(400, "BadRequest")?
+        .expect_message("Binding in version \"v1\" cannot be handled as a Binding: json: cannot unmarshal number into Go struct field ObjectReference.target.name of type string")?;
     api.delete(ns.core("pods/a"))
         .json(&json!({"gracePeriodSeconds": "1"}))
-        .refused(500, "")?
-        .says("json: cannot unmarshal string into Go struct field DeleteOptions.gracePeriodSeconds of type int64")?;
+        .expect_error(500, "")?
+        .expect_message("json: cannot unmarshal string into Go struct field DeleteOptions.gracePeriodSeconds of type int64")?;
     Ok(())
 }

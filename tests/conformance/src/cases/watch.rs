@@ -11,29 +11,32 @@ pub(super) const CASES: &[Case] = &[
     Case::new("watch: from a resourceVersion", from_revision),
     Case::new(
         "watch: without a resourceVersion starts with existing objects",
-        from_nothing,
+        without_resource_version,
     ),
     Case::new("watch: DELETED events carry the last state", deletion),
     Case::new(
         "watch: an object starts and stops matching the selector",
-        selection,
+        selector_transitions,
     ),
     Case::new("watch: a single object by name", by_name),
     Case::new("watch: across all namespaces", all_namespaces),
     Case::new("watch: bookmarks", bookmarks),
-    Case::new("watch: ends after timeoutSeconds", ends),
-    Case::new("watch: objects include kind and apiVersion", kinds),
+    Case::new("watch: ends after timeoutSeconds", ends_after_timeout),
+    Case::new(
+        "watch: objects include kind and apiVersion",
+        objects_include_kind,
+    ),
     Case::new(
         "watch: a non-numeric resourceVersion is rejected",
-        no_number,
+        non_numeric_version,
     ),
     Case::new(
         "watch: an unsupported field selector is rejected",
-        bad_selector,
+        unsupported_selector,
     ),
     Case::new(
         "watch: resourceVersionMatch requires sendInitialEvents",
-        match_rule,
+        version_match_requires_initial_events,
     ),
 ];
 
@@ -41,12 +44,14 @@ fn from_revision(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("watch-from")?;
     let first = api
         .post(ns.core("secrets"), &json!({"metadata": {"name": "a"}}))
-        .ok(201)?;
+        .expect_status(201)?;
     api.post(ns.core("secrets"), &json!({"metadata": {"name": "b"}}))
-        .ok(201)?;
+        .expect_status(201)?;
     let patch = json!({"metadata": {"labels": {"l": "1"}}});
-    let patched = api.patch("merge", ns.core("secrets/a"), &patch).ok(200)?;
-    api.delete(ns.core("secrets/b")).ok(200)?;
+    let patched = api
+        .patch("merge", ns.core("secrets/a"), &patch)
+        .expect_status(200)?;
+    api.delete(ns.core("secrets/b")).expect_status(200)?;
     let mut events = api
         .get(ns.core("secrets"))
         .query("resourceVersion", &first.str("/metadata/resourceVersion")?)
@@ -62,23 +67,23 @@ fn from_revision(api: &Api) -> anyhow::Result<()> {
     events.expect("DELETED", "b")?;
     // The watch continues with new changes.
     api.post(ns.core("secrets"), &json!({"metadata": {"name": "c"}}))
-        .ok(201)?;
+        .expect_status(201)?;
     events.expect("ADDED", "c")?;
     Ok(())
 }
 
-fn from_nothing(api: &Api) -> anyhow::Result<()> {
+fn without_resource_version(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("watch-initial")?;
     for name in ["a", "b"] {
         api.post(ns.core("secrets"), &json!({"metadata": {"name": name}}))
-            .ok(201)?;
+            .expect_status(201)?;
     }
     for revision in ["", "0"] {
-        let mut call = api.get(ns.core("secrets")).query("timeoutSeconds", "30");
+        let mut request = api.get(ns.core("secrets")).query("timeoutSeconds", "30");
         if !revision.is_empty() {
-            call = call.query("resourceVersion", revision);
+            request = request.query("resourceVersion", revision);
         }
-        let mut events = call.watch()?;
+        let mut events = request.watch()?;
         let mut names = Vec::new();
         for _ in 0..2 {
             let object = events.expect("ADDED", "")?;
@@ -95,9 +100,10 @@ fn from_nothing(api: &Api) -> anyhow::Result<()> {
         let name = format!("new-{revision}");
         let name = name.trim_end_matches('-');
         api.post(ns.core("secrets"), &json!({"metadata": {"name": name}}))
-            .ok(201)?;
+            .expect_status(201)?;
         events.expect("ADDED", name)?;
-        api.delete(ns.core(&format!("secrets/{name}"))).ok(200)?;
+        api.delete(ns.core(&format!("secrets/{name}")))
+            .expect_status(200)?;
         events.expect("DELETED", name)?;
     }
     Ok(())
@@ -105,72 +111,75 @@ fn from_nothing(api: &Api) -> anyhow::Result<()> {
 
 fn deletion(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("watch-delete")?;
-    let made = api
+    let created = api
         .post(ns.core("configmaps"), &configmap("a", json!({"k": "v"})))
-        .ok(201)?;
-    let before = made.revision()?;
+        .expect_status(201)?;
+    let before = created.revision()?;
     let mut events = api
         .get(ns.core("configmaps"))
         .query("resourceVersion", &before.to_string())
         .query("timeoutSeconds", "30")
         .query("fieldSelector", "metadata.name=a")
         .watch()?;
-    api.delete(ns.core("configmaps/a")).ok(200)?;
-    let gone = events.expect("DELETED", "a")?;
+    api.delete(ns.core("configmaps/a")).expect_status(200)?;
+    let deleted = events.expect("DELETED", "a")?;
     // The event has the resourceVersion of the deletion, so that a watch can resume from it.
-    let after: u64 = gone["metadata"]["resourceVersion"]
+    let after: u64 = deleted["metadata"]["resourceVersion"]
         .as_str()
         .unwrap_or_default()
         .parse()?;
     anyhow::ensure!(
-        after > before && gone["data"] == json!({"k": "v"}),
-        "expected the last state at a revision after {before}, got {gone}"
+        after > before && deleted["data"] == json!({"k": "v"}),
+        "expected the last state at a revision after {before}, got {deleted}"
     );
     Ok(())
 }
 
-fn selection(api: &Api) -> anyhow::Result<()> {
+fn selector_transitions(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("watch-selection")?;
-    let made = api
+    let created = api
         .post(ns.core("secrets"), &json!({"metadata": {"name": "a"}}))
-        .ok(201)?;
+        .expect_status(201)?;
     let mut events = api
         .get(ns.core("secrets"))
         .query("labelSelector", "on=yes")
-        .query("resourceVersion", &made.str("/metadata/resourceVersion")?)
+        .query(
+            "resourceVersion",
+            &created.str("/metadata/resourceVersion")?,
+        )
         .query("timeoutSeconds", "30")
         .watch()?;
-    let set = |value: serde_json::Value| {
+    let set_label = |value: serde_json::Value| {
         api.patch(
             "merge",
             ns.core("secrets/a"),
             &json!({"metadata": {"labels": {"on": value}}}),
         )
-        .ok(200)
+        .expect_status(200)
     };
-    set(json!("yes"))?;
+    set_label(json!("yes"))?;
     events.expect("ADDED", "a")?;
     api.patch(
         "merge",
         ns.core("secrets/a"),
         &json!({"stringData": {"k": "v"}}),
     )
-    .ok(200)?;
+    .expect_status(200)?;
     events.expect("MODIFIED", "a")?;
-    let left = set(json!("no"))?.str("/metadata/resourceVersion")?;
-    let gone = events.expect("DELETED", "a")?;
+    let unmatched_version = set_label(json!("no"))?.str("/metadata/resourceVersion")?;
+    let deleted = events.expect("DELETED", "a")?;
     // The event has the previous state, with the resourceVersion at which the object stopped matching.
     anyhow::ensure!(
-        gone["metadata"]["resourceVersion"] == left.as_str()
-            && gone["metadata"]["labels"]["on"] == "yes",
-        "expected label on=yes at {left}, got {gone}"
+        deleted["metadata"]["resourceVersion"] == unmatched_version.as_str()
+            && deleted["metadata"]["labels"]["on"] == "yes",
+        "expected label on=yes at {unmatched_version}, got {deleted}"
     );
-    api.delete(ns.core("secrets/a")).ok(200)?;
+    api.delete(ns.core("secrets/a")).expect_status(200)?;
     api.post(
         ns.core("secrets"),
         &json!({"metadata": {"name": "b", "labels": {"on": "yes"}}}),
     )
-    .ok(201)?;
+    .expect_status(201)?;
     events.expect("ADDED", "b")?;
     Ok(())
 }
@@ -179,7 +188,7 @@ fn by_name(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("watch-name")?;
     for name in ["a", "b"] {
         api.post(ns.core("secrets"), &json!({"metadata": {"name": name}}))
-            .ok(201)?;
+            .expect_status(201)?;
     }
     let mut events = api
         .get(ns.core("secrets"))
@@ -187,27 +196,27 @@ fn by_name(api: &Api) -> anyhow::Result<()> {
         .query("timeoutSeconds", "30")
         .watch()?;
     events.expect("ADDED", "b")?;
-    api.delete(ns.core("secrets/a")).ok(200)?;
-    api.delete(ns.core("secrets/b")).ok(200)?;
+    api.delete(ns.core("secrets/a")).expect_status(200)?;
+    api.delete(ns.core("secrets/b")).expect_status(200)?;
     events.expect("DELETED", "b")?;
     Ok(())
 }
 
 fn all_namespaces(api: &Api) -> anyhow::Result<()> {
-    let (one, two) = (api.namespace("watch-one")?, api.namespace("watch-two")?);
-    let label = one.name.as_str();
+    let (first, second) = (api.namespace("watch-one")?, api.namespace("watch-two")?);
+    let label = first.name.as_str();
     let mut events = api
         .get("/api/v1/secrets")
         .query("labelSelector", &format!("case={label}"))
         .query("timeoutSeconds", "30")
         .watch()?;
-    for ns in [&one, &two] {
+    for ns in [&first, &second] {
         let secret = json!({"metadata": {"name": "a", "labels": {"case": label}}});
-        api.post(ns.core("secrets"), &secret).ok(201)?;
-        let seen = events.expect("ADDED", "a")?;
+        api.post(ns.core("secrets"), &secret).expect_status(201)?;
+        let object = events.expect("ADDED", "a")?;
         anyhow::ensure!(
-            seen["metadata"]["namespace"] == ns.name.as_str(),
-            "expected namespace {}, got {seen}",
+            object["metadata"]["namespace"] == ns.name.as_str(),
+            "expected namespace {}, got {object}",
             ns.name
         );
     }
@@ -216,13 +225,16 @@ fn all_namespaces(api: &Api) -> anyhow::Result<()> {
 
 fn bookmarks(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("watch-bookmarks")?;
-    let made = api
+    let created = api
         .post(ns.core("secrets"), &json!({"metadata": {"name": "a"}}))
-        .ok(201)?;
+        .expect_status(201)?;
     // The server sends a bookmark shortly before the timeout.
     let mut events = api
         .get(ns.core("secrets"))
-        .query("resourceVersion", &made.str("/metadata/resourceVersion")?)
+        .query(
+            "resourceVersion",
+            &created.str("/metadata/resourceVersion")?,
+        )
         .query("allowWatchBookmarks", "true")
         .query("timeoutSeconds", "5")
         .watch()?;
@@ -231,19 +243,19 @@ fn bookmarks(api: &Api) -> anyhow::Result<()> {
         .as_str()
         .unwrap_or_default()
         .parse()?;
-    let fits = object["kind"] == "Secret"
+    let matches = object["kind"] == "Secret"
         && object["apiVersion"] == "v1"
-        && revision >= made.revision()?
+        && revision >= created.revision()?
         && object["metadata"].get("annotations").is_none()
         && object["metadata"].get("name").is_none();
     anyhow::ensure!(
-        fits,
+        matches,
         "expected a Secret with only a resourceVersion, got {object}"
     );
     events.expect_end()
 }
 
-fn ends(api: &Api) -> anyhow::Result<()> {
+fn ends_after_timeout(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("watch-ends")?;
     let mut events = api
         .get(ns.core("secrets"))
@@ -252,10 +264,10 @@ fn ends(api: &Api) -> anyhow::Result<()> {
     events.expect_end()
 }
 
-fn kinds(api: &Api) -> anyhow::Result<()> {
+fn objects_include_kind(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("watch-kinds")?;
     api.post(ns.apps("deployments"), &crate::api::deployment("a"))
-        .ok(201)?;
+        .expect_status(201)?;
     let mut events = api
         .get(ns.apps("deployments"))
         .query("timeoutSeconds", "30")
@@ -268,37 +280,37 @@ fn kinds(api: &Api) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn no_number(api: &Api) -> anyhow::Result<()> {
+fn non_numeric_version(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("watch-no-number")?;
     api.get(ns.core("secrets"))
         .query("watch", "true")
         .query("resourceVersion", "one")
         .query("timeoutSeconds", "5")
-        .refused(500, "")?
-        .says("resourceVersion: Invalid value: \"one\": strconv.ParseUint: parsing \"one\": invalid syntax")?;
+        .expect_error(500, "")?
+        .expect_message("resourceVersion: Invalid value: \"one\": strconv.ParseUint: parsing \"one\": invalid syntax")?;
     Ok(())
 }
 
-fn bad_selector(api: &Api) -> anyhow::Result<()> {
+fn unsupported_selector(api: &Api) -> anyhow::Result<()> {
     api.get("/api/v1/pods")
         .query("watch", "true")
         .query("fieldSelector", "spec.color=red")
         .query("timeoutSeconds", "5")
-        .refused(400, "BadRequest")?
-        .mentions("field label not supported: spec.color")?;
+        .expect_error(400, "BadRequest")?
+        .expect_message_contains("field label not supported: spec.color")?;
     Ok(())
 }
 
-fn match_rule(api: &Api) -> anyhow::Result<()> {
+fn version_match_requires_initial_events(api: &Api) -> anyhow::Result<()> {
     api.get("/api/v1/pods")
         .query("watch", "true")
         .query("resourceVersion", "1")
         .query("resourceVersionMatch", "NotOlderThan")
         .query("timeoutSeconds", "5")
-        .refused(422, "Invalid")?
-        .about("meta.k8s.io", "ListOptions", "")?
-        .causes(&[("FieldValueForbidden", "resourceVersionMatch")])?
-        .mentions(
+        .expect_error(422, "Invalid")?
+        .expect_details("meta.k8s.io", "ListOptions", "")?
+        .expect_causes(&[("FieldValueForbidden", "resourceVersionMatch")])?
+        .expect_message_contains(
             "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided",
         )?;
     Ok(())

@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::ensure;
 
 use crate::{
-    measure::{in_turns, on_path, print_costs, run, words},
+    measure::{is_on_path, print_costs, run, run_interleaved, to_strings},
     server::Server,
 };
 
@@ -37,7 +37,7 @@ impl Case {
         let total = format!("--total={}", self.requests);
         let conns = format!("--conns={CONNECTIONS}");
         let clients = format!("--client={}", CONNECTIONS * self.streams);
-        server.kperf(
+        server.kperf_command(
             kperf,
             self.object,
             &[&total, &conns, &clients, "--shards=1"],
@@ -46,36 +46,36 @@ impl Case {
 }
 
 pub(crate) fn cost(
-    ours: &[(&str, &Path)],
+    builds: &[(&str, &Path)],
     server: &Server,
     requests: u64,
     rounds: usize,
 ) -> anyhow::Result<()> {
     ensure!(
-        on_path("h2load"),
+        is_on_path("h2load"),
         "h2load is not installed; install the package nghttp2-client"
     );
     // Warm up: the first run of each build compiles the plugin.
-    for (_, kperf) in ours {
-        run(&server.kperf(kperf, "small", &["--total=1"]))?;
+    for (_, kperf) in builds {
+        run(&server.kperf_command(kperf, "small", &["--total=1"]))?;
     }
     println!(
         "nginx on core 0, clients interleaved on core 1, {rounds} rounds, median CPU time (user + system)"
     );
     for case in cases(requests) {
-        let url = server.url_of(case.object);
+        let url = server.object_url(case.object);
         let [n, c, m] = [case.requests, CONNECTIONS, case.streams].map(|number| number.to_string());
-        let h2load = words(&["h2load", "-n", &n, "-c", &c, "-m", &m, &url]);
+        let h2load = to_strings(&["h2load", "-n", &n, "-c", &c, "-m", &m, &url]);
         let mut clients = vec![("h2load", h2load)];
-        if on_path("oha") {
-            let mut oha = words(&["oha", "-n", &n, "-c", &c, "-p", &m, &url]);
-            oha.extend(words(&["--http2", "--insecure", "--no-tui"]));
+        if is_on_path("oha") {
+            let mut oha = to_strings(&["oha", "-n", &n, "-c", &c, "-p", &m, &url]);
+            oha.extend(to_strings(&["--http2", "--insecure", "--no-tui"]));
             clients.push(("oha", oha));
         }
-        for (name, kperf) in ours {
+        for (name, kperf) in builds {
             clients.push((name, case.command(kperf, server)));
         }
-        let runs = in_turns(&clients, rounds)?;
+        let runs = run_interleaved(&clients, rounds)?;
         print_costs(case.name, &clients, &runs, case.requests);
     }
     Ok(())

@@ -6,7 +6,7 @@ use anyhow::{Context as _, bail};
 use kperf_control_plane::{Client, ControlPlane, Options};
 use serde_json::json;
 
-use crate::measure::{in_turns, print_costs, run};
+use crate::measure::{print_costs, run, run_interleaved};
 
 pub(crate) struct Case {
     pub(crate) name: &'static str,
@@ -44,8 +44,8 @@ impl Case {
     pub(crate) fn command(
         &self,
         program: &Path,
-        plane: &ControlPlane,
-        folder: &Path,
+        control_plane: &ControlPlane,
+        dir: &Path,
     ) -> anyhow::Result<Vec<String>> {
         let Self {
             rate,
@@ -53,7 +53,7 @@ impl Case {
             request,
             ..
         } = self;
-        let profile = folder.join("profile.yaml");
+        let profile = dir.join("profile.yaml");
         fs::write(
             &profile,
             format!(
@@ -66,33 +66,37 @@ impl Case {
             "runner".to_owned(),
             "run".to_owned(),
             format!("--config={}", profile.display()),
-            format!("--kubeconfig={}", plane.kubeconfig().display()),
-            format!("--result={}", folder.join("result.json").display()),
+            format!("--kubeconfig={}", control_plane.kubeconfig().display()),
+            format!("--result={}", dir.join("result.json").display()),
         ])
     }
 }
 
 /// Starts an API server with the objects that the cases request, and warms the plugin cache of every build.
-pub(crate) fn api_server(ours: &[(&str, &Path)]) -> anyhow::Result<ControlPlane> {
-    let plane = ControlPlane::start(Options::api_server())?;
-    fill(plane.client()?)?;
-    let folder = tempfile::tempdir()?;
-    for (_, program) in ours {
+pub(crate) fn start_api_server(builds: &[(&str, &Path)]) -> anyhow::Result<ControlPlane> {
+    let control_plane = ControlPlane::start(Options::api_server())?;
+    create_objects(control_plane.client()?)?;
+    let dir = tempfile::tempdir()?;
+    for (_, program) in builds {
         for case in CASES {
-            let once = Case {
+            let warmup = Case {
                 requests: 1,
                 ..case
             };
-            run(&once.command(program, &plane, folder.path())?)?;
+            run(&warmup.command(program, &control_plane, dir.path())?)?;
         }
     }
-    Ok(plane)
+    Ok(control_plane)
 }
 
-pub(crate) fn kperf(ours: &[(&str, &Path)], theirs: &Path, rounds: usize) -> anyhow::Result<()> {
+pub(crate) fn kperf(
+    builds: &[(&str, &Path)],
+    go_kperf: &Path,
+    rounds: usize,
+) -> anyhow::Result<()> {
     let version = Command::new("go")
         .args(["version", "-m"])
-        .arg(theirs)
+        .arg(go_kperf)
         .output()
         .context("cannot run `go`, which is required to read the version of kperf")?;
     let version = String::from_utf8_lossy(&version.stdout).into_owned();
@@ -101,31 +105,31 @@ pub(crate) fn kperf(ours: &[(&str, &Path)], theirs: &Path, rounds: usize) -> any
         .find(|line| line.contains("\tmod\t") || line.contains("vcs.revision"));
     println!("kperf: {}", version.unwrap_or("unknown version").trim());
 
-    let plane = api_server(ours)?;
-    let folder = tempfile::tempdir()?;
+    let control_plane = start_api_server(builds)?;
+    let dir = tempfile::tempdir()?;
     println!(
         "kube-apiserver, clients interleaved on core 1, {rounds} rounds, median CPU time (user + system)"
     );
     for case in &CASES {
         let mut clients = Vec::new();
-        for (name, program) in [("kperf", theirs)].iter().chain(ours) {
-            clients.push((*name, case.command(program, &plane, folder.path())?));
+        for (name, program) in [("kperf", go_kperf)].iter().chain(builds) {
+            clients.push((*name, case.command(program, &control_plane, dir.path())?));
         }
-        let runs = in_turns(&clients, rounds)?;
+        let runs = run_interleaved(&clients, rounds)?;
         print_costs(case.name, &clients, &runs, case.requests);
     }
     Ok(())
 }
 
-fn fill(client: &Client) -> anyhow::Result<()> {
-    let make = |path: &str, object: serde_json::Value| -> anyhow::Result<()> {
-        let answer = client.post(path, &object)?;
-        if answer.status != 201 {
-            bail!("{path}: {} {}", answer.status, answer.text);
+fn create_objects(client: &Client) -> anyhow::Result<()> {
+    let create = |path: &str, object: serde_json::Value| -> anyhow::Result<()> {
+        let response = client.post(path, &object)?;
+        if response.status != 201 {
+            bail!("{path}: {} {}", response.status, response.text);
         }
         Ok(())
     };
-    make(
+    create(
         "/api/v1/namespaces",
         json!({"metadata": {"name": "measured"}}),
     )?;
@@ -141,7 +145,7 @@ fn fill(client: &Client) -> anyhow::Result<()> {
         } else {
             json!({"text": text})
         };
-        make(
+        create(
             "/api/v1/namespaces/measured/configmaps",
             json!({"metadata": {"name": format!("cm-{i}")}, "data": data}),
         )?;

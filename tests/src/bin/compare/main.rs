@@ -19,19 +19,19 @@ mod kperf;
 mod measure;
 mod memory;
 mod profile;
+mod regression_accuracy;
 mod runners;
 mod scale;
 mod search;
 mod server;
-mod steady;
+mod timing;
 mod track;
-mod verdicts;
 mod watch;
 
 use server::Server;
 
 #[derive(Parser)]
-struct Arguments {
+struct Cli {
     /// The binary to measure.
     #[arg(long, default_value = "target/release/kperf-host")]
     kperf: PathBuf,
@@ -39,11 +39,11 @@ struct Arguments {
     #[arg(long)]
     before: Option<PathBuf>,
     #[command(subcommand)]
-    question: Question,
+    benchmark: Benchmark,
 }
 
 #[derive(Subcommand)]
-enum Question {
+enum Benchmark {
     /// CPU time per request, compared with h2load and oha.
     Cost {
         /// Requests per run with small bodies. Runs with 64 KiB bodies send a fifth as many.
@@ -142,52 +142,54 @@ enum Question {
 }
 
 fn main() -> anyhow::Result<()> {
-    let arguments = Arguments::parse();
-    let kperf = fs::canonicalize(&arguments.kperf).with_context(|| {
+    let cli = Cli::parse();
+    let kperf = fs::canonicalize(&cli.kperf).with_context(|| {
         format!(
             "{} not found; run `cargo build --release` first",
-            arguments.kperf.display()
+            cli.kperf.display()
         )
     })?;
-    let before = arguments
+    let before = cli
         .before
         .as_deref()
         .map(|path| ("kperf-host before", path));
-    let ours = Vec::from_iter(before.into_iter().chain([("kperf-host", kperf.as_path())]));
-    match arguments.question {
-        Question::Cost { requests, rounds } => {
-            cost::cost(&ours, &Server::start()?, requests, rounds)
+    let builds = Vec::from_iter(before.into_iter().chain([("kperf-host", kperf.as_path())]));
+    match cli.benchmark {
+        Benchmark::Cost { requests, rounds } => {
+            cost::cost(&builds, &Server::start()?, requests, rounds)
         }
-        Question::Memory { seconds, urls } => {
+        Benchmark::Memory { seconds, urls } => {
             memory::memory(&kperf, &Server::start()?, seconds, urls)
         }
-        Question::Start { rounds } => steady::start(&kperf, &Server::start()?, rounds),
-        Question::PileUp {
+        Benchmark::Start { rounds } => timing::start(&kperf, &Server::start()?, rounds),
+        Benchmark::PileUp {
             rate,
             seconds,
             rounds,
-        } => steady::pile_up(&kperf, &Server::start()?, rate, seconds, rounds),
-        Question::Track { objects, rounds } => track::track(&kperf, objects, rounds),
-        Question::Kperf { program, rounds } => kperf::kperf(&ours, &program, rounds),
-        Question::Watch { file, more } => watch::watch(&kperf, &file, &more),
-        Question::Verdicts { runs, comparisons } => verdicts::verdicts(&kperf, runs, comparisons),
-        Question::Search {
+        } => timing::pile_up(&kperf, &Server::start()?, rate, seconds, rounds),
+        Benchmark::Track { objects, rounds } => track::track(&kperf, objects, rounds),
+        Benchmark::Kperf { program, rounds } => kperf::kperf(&builds, &program, rounds),
+        Benchmark::Watch { file, more } => watch::watch(&kperf, &file, &more),
+        Benchmark::Verdicts { runs, comparisons } => {
+            regression_accuracy::verdicts(&kperf, runs, comparisons)
+        }
+        Benchmark::Search {
             capacity,
             noise,
             busy,
             runs,
         } => {
-            let server = search::Server {
+            let server = search::ServerModel {
                 capacity,
                 noise,
                 busy,
             };
             search::search(&kperf, &server, runs)
         }
-        Question::Profile { requests, real } => {
+        Benchmark::Profile { requests, real } => {
             profile::profile(&kperf, &Server::start()?, requests, real)
         }
-        Question::Scale { only } => scale::scale(&kperf, &Server::start()?, &only),
-        Question::Runners { counts } => runners::runners(&kperf, &counts),
+        Benchmark::Scale { only } => scale::scale(&kperf, &Server::start()?, &only),
+        Benchmark::Runners { counts } => runners::runners(&kperf, &counts),
     }
 }

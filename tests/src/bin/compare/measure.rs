@@ -14,21 +14,21 @@ use nix::sys::{
 };
 
 /// A program that runs longer than this is killed.
-const LONGEST: Duration = Duration::from_secs(600);
+const RUN_TIMEOUT: Duration = Duration::from_secs(600);
 
-pub(crate) struct Used {
+pub(crate) struct Usage {
     pub(crate) user: Duration,
     pub(crate) system: Duration,
     pub(crate) wall: Duration,
 }
 
-impl Used {
+impl Usage {
     pub(crate) fn cpu_seconds(&self) -> f64 {
         (self.user + self.system).as_secs_f64()
     }
 
     /// Measures the resource usage of the child processes that exit during `work`.
-    fn during<T>(work: impl FnOnce() -> anyhow::Result<T>) -> anyhow::Result<(Self, T)> {
+    fn measure<T>(work: impl FnOnce() -> anyhow::Result<T>) -> anyhow::Result<(Self, T)> {
         let (before, started) = (getrusage(UsageWho::RUSAGE_CHILDREN)?, Instant::now());
         let result = work()?;
         let (wall, after) = (started.elapsed(), getrusage(UsageWho::RUSAGE_CHILDREN)?);
@@ -42,9 +42,9 @@ impl Used {
 }
 
 /// Runs a client on core 1.
-pub(crate) fn run(command: &[String]) -> anyhow::Result<Used> {
+pub(crate) fn run(command: &[String]) -> anyhow::Result<Usage> {
     let mut client = pinned(1, command.to_vec());
-    let (used, output) = Used::during(|| Ok(client.stdin(Stdio::null()).output()?))?;
+    let (usage, output) = Usage::measure(|| Ok(client.stdin(Stdio::null()).output()?))?;
     if !output.status.success() {
         bail!(
             "{} failed with {}:\n{}{}",
@@ -54,15 +54,15 @@ pub(crate) fn run(command: &[String]) -> anyhow::Result<Used> {
             String::from_utf8_lossy(&output.stderr)
         );
     }
-    Ok(used)
+    Ok(usage)
 }
 
 /// Runs each client `rounds` times. The runs are interleaved so that background load affects all clients equally.
-pub(crate) fn in_turns(
+pub(crate) fn run_interleaved(
     clients: &[(&str, Vec<String>)],
     rounds: usize,
-) -> anyhow::Result<Vec<Vec<Used>>> {
-    let mut runs: Vec<Vec<Used>> = clients.iter().map(|_| Vec::new()).collect();
+) -> anyhow::Result<Vec<Vec<Usage>>> {
+    let mut runs: Vec<Vec<Usage>> = clients.iter().map(|_| Vec::new()).collect();
     for _ in 0..rounds {
         for ((name, command), runs) in clients.iter().zip(&mut runs) {
             runs.push(run(command).with_context(|| (*name).to_owned())?);
@@ -75,52 +75,56 @@ pub(crate) fn in_turns(
 pub(crate) fn print_costs(
     case: &str,
     clients: &[(&str, Vec<String>)],
-    runs: &[Vec<Used>],
+    runs: &[Vec<Usage>],
     requests: u64,
 ) {
     println!(
         "{case:<24} {:>26} {:>8} {:>8} {:>12}",
         "us/request (min-max)", "user", "ratio", "requests/s"
     );
-    let us = 1e6 / requests as f64;
-    let mut first = None;
+    let scale = 1e6 / requests as f64;
+    let mut baseline = None;
     for ((name, _), runs) in clients.iter().zip(runs) {
-        let of = |part: fn(&Used) -> f64| runs.iter().map(move |used| part(used) * us).collect();
-        let cpu = Spread::of(of(Used::cpu_seconds));
+        let per_request = |seconds: fn(&Usage) -> f64| {
+            runs.iter()
+                .map(move |usage| seconds(usage) * scale)
+                .collect()
+        };
+        let cpu = Spread::from_values(per_request(Usage::cpu_seconds));
         println!(
             "  {name:<22} {:>26} {:>8.2} {:>8.3} {:>12.0}",
             cpu.to_string(),
-            median(of(|used| used.user.as_secs_f64())),
-            cpu.median / *first.get_or_insert(cpu.median),
-            1e6 / median(of(|used| used.wall.as_secs_f64())),
+            median(per_request(|usage| usage.user.as_secs_f64())),
+            cpu.median / *baseline.get_or_insert(cpu.median),
+            1e6 / median(per_request(|usage| usage.wall.as_secs_f64())),
         );
     }
 }
 
 /// Runs a program to completion and returns its resource usage and its peak memory in KiB. `on_poll` is called
 /// periodically with the process ID.
-pub(crate) fn follow(
+pub(crate) fn run_monitored(
     command: &mut Command,
-    mut look: impl FnMut(u32),
-) -> anyhow::Result<(Used, u64)> {
-    let said = tempfile::NamedTempFile::new()?;
-    command.stdout(Stdio::null()).stderr(said.reopen()?);
-    Used::during(|| {
+    mut on_poll: impl FnMut(u32),
+) -> anyhow::Result<(Usage, u64)> {
+    let stderr_file = tempfile::NamedTempFile::new()?;
+    command.stdout(Stdio::null()).stderr(stderr_file.reopen()?);
+    Usage::measure(|| {
         let (mut child, started, mut peak) = (command.spawn()?, Instant::now(), 0);
         let status = loop {
             peak = peak_kib(child.id()).unwrap_or(peak);
             if let Some(status) = child.try_wait()? {
                 break status;
             }
-            if started.elapsed() > LONGEST {
+            if started.elapsed() > RUN_TIMEOUT {
                 child.kill()?;
             }
-            look(child.id());
+            on_poll(child.id());
             std::thread::sleep(Duration::from_millis(5));
         };
         if !status.success() {
-            let said = std::fs::read_to_string(said.path())?;
-            bail!("{command:?} failed with {status}:\n{said}");
+            let stderr = std::fs::read_to_string(stderr_file.path())?;
+            bail!("{command:?} failed with {status}:\n{stderr}");
         }
         Ok(peak)
     })
@@ -134,16 +138,16 @@ pub(crate) fn pinned(core: u32, command: Vec<String>) -> Command {
 }
 
 struct Spread {
-    least: f64,
+    min: f64,
     median: f64,
-    most: f64,
+    max: f64,
 }
 
 impl Spread {
-    fn of(values: Vec<f64>) -> Self {
+    fn from_values(values: Vec<f64>) -> Self {
         Self {
-            least: values.iter().copied().fold(f64::NAN, f64::min),
-            most: values.iter().copied().fold(f64::NAN, f64::max),
+            min: values.iter().copied().fold(f64::NAN, f64::min),
+            max: values.iter().copied().fold(f64::NAN, f64::max),
             median: median(values),
         }
     }
@@ -151,7 +155,7 @@ impl Spread {
 
 impl fmt::Display for Spread {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:.2} ({:.2}-{:.2})", self.median, self.least, self.most)
+        write!(f, "{:.2} ({:.2}-{:.2})", self.median, self.min, self.max)
     }
 }
 
@@ -160,11 +164,11 @@ pub(crate) fn median(mut values: Vec<f64>) -> f64 {
     values.get(values.len() / 2).copied().unwrap_or(f64::NAN)
 }
 
-pub(crate) fn words(words: &[&str]) -> Vec<String> {
-    words.iter().map(|word| (*word).to_owned()).collect()
+pub(crate) fn to_strings(args: &[&str]) -> Vec<String> {
+    args.iter().map(|arg| (*arg).to_owned()).collect()
 }
 
-pub(crate) fn on_path(program: &str) -> bool {
+pub(crate) fn is_on_path(program: &str) -> bool {
     std::env::var_os("PATH")
         .is_some_and(|path| std::env::split_paths(&path).any(|dir| dir.join(program).is_file()))
 }

@@ -13,37 +13,39 @@ use std::{
 use anyhow::{Context as _, anyhow};
 use kperf_cluster::{TargetSource, api::Cluster, resolve};
 use kperf_control_plane::{ControlPlane, Options};
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 use kperf_pods::{
-    ClusterStore, Mail, MailState, Store,
-    group::{NAMESPACE, Plan, find, meet},
+    ClusterStore, PodState, StatusMessage, Store,
+    group::{NAMESPACE, Plan, agree_on_start, list_groups},
 };
 use kperf_tests::Kperf;
 use tokio::{runtime::Runtime, sync::watch, task::JoinSet, time::sleep};
 
-use crate::measure::follow;
+use crate::measure::run_monitored;
 
 /// The Job controller creates 20 pods per second.
-const NEXT_POD: Duration = Duration::from_millis(50);
+const POD_CREATION_INTERVAL: Duration = Duration::from_millis(50);
 /// The time between the synchronised start and the delivery of the reports.
-const LOAD: Duration = Duration::from_secs(10);
+const LOAD_DURATION: Duration = Duration::from_secs(10);
 const PROFILE: &str = "{version: 1, specs: [{total: 10000, conns: 2, client: 10, requests: [\
     {shares: 8, staleGet: {version: v1, resource: nodes, name: node-1}}, \
     {shares: 1, quorumGet: {version: v1, resource: nodes, name: node-2}}, \
     {shares: 1, staleList: {version: v1, resource: namespaces}}]}]}";
 
 /// Generates reports like those of a large runner group: the report of one real run, with a distinct run ID per runner.
-pub(crate) struct Reports {
+pub(crate) struct ReportTemplate {
     text: String,
     run_id: String,
 }
 
-impl Reports {
+impl ReportTemplate {
     pub(crate) fn new(kperf: &Kperf) -> Self {
         kperf.write("profile.yaml", PROFILE);
-        let run = "run profile.yaml --sim --server-metrics=off --output=json=one.json --output-set=json.compact=true \
+        let command_line = "run profile.yaml --sim --server-metrics=off --output=json=one.json --output-set=json.compact=true \
                    --output-set=json.derivedHistograms=false --output-set=json.intervals=false";
-        let _ = kperf.run(&Vec::from_iter(run.split(' '))).expect(0);
+        let _ = kperf
+            .run(&Vec::from_iter(command_line.split(' ')))
+            .assert_exit_code(0);
         let report = kperf.json("one.json");
         Self {
             text: report.to_string(),
@@ -51,7 +53,7 @@ impl Reports {
         }
     }
 
-    pub(crate) fn of(&self, runner: u64) -> String {
+    pub(crate) fn for_runner(&self, runner: u64) -> String {
         let run_id = format!("{}-{runner}", self.run_id);
         self.text.replace(&self.run_id, &run_id)
     }
@@ -59,21 +61,21 @@ impl Reports {
 
 pub(crate) fn runners(program: &Path, counts: &[u32]) -> anyhow::Result<()> {
     let kperf = Kperf::new(program.to_str().context("the path is not valid UTF-8")?);
-    let reports = Reports::new(&kperf);
+    let reports = ReportTemplate::new(&kperf);
     for &count in counts {
         println!("{count} runners");
-        group(&kperf, &reports, count)?;
+        measure_group(&kperf, &reports, count)?;
     }
     Ok(())
 }
 
-fn group(kperf: &Kperf, reports: &Reports, count: u32) -> anyhow::Result<()> {
-    let plane = ControlPlane::start(Options::api_server().own())?;
+fn measure_group(kperf: &Kperf, reports: &ReportTemplate, count: u32) -> anyhow::Result<()> {
+    let control_plane = ControlPlane::start(Options::api_server().dedicated())?;
     let launcher = |arguments: &[&str]| {
         let mut command = kperf.command(arguments);
-        command.arg("--kubeconfig").arg(plane.kubeconfig());
-        let (used, peak_kib) = follow(&mut command, |_| {})?;
-        let (name, cpu) = (arguments[..2].join(" "), used.cpu_seconds());
+        command.arg("--kubeconfig").arg(control_plane.kubeconfig());
+        let (usage, peak_kib) = run_monitored(&mut command, |_| {})?;
+        let (name, cpu) = (arguments[..2].join(" "), usage.cpu_seconds());
         println!(
             "  launcher, {name}: {cpu:.2} s CPU, {} MiB",
             peak_kib / 1024
@@ -84,21 +86,21 @@ fn group(kperf: &Kperf, reports: &Reports, count: u32) -> anyhow::Result<()> {
         "group.yaml",
         &format!("{{count: {count}, loadProfile: {PROFILE}}}"),
     );
-    let mut server = ServerCost::begin(&plane)?;
-    thread::sleep(LOAD);
-    server.print("idle")?;
+    let mut server_usage = ServerUsage::scrape(&control_plane)?;
+    thread::sleep(LOAD_DURATION);
+    server_usage.print("idle")?;
     launcher(&[
         "rg",
         "run",
         "--runner-image=none",
         "--runnergroup=group.yaml",
     ])?;
-    server.print("creation")?;
+    server_usage.print("creation")?;
 
     let runtime = Runtime::new()?;
     let plan = runtime.block_on(async {
-        let cluster = connect(plane.kubeconfig()).await?;
-        let group = find(&cluster, NAMESPACE)
+        let cluster = connect(control_plane.kubeconfig()).await?;
+        let group = list_groups(&cluster, NAMESPACE)
             .await?
             .pop()
             .context("runner group not found")?;
@@ -110,27 +112,29 @@ fn group(kperf: &Kperf, reports: &Reports, count: u32) -> anyhow::Result<()> {
         let runner = Runner {
             index,
             plan: plan.clone(),
-            report: reports.of(index.into()),
+            report: reports.for_runner(index.into()),
             start: start.clone(),
         };
-        runners.spawn_on(runner.run(plane.kubeconfig()), runtime.handle());
+        runners.spawn_on(runner.run(control_plane.kubeconfig()), runtime.handle());
     }
     drop(start);
     thread::scope(|scope| {
         let result = scope.spawn(|| launcher(&["rg", "result"]));
         runtime.block_on(started.changed())?;
-        server.print("start barrier")?;
-        thread::sleep(LOAD);
-        server.print("during the load")?;
-        let late = runtime.block_on(runners.join_all());
-        let late = late.into_iter().collect::<anyhow::Result<Vec<_>>>()?;
+        server_usage.print("start barrier")?;
+        thread::sleep(LOAD_DURATION);
+        server_usage.print("during the load")?;
+        let start_delays = runtime.block_on(runners.join_all());
+        let start_delays = start_delays
+            .into_iter()
+            .collect::<anyhow::Result<Vec<_>>>()?;
         result
             .join()
             .map_err(|_| anyhow!("the launcher thread panicked"))??;
-        server.print("reports")?;
-        let latest = late.into_iter().max().unwrap_or_default();
+        server_usage.print("reports")?;
+        let max_delay = start_delays.into_iter().max().unwrap_or_default();
         println!(
-            "  all runners received the start time in time; the last started {latest:.1?} late"
+            "  all runners received the start time in time; the last started {max_delay:.1?} late"
         );
         Ok(())
     })
@@ -156,60 +160,64 @@ impl Runner {
     /// Returns the delay between the agreed start time and the runner's actual start.
     async fn run(self, kubeconfig: PathBuf) -> anyhow::Result<Duration> {
         let Self { index, plan, .. } = &self;
-        sleep(NEXT_POD * *index).await;
+        sleep(POD_CREATION_INTERVAL * *index).await;
         let cluster = connect(kubeconfig).await?;
         let store = Store::Cluster(ClusterStore::new(
             cluster,
             NAMESPACE,
             &plan.name,
-            Stop::new(),
+            StopSignal::new(),
         ));
-        let mut mail = Mail::new(MailState::Done, format!("runner-{index}"), "");
+        let mut mail = StatusMessage::new(PodState::Done, format!("runner-{index}"), "");
         mail.clock_ahead_ms = store.clock_ahead_ms().await;
-        let start = meet(&store, plan, *index, &mail, &Stop::new()).await?;
+        let start = agree_on_start(&store, plan, *index, &mail, &StopSignal::new()).await?;
         let start = UNIX_EPOCH + Duration::from_micros(start.start_unix_us);
         sleep(start.duration_since(SystemTime::now())?).await;
-        let late = start.elapsed().unwrap_or_default();
+        let start_delay = start.elapsed().unwrap_or_default();
         self.start.send_replace(true);
-        sleep(LOAD + store.turn(*index)).await;
+        sleep(LOAD_DURATION + store.delivery_delay(*index)).await;
         let report = Some(self.report.as_bytes());
         store
             .deliver(*index, plan.report_parts, mail, report)
             .await?;
-        Ok(late)
+        Ok(start_delay)
     }
 }
 
 /// Snapshot of the API server's counters, for printing their increase since the previous snapshot.
-struct ServerCost<'a> {
-    plane: &'a ControlPlane,
+struct ServerUsage<'a> {
+    control_plane: &'a ControlPlane,
     since: Instant,
-    counts: [f64; 3],
+    counters: [f64; 3],
 }
 
-impl<'a> ServerCost<'a> {
-    fn begin(plane: &'a ControlPlane) -> anyhow::Result<Self> {
-        let metrics = plane.client()?.get("/metrics")?.success()?.text;
+impl<'a> ServerUsage<'a> {
+    fn scrape(control_plane: &'a ControlPlane) -> anyhow::Result<Self> {
+        let metrics = control_plane
+            .client()?
+            .get("/metrics")?
+            .error_for_status()?
+            .text;
         let names = [
             "process_cpu_seconds_total",
             "apiserver_request_total",
             "apiserver_response_sizes_sum",
         ];
-        let counts = names.map(|name| {
+        let counters = names.map(|name| {
             let lines = metrics.lines().filter(|line| line.starts_with(name));
             let values = lines.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok());
             values.sum()
         });
         Ok(Self {
-            plane,
+            control_plane,
             since: Instant::now(),
-            counts,
+            counters,
         })
     }
 
     fn print(&mut self, stage: &str) -> anyhow::Result<()> {
-        let now = Self::begin(self.plane)?;
-        let [cpu, requests, bytes] = std::array::from_fn(|i| now.counts[i] - self.counts[i]);
+        let now = Self::scrape(self.control_plane)?;
+        let [cpu, requests, bytes] = std::array::from_fn(|i| now.counters[i] - self.counters[i]);
         println!(
             "  API server, {stage:<16} {:>6.1} s {requests:>7} requests {:>7.1} MB read {cpu:>6.2} s CPU",
             (now.since - self.since).as_secs_f64(),

@@ -10,9 +10,9 @@ use anyhow::Context as _;
 use kperf_tests::Kperf;
 
 use crate::{
-    measure::{follow, median},
-    memory::urls_profile,
-    runners::Reports,
+    measure::{median, run_monitored},
+    memory::write_urls_profile,
+    runners::ReportTemplate,
     server::Server,
     track,
 };
@@ -22,11 +22,11 @@ const ROUNDS: usize = 3;
 const REQUESTS: u64 = 200_000;
 
 /// The name, the smallest size, and a function that builds the command for a size.
-type Work<'a> = (&'a str, u64, &'a dyn Fn(u64) -> anyhow::Result<Command>);
+type Workload<'a> = (&'a str, u64, &'a dyn Fn(u64) -> anyhow::Result<Command>);
 
 pub(crate) fn scale(program: &Path, server: &Server, only: &str) -> anyhow::Result<()> {
     let kperf = Kperf::new(program.to_str().context("the path is not valid UTF-8")?);
-    let sim = track::simulator(&kperf);
+    let sim = track::start_simulator(&kperf);
     let against_server = |arguments: &[&str]| {
         let mut command = kperf.command(&["run", "--plain", "--output=json=report.json"]);
         command.args(["--server", &server.url(), "--insecure-skip-tls-verify"]);
@@ -40,9 +40,9 @@ pub(crate) fn scale(program: &Path, server: &Server, only: &str) -> anyhow::Resu
             plugin.split(' ').chain(flags.split(' ')),
         )))
     };
-    let works: [Work<'_>; 7] = [
+    let workloads: [Workload<'_>; 7] = [
         ("kinds of requests", 50, &|urls| {
-            let profile = urls_profile(kperf.dir(), urls, &format!("total: {REQUESTS}"))?;
+            let profile = write_urls_profile(kperf.dir(), urls, &format!("total: {REQUESTS}"))?;
             Ok(against_server(&[&profile.to_string_lossy()]))
         }),
         ("clients", 200, &|clients| {
@@ -64,11 +64,11 @@ pub(crate) fn scale(program: &Path, server: &Server, only: &str) -> anyhow::Resu
             Ok(against_server(&["audit.log"]))
         }),
         ("runners to merge", 100, &|runners| {
-            let (reports, folder) = (Reports::new(&kperf), format!("reports-{runners}"));
+            let (reports, dir) = (ReportTemplate::new(&kperf), format!("reports-{runners}"));
             for runner in 0..runners {
-                kperf.write(&format!("{folder}/{runner}.json"), &reports.of(runner));
+                kperf.write(&format!("{dir}/{runner}.json"), &reports.for_runner(runner));
             }
-            Ok(kperf.command(&["merge", &folder, "--output=json=report.json"]))
+            Ok(kperf.command(&["merge", &dir, "--output=json=report.json"]))
         }),
     ];
     println!("medians of {ROUNDS} runs; the cost per unit is the increase over the previous size");
@@ -76,19 +76,21 @@ pub(crate) fn scale(program: &Path, server: &Server, only: &str) -> anyhow::Resu
         "{:<26} {:>8} {:>8} {:>9} {:>12} {:>12}",
         "workload", "size", "CPU s", "peak MiB", "us/unit", "bytes/unit"
     );
-    let mut chosen = works.into_iter().filter(|(name, ..)| name.contains(only));
-    chosen.try_for_each(print_growth)
+    let mut selected = workloads
+        .into_iter()
+        .filter(|(name, ..)| name.contains(only));
+    selected.try_for_each(print_growth)
 }
 
-fn print_growth((name, smallest, command): Work<'_>) -> anyhow::Result<()> {
+fn print_growth((name, smallest, command): Workload<'_>) -> anyhow::Result<()> {
     // The first run compiles the plugins.
-    follow(&mut command(smallest)?, |_| {})?;
-    let mut last = None;
+    run_monitored(&mut command(smallest)?, |_| {})?;
+    let mut previous = None;
     for size in [smallest, smallest * 10, smallest * 100] {
         let (mut command, mut cpu, mut bytes) = (command(size)?, Vec::new(), Vec::new());
         for _ in 0..ROUNDS {
-            let (used, peak_kib) = follow(&mut command, |_| {})?;
-            cpu.push(used.cpu_seconds());
+            let (usage, peak_kib) = run_monitored(&mut command, |_| {})?;
+            cpu.push(usage.cpu_seconds());
             bytes.push(peak_kib as f64 * 1024.0);
         }
         let (cpu, bytes) = (median(cpu), median(bytes));
@@ -96,7 +98,7 @@ fn print_growth((name, smallest, command): Work<'_>) -> anyhow::Result<()> {
             "{name:<26} {size:>8} {cpu:>8.2} {:>9.1}",
             bytes / 1_048_576.0
         );
-        if let Some((last_size, last_cpu, last_bytes)) = last.replace((size, cpu, bytes)) {
+        if let Some((last_size, last_cpu, last_bytes)) = previous.replace((size, cpu, bytes)) {
             let units = (size - last_size) as f64;
             let (us, bytes) = ((cpu - last_cpu) * 1e6 / units, (bytes - last_bytes) / units);
             print!(" {us:>12.1} {bytes:>12.0}");

@@ -10,7 +10,7 @@ use std::{
 
 use anyhow::{Context as _, bail};
 
-use crate::measure::{on_path, pinned};
+use crate::measure::{is_on_path, pinned};
 
 /// An nginx server on core 0, which is killed on drop.
 pub(crate) struct Server {
@@ -30,19 +30,19 @@ impl Server {
     pub(crate) fn start() -> anyhow::Result<Self> {
         let dir = tempfile::tempdir()?;
         let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
-        if !on_path("nginx") {
+        if !is_on_path("nginx") {
             bail!("nginx is not installed; install the package nginx-light");
         }
-        let command = Self::nginx(dir.path(), port)?;
+        let command = Self::configure_nginx(dir.path(), port)?;
         let child = pinned(0, command)
             .stdout(Stdio::null())
             .stderr(Stdio::inherit())
             .spawn()
             .context("cannot start the server")?;
         let server = Self { child, dir, port };
-        let end = Instant::now() + Duration::from_secs(10);
+        let deadline = Instant::now() + Duration::from_secs(10);
         while std::net::TcpStream::connect(("127.0.0.1", port)).is_err() {
-            if Instant::now() > end {
+            if Instant::now() > deadline {
                 bail!("timed out waiting for nginx to listen");
             }
             std::thread::sleep(Duration::from_millis(20));
@@ -50,7 +50,7 @@ impl Server {
         Ok(server)
     }
 
-    fn nginx(dir: &Path, port: u16) -> anyhow::Result<Vec<String>> {
+    fn configure_nginx(dir: &Path, port: u16) -> anyhow::Result<Vec<String>> {
         let key = rcgen::generate_simple_self_signed(vec![
             "localhost".to_owned(),
             "127.0.0.1".to_owned(),
@@ -91,14 +91,19 @@ impl Server {
         format!("https://127.0.0.1:{}", self.port)
     }
 
-    pub(crate) fn url_of(&self, object: &str) -> String {
+    pub(crate) fn object_url(&self, object: &str) -> String {
         format!("{}/api/v1/namespaces/bench/configmaps/{object}", self.url())
     }
 
     /// Returns the kperf-host command line that requests one of the server's objects.
-    pub(crate) fn kperf(&self, kperf: &Path, object: &str, more: &[&str]) -> Vec<String> {
+    pub(crate) fn kperf_command(
+        &self,
+        binary: &Path,
+        object: &str,
+        extra_args: &[&str],
+    ) -> Vec<String> {
         let mut arguments = vec![
-            kperf.display().to_string(),
+            binary.display().to_string(),
             "run".to_owned(),
             "--plain".to_owned(),
             "--plugin=quorum_get".to_owned(),
@@ -109,7 +114,7 @@ impl Server {
             format!("--server={}", self.url()),
             "--insecure-skip-tls-verify".to_owned(),
         ];
-        arguments.extend(more.iter().map(|text| (*text).to_owned()));
+        arguments.extend(extra_args.iter().map(|arg| (*arg).to_owned()));
         arguments
     }
 }

@@ -14,14 +14,14 @@ use anyhow::Context as _;
 use kperf_tests::{Kperf, SimServer};
 use serde_json::Value;
 
-use crate::measure::{follow, median};
+use crate::measure::{median, run_monitored};
 
-const FEW: u64 = 100;
-const BAR_US_PER_EVENT: f64 = 10.0;
-const BAR_BYTES_PER_OBJECT: f64 = 1024.0;
+const BASELINE_OBJECTS: u64 = 100;
+const BUDGET_US_PER_EVENT: f64 = 10.0;
+const BUDGET_BYTES_PER_OBJECT: f64 = 1024.0;
 
 /// Resource usage of one run.
-struct Used {
+struct RunUsage {
     cpu: Duration,
     peak_kib: u64,
     events: f64,
@@ -29,43 +29,44 @@ struct Used {
 
 pub(crate) fn track(kperf: &Path, objects: u64, rounds: usize) -> anyhow::Result<()> {
     let kperf = Kperf::new(kperf.to_str().context("the path is not valid UTF-8")?);
-    let sim = simulator(&kperf);
+    let sim = start_simulator(&kperf);
     // The first run compiles the plugin.
-    run(&kperf, &sim, "VirtualMachineInstance", FEW)?;
-    let (mut whole, mut further, mut bytes) = (Vec::new(), Vec::new(), Vec::new());
+    run(&kperf, &sim, "VirtualMachineInstance", BASELINE_OBJECTS)?;
+    let (mut total_us, mut marginal_us, mut bytes) = (Vec::new(), Vec::new(), Vec::new());
     for _ in 0..rounds {
-        let few = run(&kperf, &sim, "VirtualMachineInstance", FEW)?;
-        let all = run(&kperf, &sim, "VirtualMachineInstance", objects)?;
-        let idle = run(&kperf, &sim, "ConfigMap", objects)?;
-        let us = |used: &Used| used.cpu.as_secs_f64() * 1e6;
+        let small = run(&kperf, &sim, "VirtualMachineInstance", BASELINE_OBJECTS)?;
+        let full = run(&kperf, &sim, "VirtualMachineInstance", objects)?;
+        let config_maps = run(&kperf, &sim, "ConfigMap", objects)?;
+        let cpu_us = |usage: &RunUsage| usage.cpu.as_secs_f64() * 1e6;
         println!(
-            "{objects} instances: {:.0} events, {:.2} s CPU, peak {} KiB; {FEW}: peak {} KiB; ConfigMaps: {:.0} events, {:.2} s CPU",
-            all.events,
-            all.cpu.as_secs_f64(),
-            all.peak_kib,
-            few.peak_kib,
-            idle.events,
-            idle.cpu.as_secs_f64()
+            "{objects} instances: {:.0} events, {:.2} s CPU, peak {} KiB; {BASELINE_OBJECTS}: peak {} KiB; ConfigMaps: {:.0} events, {:.2} s CPU",
+            full.events,
+            full.cpu.as_secs_f64(),
+            full.peak_kib,
+            small.peak_kib,
+            config_maps.events,
+            config_maps.cpu.as_secs_f64()
         );
-        whole.push(us(&all) / all.events);
-        further.push((us(&all) - us(&idle)) / (all.events - idle.events));
-        let grown_bytes = all.peak_kib.saturating_sub(few.peak_kib) * 1024;
-        bytes.push(grown_bytes as f64 / objects.saturating_sub(FEW).max(1) as f64);
+        total_us.push(cpu_us(&full) / full.events);
+        marginal_us
+            .push((cpu_us(&full) - cpu_us(&config_maps)) / (full.events - config_maps.events));
+        let grown_bytes = full.peak_kib.saturating_sub(small.peak_kib) * 1024;
+        bytes.push(grown_bytes as f64 / objects.saturating_sub(BASELINE_OBJECTS).max(1) as f64);
     }
-    let (whole, further, bytes) = (median(whole), median(further), median(bytes));
+    let (total_us, marginal_us, bytes) = (median(total_us), median(marginal_us), median(bytes));
     println!(
-        "medians of {rounds} runs: {whole:.1} us total process CPU per event; {further:.1} us per additional event \
-         ({:.2} of the budget of {BAR_US_PER_EVENT} us); peak + {bytes:.0} bytes per object \
-         ({:.2} of the budget of {BAR_BYTES_PER_OBJECT})",
-        further / BAR_US_PER_EVENT,
-        bytes / BAR_BYTES_PER_OBJECT
+        "medians of {rounds} runs: {total_us:.1} us total process CPU per event; {marginal_us:.1} us per additional event \
+         ({:.2} of the budget of {BUDGET_US_PER_EVENT} us); peak + {bytes:.0} bytes per object \
+         ({:.2} of the budget of {BUDGET_BYTES_PER_OBJECT})",
+        marginal_us / BUDGET_US_PER_EVENT,
+        bytes / BUDGET_BYTES_PER_OBJECT
     );
     Ok(())
 }
 
 /// Starts a simulator whose nodes have capacity for 22,000 instances.
-pub(crate) fn simulator(kperf: &Kperf) -> SimServer {
-    kperf.sim(&["--objects", "nodes=200,pods=0,kubevirt=true"])
+pub(crate) fn start_simulator(kperf: &Kperf) -> SimServer {
+    kperf.start_sim(&["--objects", "nodes=200,pods=0,kubevirt=true"])
 }
 
 /// Returns the command that creates, tracks and deletes `objects` objects of the given kind.
@@ -75,7 +76,7 @@ pub(crate) fn command(
     kind: &str,
     objects: u64,
 ) -> anyhow::Result<Command> {
-    let config = kperf.density(|text| {
+    let config = kperf.write_density_workload(|text| {
         text.replace("waitWhenFinished: 30s", "waitWhenFinished: 0")
             .replace("replicas: 100", &format!("replicas: {objects}"))
             .replace("qps: 20", "qps: 0")
@@ -98,16 +99,16 @@ pub(crate) fn command(
     Ok(command)
 }
 
-fn run(kperf: &Kperf, sim: &SimServer, kind: &str, objects: u64) -> anyhow::Result<Used> {
-    let (used, peak_kib) = follow(&mut command(kperf, sim, kind, objects)?, |_| {})?;
+fn run(kperf: &Kperf, sim: &SimServer, kind: &str, objects: u64) -> anyhow::Result<RunUsage> {
+    let (usage, peak_kib) = run_monitored(&mut command(kperf, sim, kind, objects)?, |_| {})?;
     let report = kperf.json("r.json");
     let metrics = report["metrics"].as_array().into_iter().flatten();
     let events = metrics
         .filter(|metric| metric["name"] == "watch_events")
         .find_map(|metric: &Value| metric["value"].as_f64())
         .context("the report has no watch_events metric")?;
-    Ok(Used {
-        cpu: used.user + used.system,
+    Ok(RunUsage {
+        cpu: usage.user + usage.system,
         peak_kib,
         events,
     })

@@ -17,14 +17,14 @@ use kperf_tests::Kperf;
 use serde_json::Value;
 
 /// The first and last pod milestone, as named in reports.
-const ENDS: [(&str, &str); 2] = [("created", "Ready"), ("create", "run")];
+const MILESTONE_PAIRS: [(&str, &str); 2] = [("created", "Ready"), ("create", "run")];
 
 /// Namespace and name.
-type Name = (String, String);
+type PodKey = (String, String);
 
 /// When a pod was first observed, and first observed as running and as ready.
 #[derive(Clone, Copy)]
-struct Seen {
+struct PodTimestamps {
     first: Instant,
     running: Option<Instant>,
     ready: Option<Instant>,
@@ -47,20 +47,20 @@ fn is_running(pod: &Value) -> bool {
 fn is_ready(pod: &Value) -> bool {
     let conditions = pod["status"]["conditions"].as_array();
     let mut conditions = conditions.into_iter().flatten();
-    conditions.any(|one| one["type"] == "Ready" && one["status"] == "True")
+    conditions.any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
 }
 
-pub(crate) fn watch(kperf: &Path, file: &Path, more: &[String]) -> anyhow::Result<()> {
+pub(crate) fn watch(kperf: &Path, file: &Path, extra_args: &[String]) -> anyhow::Result<()> {
     let kubeconfig = std::env::var("KUBECONFIG").context(
         "KUBECONFIG is not set; run this under `control-plane with --kwok-nodes 10 -- COMMAND`",
     )?;
     let kperf = Kperf::new(kperf.to_str().context("the path is not valid UTF-8")?);
     let file = std::fs::canonicalize(file).with_context(|| file.display().to_string())?;
-    let words = ["run", file.to_str().context("the path is not valid UTF-8")?];
+    let args = ["run", file.to_str().context("the path is not valid UTF-8")?];
     // Each workload uses one of these two settings; the other is just an unused template variable.
     let report = ["--set", "reportObjects=true", "--set", "reportPods=true"];
     let target = ["--kubeconfig", &kubeconfig, "--output", "json=report.json"];
-    let more: Vec<&str> = more.iter().map(String::as_str).collect();
+    let extra_args: Vec<&str> = extra_args.iter().map(String::as_str).collect();
 
     let kubectl = Command::new("kubectl")
         .args(["get", "--raw", "/api/v1/pods?watch=true"])
@@ -69,21 +69,21 @@ pub(crate) fn watch(kperf: &Path, file: &Path, more: &[String]) -> anyhow::Resul
         .context("cannot start kubectl")?;
     let mut kubectl = Kubectl(kubectl);
     let events = kubectl.0.stdout.take().map(BufReader::new);
-    let reading = thread::spawn(move || events.map(seen).unwrap_or_default());
-    let ran = kperf.run(&[&words[..], &report, &target, &more].concat());
+    let reader = thread::spawn(move || events.map(read_pod_timestamps).unwrap_or_default());
+    let output = kperf.run(&[&args[..], &report, &target, &extra_args].concat());
     // Wait for the last events to arrive.
     thread::sleep(Duration::from_secs(1));
     drop(kubectl);
-    ensure!(matches!(ran.code, Some(0 | 3)), "{}", ran.stderr);
-    let seen = reading
+    ensure!(matches!(output.code, Some(0 | 3)), "{}", output.stderr);
+    let observed = reader
         .join()
         .ok()
         .context("the thread that reads watch events panicked")?;
-    print(&kperf.json("report.json"), &seen)
+    print_comparison(&kperf.json("report.json"), &observed)
 }
 
-fn seen(events: impl BufRead) -> BTreeMap<Name, Seen> {
-    let mut pods: BTreeMap<Name, Seen> = BTreeMap::new();
+fn read_pod_timestamps(events: impl BufRead) -> BTreeMap<PodKey, PodTimestamps> {
+    let mut pods: BTreeMap<PodKey, PodTimestamps> = BTreeMap::new();
     for line in events.lines().map_while(Result::ok) {
         let now = Instant::now();
         let Ok(event) = serde_json::from_str::<Value>(&line) else {
@@ -91,39 +91,44 @@ fn seen(events: impl BufRead) -> BTreeMap<Name, Seen> {
         };
         let pod = &event["object"];
         let text = |key: &str| pod["metadata"][key].as_str().unwrap_or_default().to_owned();
-        let seen = pods
+        let timestamps = pods
             .entry((text("namespace"), text("name")))
-            .or_insert(Seen {
+            .or_insert(PodTimestamps {
                 first: now,
                 running: None,
                 ready: None,
             });
         if is_running(pod) {
-            seen.running.get_or_insert(now);
+            timestamps.running.get_or_insert(now);
         }
         if is_ready(pod) {
-            seen.ready.get_or_insert(now);
+            timestamps.ready.get_or_insert(now);
         }
     }
     pods
 }
 
-fn print(report: &Value, seen: &BTreeMap<Name, Seen>) -> anyhow::Result<()> {
-    let (mut ours_ms, mut differences_ms) = (Vec::new(), Vec::new());
-    let mut unseen = 0;
+fn print_comparison(
+    report: &Value,
+    observed: &BTreeMap<PodKey, PodTimestamps>,
+) -> anyhow::Result<()> {
+    let (mut reported_ms, mut differences_ms) = (Vec::new(), Vec::new());
+    let mut unobserved = 0;
     for table in report["objects"].as_array().into_iter().flatten() {
         let milestone = |name: &str| {
-            let mut all = table["milestones"].as_array()?.iter();
-            all.find(|one| one["name"] == name)?["received_ns"].as_array()
+            let mut milestones = table["milestones"].as_array()?.iter();
+            milestones.find(|milestone| milestone["name"] == name)?["received_ns"].as_array()
         };
-        let ends = ENDS.iter().find(|(first, _)| milestone(first).is_some());
-        let Some((first, last)) = ends.filter(|_| table["kind"] == "Pod") else {
+        let pair = MILESTONE_PAIRS
+            .iter()
+            .find(|(first, _)| milestone(first).is_some());
+        let Some((first, last)) = pair.filter(|_| table["kind"] == "Pod") else {
             continue;
         };
-        let (Some(firsts), Some(lasts)) = (milestone(first), milestone(last)) else {
+        let (Some(first_times), Some(last_times)) = (milestone(first), milestone(last)) else {
             continue;
         };
-        for (row, (first_ns, last_ns)) in firsts.iter().zip(lasts).enumerate() {
+        for (row, (first_ns, last_ns)) in first_times.iter().zip(last_times).enumerate() {
             let text = |column: &str| table[column][row].as_str().unwrap_or_default().to_owned();
             let (Some(first_ns), Some(last_ns)) = (first_ns.as_u64(), last_ns.as_u64()) else {
                 continue;
@@ -131,35 +136,36 @@ fn print(report: &Value, seen: &BTreeMap<Name, Seen>) -> anyhow::Result<()> {
             if first_ns == 0 || last_ns == 0 {
                 continue;
             }
-            let theirs = seen.get(&(text("namespaces"), text("names")));
-            let end = theirs.and_then(|seen| match *last {
-                "Ready" => seen.ready,
-                _ => seen.running,
+            let timestamps = observed.get(&(text("namespaces"), text("names")));
+            let end = timestamps.and_then(|timestamps| match *last {
+                "Ready" => timestamps.ready,
+                _ => timestamps.running,
             });
-            let (Some(theirs), Some(end)) = (theirs, end) else {
-                unseen += 1;
+            let (Some(timestamps), Some(end)) = (timestamps, end) else {
+                unobserved += 1;
                 continue;
             };
-            let own_ms = (last_ns - first_ns) as f64 / 1e6;
-            ours_ms.push(own_ms);
-            differences_ms.push((own_ms - (end - theirs.first).as_secs_f64() * 1e3).abs());
+            let latency_ms = (last_ns - first_ns) as f64 / 1e6;
+            reported_ms.push(latency_ms);
+            differences_ms.push((latency_ms - (end - timestamps.first).as_secs_f64() * 1e3).abs());
         }
     }
     ensure!(
-        !ours_ms.is_empty(),
+        !reported_ms.is_empty(),
         "the report has no pods with timestamps"
     );
-    ours_ms.sort_by(f64::total_cmp);
+    reported_ms.sort_by(f64::total_cmp);
     differences_ms.sort_by(f64::total_cmp);
-    let at = |values: &[f64], share: f64| values[(values.len() as f64 * share) as usize];
+    let percentile =
+        |values: &[f64], quantile: f64| values[(values.len() as f64 * quantile) as usize];
     println!(
-        "{} pods in both, {unseen} only in the report; creation to ready: median {:.0} ms, p99 {:.0} ms; \
+        "{} pods in both, {unobserved} only in the report; creation to ready: median {:.0} ms, p99 {:.0} ms; \
          difference from kubectl: median {:.1} ms, p99 {:.1} ms, max {:.1} ms",
-        ours_ms.len(),
-        at(&ours_ms, 0.5),
-        at(&ours_ms, 0.99),
-        at(&differences_ms, 0.5),
-        at(&differences_ms, 0.99),
+        reported_ms.len(),
+        percentile(&reported_ms, 0.5),
+        percentile(&reported_ms, 0.99),
+        percentile(&differences_ms, 0.5),
+        percentile(&differences_ms, 0.99),
         differences_ms[differences_ms.len() - 1]
     );
     Ok(())

@@ -1,23 +1,28 @@
 use super::*;
 
-fn gate(grants: &[&str], own: Option<&[&str]>, is_harmless: bool) -> Gate {
-    let ownership = owned_namespaces.map(|namespaces| Own {
+fn gate(grants: &[&str], owned_namespaces: Option<&[&str]>, targets_simulator: bool) -> Gate {
+    let ownership = owned_namespaces.map(|namespaces| Ownership {
         namespaces: namespaces.iter().copied().map(str::to_owned).collect(),
-        stranger_run: Some("r1".to_owned()),
+        untrusted_run_id: Some("r1".to_owned()),
     });
     Gate::new(Access {
         policy: Policy {
             grants: grants.iter().map(|text| text.parse().unwrap()).collect(),
-            own,
-            closed_namespace: None,
+            ownership,
+            reserved_namespace: None,
         },
-        trusts_bundled: true,
-        is_harmless,
+        trusts_builtin: true,
+        targets_simulator,
     })
 }
 
 /// `request` is `METHOD PATH`.
-fn check(gate: &Gate, request: &str, content_type: &str, body: &str) -> Result<(), Refused> {
+fn check(
+    gate: &Gate,
+    request: &str,
+    content_type: &str,
+    body: &str,
+) -> Result<(), LoadRequestDenied> {
     let (method, path) = request.split_once(' ').unwrap();
     gate.check(&LoadRequest {
         method,
@@ -28,14 +33,14 @@ fn check(gate: &Gate, request: &str, content_type: &str, body: &str) -> Result<(
 }
 
 #[track_caller]
-fn refuses(gate: &Gate, request: &str, says: &str) {
-    let refused = check(gate, request, "", "{}").unwrap_err().to_string();
-    assert!(refused.contains(says), "{refused}");
-    assert!(refused.contains(request), "{refused}");
+fn assert_denied(gate: &Gate, request: &str, expected: &str) {
+    let message = check(gate, request, "", "{}").unwrap_err().to_string();
+    assert!(message.contains(expected), "{message}");
+    assert!(message.contains(request), "{message}");
 }
 
 #[test]
-fn a_load_needs_a_grant_for_each_request() {
+fn load_requests_require_matching_grants() {
     let gate = gate(&["list:pods", "create:configmaps@a"], None, false);
     for allowed in [
         "GET /version",
@@ -44,7 +49,7 @@ fn a_load_needs_a_grant_for_each_request() {
     ] {
         check(&gate, allowed, "", "").unwrap();
     }
-    for (request, says) in [
+    for (request, expected) in [
         ("GET /api/v1/secrets", "add --grant 'list:secrets'"),
         (
             "DELETE /api/v1/namespaces/a",
@@ -53,12 +58,12 @@ fn a_load_needs_a_grant_for_each_request() {
         ("POST /api/v1/namespaces", "add --grant 'create:namespaces'"),
         ("GET /metrics", "no grant can allow"),
     ] {
-        refuses(&gate, request, says);
+        assert_denied(&gate, request, expected);
     }
 }
 
 #[test]
-fn a_load_changes_objects_and_nothing_by_which_others_act() {
+fn denies_load_patches_that_exceed_their_grant() {
     let gate = gate(&["patch:configmaps@a", "patch:namespaces"], None, false);
     let patch = "PATCH /api/v1/namespaces/a/configmaps/x";
     check(
@@ -68,7 +73,7 @@ fn a_load_changes_objects_and_nothing_by_which_others_act() {
         r#"{"data":{"a":"b"}}"#,
     )
     .unwrap();
-    for (request, content_type, body, says) in [
+    for (request, content_type, body, expected) in [
         (
             patch,
             "application/merge-patch+json",
@@ -88,31 +93,31 @@ fn a_load_changes_objects_and_nothing_by_which_others_act() {
             "add --grant 'create:namespaces/privileged'",
         ),
     ] {
-        let refused = check(&gate, request, content_type, body).unwrap_err();
-        assert!(refused.to_string().contains(says), "{refused}");
+        let error = check(&gate, request, content_type, body).unwrap_err();
+        assert!(error.to_string().contains(expected), "{error}");
     }
 }
 
 #[test]
-fn a_load_of_a_benchmark_writes_only_in_namespaces_of_the_run() {
+fn benchmark_load_writes_only_in_owned_namespaces() {
     let gate = gate(&["create:configmaps"], Some(&["r1-mine"]), false);
-    let mine = "/api/v1/namespaces/r1-mine";
-    check(&gate, &format!("POST {mine}/configmaps"), "", "{}").unwrap();
-    check(&gate, &format!("POST {mine}/secrets"), "", "{}").unwrap();
-    for (request, says) in [
+    let owned = "/api/v1/namespaces/r1-mine";
+    check(&gate, &format!("POST {owned}/configmaps"), "", "{}").unwrap();
+    check(&gate, &format!("POST {owned}/secrets"), "", "{}").unwrap();
+    for (request, expected) in [
         ("POST /api/v1/namespaces/a/configmaps", "only in namespaces"),
-        (&format!("DELETE {mine}"), "delete-namespace"),
+        (&format!("DELETE {owned}"), "delete-namespace"),
         (
-            &format!("DELETE {mine}/secrets?dryRun=All"),
+            &format!("DELETE {owned}/secrets?dryRun=All"),
             "only create secrets",
         ),
     ] {
-        refuses(&gate, request, says);
+        assert_denied(&gate, request, expected);
     }
 }
 
 #[test]
-fn where_nothing_can_be_harmed_all_is_allowed_and_noted() {
+fn simulator_allows_all_requests_and_records_missing_grants() {
     let gate = gate(&["list:pods"], None, true);
     for request in [
         "GET /api/v1/pods",
@@ -121,44 +126,46 @@ fn where_nothing_can_be_harmed_all_is_allowed_and_noted() {
     ] {
         check(&gate, request, "", "").unwrap();
     }
-    let noted = gate.noted();
-    let grants: Vec<String> = noted.grants.iter().map(ToString::to_string).collect();
+    let missing = gate.missing_grants();
+    let grants: Vec<String> = missing.grants.iter().map(ToString::to_string).collect();
     assert_eq!(grants, ["get:secrets@a"]);
     gate.check_impersonation().unwrap();
     let impersonate = "impersonate:users".parse().unwrap();
-    assert!(gate.noted().grants.contains(&impersonate));
-    assert_eq!(noted.paths, BTreeSet::from(["GET /metrics".to_owned()]));
+    assert!(gate.missing_grants().grants.contains(&impersonate));
+    assert_eq!(missing.paths, BTreeSet::from(["GET /metrics".to_owned()]));
 }
 
 #[test]
-fn access_goes_to_other_processes() {
+fn access_round_trips_through_json() {
     let access = gate(&["list,watch:pods"], Some(&["r1-mine"]), false).access();
     let text = serde_json::to_string(&access).unwrap();
     assert_eq!(serde_json::from_str::<Access>(&text).unwrap(), access);
 }
 
 #[test]
-fn a_benchmark_reads_paths_by_its_grants() {
-    let gate = |grant: &str, is_bundled| {
+fn authorizes_raw_path_reads_by_grants() {
+    let gate = |grant: &str, is_builtin| {
         let grants = vec![grant.parse().unwrap()];
-        Gate::new(Access::of_benchmark(
+        Gate::new(Access::for_benchmark(
             grants,
             &"run-1".parse().unwrap(),
-            is_bundled,
+            is_builtin,
         ))
     };
     let summary = "/api/v1/nodes/a/proxy/stats/summary";
-    gate("get:nodes/proxy", false).decide_path(summary).unwrap();
-    let denied = gate("*:*.*", false).decide_path(summary).unwrap_err();
+    gate("get:nodes/proxy", false)
+        .authorize_path(summary)
+        .unwrap();
+    let denied = gate("*:*.*", false).authorize_path(summary).unwrap_err();
     assert!(denied.message.contains("--grant 'get:nodes/proxy'"));
-    gate("*:*.*", true).decide_path("/metrics").unwrap();
+    gate("*:*.*", true).authorize_path("/metrics").unwrap();
     for path in [
         "/metrics",
         "/logs",
         "/api/v1/nodes/a/proxy/../../../secrets",
     ] {
         gate("get:nodes/proxy", false)
-            .decide_path(path)
+            .authorize_path(path)
             .unwrap_err();
     }
 }

@@ -3,19 +3,19 @@
 use super::{Request, Verb};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Asked<'a> {
+pub enum RequestClass<'a> {
     Resource(Request<'a>),
     /// A read of an endpoint that is open to every client: `/version`, `/readyz`, discovery, `/openapi`.
-    Fact,
+    Public,
     /// Any other path or method, such as `/metrics` or `/debug/pprof`. No grant covers it.
     Other,
 }
 
-impl<'a> Asked<'a> {
+impl<'a> RequestClass<'a> {
     /// Classifies a method and a path with its query. Anything that clients and servers may interpret differently
     /// (escapes, empty or dot segments, the legacy `watch` and `proxy` prefixes, fragments, a repeated `watch`
     /// parameter) is [`RequestClass::Other`].
-    pub fn of(method: &str, path_and_query: &'a str) -> Self {
+    pub fn parse(method: &str, path_and_query: &'a str) -> Self {
         // Clients strip the fragment before they send the path.
         if path_and_query.contains('#') {
             return Self::Other;
@@ -26,10 +26,10 @@ impl<'a> Asked<'a> {
         let Some(path) = path.strip_prefix('/') else {
             return Self::Other;
         };
-        let odd =
+        let is_ambiguous =
             |segment: &str| matches!(segment, "" | "." | "..") || segment.contains(['%', '\\']);
         let segments: Vec<&str> = path.trim_end_matches('/').split('/').collect();
-        if segments.iter().any(|segment| odd(segment)) {
+        if segments.iter().any(|segment| is_ambiguous(segment)) {
             return Self::Other;
         }
         let (group, rest) = match segments.as_slice() {
@@ -39,7 +39,7 @@ impl<'a> Asked<'a> {
         };
         if rest.is_empty() {
             return match method {
-                "GET" | "HEAD" if is_fact(&segments) => Self::Fact,
+                "GET" | "HEAD" if is_public(&segments) => Self::Public,
                 _ => Self::Other,
             };
         }
@@ -56,13 +56,13 @@ impl<'a> Asked<'a> {
             [resource, name, subresource, ..] => (*resource, Some(*name), *subresource),
             [] => return Self::Other,
         };
-        let Some(watches) = watches(query) else {
+        let Some(is_watch) = parse_watch_param(query) else {
             return Self::Other;
         };
         let verb = match (method, name.is_some()) {
             // A `GET` of a single object is never a watch, regardless of the query.
             ("GET" | "HEAD", true) => Verb::Get,
-            ("GET" | "HEAD", false) if watches => Verb::Watch,
+            ("GET" | "HEAD", false) if is_watch => Verb::Watch,
             ("GET" | "HEAD", false) => Verb::List,
             ("POST", _) => Verb::Create,
             ("PUT", _) => Verb::Update,
@@ -84,7 +84,7 @@ impl<'a> Asked<'a> {
 
 /// Returns whether a non-resource path exposes only information that every client needs. Other paths expose more
 /// (`/metrics`, `/logs`, `/configz`) or cause load (`/debug/pprof/profile`).
-fn is_fact(segments: &[&str]) -> bool {
+fn is_public(segments: &[&str]) -> bool {
     matches!(
         segments,
         ["version"]
@@ -98,13 +98,13 @@ fn is_fact(segments: &[&str]) -> bool {
 }
 
 /// Returns whether the query of a collection request selects a watch, or `None` if servers could disagree.
-fn watches(query: &str) -> Option<bool> {
-    let escapes_are_whole = query.split('%').skip(1).all(|rest| {
+fn parse_watch_param(query: &str) -> Option<bool> {
+    let escapes_are_valid = query.split('%').skip(1).all(|rest| {
         let mut digits = rest.bytes().take(2);
         digits.len() == 2 && digits.all(|digit| digit.is_ascii_hexdigit())
     });
     // Some servers drop a parameter that contains `;` or an incomplete escape; others parse it.
-    if query.contains(';') || !escapes_are_whole {
+    if query.contains(';') || !escapes_are_valid {
         return None;
     }
     let mut values = form_urlencoded::parse(query.as_bytes())

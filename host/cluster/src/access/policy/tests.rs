@@ -1,5 +1,5 @@
 use super::*;
-use crate::access::grant::joined;
+use crate::access::grant::merge_grants;
 
 /// Parses `VERB RESOURCE[/SUB][.GROUP][@NAMESPACE][#NAME]` without validation.
 fn request(text: &str) -> Request<'_> {
@@ -14,7 +14,7 @@ fn request(text: &str) -> Request<'_> {
     let (resource, subresource) = path.split_once('/').unwrap_or((path, ""));
     let verb = Verb::ALL
         .into_iter()
-        .find(|known| known.as_str() == verb)
+        .find(|candidate| candidate.as_str() == verb)
         .unwrap();
     Request {
         verb,
@@ -32,17 +32,17 @@ fn policy(grants: &str, namespaces: &str) -> Policy {
             .split_whitespace()
             .map(|text| text.parse().unwrap())
             .collect(),
-        own: Some(Own {
+        ownership: Some(Ownership {
             namespaces: namespaces.split_whitespace().map(str::to_owned).collect(),
-            stranger_run: None,
+            untrusted_run_id: None,
         }),
-        closed_namespace: None,
+        reserved_namespace: None,
     }
 }
 
 #[test]
-fn what_is_allowed() {
-    for (grants, own, asked) in [
+fn allows_default_and_granted_requests() {
+    for (grants, owned, spec) in [
         // Allowed by default in the run's namespaces.
         ("", "mine", "create pods@mine"),
         ("", "mine", "list pods@mine"),
@@ -104,18 +104,18 @@ fn what_is_allowed() {
         // Only the last of several grants matches.
         ("get:nodes get:pods@a list:pods@b", "", "list pods@b"),
     ] {
-        let policy = policy(grants, own);
+        let policy = policy(grants, owned);
         assert_eq!(
-            decide(&policy, &request(asked)),
+            authorize(&policy, &request(spec)),
             Ok(()),
-            "{grants} | {asked}"
+            "{grants} | {spec}"
         );
     }
 }
 
 #[test]
-fn what_is_refused() {
-    for (grants, own, asked, missing) in [
+fn denies_ungranted_requests_and_suggests_grant() {
+    for (grants, owned, spec, missing) in [
         // Outside the run's namespaces.
         ("", "", "get pods@default", "get:pods@default"),
         ("", "mine", "list pods@other", "list:pods@other"),
@@ -286,22 +286,22 @@ fn what_is_refused() {
             "update:virtualmachines.kubevirt.io@x",
         ),
     ] {
-        let denied = decide(&policy(grants, own), &request(asked)).expect_err(asked);
-        let named = denied.missing.as_ref().map(ToString::to_string);
-        assert_eq!(named.as_deref(), Some(missing), "{grants} | {asked}");
+        let denied = authorize(&policy(grants, owned), &request(spec)).expect_err(spec);
+        let suggested = denied.missing.as_ref().map(ToString::to_string);
+        assert_eq!(suggested.as_deref(), Some(missing), "{grants} | {spec}");
         let text = denied.to_string();
         assert!(text.contains(&format!("--grant '{missing}'")), "{text}");
         // The suggested grant allows the request.
-        let mut policy = policy(grants, own);
+        let mut policy = policy(grants, owned);
         policy.grants.push(missing.parse().unwrap());
-        assert_eq!(decide(&policy, &request(asked)), Ok(()), "{missing}");
+        assert_eq!(authorize(&policy, &request(spec)), Ok(()), "{missing}");
     }
 }
 
 #[test]
-fn malformed_requests_are_refused_whatever_is_granted() {
+fn denies_malformed_requests_despite_wildcard_grants() {
     let policy = policy("*:*.* *:*/*.*", "mine");
-    for asked in [
+    for spec in [
         "get Secrets@mine",
         "get pods/Exec@mine",
         "get pods@a/b",
@@ -315,32 +315,32 @@ fn malformed_requests_are_refused_whatever_is_granted() {
         "get *@mine",
         "get pods%2fexec@mine",
     ] {
-        let result = decide(&policy, &request(asked));
-        if asked == "get pods.@mine#x" {
+        let result = authorize(&policy, &request(spec));
+        if spec == "get pods.@mine#x" {
             // An empty group is the core group.
             assert_eq!(result, Ok(()));
             continue;
         }
-        let denied = result.expect_err(asked);
-        assert_eq!(denied.missing, None, "{asked}");
+        let denied = result.expect_err(spec);
+        assert_eq!(denied.missing, None, "{spec}");
         assert!(denied.to_string().contains("no grant can allow it"));
     }
 }
 
 #[test]
-fn a_subresource_in_the_resource_is_one() {
-    let asked = Request {
+fn splits_subresource_from_resource_field() {
+    let exec_request = Request {
         resource: "pods/exec",
         subresource: "",
         ..request("create pods@mine")
     };
-    assert!(decide(&policy("", "mine"), &asked).is_err());
-    assert!(decide(&policy("create:pods", "mine"), &asked).is_err());
-    assert!(decide(&policy("create:pods/exec", "mine"), &asked).is_ok());
+    assert!(authorize(&policy("", "mine"), &exec_request).is_err());
+    assert!(authorize(&policy("create:pods", "mine"), &exec_request).is_err());
+    assert!(authorize(&policy("create:pods/exec", "mine"), &exec_request).is_ok());
 }
 
 #[test]
-fn grants_are_read_and_written() {
+fn parses_and_formats_grants() {
     for text in [
         "list,watch:nodes",
         "*:pods@kube-system",
@@ -351,7 +351,7 @@ fn grants_are_read_and_written() {
         let grant: Grant = text.parse().unwrap();
         assert_eq!(grant.to_string(), text);
     }
-    for (text, part) in [
+    for (text, expected) in [
         ("", "missing ':'"),
         ("pods", "missing ':'"),
         (":pods", "unknown verb \"\""),
@@ -372,14 +372,14 @@ fn grants_are_read_and_written() {
         ("get: pods", "\" pods\""),
     ] {
         let error = text.parse::<Grant>().expect_err(text).to_string();
-        assert!(error.contains(part), "{text}: {error}");
+        assert!(error.contains(expected), "{text}: {error}");
         assert!(error.contains("VERBS:RESOURCE"), "{error}");
     }
 }
 
 #[test]
-fn a_rule_of_rbac_is_no_more_than_the_grant() {
-    let rule = |text: &str| text.parse::<Grant>().unwrap().rule();
+fn rbac_rule_is_never_broader_than_grant() {
+    let rule = |text: &str| text.parse::<Grant>().unwrap().to_rbac_rule();
     assert_eq!(
         rule("list,watch:deployments.apps@a"),
         Some(serde_json::json!({
@@ -390,25 +390,28 @@ fn a_rule_of_rbac_is_no_more_than_the_grant() {
         rule("get:pods/log").unwrap()["resources"],
         serde_json::json!(["pods/log"])
     );
-    let every = rule("*:pods").unwrap();
-    assert_eq!(every["verbs"].as_array().unwrap().len(), Verb::ALL.len());
-    assert!(!every["verbs"].to_string().contains('*'));
+    let all_verbs = rule("*:pods").unwrap();
+    assert_eq!(
+        all_verbs["verbs"].as_array().unwrap().len(),
+        Verb::ALL.len()
+    );
+    assert!(!all_verbs["verbs"].to_string().contains('*'));
     assert_eq!(rule("get:*"), None);
     // RBAC supports `*/log`, but not `pods/*`.
     assert_eq!(rule("get:pods/*"), None);
     let named = "get:pods@a".parse::<Grant>().unwrap();
-    let named = named.of_objects(["p".to_owned()]);
+    let named = named.with_resource_names(["p".to_owned()]);
     assert_eq!(
-        named.rule().unwrap()["resourceNames"],
+        named.to_rbac_rule().unwrap()["resourceNames"],
         serde_json::json!(["p"])
     );
 }
 
 #[test]
-fn a_stranger_is_kept_to_names_and_kinds_that_act_nowhere_else() {
+fn restricts_untrusted_benchmark_namespaces_and_api_groups() {
     let mut policy = policy("create:widgets.example.io", "r1-mine");
-    policy.own.as_mut().unwrap().stranger_run = Some("r1".to_owned());
-    for asked in [
+    policy.ownership.as_mut().unwrap().untrusted_run_id = Some("r1".to_owned());
+    for spec in [
         "create namespaces#load-r1-0",
         "delete namespaces#r1-mine",
         "create pods@r1-mine",
@@ -416,46 +419,46 @@ fn a_stranger_is_kept_to_names_and_kinds_that_act_nowhere_else() {
         "create networkpolicies.networking.k8s.io@r1-mine",
         "create widgets.example.io@r1-mine",
     ] {
-        assert_eq!(decide(&policy, &request(asked)), Ok(()), "{asked}");
+        assert_eq!(authorize(&policy, &request(spec)), Ok(()), "{spec}");
     }
-    for asked in [
+    for spec in [
         "create namespaces#runnergroups-kperf-io",
         "create namespaces",
         "create ingresses.networking.k8s.io@r1-mine",
         "create kustomizations.kustomize.toolkit.fluxcd.io@r1-mine",
     ] {
-        decide(&policy, &request(asked)).expect_err(asked);
+        authorize(&policy, &request(spec)).expect_err(spec);
     }
 }
 
 #[test]
-fn who_has_grants_alone_has_no_namespace_and_makes_none() {
-    let by_grants = |grants: &[Grant]| Policy {
+fn standalone_load_needs_grant_to_create_namespace() {
+    let grants_only = |grants: &[Grant]| Policy {
         grants: grants.to_vec(),
         ..Policy::default()
     };
-    let asked = request("create namespaces#mine");
-    assert!(decide(&policy("", ""), &asked).is_ok());
-    assert!(decide(&by_grants(&[]), &asked).is_err());
+    let create_namespace = request("create namespaces#mine");
+    assert!(authorize(&policy("", ""), &create_namespace).is_ok());
+    assert!(authorize(&grants_only(&[]), &create_namespace).is_err());
     let grants = ["create:namespaces".parse::<Grant>().unwrap()];
-    assert!(decide(&by_grants(&grants), &asked).is_ok());
+    assert!(authorize(&grants_only(&grants), &create_namespace).is_ok());
     // A grant for named objects does not cover other objects.
-    let grants = [grants[0].clone().of_objects(["other".to_owned()])];
-    assert!(decide(&by_grants(&grants), &asked).is_err());
+    let grants = [grants[0].clone().with_resource_names(["other".to_owned()])];
+    assert!(authorize(&grants_only(&grants), &create_namespace).is_err());
 }
 
 #[test]
-fn nothing_reaches_into_a_closed_namespace() {
+fn denies_reserved_namespace_despite_grants() {
     let policy = Policy {
-        closed_namespace: Some("runners".to_owned()),
+        reserved_namespace: Some("runners".to_owned()),
         ..policy("*:configmaps *:namespaces", "mine runners")
     };
-    for asked in [
+    for spec in [
         "patch configmaps@runners#mail-0",
         "create configmaps@runners",
         "delete namespaces#runners",
     ] {
-        let denied = decide(&policy, &request(asked)).expect_err(asked);
+        let denied = authorize(&policy, &request(spec)).expect_err(spec);
         assert!(
             denied.to_string().ends_with(
                 "the namespace is reserved for the runner group, so no grant can allow it"
@@ -463,29 +466,32 @@ fn nothing_reaches_into_a_closed_namespace() {
             "{denied}"
         );
     }
-    assert!(decide(&policy, &request("patch configmaps@other#x")).is_ok());
+    assert!(authorize(&policy, &request("patch configmaps@other#x")).is_ok());
 }
 
 #[test]
-fn grants_are_joined() {
-    let joined = |grants: &str| {
+fn merges_grants_that_differ_only_in_verbs() {
+    let merge = |grants: &str| {
         let grants: Vec<Grant> = grants
             .split(' ')
             .map(|text| text.parse().unwrap())
             .collect();
-        let joined: Vec<String> = joined(&grants, 2).iter().map(ToString::to_string).collect();
-        joined.join(" ")
+        let merged: Vec<String> = merge_grants(&grants, 2)
+            .iter()
+            .map(ToString::to_string)
+            .collect();
+        merged.join(" ")
     };
     assert_eq!(
-        joined("get:pods@a list:pods@a list:pods@b get:nodes"),
+        merge("get:pods@a list:pods@a list:pods@b get:nodes"),
         "get:nodes get,list:pods@a list:pods@b"
     );
-    assert_eq!(joined("get:pods@a get:pods@b list:pods@c"), "get,list:pods");
+    assert_eq!(merge("get:pods@a get:pods@b list:pods@c"), "get,list:pods");
 }
 
 #[test]
-fn grants_are_said_in_words() {
-    for (grant, words) in [
+fn describes_grants_in_english() {
+    for (grant, expected) in [
         (
             "list,watch:nodes",
             "list and watch nodes in the whole cluster",
@@ -500,6 +506,6 @@ fn grants_are_said_in_words() {
             "get, list and watch all resources in the whole cluster",
         ),
     ] {
-        assert_eq!(grant.parse::<Grant>().unwrap().in_words(), words);
+        assert_eq!(grant.parse::<Grant>().unwrap().describe(), expected);
     }
 }

@@ -3,19 +3,26 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn api_versions_are_checked_before_they_become_paths() {
-    assert_eq!(split("v1").unwrap(), ("", "v1"));
-    assert_eq!(split("kubevirt.io/v1").unwrap(), ("kubevirt.io", "v1"));
-    for bad in [
+fn rejects_malformed_api_versions() {
+    assert_eq!(split_api_version("v1").unwrap(), ("", "v1"));
+    assert_eq!(
+        split_api_version("kubevirt.io/v1").unwrap(),
+        ("kubevirt.io", "v1")
+    );
+    for invalid in [
         "", "/v1", "apps/", "a/b/c", "../v1", "v1?x", "Apps/v1", "..", "apps/..", "a%2f/v1",
     ] {
-        assert_eq!(split(bad).unwrap_err().code, Code::Invalid, "{bad}");
+        assert_eq!(
+            split_api_version(invalid).unwrap_err().code,
+            Code::Invalid,
+            "{invalid}"
+        );
     }
 }
 
 #[test]
-fn both_forms_of_discovery_agree() {
-    let flat = of_resource_list(
+fn aggregated_and_legacy_discovery_agree() {
+    let flat = parse_resource_list(
         &json!({"resources": [
             {"name": "deployments", "kind": "Deployment", "namespaced": true, "verbs": ["get", "list"]},
             {"name": "deployments/scale", "kind": "Scale", "namespaced": true, "verbs": ["get"]},
@@ -24,7 +31,7 @@ fn both_forms_of_discovery_agree() {
         "v1",
     );
     let mut aggregated = Vec::new();
-    of_aggregated(
+    parse_aggregated(
         &json!({"items": [{"metadata": {"name": "apps"}, "versions": [{"version": "v1", "resources": [{
             "resource": "deployments", "responseKind": {"kind": "Deployment"}, "scope": "Namespaced",
             "verbs": ["get", "list"], "subresources": [{"subresource": "scale"}],
@@ -33,21 +40,21 @@ fn both_forms_of_discovery_agree() {
     );
     assert_eq!(flat, aggregated);
     assert_eq!(flat[0].to_string(), "deployments.apps");
-    assert!(flat[0].can("list") && !flat[0].can("delete"));
+    assert!(flat[0].supports("list") && !flat[0].supports("delete"));
 }
 
 /// The fixtures show how KubeVirt lists its API and how kube-apiserver aggregates it.
 #[test]
-fn subresources_need_no_parent() {
+fn discovers_subresources_without_parent_resource() {
     let start = json!({"name": "virtualmachines/start", "namespaced": true});
     let stop = json!({"name": "virtualmachines/stop", "namespaced": true});
     let (group, list) = (
         "subresources.kubevirt.io",
         json!({"resources": [start, stop]}),
     );
-    let flat = of_resource_list(&list, group, "v1");
+    let flat = parse_resource_list(&list, group, "v1");
     let mut aggregated = Vec::new();
-    of_aggregated(
+    parse_aggregated(
         &json!({"items": [{"metadata": {"name": group}, "versions": [{"version": "v1", "resources": [{
             "resource": "virtualmachines", "responseKind": {"group": "", "version": "", "kind": ""},
             "scope": "Namespaced", "verbs": null, "subresources": [{"subresource": "start"}, {"subresource": "stop"}],
@@ -57,7 +64,7 @@ fn subresources_need_no_parent() {
     assert_eq!(flat, aggregated);
     assert_eq!(flat[0].subresources, ["start", "stop"]);
     let discovery = Discovery::default();
-    discovery.keep("subresources.kubevirt.io/v1", flat);
-    let found = |kind| discovery.look_up("subresources.kubevirt.io/v1", kind);
-    assert!(found("virtualmachines").is_some() && found("").is_none());
+    discovery.store("subresources.kubevirt.io/v1", flat);
+    let lookup = |kind| discovery.cached("subresources.kubevirt.io/v1", kind);
+    assert!(lookup("virtualmachines").is_some() && lookup("").is_none());
 }

@@ -9,7 +9,7 @@ fn frame(first: u8, payload: &[u8]) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn messages_in_pieces_are_joined_by_stream() {
+async fn reassembles_fragmented_frames_by_stream() {
     let frames = [
         frame(0x02, b"\x01one "),
         frame(0x89, b"ping"),
@@ -19,16 +19,16 @@ async fn messages_in_pieces_are_joined_by_stream() {
         frame(0x82, b"\x03{\"status\":\"Success\"}"),
     ]
     .concat();
-    let streams = read(&frames[..], 1000).await.unwrap().unwrap();
+    let streams = read_streams(&frames[..], 1000).await.unwrap().unwrap();
     let expected = format!("one {}", "x".repeat(200));
-    assert_eq!(output(streams, "p").unwrap(), expected);
-    assert_eq!(read(&frames[..], 100).await.unwrap(), None);
-    read(&frames[..30], 1000).await.unwrap_err();
+    assert_eq!(into_stdout(streams, "p").unwrap(), expected);
+    assert_eq!(read_streams(&frames[..], 100).await.unwrap(), None);
+    read_streams(&frames[..30], 1000).await.unwrap_err();
 }
 
 #[test]
-fn a_command_without_a_status_has_failed() {
+fn exec_without_status_is_an_error() {
     let streams = [vec![], b"half".to_vec(), b"no route\n".to_vec(), vec![]];
-    let failure = output(streams, "p").unwrap_err();
+    let failure = into_stdout(streams, "p").unwrap_err();
     assert!(failure.message.ends_with("no exit code: no route"));
 }

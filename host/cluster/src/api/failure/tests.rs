@@ -1,11 +1,11 @@
 use super::*;
 
-fn answer(status: u16, body: &str) -> ApiFailure {
-    ApiFailure::answer("GET /x", status, &HeaderMap::new(), body.as_bytes())
+fn response_failure(status: u16, body: &str) -> ApiFailure {
+    ApiFailure::from_response("GET /x", status, &HeaderMap::new(), body.as_bytes())
 }
 
 #[test]
-fn answers_become_codes() {
+fn maps_http_statuses_to_error_codes() {
     for (status, body, code) in [
         (401, "{}", "unauthorized"),
         (403, "{}", "forbidden"),
@@ -18,17 +18,17 @@ fn answers_become_codes() {
         (500, "{}", "failed"),
         (418, "short and stout", "failed"),
     ] {
-        let failure = answer(status, body);
+        let failure = response_failure(status, body);
         assert_eq!(failure.code.as_str(), code);
         assert_eq!(failure.class, format!("http/{status}"));
     }
 }
 
 #[test]
-fn the_server_is_quoted_and_bounded() {
-    let failure = answer(404, r#"{"message":"pods \"a\" not found"}"#);
+fn uses_server_message_and_truncates_long_bodies() {
+    let failure = response_failure(404, r#"{"message":"pods \"a\" not found"}"#);
     assert_eq!(failure.to_string(), "pods \"a\" not found");
-    let failure = answer(502, &"<html>ü".repeat(1000));
+    let failure = response_failure(502, &"<html>ü".repeat(1000));
     assert!(
         failure
             .message
@@ -38,21 +38,21 @@ fn the_server_is_quoted_and_bounded() {
 }
 
 #[test]
-fn waiting_times_come_from_header_or_body() {
+fn reads_retry_after_from_header_or_body() {
     let mut headers = HeaderMap::new();
     headers.insert(RETRY_AFTER, "3".parse().unwrap());
-    let failure = ApiFailure::answer("x", 429, &headers, b"");
+    let failure = ApiFailure::from_response("x", 429, &headers, b"");
     assert_eq!(failure.retry_after, Some(Duration::from_secs(3)));
-    let failure = answer(500, r#"{"details":{"retryAfterSeconds":2}}"#);
+    let failure = response_failure(500, r#"{"details":{"retryAfterSeconds":2}}"#);
     assert_eq!(failure.retry_after, Some(Duration::from_secs(2)));
-    assert_eq!(answer(500, "{}").retry_after, None);
+    assert_eq!(response_failure(500, "{}").retry_after, None);
 }
 
 #[test]
-fn broken_connections_have_the_engines_words() {
+fn connection_errors_use_engine_error_classes() {
     let error = io::Error::other(io::Error::from(io::ErrorKind::ConnectionReset));
-    let failure = ApiFailure::connection("PUT /x", &error);
+    let failure = ApiFailure::from_connection_error("PUT /x", &error);
     assert_eq!(failure.class, "connection/connection reset by peer");
     assert_eq!(failure.code, Code::Unreachable);
-    assert!(failure.may_have_happened);
+    assert!(failure.may_have_executed);
 }

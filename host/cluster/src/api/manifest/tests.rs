@@ -1,8 +1,8 @@
 use super::*;
 
 #[test]
-fn manifests_say_what_they_lack() {
-    for (text, part) in [
+fn reports_missing_and_invalid_manifest_fields() {
+    for (text, expected) in [
         ("", "not valid JSON"),
         ("[]", "no metadata"),
         (
@@ -21,7 +21,7 @@ fn manifests_say_what_they_lack() {
         ),
     ] {
         let failure = Manifest::parse(text).unwrap_err();
-        assert!(failure.message.contains(part), "{text}: {failure}");
+        assert!(failure.message.contains(expected), "{text}: {failure}");
     }
     let manifest = Manifest::parse(
         r#"{"apiVersion":"v1","kind":"Pod","metadata":{"namespace":"a","generateName":"x-"}}"#,

@@ -13,29 +13,29 @@ fn resource(group: &str, plural: &str, namespaced: bool) -> Resource {
 }
 
 #[test]
-fn paths_and_series() {
+fn builds_request_uris_and_series_names() {
     let pods = resource("", "pods", true);
     let roles = resource("rbac.authorization.k8s.io", "clusterroles", false);
-    let get = Prepared::get(&pods, "ns", "a.b-c").unwrap();
+    let get = PreparedRequest::get(&pods, "ns", "a.b-c").unwrap();
     assert_eq!(get.uri(), "/api/v1/namespaces/ns/pods/a.b-c");
     assert_eq!(get.series(), "GET /api/v1/namespaces/:namespace/pods/:name");
-    let get = Prepared::get(&roles, "", "system:a b?").unwrap();
+    let get = PreparedRequest::get(&roles, "", "system:a b?").unwrap();
     assert_eq!(
         get.uri(),
         "/apis/rbac.authorization.k8s.io/v1/clusterroles/system:a%20b%3F"
     );
-    let create = Prepared::create(&pods, "ns", "{}").unwrap();
+    let create = PreparedRequest::create(&pods, "ns", "{}").unwrap();
     assert_eq!(
         create.uri(),
         "/api/v1/namespaces/ns/pods?fieldManager=kperf-host"
     );
     assert_eq!(create.series(), "POST /api/v1/namespaces/:namespace/pods");
-    let patch = Prepared::patch(&pods, "ns", "x", "status", PatchType::Merge, "{}").unwrap();
+    let patch = PreparedRequest::patch(&pods, "ns", "x", "status", PatchType::Merge, "{}").unwrap();
     assert_eq!(
         patch.series(),
         "PATCH /api/v1/namespaces/:namespace/pods/:name/status"
     );
-    let list = Prepared::list(
+    let list = PreparedRequest::list(
         &pods,
         &Scope {
             label_selector: "a=b,c in (d)&limit=1".into(),
@@ -51,12 +51,12 @@ fn paths_and_series() {
 }
 
 #[test]
-fn names_cannot_lead_elsewhere() {
+fn rejects_invalid_names_and_path_traversal() {
     let pods = resource("", "pods", true);
     let nodes = resource("", "nodes", false);
     for name in ["", ".", "..", "a/b", "../x", "a%2fb", "a\0"] {
-        assert!(Prepared::get(&pods, "ns", name).is_err(), "{name:?}");
-        assert!(Prepared::get(&nodes, "", name).is_err(), "{name:?}");
+        assert!(PreparedRequest::get(&pods, "ns", name).is_err(), "{name:?}");
+        assert!(PreparedRequest::get(&nodes, "", name).is_err(), "{name:?}");
     }
     for namespace in [
         "",
@@ -70,30 +70,30 @@ fn names_cannot_lead_elsewhere() {
         "kube-system/pods",
     ] {
         assert!(
-            Prepared::get(&pods, namespace, "x").is_err(),
+            PreparedRequest::get(&pods, namespace, "x").is_err(),
             "{namespace:?}"
         );
         assert!(
-            Prepared::create(&pods, namespace, "").is_err(),
+            PreparedRequest::create(&pods, namespace, "").is_err(),
             "{namespace:?}"
         );
     }
-    assert!(Prepared::get(&nodes, "ns", "x").is_err());
+    assert!(PreparedRequest::get(&nodes, "ns", "x").is_err());
     for sub in ["../x", "a/b", "Status", "status?x"] {
         assert!(
-            Prepared::update(&pods, "ns", "x", sub, "").is_err(),
+            PreparedRequest::update(&pods, "ns", "x", sub, "").is_err(),
             "{sub:?}"
         );
     }
 }
 
 #[test]
-fn a_change_can_be_for_one_version_only() {
+fn adds_resource_version_precondition_to_patches() {
     let pods = resource("", "pods", true);
     let pinned = |patch_type, patch: Value| {
         let patch = patch.to_string();
-        let patch = Prepared::patch(&pods, "ns", "x", "", patch_type, patch).unwrap();
-        let pinned = patch.at_version("7")?;
+        let patch = PreparedRequest::patch(&pods, "ns", "x", "", patch_type, patch).unwrap();
+        let pinned = patch.with_resource_version("7")?;
         Some(serde_json::from_slice::<Value>(&pinned.body).unwrap())
     };
     assert_eq!(
@@ -119,7 +119,7 @@ fn a_change_can_be_for_one_version_only() {
 }
 
 #[test]
-fn a_collection_is_never_deleted_without_a_selector() {
+fn delete_collection_requires_selector_and_namespace() {
     let pods = resource("", "pods", true);
     let delete = |namespace: &str, selector: &str| {
         let scope = Scope {
@@ -127,7 +127,7 @@ fn a_collection_is_never_deleted_without_a_selector() {
             label_selector: selector.into(),
             ..Scope::default()
         };
-        Prepared::delete_collection(&pods, &scope, &DeleteOptions::default())
+        PreparedRequest::delete_collection(&pods, &scope, &DeleteOptions::default())
     };
     assert!(delete("ns", "").is_err());
     assert!(delete("ns", "  ").is_err());

@@ -3,34 +3,34 @@ use super::*;
 fn failure(code: Code, status: u16) -> ApiFailure {
     ApiFailure {
         status,
-        may_have_happened: status == 0 || status >= 500,
-        ..ApiFailure::own(code, "x")
+        may_have_executed: status == 0 || status >= 500,
+        ..ApiFailure::new(code, "x")
     }
 }
 
 #[test]
-fn what_is_tried_again() {
-    let limits = RetryLimits::default();
-    let after = |mut failure: ApiFailure, seconds| {
+fn retry_depends_on_failure_and_idempotency() {
+    let policy = RetryPolicy::default();
+    let with_retry_after = |mut failure: ApiFailure, seconds| {
         failure.retry_after = Some(Duration::from_secs(seconds));
         failure
     };
     let never_sent = ApiFailure {
-        may_have_happened: false,
+        may_have_executed: false,
         ..failure(Code::Unreachable, 0)
     };
-    for (name, failure, if_repeatable, if_not) in [
+    for (name, failure, if_idempotent, if_not_idempotent) in [
         ("429", failure(Code::Throttled, 429), true, true),
         ("500", failure(Code::Failed, 500), false, false),
         (
             "500 + Retry-After",
-            after(failure(Code::Failed, 500), 1),
+            with_retry_after(failure(Code::Failed, 500), 1),
             true,
             false,
         ),
         (
             "504 + Retry-After",
-            after(failure(Code::Timeout, 504), 1),
+            with_retry_after(failure(Code::Timeout, 504), 1),
             true,
             false,
         ),
@@ -44,7 +44,7 @@ fn what_is_tried_again() {
         ("no response", failure(Code::Timeout, 0), true, false),
         (
             "Retry-After too long",
-            after(failure(Code::Throttled, 429), 3600),
+            with_retry_after(failure(Code::Throttled, 429), 3600),
             false,
             false,
         ),
@@ -53,76 +53,76 @@ fn what_is_tried_again() {
         ("not JSON", failure(Code::Failed, 0), false, false),
         ("denied", failure(Code::Denied, 0), false, false),
     ] {
-        let again = |repeatable| limits.wait(&failure, repeatable, 1, 0.5).is_some();
-        assert_eq!(again(Repeatable::Yes), if_repeatable, "{name}");
-        assert_eq!(again(Repeatable::No), if_not, "{name}");
+        let is_retried = |idempotent| policy.backoff(&failure, idempotent, 1, 0.5).is_some();
+        assert_eq!(is_retried(Idempotent::Yes), if_idempotent, "{name}");
+        assert_eq!(is_retried(Idempotent::No), if_not_idempotent, "{name}");
     }
 }
 
 #[test]
-fn waits_double_and_are_bounded() {
-    let limits = RetryLimits {
+fn retry_backoff_is_exponential_and_capped() {
+    let policy = RetryPolicy {
         retries: 10,
-        ..RetryLimits::default()
+        ..RetryPolicy::default()
     };
-    let refused = failure(Code::Throttled, 429);
-    let wait = |retry, draw| limits.wait(&refused, Repeatable::No, retry, draw);
-    assert_eq!(wait(1, 1.0), Some(Duration::from_millis(50)));
-    assert_eq!(wait(1, 0.0), Some(Duration::from_millis(25)));
-    assert_eq!(wait(3, 1.0), Some(Duration::from_millis(200)));
-    assert_eq!(wait(10, 1.0), Some(Duration::from_secs(5)));
-    assert_eq!(wait(11, 1.0), None);
-    let asked = ApiFailure {
+    let throttled = failure(Code::Throttled, 429);
+    let backoff = |retry, jitter| policy.backoff(&throttled, Idempotent::No, retry, jitter);
+    assert_eq!(backoff(1, 1.0), Some(Duration::from_millis(50)));
+    assert_eq!(backoff(1, 0.0), Some(Duration::from_millis(25)));
+    assert_eq!(backoff(3, 1.0), Some(Duration::from_millis(200)));
+    assert_eq!(backoff(10, 1.0), Some(Duration::from_secs(5)));
+    assert_eq!(backoff(11, 1.0), None);
+    let with_retry_after = ApiFailure {
         retry_after: Some(Duration::from_secs(7)),
-        ..refused
+        ..throttled
     };
     assert_eq!(
-        limits.wait(&asked, Repeatable::No, 1, 0.3),
+        policy.backoff(&with_retry_after, Idempotent::No, 1, 0.3),
         Some(Duration::from_secs(7))
     );
 }
 
 #[test]
-fn a_server_that_restarts_is_waited_for() {
-    let limits = RetryLimits::default();
-    let away = failure(Code::Unreachable, 0);
-    let shortest: Duration = (1..=limits.retries)
-        .filter_map(|retry| limits.wait(&away, Repeatable::Yes, retry, 0.0))
+fn default_retries_outlast_a_server_restart() {
+    let policy = RetryPolicy::default();
+    let unreachable = failure(Code::Unreachable, 0);
+    let min_total: Duration = (1..=policy.retries)
+        .filter_map(|retry| policy.backoff(&unreachable, Idempotent::Yes, retry, 0.0))
         .sum();
-    assert!(shortest > Duration::from_secs(20), "{shortest:?}");
+    assert!(min_total > Duration::from_secs(20), "{min_total:?}");
 }
 
 #[tokio::test]
-async fn a_stop_ends_the_waiting() {
-    let stop = Stop::new();
+async fn stop_cancels_retry_backoff() {
+    let stop = StopSignal::new();
     stop.stop();
-    let tried: Tried<()> = with_retries(
-        &RetryLimits::default(),
-        Repeatable::Yes,
+    let outcome: RetryOutcome<()> = with_retries(
+        &RetryPolicy::default(),
+        Idempotent::Yes,
         &stop,
         |_| {},
         || async { Err(failure(Code::Throttled, 429)) },
     )
     .await;
-    assert_eq!(tried.retries, 0);
-    assert_eq!(tried.result.unwrap_err().code, Code::Throttled);
+    assert_eq!(outcome.retries, 0);
+    assert_eq!(outcome.result.unwrap_err().code, Code::Throttled);
 }
 
 #[tokio::test]
-async fn tries_are_counted() {
-    let mut left = 3;
-    let limits = RetryLimits {
-        first: Duration::from_millis(1),
-        ..RetryLimits::default()
+async fn counts_retries_until_success() {
+    let mut remaining = 3;
+    let policy = RetryPolicy {
+        initial_backoff: Duration::from_millis(1),
+        ..RetryPolicy::default()
     };
-    let tried = with_retries(
-        &limits,
-        Repeatable::Yes,
-        &Stop::new(),
+    let outcome = with_retries(
+        &policy,
+        Idempotent::Yes,
+        &StopSignal::new(),
         |_| {},
         || {
-            left -= 1;
-            let failed = left > 0;
+            remaining -= 1;
+            let failed = remaining > 0;
             async move {
                 if failed {
                     Err(failure(Code::Unreachable, 0))
@@ -133,8 +133,8 @@ async fn tries_are_counted() {
         },
     )
     .await;
-    assert_eq!((tried.result, tried.retries), (Ok(7), 2));
-    assert!(tried.may_have_happened);
+    assert_eq!((outcome.result, outcome.retries), (Ok(7), 2));
+    assert!(outcome.may_have_executed);
 }
 
 #[test]
@@ -142,40 +142,48 @@ fn benchmarks_retry_transient_responses_a_bounded_number_of_times() {
     let quota = r#"{"reason": "Conflict", "details": {"kind": "resourcequotas"}}"#;
     let account = r#"{"message": "pods \"p\" is forbidden: error looking up service account n/default: not found"}"#;
     let full = r#"{"message": "etcdserver: mvcc: database space exceeded"}"#;
-    let limits = RetryLimits::for_benchmarks();
-    for (limits, request, status, body, expected) in [
-        (limits, "POST /pods", 500, "{}", 12),
-        (limits, "POST /pods", 504, "{}", 12),
-        (limits, "POST /pods", 409, quota, 12),
-        (limits, "POST /pods", 403, account, 12),
-        (limits, "POST /pods", 401, "{}", 6),
-        (limits, "POST /pods", 403, "{}", 0),
-        (limits, "POST /pods", 409, "{}", 0),
-        (limits, "POST /pods", 422, "{}", 0),
-        (limits, "POST /pods", 500, full, 0),
-        (limits, "PUT /resourcequotas/team", 409, quota, 0),
-        (limits.in_new_namespace(), "POST /pods", 403, "{}", 6),
-        (limits.after_exhaustion(), "POST /pods", 500, "{}", 1),
-        (limits.after_exhaustion(), "POST /pods", 429, "{}", 16),
+    let policy = RetryPolicy::for_benchmarks();
+    for (policy, request, status, body, expected) in [
+        (policy, "POST /pods", 500, "{}", 12),
+        (policy, "POST /pods", 504, "{}", 12),
+        (policy, "POST /pods", 409, quota, 12),
+        (policy, "POST /pods", 403, account, 12),
+        (policy, "POST /pods", 401, "{}", 6),
+        (policy, "POST /pods", 403, "{}", 0),
+        (policy, "POST /pods", 409, "{}", 0),
+        (policy, "POST /pods", 422, "{}", 0),
+        (policy, "POST /pods", 500, full, 0),
+        (policy, "PUT /resourcequotas/team", 409, quota, 0),
+        (policy.in_new_namespace(), "POST /pods", 403, "{}", 6),
+        (policy.after_exhaustion(), "POST /pods", 500, "{}", 1),
+        (policy.after_exhaustion(), "POST /pods", 429, "{}", 16),
     ] {
-        let failure = ApiFailure::answer(request, status, &http::HeaderMap::new(), body.as_bytes());
-        let waits = (1..100).map_while(|retry| limits.wait(&failure, Repeatable::Yes, retry, 0.5));
-        assert_eq!(waits.count(), expected, "{request}: {status} {body}");
+        let failure =
+            ApiFailure::from_response(request, status, &http::HeaderMap::new(), body.as_bytes());
+        let delays =
+            (1..100).map_while(|retry| policy.backoff(&failure, Idempotent::Yes, retry, 0.5));
+        assert_eq!(delays.count(), expected, "{request}: {status} {body}");
     }
 }
 
 #[tokio::test]
-async fn slow_transient_errors_end_with_the_window() {
-    let limits = RetryLimits {
-        first: Duration::ZERO,
+async fn transient_retries_stop_after_time_window() {
+    let policy = RetryPolicy {
+        initial_backoff: Duration::ZERO,
         transient_window: Duration::from_millis(10),
-        ..RetryLimits::for_benchmarks()
+        ..RetryPolicy::for_benchmarks()
     };
     let slow_timeout = || async {
         tokio::time::sleep(Duration::from_millis(20)).await;
         Err(failure(Code::Timeout, 504))
     };
-    let tried: Tried<()> =
-        with_retries(&limits, Repeatable::Yes, &Stop::new(), |_| {}, slow_timeout).await;
-    assert!(tried.retries <= 1, "{}", tried.retries);
+    let outcome: RetryOutcome<()> = with_retries(
+        &policy,
+        Idempotent::Yes,
+        &StopSignal::new(),
+        |_| {},
+        slow_timeout,
+    )
+    .await;
+    assert!(outcome.retries <= 1, "{}", outcome.retries);
 }

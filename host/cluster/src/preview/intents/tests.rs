@@ -1,6 +1,6 @@
 use super::*;
 
-fn of_requests(requests: &[(&str, &str)]) -> Intents {
+fn intents_from(requests: &[(&str, &str)]) -> Intents {
     let mut intents = Intents::default();
     for (method, path) in requests {
         intents.add_http(method, path);
@@ -21,7 +21,7 @@ fn classifies_requests_by_their_effect() {
         ("DELETE", "/web", Some(Effect::Delete)),
         ("DELETE", "?labelSelector=a%3Db", Some(Effect::Delete)),
     ] {
-        let intents = of_requests(&[(method, &format!("{pods}{rest}"))]);
+        let intents = intents_from(&[(method, &format!("{pods}{rest}"))]);
         let effects: Vec<_> = intents.groups.keys().map(Intent::effect).collect();
         assert_eq!(effects, [expected], "{method} {rest}");
         assert_eq!(intents.may_affect_existing(), expected.is_some());
@@ -31,26 +31,26 @@ fn classifies_requests_by_their_effect() {
 #[test]
 fn decodes_escaped_names() {
     let path = "/apis/rbac.authorization.k8s.io/v1/clusterroles/system%3Anode";
-    let intents = of_requests(&[("DELETE", path)]);
-    let (intent, addressed) = intents.groups.first_key_value().unwrap();
+    let intents = intents_from(&[("DELETE", path)]);
+    let (intent, targets) = intents.groups.first_key_value().unwrap();
     assert_eq!(intent.api_version, "rbac.authorization.k8s.io/v1");
-    assert_eq!(Vec::from_iter(addressed.names.keys()), ["system:node"]);
+    assert_eq!(Vec::from_iter(targets.names.keys()), ["system:node"]);
 }
 
 #[test]
 fn server_side_dry_runs_are_not_writes() {
     let dry = ("DELETE", "/api/v1/nodes/a?dryRun=All");
-    let intents = of_requests(&[dry]);
+    let intents = intents_from(&[dry]);
     assert!(!intents.may_affect_existing());
     assert_eq!(intents.describe(), ["delete nodes"]);
     assert!(intents.describe_writes().is_empty());
-    let both = of_requests(&[dry, ("DELETE", "/api/v1/nodes/b")]);
+    let both = intents_from(&[dry, ("DELETE", "/api/v1/nodes/b")]);
     assert_eq!(both.describe_writes(), ["delete nodes"]);
 }
 
 #[test]
 fn reports_writes_to_other_paths() {
-    let intents = of_requests(&[("PUT", "/debug/flags/v?secret=1"), ("GET", "/metrics")]);
+    let intents = intents_from(&[("PUT", "/debug/flags/v?secret=1"), ("GET", "/metrics")]);
     assert_eq!(intents.describe_writes(), ["PUT /debug/flags/v"]);
     assert_eq!(intents.caveats().len(), 1);
 }
@@ -59,9 +59,9 @@ fn reports_writes_to_other_paths() {
 fn sample_is_partial_only_with_names_seen_once() {
     let (a, b) = (("PUT", "/api/v1/nodes/a"), ("PUT", "/api/v1/nodes/b"));
     for (requests, expected) in [(&[a, a, b, b][..], false), (&[a, a, b], true)] {
-        let mut intents = of_requests(requests);
+        let mut intents = intents_from(requests);
         intents.mark_sampled();
-        let addressed = intents.groups.values().next().unwrap();
-        assert_eq!(addressed.is_partial, expected);
+        let targets = intents.groups.values().next().unwrap();
+        assert_eq!(targets.is_partial, expected);
     }
 }

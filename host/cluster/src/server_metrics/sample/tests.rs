@@ -1,17 +1,17 @@
 use super::*;
-use crate::server_metrics::counters::Requests;
+use crate::server_metrics::counters::RequestStats;
 
 /// Parses metrics text into a sample.
 pub(crate) fn sample(instance: &str, text: &str) -> InstanceSample {
     let mut sample = InstanceSample::new(instance.to_owned(), Instant::now(), None);
-    let mut reader = text::Reader::default();
-    reader
-        .feed(text.as_bytes(), wanted, |line| sample.take(line))
+    let mut parser = text_format::Parser::default();
+    parser
+        .feed(text.as_bytes(), is_collected, |line| sample.record(line))
         .unwrap();
     sample
 }
 
-const REAL: &str = r#"
+const APISERVER_METRICS: &str = r#"
 apiserver_request_total{code="200",component="apiserver",dry_run="",group="",resource="pods",scope="namespace",subresource="",verb="LIST",version="v1"} 4
 apiserver_request_total{code="200",component="apiserver",dry_run="",group="",resource="pods",scope="cluster",subresource="",verb="LIST",version="v1"} 2
 apiserver_request_total{code="404",component="apiserver",dry_run="",group="apps",resource="deployments",scope="resource",subresource="scale",verb="GET",version="v1"} 1
@@ -52,27 +52,30 @@ process_start_time_seconds 1.70000000012e+09
 "#;
 
 #[test]
-fn what_a_server_shows_is_understood() {
-    let sample = sample("a", REAL);
+fn parses_request_apf_etcd_and_process_metrics() {
+    let sample = sample("a", APISERVER_METRICS);
     assert_eq!(sample.cores(), Some(8));
     assert_eq!(sample.resident_bytes, Some(250_000_000.0));
     assert_eq!(sample.counters.cpu_seconds, Some(12.5));
-    assert_eq!(sample.counters.core_waits.mean(), Some(0.005));
+    assert_eq!(sample.counters.scheduler_latency.mean(), Some(0.005));
     assert_eq!(sample.inflight["readOnly"], 2.0);
     let requests = &sample.counters.requests;
     assert_eq!(requests.len(), 5);
     let log = requests.iter().find(|(key, _)| key.subresource == "log");
     assert_eq!(log.unwrap().0.verb, "GET");
-    assert!(Requests::default().count().is_sign_positive());
+    assert!(RequestStats::default().count().is_sign_positive());
     let list = requests.iter().find(|(key, _)| key.verb == "LIST").unwrap();
-    assert_eq!((list.0.what().as_str(), list.1.count()), ("pods", 6.0));
-    assert_eq!(list.1.all_times().mean(), Some(0.3 / 6.0));
+    assert_eq!(
+        (list.0.qualified_resource().as_str(), list.1.count()),
+        ("pods", 6.0)
+    );
+    assert_eq!(list.1.merged_latency().mean(), Some(0.3 / 6.0));
     let get = requests
         .iter()
         .find(|(key, _)| key.group == "apps")
         .unwrap();
-    assert_eq!(get.0.what(), "deployments.apps/scale");
-    assert_eq!(sample.counters.answered(), 12.0);
+    assert_eq!(get.0.qualified_resource(), "deployments.apps/scale");
+    assert_eq!(sample.counters.completed_requests(), 12.0);
     let rejected: Vec<_> = sample.counters.rejected.iter().collect();
     assert_eq!(
         (rejected[0].0.reason.as_str(), *rejected[0].1),
@@ -85,12 +88,12 @@ fn what_a_server_shows_is_understood() {
 }
 
 #[test]
-fn levels_webhooks_caches_and_storage_are_understood() {
-    let Sizes {
+fn parses_seat_webhook_cache_and_storage_metrics() {
+    let Gauges {
         seats,
         objects,
         storage_bytes,
-    } = sample("a", REAL).sizes;
+    } = sample("a", APISERVER_METRICS).gauges;
     assert_eq!(seats["workload-low"], 49.0);
     let objects: Vec<_> = objects
         .iter()
@@ -98,7 +101,7 @@ fn levels_webhooks_caches_and_storage_are_understood() {
         .collect();
     assert_eq!(objects, [("deployments.apps", 5.0), ("pods", 1000.0)]);
     assert_eq!(storage_bytes, Some(20_000_000.0));
-    let counters = sample("a", REAL).counters;
+    let counters = sample("a", APISERVER_METRICS).counters;
     assert_eq!(counters.seats_used["workload-low"].mean(), Some(0.25));
     let webhooks: Vec<_> = counters.webhooks.iter().collect();
     assert_eq!(webhooks[0].0.webhook, "slow.example");
@@ -109,36 +112,36 @@ fn levels_webhooks_caches_and_storage_are_understood() {
 }
 
 #[test]
-fn counters_that_went_back_began_anew() {
-    let before = sample("a", REAL).counters;
-    let later = REAL
+fn detects_counter_reset() {
+    let before = sample("a", APISERVER_METRICS).counters;
+    let later = APISERVER_METRICS
         .replace(
             "process_cpu_seconds_total 12.5",
             "process_cpu_seconds_total 14",
         )
         .replace("version=\"v1\"} 4\n", "version=\"v1\"} 10\n");
     let after = sample("a", &later).counters;
-    let (since, anew) = after.since(&before);
-    assert!(!anew);
-    assert_eq!(since.cpu_seconds, Some(1.5));
-    assert_eq!(since.answered(), 6.0);
+    let (delta, restarted) = after.since(&before);
+    assert!(!restarted);
+    assert_eq!(delta.cpu_seconds, Some(1.5));
+    assert_eq!(delta.completed_requests(), 6.0);
 
-    let (since, anew) = before.since(&after);
-    assert!(anew);
-    assert_eq!(since, before);
+    let (delta, restarted) = before.since(&after);
+    assert!(restarted);
+    assert_eq!(delta, before);
     // A server that has restarted and has not served any request yet.
     assert!(Counters::default().since(&before).1);
 }
 
 #[test]
-fn rows_are_bounded() {
+fn limits_number_of_series() {
     let mut sample = InstanceSample::new("a".to_owned(), Instant::now(), None);
-    for number in 0..=MAX_ROWS {
+    for number in 0..=MAX_SERIES {
         let line = format!("apiserver_request_total{{resource=\"r{number}\"}} 1\n");
-        text::Reader::default()
-            .feed(line.as_bytes(), wanted, |line| sample.take(line))
+        text_format::Parser::default()
+            .feed(line.as_bytes(), is_collected, |line| sample.record(line))
             .unwrap();
     }
-    assert!(sample.cut);
-    assert_eq!(sample.counters.requests.len(), MAX_ROWS);
+    assert!(sample.truncated);
+    assert_eq!(sample.counters.requests.len(), MAX_SERIES);
 }

@@ -2,17 +2,17 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 use serde_json::Value;
 use tokio::{task::JoinSet, time::Instant};
 
 use super::{
     age,
-    search::{CONCURRENCY, deletable_resources, fold_metadata, timely},
+    search::{CONCURRENCY, deletable_resources, fold_metadata, with_deadline},
 };
 use crate::{
-    access::run::{RUN_LABEL, RunId},
-    api::{ApiFailure, Cluster, Code, Resource, Scope, json::text_of, patiently},
+    access::run_id::{RUN_LABEL, RunId},
+    api::{ApiFailure, Cluster, Code, Resource, Scope, json::string_or_empty, retry_idempotent},
 };
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -42,7 +42,7 @@ struct Tally {
 type Tallies = BTreeMap<(RunId, String), Tally>;
 
 /// Searches the same resources as [`super::clean_up`] does without a record. Fails only if discovery fails.
-pub async fn runs(cluster: &Cluster, timeout: Duration) -> Result<FoundRuns, ApiFailure> {
+pub async fn find_runs(cluster: &Cluster, timeout: Duration) -> Result<FoundRuns, ApiFailure> {
     let deadline = Instant::now() + timeout;
     let mut pending = deletable_resources(cluster, deadline).await?.into_iter();
     let mut tasks = JoinSet::new();
@@ -60,7 +60,7 @@ pub async fn runs(cluster: &Cluster, timeout: Duration) -> Result<FoundRuns, Api
         let Some(result) = tasks.join_next().await else {
             break;
         };
-        results.push(result.map_err(|error| ApiFailure::own(Code::Failed, error.to_string()))?);
+        results.push(result.map_err(|error| ApiFailure::new(Code::Failed, error.to_string()))?);
     }
     // Namespaces come first, because they decide which of the other objects are counted.
     results.sort_by_key(|(resource, _)| !is_namespaces(resource));
@@ -103,16 +103,16 @@ async fn count_objects(
         "namespace"
     };
     let add = |tallies: &mut Tallies, metadata: &Value| {
-        if let Ok(run) = text_of(&metadata["labels"][RUN_LABEL]).parse() {
-            let namespace = text_of(&metadata[namespace_key]);
+        if let Ok(run) = string_or_empty(&metadata["labels"][RUN_LABEL]).parse() {
+            let namespace = string_or_empty(&metadata[namespace_key]);
             let tally = tallies.entry((run, namespace)).or_default();
             tally.count += 1;
             tally.age = tally.age.max(age(&metadata["creationTimestamp"]));
         }
     };
-    let (scope, stop) = (Scope::default().labels(RUN_LABEL), Stop::new());
+    let (scope, stop) = (Scope::default().labels(RUN_LABEL), StopSignal::new());
     let list = || fold_metadata(cluster, resource, &scope, deadline, add);
-    timely(deadline, patiently(&stop, list)).await
+    with_deadline(deadline, retry_idempotent(&stop, list)).await
 }
 
 fn is_namespaces(resource: &Resource) -> bool {

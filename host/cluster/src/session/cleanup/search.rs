@@ -4,18 +4,18 @@
 use serde_json::Value;
 use tokio::time::Instant;
 
-use crate::api::{ApiFailure, Cluster, Code, Pages, Resource, Scope};
+use crate::api::{ApiFailure, Cluster, Code, Pager, Resource, Scope};
 
 /// Number of resources that are searched concurrently.
 pub(super) const CONCURRENCY: usize = 16;
 
-pub(super) async fn timely<T>(
-    until: Instant,
+pub(super) async fn with_deadline<T>(
+    deadline: Instant,
     call: impl Future<Output = Result<T, ApiFailure>>,
 ) -> Result<T, ApiFailure> {
-    match tokio::time::timeout_at(until, call).await {
+    match tokio::time::timeout_at(deadline, call).await {
         Ok(result) => result,
-        Err(_) => Err(ApiFailure::own(
+        Err(_) => Err(ApiFailure::new(
             Code::Timeout,
             "the cleanup timed out before the server responded",
         )),
@@ -27,10 +27,10 @@ pub(super) async fn deletable_resources(
     cluster: &Cluster,
     deadline: Instant,
 ) -> Result<Vec<Resource>, ApiFailure> {
-    let mut resources = timely(deadline, cluster.resources()).await?;
+    let mut resources = with_deadline(deadline, cluster.resources()).await?;
     // Events expire automatically.
     resources.retain(|resource| {
-        resource.can("list") && resource.can("delete") && resource.plural != "events"
+        resource.supports("list") && resource.supports("delete") && resource.plural != "events"
     });
     Ok(resources)
 }
@@ -43,11 +43,11 @@ pub(super) async fn fold_metadata<T: Default>(
     deadline: Instant,
     add: impl Fn(&mut T, &Value),
 ) -> Result<T, ApiFailure> {
-    let mut pages = Pages::of_metadata(resource, scope)?;
+    let mut pager = Pager::for_metadata(resource, scope)?;
     let mut result = T::default();
-    while let Some(request) = pages.request() {
-        let response = timely(deadline, cluster.send(request)).await;
-        let Some(page) = pages.read(response)? else {
+    while let Some(request) = pager.next_request() {
+        let response = with_deadline(deadline, cluster.send(request)).await;
+        let Some(page) = pager.read_page(response)? else {
             result = T::default();
             continue;
         };

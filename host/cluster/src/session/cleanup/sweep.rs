@@ -9,42 +9,42 @@ use std::{
 use tokio::{task::JoinSet, time::Instant};
 
 use super::{
-    CleanProgress, CleanReport, Left, RunObjects,
-    found::Found,
-    look::{Look, Looker, Target, is_passing},
+    CleanupProgress, CleanupReport, LeftoverObject, RunObjects,
+    listed_object::ListedObject,
+    pass::{Cleaner, CleanupTarget, PassResult, is_transient},
     search::{CONCURRENCY, deletable_resources},
 };
 use crate::{
-    access::run::{RUN_LABEL, RunId},
+    access::run_id::{RUN_LABEL, RunId},
     api::{ApiFailure, Cluster, Code, Resource},
 };
 
 /// Delay before the final pass, so that the server can finish creations for which no response arrived.
-const SETTLE: Duration = Duration::from_secs(2);
+const SETTLE_DELAY: Duration = Duration::from_secs(2);
 /// Initial and maximum delay between two passes over the same kinds.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(1));
+const BACKOFF: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(1));
 /// Maximum number of objects per resource that are reported by name.
 const MAX_NAMED: usize = 100;
-const ERRORS_KEPT: usize = 20;
-const NAMED_IN_NOTE: usize = 5;
+const MAX_ERRORS: usize = 20;
+const MAX_NAMES_IN_NOTE: usize = 5;
 
 #[derive(Debug, Default)]
-struct State {
+struct ResourceState {
     /// Namespace and name of every owned object that was listed.
     seen: BTreeSet<(String, String)>,
-    left: Vec<Found>,
+    remaining: Vec<ListedObject>,
     /// Objects with the run label that the run did not create.
-    others: BTreeSet<String>,
+    foreign: BTreeSet<String>,
     error: Option<ApiFailure>,
     /// `None` for a cluster-scoped kind.
-    within: Option<Within>,
+    location: Option<Location>,
 }
 
 /// The namespaces in which the run may have objects of a namespaced kind.
 #[derive(Debug, PartialEq, Eq)]
-enum Within {
+enum Location {
     /// Only in namespaces that the run created.
-    Own,
+    RunNamespaces,
     /// In other namespaces as well.
     Anywhere,
     /// There is no record of the run.
@@ -56,11 +56,11 @@ pub(super) struct Sweep<'a> {
     run: &'a RunId,
     recorded: Option<Arc<RunObjects>>,
     deadline: Instant,
-    states: BTreeMap<String, State>,
+    states: BTreeMap<String, ResourceState>,
 }
 
 /// Returns the deletion order: CRDs after their objects, and namespaces last.
-fn stage(resource: &Resource) -> usize {
+fn stage_index(resource: &Resource) -> usize {
     if resource.is("", "namespaces") {
         2
     } else if resource.is("apiextensions.k8s.io", "customresourcedefinitions") {
@@ -87,11 +87,11 @@ impl<'a> Sweep<'a> {
     }
 
     /// Returns the kinds to clean up. Retries discovery while the server is unreachable.
-    pub(super) async fn targets(&self) -> Result<Vec<Target>, ApiFailure> {
+    pub(super) async fn targets(&self) -> Result<Vec<CleanupTarget>, ApiFailure> {
         if let Some(recorded) = &self.recorded {
             return Ok(recorded
                 .kinds()
-                .map(|(resource, namespaces)| Target {
+                .map(|(resource, namespaces)| CleanupTarget {
                     resource: Arc::clone(resource),
                     namespaces: namespaces.clone(),
                     names: if resource.is("", "namespaces") {
@@ -102,23 +102,23 @@ impl<'a> Sweep<'a> {
                 })
                 .collect());
         }
-        let mut pause = PAUSES.0;
+        let mut delay = BACKOFF.0;
         let resources = loop {
             match deletable_resources(self.cluster, self.deadline).await {
                 Ok(resources) => break resources,
-                Err(failure) if !is_passing(&failure) => return Err(failure),
+                Err(failure) if !is_transient(&failure) => return Err(failure),
                 Err(failure) => {
-                    if Instant::now() + pause >= self.deadline {
+                    if Instant::now() + delay >= self.deadline {
                         return Err(failure);
                     }
                 }
             }
-            tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(PAUSES.1);
+            tokio::time::sleep(delay).await;
+            delay = (delay * 2).min(BACKOFF.1);
         };
         Ok(resources
             .into_iter()
-            .map(|resource| Target {
+            .map(|resource| CleanupTarget {
                 resource: Arc::new(resource),
                 namespaces: BTreeSet::new(),
                 names: BTreeSet::new(),
@@ -128,59 +128,60 @@ impl<'a> Sweep<'a> {
 
     pub(super) async fn run(
         &mut self,
-        targets: Vec<Target>,
-        progress: &mut impl FnMut(&CleanProgress),
+        targets: Vec<CleanupTarget>,
+        progress: &mut impl FnMut(&CleanupProgress),
     ) {
-        let mut stages: [Vec<Target>; 3] = Default::default();
-        let all = targets.clone();
+        let mut stages: [Vec<CleanupTarget>; 3] = Default::default();
+        let all_targets = targets.clone();
         for target in targets {
-            stages[stage(&target.resource)].push(target);
+            stages[stage_index(&target.resource)].push(target);
         }
         let mut unfinished = Vec::new();
-        for (number, mut targets) in stages.into_iter().enumerate() {
-            let left = self.deadline.saturating_duration_since(Instant::now());
-            let until = if number == 2 {
+        for (index, mut targets) in stages.into_iter().enumerate() {
+            let time_left = self.deadline.saturating_duration_since(Instant::now());
+            let stage_deadline = if index == 2 {
                 // Deleting a namespace also deletes the objects that earlier stages could not. The remaining time is
                 // reserved for the final pass.
                 targets.append(&mut unfinished);
-                Instant::now() + left * 9 / 10
+                Instant::now() + time_left * 9 / 10
             } else {
                 // Objects that are stuck must not use up the time of the next stage.
-                Instant::now() + left / 2
+                Instant::now() + time_left / 2
             };
-            unfinished.append(&mut self.stage(targets, until, progress).await);
+            unfinished.append(&mut self.run_stage(targets, stage_deadline, progress).await);
         }
-        self.last_look(all, unfinished, progress).await;
+        self.final_pass(all_targets, unfinished, progress).await;
     }
 
     /// Rechecks the kinds that are unfinished or could not be listed, because their objects may have been deleted with
     /// their namespace. Also rechecks the kinds that the run recorded.
-    async fn last_look(
+    async fn final_pass(
         &mut self,
-        all: Vec<Target>,
-        unfinished: Vec<Target>,
-        progress: &mut impl FnMut(&CleanProgress),
+        all_targets: Vec<CleanupTarget>,
+        unfinished: Vec<CleanupTarget>,
+        progress: &mut impl FnMut(&CleanupProgress),
     ) {
         let are_namespaces_gone = self.are_namespaces_gone();
-        let is_wanted = |target: &Target| {
+        let needs_recheck = |target: &CleanupTarget| {
             let state = self.states.get(&target.resource.to_string());
             let is_clean =
-                state.is_some_and(|state| state.error.is_none() && state.left.is_empty());
+                state.is_some_and(|state| state.error.is_none() && state.remaining.is_empty());
             match &self.recorded {
                 // Nothing can be created in a deleted namespace.
                 Some(recorded) => {
                     !(is_clean
                         && are_namespaces_gone
                         && target.resource.namespaced
-                        && target.is_within_own(recorded))
+                        && target.is_only_in_run_namespaces(recorded))
                 }
                 None => {
-                    let is_same = |other: &Target| other.resource == target.resource;
+                    let is_same = |other: &CleanupTarget| other.resource == target.resource;
                     !is_clean || unfinished.iter().any(is_same)
                 }
             }
         };
-        let mut targets: Vec<Target> = all.into_iter().filter(is_wanted).collect();
+        let mut targets: Vec<CleanupTarget> =
+            all_targets.into_iter().filter(needs_recheck).collect();
         if targets.is_empty() {
             return;
         }
@@ -189,55 +190,55 @@ impl<'a> Sweep<'a> {
         {
             // The permissions in a namespace are deleted with it.
             for target in &mut targets {
-                let is_other = |namespace: &String| !recorded.created_namespace(namespace);
-                target.namespaces.retain(is_other);
+                let is_foreign = |namespace: &String| !recorded.created_namespace(namespace);
+                target.namespaces.retain(is_foreign);
             }
         }
         if self
             .recorded
             .as_ref()
-            .is_some_and(|recorded| recorded.has_unanswered())
+            .is_some_and(|recorded| recorded.has_pending_creations())
         {
-            let left = self.deadline.saturating_duration_since(Instant::now());
-            tokio::time::sleep(SETTLE.min(left / 2)).await;
+            let time_left = self.deadline.saturating_duration_since(Instant::now());
+            tokio::time::sleep(SETTLE_DELAY.min(time_left / 2)).await;
         }
         if Instant::now() < self.deadline {
-            self.stage(targets, self.deadline, progress).await;
+            self.run_stage(targets, self.deadline, progress).await;
         }
     }
 
     /// Repeats passes over the targets until they are clean or the deadline is near. Returns the unfinished targets.
-    async fn stage(
+    async fn run_stage(
         &mut self,
-        mut targets: Vec<Target>,
-        until: Instant,
-        progress: &mut impl FnMut(&CleanProgress),
-    ) -> Vec<Target> {
-        let looker = Arc::new(Looker {
+        mut targets: Vec<CleanupTarget>,
+        deadline: Instant,
+        progress: &mut impl FnMut(&CleanupProgress),
+    ) -> Vec<CleanupTarget> {
+        let cleaner = Arc::new(Cleaner {
             cluster: self.cluster.clone(),
             run: self.run.clone(),
             recorded: self.recorded.clone(),
-            until,
+            deadline,
         });
-        let mut pause = PAUSES.0;
+        let mut delay = BACKOFF.0;
         loop {
-            let mut looked: JoinSet<(Target, Look)> = JoinSet::new();
-            let mut next = targets.into_iter();
+            let mut tasks: JoinSet<(CleanupTarget, PassResult)> = JoinSet::new();
+            let mut pending = targets.into_iter();
             let mut unfinished = Vec::new();
             loop {
-                while looked.len() < CONCURRENCY
-                    && let Some(target) = next.next()
+                while tasks.len() < CONCURRENCY
+                    && let Some(target) = pending.next()
                 {
-                    let looker = Arc::clone(&looker);
-                    looked.spawn(async move {
-                        let look = looker.look_at(&target).await;
-                        (target, look)
+                    let cleaner = Arc::clone(&cleaner);
+                    tasks.spawn(async move {
+                        let result = cleaner.run_pass(&target).await;
+                        (target, result)
                     });
                 }
-                match looked.join_next().await {
+                match tasks.join_next().await {
                     None => break,
-                    Some(Ok((target, look))) => {
-                        if self.note(&target, look) {
+                    Some(Ok((target, result))) => {
+                        if self.record_pass(&target, result) {
                             unfinished.push(target);
                         }
                     }
@@ -246,42 +247,46 @@ impl<'a> Sweep<'a> {
                 }
             }
             progress(&self.progress());
-            if unfinished.is_empty() || Instant::now() + pause >= until {
+            if unfinished.is_empty() || Instant::now() + delay >= deadline {
                 return unfinished;
             }
             targets = unfinished;
-            tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(PAUSES.1);
+            tokio::time::sleep(delay).await;
+            delay = (delay * 2).min(BACKOFF.1);
         }
     }
 
     /// Records the result of a pass. Returns whether the target needs another pass.
-    fn note(&mut self, target: &Target, look: Look) -> bool {
+    fn record_pass(&mut self, target: &CleanupTarget, result: PassResult) -> bool {
         let state = self.states.entry(target.resource.to_string()).or_default();
-        state.within = target.resource.namespaced.then(|| match &self.recorded {
-            None => Within::Unknown,
-            Some(recorded) if target.is_within_own(recorded) => Within::Own,
-            Some(_) => Within::Anywhere,
+        state.location = target.resource.namespaced.then(|| match &self.recorded {
+            None => Location::Unknown,
+            Some(recorded) if target.is_only_in_run_namespaces(recorded) => Location::RunNamespaces,
+            Some(_) => Location::Anywhere,
         });
-        state.error = look.error;
-        if let Some(found) = look.found {
-            for object in &found.ours {
+        state.error = result.error;
+        if let Some(listed) = result.listed {
+            for object in &listed.owned {
                 let key = (object.namespace.clone(), object.name.clone());
                 state.seen.insert(key);
             }
-            state.left = found.ours;
-            state.others = found.others;
+            state.remaining = listed.owned;
+            state.foreign = listed.foreign;
         }
-        let passing = state.error.is_some() && !look.hopeless;
-        !state.left.is_empty() && !look.hopeless || passing
+        let is_transient_error = state.error.is_some() && !result.is_permanent;
+        !state.remaining.is_empty() && !result.is_permanent || is_transient_error
     }
 
-    fn progress(&self) -> CleanProgress {
+    fn progress(&self) -> CleanupProgress {
         let seen: usize = self.states.values().map(|state| state.seen.len()).sum();
-        let left: usize = self.states.values().map(|state| state.left.len()).sum();
-        CleanProgress {
-            deleted: seen.saturating_sub(left) as u64,
-            left: left as u64,
+        let remaining: usize = self
+            .states
+            .values()
+            .map(|state| state.remaining.len())
+            .sum();
+        CleanupProgress {
+            deleted: seen.saturating_sub(remaining) as u64,
+            remaining: remaining as u64,
         }
     }
 
@@ -289,38 +294,38 @@ impl<'a> Sweep<'a> {
     fn are_namespaces_gone(&self) -> bool {
         self.states
             .get("namespaces")
-            .is_some_and(|state| state.error.is_none() && state.left.is_empty())
+            .is_some_and(|state| state.error.is_none() && state.remaining.is_empty())
     }
 
-    pub(super) fn into_report(self) -> CleanReport {
-        let mut report = CleanReport::default();
+    pub(super) fn into_report(self) -> CleanupReport {
+        let mut report = CleanupReport::default();
         let are_namespaces_gone = self.are_namespaces_gone();
         for (resource, mut state) in self.states {
-            if are_namespaces_gone && let Some(note) = state.taken_along() {
+            if are_namespaces_gone && let Some(note) = state.deleted_with_namespaces_note() {
                 report.notes.push(format!("{resource}: {note}"));
                 // These come from a pass before the namespaces were deleted.
-                state.left.clear();
+                state.remaining.clear();
                 state.error = None;
             }
-            if let Some(note) = state.left_alone() {
+            if let Some(note) = state.foreign_objects_note() {
                 report.notes.push(format!("{resource}: {note}"));
             }
-            let gone = state.seen.len().saturating_sub(state.left.len()) as u64;
-            if gone > 0 {
-                report.deleted.insert(resource.clone(), gone);
+            let deleted = state.seen.len().saturating_sub(state.remaining.len()) as u64;
+            if deleted > 0 {
+                report.deleted.insert(resource.clone(), deleted);
             }
-            report.left_count += state.left.len() as u64;
-            for found in state.left.into_iter().take(MAX_NAMED) {
-                report.left.push(Left {
+            report.leftover_count += state.remaining.len() as u64;
+            for object in state.remaining.into_iter().take(MAX_NAMED) {
+                report.leftovers.push(LeftoverObject {
                     resource: resource.clone(),
-                    namespace: found.namespace,
-                    name: found.name,
-                    holding: found.holding,
+                    namespace: object.namespace,
+                    name: object.name,
+                    reason: object.reason,
                 });
             }
             if let Some(error) = state.error {
                 let error = format!("{resource}: {error}");
-                if report.errors.len() < ERRORS_KEPT && !report.errors.contains(&error) {
+                if report.errors.len() < MAX_ERRORS && !report.errors.contains(&error) {
                     report.errors.push(error);
                 }
             }
@@ -329,11 +334,11 @@ impl<'a> Sweep<'a> {
     }
 }
 
-impl State {
+impl ResourceState {
     /// Returns a note about objects that have the run label but were not created by the run.
-    fn left_alone(&self) -> Option<String> {
-        let named: Vec<&str> = self.others.iter().map(String::as_str).collect();
-        let (named, more) = named.split_at(named.len().min(NAMED_IN_NOTE));
+    fn foreign_objects_note(&self) -> Option<String> {
+        let named: Vec<&str> = self.foreign.iter().map(String::as_str).collect();
+        let (named, more) = named.split_at(named.len().min(MAX_NAMES_IN_NOTE));
         if named.is_empty() {
             return None;
         }
@@ -349,13 +354,13 @@ impl State {
     }
 
     /// Returns a note that replaces the error once the run's namespaces are gone, or `None` if it remains an error.
-    fn taken_along(&self) -> Option<String> {
+    fn deleted_with_namespaces_note(&self) -> Option<String> {
         let error = self.error.as_ref()?;
-        match self.within.as_ref()? {
-            Within::Own => Some(format!(
+        match self.location.as_ref()? {
+            Location::RunNamespaces => Some(format!(
                 "deleted with the run's namespaces, but this could not be verified: {error}"
             )),
-            Within::Unknown if error.code == Code::Forbidden && self.left.is_empty() => {
+            Location::Unknown if error.code == Code::Forbidden && self.remaining.is_empty() => {
                 Some(format!(
                     "objects in the run's namespaces were deleted with them; cannot check for objects in other \
                      namespaces: {error}"

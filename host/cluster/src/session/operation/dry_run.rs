@@ -13,12 +13,12 @@
 
 use serde_json::Value;
 
-use super::Ready;
+use super::PreparedOperation;
 use crate::{
-    access::{grant::Verb, run::changed_host_label},
+    access::{grant::Verb, run_id::changed_host_label},
     api::{
         ApiFailure, Code,
-        json::{full_name, items_of},
+        json::{array_items, full_name},
         transport,
     },
     session::Session,
@@ -27,19 +27,23 @@ use crate::{
 impl Session {
     /// Returns the same operation, pinned to the resource version that the dry run used. `before` is the current
     /// object.
-    pub(super) async fn dry_run(&self, ready: Ready, before: &Value) -> Result<Ready, ApiFailure> {
-        let trial = ready.prepared.dry_run();
-        let answer = self.retried(|| self.cluster().send(&trial)).await?;
-        let after = transport::parse(trial.series(), &answer)?;
+    pub(super) async fn dry_run(
+        &self,
+        operation: PreparedOperation,
+        before: &Value,
+    ) -> Result<PreparedOperation, ApiFailure> {
+        let request = operation.request.dry_run();
+        let response = self.retry(|| self.cluster().send(&request)).await?;
+        let after = transport::parse_json(request.series(), &response)?;
         // The response is of a different kind, such as a Scale, which holds only a replica count and nothing else of
         // the object.
-        if after["kind"] != ready.resource.kind.as_str() {
-            return Ok(ready);
+        if after["kind"] != operation.resource.kind.as_str() {
+            return Ok(operation);
         }
-        let object = full_name(&ready.namespace, &ready.name);
-        let object = format!("{} {object}", ready.resource);
+        let object = full_name(&operation.namespace, &operation.name);
+        let object = format!("{} {object}", operation.resource);
         if let Some(label) = changed_host_label(before, &after) {
-            return Err(ApiFailure::own(
+            return Err(ApiFailure::new(
                 Code::Denied,
                 format!(
                     "the run is not allowed to change the label {label} of {object}; the host uses this label to find objects \
@@ -48,8 +52,9 @@ impl Session {
             ));
         }
         if has_new_owner(before, &after) {
-            let (resource, namespace, name) = (&ready.resource, &ready.namespace, &ready.name);
-            self.allow(Verb::Delete, resource, "", namespace, name)
+            let (resource, namespace, name) =
+                (&operation.resource, &operation.namespace, &operation.name);
+            self.authorize_resource(Verb::Delete, resource, "", namespace, name)
                 .map_err(|denied| ApiFailure {
                     message: format!(
                         "the write adds an owner reference to {object}, which would then be deleted with that owner: {}",
@@ -58,19 +63,19 @@ impl Session {
                     ..denied
                 })?;
         }
-        if ready.resource.is("", "namespaces") {
-            self.keep_level(before, &after).await?;
+        if operation.resource.is("", "namespaces") {
+            self.check_level_not_weakened(before, &after).await?;
         }
         let version = after["metadata"]["resourceVersion"].as_str();
-        let pinned = version.and_then(|version| ready.prepared.at_version(version));
+        let pinned = version.and_then(|version| operation.request.with_resource_version(version));
         match pinned {
-            Some(prepared) => Ok(Ready {
-                prepared,
+            Some(request) => Ok(PreparedOperation {
+                request,
                 is_pinned: true,
-                ..ready
+                ..operation
             }),
             // The object was deleted after it was read, or its API has no resource versions.
-            None => Err(ApiFailure::own(
+            None => Err(ApiFailure::new(
                 Code::Conflict,
                 format!(
                     "cannot modify {object}: it has no resource version; check that it still exists"
@@ -81,9 +86,9 @@ impl Session {
 }
 
 fn has_new_owner(before: &Value, after: &Value) -> bool {
-    let known = &before["metadata"]["ownerReferences"];
-    items_of(&after["metadata"]["ownerReferences"])
-        .any(|owner| items_of(known).all(|known| known["uid"] != owner["uid"]))
+    let old_owners = &before["metadata"]["ownerReferences"];
+    array_items(&after["metadata"]["ownerReferences"])
+        .any(|owner| array_items(old_owners).all(|old_owner| old_owner["uid"] != owner["uid"]))
 }
 
 #[cfg(test)]
@@ -93,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_owner_is_told_by_its_uid() {
+    fn detects_new_owner_reference_by_uid() {
         let owned = |uids: &[&str]| {
             let owners: Vec<Value> = uids
                 .iter()
@@ -101,10 +106,10 @@ mod tests {
                 .collect();
             json!({"metadata": {"ownerReferences": owners}})
         };
-        let nobodys = json!({"metadata": {}});
-        assert!(has_new_owner(&nobodys, &owned(&["a"])));
+        let unowned = json!({"metadata": {}});
+        assert!(has_new_owner(&unowned, &owned(&["a"])));
         assert!(has_new_owner(&owned(&["a"]), &owned(&["a", "b"])));
         assert!(!has_new_owner(&owned(&["a", "b"]), &owned(&["b"])));
-        assert!(!has_new_owner(&owned(&["a"]), &nobodys));
+        assert!(!has_new_owner(&owned(&["a"]), &unowned));
     }
 }

@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::{Change, Operation, Ready};
+use super::{Operation, OperationType, PreparedOperation};
 use crate::{
-    access::{grant::Verb, guarded, run::carry_host_labels},
+    access::{grant::Verb, protected_metadata, run_id::copy_host_labels},
     api::{
-        ApiFailure, Code, DeleteOptions, Manifest, PatchType, Prepared, Resource, retry::Repeatable,
+        ApiFailure, Code, DeleteOptions, Manifest, PatchType, PreparedRequest, Resource,
+        retry::Idempotent,
     },
     session::Session,
 };
@@ -24,31 +25,36 @@ const IDEMPOTENT_SUBRESOURCES: [&str; 6] = [
 ];
 
 impl Session {
-    pub(super) async fn prepare(&self, operation: &Operation) -> Result<Ready, ApiFailure> {
+    pub(super) async fn prepare(
+        &self,
+        operation: &Operation,
+    ) -> Result<PreparedOperation, ApiFailure> {
         let has_manifest = matches!(
-            operation.change,
-            Change::Create | Change::Apply | Change::Update
+            operation.op_type,
+            OperationType::Create | OperationType::Apply | OperationType::Update
         );
         if has_manifest && operation.subresource.is_empty() {
             let mut manifest = Manifest::parse(&operation.body)?;
-            agree(operation, &manifest)?;
+            check_matches_manifest(operation, &manifest)?;
             let resource = self.resource(&manifest.api_version, &manifest.kind).await?;
-            return match operation.change {
-                Change::Create => self.prepare_create(resource, &mut manifest).await,
-                Change::Apply => self.prepare_apply(resource, &mut manifest).await,
+            return match operation.op_type {
+                OperationType::Create => self.prepare_create(resource, &mut manifest).await,
+                OperationType::Apply => self.prepare_apply(resource, &mut manifest).await,
                 _ => self.prepare_update(resource, &mut manifest).await,
             };
         }
         let resource = self
             .resource(&operation.api_version, &operation.kind)
             .await?;
-        match operation.change {
-            Change::Create | Change::Apply | Change::Update => {
+        match operation.op_type {
+            OperationType::Create | OperationType::Apply | OperationType::Update => {
                 self.prepare_subresource(resource, operation).await
             }
-            Change::Patch(patch_type) => self.prepare_patch(resource, operation, patch_type).await,
-            Change::Delete => self.prepare_delete(resource, operation),
-            Change::Get => self.prepare_get(resource, operation),
+            OperationType::Patch(patch_type) => {
+                self.prepare_patch(resource, operation, patch_type).await
+            }
+            OperationType::Delete => self.prepare_delete(resource, operation),
+            OperationType::Get => self.prepare_get(resource, operation),
         }
     }
 
@@ -56,21 +62,21 @@ impl Session {
         &self,
         resource: Arc<Resource>,
         manifest: &mut Manifest,
-    ) -> Result<Ready, ApiFailure> {
+    ) -> Result<PreparedOperation, ApiFailure> {
         let (namespace, name) = (&manifest.namespace, &manifest.name);
-        self.allow(Verb::Create, &resource, "", namespace, name)?;
-        if !self.is_upkeep {
-            self.run().label(&mut manifest.value);
+        self.authorize_resource(Verb::Create, &resource, "", namespace, name)?;
+        if !self.is_unmanaged {
+            self.run().add_label(&mut manifest.value);
             if resource.is("", "namespaces") {
-                self.set_level(&mut manifest.value).await?;
+                self.set_pod_security_level(&mut manifest.value).await?;
             }
         }
-        let prepared = Prepared::create(&resource, namespace, manifest.value.to_string())?;
-        Ok(Ready {
+        let request = PreparedRequest::create(&resource, namespace, manifest.value.to_string())?;
+        Ok(PreparedOperation {
             // A retry would create another object with a different generated name.
-            repeatable: Repeatable::if_true(!name.is_empty()),
-            creates: true,
-            ..Ready::new(prepared, resource, namespace, name, Change::Create)
+            idempotent: Idempotent::from_bool(!name.is_empty()),
+            may_create: true,
+            ..PreparedOperation::new(request, resource, namespace, name, OperationType::Create)
         })
     }
 
@@ -82,16 +88,16 @@ impl Session {
         resource: &Resource,
         manifest: &mut Manifest,
     ) -> Result<Option<Value>, ApiFailure> {
-        if self.is_upkeep {
+        if self.is_unmanaged {
             return Ok(None);
         }
         if self.owns_namespace(&manifest.namespace) {
-            self.run().label(&mut manifest.value);
+            self.run().add_label(&mut manifest.value);
             return Ok(None);
         }
         let (namespace, name) = (&manifest.namespace, &manifest.name);
-        let before = self.stored(resource, namespace, name).await?;
-        carry_host_labels(&before, &mut manifest.value);
+        let before = self.get_stored(resource, namespace, name).await?;
+        copy_host_labels(&before, &mut manifest.value);
         Ok(Some(before))
     }
 
@@ -99,9 +105,9 @@ impl Session {
         &self,
         resource: Arc<Resource>,
         manifest: &mut Manifest,
-    ) -> Result<Ready, ApiFailure> {
+    ) -> Result<PreparedOperation, ApiFailure> {
         let (namespace, name) = (manifest.namespace.clone(), manifest.name.clone());
-        self.allow(Verb::Patch, &resource, "", &namespace, &name)?;
+        self.authorize_resource(Verb::Patch, &resource, "", &namespace, &name)?;
         let before = match self.set_labels(&resource, manifest).await {
             Err(failure) if failure.code == Code::NotFound => {
                 return self.prepare_create(resource, manifest).await;
@@ -109,26 +115,27 @@ impl Session {
             before => before?,
         };
         let body = manifest.value.to_string();
-        let prepared = Prepared::apply(&resource, &namespace, &name, body)?;
-        let ready = Ready {
-            creates: before.is_none(),
-            ..Ready::new(prepared, resource, &namespace, &name, Change::Apply)
+        let request = PreparedRequest::apply(&resource, &namespace, &name, body)?;
+        let prepared = PreparedOperation {
+            may_create: before.is_none(),
+            ..PreparedOperation::new(request, resource, &namespace, &name, OperationType::Apply)
         };
-        self.dry_run_if_guarded(ready, before).await
+        self.dry_run_if_protected(prepared, before).await
     }
 
     async fn prepare_update(
         &self,
         resource: Arc<Resource>,
         manifest: &mut Manifest,
-    ) -> Result<Ready, ApiFailure> {
+    ) -> Result<PreparedOperation, ApiFailure> {
         let (namespace, name) = (manifest.namespace.clone(), manifest.name.clone());
-        self.allow(Verb::Update, &resource, "", &namespace, &name)?;
+        self.authorize_resource(Verb::Update, &resource, "", &namespace, &name)?;
         let before = self.set_labels(&resource, manifest).await?;
         let body = manifest.value.to_string();
-        let prepared = Prepared::update(&resource, &namespace, &name, "", body)?;
-        let ready = Ready::new(prepared, resource, &namespace, &name, Change::Update);
-        self.dry_run_if_guarded(ready, before).await
+        let request = PreparedRequest::update(&resource, &namespace, &name, "", body)?;
+        let prepared =
+            PreparedOperation::new(request, resource, &namespace, &name, OperationType::Update);
+        self.dry_run_if_protected(prepared, before).await
     }
 
     /// Prepares a request for a subresource such as `eviction`, `scale` or `status`.
@@ -136,34 +143,34 @@ impl Session {
         &self,
         resource: Arc<Resource>,
         operation: &Operation,
-    ) -> Result<Ready, ApiFailure> {
+    ) -> Result<PreparedOperation, ApiFailure> {
         let (namespace, name) = (&operation.namespace, &operation.name);
         let subresource = &operation.subresource;
-        let verb = match operation.change {
-            Change::Create => Verb::Create,
-            Change::Update => Verb::Update,
+        let verb = match operation.op_type {
+            OperationType::Create => Verb::Create,
+            OperationType::Update => Verb::Update,
             _ => {
                 return Err(ApiFailure::invalid(
                     "server-side apply is not supported for subresources; use create, update or patch",
                 ));
             }
         };
-        self.allow(verb, &resource, subresource, namespace, name)?;
-        let body = checked_json("manifest", &operation.body)?;
-        let prepared = match verb {
+        self.authorize_resource(verb, &resource, subresource, namespace, name)?;
+        let body = normalize_json("manifest", &operation.body)?;
+        let request = match verb {
             Verb::Create => {
-                Prepared::create_subresource(&resource, namespace, name, subresource, body)?
+                PreparedRequest::create_subresource(&resource, namespace, name, subresource, body)?
             }
-            _ => Prepared::update(&resource, namespace, name, subresource, body)?,
+            _ => PreparedRequest::update(&resource, namespace, name, subresource, body)?,
         };
-        let ready = Ready {
+        let prepared = PreparedOperation {
             // The effect of repeating the request, such as a second eviction or VM restart, is unknown.
-            repeatable: Repeatable::if_true(
+            idempotent: Idempotent::from_bool(
                 verb == Verb::Update && IDEMPOTENT_SUBRESOURCES.contains(&subresource.as_str()),
             ),
-            ..Ready::new(prepared, resource, namespace, name, operation.change)
+            ..PreparedOperation::new(request, resource, namespace, name, operation.op_type)
         };
-        self.dry_run_if_guarded(ready, None).await
+        self.dry_run_if_protected(prepared, None).await
     }
 
     async fn prepare_patch(
@@ -171,87 +178,96 @@ impl Session {
         resource: Arc<Resource>,
         operation: &Operation,
         patch_type: PatchType,
-    ) -> Result<Ready, ApiFailure> {
+    ) -> Result<PreparedOperation, ApiFailure> {
         let (namespace, name) = (&operation.namespace, &operation.name);
         let subresource = &operation.subresource;
-        self.allow(Verb::Patch, &resource, subresource, namespace, name)?;
-        let body = checked_json("patch", &operation.body)?;
-        let prepared = Prepared::patch(&resource, namespace, name, subresource, patch_type, body)?;
-        let ready = Ready {
+        self.authorize_resource(Verb::Patch, &resource, subresource, namespace, name)?;
+        let body = normalize_json("patch", &operation.body)?;
+        let request =
+            PreparedRequest::patch(&resource, namespace, name, subresource, patch_type, body)?;
+        let prepared = PreparedOperation {
             // JSON Patch operations that append to a list are not idempotent.
-            repeatable: Repeatable::if_true(patch_type != PatchType::Json),
-            ..Ready::new(prepared, resource, namespace, name, operation.change)
+            idempotent: Idempotent::from_bool(patch_type != PatchType::Json),
+            ..PreparedOperation::new(request, resource, namespace, name, operation.op_type)
         };
-        self.dry_run_if_guarded(ready, None).await
+        self.dry_run_if_protected(prepared, None).await
     }
 
     /// Validates a write with a dry run if it may touch protected metadata, unless the object is in one of the run's
     /// namespaces. `before` is the current object, if known.
-    async fn dry_run_if_guarded(
+    async fn dry_run_if_protected(
         &self,
-        ready: Ready,
+        prepared: PreparedOperation,
         before: Option<Value>,
-    ) -> Result<Ready, ApiFailure> {
+    ) -> Result<PreparedOperation, ApiFailure> {
         // Changing a namespace's labels can remove its Pod Security level.
-        let may_touch = || {
-            ready.resource.is("", "namespaces")
-                || guarded::found_in(ready.prepared.body()).is_some()
+        let may_touch_protected = || {
+            prepared.resource.is("", "namespaces")
+                || protected_metadata::find_in_json(prepared.request.body()).is_some()
         };
-        if self.is_upkeep || self.owns_namespace(&ready.namespace) || !may_touch() {
-            return Ok(ready);
+        if self.is_unmanaged || self.owns_namespace(&prepared.namespace) || !may_touch_protected() {
+            return Ok(prepared);
         }
         let before = match before {
             Some(before) => before,
             None => {
-                self.stored(&ready.resource, &ready.namespace, &ready.name)
+                self.get_stored(&prepared.resource, &prepared.namespace, &prepared.name)
                     .await?
             }
         };
-        self.dry_run(ready, &before).await
+        self.dry_run(prepared, &before).await
     }
 
     fn prepare_delete(
         &self,
         resource: Arc<Resource>,
         operation: &Operation,
-    ) -> Result<Ready, ApiFailure> {
+    ) -> Result<PreparedOperation, ApiFailure> {
         let (namespace, name) = (&operation.namespace, &operation.name);
-        self.allow(Verb::Delete, &resource, "", namespace, name)?;
+        self.authorize_resource(Verb::Delete, &resource, "", namespace, name)?;
         let options = DeleteOptions {
             uid: if resource.is("", "namespaces") {
-                self.own_namespace_uid(name)
+                self.owned_namespace_uid(name)
             } else {
                 None
             },
             ..DeleteOptions::parse(&operation.body)?
         };
-        let prepared = Prepared::delete(&resource, namespace, name, &options)?;
-        let ready = Ready::new(prepared, resource, namespace, name, Change::Delete);
-        Ok(ready)
+        let request = PreparedRequest::delete(&resource, namespace, name, &options)?;
+        let prepared =
+            PreparedOperation::new(request, resource, namespace, name, OperationType::Delete);
+        Ok(prepared)
     }
 
     fn prepare_get(
         &self,
         resource: Arc<Resource>,
         operation: &Operation,
-    ) -> Result<Ready, ApiFailure> {
+    ) -> Result<PreparedOperation, ApiFailure> {
         let (namespace, name) = (&operation.namespace, &operation.name);
-        self.allow(Verb::Get, &resource, "", namespace, name)?;
-        let prepared = Prepared::get(&resource, namespace, name)?;
-        Ok(Ready::new(prepared, resource, namespace, name, Change::Get))
+        self.authorize_resource(Verb::Get, &resource, "", namespace, name)?;
+        let request = PreparedRequest::get(&resource, namespace, name)?;
+        Ok(PreparedOperation::new(
+            request,
+            resource,
+            namespace,
+            name,
+            OperationType::Get,
+        ))
     }
 }
 
 /// Parses and re-serialises JSON, because parsers disagree about duplicate keys.
-fn checked_json(what: &str, text: &str) -> Result<String, ApiFailure> {
-    let parsed: Value = serde_json::from_str(text)
-        .map_err(|error| ApiFailure::invalid(format!("{what} is not valid JSON: {error}")))?;
+fn normalize_json(description: &str, text: &str) -> Result<String, ApiFailure> {
+    let parsed: Value = serde_json::from_str(text).map_err(|error| {
+        ApiFailure::invalid(format!("{description} is not valid JSON: {error}"))
+    })?;
     Ok(parsed.to_string())
 }
 
 /// Rejects an operation that names a different object than its manifest.
-fn agree(operation: &Operation, manifest: &Manifest) -> Result<(), ApiFailure> {
-    for (field, said, carried) in [
+fn check_matches_manifest(operation: &Operation, manifest: &Manifest) -> Result<(), ApiFailure> {
+    for (field, in_operation, in_manifest) in [
         ("apiVersion", &operation.api_version, &manifest.api_version),
         ("kind", &operation.kind, &manifest.kind),
         (
@@ -261,9 +277,9 @@ fn agree(operation: &Operation, manifest: &Manifest) -> Result<(), ApiFailure> {
         ),
         ("metadata.name", &operation.name, &manifest.name),
     ] {
-        if !said.is_empty() && said != carried {
+        if !in_operation.is_empty() && in_operation != in_manifest {
             return Err(ApiFailure::invalid(format!(
-                "the operation specifies {said:?}, but its manifest's {field} is {carried:?}"
+                "the operation specifies {in_operation:?}, but its manifest's {field} is {in_manifest:?}"
             )));
         }
     }

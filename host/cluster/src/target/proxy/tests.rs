@@ -1,27 +1,27 @@
 use super::*;
 
-fn pick(
+fn select(
     environment: &Environment,
     url: Option<&str>,
     server: &str,
 ) -> Result<Option<Proxy>, String> {
-    choose(environment, url, &server.parse().unwrap(), "cluster \"c\"")
-        .map(|found| found.map(|(proxy, _)| proxy))
+    select_proxy(environment, url, &server.parse().unwrap(), "cluster \"c\"")
+        .map(|selected| selected.map(|(proxy, _)| proxy))
         .map_err(|error| error.to_string())
 }
 
-fn variables(https: &str, no: &str) -> Environment {
+fn proxy_environment(https_proxy: &str, no_proxy: &str) -> Environment {
     Environment {
-        https_proxy: Some(https.into()),
-        no_proxy: Some(no.into()),
+        https_proxy: Some(https_proxy.into()),
+        no_proxy: Some(no_proxy.into()),
         ..Environment::default()
     }
 }
 
 #[test]
-fn the_clusters_proxy_wins_and_keeps_its_password_to_itself() {
-    let environment = variables("http://other:1", "*");
-    let proxy = pick(
+fn cluster_proxy_url_overrides_environment_and_redacts_password() {
+    let environment = proxy_environment("http://other:1", "*");
+    let proxy = select(
         &environment,
         Some("http://me:s3cret@proxy:3128"),
         "https://a:6443",
@@ -33,17 +33,17 @@ fn the_clusters_proxy_wins_and_keeps_its_password_to_itself() {
         panic!("{proxy:?}")
     };
     assert_eq!(authorization.as_ref().unwrap(), "Basic bWU6czNjcmV0");
-    let shown = format!("{proxy:?}");
+    let debug_output = format!("{proxy:?}");
     assert!(
-        !shown.contains("bWU6") && !shown.contains("s3cret"),
-        "{shown}"
+        !debug_output.contains("bWU6") && !debug_output.contains("s3cret"),
+        "{debug_output}"
     );
 }
 
 /// The expected values come from golang.org/x/net/http/httpproxy 0.65.
 #[test]
-fn the_environment_is_read_as_go_reads_it() {
-    for (exceptions, server, proxied) in [
+fn proxy_variables_match_go_semantics() {
+    for (no_proxy, server, proxied) in [
         ("*", "https://192.0.2.1:6443", false),
         ("*.example.com", "https://api.example.com", false),
         ("*.example.com", "https://example.com", true),
@@ -82,21 +82,25 @@ fn the_environment_is_read_as_go_reads_it() {
             false,
         ),
     ] {
-        let found = pick(&variables("proxy:3128", exceptions), None, server).unwrap();
-        assert_eq!(found.is_some(), proxied, "{exceptions} {server}");
+        let proxy = select(&proxy_environment("proxy:3128", no_proxy), None, server).unwrap();
+        assert_eq!(proxy.is_some(), proxied, "{no_proxy} {server}");
     }
     // HTTPS_PROXY does not apply to plain HTTP.
-    let plain = pick(&variables("proxy:3128", ""), None, "http://192.0.2.1");
+    let plain = select(
+        &proxy_environment("proxy:3128", ""),
+        None,
+        "http://192.0.2.1",
+    );
     assert!(plain.unwrap().is_none());
     // An invalid proxy URL is ignored if the proxy is not needed.
-    let direct = pick(&variables("ftp://proxy", "*"), None, "https://a");
+    let direct = select(&proxy_environment("ftp://proxy", "*"), None, "https://a");
     assert!(direct.unwrap().is_none());
 }
 
 #[test]
-fn socks_proxies_get_the_servers_name() {
+fn parses_socks5_url_with_credentials_and_default_port() {
     let url = "socks5://me:s3cret@proxy";
-    let proxy = pick(&Environment::default(), Some(url), "https://a").unwrap();
+    let proxy = select(&Environment::default(), Some(url), "https://a").unwrap();
     let proxy = proxy.unwrap();
     assert_eq!((proxy.host.as_str(), proxy.port), ("proxy", 1080));
     let ProxyKind::Socks5 { credentials } = &proxy.kind else {
@@ -107,16 +111,16 @@ fn socks_proxies_get_the_servers_name() {
 }
 
 #[test]
-fn other_kinds_of_proxies_are_refused_without_repeating_the_url() {
+fn rejects_unsupported_proxy_url_without_leaking_password() {
     for url in [
         "https://me:s3cret@proxy",
         "ftp://me:s3cret@proxy",
         "http://me:s3cret@",
     ] {
-        let message = pick(&Environment::default(), Some(url), "https://a").unwrap_err();
+        let message = select(&Environment::default(), Some(url), "https://a").unwrap_err();
         assert!(message.contains("cluster \"c\": proxy-url"), "{message}");
         assert!(!message.contains("s3cret"), "{message}");
-        let message = pick(&variables(url, ""), None, "https://a").unwrap_err();
+        let message = select(&proxy_environment(url, ""), None, "https://a").unwrap_err();
         assert!(message.contains("HTTPS_PROXY"), "{message}");
         assert!(!message.contains("s3cret"), "{message}");
     }

@@ -7,7 +7,7 @@ use std::{
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use http::header::AUTHORIZATION;
-use kperf_load::plan::ProxyKind;
+use kperf_load::config::ProxyKind;
 use rcgen::{CertifiedKey, generate_simple_self_signed};
 use tempfile::TempDir;
 
@@ -15,12 +15,12 @@ use super::*;
 
 const SECRET: &str = "s3cret-value";
 
-struct Home {
+struct TestHome {
     directory: TempDir,
     environment: Environment,
 }
 
-impl Home {
+impl TestHome {
     fn new() -> Self {
         let directory = tempfile::tempdir().unwrap();
         let environment = Environment {
@@ -34,15 +34,15 @@ impl Home {
         }
     }
 
-    fn file(&self, name: &str, content: &str) -> PathBuf {
+    fn write_file(&self, name: &str, content: &str) -> PathBuf {
         let path = self.directory.path().join(name);
         fs::write(&path, content).unwrap();
         path
     }
 
-    fn script(&self, name: &str, body: &str) -> PathBuf {
+    fn write_script(&self, name: &str, body: &str) -> PathBuf {
         use std::os::unix::fs::PermissionsExt;
-        let path = self.file(name, &format!("#!/bin/sh\n{body}\n"));
+        let path = self.write_file(name, &format!("#!/bin/sh\n{body}\n"));
         fs::set_permissions(&path, fs::Permissions::from_mode(0o700)).unwrap();
         path
     }
@@ -50,7 +50,7 @@ impl Home {
     async fn resolve(&self, source: &TargetSource) -> Result<ResolvedTarget, String> {
         let result = resolve_in(&self.environment, source).await;
         // No message or `Debug` output may contain a secret.
-        let shown = match &result {
+        let output = match &result {
             Ok(resolved) => format!(
                 "{resolved:?} {:?} {}",
                 resolved.target,
@@ -58,17 +58,17 @@ impl Home {
             ),
             Err(error) => format!("{error} {error:?}"),
         };
-        assert!(!shown.contains(SECRET), "{shown}");
+        assert!(!output.contains(SECRET), "{output}");
         assert!(!format!("{source:?}").contains(SECRET));
         result.map_err(|error| error.to_string())
     }
 
-    async fn kubeconfig(
+    async fn resolve_kubeconfig(
         &self,
         text: &str,
         context: Option<&str>,
     ) -> Result<ResolvedTarget, String> {
-        let path = self.file("config", text);
+        let path = self.write_file("config", text);
         self.resolve(&TargetSource::Kubeconfig {
             path: Some(path),
             context: context.map(str::to_owned),
@@ -102,9 +102,9 @@ fn authorization(resolved: &ResolvedTarget) -> Option<String> {
 }
 
 #[tokio::test]
-async fn a_token() {
-    let resolved = Home::new()
-        .kubeconfig(&config(INSECURE, &format!("token: {SECRET}")), None)
+async fn token_is_sent_as_bearer_header() {
+    let resolved = TestHome::new()
+        .resolve_kubeconfig(&config(INSECURE, &format!("token: {SECRET}")), None)
         .await
         .unwrap();
     assert_eq!(
@@ -122,9 +122,9 @@ async fn a_token() {
 }
 
 #[tokio::test]
-async fn a_user_name_and_password() {
-    let resolved = Home::new()
-        .kubeconfig(
+async fn username_and_password_are_sent_as_basic_auth() {
+    let resolved = TestHome::new()
+        .resolve_kubeconfig(
             &config(INSECURE, &format!("username: me, password: {SECRET}")),
             None,
         )
@@ -138,11 +138,11 @@ async fn a_user_name_and_password() {
 }
 
 #[tokio::test]
-async fn a_token_file_beside_the_kubeconfig_wins_over_a_token() {
-    let home = Home::new();
-    home.file("tok", &format!("{SECRET}\n"));
+async fn relative_token_file_overrides_inline_token() {
+    let home = TestHome::new();
+    home.write_file("tok", &format!("{SECRET}\n"));
     let resolved = home
-        .kubeconfig(&config(INSECURE, "tokenFile: tok, token: other"), None)
+        .resolve_kubeconfig(&config(INSECURE, "tokenFile: tok, token: other"), None)
         .await
         .unwrap();
     assert_eq!(
@@ -153,11 +153,11 @@ async fn a_token_file_beside_the_kubeconfig_wins_over_a_token() {
 
 /// client-go: `tools/clientcmd/client_config.go`, `transport/round_trippers.go`, `plugin/pkg/client/auth/exec/exec.go`.
 #[tokio::test]
-async fn of_several_credentials_those_of_kubectl_are_used() {
-    let home = Home::new();
+async fn credential_precedence_matches_kubectl() {
+    let home = TestHome::new();
     let (certificate, key) = certificate();
-    home.file("user.pem", &certificate);
-    home.file("user.key", &key);
+    home.write_file("user.pem", &certificate);
+    home.write_file("user.key", &key);
     let exec = exec(Path::new("/nowhere"), "");
     let files = "client-certificate: user.pem, client-key: user.key";
     for (user, header, has_certificate) in [
@@ -174,7 +174,7 @@ async fn of_several_credentials_those_of_kubectl_are_used() {
             false,
         ),
     ] {
-        let resolved = home.kubeconfig(&config(INSECURE, user), None).await;
+        let resolved = home.resolve_kubeconfig(&config(INSECURE, user), None).await;
         let resolved = resolved.unwrap();
         assert_eq!(authorization(&resolved).as_deref(), header, "{user}");
         let tls = resolved.target.tls.unwrap().config;
@@ -184,14 +184,14 @@ async fn of_several_credentials_those_of_kubectl_are_used() {
 }
 
 #[tokio::test]
-async fn a_client_certificate_as_data_and_as_files() {
-    let home = Home::new();
+async fn loads_client_certificate_from_files_or_inline_data() {
+    let home = TestHome::new();
     let (certificate, key) = certificate();
-    home.file("ca.pem", &certificate);
-    home.file("user.pem", &certificate);
-    home.file("user.key", &key);
+    home.write_file("ca.pem", &certificate);
+    home.write_file("user.pem", &certificate);
+    home.write_file("user.key", &key);
     let resolved = home
-        .kubeconfig(
+        .resolve_kubeconfig(
             &config(
                 "server: 'https://localhost', certificate-authority: ca.pem",
                 "client-certificate: user.pem, client-key: user.key",
@@ -214,7 +214,7 @@ async fn a_client_certificate_as_data_and_as_files() {
     assert!(resolved.target.headers.headers().is_empty());
 
     let resolved = home
-        .kubeconfig(
+        .resolve_kubeconfig(
             &config(
                 &format!(
                     "server: 'https://localhost', certificate-authority-data: {}, tls-server-name: other.example",
@@ -243,23 +243,23 @@ fn exec(command: &Path, extra: &str) -> String {
     )
 }
 
-fn credential(status: &str) -> String {
+fn exec_credential(status: &str) -> String {
     format!(
         r#"{{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","status":{{{status}}}}}"#
     )
 }
 
 #[tokio::test]
-async fn an_exec_plugin_with_a_token_runs_once() {
-    let home = Home::new();
+async fn exec_plugin_returning_token_runs_once() {
+    let home = TestHome::new();
     let runs = home.directory.path().join("runs");
-    let json = credential(r#""token":"'"$PLUGIN_SECRET"'""#);
-    let plugin = home.script(
+    let json = exec_credential(r#""token":"'"$PLUGIN_SECRET"'""#);
+    let plugin = home.write_script(
         "plugin",
         &format!("echo run >> {}\necho '{json}'", runs.display()),
     );
     let resolved = home
-        .kubeconfig(&config(INSECURE, &exec(&plugin, "")), None)
+        .resolve_kubeconfig(&config(INSECURE, &exec(&plugin, "")), None)
         .await
         .unwrap();
     assert_eq!(
@@ -271,15 +271,15 @@ async fn an_exec_plugin_with_a_token_runs_once() {
 
 /// client-go: `isInteractive` in `plugin/pkg/client/auth/exec/exec.go`.
 #[tokio::test]
-async fn an_exec_plugin_is_told_whether_it_may_ask_the_user() {
-    let mut home = Home::new();
+async fn exec_plugin_interactivity_depends_on_mode_and_terminal() {
+    let mut home = TestHome::new();
     let info = home.directory.path().join("info");
-    let plugin = home.script(
+    let plugin = home.write_script(
         "plugin",
         &format!(
             "echo \"$KUBERNETES_EXEC_INFO\" > {}\necho '{}'",
             info.display(),
-            credential(r#""token":"t""#)
+            exec_credential(r#""token":"t""#)
         ),
     );
     for (mode, has_terminal, interactive) in [
@@ -291,42 +291,45 @@ async fn an_exec_plugin_is_told_whether_it_may_ask_the_user() {
     ] {
         home.environment.has_terminal = has_terminal;
         let exec = exec(&plugin, "").replace("Never", mode);
-        let resolved = home.kubeconfig(&config(INSECURE, &exec), None).await;
+        let resolved = home
+            .resolve_kubeconfig(&config(INSECURE, &exec), None)
+            .await;
         resolved.unwrap();
-        let told: serde_json::Value =
+        let exec_info: serde_json::Value =
             serde_json::from_str(&fs::read_to_string(&info).unwrap()).unwrap();
-        assert_eq!(told["spec"]["interactive"], interactive, "{mode}");
+        assert_eq!(exec_info["spec"]["interactive"], interactive, "{mode}");
     }
 }
 
 /// For a token without an expiry time, a 401 is the only sign that it has expired.
 #[tokio::test]
-async fn an_exec_plugin_runs_again_after_a_401() {
-    let home = Home::new();
-    let json = credential(r#""token":"'"$(cat DIR/tok)"'""#);
+async fn exec_plugin_runs_again_after_401() {
+    let home = TestHome::new();
+    let json = exec_credential(r#""token":"'"$(cat DIR/tok)"'""#);
     let json = json.replace("DIR", home.directory.path().to_str().unwrap());
-    let plugin = home.script("plugin", &format!("echo '{json}'"));
-    home.file("tok", "first");
+    let plugin = home.write_script("plugin", &format!("echo '{json}'"));
+    home.write_file("tok", "first");
     let resolved = home
-        .kubeconfig(&config(INSECURE, &exec(&plugin, "")), None)
+        .resolve_kubeconfig(&config(INSECURE, &exec(&plugin, "")), None)
         .await
         .unwrap();
-    home.file("tok", "second");
+    home.write_file("tok", "second");
     assert_eq!(authorization(&resolved).unwrap(), "Bearer first");
     let headers = &resolved.target.headers;
-    let refused = headers.headers();
-    while headers.refused(&refused) {
+    let rejected = headers.headers();
+    while headers.on_unauthorized(&rejected) {
         tokio::time::sleep(std::time::Duration::from_millis(5)).await;
     }
     assert_eq!(authorization(&resolved).unwrap(), "Bearer second");
 }
 
 #[tokio::test]
-async fn an_exec_plugins_expired_token_is_asked_for_again() {
-    let home = Home::new();
+async fn exec_plugin_runs_again_for_expired_token() {
+    let home = TestHome::new();
     let runs = home.directory.path().join("runs");
-    let json = credential(r#""token":"token-'"$n"'","expirationTimestamp":"2020-01-01T00:00:00Z""#);
-    let plugin = home.script(
+    let json =
+        exec_credential(r#""token":"token-'"$n"'","expirationTimestamp":"2020-01-01T00:00:00Z""#);
+    let plugin = home.write_script(
         "plugin",
         &format!(
             "echo run >> {0}\nn=$(grep -c run {0})\necho '{json}'",
@@ -334,28 +337,28 @@ async fn an_exec_plugins_expired_token_is_asked_for_again() {
         ),
     );
     let resolved = home
-        .kubeconfig(&config(INSECURE, &exec(&plugin, "")), None)
+        .resolve_kubeconfig(&config(INSECURE, &exec(&plugin, "")), None)
         .await
         .unwrap();
     assert_eq!(authorization(&resolved).unwrap(), "Bearer token-2");
 }
 
 #[tokio::test]
-async fn an_exec_plugin_with_a_certificate() {
-    let home = Home::new();
+async fn uses_client_certificate_from_exec_plugin() {
+    let home = TestHome::new();
     let (certificate, key) = certificate();
-    let json = credential(&format!(
+    let json = exec_credential(&format!(
         r#""clientCertificateData":{},"clientKeyData":{}"#,
-        json_text(&certificate),
-        json_text(&key)
+        json_string(&certificate),
+        json_string(&key)
     ));
-    home.file("credential.json", &json);
-    let plugin = home.script(
+    home.write_file("credential.json", &json);
+    let plugin = home.write_script(
         "plugin",
         &format!("cat {}/credential.json", home.directory.path().display()),
     );
     let resolved = home
-        .kubeconfig(&config(INSECURE, &exec(&plugin, "")), None)
+        .resolve_kubeconfig(&config(INSECURE, &exec(&plugin, "")), None)
         .await
         .unwrap();
     assert!(
@@ -369,36 +372,36 @@ async fn an_exec_plugin_with_a_certificate() {
     );
 }
 
-fn json_text(text: &str) -> String {
+fn json_string(text: &str) -> String {
     format!("\"{}\"", text.replace('\n', "\\n"))
 }
 
 #[tokio::test]
-async fn exec_plugins_that_give_nothing() {
-    let home = Home::new();
-    let fails = home.script(
+async fn exec_plugin_failures_name_command_and_cause() {
+    let home = TestHome::new();
+    let fails = home.write_script(
         "fails",
         "echo secret was $PLUGIN_SECRET | cut -c1-10 >&2\necho please log in >&2\nexit 3",
     );
-    let silent = home.script("silent", "exit 4");
-    let leaks = home.script("leaks", "echo \"not json: [$PLUGIN_SECRET\"");
-    let empty = home.script(
+    let silent = home.write_script("silent", "exit 4");
+    let leaks = home.write_script("leaks", "echo \"not json: [$PLUGIN_SECRET\"");
+    let empty = home.write_script(
         "empty",
         "echo '{\"apiVersion\":\"client.authentication.k8s.io/v1\",\"kind\":\"ExecCredential\"}'",
     );
-    let expiry = home.script(
+    let expiry = home.write_script(
         "expiry",
         &format!(
             "echo '{}'",
-            credential(r#""token":"t","expirationTimestamp":"tomorrow""#)
+            exec_credential(r#""token":"t","expirationTimestamp":"tomorrow""#)
         ),
     );
-    home.file("unsendable", &credential(r#""token":"a\u0007b""#));
-    let broken = home.script(
+    home.write_file("unsendable", &exec_credential(r#""token":"a\u0007b""#));
+    let broken = home.write_script(
         "broken",
         &format!("cat {}/unsendable", home.directory.path().display()),
     );
-    let nothing = home.script("nothing", &format!("echo '{}'", credential("")));
+    let no_credentials = home.write_script("nothing", &format!("echo '{}'", exec_credential("")));
     let missing = home.directory.path().join("missing");
     for (plugin, expected) in [
         (fails, "please log in"),
@@ -407,11 +410,11 @@ async fn exec_plugins_that_give_nothing() {
         (empty, "without status"),
         (expiry, "not RFC 3339"),
         (broken, "cannot be sent as a header"),
-        (nothing, "neither a token nor a certificate"),
+        (no_credentials, "neither a token nor a certificate"),
         (missing, "get-it-here"),
     ] {
         let text = config(INSECURE, &exec(&plugin, ", installHint: get-it-here"));
-        let message = home.kubeconfig(&text, None).await.unwrap_err();
+        let message = home.resolve_kubeconfig(&text, None).await.unwrap_err();
         assert!(message.contains(expected), "{message}");
         assert!(
             message.contains("context \"dev\": user \"u\": exec: "),
@@ -422,9 +425,9 @@ async fn exec_plugins_that_give_nothing() {
 }
 
 #[tokio::test]
-async fn authentication_providers_that_are_gone() {
-    let message = Home::new()
-        .kubeconfig(&config(INSECURE, "auth-provider: {name: azure}"), None)
+async fn removed_azure_auth_provider_suggests_kubelogin() {
+    let message = TestHome::new()
+        .resolve_kubeconfig(&config(INSECURE, "auth-provider: {name: azure}"), None)
         .await
         .unwrap_err();
     assert!(
@@ -434,9 +437,9 @@ async fn authentication_providers_that_are_gone() {
 }
 
 #[tokio::test]
-async fn impersonation_becomes_headers() {
-    let resolved = Home::new()
-        .kubeconfig(
+async fn impersonation_settings_are_sent_as_headers() {
+    let resolved = TestHome::new()
+        .resolve_kubeconfig(
             &config(
                 INSECURE,
                 "token: t, as: someone, as-groups: [a, b], as-uid: '7'",
@@ -453,7 +456,7 @@ async fn impersonation_becomes_headers() {
 }
 
 #[tokio::test]
-async fn servers_as_they_are_written() {
+async fn normalises_server_urls() {
     for (server, url, tls) in [
         ("https://a.example", "https://a.example:443", true),
         ("https://a.example:6443/", "https://a.example:6443", true),
@@ -476,8 +479,8 @@ async fn servers_as_they_are_written() {
         } else {
             format!("server: '{server}'")
         };
-        let resolved = Home::new()
-            .kubeconfig(&config(&cluster, "token: t"), None)
+        let resolved = TestHome::new()
+            .resolve_kubeconfig(&config(&cluster, "token: t"), None)
             .await
             .unwrap();
         assert_eq!(resolved.target.url(), url);
@@ -486,14 +489,14 @@ async fn servers_as_they_are_written() {
 }
 
 #[tokio::test]
-async fn a_server_without_scheme_is_http_unless_tls_is_set_up() {
-    let plain = Home::new()
-        .kubeconfig(&config("server: '127.0.0.1:8080'", ""), None)
+async fn scheme_defaults_to_http_unless_tls_is_configured() {
+    let plain = TestHome::new()
+        .resolve_kubeconfig(&config("server: '127.0.0.1:8080'", ""), None)
         .await
         .unwrap();
     assert_eq!(plain.target.url(), "http://127.0.0.1:8080");
-    let secure = Home::new()
-        .kubeconfig(
+    let secure = TestHome::new()
+        .resolve_kubeconfig(
             &config(
                 "server: '127.0.0.1:6443', insecure-skip-tls-verify: true",
                 "",
@@ -506,9 +509,9 @@ async fn a_server_without_scheme_is_http_unless_tls_is_set_up() {
 }
 
 #[tokio::test]
-async fn credentials_stay_off_plain_http() {
-    let resolved = Home::new()
-        .kubeconfig(
+async fn credentials_are_not_sent_over_plain_http() {
+    let resolved = TestHome::new()
+        .resolve_kubeconfig(
             &config(
                 "server: 'http://192.0.2.1'",
                 &format!("token: {SECRET}, as: me"),
@@ -529,9 +532,9 @@ async fn credentials_stay_off_plain_http() {
 }
 
 #[tokio::test]
-async fn a_proxy_of_the_cluster() {
-    let resolved = Home::new()
-        .kubeconfig(
+async fn uses_proxy_url_from_kubeconfig() {
+    let resolved = TestHome::new()
+        .resolve_kubeconfig(
             &config(
                 &format!("{INSECURE}, proxy-url: 'http://me:{SECRET}@proxy:3128'"),
                 "token: t",
@@ -550,15 +553,15 @@ async fn a_proxy_of_the_cluster() {
 }
 
 #[tokio::test]
-async fn settings_that_cannot_be_used() {
-    let home = Home::new();
+async fn invalid_settings_report_file_context_and_key() {
+    let home = TestHome::new();
     let (certificate, key) = certificate();
     let (other_certificate, _) = self::certificate();
     let encoded = STANDARD.encode(&certificate);
-    home.file("cert.pem", &certificate);
-    home.file("other.pem", &other_certificate);
-    home.file("key.pem", &key);
-    home.file("junk.pem", SECRET);
+    home.write_file("cert.pem", &certificate);
+    home.write_file("other.pem", &other_certificate);
+    home.write_file("key.pem", &key);
+    home.write_file("junk.pem", SECRET);
     for (cluster, user, expected) in [
         ("", "", "cluster \"c\": server: is missing"),
         ("server: ''", "", "server: is missing"),
@@ -642,7 +645,7 @@ async fn settings_that_cannot_be_used() {
         ),
     ] {
         let message = home
-            .kubeconfig(&config(cluster, user), None)
+            .resolve_kubeconfig(&config(cluster, user), None)
             .await
             .unwrap_err();
         assert!(
@@ -657,46 +660,52 @@ async fn settings_that_cannot_be_used() {
 }
 
 #[tokio::test]
-async fn contexts_are_chosen_and_missed_by_name() {
-    let home = Home::new();
+async fn selects_context_by_name_and_reports_unknown_names() {
+    let home = TestHome::new();
     let text = "apiVersion: v1\nkind: Config\n\
         contexts:\n- {name: one, context: {cluster: c}}\n- {name: two, context: {cluster: gone}}\n- {name: three, context: {cluster: c, user: gone}}\n\
         clusters:\n- {name: c, cluster: {server: 'http://192.0.2.1'}}\n";
-    let message = home.kubeconfig(text, None).await.unwrap_err();
+    let message = home.resolve_kubeconfig(text, None).await.unwrap_err();
     assert!(
         message.contains("current-context is not set; pass --context NAME (one, two,"),
         "{message}"
     );
-    let message = home.kubeconfig(text, Some("four")).await.unwrap_err();
+    let message = home
+        .resolve_kubeconfig(text, Some("four"))
+        .await
+        .unwrap_err();
     assert!(
         message.contains("context \"four\" does not exist; there is \"one\", \"two\""),
         "{message}"
     );
-    let message = home.kubeconfig(text, Some("two")).await.unwrap_err();
+    let message = home
+        .resolve_kubeconfig(text, Some("two"))
+        .await
+        .unwrap_err();
     assert!(
         message.contains("context \"two\": cluster \"gone\" does not exist; there is \"c\""),
         "{message}"
     );
-    home.kubeconfig(text, Some("one")).await.unwrap();
-    let resolved = home.kubeconfig(text, Some("three")).await.unwrap();
+    home.resolve_kubeconfig(text, Some("one")).await.unwrap();
+    let resolved = home.resolve_kubeconfig(text, Some("three")).await.unwrap();
     assert!(resolved.warnings.join(" ").contains("user \"gone\""));
 }
 
 #[tokio::test]
-async fn files_that_are_no_kubeconfig_are_not_quoted() {
-    let home = Home::new();
+async fn invalid_kubeconfig_errors_do_not_leak_content() {
+    let home = TestHome::new();
     for text in [
         format!("users:\n- name: u\n  user: {{token: {SECRET}\n"),
         format!("users: {SECRET}\n"),
         format!("clusters:\n- name: [{SECRET}]\n"),
     ] {
-        let message = home.kubeconfig(&text, None).await.unwrap_err();
+        let message = home.resolve_kubeconfig(&text, None).await.unwrap_err();
         assert!(
             message.contains("config:") && message.contains("not a valid kubeconfig"),
             "{message}"
         );
     }
-    let message = home.kubeconfig("", None).await.unwrap_err();
+    let message = home.resolve_kubeconfig("", None).await.unwrap_err();
     assert!(message.contains("current-context is not set"), "{message}");
     let missing = TargetSource::Kubeconfig {
         path: Some(home.directory.path().join("nowhere")),
@@ -710,13 +719,13 @@ async fn files_that_are_no_kubeconfig_are_not_quoted() {
 }
 
 #[tokio::test]
-async fn the_files_of_the_variable_are_merged_and_missing_ones_skipped() {
-    let mut home = Home::new();
-    let first = home.file(
+async fn merges_kubeconfig_env_files_and_skips_missing_files() {
+    let mut home = TestHome::new();
+    let first = home.write_file(
         "a",
         "current-context: x\ncontexts:\n- {name: x, context: {cluster: c, user: u}}\n",
     );
-    let second = home.file(
+    let second = home.write_file(
         "b",
         "current-context: z\nclusters:\n- {name: c, cluster: {server: 'https://192.0.2.1', insecure-skip-tls-verify: true}}\nusers:\n- {name: u, user: {token: t}}\n",
     );
@@ -739,57 +748,57 @@ async fn the_files_of_the_variable_are_merged_and_missing_ones_skipped() {
 }
 
 /// Generates up to three random kubeconfig files, with colliding names and missing or empty values.
-fn drawn_files(seed: u64) -> Vec<String> {
+fn random_kubeconfigs(seed: u64) -> Vec<String> {
     let mut state = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
-    let mut draw = |below: u64| {
+    let mut random = |bound: u64| {
         state ^= state << 13;
         state ^= state >> 7;
         state ^= state << 17;
-        (state >> 20) % below
+        (state >> 20) % bound
     };
-    let count = 1 + draw(3);
+    let count = 1 + random(3);
     let mut file = |number: u64| {
         let mut text = String::new();
-        for (line, chance) in [
+        for (line, one_in) in [
             ("apiVersion: v1", 3),
             ("apiVersion: ''", 9),
             ("kind: Config", 2),
             ("preferences: {}", 3),
         ] {
-            if draw(chance) == 0 && !text.starts_with("apiVersion") {
+            if random(one_in) == 0 && !text.starts_with("apiVersion") {
                 text += &format!("{line}\n");
             }
         }
-        match draw(4) {
+        match random(4) {
             0 => {}
             1 => text += "current-context: ''\n",
-            _ => text += &format!("current-context: x{}\n", draw(2)),
+            _ => text += &format!("current-context: x{}\n", random(2)),
         }
         text += "contexts:\n";
-        for name in (0..2).filter(|_| draw(4) > 0).collect::<Vec<_>>() {
+        for name in (0..2).filter(|_| random(4) > 0).collect::<Vec<_>>() {
             let namespace = [
                 "",
                 ", namespace: ''",
                 ", namespace: ns",
                 ", namespace: null",
             ];
-            let namespace = namespace[draw(4) as usize];
-            let (cluster, user) = (draw(2), draw(3));
+            let namespace = namespace[random(4) as usize];
+            let (cluster, user) = (random(2), random(3));
             text += &format!(
                 "- {{name: x{name}, context: {{cluster: c{cluster}, user: u{user}{namespace}}}}}\n"
             );
         }
         text += "clusters:\n";
-        for name in (0..2).filter(|_| draw(4) > 0).collect::<Vec<_>>() {
-            let path = ["", "/", "/a/b"][draw(3) as usize];
+        for name in (0..2).filter(|_| random(4) > 0).collect::<Vec<_>>() {
+            let path = ["", "/", "/a/b"][random(3) as usize];
             text += &format!(
                 "- {{name: c{name}, cluster: {{server: 'https://f{number}-c{name}.example{path}'}}}}\n"
             );
         }
         text += "users:\n";
-        for name in (0..3).filter(|_| draw(4) > 0).collect::<Vec<_>>() {
+        for name in (0..3).filter(|_| random(4) > 0).collect::<Vec<_>>() {
             let user = ["{}", "{token: T}", "{token: '', username: T}", "{as: T}"];
-            let user = user[draw(4) as usize].replace('T', &format!("f{number}-u{name}"));
+            let user = user[random(4) as usize].replace('T', &format!("f{number}-u{name}"));
             text += &format!("- {{name: u{name}, user: {user}}}\n");
         }
         text
@@ -799,17 +808,17 @@ fn drawn_files(seed: u64) -> Vec<String> {
 
 /// The server, user and namespace must be the same as kubectl's.
 #[test]
-fn kubeconfigs_are_merged_as_kubectl_merges_them() {
+fn kubeconfig_merging_matches_kubectl() {
     const SEEDS: u64 = 16;
     if kperf_test_support::skip_without(&["kubectl"]) {
         return;
     }
-    let begun: Vec<_> = (0..SEEDS)
+    let cases: Vec<_> = (0..SEEDS)
         .map(|seed| {
-            let mut home = Home::new();
-            let texts = drawn_files(seed);
-            let named = texts.iter().enumerate();
-            let files = named.map(|(number, text)| home.file(&number.to_string(), text));
+            let mut home = TestHome::new();
+            let texts = random_kubeconfigs(seed);
+            let numbered = texts.iter().enumerate();
+            let files = numbered.map(|(number, text)| home.write_file(&number.to_string(), text));
             let list = std::env::join_paths(files).unwrap();
             let kubectl = std::process::Command::new("kubectl")
                 .args(["config", "view", "--minify", "--raw", "-o", "json"])
@@ -824,15 +833,16 @@ fn kubeconfigs_are_merged_as_kubectl_merges_them() {
         })
         .collect();
     let mut usable = 0;
-    for (home, texts, kubectl) in begun {
+    for (home, texts, kubectl) in cases {
         let output = kubectl.wait_with_output().unwrap();
-        let seen: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+        let kubectl_view: serde_json::Value =
+            serde_json::from_slice(&output.stdout).unwrap_or_default();
         let source = TargetSource::Kubeconfig {
             path: None,
             context: None,
         };
         let loaded = load(&home.environment, &source);
-        let Some(server) = seen["clusters"][0]["cluster"]["server"].as_str() else {
+        let Some(server) = kubectl_view["clusters"][0]["cluster"]["server"].as_str() else {
             // Commands such as `kubectl get` continue without the user.
             let is_anonymous = String::from_utf8_lossy(&output.stderr).contains("locate user");
             assert_eq!(loaded.is_ok(), is_anonymous, "{texts}\n{output:?}");
@@ -844,10 +854,10 @@ fn kubeconfigs_are_merged_as_kubectl_merges_them() {
             .config;
         let url: http::Uri = server.parse().unwrap();
         assert_eq!(config.cluster_url, url, "{texts}");
-        let context = &seen["contexts"][0]["context"];
+        let context = &kubectl_view["contexts"][0]["context"];
         let namespace = context["namespace"].as_str().unwrap_or("default");
         assert_eq!(config.default_namespace, namespace, "{texts}");
-        let user = &seen["users"][0]["user"];
+        let user = &kubectl_view["users"][0]["user"];
         let text = |key: &str| user[key].as_str().map(str::to_owned);
         let token = config.auth_info.token.as_ref();
         let token = token.map(|token| secrecy::ExposeSecret::expose_secret(token).to_owned());
@@ -862,10 +872,10 @@ fn kubeconfigs_are_merged_as_kubectl_merges_them() {
 }
 
 #[tokio::test]
-async fn the_service_account_of_a_pod() {
-    let mut home = Home::new();
+async fn resolves_in_cluster_service_account() {
+    let mut home = TestHome::new();
     let (certificate, _) = certificate();
-    let account = home.environment.service_account.clone();
+    let account_directory = home.environment.service_account.clone();
     let message = home.resolve(&TargetSource::InCluster).await.unwrap_err();
     assert!(
         message.contains("KUBERNETES_SERVICE_HOST: is not set"),
@@ -875,12 +885,12 @@ async fn the_service_account_of_a_pod() {
     home.environment.service_port = Some("443".into());
     let message = home.resolve(&TargetSource::InCluster).await.unwrap_err();
     assert!(message.contains("ca.crt: cannot read"), "{message}");
-    fs::create_dir(&account).unwrap();
-    fs::write(account.join("ca.crt"), &certificate).unwrap();
+    fs::create_dir(&account_directory).unwrap();
+    fs::write(account_directory.join("ca.crt"), &certificate).unwrap();
     let message = home.resolve(&TargetSource::InCluster).await.unwrap_err();
     assert!(message.contains("tokenFile: cannot read"), "{message}");
-    fs::write(account.join("token"), SECRET).unwrap();
-    fs::write(account.join("namespace"), "mine").unwrap();
+    fs::write(account_directory.join("token"), SECRET).unwrap();
+    fs::write(account_directory.join("namespace"), "mine").unwrap();
     let resolved = home.resolve(&TargetSource::InCluster).await.unwrap();
     assert_eq!(resolved.target.url(), "https://[fd00::1]:443");
     assert_eq!(
@@ -890,7 +900,7 @@ async fn the_service_account_of_a_pod() {
     assert_eq!(resolved.namespace, "mine");
 }
 
-fn flags(url: &str) -> TargetSource {
+fn server_source(url: &str) -> TargetSource {
     TargetSource::Server(crate::ServerFlags {
         url: url.into(),
         ..Default::default()
@@ -898,13 +908,13 @@ fn flags(url: &str) -> TargetSource {
 }
 
 #[tokio::test]
-async fn a_server_given_by_flags() {
-    let home = Home::new();
+async fn resolves_and_validates_server_flags() {
+    let home = TestHome::new();
     let (certificate, key) = certificate();
     let files = (
-        home.file("ca.pem", &certificate),
-        home.file("cert.pem", &certificate),
-        home.file("key.pem", &key),
+        home.write_file("ca.pem", &certificate),
+        home.write_file("cert.pem", &certificate),
+        home.write_file("key.pem", &key),
     );
     let source = TargetSource::Server(crate::ServerFlags {
         url: "localhost:6443".into(),
@@ -965,10 +975,10 @@ async fn a_server_given_by_flags() {
             "--ca-file: cannot read /nowhere",
         ),
         (
-            flags(&format!("https://me:{SECRET}@a")),
+            server_source(&format!("https://me:{SECRET}@a")),
             "user name or password",
         ),
-        (flags("https://"), "--server: is not a URL"),
+        (server_source("https://"), "--server: is not a URL"),
     ] {
         let message = home.resolve(&source).await.unwrap_err();
         assert!(message.contains(expected), "{message}");
@@ -976,10 +986,10 @@ async fn a_server_given_by_flags() {
 }
 
 #[tokio::test]
-async fn a_kubeconfig_that_is_no_file() {
+async fn resolves_kubeconfig_from_text() {
     let source =
         TargetSource::from_kubeconfig_text(&config(INSECURE, &format!("token: {SECRET}"))).unwrap();
-    let resolved = Home::new().resolve(&source).await.unwrap();
+    let resolved = TestHome::new().resolve(&source).await.unwrap();
     assert_eq!(
         authorization(&resolved).unwrap(),
         format!("Bearer {SECRET}")
@@ -989,19 +999,22 @@ async fn a_kubeconfig_that_is_no_file() {
 }
 
 #[tokio::test]
-async fn without_an_authority_the_systems_roots_are_used() {
+async fn uses_system_roots_without_configured_ca() {
     // On a machine without root certificates, the result must be an error, not a panic.
-    match Home::new().resolve(&flags("https://192.0.2.1")).await {
+    match TestHome::new()
+        .resolve(&server_source("https://192.0.2.1"))
+        .await
+    {
         Ok(resolved) => assert!(resolved.target.tls.is_some()),
         Err(message) => assert!(message.contains("TLS: "), "{message}"),
     }
 }
 
 #[tokio::test]
-async fn a_client_is_made_of_any_target() {
-    let home = Home::new();
+async fn builds_client_with_proxy_and_padded_token() {
+    let home = TestHome::new();
     let resolved = home
-        .kubeconfig(
+        .resolve_kubeconfig(
             &config(
                 &format!("{INSECURE}, proxy-url: 'http://proxy:3128'"),
                 &format!("token: '{SECRET} '"),

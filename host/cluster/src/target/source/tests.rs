@@ -1,6 +1,6 @@
 use super::*;
 
-fn pod(directory: &Path) -> Environment {
+fn pod_environment(directory: &Path) -> Environment {
     Environment {
         service_host: Some("10.0.0.1".into()),
         service_port: Some("443".into()),
@@ -10,7 +10,7 @@ fn pod(directory: &Path) -> Environment {
 }
 
 #[test]
-fn a_named_file_wins_over_everything() {
+fn kubeconfig_flag_overrides_environment_variable() {
     let environment = Environment {
         kubeconfig: Some("/elsewhere".into()),
         ..Environment::default()
@@ -24,10 +24,10 @@ fn a_named_file_wins_over_everything() {
 }
 
 #[test]
-fn the_variable_then_home_then_the_pod() {
+fn kubeconfig_takes_precedence_over_in_cluster_config() {
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join("token"), "t").unwrap();
-    let mut environment = pod(directory.path());
+    let mut environment = pod_environment(directory.path());
     assert!(matches!(
         detect_in(&environment, None, None).unwrap(),
         TargetSource::InCluster
@@ -51,17 +51,17 @@ fn the_variable_then_home_then_the_pod() {
 }
 
 #[test]
-fn a_pod_without_token_or_service_is_no_pod() {
+fn in_cluster_detection_requires_token_and_service_port() {
     let directory = tempfile::tempdir().unwrap();
-    assert!(detect_in(&pod(directory.path()), None, None).is_err());
+    assert!(detect_in(&pod_environment(directory.path()), None, None).is_err());
     std::fs::write(directory.path().join("token"), "t").unwrap();
-    let mut environment = pod(directory.path());
+    let mut environment = pod_environment(directory.path());
     environment.service_port = None;
     assert!(detect_in(&environment, None, None).is_err());
 }
 
 #[test]
-fn nothing_found_says_what_to_give() {
+fn missing_target_error_suggests_flags() {
     let environment = Environment {
         home: Some("/nowhere".into()),
         ..Environment::default()

@@ -5,9 +5,9 @@ use hyper::body::Frame;
 use super::*;
 
 /// An endless body that returns `Pending` for the given number of polls.
-struct Slow(u32);
+struct DelayedBody(u32);
 
-impl Body for Slow {
+impl Body for DelayedBody {
     type Data = Bytes;
     type Error = Infallible;
 
@@ -25,18 +25,21 @@ impl Body for Slow {
 }
 
 #[tokio::test]
-async fn what_was_there_at_once_is_so_over_several_batches() {
+async fn burst_start_advances_only_after_waiting_for_data() {
     let before = Instant::now().checked_sub(Duration::from_secs(1)).unwrap();
     // The reader yields once, so that the connection can read data that has already arrived.
-    for (in_vain, is_wait) in [(0, false), (1, false), (2, true)] {
-        let (mut body, mut since) = (Slow(in_vain), before);
+    for (pending_polls, expects_wait) in [(0, false), (1, false), (2, true)] {
+        let (mut body, mut burst_start) = (DelayedBody(pending_polls), before);
         let mut batch = Vec::new();
-        assert_eq!(read_batch(&mut body, &mut batch, &mut since).await, None);
+        assert_eq!(
+            read_batch(&mut body, &mut batch, &mut burst_start).await,
+            None
+        );
         assert_eq!(batch.len(), MAX_BATCH_FRAMES);
-        assert_eq!(since != before, is_wait, "{in_vain}");
-        let first = since;
+        assert_eq!(burst_start != before, expects_wait, "{pending_polls}");
+        let first = burst_start;
         batch.clear();
-        read_batch(&mut body, &mut batch, &mut since).await;
-        assert!(batch.iter().all(|piece| piece.since == first));
+        read_batch(&mut body, &mut batch, &mut burst_start).await;
+        assert!(batch.iter().all(|chunk| chunk.burst_start == first));
     }
 }

@@ -2,26 +2,27 @@ use serde_json::json;
 
 use super::*;
 
-fn holds(test: Test, left: Option<&str>, right: Option<&str>) -> bool {
-    Compiled { slot: 0, test }.holds(&[left, right])
+fn evaluate(predicate: Predicate, left: Option<&str>, right: Option<&str>) -> bool {
+    CompiledCheck { slot: 0, predicate }.is_satisfied(&[left, right])
 }
 
 #[test]
-fn presence() {
-    for (text, there) in [
+fn exists_and_absent_treat_null_as_missing() {
+    for (text, is_present) in [
         (Some("1"), true),
         (Some("{}"), true),
         (Some("null"), false),
         (None, false),
     ] {
-        assert_eq!(holds(Test::Exists, text, None), there);
-        assert_eq!(holds(Test::Absent, text, None), !there);
+        assert_eq!(evaluate(Predicate::Exists, text, None), is_present);
+        assert_eq!(evaluate(Predicate::Absent, text, None), !is_present);
     }
 }
 
 #[test]
-fn equality() {
-    let equals = |value: Value, text| holds(Test::Equals(Expected::new(&value)), text, None);
+fn equality_checks_compare_json_values() {
+    let equals =
+        |value: Value, text| evaluate(Predicate::Equals(ExpectedValue::new(&value)), text, None);
     assert!(equals(json!("True"), Some("\"True\"")));
     assert!(equals(json!("a/b"), Some("\"a\\/b\"")));
     assert!(equals(json!("ü\n"), Some("\"\\u00fc\\n\"")));
@@ -39,29 +40,46 @@ fn equality() {
         (json!("x"), Some("null")),
     ] {
         assert!(!equals(value.clone(), text), "{value} {text:?}");
-        assert!(holds(Test::NotEquals(Expected::new(&value)), text, None));
+        assert!(evaluate(
+            Predicate::NotEquals(ExpectedValue::new(&value)),
+            text,
+            None
+        ));
     }
-    let any = || Test::OneOf(vec![Expected::new(&json!("a")), Expected::new(&json!(2))]);
-    assert!(holds(any(), Some("\"a\""), None) && holds(any(), Some("2"), None));
-    assert!(!holds(any(), Some("\"b\""), None) && !holds(any(), None, None));
+    let one_of = || {
+        Predicate::OneOf(vec![
+            ExpectedValue::new(&json!("a")),
+            ExpectedValue::new(&json!(2)),
+        ])
+    };
+    assert!(evaluate(one_of(), Some("\"a\""), None) && evaluate(one_of(), Some("2"), None));
+    assert!(!evaluate(one_of(), Some("\"b\""), None) && !evaluate(one_of(), None, None));
 }
 
 #[test]
-fn numbers() {
-    for (text, least, most) in [
+fn at_least_and_at_most_require_numbers() {
+    for (text, at_least, at_most) in [
         (Some("3"), true, true),
         (Some("4.5"), true, false),
         (Some("-7"), false, true),
         (Some("\"3\""), false, false),
         (None, false, false),
     ] {
-        assert_eq!(holds(Test::AtLeast(3.0), text, None), least, "{text:?}");
-        assert_eq!(holds(Test::AtMost(3.0), text, None), most, "{text:?}");
+        assert_eq!(
+            evaluate(Predicate::AtLeast(3.0), text, None),
+            at_least,
+            "{text:?}"
+        );
+        assert_eq!(
+            evaluate(Predicate::AtMost(3.0), text, None),
+            at_most,
+            "{text:?}"
+        );
     }
 }
 
 #[test]
-fn two_fields() {
+fn field_comparisons_treat_missing_left_value_as_zero() {
     for (left, right, equal, at_least) in [
         (Some("3"), Some("3"), true, true),
         (Some("4"), Some("3"), false, true),
@@ -75,12 +93,12 @@ fn two_fields() {
         (None, Some("\"a\""), false, false),
     ] {
         assert_eq!(
-            holds(Test::EqualsField(1), left, right),
+            evaluate(Predicate::EqualsField(1), left, right),
             equal,
             "{left:?} {right:?}"
         );
         assert_eq!(
-            holds(Test::AtLeastField(1), left, right),
+            evaluate(Predicate::AtLeastField(1), left, right),
             at_least,
             "{left:?} {right:?}"
         );

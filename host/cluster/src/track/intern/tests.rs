@@ -1,29 +1,32 @@
 use super::*;
 
 #[test]
-fn equal_texts_are_one() {
+fn equal_strings_share_one_allocation() {
     let mut interner = Interner::new(1000);
-    let a = interner.get("node-1").unwrap();
-    assert!(Arc::ptr_eq(&a, &interner.get("node-1").unwrap()));
-    assert!(!Arc::ptr_eq(&a, &interner.get("node-2").unwrap()));
+    let a = interner.intern("node-1").unwrap();
+    assert!(Arc::ptr_eq(&a, &interner.intern("node-1").unwrap()));
+    assert!(!Arc::ptr_eq(&a, &interner.intern("node-2").unwrap()));
 }
 
 #[test]
-fn what_nobody_holds_is_forgotten() {
+fn evicts_unreferenced_strings() {
     let mut interner = Interner::new(usize::MAX);
-    let kept = interner.get("retained").unwrap();
+    let retained = interner.intern("retained").unwrap();
     for i in 0..100_000 {
-        interner.get(&i.to_string()).unwrap();
+        interner.intern(&i.to_string()).unwrap();
     }
-    assert!(interner.texts.len() <= FIRST_SWEEP + 1);
-    assert!(Arc::ptr_eq(&kept, &interner.get("retained").unwrap()));
+    assert!(interner.strings.len() <= MIN_SWEEP_THRESHOLD + 1);
+    assert!(Arc::ptr_eq(
+        &retained,
+        &interner.intern("retained").unwrap()
+    ));
 }
 
 #[test]
-fn full_is_full() {
+fn rejects_strings_beyond_size_limit() {
     let mut interner = Interner::new(10);
-    let held = interner.get("12345678").unwrap();
-    assert_eq!(interner.get("abc"), None);
-    assert!(interner.get("ab").is_some());
-    assert_eq!(interner.get("12345678"), Some(held));
+    let held = interner.intern("12345678").unwrap();
+    assert_eq!(interner.intern("abc"), None);
+    assert!(interner.intern("ab").is_some());
+    assert_eq!(interner.intern("12345678"), Some(held));
 }

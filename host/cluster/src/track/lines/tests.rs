@@ -1,7 +1,7 @@
 use super::*;
 
 fn split(chunks: &[&[u8]], max_bytes: usize) -> Result<Vec<String>, LineTooLong> {
-    let mut lines = Lines::new(max_bytes);
+    let mut lines = LineSplitter::new(max_bytes);
     let mut out = Vec::new();
     for chunk in chunks {
         lines.feed::<LineTooLong>(chunk, |line| {
@@ -13,7 +13,7 @@ fn split(chunks: &[&[u8]], max_bytes: usize) -> Result<Vec<String>, LineTooLong>
 }
 
 #[test]
-fn any_cut_gives_the_same_lines() {
+fn lines_are_independent_of_chunk_boundaries() {
     let text = b"one\ntwo\r\n\n\nthree\nrest";
     let whole = split(&[text], 100).unwrap();
     assert_eq!(whole, ["one", "two\r", "three"]);
@@ -30,20 +30,20 @@ fn any_cut_gives_the_same_lines() {
 }
 
 #[test]
-fn a_line_has_a_limit_before_it_is_complete() {
+fn enforces_length_limit_on_incomplete_lines() {
     assert_eq!(split(&[b"12345\n"], 5), Ok(vec!["12345".into()]));
     assert_eq!(split(&[b"123456\n"], 5), Err(LineTooLong));
     assert_eq!(split(&[b"123", b"456"], 5), Err(LineTooLong));
 }
 
 #[test]
-fn after_a_stop_nothing_is_given() {
-    let mut lines = Lines::new(100);
-    let mut seen = 0;
+fn callback_error_stops_line_splitting() {
+    let mut lines = LineSplitter::new(100);
+    let mut calls = 0;
     let result: Result<(), LineTooLong> = lines.feed(b"a\nb\nc\n", |_| {
-        seen += 1;
-        if seen == 2 { Err(LineTooLong) } else { Ok(()) }
+        calls += 1;
+        if calls == 2 { Err(LineTooLong) } else { Ok(()) }
     });
     assert!(result.is_err());
-    assert_eq!(seen, 2);
+    assert_eq!(calls, 2);
 }

@@ -3,7 +3,7 @@ use kube::core::{ApiResource, GroupVersionKind};
 use super::*;
 use crate::track::spec::{Check, Milestone, TrackSpec};
 
-pub(crate) fn pods() -> TrackSpec {
+pub(crate) fn pod_spec() -> TrackSpec {
     let kind = GroupVersionKind::gvk("", "v1", "Pod");
     TrackSpec::new("pods", ApiResource::from_gvk(&kind), true)
 }
@@ -17,7 +17,7 @@ pub(crate) fn milestone(name: &str, checks: Vec<Check>) -> Milestone {
 }
 
 #[test]
-fn uids_print_as_they_were_read() {
+fn uid_display_round_trips() {
     for (text, packed) in [
         ("01234567-89ab-cdef-0123-456789abcdef", true),
         ("ffffffff-ffff-ffff-ffff-ffffffffffff", true),

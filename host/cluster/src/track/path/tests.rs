@@ -1,19 +1,19 @@
 use super::*;
 
-fn field(name: &str) -> Step {
-    Step::Field(name.into())
+fn field(name: &str) -> Segment {
+    Segment::Field(name.into())
 }
 
-fn pick(key: &str, value: &str) -> Step {
-    Step::Pick {
+fn select(key: &str, value: &str) -> Segment {
+    Segment::Select {
         key: key.into(),
         value: value.into(),
     }
 }
 
 #[test]
-fn fields_and_picks() {
-    for (text, steps) in [
+fn parses_fields_escapes_and_element_selectors() {
+    for (text, segments) in [
         ("", vec![]),
         ("/", vec![field("")]),
         ("/status/phase", vec![field("status"), field("phase")]),
@@ -23,23 +23,23 @@ fn fields_and_picks() {
             vec![
                 field("status"),
                 field("conditions"),
-                pick("type", "Ready"),
+                select("type", "Ready"),
                 field("status"),
             ],
         ),
-        ("/[k=a/b=c]", vec![pick("k", "a/b=c")]),
-        ("/[k=a]b]/x", vec![pick("k", "a]b"), field("x")]),
-        ("/[k=]", vec![pick("k", "")]),
+        ("/[k=a/b=c]", vec![select("k", "a/b=c")]),
+        ("/[k=a]b]/x", vec![select("k", "a]b"), field("x")]),
+        ("/[k=]", vec![select("k", "")]),
         ("/items/0", vec![field("items"), field("0")]),
     ] {
         let path: Path = text.parse().unwrap();
-        assert_eq!(path.steps, steps, "{text}");
+        assert_eq!(path.segments, segments, "{text}");
         assert_eq!(path.to_string(), text);
     }
 }
 
 #[test]
-fn errors_name_the_path_and_the_form() {
+fn parse_errors_include_path_and_expected_syntax() {
     for (text, part) in [
         ("status/phase", "start with '/'"),
         ("/a~2b", "~0"),

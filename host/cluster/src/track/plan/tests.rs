@@ -1,17 +1,17 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::track::object::tests::{milestone, pods};
+use crate::track::object::tests::{milestone, pod_spec};
 
-fn error(check: Check) -> String {
-    let mut spec = pods();
+fn compile_error(check: Check) -> String {
+    let mut spec = pod_spec();
     spec.milestones = vec![milestone("ready", vec![check])];
     Plan::compile(&spec).unwrap_err().to_string()
 }
 
 #[test]
 fn errors_name_milestone_check_and_path() {
-    for (check, part) in [
+    for (check, expected) in [
         (
             Check::new("status", Op::Exists, Value::Null),
             "start with '/'",
@@ -31,19 +31,20 @@ fn errors_name_milestone_check_and_path() {
         ),
     ] {
         let (path, op) = (check.path.clone(), check.op.to_string());
-        let error = error(check);
-        for part in [part, &path, &op, "\"ready\"", "check 0", "\"pods\""] {
+        let error = compile_error(check);
+        for part in [expected, &path, &op, "\"ready\"", "check 0", "\"pods\""] {
             assert!(error.contains(part), "{error}: {part}");
         }
     }
 }
 
 #[test]
-fn deleted_stands_alone_and_counts_are_bounded() {
-    let mut spec = pods();
-    let mut both = milestone("gone", vec![Check::new("/a", Op::Exists, Value::Null)]);
-    both.deleted = true;
-    spec.milestones = vec![both];
+fn rejects_deleted_milestone_with_checks_and_oversized_specs() {
+    let mut spec = pod_spec();
+    let mut deleted_with_checks =
+        milestone("gone", vec![Check::new("/a", Op::Exists, Value::Null)]);
+    deleted_with_checks.deleted = true;
+    spec.milestones = vec![deleted_with_checks];
     assert!(Plan::compile(&spec).is_err());
     spec.milestones = vec![Milestone::default(); 65];
     assert!(Plan::compile(&spec).is_err());
@@ -57,10 +58,10 @@ fn deleted_stands_alone_and_counts_are_bounded() {
 
 #[test]
 fn equal_paths_share_a_slot() {
-    let mut spec = pods();
+    let mut spec = pod_spec();
     spec.capture = vec!["/metadata/uid".into(), "/x".into(), "/x".into()];
     let plan = Plan::compile(&spec).unwrap();
     assert_eq!(plan.captures, [UID, 4, 4]);
     // The last slot is for the message about unschedulable pods.
-    assert_eq!(plan.slots, 6);
+    assert_eq!(plan.slot_count, 6);
 }

@@ -1,9 +1,9 @@
 use super::*;
-use crate::track::object::tests::pods;
+use crate::track::object::tests::pod_spec;
 
 #[test]
-fn paths_and_queries() {
-    let mut spec = pods();
+fn builds_list_and_watch_urls() {
+    let mut spec = pod_spec();
     assert_eq!(Collection::new(&spec).unwrap().path, "/api/v1/pods");
     spec.namespace = Some("ns-1".into());
     spec.label_selector = "app in (a,b),x!=y".into();
@@ -29,18 +29,18 @@ fn paths_and_queries() {
 }
 
 #[test]
-fn names_cannot_lead_elsewhere() {
+fn rejects_path_traversal_and_invalid_namespaces() {
     for namespace in ["../x", "a/b", "", "a?b", "A", "..", "a%2fb"] {
-        let mut spec = pods();
+        let mut spec = pod_spec();
         spec.namespace = Some(namespace.into());
         assert!(Collection::new(&spec).is_err(), "{namespace}");
     }
     for plural in ["pods/log", "", "../secrets"] {
-        let mut spec = pods();
+        let mut spec = pod_spec();
         spec.resource.plural = plural.into();
         assert!(Collection::new(&spec).is_err(), "{plural}");
     }
-    let mut spec = pods();
+    let mut spec = pod_spec();
     spec.namespaced = false;
     spec.namespace = Some("ns".into());
     let error = Collection::new(&spec).unwrap_err().to_string();

@@ -51,7 +51,7 @@ impl DataKind {
     }
 
     /// Returns the name of the object at `index` in a set.
-    pub(super) fn member(self, set: &str, index: u64) -> String {
+    pub(super) fn member_name(self, set: &str, index: u64) -> String {
         format!("{}{set}-{index}", self.prefix())
     }
 
@@ -66,7 +66,7 @@ impl DataKind {
     }
 
     /// Parses an object name into the set name and the index.
-    pub(super) fn parse(self, name: &str) -> Option<(&str, u64)> {
+    pub(super) fn parse_member_name(self, name: &str) -> Option<(&str, u64)> {
         let (set, index) = name.strip_prefix(self.prefix())?.rsplit_once('-')?;
         // Members never have an index such as `007` or `+7`.
         let number: u64 = index.parse().ok()?;
@@ -74,7 +74,7 @@ impl DataKind {
     }
 
     /// The value of the `app` label.
-    pub(super) fn app(self) -> &'static str {
+    pub(super) fn app_label(self) -> &'static str {
         match self {
             Self::DaemonSet => "fake-daemonset",
             _ => "runkperf",
@@ -94,7 +94,7 @@ impl DataKind {
 
     /// True if the name alone identifies an object as a member. An unrelated DaemonSet may have a matching name, so
     /// DaemonSets need the label too.
-    pub(super) fn is_known_by_name(self) -> bool {
+    pub(super) fn is_identified_by_name(self) -> bool {
         !self.prefix().is_empty()
     }
 }

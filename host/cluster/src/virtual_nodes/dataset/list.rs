@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 use serde::Serialize;
 
 use super::{
     DataKind, check_namespace,
     object::payload_bytes,
-    work::{DataError, each_member},
+    operations::{DataError, for_each_member},
 };
 use crate::{api::Cluster, session::Session};
 
@@ -25,7 +25,7 @@ pub struct DataSet {
 }
 
 #[derive(Default)]
-struct Counted {
+struct SetStats {
     indices: HashSet<u64>,
     /// The index of the first object in the second group.
     second_group: Option<u64>,
@@ -38,51 +38,51 @@ pub async fn list(
     kind: DataKind,
     namespace: &str,
     names: &[String],
-    stop: &Stop,
+    stop: &StopSignal,
 ) -> Result<Vec<DataSet>, DataError> {
     check_namespace(namespace)?;
-    let session = Session::upkeep(cluster.clone(), stop.clone());
-    let what = format!("listing {}", kind.plural());
-    let mut sets: BTreeMap<String, Counted> = BTreeMap::new();
-    each_member(&session, kind, namespace, |set, index, metadata| {
+    let session = Session::unmanaged(cluster.clone(), stop.clone());
+    let action = format!("listing {}", kind.plural());
+    let mut sets: BTreeMap<String, SetStats> = BTreeMap::new();
+    for_each_member(&session, kind, namespace, |set, index, metadata| {
         if !names.is_empty() && !names.iter().any(|name| name == set) {
             return;
         }
-        let counted = sets.entry(set.to_owned()).or_default();
-        counted.indices.insert(index);
+        let stats = sets.entry(set.to_owned()).or_default();
+        stats.indices.insert(index);
         let owner = metadata["labels"]["ownerID"].as_str();
         if let Some(start) = owner
             .and_then(|text| text.parse().ok())
             .filter(|start| *start > 0)
         {
-            counted.second_group = Some(counted.second_group.map_or(start, |s| s.min(start)));
+            stats.second_group = Some(
+                stats
+                    .second_group
+                    .map_or(start, |previous| previous.min(start)),
+            );
         }
-        if counted
-            .first
-            .as_ref()
-            .is_none_or(|(first, _)| index < *first)
-        {
+        if stats.first.as_ref().is_none_or(|(first, _)| index < *first) {
             let name = metadata["name"].as_str().unwrap_or_default();
-            counted.first = Some((index, name.to_owned()));
+            stats.first = Some((index, name.to_owned()));
         }
     })
     .await
-    .map_err(DataError::api(&what))?;
-    let mut found = Vec::with_capacity(sets.len());
-    for (name, counted) in sets {
-        let total = counted.indices.len() as u64;
-        let first = counted.first.map(|(_, name)| name).unwrap_or_default();
-        let object = session.find(kind.api_version(), kind.kind(), namespace, &first);
+    .map_err(DataError::api(&action))?;
+    let mut data_sets = Vec::with_capacity(sets.len());
+    for (name, stats) in sets {
+        let total = stats.indices.len() as u64;
+        let first = stats.first.map(|(_, name)| name).unwrap_or_default();
+        let object = session.get_opt(kind.api_version(), kind.kind(), namespace, &first);
         // The object may have been deleted since it was listed.
-        let object = object.await.map_err(DataError::api(&what))?;
+        let object = object.await.map_err(DataError::api(&action))?;
         let size = object.map_or(0, |object| payload_bytes(kind, &object));
-        found.push(DataSet {
+        data_sets.push(DataSet {
             name,
             namespace: namespace.to_owned(),
             size,
-            group_size: counted.second_group.unwrap_or(total),
+            group_size: stats.second_group.unwrap_or(total),
             total,
         });
     }
-    Ok(found)
+    Ok(data_sets)
 }

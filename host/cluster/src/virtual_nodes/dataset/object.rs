@@ -5,36 +5,36 @@ use kperf_splitmix::SplitMix64;
 use serde_json::{Value, json};
 
 use super::{DataKind, DataSpec};
-use crate::virtual_nodes::nodepool::{TAINT_KEY, TYPE, TYPE_LABEL};
+use crate::virtual_nodes::nodepool::{TAINT_KEY, TYPE_LABEL, TYPE_VALUE};
 
 /// Builds a member's manifest. The payload depends only on the set name and the index, so a set is reproducible.
-pub(super) fn object(spec: &DataSpec, index: u64) -> Value {
+pub(super) fn manifest(spec: &DataSpec, index: u64) -> Value {
     let kind = spec.kind;
     let mut object = json!({
         "apiVersion": kind.api_version(),
         "kind": kind.kind(),
         "metadata": {
-            "name": kind.member(&spec.name, index),
+            "name": kind.member_name(&spec.name, index),
             "namespace": spec.namespace,
             "labels": spec.labels(index),
         },
     });
     match kind {
-        DataKind::ConfigMap => object["data"] = json!({"data": letters(spec, index)}),
+        DataKind::ConfigMap => object["data"] = json!({"data": payload(spec, index)}),
         DataKind::Secret => {
             object["type"] = json!("Opaque");
-            object["data"] = json!({"data": STANDARD.encode(letters(spec, index))});
+            object["data"] = json!({"data": STANDARD.encode(payload(spec, index))});
         }
-        DataKind::DaemonSet => object["spec"] = daemon_set(spec, index),
-        DataKind::Pod => object["spec"] = pod(spec, index),
+        DataKind::DaemonSet => object["spec"] = daemon_set_spec(spec, index),
+        DataKind::Pod => object["spec"] = pod_spec(spec, index),
         DataKind::Event => {
-            let (involved_kind, involved_name) = &spec.involved;
+            let (involved_kind, involved_name) = &spec.involved_object;
             object["involvedObject"] = json!({
                 "apiVersion": "v1", "kind": involved_kind, "name": involved_name, "namespace": spec.namespace,
             });
             object["reason"] = json!(spec.reason);
             object["type"] = json!(spec.event_type);
-            object["message"] = json!(letters(spec, index));
+            object["message"] = json!(payload(spec, index));
             object["source"] = json!({"component": "kperf-host"});
             object["count"] = json!(1);
         }
@@ -57,20 +57,20 @@ pub(super) fn payload_bytes(kind: DataKind, object: &Value) -> u64 {
     text.as_str().map_or(0, |text| text.len() as u64)
 }
 
-fn daemon_set(spec: &DataSpec, index: u64) -> Value {
+fn daemon_set_spec(spec: &DataSpec, index: u64) -> Value {
     let labels = spec.labels(index);
     json!({
         "selector": {"matchLabels": labels},
         "template": {
             "metadata": {"labels": labels},
-            "spec": on_virtual_nodes(),
+            "spec": virtual_node_pod_spec(),
         },
     })
 }
 
-fn pod(spec: &DataSpec, index: u64) -> Value {
-    let mut pod = on_virtual_nodes();
-    pod["containers"][0]["env"] = json!([{"name": "PAYLOAD", "value": letters(spec, index)}]);
+fn pod_spec(spec: &DataSpec, index: u64) -> Value {
+    let mut pod = virtual_node_pod_spec();
+    pod["containers"][0]["env"] = json!([{"name": "PAYLOAD", "value": payload(spec, index)}]);
     // Without a grace period the pod is deleted immediately, even if its node is no longer simulated.
     pod["terminationGracePeriodSeconds"] = json!(0);
     if spec.is_unscheduled {
@@ -80,11 +80,11 @@ fn pod(spec: &DataSpec, index: u64) -> Value {
 }
 
 /// A pod spec that can only be scheduled on virtual nodes.
-fn on_virtual_nodes() -> Value {
+fn virtual_node_pod_spec() -> Value {
     json!({
         "affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {
             "nodeSelectorTerms": [{
-                "matchExpressions": [{"key": TYPE_LABEL, "operator": "In", "values": [TYPE]}],
+                "matchExpressions": [{"key": TYPE_LABEL, "operator": "In", "values": [TYPE_VALUE]}],
             }],
         }}},
         "tolerations": [{"key": TAINT_KEY, "operator": "Exists", "effect": "NoSchedule"}],
@@ -93,7 +93,7 @@ fn on_virtual_nodes() -> Value {
 }
 
 /// Generates pseudo-random letters, which compress poorly.
-fn letters(spec: &DataSpec, index: u64) -> String {
+fn payload(spec: &DataSpec, index: u64) -> String {
     const ALPHABET: &[u8; 64] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijkl";
     // FNV-1a gives the same seed on every machine.
     let seed = spec

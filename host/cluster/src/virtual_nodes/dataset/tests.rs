@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn the_defaults_can_be_made() {
+fn default_specs_are_valid() {
     for kind in DataKind::ALL {
         DataSpec::new(kind, "x").validate().unwrap();
     }
@@ -11,24 +11,24 @@ fn the_defaults_can_be_made() {
 }
 
 #[test]
-fn what_cannot_be_is_said() {
-    let why = |change: fn(&mut DataSpec)| {
+fn validation_errors_name_invalid_field() {
+    let error_for = |modify: fn(&mut DataSpec)| {
         let mut spec = DataSpec::new(DataKind::Event, "x");
-        change(&mut spec);
+        modify(&mut spec);
         spec.validate().unwrap_err().to_string()
     };
-    assert!(why(|s| s.name = "A".into()).contains("invalid set name"));
-    assert!(why(|s| s.total = 0).contains("total"));
-    assert!(why(|s| s.size = 0).contains("size"));
-    assert!(why(|s| s.size = 2 << 20).contains("too large"));
-    assert!(why(|s| s.group_size = 0).contains("group-size"));
-    assert!(why(|s| s.namespace = "a/b".into()).contains("namespace"));
-    assert!(why(|s| s.event_type = "Odd".into()).contains("Warning"));
-    assert!(why(|s| s.involved.1.clear()).contains("involved"));
+    assert!(error_for(|spec| spec.name = "A".into()).contains("invalid set name"));
+    assert!(error_for(|spec| spec.total = 0).contains("total"));
+    assert!(error_for(|spec| spec.size = 0).contains("size"));
+    assert!(error_for(|spec| spec.size = 2 << 20).contains("too large"));
+    assert!(error_for(|spec| spec.group_size = 0).contains("group-size"));
+    assert!(error_for(|spec| spec.namespace = "a/b".into()).contains("namespace"));
+    assert!(error_for(|spec| spec.event_type = "Odd".into()).contains("Warning"));
+    assert!(error_for(|spec| spec.involved_object.1.clear()).contains("involved"));
 }
 
 #[test]
-fn groups_are_named_by_their_first_index() {
+fn owner_id_label_is_first_index_of_group() {
     let mut spec = DataSpec::new(DataKind::ConfigMap, "x");
     spec.group_size = 4;
     let owner = |index| spec.labels(index)["ownerID"].clone();
@@ -37,9 +37,9 @@ fn groups_are_named_by_their_first_index() {
         ["0", "0", "4", "8"]
     );
     assert_eq!(spec.labels(0)["cmName"], "x");
-    let sets = DataSpec::new(DataKind::DaemonSet, "d");
+    let daemon_sets = DataSpec::new(DataKind::DaemonSet, "d");
     assert_eq!(
-        sets.labels(2),
+        daemon_sets.labels(2),
         BTreeMap::from([
             ("app", "fake-daemonset".to_owned()),
             ("dsName", "d".to_owned()),

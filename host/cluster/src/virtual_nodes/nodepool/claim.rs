@@ -2,12 +2,12 @@
 
 use std::time::{Duration, SystemTime};
 
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 use serde_json::json;
 
 use super::{
     PoolOptions,
-    add::Adding,
+    add::PoolCreation,
     controller,
     error::PoolError,
     names::{CLAIM_ANNOTATION, CLAIM_RUN_LABEL, NAMESPACE},
@@ -15,13 +15,13 @@ use super::{
     spec::PoolSpec,
 };
 use crate::{
-    access::run::RunId,
-    api::{Cluster, patiently},
+    access::run_id::RunId,
+    api::{Cluster, retry_idempotent},
     session::Session,
 };
 
 /// Timeout for deleting the shared objects after a failed claim.
-const RELEASE_WITHIN: Duration = Duration::from_secs(30);
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Creates only the record of a new pool; [`super::add()`] then completes the pool. If two runs claim the same pool,
 /// only one succeeds. That run may delete the pool even if it is incomplete, and [`super::list_claimed`] finds the pool
@@ -33,29 +33,30 @@ pub async fn claim(
     spec: &PoolSpec,
     run: &RunId,
     options: &PoolOptions,
-    stop: &Stop,
+    stop: &StopSignal,
 ) -> Result<(), PoolError> {
     spec.validate()?;
-    let claiming = Adding::new(cluster, spec, options, stop, &|_| {});
-    if claiming.check().await? {
-        return Err(claiming.taken());
+    let creation = PoolCreation::new(cluster, spec, options, stop, &|_| {});
+    if creation.check_conflicts().await? {
+        return Err(creation.already_exists_error());
     }
-    let made = match claiming.namespace().await {
-        Ok(()) => claiming.record(run).await,
+    let result = match creation.ensure_shared_objects().await {
+        Ok(()) => creation.create_record(run).await,
         failed => failed,
     };
-    if !matches!(made, Ok(()) | Err(PoolError::Taken { .. })) {
+    if !matches!(result, Ok(()) | Err(PoolError::AlreadyExists { .. })) {
         // The caller has nothing to delete, so delete the shared objects here unless another pool uses them. Ignore
         // `stop`, which may be the reason why the record was not created.
-        let unstopped = Session::upkeep(cluster.clone(), Stop::new());
-        let released = tokio::time::timeout(RELEASE_WITHIN, shared::release(&unstopped)).await;
+        let uninterruptible = Session::unmanaged(cluster.clone(), StopSignal::new());
+        let released =
+            tokio::time::timeout(RELEASE_TIMEOUT, shared::release(&uninterruptible)).await;
         if !matches!(released, Ok(Ok(()))) {
             tracing::warn!(
                 "cannot clean up the objects shared by node pools; they will be deleted together with the next pool"
             );
         }
     }
-    made
+    result
 }
 
 /// Returns a token that is unique among runs that claim pools concurrently.
@@ -65,18 +66,18 @@ fn claim_token() -> String {
     format!("{}-{nanoseconds}", std::process::id())
 }
 
-impl Adding<'_> {
-    fn taken(&self) -> PoolError {
-        PoolError::Taken {
+impl PoolCreation<'_> {
+    fn already_exists_error(&self) -> PoolError {
+        PoolError::AlreadyExists {
             name: self.spec.name.clone(),
         }
     }
 
     /// Creates the pool's record, which must not exist yet.
-    async fn record(&self, run: &RunId) -> Result<(), PoolError> {
-        let what = "creating the nodepool's ConfigMap";
+    async fn create_record(&self, run: &RunId) -> Result<(), PoolError> {
+        let action = "creating the nodepool's ConfigMap";
         let token = claim_token();
-        let mut record = controller::record(self.spec)?;
+        let mut record = controller::record_manifest(self.spec)?;
         record["metadata"]["annotations"] = json!({CLAIM_ANNOTATION: token});
         record["metadata"]["labels"][CLAIM_RUN_LABEL] = run.as_str().into();
         let (cluster, stop) = (self.session.cluster(), self.session.stop());
@@ -84,21 +85,24 @@ impl Adding<'_> {
             .session
             .resource("v1", "ConfigMap")
             .await
-            .map_err(|failure| self.failed(what, failure))?;
+            .map_err(|failure| self.api_error(action, failure))?;
         // An in-flight request is awaited even after a stop. Otherwise a record could remain that no run knows about.
-        let made = patiently(stop, || cluster.create(&resource, NAMESPACE, &record)).await;
-        let Err(failure) = made else { return Ok(()) };
+        let created =
+            retry_idempotent(stop, || cluster.create(&resource, NAMESPACE, &record)).await;
+        let Err(failure) = created else { return Ok(()) };
         // An attempt whose response was lost may have created the record.
-        let unstopped = Stop::new();
-        let there = patiently(&unstopped, || {
+        let never_stopped = StopSignal::new();
+        let existing = retry_idempotent(&never_stopped, || {
             cluster.get(&resource, NAMESPACE, &self.spec.name)
         });
-        match there.await {
-            Ok(there) if there["metadata"]["annotations"][CLAIM_ANNOTATION] == token.as_str() => {
+        match existing.await {
+            Ok(existing)
+                if existing["metadata"]["annotations"][CLAIM_ANNOTATION] == token.as_str() =>
+            {
                 Ok(())
             }
-            Ok(_) => Err(self.taken()),
-            Err(_) => Err(self.failed(what, failure)),
+            Ok(_) => Err(self.already_exists_error()),
+            Err(_) => Err(self.api_error(action, failure)),
         }
     }
 }

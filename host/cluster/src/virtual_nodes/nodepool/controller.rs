@@ -10,11 +10,11 @@ use super::{
     error::PoolError,
     names::{
         CONTROLLER_LABEL, MANAGED_LABEL, NAMESPACE, OWNER, OWNER_LABEL, POOL_LABEL, PRIORITY_LEVEL,
-        cluster_wide,
+        cluster_object_name,
     },
     spec::PoolSpec,
 };
-use crate::api::restricted::restrict;
+use crate::api::security_context::set_restricted_security_context;
 
 /// The port for health checks and the kubelet API.
 const PORT: u16 = 10247;
@@ -44,8 +44,8 @@ fn metadata(spec: &PoolSpec) -> Value {
     })
 }
 
-fn metadata_of_cluster(spec: &PoolSpec) -> Value {
-    json!({"name": cluster_wide(&spec.name), "labels": labels(spec)})
+fn cluster_scoped_metadata(spec: &PoolSpec) -> Value {
+    json!({"name": cluster_object_name(&spec.name), "labels": labels(spec)})
 }
 
 fn labels(spec: &PoolSpec) -> Value {
@@ -53,7 +53,7 @@ fn labels(spec: &PoolSpec) -> Value {
 }
 
 /// Builds the pool's record: a ConfigMap with the pool's spec and the configuration of its controllers.
-pub(super) fn record(spec: &PoolSpec) -> Result<Value, PoolError> {
+pub(super) fn record_manifest(spec: &PoolSpec) -> Result<Value, PoolError> {
     let text = serde_json::to_string(spec).map_err(|error| {
         PoolError::Invalid(format!(
             "cannot serialise the spec of nodepool {}: {error}",
@@ -68,12 +68,12 @@ pub(super) fn record(spec: &PoolSpec) -> Result<Value, PoolError> {
     }))
 }
 
-pub(super) fn recorded(config_map: &Value) -> Option<PoolSpec> {
+pub(super) fn spec_from_record(config_map: &Value) -> Option<PoolSpec> {
     serde_json::from_str(config_map["data"][SPEC_FILE].as_str()?).ok()
 }
 
 /// Builds all other controller objects, in dependency order.
-pub(super) fn objects(spec: &PoolSpec) -> Vec<Value> {
+pub(super) fn manifests(spec: &PoolSpec) -> Vec<Value> {
     vec![
         json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata(spec)}),
         cluster_role(spec),
@@ -85,18 +85,18 @@ pub(super) fn objects(spec: &PoolSpec) -> Vec<Value> {
 
 fn cluster_role(spec: &PoolSpec) -> Value {
     let rule = |group: &str, resources: &[&str], verbs: &[&str]| json!({"apiGroups": [group], "resources": resources, "verbs": verbs});
-    let all = &["create", "update", "patch", "watch", "list", "get"];
+    let read_write = &["create", "update", "patch", "watch", "list", "get"];
     json!({
         "apiVersion": "rbac.authorization.k8s.io/v1",
         "kind": "ClusterRole",
-        "metadata": metadata_of_cluster(spec),
+        "metadata": cluster_scoped_metadata(spec),
         "rules": [
-            rule("", &["events"], all),
+            rule("", &["events"], read_write),
             rule("", &["nodes"], &["watch", "list", "get"]),
             rule("", &["nodes/status"], &["update", "patch"]),
             rule("", &["pods"], &["watch", "list", "get", "delete", "update", "patch"]),
             rule("", &["pods/status"], &["update", "patch"]),
-            rule("coordination.k8s.io", &["leases"], all),
+            rule("coordination.k8s.io", &["leases"], read_write),
         ],
     })
 }
@@ -105,9 +105,9 @@ fn cluster_role_binding(spec: &PoolSpec) -> Value {
     json!({
         "apiVersion": "rbac.authorization.k8s.io/v1",
         "kind": "ClusterRoleBinding",
-        "metadata": metadata_of_cluster(spec),
+        "metadata": cluster_scoped_metadata(spec),
         "roleRef": {
-            "apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": cluster_wide(&spec.name),
+            "apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": cluster_object_name(&spec.name),
         },
         "subjects": [{"kind": "ServiceAccount", "name": spec.name, "namespace": NAMESPACE}],
     })
@@ -119,7 +119,7 @@ fn flow_schema(spec: &PoolSpec) -> Value {
     json!({
         "apiVersion": "flowcontrol.apiserver.k8s.io/v1",
         "kind": "FlowSchema",
-        "metadata": metadata_of_cluster(spec),
+        "metadata": cluster_scoped_metadata(spec),
         "spec": {
             "matchingPrecedence": 500,
             "priorityLevelConfiguration": {"name": PRIORITY_LEVEL},
@@ -138,7 +138,7 @@ fn flow_schema(spec: &PoolSpec) -> Value {
 }
 
 fn stateful_set(spec: &PoolSpec) -> Value {
-    let field = |name: &str, path: &str| json!({"name": name, "valueFrom": {"fieldRef": {"fieldPath": path}}});
+    let field_env = |name: &str, path: &str| json!({"name": name, "valueFrom": {"fieldRef": {"fieldPath": path}}});
     let probe = |period: u32, failures: u32| {
         json!({
             "httpGet": {"path": "/healthz", "port": PORT, "scheme": "HTTP"},
@@ -164,7 +164,7 @@ fn stateful_set(spec: &PoolSpec) -> Value {
             "--cidr=10.0.0.1/8",
             "--node-lease-duration-seconds=40",
         ],
-        "env": [field("POD_NAME", "metadata.name"), field("POD_IP", "status.podIP")],
+        "env": [field_env("POD_NAME", "metadata.name"), field_env("POD_IP", "status.podIP")],
         "ports": [{"name": "http", "containerPort": PORT, "protocol": "TCP"}],
         "readinessProbe": probe(5, 5),
         "livenessProbe": probe(60, 10),
@@ -178,7 +178,7 @@ fn stateful_set(spec: &PoolSpec) -> Value {
         "volumes": [{"name": "config", "configMap": {"name": spec.name}}],
     });
     // KWOK needs no privileges on its node: it reads its configuration and listens on an unprivileged port.
-    restrict(&mut pod);
+    set_restricted_security_context(&mut pod);
     if !spec.affinity.is_empty() {
         let expressions: Vec<Value> = spec
             .affinity
@@ -196,7 +196,7 @@ fn stateful_set(spec: &PoolSpec) -> Value {
         "kind": "StatefulSet",
         "metadata": metadata(spec),
         "spec": {
-            "replicas": spec.controllers(),
+            "replicas": spec.controller_count(),
             "podManagementPolicy": "Parallel",
             "serviceName": spec.name,
             "selector": {"matchLabels": {POOL_LABEL: spec.name}},

@@ -11,17 +11,17 @@ use std::{
     time::Duration,
 };
 
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 use serde_json::Value;
 use tokio::{task::JoinSet, time::Instant};
 
 use super::{
     PoolEvent, PoolOptions, Progress,
-    controller::recorded,
+    controller::spec_from_record,
     error::PoolError,
     names::{
-        CLUSTER_WIDE, MAX_NODES, NAMESPACE, POOL_LABEL, cluster_wide, is_node_of, is_of, is_ours,
-        is_unserved, nodes_of, ours_of,
+        CLUSTER_SCOPED_KINDS, MAX_NODES, NAMESPACE, POOL_LABEL, cluster_object_name,
+        is_kind_not_served, is_owned, is_pool_node, is_pool_object, node_selector, owned_selector,
     },
     shared,
     spec::check_name,
@@ -31,14 +31,14 @@ use crate::{
     session::Session,
 };
 
-const POLL: Duration = Duration::from_millis(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
 /// The maximum interval between pod polls. A pod's node is only visible in the full Pod object.
-const SLOWEST_POLL: Duration = Duration::from_secs(3);
-const AT_ONCE: usize = 50;
+const MAX_POLL_INTERVAL: Duration = Duration::from_secs(3);
+const MAX_CONCURRENT_POD_DELETES: usize = 50;
 const DELETING_CONTROLLERS: &str = "deleting the controllers";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Deleted {
+pub struct DeleteSummary {
     /// True if any object of the pool existed.
     pub existed: bool,
     pub nodes: u64,
@@ -52,21 +52,21 @@ pub async fn delete(
     cluster: &Cluster,
     name: &str,
     options: &PoolOptions,
-    stop: &Stop,
+    stop: &StopSignal,
     progress: Progress<'_>,
-) -> Result<Deleted, PoolError> {
+) -> Result<DeleteSummary, PoolError> {
     check_name(name)?;
-    let deleting = Deleting {
-        session: Arc::new(Session::upkeep(cluster.clone(), stop.clone())),
+    let deletion = PoolDeletion {
+        session: Arc::new(Session::unmanaged(cluster.clone(), stop.clone())),
         name,
         options,
         progress,
         deadline: Instant::now() + options.timeout,
     };
-    deleting.run().await
+    deletion.run().await
 }
 
-struct Deleting<'a> {
+struct PoolDeletion<'a> {
     session: Arc<Session>,
     name: &'a str,
     options: &'a PoolOptions,
@@ -74,39 +74,41 @@ struct Deleting<'a> {
     deadline: Instant,
 }
 
-impl Deleting<'_> {
-    async fn run(&self) -> Result<Deleted, PoolError> {
-        let mut names = self.recorded_names().await?;
-        let had_record = !names.is_empty();
-        let nodes = self.delete_nodes(&mut names).await?;
-        let pods = if names.is_empty() {
+impl PoolDeletion<'_> {
+    async fn run(&self) -> Result<DeleteSummary, PoolError> {
+        let mut node_names = self.recorded_node_names().await?;
+        let had_record = !node_names.is_empty();
+        let nodes = self.delete_nodes(&mut node_names).await?;
+        let pods = if node_names.is_empty() {
             0
         } else {
-            self.delete_pods(names).await?
+            self.delete_pods(node_names).await?
         };
-        let had_cluster_wide = self.delete_cluster_wide().await?;
+        let had_cluster_scoped = self.delete_cluster_scoped().await?;
         let had_controllers = self.delete_controllers().await?;
-        let existed = had_record || had_cluster_wide || had_controllers || nodes > 0;
+        let existed = had_record || had_cluster_scoped || had_controllers || nodes > 0;
         // Release the shared objects even if the pool does not exist: an earlier deletion may have been interrupted
         // before this step.
         shared::release(&self.session).await?;
-        Ok(Deleted {
+        Ok(DeleteSummary {
             existed,
             nodes,
             pods,
         })
     }
 
-    async fn recorded_names(&self) -> Result<HashSet<String>, PoolError> {
-        let record = self.session.find("v1", "ConfigMap", NAMESPACE, self.name);
-        let failed = |failure| self.failed("reading its ConfigMap", failure);
-        let Some(record) = record.await.map_err(failed)? else {
+    async fn recorded_node_names(&self) -> Result<HashSet<String>, PoolError> {
+        let record = self
+            .session
+            .get_opt("v1", "ConfigMap", NAMESPACE, self.name);
+        let to_error = |failure| self.api_error("reading its ConfigMap", failure);
+        let Some(record) = record.await.map_err(to_error)? else {
             return Ok(HashSet::new());
         };
-        if !is_ours(&record) {
-            return Err(self.foreign(format!("ConfigMap {NAMESPACE}/{}", self.name)));
+        if !is_owned(&record) {
+            return Err(self.not_owned_error(format!("ConfigMap {NAMESPACE}/{}", self.name)));
         }
-        let nodes = recorded(&record).map_or(0, |spec| spec.nodes.min(MAX_NODES));
+        let nodes = spec_from_record(&record).map_or(0, |spec| spec.nodes.min(MAX_NODES));
         Ok((0..nodes)
             .map(|index| format!("{}-{index}", self.name))
             .collect())
@@ -114,99 +116,101 @@ impl Deleting<'_> {
 
     /// Deletes the nodes, and adds their names to `names`. Fails if kperf created any of them.
     async fn delete_nodes(&self, names: &mut HashSet<String>) -> Result<u64, PoolError> {
-        let what = "deleting nodes";
+        let action = "deleting nodes";
         let resource = self.resource("v1", "Node").await?;
-        let all = Scope::default().labels(format!("{POOL_LABEL}={}", self.name));
-        let ours = Scope::default().labels(nodes_of(self.name));
-        let mut seen = HashSet::new();
+        let pool_nodes = Scope::default().labels(format!("{POOL_LABEL}={}", self.name));
+        let owned_nodes = Scope::default().labels(node_selector(self.name));
+        let mut observed = HashSet::new();
         loop {
-            let mut left = 0_u64;
-            let mut stranger = None;
+            let mut remaining = 0_u64;
+            let mut unowned_node = None;
             self.session
-                .for_each_metadata(&resource, &all, |metadata| {
+                .for_each_metadata(&resource, &pool_nodes, |metadata| {
                     let name = metadata["name"].as_str().unwrap_or_default();
-                    if is_node_of(self.name, metadata) {
-                        left += 1;
-                        seen.insert(name.to_owned());
+                    if is_pool_node(self.name, metadata) {
+                        remaining += 1;
+                        observed.insert(name.to_owned());
                     } else {
-                        stranger.get_or_insert_with(|| name.to_owned());
+                        unowned_node.get_or_insert_with(|| name.to_owned());
                     }
                 })
                 .await
-                .map_err(|failure| self.failed(what, failure))?;
-            if let Some(name) = stranger {
-                return Err(self.foreign(format!("node {name}")));
+                .map_err(|failure| self.api_error(action, failure))?;
+            if let Some(name) = unowned_node {
+                return Err(self.not_owned_error(format!("node {name}")));
             }
-            if left == 0 {
-                names.extend(seen.iter().cloned());
-                return Ok(seen.len() as u64);
+            if remaining == 0 {
+                names.extend(observed.iter().cloned());
+                return Ok(observed.len() as u64);
             }
-            self.tell(left, "node");
-            self.delete_collection(&resource, &ours, what).await?;
-            self.pause(left, "node").await?;
+            self.report_progress(remaining, "node");
+            self.delete_collection(&resource, &owned_nodes, action)
+                .await?;
+            self.wait_before_poll(remaining, "node").await?;
         }
     }
 
     /// Removes the names of nodes that do not belong to the pool. The record of a rejected or long-deleted pool may
     /// name a real node, whose pods must not be deleted.
-    async fn without_strangers(&self, names: &mut HashSet<String>) -> Result<(), PoolError> {
+    async fn exclude_unowned_nodes(&self, names: &mut HashSet<String>) -> Result<(), PoolError> {
         let resource = self.resource("v1", "Node").await?;
         self.session
             .for_each_metadata(&resource, &Scope::default(), |metadata| {
-                if !is_node_of(self.name, metadata) {
+                if !is_pool_node(self.name, metadata) {
                     names.remove(metadata["name"].as_str().unwrap_or_default());
                 }
             })
             .await
-            .map_err(|failure| self.failed("listing nodes", failure))
+            .map_err(|failure| self.api_error("listing nodes", failure))
     }
 
     /// Deletes the pods that are bound to these nodes. Polls until none remain, because the scheduler may have been
     /// about to bind another pod.
     async fn delete_pods(&self, mut names: HashSet<String>) -> Result<u64, PoolError> {
-        let what = "deleting pods";
+        let action = "deleting pods";
         let resource = self.resource("v1", "Pod").await?;
         // Count by UID, because a pod that waits for a finalizer is listed more than once.
         let mut removed = HashSet::new();
-        let mut poll = POLL;
+        let mut poll_interval = POLL_INTERVAL;
         loop {
-            self.without_strangers(&mut names).await?;
-            let mut found: BTreeMap<String, (String, String)> = BTreeMap::new();
+            self.exclude_unowned_nodes(&mut names).await?;
+            let mut pods: BTreeMap<String, (String, String)> = BTreeMap::new();
             let bound = Scope::default().fields("spec.nodeName!=");
             self.session
                 .for_each(&resource, &bound, |pod| {
                     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
                     if names.contains(pod["spec"]["nodeName"].as_str().unwrap_or_default()) {
                         let metadata = &pod["metadata"];
-                        let place = (text(&metadata["namespace"]), text(&metadata["name"]));
-                        found.insert(text(&metadata["uid"]), place);
+                        let namespaced_name =
+                            (text(&metadata["namespace"]), text(&metadata["name"]));
+                        pods.insert(text(&metadata["uid"]), namespaced_name);
                     }
                 })
                 .await
-                .map_err(|failure| self.failed(what, failure))?;
-            if found.is_empty() {
+                .map_err(|failure| self.api_error(action, failure))?;
+            if pods.is_empty() {
                 return Ok(removed.len() as u64);
             }
-            let left = found.len() as u64;
-            self.tell(left, "pod");
-            removed.extend(found.keys().cloned());
-            self.kill(&resource, found).await?;
-            self.pause_for(poll, left, "pod").await?;
-            poll = (poll * 2).min(SLOWEST_POLL);
+            let remaining = pods.len() as u64;
+            self.report_progress(remaining, "pod");
+            removed.extend(pods.keys().cloned());
+            self.force_delete_pods(&resource, pods).await?;
+            self.wait_for(poll_interval, remaining, "pod").await?;
+            poll_interval = (poll_interval * 2).min(MAX_POLL_INTERVAL);
         }
     }
 
-    async fn kill(
+    async fn force_delete_pods(
         &self,
         resource: &Arc<Resource>,
         pods: BTreeMap<String, (String, String)>,
     ) -> Result<(), PoolError> {
         let mut running: JoinSet<Result<(), ApiFailure>> = JoinSet::new();
         for (uid, (namespace, name)) in pods {
-            if running.len() >= AT_ONCE
-                && let Some(done) = running.join_next().await
+            if running.len() >= MAX_CONCURRENT_POD_DELETES
+                && let Some(result) = running.join_next().await
             {
-                self.killed(done)?;
+                self.check_pod_deletion(result)?;
             }
             let (session, resource) = (Arc::clone(&self.session), Arc::clone(resource));
             running.spawn(async move {
@@ -217,60 +221,60 @@ impl Deleting<'_> {
                 };
                 let cluster = session.cluster();
                 session
-                    .retried(|| cluster.delete(&resource, &namespace, &name, &options))
+                    .retry(|| cluster.delete(&resource, &namespace, &name, &options))
                     .await
             });
         }
-        while let Some(done) = running.join_next().await {
-            self.killed(done)?;
+        while let Some(result) = running.join_next().await {
+            self.check_pod_deletion(result)?;
         }
         Ok(())
     }
 
-    fn killed(
+    fn check_pod_deletion(
         &self,
-        done: Result<Result<(), ApiFailure>, tokio::task::JoinError>,
+        result: Result<Result<(), ApiFailure>, tokio::task::JoinError>,
     ) -> Result<(), PoolError> {
-        match done {
+        match result {
             // NotFound and Conflict are ignored: the pod is already gone, or another pod now has its name.
             Ok(Err(failure)) if !matches!(failure.code, Code::NotFound | Code::Conflict) => {
-                Err(self.failed("deleting pods", failure))
+                Err(self.api_error("deleting pods", failure))
             }
             _ => Ok(()),
         }
     }
 
     /// Deletes the pool's cluster-scoped objects. Returns whether any existed.
-    async fn delete_cluster_wide(&self) -> Result<bool, PoolError> {
-        let what = DELETING_CONTROLLERS;
+    async fn delete_cluster_scoped(&self) -> Result<bool, PoolError> {
+        let action = DELETING_CONTROLLERS;
         let mut existed = false;
-        for (api_version, kind) in CLUSTER_WIDE {
+        for (api_version, kind) in CLUSTER_SCOPED_KINDS {
             let resource = match self.session.resource(api_version, kind).await {
-                Err(failure) if is_unserved(&failure) => continue,
-                resource => resource.map_err(|failure| self.failed(what, failure))?,
+                Err(failure) if is_kind_not_served(&failure) => continue,
+                resource => resource.map_err(|failure| self.api_error(action, failure))?,
             };
-            let name = cluster_wide(self.name);
+            let name = cluster_object_name(self.name);
             let cluster = self.session.cluster();
-            let there = match self.session.stored(&resource, "", &name).await {
+            let existing = match self.session.get_stored(&resource, "", &name).await {
                 Err(failure) if failure.code == Code::NotFound => continue,
-                there => there.map_err(|failure| self.failed(what, failure))?,
+                existing => existing.map_err(|failure| self.api_error(action, failure))?,
             };
-            if !is_of(self.name, &there["metadata"]) {
+            if !is_pool_object(self.name, &existing["metadata"]) {
                 tracing::warn!("not deleting {kind} {name}: it was not created by kperf-host");
                 continue;
             }
             let options = DeleteOptions {
-                uid: there["metadata"]["uid"].as_str().map(str::to_owned),
+                uid: existing["metadata"]["uid"].as_str().map(str::to_owned),
                 ..DeleteOptions::default()
             };
             match self
                 .session
-                .retried(|| cluster.delete(&resource, "", &name, &options))
+                .retry(|| cluster.delete(&resource, "", &name, &options))
                 .await
             {
                 Ok(()) => existed = true,
                 Err(failure) if failure.code == Code::NotFound => {}
-                Err(failure) => return Err(self.failed(what, failure)),
+                Err(failure) => return Err(self.api_error(action, failure)),
             }
         }
         Ok(existed)
@@ -278,8 +282,8 @@ impl Deleting<'_> {
 
     /// Deletes the pool's objects in the shared namespace, with the record last. Returns whether any existed.
     async fn delete_controllers(&self) -> Result<bool, PoolError> {
-        let what = DELETING_CONTROLLERS;
-        let here = Scope::namespace(NAMESPACE).labels(ours_of(self.name));
+        let action = DELETING_CONTROLLERS;
+        let scope = Scope::namespace(NAMESPACE).labels(owned_selector(self.name));
         let mut existed = false;
         for (api_version, kind) in [
             ("apps/v1", "StatefulSet"),
@@ -289,18 +293,19 @@ impl Deleting<'_> {
         ] {
             let resource = self.resource(api_version, kind).await?;
             loop {
-                let mut left = 0_u64;
+                let mut remaining = 0_u64;
                 self.session
-                    .for_each_metadata(&resource, &here, |_| left += 1)
+                    .for_each_metadata(&resource, &scope, |_| remaining += 1)
                     .await
-                    .map_err(|failure| self.failed(what, failure))?;
-                if left == 0 {
+                    .map_err(|failure| self.api_error(action, failure))?;
+                if remaining == 0 {
                     break;
                 }
                 existed = true;
-                self.tell(left, "controller object");
-                self.delete_collection(&resource, &here, what).await?;
-                self.pause(left, "controller object").await?;
+                self.report_progress(remaining, "controller object");
+                self.delete_collection(&resource, &scope, action).await?;
+                self.wait_before_poll(remaining, "controller object")
+                    .await?;
             }
         }
         Ok(existed)
@@ -311,16 +316,16 @@ impl Deleting<'_> {
         &self,
         resource: &Resource,
         scope: &Scope,
-        what: &str,
+        action: &str,
     ) -> Result<(), PoolError> {
         let cluster = self.session.cluster();
         let options = DeleteOptions::default();
-        let asked = self
+        let result = self
             .session
-            .retried(|| cluster.delete_collection(resource, scope, &options))
+            .retry(|| cluster.delete_collection(resource, scope, &options))
             .await;
-        match asked {
-            Err(failure) if failure.code != Code::Timeout => Err(self.failed(what, failure)),
+        match result {
+            Err(failure) if failure.code != Code::Timeout => Err(self.api_error(action, failure)),
             _ => Ok(()),
         }
     }
@@ -329,45 +334,45 @@ impl Deleting<'_> {
         self.session
             .resource(api_version, kind)
             .await
-            .map_err(|failure| self.failed("running API discovery", failure))
+            .map_err(|failure| self.api_error("running API discovery", failure))
     }
 
-    fn tell(&self, left: u64, what: &str) {
+    fn report_progress(&self, remaining: u64, noun: &str) {
         (self.progress)(&PoolEvent::Deleting {
-            left: kperf_text::count(left, what),
+            remaining: kperf_text::count(remaining, noun),
         });
     }
 
-    fn foreign(&self, what: String) -> PoolError {
-        PoolError::Foreign {
+    fn not_owned_error(&self, object: String) -> PoolError {
+        PoolError::NotOwned {
             name: self.name.to_owned(),
-            what,
-            advice: "delete it with the tool that created it (`kperf vc nodepool delete`)",
+            object,
+            hint: "delete it with the tool that created it (`kperf vc nodepool delete`)",
         }
     }
 
-    fn failed(&self, what: &str, failure: ApiFailure) -> PoolError {
-        let what = format!("nodepool {}: {what}", self.name);
-        PoolError::of(self.name, &what, failure)
+    fn api_error(&self, action: &str, failure: ApiFailure) -> PoolError {
+        let context = format!("nodepool {}: {action}", self.name);
+        PoolError::from_api_failure(self.name, &context, failure)
     }
 
-    async fn pause(&self, left: u64, what: &str) -> Result<(), PoolError> {
-        self.pause_for(POLL, left, what).await
+    async fn wait_before_poll(&self, remaining: u64, noun: &str) -> Result<(), PoolError> {
+        self.wait_for(POLL_INTERVAL, remaining, noun).await
     }
 
-    async fn pause_for(&self, time: Duration, left: u64, what: &str) -> Result<(), PoolError> {
+    async fn wait_for(&self, delay: Duration, remaining: u64, noun: &str) -> Result<(), PoolError> {
         if Instant::now() >= self.deadline {
-            return Err(PoolError::Left {
+            return Err(PoolError::DeletionTimeout {
                 name: self.name.to_owned(),
-                left: kperf_text::count(left, what),
-                within: self.options.timeout,
+                remaining: kperf_text::count(remaining, noun),
+                timeout: self.options.timeout,
             });
         }
         tokio::select! {
             () = self.session.stop().stopped() => Err(PoolError::Interrupted {
                 name: self.name.to_owned(),
             }),
-            () = tokio::time::sleep(time) => Ok(()),
+            () = tokio::time::sleep(delay) => Ok(()),
         }
     }
 }

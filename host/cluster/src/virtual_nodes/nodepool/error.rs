@@ -12,9 +12,9 @@ pub enum PoolError {
     /// A pool with the same name has a different spec.
     #[error(
         "nodepool {name} already exists with {difference}; use the same settings, or delete it first (`vc nodepool delete {}`)",
-        kperf_text::word(name)
+        kperf_text::shell_quote(name)
     )]
-    Exists {
+    SpecMismatch {
         name: String,
         /// For example `nodes=10 (not 20), cpu=8 (not 4)`.
         difference: String,
@@ -22,65 +22,65 @@ pub enum PoolError {
     /// Objects of a pool with this name exist, and may be in use.
     #[error(
         "nodepool {name} already exists and may be in use; if an earlier run left it, delete it with `kperf-host vc nodepool delete {}`",
-        kperf_text::word(name)
+        kperf_text::shell_quote(name)
     )]
-    Taken { name: String },
+    AlreadyExists { name: String },
     /// An object that kperf-host did not create has the pool's name.
-    #[error("nodepool {name}: {what} already exists and was not created by kperf-host; {advice}")]
-    Foreign {
+    #[error("nodepool {name}: {object} already exists and was not created by kperf-host; {hint}")]
+    NotOwned {
         name: String,
         /// For example `node example-0`.
-        what: String,
-        advice: &'static str,
+        object: String,
+        hint: &'static str,
     },
     /// Not all nodes became ready in time. Created objects remain.
     #[error(
-        "nodepool {name}: {ready} of {total} nodes are ready after {} s; {why}. The pool was not deleted: \
+        "nodepool {name}: {ready} of {total} nodes are ready after {} s; {reason}. The pool was not deleted: \
          run the same command again to continue, or delete it with `vc nodepool delete {}`",
-        within.as_secs_f64(),
-        kperf_text::word(name)
+        timeout.as_secs_f64(),
+        kperf_text::shell_quote(name)
     )]
     NotReady {
         name: String,
         ready: u32,
         total: u32,
-        within: Duration,
-        why: String,
+        timeout: Duration,
+        reason: String,
     },
     #[error(
-        "nodepool {name}: timed out after {} s waiting for the deletion of {left}; run the same command again to continue",
-        within.as_secs_f64()
+        "nodepool {name}: timed out after {} s waiting for the deletion of {remaining}; run the same command again to continue",
+        timeout.as_secs_f64()
     )]
-    Left {
+    DeletionTimeout {
         name: String,
         /// For example `12 nodes`.
-        left: String,
-        within: Duration,
+        remaining: String,
+        timeout: Duration,
     },
     /// Created objects remain.
     #[error(
         "nodepool {name}: interrupted; run the same command again to continue, or delete the pool with `vc nodepool delete {}`",
-        kperf_text::word(name)
+        kperf_text::shell_quote(name)
     )]
     Interrupted { name: String },
-    #[error("{what}: {source}")]
-    Api { what: String, source: ApiFailure },
+    #[error("{context}: {source}")]
+    Api { context: String, source: ApiFailure },
 }
 
 impl PoolError {
-    pub(super) fn of(pool: &str, what: &str, failure: ApiFailure) -> Self {
+    pub(super) fn from_api_failure(pool: &str, context: &str, failure: ApiFailure) -> Self {
         if failure.code == Code::Interrupted {
             Self::Interrupted {
                 name: pool.to_owned(),
             }
         } else {
-            Self::api(what)(failure)
+            Self::api(context)(failure)
         }
     }
 
-    pub(super) fn api(what: impl Into<String>) -> impl FnOnce(ApiFailure) -> Self {
-        let what = what.into();
-        |source| Self::Api { what, source }
+    pub(super) fn api(context: impl Into<String>) -> impl FnOnce(ApiFailure) -> Self {
+        let context = context.into();
+        |source| Self::Api { context, source }
     }
 
     /// True if the arguments were invalid, so that no request was sent.

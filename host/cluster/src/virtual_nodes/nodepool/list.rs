@@ -6,21 +6,21 @@ use std::{
 };
 
 use kperf_formats::quantity;
-use kperf_load::Stop;
+use kperf_load::StopSignal;
 use serde::Serialize;
 use serde_json::Value;
 
 use super::{
-    controller::recorded,
+    controller::spec_from_record,
     error::PoolError,
-    names::{CLAIM_RUN_LABEL, NAMESPACE, OWNER, OWNER_LABEL, POOL_LABEL, TYPE, TYPE_LABEL},
+    names::{CLAIM_RUN_LABEL, NAMESPACE, OWNER, OWNER_LABEL, POOL_LABEL, TYPE_LABEL, TYPE_VALUE},
     spec::PoolSpec,
 };
 use crate::{
-    access::run::RunId,
+    access::run_id::RunId,
     api::{
         ApiFailure, Cluster, Scope,
-        json::{is_node_ready, text_of},
+        json::{is_node_ready, string_or_empty},
     },
     session::{Session, cleanup::age},
 };
@@ -68,7 +68,7 @@ pub struct Pool {
 
 /// Aggregated values of a pool's nodes.
 #[derive(Default)]
-struct Counted {
+struct NodeStats {
     names: HashSet<String>,
     ready: u32,
     cpu: u32,
@@ -77,48 +77,51 @@ struct Counted {
 }
 
 /// Lists all pools, including kperf's, sorted by name.
-pub async fn list(cluster: &Cluster, stop: &Stop) -> Result<Vec<Pool>, PoolError> {
-    let session = Session::upkeep(cluster.clone(), stop.clone());
+pub async fn list(cluster: &Cluster, stop: &StopSignal) -> Result<Vec<Pool>, PoolError> {
+    let session = Session::unmanaged(cluster.clone(), stop.clone());
     let mut specs: BTreeMap<String, PoolSpec> = BTreeMap::new();
-    let ours = Scope::namespace(NAMESPACE).labels(format!("{POOL_LABEL},{OWNER_LABEL}={OWNER}"));
-    each(&session, "v1", "ConfigMap", &ours, |config_map| {
-        if let Some(spec) = recorded(config_map) {
+    let owned = Scope::namespace(NAMESPACE).labels(format!("{POOL_LABEL},{OWNER_LABEL}={OWNER}"));
+    for_each_object(&session, "v1", "ConfigMap", &owned, |config_map| {
+        if let Some(spec) = spec_from_record(config_map) {
             specs.insert(spec.name.clone(), spec);
         }
     })
     .await?;
-    let mut running: BTreeMap<String, u32> = BTreeMap::new();
-    each(&session, "apps/v1", "StatefulSet", &ours, |set| {
-        running.insert(pool_of(set), number(&set["status"]["readyReplicas"]));
+    let mut ready_controllers: BTreeMap<String, u32> = BTreeMap::new();
+    for_each_object(&session, "apps/v1", "StatefulSet", &owned, |stateful_set| {
+        ready_controllers.insert(
+            pool_name(stateful_set),
+            as_u32(&stateful_set["status"]["readyReplicas"]),
+        );
     })
     .await?;
-    let mut counted: BTreeMap<String, Counted> = BTreeMap::new();
-    let virtual_nodes = Scope::default().labels(format!("{TYPE_LABEL}={TYPE},{POOL_LABEL}"));
-    each(&session, "v1", "Node", &virtual_nodes, |node| {
-        let of_pool = counted.entry(pool_of(node)).or_default();
+    let mut node_stats: BTreeMap<String, NodeStats> = BTreeMap::new();
+    let virtual_nodes = Scope::default().labels(format!("{TYPE_LABEL}={TYPE_VALUE},{POOL_LABEL}"));
+    for_each_object(&session, "v1", "Node", &virtual_nodes, |node| {
+        let stats = node_stats.entry(pool_name(node)).or_default();
         let name = node["metadata"]["name"].as_str().unwrap_or_default();
-        if of_pool.names.insert(name.to_owned()) {
-            of_pool.ready += u32::from(is_node_ready(node));
+        if stats.names.insert(name.to_owned()) {
+            stats.ready += u32::from(is_node_ready(node));
         }
-        let room = &node["status"]["capacity"];
-        of_pool.cpu = whole(&room["cpu"], 1);
-        of_pool.memory_gib = whole(&room["memory"], 1 << 30);
-        of_pool.max_pods = whole(&room["pods"], 1);
+        let capacity = &node["status"]["capacity"];
+        stats.cpu = quantity_in_units(&capacity["cpu"], 1);
+        stats.memory_gib = quantity_in_units(&capacity["memory"], 1 << 30);
+        stats.max_pods = quantity_in_units(&capacity["pods"], 1);
     })
     .await?;
-    let names: BTreeSet<String> = specs.keys().chain(counted.keys()).cloned().collect();
+    let names: BTreeSet<String> = specs.keys().chain(node_stats.keys()).cloned().collect();
     Ok(names
         .into_iter()
         .map(|name| {
-            let controllers_ready = running.get(&name).copied().unwrap_or_default();
-            let seen = counted.remove(&name).unwrap_or_default();
-            pool(name.clone(), specs.get(&name), &seen, controllers_ready)
+            let controllers_ready = ready_controllers.get(&name).copied().unwrap_or_default();
+            let stats = node_stats.remove(&name).unwrap_or_default();
+            build_pool(name.clone(), specs.get(&name), &stats, controllers_ready)
         })
         .collect())
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Claimed {
+pub struct ClaimedPool {
     pub run: RunId,
     pub pool: String,
     pub age: Option<Duration>,
@@ -126,17 +129,17 @@ pub struct Claimed {
 
 /// Lists the existing pools that were claimed by `run`, or by any run if it is `None`. Such a pool is either still in
 /// use or left over from a killed run.
-pub async fn claimed(
+pub async fn list_claimed(
     cluster: &Cluster,
     run: Option<&RunId>,
-    stop: &Stop,
-) -> Result<Vec<Claimed>, ApiFailure> {
-    let session = Session::upkeep(cluster.clone(), stop.clone());
-    let of_run = run.map_or_else(String::new, |run| format!("={}", run.as_str()));
+    stop: &StopSignal,
+) -> Result<Vec<ClaimedPool>, ApiFailure> {
+    let session = Session::unmanaged(cluster.clone(), stop.clone());
+    let run_filter = run.map_or_else(String::new, |run| format!("={}", run.as_str()));
     let scope = Scope::namespace(NAMESPACE).labels(format!(
-        "{POOL_LABEL},{OWNER_LABEL}={OWNER},{CLAIM_RUN_LABEL}{of_run}"
+        "{POOL_LABEL},{OWNER_LABEL}={OWNER},{CLAIM_RUN_LABEL}{run_filter}"
     ));
-    let mut found = Vec::new();
+    let mut pools = Vec::new();
     let resource = session.resource("v1", "ConfigMap").await?;
     session
         .for_each_metadata(&resource, &scope, |metadata| {
@@ -144,7 +147,7 @@ pub async fn claimed(
             // A label that is not a valid run ID is ignored, as for namespaces.
             let run = label(CLAIM_RUN_LABEL).and_then(|text| text.parse().ok());
             if let (Some(run), Some(pool)) = (run, label(POOL_LABEL)) {
-                found.push(Claimed {
+                pools.push(ClaimedPool {
                     run,
                     pool: pool.to_owned(),
                     age: age(&metadata["creationTimestamp"]),
@@ -152,24 +155,29 @@ pub async fn claimed(
             }
         })
         .await?;
-    Ok(found)
+    Ok(pools)
 }
 
-fn pool(name: String, spec: Option<&PoolSpec>, seen: &Counted, controllers_ready: u32) -> Pool {
-    let present = u32::try_from(seen.names.len()).unwrap_or(u32::MAX);
+fn build_pool(
+    name: String,
+    spec: Option<&PoolSpec>,
+    stats: &NodeStats,
+    controllers_ready: u32,
+) -> Pool {
+    let present = u32::try_from(stats.names.len()).unwrap_or(u32::MAX);
     match spec {
         Some(spec) => Pool {
             name,
             nodes: spec.nodes,
             present,
-            ready: seen.ready,
+            ready: stats.ready,
             cpu: spec.cpu,
             memory_gib: spec.memory_gib,
             max_pods: spec.max_pods,
             node_labels: spec.node_labels.clone(),
             controllers_ready,
-            controllers: spec.controllers(),
-            status: if seen.ready >= spec.nodes {
+            controllers: spec.controller_count(),
+            status: if stats.ready >= spec.nodes {
                 PoolStatus::Ready
             } else {
                 PoolStatus::NotReady
@@ -179,10 +187,10 @@ fn pool(name: String, spec: Option<&PoolSpec>, seen: &Counted, controllers_ready
             name,
             nodes: present,
             present,
-            ready: seen.ready,
-            cpu: seen.cpu,
-            memory_gib: seen.memory_gib,
-            max_pods: seen.max_pods,
+            ready: stats.ready,
+            cpu: stats.cpu,
+            memory_gib: stats.memory_gib,
+            max_pods: stats.max_pods,
             node_labels: BTreeMap::new(),
             controllers_ready,
             controllers: controllers_ready,
@@ -191,26 +199,29 @@ fn pool(name: String, spec: Option<&PoolSpec>, seen: &Counted, controllers_ready
     }
 }
 
-async fn each(
+async fn for_each_object(
     session: &Session,
     api_version: &str,
     kind: &str,
     scope: &Scope,
-    look: impl FnMut(&Value),
+    visit: impl FnMut(&Value),
 ) -> Result<(), PoolError> {
-    let failed = |failure: ApiFailure| PoolError::api(format!("listing {kind}s"))(failure);
-    let resource = session.resource(api_version, kind).await.map_err(failed)?;
-    session
-        .for_each(&resource, scope, look)
+    let to_error = |failure: ApiFailure| PoolError::api(format!("listing {kind}s"))(failure);
+    let resource = session
+        .resource(api_version, kind)
         .await
-        .map_err(failed)
+        .map_err(to_error)?;
+    session
+        .for_each(&resource, scope, visit)
+        .await
+        .map_err(to_error)
 }
 
-fn pool_of(object: &Value) -> String {
-    text_of(&object["metadata"]["labels"][POOL_LABEL])
+fn pool_name(object: &Value) -> String {
+    string_or_empty(&object["metadata"]["labels"][POOL_LABEL])
 }
 
-fn number(value: &Value) -> u32 {
+fn as_u32(value: &Value) -> u32 {
     value
         .as_u64()
         .and_then(|number| u32::try_from(number).ok())
@@ -218,8 +229,8 @@ fn number(value: &Value) -> u32 {
 }
 
 /// Converts a quantity to a multiple of `unit`, rounded down.
-fn whole(quantity: &Value, unit: i64) -> u32 {
-    let amount = quantity::whole(quantity).unwrap_or_default() / unit;
+fn quantity_in_units(quantity: &Value, unit: i64) -> u32 {
+    let amount = quantity::parse_units(quantity).unwrap_or_default() / unit;
     u32::try_from(amount).unwrap_or_default()
 }
 

@@ -8,7 +8,7 @@ use crate::api::ApiFailure;
 pub const NAMESPACE: &str = "virtualnodes-kperf-io";
 /// A label on every virtual node, with the value [`TYPE_VALUE`].
 pub const TYPE_LABEL: &str = "type";
-pub const TYPE: &str = "kperf-virtualnodes";
+pub const TYPE_VALUE: &str = "kperf-virtualnodes";
 /// A label on every object of a pool. Its value is the pool's name.
 pub const POOL_LABEL: &str = "alpha.kperf.io/nodepool";
 /// A `NoSchedule` taint that keeps real pods off virtual nodes.
@@ -38,45 +38,45 @@ pub const NODES_PER_CONTROLLER: u32 = 1000;
 pub(super) const MAX_NODES: u32 = 100_000;
 
 /// Returns the label selector for all objects of a pool that kperf-host created.
-pub(super) fn ours_of(pool: &str) -> String {
+pub(super) fn owned_selector(pool: &str) -> String {
     format!("{POOL_LABEL}={pool},{OWNER_LABEL}={OWNER}")
 }
 
 /// Returns the label selector for the nodes of a pool that kperf-host created.
-pub fn nodes_of(pool: &str) -> String {
+pub fn node_selector(pool: &str) -> String {
     format!("{POOL_LABEL}={pool},{CONTROLLER_LABEL}")
 }
 
 /// Returns the name of a pool's cluster-scoped objects. kperf uses the pool's name without a prefix, which may collide
 /// with a system role.
-pub(super) fn cluster_wide(pool: &str) -> String {
+pub(super) fn cluster_object_name(pool: &str) -> String {
     format!("kperf-nodepool-{pool}")
 }
 
 /// The cluster-scoped kinds of which a pool has one object each, named by [`cluster_object_name`].
-pub(super) const CLUSTER_WIDE: [(&str, &str); 3] = [
+pub(super) const CLUSTER_SCOPED_KINDS: [(&str, &str); 3] = [
     ("flowcontrol.apiserver.k8s.io/v1", "FlowSchema"),
     ("rbac.authorization.k8s.io/v1", "ClusterRoleBinding"),
     ("rbac.authorization.k8s.io/v1", "ClusterRole"),
 ];
 
 /// True if kperf-host created the object.
-pub(super) fn is_ours(object: &Value) -> bool {
+pub(super) fn is_owned(object: &Value) -> bool {
     object["metadata"]["labels"][OWNER_LABEL] == OWNER
 }
 
 /// True if kperf-host created the object for this pool.
-pub(super) fn is_of(pool: &str, metadata: &Value) -> bool {
+pub(super) fn is_pool_object(pool: &str, metadata: &Value) -> bool {
     let labels = &metadata["labels"];
     labels[OWNER_LABEL] == OWNER && labels[POOL_LABEL] == pool
 }
 
 /// True if kperf-host created the node for this pool.
-pub(super) fn is_node_of(pool: &str, metadata: &Value) -> bool {
+pub(super) fn is_pool_node(pool: &str, metadata: &Value) -> bool {
     let labels = &metadata["labels"];
     labels[POOL_LABEL] == pool && labels[CONTROLLER_LABEL].is_string()
 }
 
-pub(super) fn is_unserved(failure: &ApiFailure) -> bool {
+pub(super) fn is_kind_not_served(failure: &ApiFailure) -> bool {
     failure.code == crate::api::Code::NoSuchKind
 }

@@ -3,13 +3,13 @@
 use serde_json::{Value, json};
 
 use super::{
-    names::{CONTROLLER_LABEL, POOL_LABEL, TAINT_KEY, TAINT_VALUE, TYPE, TYPE_LABEL},
+    names::{CONTROLLER_LABEL, POOL_LABEL, TAINT_KEY, TAINT_VALUE, TYPE_LABEL, TYPE_VALUE},
     spec::PoolSpec,
 };
 
 /// Builds the node at `index`. It matches kperf's nodes, plus a label for the controller that simulates it.
-pub(super) fn node(spec: &PoolSpec, index: u32) -> Value {
-    let name = spec.node(index);
+pub(super) fn manifest(spec: &PoolSpec, index: u32) -> Value {
+    let name = spec.node_name(index);
     let mut labels = json!({
         "beta.kubernetes.io/arch": "amd64",
         "beta.kubernetes.io/os": "linux",
@@ -27,9 +27,9 @@ pub(super) fn node(spec: &PoolSpec, index: u32) -> Value {
         labels[key.as_str()] = json!(value);
     }
     // Set these labels last, so that user labels cannot override them: nodes are looked up by them.
-    labels[TYPE_LABEL] = json!(TYPE);
+    labels[TYPE_LABEL] = json!(TYPE_VALUE);
     labels[POOL_LABEL] = json!(spec.name);
-    labels[CONTROLLER_LABEL] = json!(spec.controller_of(index));
+    labels[CONTROLLER_LABEL] = json!(spec.controller_name(index));
     let mut object = json!({
         "apiVersion": "v1",
         "kind": "Node",
@@ -52,14 +52,14 @@ pub(super) fn node(spec: &PoolSpec, index: u32) -> Value {
 }
 
 fn status(spec: &PoolSpec) -> Value {
-    let room = json!({
+    let capacity = json!({
         "cpu": spec.cpu.to_string(),
         "memory": format!("{}Gi", spec.memory_gib),
         "pods": spec.max_pods.to_string(),
     });
     json!({
-        "allocatable": room,
-        "capacity": room,
+        "allocatable": capacity,
+        "capacity": capacity,
         "nodeInfo": {
             "architecture": "amd64", "bootID": "", "containerRuntimeVersion": "kwok", "kernelVersion": "",
             "kubeProxyVersion": "fake", "kubeletVersion": "fake", "machineID": "", "operatingSystem": "linux",

@@ -6,16 +6,16 @@ use serde_json::{Value, json};
 
 use super::{
     error::PoolError,
-    names::{NAMESPACE, OWNER, OWNER_LABEL, PRIORITY_LEVEL, is_ours, is_unserved},
+    names::{NAMESPACE, OWNER, OWNER_LABEL, PRIORITY_LEVEL, is_kind_not_served, is_owned},
 };
 use crate::{
-    access::run::check_no_run_owns,
-    api::{ApiFailure, Code, DeleteOptions, Scope, json::text_of},
+    access::run_id::check_not_owned_by_run,
+    api::{ApiFailure, Code, DeleteOptions, Scope, json::string_or_empty},
     session::Session,
 };
 
 const FLOW_CONTROL: &str = "flowcontrol.apiserver.k8s.io/v1";
-const LEVEL: &str = "PriorityLevelConfiguration";
+const PRIORITY_LEVEL_KIND: &str = "PriorityLevelConfiguration";
 
 fn namespace() -> Value {
     json!({
@@ -27,7 +27,7 @@ fn namespace() -> Value {
 fn priority_level() -> Value {
     json!({
         "apiVersion": FLOW_CONTROL,
-        "kind": LEVEL,
+        "kind": PRIORITY_LEVEL_KIND,
         "metadata": {"name": PRIORITY_LEVEL, "labels": {OWNER_LABEL: OWNER}},
         "spec": {
             "type": "Limited",
@@ -45,25 +45,28 @@ fn priority_level() -> Value {
 pub(super) async fn ensure(session: &Session) -> Result<(), PoolError> {
     for object in [namespace(), priority_level()] {
         let (kind, name) = (
-            text_of(&object["kind"]),
-            text_of(&object["metadata"]["name"]),
+            string_or_empty(&object["kind"]),
+            string_or_empty(&object["metadata"]["name"]),
         );
-        let what = || PoolError::api(format!("{kind} {name}"));
-        let api_version = text_of(&object["apiVersion"]);
-        let there = match session.find(&api_version, &kind, "", &name).await {
+        let to_error = || PoolError::api(format!("{kind} {name}"));
+        let api_version = string_or_empty(&object["apiVersion"]);
+        let existing = match session.get_opt(&api_version, &kind, "", &name).await {
             // API servers without Priority and Fairness are supported too.
-            Err(failure) if is_unserved(&failure) => {
+            Err(failure) if is_kind_not_served(&failure) => {
                 tracing::debug!(%failure, "APF is not available; skipping the priority level for the controllers");
                 continue;
             }
-            there => there.map_err(what())?,
+            existing => existing.map_err(to_error())?,
         };
-        if let Some(there) = &there {
-            check_no_run_owns(there).map_err(what())?;
+        if let Some(existing) = &existing {
+            check_not_owned_by_run(existing).map_err(to_error())?;
         }
         // Re-apply an existing object that kperf-host owns, because an earlier version may have created it.
-        if there.as_ref().is_none_or(is_ours) {
-            session.apply(&object.to_string()).await.map_err(what())?;
+        if existing.as_ref().is_none_or(is_owned) {
+            session
+                .apply(&object.to_string())
+                .await
+                .map_err(to_error())?;
         }
     }
     Ok(())
@@ -71,7 +74,7 @@ pub(super) async fn ensure(session: &Session) -> Result<(), PoolError> {
 
 /// True while the namespace is terminating, so that nothing can be created in it.
 pub(super) async fn is_terminating(session: &Session) -> Result<bool, ApiFailure> {
-    let namespace = session.find("v1", "Namespace", "", NAMESPACE).await?;
+    let namespace = session.get_opt("v1", "Namespace", "", NAMESPACE).await?;
     Ok(namespace.is_some_and(|namespace| !namespace["metadata"]["deletionTimestamp"].is_null()))
 }
 
@@ -81,9 +84,9 @@ pub(super) async fn release(session: &Session) -> Result<(), PoolError> {
         if is_namespace_unused(session).await? {
             remove(session, "v1", "Namespace", NAMESPACE).await?;
         }
-        match is_level_unused(session).await {
-            Ok(true) => remove(session, FLOW_CONTROL, LEVEL, PRIORITY_LEVEL).await,
-            Err(failure) if !is_unserved(&failure) => Err(failure),
+        match is_priority_level_unused(session).await {
+            Ok(true) => remove(session, FLOW_CONTROL, PRIORITY_LEVEL_KIND, PRIORITY_LEVEL).await,
+            Err(failure) if !is_kind_not_served(&failure) => Err(failure),
             _ => Ok(()),
         }
     };
@@ -102,7 +105,7 @@ async fn remove(
     let options = DeleteOptions::default();
     let cluster = session.cluster();
     match session
-        .retried(|| cluster.delete(&resource, "", name, &options))
+        .retry(|| cluster.delete(&resource, "", name, &options))
         .await
     {
         Err(failure) if failure.code != Code::NotFound => Err(failure),
@@ -112,12 +115,13 @@ async fn remove(
 
 /// True if kperf-host created the namespace, and it contains only the default objects.
 async fn is_namespace_unused(session: &Session) -> Result<bool, ApiFailure> {
-    match session.find("v1", "Namespace", "", NAMESPACE).await? {
-        Some(there) if is_ours(&there) && there["metadata"]["deletionTimestamp"].is_null() => {}
+    match session.get_opt("v1", "Namespace", "", NAMESPACE).await? {
+        Some(namespace)
+            if is_owned(&namespace) && namespace["metadata"]["deletionTimestamp"].is_null() => {}
         _ => return Ok(false),
     }
-    let here = Scope::namespace(NAMESPACE);
-    for (api_version, kind, of_every_namespace) in [
+    let scope = Scope::namespace(NAMESPACE);
+    for (api_version, kind, default_object) in [
         ("apps/v1", "StatefulSet", ""),
         ("apps/v1", "Deployment", ""),
         ("batch/v1", "Job", ""),
@@ -126,13 +130,13 @@ async fn is_namespace_unused(session: &Session) -> Result<bool, ApiFailure> {
         ("v1", "Secret", ""),
         ("v1", "ServiceAccount", "default"),
     ] {
-        let objects = match session.list(api_version, kind, &here).await {
+        let objects = match session.list(api_version, kind, &scope).await {
             Err(failure) if failure.code == Code::TooLarge => return Ok(false),
             objects => objects?,
         };
         if objects
             .iter()
-            .any(|object| object["metadata"]["name"] != of_every_namespace)
+            .any(|object| object["metadata"]["name"] != default_object)
         {
             return Ok(false);
         }
@@ -141,9 +145,9 @@ async fn is_namespace_unused(session: &Session) -> Result<bool, ApiFailure> {
 }
 
 /// True if kperf-host created the priority level, and no FlowSchema refers to it.
-async fn is_level_unused(session: &Session) -> Result<bool, ApiFailure> {
-    let level = session.find(FLOW_CONTROL, LEVEL, "", PRIORITY_LEVEL);
-    if !level.await?.as_ref().is_some_and(is_ours) {
+async fn is_priority_level_unused(session: &Session) -> Result<bool, ApiFailure> {
+    let level = session.get_opt(FLOW_CONTROL, PRIORITY_LEVEL_KIND, "", PRIORITY_LEVEL);
+    if !level.await?.as_ref().is_some_and(is_owned) {
         return Ok(false);
     }
     let schemas = session

@@ -11,10 +11,10 @@ use super::{
         TYPE_LABEL,
     },
 };
-use crate::api::{is_label_value, is_namespace};
+use crate::api::{is_label_value, is_namespace_name};
 
 /// Maximum length of a pool's name. With the suffix that a StatefulSet appends, it must still be a valid label value.
-const MAX_NAME: usize = 50;
+const MAX_NAME_LEN: usize = 50;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -54,17 +54,17 @@ impl PoolSpec {
         }
     }
 
-    pub fn node(&self, index: u32) -> String {
+    pub fn node_name(&self, index: u32) -> String {
         format!("{}-{index}", self.name)
     }
 
-    pub fn controllers(&self) -> u32 {
+    pub fn controller_count(&self) -> u32 {
         self.nodes.div_ceil(self.nodes_per_controller.max(1))
     }
 
     /// Returns the name of the controller pod, in [`super::NAMESPACE`], that simulates the node at `index`. The
     /// assignment does not depend on the total number of nodes.
-    pub fn controller_of(&self, index: u32) -> String {
+    pub fn controller_name(&self, index: u32) -> String {
         format!("{}-{}", self.name, index / self.nodes_per_controller.max(1))
     }
 
@@ -94,8 +94,9 @@ impl PoolSpec {
             return invalid("the controller image must not be empty".to_owned());
         }
         for (key, value) in &self.node_labels {
-            check_label(key, value)
-                .map_err(|why| PoolError::Invalid(format!("node label {key}={value}: {why}")))?;
+            check_label(key, value).map_err(|reason| {
+                PoolError::Invalid(format!("node label {key}={value}: {reason}"))
+            })?;
             if [TYPE_LABEL, POOL_LABEL, CONTROLLER_LABEL, OWNER_LABEL].contains(&key.as_str()) {
                 return invalid(format!(
                     "node label {key}={value}: this label is reserved for identifying pools"
@@ -107,8 +108,9 @@ impl PoolSpec {
                 return invalid(format!("affinity {key}: expected at least one value"));
             }
             for value in values {
-                check_label(key, value)
-                    .map_err(|why| PoolError::Invalid(format!("affinity {key}={value}: {why}")))?;
+                check_label(key, value).map_err(|reason| {
+                    PoolError::Invalid(format!("affinity {key}={value}: {reason}"))
+                })?;
             }
         }
         Ok(())
@@ -145,31 +147,31 @@ impl PoolSpec {
             ),
         ]
         .into_iter()
-        .filter(|(_, is, wanted)| is != wanted)
-        .map(|(name, is, wanted)| format!("{name}={is} (not {wanted})"))
+        .filter(|(_, actual, requested)| actual != requested)
+        .map(|(name, actual, requested)| format!("{name}={actual} (not {requested})"))
         .collect();
         (!differences.is_empty()).then(|| differences.join(", "))
     }
 }
 
 pub(super) fn check_name(name: &str) -> Result<(), PoolError> {
-    let why = if name.is_empty() {
+    let reason = if name.is_empty() {
         "required non-empty name".to_owned()
     } else if name.ends_with("-controller") {
         "name can't contain -controller as suffix".to_owned()
-    } else if name.len() > MAX_NAME || !is_namespace(name) {
+    } else if name.len() > MAX_NAME_LEN || !is_namespace_name(name) {
         format!(
-            "invalid nodepool name {name:?}: use at most {MAX_NAME} lower-case letters, digits and '-', and start and end with a letter or digit"
+            "invalid nodepool name {name:?}: use at most {MAX_NAME_LEN} lower-case letters, digits and '-', and start and end with a letter or digit"
         )
     } else {
         return Ok(());
     };
-    Err(PoolError::Invalid(why))
+    Err(PoolError::Invalid(reason))
 }
 
 fn check_label(key: &str, value: &str) -> Result<(), &'static str> {
     let (prefix, name) = key.rsplit_once('/').unwrap_or(("example.io", key));
-    let is_domain = prefix.len() <= 253 && prefix.split('.').all(is_namespace);
+    let is_domain = prefix.len() <= 253 && prefix.split('.').all(is_namespace_name);
     if !is_domain || !is_label_value(name) {
         Err("invalid label key")
     } else if !value.is_empty() && !is_label_value(value) {

@@ -5,48 +5,48 @@ use crate::result::{MAX_ERROR_KEYS, OTHER_ERRORS};
 fn error_keys_are_bounded() {
     let mut record = SeriesRecord::default();
     for i in 0..200 {
-        record.failure(&Failure::unknown(format!("e{i}")));
+        record.record_failure(&Failure::unknown(format!("e{i}")));
     }
     let mut series = Series::empty("x");
-    record.move_to(&mut series);
+    record.drain_into(&mut series);
     assert_eq!(series.errors.len(), MAX_ERROR_KEYS + 1);
     assert_eq!(series.errors.values().sum::<u64>(), 200);
     assert_eq!(series.errors[OTHER_ERRORS], 200 - MAX_ERROR_KEYS as u64);
 }
 
 #[test]
-fn failures_without_a_time_enter_no_histogram() {
+fn failures_are_excluded_from_latency_histograms() {
     let mut record = SeriesRecord::default();
-    record.failure(&Failure::http(429));
-    record.success(2_000, Some(1_000));
+    record.record_failure(&Failure::http(429));
+    record.record_success(2_000, Some(1_000));
     let mut series = Series::empty("x");
-    record.move_to(&mut series);
+    record.drain_into(&mut series);
     assert_eq!(series.response_time.len(), 1);
     assert_eq!((series.succeeded, series.failed), (1, 1));
     assert_eq!(series.errors["http/429"], 1);
 }
 
 #[test]
-fn what_was_moved_out_is_not_there_again() {
-    let mut recorder = Recorder::new(2, KeptExchanges::All);
+fn draining_resets_series_records() {
+    let mut recorder = Recorder::new(2, RawMode::All);
     recorder.series[1].sent = 1;
-    recorder.series[1].success(5_000, Some(4_000));
+    recorder.series[1].record_success(5_000, Some(4_000));
     recorder.series[0].retries = 1;
-    assert_eq!(recorder.touched().count(), 2);
+    assert_eq!(recorder.active_series().count(), 2);
     let mut series = Series::empty("x");
     for _ in 0..2 {
-        for (_, record) in recorder.touched() {
-            record.move_to(&mut series);
+        for (_, record) in recorder.active_series() {
+            record.drain_into(&mut series);
         }
     }
     assert_eq!((series.sent, series.response_time.len()), (1, 1));
     assert_eq!(series.service_time.len(), 1);
     assert_eq!(series.counters[counter::RETRIES], 1);
-    assert_eq!(recorder.touched().count(), 0);
+    assert_eq!(recorder.active_series().count(), 0);
 }
 
 #[test]
-fn raw_failures_are_shared_across_shards() {
+fn deduplicates_raw_failures_across_shards() {
     let mut columns = RawColumns::default();
     columns.push(0, 1, 2, 3, Some(&Failure::http(500)));
     columns.push(0, 4, 5, 6, None);

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::{Finding, Severity, count, limit, ratio};
 use crate::{
-    plan::{Pace, PhasePlan},
+    config::{Pacing, PhaseConfig},
     result::{PhaseResult, counter},
 };
 
@@ -18,14 +18,14 @@ const MAX_WAIT_PER_SERVICE_TIME: u32 = 2;
 /// Requests queue in an overloaded server, so its median service time exceeds this multiple of the minimum.
 const MAX_MEDIAN_PER_MIN_SERVICE_TIME: u64 = 2;
 
-pub(super) fn check(result: &PhaseResult, plan: &PhasePlan) -> Option<Finding> {
+pub(super) fn check(result: &PhaseResult, phase: &PhaseConfig) -> Option<Finding> {
     let usage = result.streams();
     let median = Duration::from_nanos(usage.waits.quantile(0.5)?);
     let max = Duration::from_nanos(usage.waits.max());
     let share = ratio(usage.waits.len(), count(result, counter::SENT));
-    let is_common = share >= limit::WAITED_FEW && median >= limit::LATE;
-    let is_long = max >= limit::WAIT_NOTED;
-    let is_open_loop = plan.pace != Pace::Closed || result.is_replay;
+    let is_common = share >= limit::MIN_WAITED_RATIO && median >= limit::LATE;
+    let is_long = max >= limit::MIN_REPORTED_WAIT;
+    let is_open_loop = phase.pacing != Pacing::ClosedLoop || result.is_replay;
     let is_unexplained = is_open_loop
         && max > usage.max_service_time * MAX_WAIT_PER_SERVICE_TIME
         && has_flat_service_time(result);
@@ -57,8 +57,12 @@ pub(super) fn check(result: &PhaseResult, plan: &PhasePlan) -> Option<Finding> {
 
 fn has_flat_service_time(result: &PhaseResult) -> bool {
     result.series.iter().all(|series| {
-        let times = &series.service_time;
-        let bound = times.min().saturating_mul(MAX_MEDIAN_PER_MIN_SERVICE_TIME);
-        times.quantile(0.5).is_none_or(|median| median <= bound)
+        let service_time = &series.service_time;
+        let bound = service_time
+            .min()
+            .saturating_mul(MAX_MEDIAN_PER_MIN_SERVICE_TIME);
+        service_time
+            .quantile(0.5)
+            .is_none_or(|median| median <= bound)
     })
 }

@@ -3,10 +3,10 @@ use std::time::SystemTime;
 use super::*;
 use crate::result::{Series, StreamUsage};
 
-fn plan(pace: Pace) -> PhasePlan {
-    PhasePlan {
+fn phase_config(pacing: Pacing) -> PhaseConfig {
+    PhaseConfig {
         name: "p".into(),
-        pace,
+        pacing,
         total: None,
         duration: Some(Duration::from_secs(10)),
         clients: 1,
@@ -14,8 +14,8 @@ fn plan(pace: Pace) -> PhasePlan {
     }
 }
 
-fn self_check(result: &PhaseResult, plan: &PhasePlan) -> Verdict {
-    super::self_check(result, plan, Duration::ZERO)
+fn self_check(result: &PhaseResult, phase: &PhaseConfig) -> SelfCheckResult {
+    super::self_check(result, phase, Duration::ZERO)
 }
 
 fn result(counters: &[(&'static str, u64)], cpu: Duration, lag: Duration) -> PhaseResult {
@@ -33,162 +33,174 @@ fn result(counters: &[(&'static str, u64)], cpu: Duration, lag: Duration) -> Pha
             cpu,
             sending: Duration::from_secs(10),
             sending_cpu: cpu,
-            sending_without_core: Duration::ZERO,
-            longest_wait: Duration::ZERO,
+            sending_cpu_wait: Duration::ZERO,
+            max_client_wait: Duration::ZERO,
             send_lag,
             streams: StreamUsage::default(),
         }],
         raw: None,
         watch_delivery: TimeHistogram::default(),
         is_replay: false,
-        ended: Ended::Completed,
+        end_reason: EndReason::Completed,
     }
 }
 
-fn codes(verdict: &Verdict) -> Vec<&str> {
-    verdict.findings.iter().map(|f| f.code).collect()
+fn codes(check: &SelfCheckResult) -> Vec<&str> {
+    check.findings.iter().map(|finding| finding.code).collect()
 }
 
-const OPEN: Pace = Pace::Open {
+const OPEN: Pacing = Pacing::OpenLoop {
     rate_per_sec: 100.0,
 };
-const SENT: &[(&str, u64)] = &[(counter::INTENDED, 1000), (counter::SENT, 1000)];
+const SENT: &[(&str, u64)] = &[(counter::SCHEDULED, 1000), (counter::SENT, 1000)];
 
 #[test]
-fn a_quiet_run_is_certified() {
-    let verdict = self_check(
+fn idle_load_generator_is_ok() {
+    let check = self_check(
         &result(SENT, Duration::from_secs(1), Duration::from_micros(50)),
-        &plan(OPEN),
+        &phase_config(OPEN),
     );
-    assert_eq!(verdict.level, Level::Certified);
-    assert!(verdict.findings.is_empty());
+    assert_eq!(check.status, SelfCheckStatus::Ok);
+    assert!(check.findings.is_empty());
 }
 
 #[test]
-fn a_busy_core_is_suspect_then_invalid() {
-    let quiet = Duration::from_micros(50);
-    let verdict = self_check(&result(SENT, Duration::from_secs(8), quiet), &plan(OPEN));
+fn high_cpu_usage_is_degraded_then_saturated() {
+    let low_lag = Duration::from_micros(50);
+    let check = self_check(
+        &result(SENT, Duration::from_secs(8), low_lag),
+        &phase_config(OPEN),
+    );
     assert_eq!(
-        (verdict.level, codes(&verdict)),
-        (Level::Suspect, vec!["shard-cpu"])
+        (check.status, codes(&check)),
+        (SelfCheckStatus::Degraded, vec!["shard-cpu"])
     );
-    let verdict = self_check(&result(SENT, Duration::from_secs(10), quiet), &plan(OPEN));
-    assert_eq!(verdict.level, Level::Invalid);
+    let check = self_check(
+        &result(SENT, Duration::from_secs(10), low_lag),
+        &phase_config(OPEN),
+    );
+    assert_eq!(check.status, SelfCheckStatus::Saturated);
 }
 
 #[test]
-fn lag_is_judged_beyond_the_tick() {
+fn send_lag_excludes_one_tick() {
     let lagging = result(SENT, Duration::ZERO, Duration::from_micros(1500));
-    let verdict = self_check(&lagging, &plan(OPEN));
-    assert_eq!(codes(&verdict), ["send-lag"]);
-    let verdict = super::self_check(&lagging, &plan(OPEN), Duration::from_millis(1));
-    assert_eq!(verdict.level, Level::Certified);
+    let check = self_check(&lagging, &phase_config(OPEN));
+    assert_eq!(codes(&check), ["send-lag"]);
+    let check = super::self_check(&lagging, &phase_config(OPEN), Duration::from_millis(1));
+    assert_eq!(check.status, SelfCheckStatus::Ok);
 }
 
 #[test]
-fn late_sends_matter_beside_short_times_only() {
-    let level = |service_ms: u64, lag_ms, cpu| {
+fn send_lag_is_evaluated_relative_to_service_time() {
+    let status = |service_ms: u64, lag_ms, cpu| {
         let mut late = result(SENT, cpu, Duration::from_millis(lag_ms));
         late.series[0].service_time = [service_ms * 1_000_000; 100].into_iter().collect();
-        self_check(&late, &plan(OPEN)).level
+        self_check(&late, &phase_config(OPEN)).status
     };
     let (idle, busy) = (Duration::ZERO, Duration::from_secs(10));
     for (service_ms, expected) in [
-        (30, Level::Invalid),
-        (750, Level::Suspect),
-        (2000, Level::Certified),
+        (30, SelfCheckStatus::Saturated),
+        (750, SelfCheckStatus::Degraded),
+        (2000, SelfCheckStatus::Ok),
     ] {
-        assert_eq!(level(service_ms, 25, idle), expected);
-        assert_eq!(level(service_ms, 25, busy), expected);
+        assert_eq!(status(service_ms, 25, idle), expected);
+        assert_eq!(status(service_ms, 25, busy), expected);
     }
 }
 
 #[test]
-fn only_many_requests_that_wait_hide_how_late_answers_are_read() {
-    let level = |waited, dropped| {
+fn cpu_check_applies_when_many_requests_wait_for_clients() {
+    let status = |waited, dropped| {
         let counters = [
-            (counter::INTENDED, 1000),
+            (counter::SCHEDULED, 1000),
             (counter::SENT, 1000 - dropped),
             (counter::LATE, waited),
             (counter::DROPPED, dropped),
         ];
         let mut busy = result(&counters, Duration::from_secs(10), Duration::ZERO);
         busy.series[0].service_time = [2_000_000_000; 100].into_iter().collect();
-        busy.shards[0].longest_wait = Duration::from_secs(1);
-        self_check(&busy, &plan(OPEN)).level
+        busy.shards[0].max_client_wait = Duration::from_secs(1);
+        self_check(&busy, &phase_config(OPEN)).status
     };
-    assert_eq!(level(1, 0), Level::Certified);
-    assert_eq!(level(500, 0), Level::Invalid);
+    assert_eq!(status(1, 0), SelfCheckStatus::Ok);
+    assert_eq!(status(500, 0), SelfCheckStatus::Saturated);
     // One dropped request in a thousand triggers a separate finding.
-    assert_eq!(level(0, 1), Level::Suspect);
+    assert_eq!(status(0, 1), SelfCheckStatus::Degraded);
 }
 
 #[test]
-fn a_common_request_is_not_hidden_by_a_slow_one() {
+fn slow_series_does_not_mask_send_lag() {
     let mut mixed = result(SENT, Duration::ZERO, Duration::from_millis(25));
     mixed.series[0].service_time = [26_000_000; 900].into_iter().collect();
     let mut slow = Series::empty("slow");
     slow.service_time = [2_000_000_000; 900].into_iter().collect();
     mixed.series.push(slow);
-    assert_eq!(self_check(&mixed, &plan(OPEN)).level, Level::Invalid);
+    assert_eq!(
+        self_check(&mixed, &phase_config(OPEN)).status,
+        SelfCheckStatus::Saturated
+    );
 }
 
 #[test]
-fn starving_and_dropping_are_named() {
+fn reports_feed_starvation_and_dropped_arrivals() {
     let counters = [
-        (counter::INTENDED, 1000),
+        (counter::SCHEDULED, 1000),
         (counter::SENT, 500),
         (counter::DROPPED, 500),
         (counter::FEED_STARVED, 100),
     ];
-    let verdict = self_check(
+    let check = self_check(
         &result(&counters, Duration::ZERO, Duration::ZERO),
-        &plan(OPEN),
+        &phase_config(OPEN),
     );
-    assert_eq!(verdict.level, Level::Invalid);
-    assert_eq!(codes(&verdict), ["feed-starved", "dropped"]);
+    assert_eq!(check.status, SelfCheckStatus::Saturated);
+    assert_eq!(codes(&check), ["feed-starved", "dropped"]);
 }
 
 #[test]
-fn an_outage_is_named_only_if_the_server_could_not_be_dialled() {
-    let counters = [(counter::INTENDED, 1000), (counter::DROPPED, 500)];
+fn blames_drops_on_outage_only_after_dial_failures() {
+    let counters = [(counter::SCHEDULED, 1000), (counter::DROPPED, 500)];
     let mut dropping = result(&counters, Duration::ZERO, Duration::ZERO);
-    for (error, said) in [
+    for (error, expected) in [
         ("connection/connection reset by peer", "add clients"),
         ("connection/connection refused", "unreachable"),
     ] {
         dropping.series[0].errors.insert(error.into(), 1);
-        let verdict = self_check(&dropping, &plan(OPEN));
-        assert!(verdict.findings[0].message.contains(said), "{error}");
+        let check = self_check(&dropping, &phase_config(OPEN));
+        assert!(check.findings[0].message.contains(expected), "{error}");
     }
 }
 
 #[test]
-fn a_longer_wait_is_no_advice_after_a_stop() {
-    let counters = [(counter::SENT, 1000), (counter::GIVEN_UP, 1)];
-    let mut given_up = result(&counters, Duration::ZERO, Duration::ZERO);
-    for (ended, is_advised) in [(Ended::Completed, true), (Ended::Interrupted, false)] {
-        given_up.ended = ended;
-        let findings = self_check(&given_up, &plan(Pace::Closed)).findings;
+fn does_not_suggest_drain_after_interrupt() {
+    let counters = [(counter::SENT, 1000), (counter::ABANDONED, 1)];
+    let mut abandoned = result(&counters, Duration::ZERO, Duration::ZERO);
+    for (end_reason, is_advised) in [
+        (EndReason::Completed, true),
+        (EndReason::Interrupted, false),
+    ] {
+        abandoned.end_reason = end_reason;
+        let findings = self_check(&abandoned, &phase_config(Pacing::ClosedLoop)).findings;
         let finding = findings.iter().find(|finding| finding.code == "given-up");
         assert_eq!(finding.unwrap().message.contains("--drain"), is_advised);
     }
 }
 
 #[test]
-fn failures_and_closed_loops_are_said() {
+fn reports_closed_loop_source_failure_and_no_success() {
     let mut failed = result(SENT, Duration::ZERO, Duration::ZERO);
     failed.series[0].succeeded = 0;
-    failed.ended = Ended::Failed(crate::request::SourceError {
+    failed.end_reason = EndReason::Failed(crate::request::SourceError {
         code: "trap".into(),
         message: "it trapped".into(),
     });
-    let verdict = self_check(&failed, &plan(Pace::Closed));
+    let check = self_check(&failed, &phase_config(Pacing::ClosedLoop));
     assert_eq!(
-        codes(&verdict),
+        codes(&check),
         ["closed-loop", "source-failed", "no-success"]
     );
-    assert_eq!(verdict.level, Level::Invalid);
+    assert_eq!(check.status, SelfCheckStatus::Saturated);
 }
 
 /// A phase in which `count` of 1000 requests waited for a stream.
@@ -203,7 +215,7 @@ fn with_stream_waits(count: usize, wait_ms: u64, service_ms: u64, watches: bool)
 }
 
 #[test]
-fn stream_wait_is_an_error_unless_a_slow_server_explains_it() {
+fn long_stream_wait_is_error_unless_server_is_slow() {
     for (count, wait_ms, service_ms, watches, expected) in [
         (0, 0, 10, true, None),
         (5, 10, 10, false, None),
@@ -214,7 +226,7 @@ fn stream_wait_is_an_error_unless_a_slow_server_explains_it() {
         (1, 2000, 5000, true, Some(Severity::Error)),
     ] {
         let result = with_stream_waits(count, wait_ms, service_ms, watches);
-        let findings = self_check(&result, &plan(OPEN)).findings;
+        let findings = self_check(&result, &phase_config(OPEN)).findings;
         let severity = findings.first().map(|finding| finding.severity);
         assert_eq!(severity, expected, "{count} waits of {wait_ms} ms");
     }
@@ -223,22 +235,22 @@ fn stream_wait_is_an_error_unless_a_slow_server_explains_it() {
 #[test]
 fn stream_wait_replaces_advice_to_add_clients() {
     let mut result = with_stream_waits(500, 2000, 50, false);
-    result.shards[0].longest_wait = Duration::from_secs(1);
+    result.shards[0].max_client_wait = Duration::from_secs(1);
     result.counters.insert(counter::DROPPED, 200);
-    let verdict = self_check(&result, &plan(OPEN));
-    assert_eq!(codes(&verdict), ["stream-wait", "dropped"]);
-    for finding in verdict.findings {
+    let check = self_check(&result, &phase_config(OPEN));
+    assert_eq!(codes(&check), ["stream-wait", "dropped"]);
+    for finding in check.findings {
         assert!(finding.message.contains("--conns"), "{finding:?}");
         assert!(!finding.message.contains("add clients"), "{finding:?}");
     }
 }
 
 #[test]
-fn stream_wait_excuses_neither_an_overloaded_server_nor_a_closed_loop() {
-    for (pace, min_ms, expected) in [
-        (OPEN, 40, Level::Invalid),
-        (OPEN, 2, Level::Suspect),
-        (Pace::Closed, 40, Level::Suspect),
+fn stream_wait_only_degrades_under_overload_or_closed_loop() {
+    for (pacing, min_ms, expected) in [
+        (OPEN, 40, SelfCheckStatus::Saturated),
+        (OPEN, 2, SelfCheckStatus::Degraded),
+        (Pacing::ClosedLoop, 40, SelfCheckStatus::Degraded),
     ] {
         let mut result = with_stream_waits(500, 2000, 50, false);
         result.series[0].service_time = [min_ms, 50, 50]
@@ -246,9 +258,9 @@ fn stream_wait_excuses_neither_an_overloaded_server_nor_a_closed_loop() {
             .into_iter()
             .collect();
         assert_eq!(
-            self_check(&result, &plan(pace)).level,
+            self_check(&result, &phase_config(pacing)).status,
             expected,
-            "{pace:?} {min_ms}"
+            "{pacing:?} {min_ms}"
         );
     }
 }

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn values_are_found_behind_tags_and_other_members() {
+fn finds_nested_cbor_values_after_tags_and_siblings() {
     // {"a": [1, 2], "b": {"c": "x"}}
     let value = b"\xd9\xd9\xf7\xa2\x41a\x82\x01\x02\x41b\xd9\xd9\xf7\xa1\x41c\x41x";
     assert_eq!(

@@ -11,7 +11,7 @@ fn member(text: &[u8]) -> Vec<u8> {
 }
 
 fn decode<'a>(frames: impl IntoIterator<Item = &'a [u8]>) -> Result<Vec<u8>, GzipError> {
-    let (mut gzip, mut decoded) = (Gzip::new(true, 0), Vec::new());
+    let (mut gzip, mut decoded) = (GzipDecoder::new(true, 0), Vec::new());
     for frame in frames {
         gzip.decode(frame, |text| {
             decoded.extend_from_slice(text);
@@ -26,9 +26,9 @@ fn decode<'a>(frames: impl IntoIterator<Item = &'a [u8]>) -> Result<Vec<u8>, Gzi
 #[test]
 fn decodes_members_split_at_any_byte() {
     let body = [member(b"first\n"), member(b""), member(b"third\n")].concat();
-    for at in 0..=body.len() {
-        let (head, tail) = body.split_at(at);
-        assert_eq!(decode([head, tail]).unwrap(), b"first\nthird\n", "{at}");
+    for offset in 0..=body.len() {
+        let (head, tail) = body.split_at(offset);
+        assert_eq!(decode([head, tail]).unwrap(), b"first\nthird\n", "{offset}");
     }
 }
 
@@ -65,20 +65,20 @@ fn detects_truncation_at_any_byte() {
 fn detects_corruption_in_any_member() {
     let good = member(b"some text\n");
     // The magic number, the type of the first deflate block, the checksum and the length.
-    for (at, bits) in [
+    for (offset, bits) in [
         (0, 0xff),
         (10, 0b110),
         (good.len() - 8, 1),
         (good.len() - 4, 1),
     ] {
         let mut bad = good.clone();
-        bad[at] = if at == 10 {
-            bad[at] | bits
+        bad[offset] = if offset == 10 {
+            bad[offset] | bits
         } else {
-            bad[at] ^ bits
+            bad[offset] ^ bits
         };
         for members in [[&bad[..], &good], [&good, &bad]] {
-            assert_eq!(decode(members), Err(GzipError::Corrupt), "{at}");
+            assert_eq!(decode(members), Err(GzipError::Corrupt), "{offset}");
         }
     }
 }
@@ -92,9 +92,9 @@ fn rejects_trailing_bytes() {
 }
 
 #[test]
-fn skips_text_that_is_not_needed() {
+fn skips_decoding_once_output_is_not_needed() {
     let body = member(&vec![b'x'; 10 << 20]);
-    let (mut gzip, mut read) = (Gzip::new(true, 0), 0);
+    let (mut gzip, mut read) = (GzipDecoder::new(true, 0), 0);
     for frame in body.chunks(5000) {
         let result = gzip.decode(frame, |text| {
             read += text.len();
@@ -110,6 +110,6 @@ fn skips_text_that_is_not_needed() {
 
 #[test]
 fn checks_magic_number_of_skipped_body() {
-    let result = Gzip::new(false, 0).decode(b"plain text", |_| true);
+    let result = GzipDecoder::new(false, 0).decode(b"plain text", |_| true);
     assert_eq!(result, Err(GzipError::Corrupt));
 }

@@ -103,13 +103,13 @@ impl Header {
         }
     }
 
-    pub(super) fn bytes(self) -> [u8; HEADER_BYTES] {
+    pub(super) fn to_bytes(self) -> [u8; HEADER_BYTES] {
         let [_, a, b, c] = (self.payload_bytes as u32).to_be_bytes();
         let [s0, s1, s2, s3] = self.stream.to_be_bytes();
         [a, b, c, self.kind, self.flags, s0, s1, s2, s3]
     }
 
-    pub(super) fn has(self, flag: u8) -> bool {
+    pub(super) fn has_flag(self, flag: u8) -> bool {
         self.flags & flag != 0
     }
 }
@@ -121,7 +121,7 @@ pub(super) fn put(out: &mut Vec<u8>, kind: u8, flags: u8, stream: u32, payload: 
         flags,
         stream,
     };
-    out.extend_from_slice(&header.bytes());
+    out.extend_from_slice(&header.to_bytes());
     out.extend_from_slice(payload);
 }
 

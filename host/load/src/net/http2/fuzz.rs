@@ -6,41 +6,41 @@ use bytes::Bytes;
 use http::{HeaderMap, Method, uri::Scheme};
 
 use super::{
-    Head, Origin,
-    hpack::Response,
-    machine::{Machine, Receiver, Step, StreamEnd, Violation},
+    Origin, RequestHead,
+    hpack::ResponseHead,
+    state_machine::{ProtocolViolation, ResponseHandler, StateMachine, Step, StreamEnd},
 };
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Told {
+struct StreamLog {
     status: Option<u16>,
     end: Option<StreamEnd>,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Witness(Rc<RefCell<Told>>);
+struct RecordingHandler(Rc<RefCell<StreamLog>>);
 
-impl Receiver for Witness {
-    fn head(&mut self, response: &Response<'_>) {
-        let mut told = self.0.borrow_mut();
+impl ResponseHandler for RecordingHandler {
+    fn head(&mut self, response: &ResponseHead<'_>) {
+        let mut log = self.0.borrow_mut();
         assert_eq!(
-            *told,
-            Told::default(),
+            *log,
+            StreamLog::default(),
             "headers must arrive first, and only once"
         );
-        told.status = Some(response.status);
+        log.status = Some(response.status);
         let _ = response.header("retry-after");
     }
 
-    fn data(&mut self, piece: &[u8]) -> Step {
-        let told = self.0.borrow();
-        assert!(told.status.is_some() && told.end.is_none() && !piece.is_empty());
+    fn data(&mut self, chunk: &[u8]) -> Step {
+        let log = self.0.borrow();
+        assert!(log.status.is_some() && log.end.is_none() && !chunk.is_empty());
         Step::More
     }
 
     fn end(self, end: StreamEnd) {
-        let before = self.0.borrow_mut().end.replace(end);
-        assert_eq!(before, None, "a stream must end only once");
+        let previous = self.0.borrow_mut().end.replace(end);
+        assert_eq!(previous, None, "a stream must end only once");
     }
 }
 
@@ -48,36 +48,36 @@ impl Receiver for Witness {
 /// size.
 pub fn receive(bytes: &[u8]) {
     if let Some((&size, bytes)) = bytes.split_first() {
-        let at_once = answers(bytes, bytes.len().max(1));
-        assert_eq!(at_once, answers(bytes, usize::from(size) + 1));
+        let at_once = run_client(bytes, bytes.len().max(1));
+        assert_eq!(at_once, run_client(bytes, usize::from(size) + 1));
     }
 }
 
-fn answers(bytes: &[u8], size: usize) -> (Vec<Told>, Result<(), Violation>) {
+fn run_client(bytes: &[u8], size: usize) -> (Vec<StreamLog>, Result<(), ProtocolViolation>) {
     let origin = Origin {
         scheme: Scheme::HTTPS,
         authority: http::uri::Authority::from_static("h"),
     };
-    let mut machine = Machine::new();
-    let witnesses: Vec<Witness> = [Method::GET, Method::HEAD, Method::POST]
+    let mut state_machine = StateMachine::new();
+    let handlers: Vec<RecordingHandler> = [Method::GET, Method::HEAD, Method::POST]
         .into_iter()
         .map(|method| {
-            let witness = Witness::default();
+            let handler = RecordingHandler::default();
             let body = match method {
                 Method::POST => Bytes::from_static(&[0; 100_000]),
                 _ => Bytes::new(),
             };
-            let head = Head::new(&origin, &method, &HeaderMap::new());
+            let head = RequestHead::new(&origin, &method, &HeaderMap::new());
             let expects_body = method != Method::HEAD;
-            machine.open(&head, b"/", body, expects_body, witness.clone());
-            witness
+            state_machine.open(&head, b"/", body, expects_body, handler.clone());
+            handler
         })
         .collect();
-    let result = bytes.chunks(size).try_for_each(|piece| {
-        let result = machine.receive(piece);
-        machine.written(machine.output().len());
+    let result = bytes.chunks(size).try_for_each(|chunk| {
+        let result = state_machine.receive(chunk);
+        state_machine.advance_output(state_machine.output().len());
         result
     });
-    let told = witnesses.iter().map(|witness| witness.0.borrow().clone());
-    (told.collect(), result)
+    let log = handlers.iter().map(|handler| handler.0.borrow().clone());
+    (log.collect(), result)
 }

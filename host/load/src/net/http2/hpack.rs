@@ -13,7 +13,7 @@ use crate::content_type;
 
 /// The static table (RFC 7541, appendix A). The entry at `i` has the index `i + 1`.
 #[rustfmt::skip]
-const STATIC: [(&str, &str); 61] = [
+const STATIC_TABLE: [(&str, &str); 61] = [
     (":authority", ""), (":method", "GET"), (":method", "POST"), (":path", "/"),
     (":path", "/index.html"), (":scheme", "http"), (":scheme", "https"), (":status", "200"),
     (":status", "204"), (":status", "206"), (":status", "304"), (":status", "400"),
@@ -43,16 +43,16 @@ const CONTENT_ENCODING: u32 = 26;
 const CONTENT_LENGTH: u32 = 28;
 const CONTENT_TYPE: u32 = 31;
 /// Huffman-encoded header names, for comparison without decoding.
-const CODED_CONTENT_ENCODING: &[u8] = &[
+const HUFFMAN_CONTENT_ENCODING: &[u8] = &[
     0x21, 0xea, 0x49, 0x6a, 0x4a, 0xc5, 0xa8, 0x87, 0x90, 0xd5, 0x4d,
 ];
-const CODED_CONTENT_LENGTH: &[u8] = &[0x21, 0xea, 0x49, 0x6a, 0x4a, 0xd4, 0x16, 0xa9, 0x93, 0x3f];
-const CODED_CONTENT_TYPE: &[u8] = &[0x21, 0xea, 0x49, 0x6a, 0x4a, 0xc9, 0xf5, 0x59, 0x7f];
+const HUFFMAN_CONTENT_LENGTH: &[u8] = &[0x21, 0xea, 0x49, 0x6a, 0x4a, 0xd4, 0x16, 0xa9, 0x93, 0x3f];
+const HUFFMAN_CONTENT_TYPE: &[u8] = &[0x21, 0xea, 0x49, 0x6a, 0x4a, 0xc9, 0xf5, 0x59, 0x7f];
 /// The common `content-type` values, Huffman-encoded, so that they need not be decoded for every response.
-const CODED_JSON: &[u8] = &[
+const HUFFMAN_JSON: &[u8] = &[
     0x1d, 0x75, 0xd0, 0x62, 0x0d, 0x26, 0x3d, 0x4c, 0x74, 0x41, 0xea,
 ];
-const CODED_PROTOBUF: &[u8] = &[
+const HUFFMAN_PROTOBUF: &[u8] = &[
     0x1d, 0x75, 0xd0, 0x62, 0x0d, 0x26, 0x3d, 0x4c, 0x77, 0xaa, 0x45, 0xfa, 0xdb, 0x19, 0x6c, 0xa8,
     0xa9, 0x2a, 0x17, 0xae, 0xc3, 0xa4, 0xf1, 0xdb, 0x2f,
 ];
@@ -63,12 +63,12 @@ pub(super) const NO_DYNAMIC_TABLE: u8 = 0x20;
 
 /// The pre-encoded headers that all requests of a template share.
 #[derive(Debug)]
-pub(crate) struct Head {
+pub(crate) struct RequestHead {
     before_path: Box<[u8]>,
     after_path: Box<[u8]>,
 }
 
-impl Head {
+impl RequestHead {
     pub(crate) fn new(origin: &Origin, method: &Method, headers: &HeaderMap) -> Self {
         let mut before_path = Vec::with_capacity(64);
         match method.as_str() {
@@ -88,7 +88,10 @@ impl Head {
             } else {
                 NOT_INDEXED
             };
-            match STATIC.iter().position(|entry| entry.0 == name.as_str()) {
+            match STATIC_TABLE
+                .iter()
+                .position(|entry| entry.0 == name.as_str())
+            {
                 Some(index) => {
                     put_literal(&mut after_path, kind, index as u32 + 1, value.as_bytes());
                 }
@@ -106,7 +109,7 @@ impl Head {
     }
 
     /// Returns a copy with the additional headers of one request.
-    pub(crate) fn with(&self, headers: &[(HeaderName, HeaderValue)]) -> Self {
+    pub(crate) fn with_headers(&self, headers: &[(HeaderName, HeaderValue)]) -> Self {
         let mut after_path = self.after_path.to_vec();
         for (name, value) in headers {
             after_path.push(NOT_INDEXED);
@@ -138,13 +141,13 @@ const NEVER_INDEXED: u8 = 0x10;
 
 /// Appends an integer with a prefix of `bits` bits (RFC 7541, section 5.1).
 fn put_integer(out: &mut Vec<u8>, pattern: u8, bits: u32, value: u32) {
-    let most = (1_u32 << bits) - 1;
-    if value < most {
+    let prefix_max = (1_u32 << bits) - 1;
+    if value < prefix_max {
         out.push(pattern | value as u8);
         return;
     }
-    out.push(pattern | most as u8);
-    let mut rest = value - most;
+    out.push(pattern | prefix_max as u8);
+    let mut rest = value - prefix_max;
     while rest >= 128 {
         out.push((rest & 0x7f) as u8 | 0x80);
         rest >>= 7;
@@ -177,43 +180,43 @@ fn decimal(mut number: usize, digits: &mut [u8; 20]) -> &[u8] {
 
 /// The header block is invalid, or needs the dynamic table, which this client's SETTINGS forbid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Malformed;
+pub(super) struct MalformedBlock;
 
 /// The headers that are needed from every response, and the encoded block with all headers.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Response<'a> {
+pub(crate) struct ResponseHead<'a> {
     pub(crate) status: u16,
     /// `content-length`.
-    pub(crate) announced_bytes: Option<u64>,
+    pub(crate) content_length: Option<u64>,
     /// `content-encoding` is `gzip`.
     pub(crate) is_gzip: bool,
-    content_type: Option<Text<'a>>,
+    content_type: Option<HeaderString<'a>>,
     block: &'a [u8],
 }
 
-impl<'a> Response<'a> {
-    pub(super) fn parse(block: &'a [u8]) -> Result<Self, Malformed> {
-        let mut fields = Fields::new(block)?;
+impl<'a> ResponseHead<'a> {
+    pub(super) fn parse(block: &'a [u8]) -> Result<Self, MalformedBlock> {
+        let mut fields = FieldReader::new(block)?;
         let Some(first) = fields.next()? else {
-            return Err(Malformed);
+            return Err(MalformedBlock);
         };
         let mut response = Self {
             status: first.status()?,
-            announced_bytes: None,
+            content_length: None,
             is_gzip: false,
             content_type: None,
             block,
         };
         while let Some(field) = fields.next()? {
             if field.is_content_length() {
-                let (length, _) = field.value.digits().ok_or(Malformed)?;
+                let (length, _) = field.value.parse_decimal().ok_or(MalformedBlock)?;
                 if response
-                    .announced_bytes
-                    .is_some_and(|known| known != length)
+                    .content_length
+                    .is_some_and(|previous| previous != length)
                 {
-                    return Err(Malformed);
+                    return Err(MalformedBlock);
                 }
-                response.announced_bytes = Some(length);
+                response.content_length = Some(length);
             } else if field.is_content_encoding() {
                 response.is_gzip = *field.value.decode()? == *b"gzip";
             } else if field.is_content_type() {
@@ -226,20 +229,24 @@ impl<'a> Response<'a> {
     /// The first `content-type`. Allocates only for unusual values.
     pub(crate) fn content_type(&self) -> Option<Cow<'a, [u8]>> {
         match self.content_type? {
-            Text::Coded(coded) if coded == CODED_JSON => Some(content_type::JSON.into()),
-            Text::Coded(coded) if coded == CODED_PROTOBUF => Some(content_type::PROTOBUF.into()),
+            HeaderString::Huffman(encoded) if encoded == HUFFMAN_JSON => {
+                Some(content_type::JSON.into())
+            }
+            HeaderString::Huffman(encoded) if encoded == HUFFMAN_PROTOBUF => {
+                Some(content_type::PROTOBUF.into())
+            }
             text => text.decode().ok(),
         }
     }
 
     /// The first value of a header, by its lower-case name.
     pub(crate) fn header(&self, name: &str) -> Option<Vec<u8>> {
-        let mut fields = Fields::new(self.block).ok()?;
+        let mut fields = FieldReader::new(self.block).ok()?;
         while let Ok(Some(field)) = fields.next() {
             if field
                 .name
                 .decode()
-                .is_ok_and(|known| *known == *name.as_bytes())
+                .is_ok_and(|field_name| *field_name == *name.as_bytes())
             {
                 return Some(field.value.decode().ok()?.into_owned());
             }
@@ -249,153 +256,155 @@ impl<'a> Response<'a> {
 }
 
 /// Validates trailers or an informational response, whose headers are not used.
-pub(super) fn check(block: &[u8]) -> Result<(), Malformed> {
-    let mut fields = Fields::new(block)?;
+pub(super) fn validate(block: &[u8]) -> Result<(), MalformedBlock> {
+    let mut fields = FieldReader::new(block)?;
     while fields.next()?.is_some() {}
     Ok(())
 }
 
 /// A string as encoded in the header block.
 #[derive(Clone, Copy, Debug)]
-enum Text<'a> {
+enum HeaderString<'a> {
     Static(u32, &'static str),
     Plain(&'a [u8]),
-    Coded(&'a [u8]),
+    Huffman(&'a [u8]),
 }
 
-impl<'a> Text<'a> {
-    fn decode(self) -> Result<Cow<'a, [u8]>, Malformed> {
+impl<'a> HeaderString<'a> {
+    fn decode(self) -> Result<Cow<'a, [u8]>, MalformedBlock> {
         match self {
             Self::Static(_, text) => Ok(Cow::Borrowed(text.as_bytes())),
             Self::Plain(text) => Ok(Cow::Borrowed(text)),
-            Self::Coded(coded) => huffman::decode(coded).map(Cow::Owned).ok_or(Malformed),
+            Self::Huffman(encoded) => huffman::decode(encoded)
+                .map(Cow::Owned)
+                .ok_or(MalformedBlock),
         }
     }
 }
 
-impl Text<'_> {
+impl HeaderString<'_> {
     /// Parses a number that consists only of decimal digits; also returns how many digits there are.
-    fn digits(self) -> Option<(u64, usize)> {
+    fn parse_decimal(self) -> Option<(u64, usize)> {
         let (mut number, mut count) = (0_u64, 0);
-        let mut take = |byte: u8| {
+        let mut push_digit = |byte: u8| {
             let digit = byte.is_ascii_digit().then(|| u64::from(byte - b'0'))?;
             number = number.checked_mul(10)?.checked_add(digit)?;
             count += 1;
             Some(())
         };
         match self {
-            Self::Static(_, text) => text.bytes().try_for_each(&mut take)?,
-            Self::Plain(text) => text.iter().copied().try_for_each(&mut take)?,
-            Self::Coded(coded) => huffman::each(coded, &mut take)?,
+            Self::Static(_, text) => text.bytes().try_for_each(&mut push_digit)?,
+            Self::Plain(text) => text.iter().copied().try_for_each(&mut push_digit)?,
+            Self::Huffman(encoded) => huffman::for_each_byte(encoded, &mut push_digit)?,
         }
         (count > 0).then_some((number, count))
     }
 }
 
 struct Field<'a> {
-    name: Text<'a>,
-    value: Text<'a>,
+    name: HeaderString<'a>,
+    value: HeaderString<'a>,
 }
 
 impl Field<'_> {
     /// Compares encoded names, so that other names need not be decoded.
     fn is_content_length(&self) -> bool {
         match self.name {
-            Text::Static(index, _) => index == CONTENT_LENGTH,
-            Text::Plain(name) => name == b"content-length",
-            Text::Coded(name) => name == CODED_CONTENT_LENGTH,
+            HeaderString::Static(index, _) => index == CONTENT_LENGTH,
+            HeaderString::Plain(name) => name == b"content-length",
+            HeaderString::Huffman(name) => name == HUFFMAN_CONTENT_LENGTH,
         }
     }
 
     fn is_content_encoding(&self) -> bool {
         match self.name {
-            Text::Static(index, _) => index == CONTENT_ENCODING,
-            Text::Plain(name) => name == b"content-encoding",
-            Text::Coded(name) => name == CODED_CONTENT_ENCODING,
+            HeaderString::Static(index, _) => index == CONTENT_ENCODING,
+            HeaderString::Plain(name) => name == b"content-encoding",
+            HeaderString::Huffman(name) => name == HUFFMAN_CONTENT_ENCODING,
         }
     }
 
     fn is_content_type(&self) -> bool {
         match self.name {
-            Text::Static(index, _) => index == CONTENT_TYPE,
-            Text::Plain(name) => name == b"content-type",
-            Text::Coded(name) => name == CODED_CONTENT_TYPE,
+            HeaderString::Static(index, _) => index == CONTENT_TYPE,
+            HeaderString::Plain(name) => name == b"content-type",
+            HeaderString::Huffman(name) => name == HUFFMAN_CONTENT_TYPE,
         }
     }
 
     /// The value of a `:status` field, which must have three digits.
-    fn status(&self) -> Result<u16, Malformed> {
+    fn status(&self) -> Result<u16, MalformedBlock> {
         let is_status = match self.name {
-            Text::Static(index, _) => (STATUS_FIRST..=STATUS_LAST).contains(&index),
+            HeaderString::Static(index, _) => (STATUS_FIRST..=STATUS_LAST).contains(&index),
             name => *name.decode()? == *b":status",
         };
-        match self.value.digits() {
+        match self.value.parse_decimal() {
             Some((status @ 100..=999, 3)) if is_status => Ok(status as u16),
-            _ => Err(Malformed),
+            _ => Err(MalformedBlock),
         }
     }
 }
 
 /// Reads a header block field by field.
-struct Fields<'a> {
+struct FieldReader<'a> {
     rest: &'a [u8],
 }
 
-impl<'a> Fields<'a> {
+impl<'a> FieldReader<'a> {
     /// Skips dynamic table size updates at the start of the block. Only size zero is allowed.
-    fn new(block: &'a [u8]) -> Result<Self, Malformed> {
+    fn new(block: &'a [u8]) -> Result<Self, MalformedBlock> {
         let mut fields = Self { rest: block };
         while let Some(first) = fields.rest.first() {
             if first & 0xe0 != 0x20 {
                 break;
             }
-            if fields.integer(5)? != 0 {
-                return Err(Malformed);
+            if fields.read_integer(5)? != 0 {
+                return Err(MalformedBlock);
             }
         }
         Ok(fields)
     }
 
-    fn next(&mut self) -> Result<Option<Field<'a>>, Malformed> {
+    fn next(&mut self) -> Result<Option<Field<'a>>, MalformedBlock> {
         let Some(&first) = self.rest.first() else {
             return Ok(None);
         };
         if first & 0x80 != 0 {
-            let index = self.integer(7)?;
-            let (name, value) = entry(index)?;
+            let index = self.read_integer(7)?;
+            let (name, value) = static_entry(index)?;
             return Ok(Some(Field {
-                name: Text::Static(index, name),
-                value: Text::Static(index, value),
+                name: HeaderString::Static(index, name),
+                value: HeaderString::Static(index, value),
             }));
         }
         // The three kinds of literals differ only in how they use the dynamic table.
         let bits = match first {
             _ if first & 0x40 != 0 => 6,
-            _ if first & 0x20 != 0 => return Err(Malformed),
+            _ if first & 0x20 != 0 => return Err(MalformedBlock),
             _ => 4,
         };
-        let index = self.integer(bits)?;
+        let index = self.read_integer(bits)?;
         let name = if index == 0 {
-            self.string()?
+            self.read_string()?
         } else {
-            Text::Static(index, entry(index)?.0)
+            HeaderString::Static(index, static_entry(index)?.0)
         };
-        let value = self.string()?;
+        let value = self.read_string()?;
         Ok(Some(Field { name, value }))
     }
 
-    fn integer(&mut self, bits: u32) -> Result<u32, Malformed> {
-        let most = (1_u32 << bits) - 1;
-        let (first, mut rest) = self.rest.split_first().ok_or(Malformed)?;
-        let mut value = u32::from(*first) & most;
-        if value == most {
+    fn read_integer(&mut self, bits: u32) -> Result<u32, MalformedBlock> {
+        let prefix_max = (1_u32 << bits) - 1;
+        let (first, mut rest) = self.rest.split_first().ok_or(MalformedBlock)?;
+        let mut value = u32::from(*first) & prefix_max;
+        if value == prefix_max {
             let mut shift = 0;
             loop {
-                let (byte, behind) = rest.split_first().ok_or(Malformed)?;
-                rest = behind;
+                let (byte, tail) = rest.split_first().ok_or(MalformedBlock)?;
+                rest = tail;
                 // No index or length is this large. Stop before the value overflows.
                 if shift > 21 {
-                    return Err(Malformed);
+                    return Err(MalformedBlock);
                 }
                 value += u32::from(byte & 0x7f) << shift;
                 shift += 7;
@@ -408,22 +417,22 @@ impl<'a> Fields<'a> {
         Ok(value)
     }
 
-    fn string(&mut self) -> Result<Text<'a>, Malformed> {
-        let is_coded = self.rest.first().is_some_and(|first| first & 0x80 != 0);
-        let bytes = self.integer(7)? as usize;
-        let (text, rest) = self.rest.split_at_checked(bytes).ok_or(Malformed)?;
+    fn read_string(&mut self) -> Result<HeaderString<'a>, MalformedBlock> {
+        let is_huffman = self.rest.first().is_some_and(|first| first & 0x80 != 0);
+        let bytes = self.read_integer(7)? as usize;
+        let (text, rest) = self.rest.split_at_checked(bytes).ok_or(MalformedBlock)?;
         self.rest = rest;
-        Ok(if is_coded {
-            Text::Coded(text)
+        Ok(if is_huffman {
+            HeaderString::Huffman(text)
         } else {
-            Text::Plain(text)
+            HeaderString::Plain(text)
         })
     }
 }
 
-fn entry(index: u32) -> Result<(&'static str, &'static str), Malformed> {
-    let position = (index as usize).checked_sub(1).ok_or(Malformed)?;
-    STATIC.get(position).copied().ok_or(Malformed)
+fn static_entry(index: u32) -> Result<(&'static str, &'static str), MalformedBlock> {
+    let position = (index as usize).checked_sub(1).ok_or(MalformedBlock)?;
+    STATIC_TABLE.get(position).copied().ok_or(MalformedBlock)
 }
 
 #[cfg(test)]

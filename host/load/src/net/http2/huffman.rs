@@ -4,12 +4,12 @@
 
 const SYMBOLS: usize = 257;
 /// Codes have 5 to 30 bits.
-const LONGEST: usize = 30;
+const MAX_CODE_BITS: usize = 30;
 /// The end-of-string symbol, which a valid string never contains.
 const EOS: u16 = 256;
 
 #[rustfmt::skip]
-const LENGTHS: [u8; SYMBOLS] = [
+const CODE_LENGTHS: [u8; SYMBOLS] = [
     13, 23, 28, 28, 28, 28, 28, 28, 28, 24, 30, 28, 28, 30, 28, 28,
     28, 28, 28, 28, 28, 28, 30, 28, 28, 28, 28, 28, 28, 28, 28, 28,
     6, 10, 10, 12, 13, 6, 8, 11, 10, 10, 8, 11, 8, 6, 6, 6,
@@ -30,46 +30,46 @@ const LENGTHS: [u8; SYMBOLS] = [
 ];
 
 /// For each code length: the first code, the number of codes, and the position of their symbols.
-struct Code {
-    first: [u32; LONGEST + 1],
-    count: [u32; LONGEST + 1],
-    start: [usize; LONGEST + 1],
+struct DecodeTable {
+    first: [u32; MAX_CODE_BITS + 1],
+    count: [u32; MAX_CODE_BITS + 1],
+    start: [usize; MAX_CODE_BITS + 1],
     symbols: [u16; SYMBOLS],
 }
 
-static CODE: Code = code();
+static DECODE_TABLE: DecodeTable = build_table();
 
-const fn code() -> Code {
-    let mut code = Code {
-        first: [0; LONGEST + 1],
-        count: [0; LONGEST + 1],
-        start: [0; LONGEST + 1],
+const fn build_table() -> DecodeTable {
+    let mut table = DecodeTable {
+        first: [0; MAX_CODE_BITS + 1],
+        count: [0; MAX_CODE_BITS + 1],
+        start: [0; MAX_CODE_BITS + 1],
         symbols: [0; SYMBOLS],
     };
-    let (mut next, mut known, mut length) = (0, 0, 1);
-    while length <= LONGEST {
+    let (mut next, mut position, mut length) = (0, 0, 1);
+    while length <= MAX_CODE_BITS {
         next <<= 1;
-        code.first[length] = next;
-        code.start[length] = known;
+        table.first[length] = next;
+        table.start[length] = position;
         let mut symbol = 0;
         while symbol < SYMBOLS {
-            if LENGTHS[symbol] as usize == length {
-                code.symbols[known] = symbol as u16;
-                code.count[length] += 1;
-                known += 1;
+            if CODE_LENGTHS[symbol] as usize == length {
+                table.symbols[position] = symbol as u16;
+                table.count[length] += 1;
+                position += 1;
                 next += 1;
             }
             symbol += 1;
         }
         length += 1;
     }
-    code
+    table
 }
 
 /// Returns `None` if the encoding is invalid.
-pub(super) fn decode(coded: &[u8]) -> Option<Vec<u8>> {
-    let mut out = Vec::with_capacity(coded.len() * 8 / 5);
-    each(coded, |byte| {
+pub(super) fn decode(encoded: &[u8]) -> Option<Vec<u8>> {
+    let mut out = Vec::with_capacity(encoded.len() * 8 / 5);
+    for_each_byte(encoded, |byte| {
         out.push(byte);
         Some(())
     })?;
@@ -77,22 +77,22 @@ pub(super) fn decode(coded: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// Calls `emit` with each decoded byte. Returns `None` if the encoding is invalid, or if `emit` returns `None`.
-pub(super) fn each(coded: &[u8], mut take: impl FnMut(u8) -> Option<()>) -> Option<()> {
+pub(super) fn for_each_byte(encoded: &[u8], mut emit: impl FnMut(u8) -> Option<()>) -> Option<()> {
     // The bits of the current code read so far, and how many there are.
     let (mut bits, mut length) = (0_u32, 0_usize);
-    for byte in coded {
+    for byte in encoded {
         for shift in (0..8).rev() {
             bits = (bits << 1) | u32::from((byte >> shift) & 1);
             length += 1;
-            let behind_first = bits.wrapping_sub(*CODE.first.get(length)?);
-            if behind_first < *CODE.count.get(length)? {
-                let symbol = *CODE
+            let offset = bits.wrapping_sub(*DECODE_TABLE.first.get(length)?);
+            if offset < *DECODE_TABLE.count.get(length)? {
+                let symbol = *DECODE_TABLE
                     .symbols
-                    .get(CODE.start.get(length)? + behind_first as usize)?;
+                    .get(DECODE_TABLE.start.get(length)? + offset as usize)?;
                 if symbol == EOS {
                     return None;
                 }
-                take(symbol as u8)?;
+                emit(symbol as u8)?;
                 (bits, length) = (0, 0);
             }
         }

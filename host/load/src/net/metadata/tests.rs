@@ -1,26 +1,26 @@
 use super::*;
 
-fn find(field: Field, content_type: &str, body: &[u8]) -> Option<String> {
-    let mut found = [1, 5, body.len()].map(|piece| {
-        let mut metadata = Metadata::new(field, content_type.as_bytes());
-        body.chunks(piece.max(1))
-            .for_each(|part| metadata.take(part));
-        metadata.text(field)
+fn find(field: MetadataField, content_type: &str, body: &[u8]) -> Option<String> {
+    let mut results = [1, 5, body.len()].map(|chunk_size| {
+        let mut metadata = MetadataScanner::new(field, content_type.as_bytes());
+        body.chunks(chunk_size.max(1))
+            .for_each(|part| metadata.consume(part));
+        metadata.value(field)
     });
-    found.sort();
+    results.sort();
     assert_eq!(
-        found[0], found[2],
+        results[0], results[2],
         "the result must not depend on the chunk size"
     );
-    found[0].take()
+    results[0].take()
 }
 
 fn token(content_type: &str, page: &[u8]) -> Option<String> {
-    find(Field::Continue, content_type, page)
+    find(MetadataField::Continue, content_type, page)
 }
 
 #[test]
-fn every_format_has_its_token() {
+fn finds_continue_token_in_every_format() {
     let long = "x".repeat(2 << 20);
     // Lists of custom kinds have their metadata last.
     let json = format!(r#"{{"items":[{{"data":"{long}"}}],"metadata":{{"continue":"abc"}}}}"#);
@@ -45,7 +45,7 @@ fn every_format_has_its_token() {
 }
 
 #[test]
-fn every_format_has_the_version_of_an_object() {
+fn finds_resource_version_in_every_format() {
     let json = br#"{"kind":"Pod","metadata":{"name":"a","resourceVersion":"812"}}"#;
     let yaml = b"kind: Pod\nmetadata:\n  name: a\n  resourceVersion: \"812\"\n";
     // A truncated object with a name, a resource version and a generation.
@@ -58,13 +58,13 @@ fn every_format_has_the_version_of_an_object() {
         ("application/vnd.kubernetes.protobuf", &protobuf),
         ("application/cbor", cbor),
     ] {
-        let found = find(Field::ResourceVersion, content_type, body);
+        let found = find(MetadataField::ResourceVersion, content_type, body);
         assert_eq!(found.as_deref(), Some("812"), "{content_type}");
     }
     // The response to a DELETE is a Status.
     let status = br#"{"kind":"Status","metadata":{},"status":"Success"}"#;
     assert_eq!(
-        find(Field::ResourceVersion, "application/json", status),
+        find(MetadataField::ResourceVersion, "application/json", status),
         None
     );
 }

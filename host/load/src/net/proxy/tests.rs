@@ -3,15 +3,15 @@ use tokio::net::TcpListener;
 use super::*;
 
 /// Acts as a SOCKS5 proxy that requires a password; returns the client's request.
-async fn play(listener: TcpListener, reply: u8) -> Vec<u8> {
+async fn mock_socks5_proxy(listener: TcpListener, reply: u8) -> Vec<u8> {
     let (mut stream, _) = listener.accept().await.unwrap();
-    let mut hello = [0; 4];
-    stream.read_exact(&mut hello).await.unwrap();
-    assert_eq!(hello, [5, 2, 0, 2]);
+    let mut greeting = [0; 4];
+    stream.read_exact(&mut greeting).await.unwrap();
+    assert_eq!(greeting, [5, 2, 0, 2]);
     stream.write_all(&[5, 2]).await.unwrap();
-    let mut proof = [0; 8];
-    stream.read_exact(&mut proof).await.unwrap();
-    assert_eq!(&proof, b"\x01\x02me\x03key");
+    let mut auth_request = [0; 8];
+    stream.read_exact(&mut auth_request).await.unwrap();
+    assert_eq!(&auth_request, b"\x01\x02me\x03key");
     stream.write_all(&[1, 0]).await.unwrap();
     let mut request = vec![0; 5 + 11 + 2];
     stream.read_exact(&mut request).await.unwrap();
@@ -23,7 +23,7 @@ async fn play(listener: TcpListener, reply: u8) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn a_socks_proxy_gets_the_name() {
+async fn socks5_authenticates_and_sends_unresolved_host_name() {
     for (reply, expected) in [
         (0, ""),
         (2, "the proxy does not allow connections to this server"),
@@ -37,8 +37,11 @@ async fn a_socks_proxy_gets_the_name() {
             },
         };
         assert!(!format!("{proxy:?}").contains("key"));
-        let (asked, tunnel) = tokio::join!(play(listener, reply), proxy.dial("api.example", 443));
-        assert_eq!(asked, b"\x05\x01\x00\x03\x0bapi.example\x01\xbb");
+        let (request, tunnel) = tokio::join!(
+            mock_socks5_proxy(listener, reply),
+            proxy.dial("api.example", 443)
+        );
+        assert_eq!(request, b"\x05\x01\x00\x03\x0bapi.example\x01\xbb");
         match tunnel {
             // The bytes after the proxy's reply come from the server.
             Ok(mut stream) => assert_eq!(stream.read_u8().await.unwrap(), b'!'),

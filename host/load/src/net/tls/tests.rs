@@ -14,7 +14,7 @@ use super::*;
 
 /// A client, paired with a buffered rustls server.
 struct Pair {
-    client: Tls,
+    client: TlsSession,
     server: ServerConnection,
     /// The data that the client has received.
     data: Vec<u8>,
@@ -23,41 +23,41 @@ struct Pair {
 impl Pair {
     /// The server's certificate is for `localhost`.
     fn new(version: &'static SupportedProtocolVersion, name: &'static str) -> Self {
-        let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
+        let certified_key = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
         let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let key = PrivateKeyDer::Pkcs8(made.signing_key.serialize_der().into());
+        let key = PrivateKeyDer::Pkcs8(certified_key.signing_key.serialize_der().into());
         let server = ServerConfig::builder_with_provider(Arc::clone(&provider));
         let server = server.with_protocol_versions(&[version]).unwrap();
         let server = server.with_no_client_auth();
-        let server = server.with_single_cert(vec![made.cert.der().clone()], key);
+        let server = server.with_single_cert(vec![certified_key.cert.der().clone()], key);
         let mut server = ServerConnection::new(Arc::new(server.unwrap())).unwrap();
         server.set_buffer_limit(None);
         let mut roots = RootCertStore::empty();
-        roots.add(made.cert.der().clone()).unwrap();
+        roots.add(certified_key.cert.der().clone()).unwrap();
         let client = ClientConfig::builder_with_provider(provider);
         let client = client.with_safe_default_protocol_versions().unwrap();
-        let settings = plan::Tls {
+        let settings = config::TlsConfig {
             config: Arc::new(client.with_root_certificates(roots).with_no_client_auth()),
             server_name: name.try_into().unwrap(),
             is_verified: true,
         };
         Self {
-            client: Tls::new(&settings).unwrap(),
+            client: TlsSession::new(&settings).unwrap(),
             server,
             data: Vec::new(),
         }
     }
 
-    fn shake_hands(&mut self, piece_bytes: usize) -> io::Result<()> {
+    fn handshake(&mut self, chunk_size: usize) -> io::Result<()> {
         while self.client.is_handshaking() || self.server.is_handshaking() {
-            self.tell_server().unwrap();
-            self.tell_client(piece_bytes)?;
+            self.flush_to_server().unwrap();
+            self.flush_to_client(chunk_size)?;
         }
         Ok(())
     }
 
     /// Returns the data that the server has received.
-    fn tell_server(&mut self) -> Result<Vec<u8>, rustls::Error> {
+    fn flush_to_server(&mut self) -> Result<Vec<u8>, rustls::Error> {
         let output = std::mem::take(&mut self.client.output);
         let (mut records, mut data) = (output.as_slice(), Vec::new());
         while !records.is_empty() {
@@ -69,7 +69,7 @@ impl Pair {
         Ok(data)
     }
 
-    fn of_server(&mut self) -> Vec<u8> {
+    fn take_server_records(&mut self) -> Vec<u8> {
         let mut records = Vec::new();
         while self.server.wants_write() {
             self.server.write_tls(&mut records).unwrap();
@@ -77,76 +77,76 @@ impl Pair {
         records
     }
 
-    fn tell_client(&mut self, piece_bytes: usize) -> io::Result<()> {
-        let records = self.of_server();
-        let mut pieces = records.chunks(piece_bytes);
-        pieces.try_for_each(|piece| self.receive(piece))
+    fn flush_to_client(&mut self, chunk_size: usize) -> io::Result<()> {
+        let records = self.take_server_records();
+        let mut chunks = records.chunks(chunk_size);
+        chunks.try_for_each(|chunk| self.receive(chunk))
     }
 
-    fn receive(&mut self, piece: &[u8]) -> io::Result<()> {
-        let mut records = [&self.client.rest, piece].concat();
-        let mut take = |data: &[u8]| self.data.extend_from_slice(data);
-        self.client.receive(&mut records, &mut take)
+    fn receive(&mut self, chunk: &[u8]) -> io::Result<()> {
+        let mut records = [&self.client.pending, chunk].concat();
+        let mut on_data = |data: &[u8]| self.data.extend_from_slice(data);
+        self.client.receive(&mut records, &mut on_data)
     }
 }
 
-fn text(bytes: usize) -> Vec<u8> {
-    (0..bytes).map(|at| (at % 251) as u8).collect()
+fn payload(bytes: usize) -> Vec<u8> {
+    (0..bytes).map(|index| (index % 251) as u8).collect()
 }
 
 #[test]
-fn data_arrives_whole_however_records_are_cut() {
+fn reassembles_fragmented_tls_records() {
     for version in [&TLS12, &TLS13] {
-        for piece_bytes in [1, 5, 1000, 16_406, 1 << 20] {
+        for chunk_size in [1, 5, 1000, 16_406, 1 << 20] {
             let mut pair = Pair::new(version, "localhost");
-            pair.shake_hands(piece_bytes).unwrap();
-            pair.server.writer().write_all(&text(40_000)).unwrap();
+            pair.handshake(chunk_size).unwrap();
+            pair.server.writer().write_all(&payload(40_000)).unwrap();
             pair.server.send_close_notify();
-            pair.tell_client(piece_bytes).unwrap();
-            assert_eq!(pair.data, text(40_000));
+            pair.flush_to_client(chunk_size).unwrap();
+            assert_eq!(pair.data, payload(40_000));
             assert!(pair.client.is_closed);
-            pair.client.send(&text(200_000)).unwrap();
+            pair.client.send(&payload(200_000)).unwrap();
             pair.client.close().unwrap();
-            assert_eq!(pair.tell_server().unwrap(), text(200_000));
+            assert_eq!(pair.flush_to_server().unwrap(), payload(200_000));
             assert_eq!(pair.server.reader().read(&mut [0]).unwrap(), 0);
         }
     }
 }
 
 #[test]
-fn the_client_sends_in_the_middle_of_a_record_and_after_new_keys() {
+fn sends_during_partial_record_and_after_key_update() {
     let mut pair = Pair::new(&TLS13, "localhost");
-    pair.shake_hands(100).unwrap();
+    pair.handshake(100).unwrap();
     pair.server.refresh_traffic_keys().unwrap();
-    pair.server.writer().write_all(&text(300)).unwrap();
-    for byte in pair.of_server() {
+    pair.server.writer().write_all(&payload(300)).unwrap();
+    for byte in pair.take_server_records() {
         pair.receive(&[byte]).unwrap();
         pair.client.send(b"request").unwrap();
-        assert_eq!(pair.tell_server().unwrap(), b"request");
+        assert_eq!(pair.flush_to_server().unwrap(), b"request");
     }
-    assert_eq!(pair.data, text(300));
+    assert_eq!(pair.data, payload(300));
 }
 
 #[test]
-fn a_changed_record_ends_the_connection_after_the_data_before_it() {
+fn tampered_record_fails_after_delivering_earlier_data() {
     let mut pair = Pair::new(&TLS13, "localhost");
-    pair.shake_hands(100).unwrap();
+    pair.handshake(100).unwrap();
     pair.server.writer().write_all(b"first").unwrap();
     pair.server.writer().write_all(b"second").unwrap();
-    let mut records = pair.of_server();
+    let mut records = pair.take_server_records();
     *records.last_mut().unwrap() ^= 1;
     pair.receive(&records).unwrap_err();
     assert_eq!(pair.data, b"first");
     pair.client.send(b"more").unwrap_err();
     let alert = rustls::Error::AlertReceived(AlertDescription::BadRecordMac);
-    assert_eq!(pair.tell_server(), Err(alert));
+    assert_eq!(pair.flush_to_server(), Err(alert));
 }
 
 #[test]
-fn a_certificate_for_another_name_is_refused_with_an_alert() {
+fn rejects_certificate_name_mismatch_with_alert() {
     let mut pair = Pair::new(&TLS13, "elsewhere");
-    let error = pair.shake_hands(1 << 20).unwrap_err().to_string();
+    let error = pair.handshake(1 << 20).unwrap_err().to_string();
     assert!(error.contains("invalid peer certificate"), "{error}");
     let alert = rustls::Error::AlertReceived(AlertDescription::BadCertificate);
-    assert_eq!(pair.tell_server(), Err(alert));
+    assert_eq!(pair.flush_to_server(), Err(alert));
 }

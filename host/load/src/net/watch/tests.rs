@@ -6,32 +6,32 @@ const PLAIN_BOOKMARK: &str =
     r#"{"type":"BOOKMARK","object":{"kind":"Pod","metadata":{"resourceVersion":"9"}}}"#;
 const GONE: &str = r#"{"type":"ERROR","object":{"kind":"Status","code":410,"reason":"Expired"}}"#;
 
-fn scan(content_type: &[u8], bytes: &[u8], piece: usize) -> WatchScanner {
+fn scan(content_type: &[u8], bytes: &[u8], chunk_size: usize) -> WatchScanner {
     let mut scanner = WatchScanner::new(content_type, true);
-    for part in bytes.chunks(piece) {
-        scanner.take(part);
+    for part in bytes.chunks(chunk_size) {
+        scanner.consume(part);
     }
     scanner
 }
 
 #[test]
-fn the_type_may_come_last() {
+fn detects_event_type_when_it_is_the_last_key() {
     let bookmark = r#"{"object":{"metadata":{"annotations":{"k8s.io/initial-events-end":"true"},"name":"a-name-that-fills-the-head"}},"type":"BOOKMARK"}"#;
     let added = r#"{"object":{"metadata":{"annotations":{"k8s.io/initial-events-end":"true"},"name":"a-name-that-fills-the-head"}},"type":"ADDED"}"#;
     let gone = r#"{"object":{"kind":"Status","code":410,"reason":"Expired"},"type":"ERROR"}"#;
-    for piece in [1, 7, 4096] {
-        let scanner = scan(b"", format!("{added}\n").as_bytes(), piece);
+    for chunk_size in [1, 7, 4096] {
+        let scanner = scan(b"", format!("{added}\n").as_bytes(), chunk_size);
         assert!(!scanner.is_initial_end());
-        let scanner = scan(b"", format!("{added}\n{bookmark}\n").as_bytes(), piece);
+        let scanner = scan(b"", format!("{added}\n{bookmark}\n").as_bytes(), chunk_size);
         assert!(scanner.is_initial_end());
         assert_eq!(scanner.events, 2);
-        let scanner = scan(b"", format!("{gone}\n").as_bytes(), piece);
+        let scanner = scan(b"", format!("{gone}\n").as_bytes(), chunk_size);
         assert_eq!(scanner.error_status(), Some(410));
     }
 }
 
 #[test]
-fn the_version_of_each_object_is_read() {
+fn extracts_resource_version_from_each_event() {
     let object = [field(1, b"a"), field(6, b"812")].concat();
     let cbor = b"\xa2\x46object\xa1\x48metadata\xa1\x4fresourceVersion\x43812\x44type\x45ADDED";
     let custom = r#"{"type":"ADDED","object":{"metadata":{"annotations":{"a":"{\"resourceVersion\":\"1\"}"},"resourceVersion":"812"}}}"#;
@@ -44,8 +44,8 @@ fn the_version_of_each_object_is_read() {
         ("application/cbor-seq", cbor.to_vec()),
     ] {
         let events = [event.as_slice(), &event].concat();
-        for piece in 1..events.len() {
-            let mut scanner = scan(content_type.as_bytes(), &events, piece);
+        for chunk_size in 1..events.len() {
+            let mut scanner = scan(content_type.as_bytes(), &events, chunk_size);
             let versions: Vec<u64> = scanner.take_versions().collect();
             assert_eq!(versions, [812, 812], "{content_type}");
         }
@@ -56,19 +56,19 @@ fn the_version_of_each_object_is_read() {
 }
 
 #[test]
-fn lines_are_found_however_they_are_split() {
+fn counts_json_events_across_chunk_boundaries() {
     let text = format!("{ADDED}\n{ADDED}\n{PLAIN_BOOKMARK}\n{BOOKMARK}\n");
-    for piece in 1..text.len() {
-        let scanner = scan(b"", text.as_bytes(), piece);
-        assert_eq!(scanner.events, 4, "chunks of {piece}");
-        assert!(scanner.is_initial_end(), "chunks of {piece}");
+    for chunk_size in 1..text.len() {
+        let scanner = scan(b"", text.as_bytes(), chunk_size);
+        assert_eq!(scanner.events, 4, "chunks of {chunk_size}");
+        assert!(scanner.is_initial_end(), "chunks of {chunk_size}");
     }
     let without = format!("{ADDED}\n{PLAIN_BOOKMARK}\n");
     assert!(!scan(b"", without.as_bytes(), 7).is_initial_end());
 }
 
 #[test]
-fn an_error_event_is_its_status() {
+fn extracts_status_code_from_error_event() {
     let text = format!("{ADDED}\n{GONE}\n");
     let scanner = scan(b"", text.as_bytes(), 5);
     assert_eq!(scanner.error_status(), Some(410));
@@ -92,7 +92,7 @@ fn frame(event_type: &str, object: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn cbor_events_are_read_in_any_order_of_their_members() {
+fn parses_cbor_events_with_any_key_order() {
     let end = b"\xa1\x48metadata\xa1\x4bannotations\xa1\x58\x19k8s.io/initial-events-end\x44true";
     let added = [
         b"\xd9\xd9\xf7\xa2\x46object\xd9\xd9\xf7".as_slice(),
@@ -107,8 +107,8 @@ fn cbor_events_are_read_in_any_order_of_their_members() {
     .concat();
     let gone = b"\xa2\x44type\x45ERROR\x46object\xa1\x44code\x19\x01\x9a";
     let stream = [added.as_slice(), &bookmark, gone].concat();
-    for piece in 1..stream.len() {
-        let scanner = scan(b"application/cbor-seq", &stream, piece);
+    for chunk_size in 1..stream.len() {
+        let scanner = scan(b"application/cbor-seq", &stream, chunk_size);
         assert_eq!((scanner.events, scanner.error_status()), (3, Some(410)));
         assert!(scanner.is_initial_end());
     }
@@ -116,7 +116,7 @@ fn cbor_events_are_read_in_any_order_of_their_members() {
 }
 
 #[test]
-fn protobuf_frames_are_read() {
+fn parses_protobuf_watch_frames() {
     let content_type = b"application/vnd.kubernetes.protobuf;stream=watch";
     let status = [field(2, b"Failure"), vec![6 << 3, 0x9a, 0x03]].concat();
     let stream = [
@@ -125,8 +125,8 @@ fn protobuf_frames_are_read() {
         frame("ERROR", &status),
     ]
     .concat();
-    for piece in 1..stream.len() {
-        let scanner = scan(content_type, &stream, piece);
+    for chunk_size in 1..stream.len() {
+        let scanner = scan(content_type, &stream, chunk_size);
         assert_eq!(scanner.events, 3);
         assert!(scanner.is_initial_end());
         assert_eq!(scanner.error_status(), Some(410));

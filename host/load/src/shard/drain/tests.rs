@@ -4,36 +4,39 @@ const fn seconds(count: u64) -> Duration {
     Duration::from_secs(count)
 }
 
-fn draining(longest: Option<Duration>, planned: Option<Duration>) -> (Draining, Instant) {
+fn drain_period(timeout: Option<Duration>, planned: Option<Duration>) -> (DrainPeriod, Instant) {
     let start = Instant::now();
-    let draining = Draining {
-        longest,
+    let drain = DrainPeriod {
+        timeout,
         planned_end: planned.map(|planned| start + planned),
         end: None,
     };
-    (draining, start)
+    (drain, start)
 }
 
 #[test]
-fn the_rest_of_the_duration_is_waited_for_only_if_nothing_cut_it_short() {
-    let (mut wait, start) = draining(Some(seconds(10)), Some(seconds(60)));
-    wait.begin(start + seconds(50));
-    assert_eq!(wait.end(), Some(start + seconds(70)));
-    assert!(wait.holds_watches(start + seconds(59)));
-    wait.cut_short(start + seconds(51));
-    assert_eq!(wait.end(), Some(start + seconds(61)));
-    assert!(!wait.holds_watches(start + seconds(61)));
+fn drain_starts_at_planned_end_unless_phase_ends_early() {
+    let (mut drain, start) = drain_period(Some(seconds(10)), Some(seconds(60)));
+    drain.start(start + seconds(50));
+    assert_eq!(drain.end(), Some(start + seconds(70)));
+    assert!(drain.holds_watches(start + seconds(59)));
+    drain.start_early(start + seconds(51));
+    assert_eq!(drain.end(), Some(start + seconds(61)));
+    assert!(!drain.holds_watches(start + seconds(61)));
     // A later change never extends the drain period.
-    wait.cut_short(start + seconds(55));
-    assert_eq!(wait.end(), Some(start + seconds(61)));
+    drain.start_early(start + seconds(55));
+    assert_eq!(drain.end(), Some(start + seconds(61)));
 }
 
 #[test]
-fn only_a_stop_ends_a_wait_without_a_limit() {
-    let (mut wait, start) = draining(None, None);
-    wait.begin(start);
-    wait.cut_short(start);
-    assert_eq!(wait.end(), None);
-    wait.hurry(start + seconds(5));
-    assert_eq!(wait.end(), Some(start + seconds(5) + AFTER_STOP));
+fn unlimited_drain_ends_only_after_interrupt() {
+    let (mut drain, start) = drain_period(None, None);
+    drain.start(start);
+    drain.start_early(start);
+    assert_eq!(drain.end(), None);
+    drain.interrupt(start + seconds(5));
+    assert_eq!(
+        drain.end(),
+        Some(start + seconds(5) + INTERRUPT_GRACE_PERIOD)
+    );
 }

@@ -1,15 +1,15 @@
 use super::*;
 use crate::{
     request::{Batch, Template},
-    test_source::{Fixed, template},
+    test_source::{FixedSource, template},
 };
 
-struct Scripted(
+struct ScriptedSource(
     Vec<Template>,
     Box<dyn FnMut(u32) -> Result<Batch, SourceError>>,
 );
 
-impl Source for Scripted {
+impl Source for ScriptedSource {
     fn templates(&self) -> &[Template] {
         &self.0
     }
@@ -20,14 +20,14 @@ impl Source for Scripted {
 
 fn scripted(next: impl FnMut(u32) -> Result<Batch, SourceError> + 'static) -> Feed {
     Feed::new(
-        Box::new(Scripted(vec![template("a")], Box::new(next))),
+        Box::new(ScriptedSource(vec![template("a")], Box::new(next))),
         "",
         u64::MAX,
     )
 }
 
 #[test]
-fn paths_and_bodies_are_cut_from_the_arena() {
+fn slices_paths_and_bodies_from_arena() {
     let mut feed = scripted(|_| {
         Ok(Batch {
             count: 2,
@@ -40,20 +40,20 @@ fn paths_and_bodies_are_cut_from_the_arena() {
         })
     });
     feed.refill().unwrap();
-    let first = feed.take().unwrap();
+    let first = feed.pop().unwrap();
     assert_eq!(first.overrides.path.unwrap().as_str(), "/x");
     assert_eq!(
         (&first.overrides.body.unwrap()[..], first.tag),
         (&b"ABC"[..], 7)
     );
-    let second = feed.take().unwrap();
+    let second = feed.pop().unwrap();
     assert!(second.overrides.path.is_none());
     assert_eq!(&second.overrides.body.unwrap()[..], b"D");
-    assert!(feed.is_over());
+    assert!(feed.is_exhausted());
 }
 
 #[test]
-fn large_bodies_are_not_hoarded() {
+fn limits_prefetched_bytes() {
     let mut feed = scripted(|_| {
         Ok(Batch {
             count: 1,
@@ -63,19 +63,19 @@ fn large_bodies_are_not_hoarded() {
         })
     });
     let mut calls = 0;
-    while feed.is_below(512) {
+    while feed.needs_refill(512) {
         feed.refill().unwrap();
         calls += 1;
     }
     assert_eq!(calls, 4);
-    let request = feed.take().unwrap();
-    assert!(feed.is_below(512));
-    feed.untake(request);
-    assert!(!feed.is_below(512));
+    let request = feed.pop().unwrap();
+    assert!(feed.needs_refill(512));
+    feed.push_front(request);
+    assert!(!feed.needs_refill(512));
 }
 
 #[test]
-fn a_panic_is_an_error() {
+fn source_panic_becomes_error() {
     let mut feed = scripted(|_| panic!("boom"));
     let error = feed.refill().unwrap_err();
     assert_eq!(error.code, "panic");
@@ -83,7 +83,7 @@ fn a_panic_is_an_error() {
 }
 
 #[test]
-fn what_was_given_before_a_failure_is_sent_first() {
+fn defers_source_error_until_prefetched_requests_are_sent() {
     let mut calls = 0;
     let mut feed = scripted(move |_| {
         calls += 1;
@@ -95,14 +95,14 @@ fn what_was_given_before_a_failure_is_sent_first() {
     });
     feed.refill().unwrap();
     feed.refill().unwrap();
-    assert!(!feed.is_below(99) && !feed.is_over());
-    assert!(feed.take().is_some() && feed.take().is_some());
-    assert!(!feed.is_over());
+    assert!(!feed.needs_refill(99) && !feed.is_exhausted());
+    assert!(feed.pop().is_some() && feed.pop().is_some());
+    assert!(!feed.is_exhausted());
     assert_eq!(feed.refill().unwrap_err().code, "panic");
 }
 
 #[test]
-fn too_many_requests_are_refused() {
+fn rejects_oversized_batch() {
     let mut feed = scripted(|_| {
         Ok(Batch {
             count: 1_000_000,
@@ -115,22 +115,26 @@ fn too_many_requests_are_refused() {
 }
 
 #[test]
-fn no_more_is_asked_for_than_will_be_sent() {
-    let mut feed = Feed::new(Box::new(Fixed::new(vec![template("a")], u64::MAX)), "", 70);
+fn does_not_prefetch_beyond_total() {
+    let mut feed = Feed::new(
+        Box::new(FixedSource::new(vec![template("a")], u64::MAX)),
+        "",
+        70,
+    );
     feed.refill().unwrap();
     feed.refill().unwrap();
     assert_eq!(feed.len(), 70);
     feed.refill().unwrap();
     assert_eq!(feed.len(), 70);
-    while feed.take().is_some() {}
-    assert!(feed.is_over());
+    while feed.pop().is_some() {}
+    assert!(feed.is_exhausted());
 }
 
 #[test]
-fn a_dry_source_is_asked_again_after_outcomes() {
+fn polls_pending_source_again_after_outcome() {
     let mut feed = scripted(|_| Ok(Batch::default()));
     feed.refill().unwrap();
-    assert!(feed.is_dry() && !feed.is_below(0) && !feed.is_over());
+    assert!(feed.is_pending() && !feed.needs_refill(0) && !feed.is_exhausted());
     let outcome = Outcome {
         tag: 1,
         template: 0,
@@ -139,14 +143,14 @@ fn a_dry_source_is_asked_again_after_outcomes() {
         service_ns: 5,
         size: 0,
     };
-    feed.note(&outcome, |_| 0);
-    assert!(feed.is_below(0));
+    feed.push_outcome(&outcome, |_| 0);
+    assert!(feed.needs_refill(0));
 }
 
 #[test]
-fn large_captures_are_told_before_there_are_many() {
-    let source = Fixed::new(vec![template("a")], u64::MAX).reactive();
-    let heard = source.heard();
+fn flushes_outcomes_when_captured_bytes_reach_limit() {
+    let source = FixedSource::new(vec![template("a")], u64::MAX).reactive();
+    let observed = source.observed();
     let mut feed = Feed::new(Box::new(source), "", u64::MAX);
     let outcome = Outcome {
         tag: 0,
@@ -157,24 +161,28 @@ fn large_captures_are_told_before_there_are_many() {
         size: 0,
     };
     for _ in 0..100 {
-        feed.note(&outcome, |arena| {
+        feed.push_outcome(&outcome, |arena| {
             arena.resize(arena.len() + 60_000, b' ');
             60_000
         });
-        feed.send_outcomes_if_many().unwrap();
+        feed.flush_outcomes_if_full().unwrap();
     }
-    let heard = heard.borrow();
-    assert!(heard.len() > 4);
-    assert!(heard.iter().all(|one| one.arena.len() < 2 << 20));
+    let observed = observed.borrow();
+    assert!(observed.len() > 4);
+    assert!(
+        observed
+            .iter()
+            .all(|outcomes| outcomes.arena.len() < 2 << 20)
+    );
 }
 
 #[test]
-fn reactive_sources_hear_before_they_give() {
-    let source = Fixed::new(vec![template("a")], u64::MAX).reactive();
-    let heard = source.heard();
+fn refill_delivers_outcomes_to_reactive_source() {
+    let source = FixedSource::new(vec![template("a")], u64::MAX).reactive();
+    let observed = source.observed();
     let mut feed = Feed::new(Box::new(source), "", u64::MAX);
     feed.refill().unwrap();
-    assert_eq!(feed.len(), REACTIVE_LIMIT as usize);
+    assert_eq!(feed.len(), REACTIVE_BATCH_SIZE as usize);
     let outcome = Outcome {
         tag: 9,
         template: 0,
@@ -183,11 +191,11 @@ fn reactive_sources_hear_before_they_give() {
         service_ns: 5,
         size: 3,
     };
-    feed.note(&outcome, |arena| {
+    feed.push_outcome(&outcome, |arena| {
         arena.extend_from_slice(b"[1]");
         3
     });
     feed.refill().unwrap();
-    assert_eq!(heard.borrow()[0].tag, [9]);
-    assert_eq!(heard.borrow()[0].capture_len, [3]);
+    assert_eq!(observed.borrow()[0].tag, [9]);
+    assert_eq!(observed.borrow()[0].capture_len, [3]);
 }

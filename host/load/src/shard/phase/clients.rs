@@ -2,7 +2,7 @@
 
 use std::{collections::VecDeque, mem, rc::Rc, time::Instant};
 
-use super::{doze::Patience, request::Request};
+use super::{idle_sleep::ReadDelay, request::ActiveRequest};
 use crate::net::{
     connection::{Connection, OpenStream},
     exchange::Completion,
@@ -11,15 +11,15 @@ use crate::net::{
 /// A client, which sends one request at a time.
 pub(super) struct Client {
     pub(super) connection: Rc<Connection>,
-    pub(super) request: Option<Request>,
-    pub(super) state: State,
+    pub(super) request: Option<ActiveRequest>,
+    pub(super) state: ClientState,
     /// When the client's last request ended.
-    pub(super) free_since_ns: u64,
+    pub(super) idle_since_ns: u64,
 }
 
 /// The state of a client.
 #[derive(Default)]
-pub(super) enum State {
+pub(super) enum ClientState {
     /// Waiting for an arrival.
     #[default]
     Idle,
@@ -30,7 +30,10 @@ pub(super) enum State {
     /// Holding a watch open until its hold duration ends.
     Holding(OpenStream),
     /// Waiting for the server's `Retry-After` delay. If the phase ends first, `completion` is recorded.
-    Paused { since: Instant, answer: Completion },
+    AwaitingRetry {
+        since: Instant,
+        completion: Completion,
+    },
 }
 
 /// All clients of a shard, addressed by index.
@@ -48,7 +51,7 @@ pub(super) struct ClientPool {
     /// Number of connections with a request in flight.
     connections_in_use: u32,
     /// Number of requests being handled, for each [`ReadDelay`].
-    by_patience: [u32; 3],
+    by_read_delay: [u32; 3],
 }
 
 impl ClientPool {
@@ -59,8 +62,8 @@ impl ClientPool {
             .map(|connection| Client {
                 connection,
                 request: None,
-                state: State::Idle,
-                free_since_ns: 0,
+                state: ClientState::Idle,
+                idle_since_ns: 0,
             })
             .collect();
         Self {
@@ -69,7 +72,7 @@ impl ClientPool {
             busy: 0,
             in_flight: 0,
             connections_in_use: 0,
-            by_patience: [0; 3],
+            by_read_delay: [0; 3],
         }
     }
 
@@ -120,49 +123,49 @@ impl ClientPool {
     }
 
     /// Assigns a request to a client that has none.
-    pub(super) fn assign(&mut self, index: u32, request: Request) {
+    pub(super) fn assign(&mut self, index: u32, request: ActiveRequest) {
         if let Some(client) = self.clients.get_mut(index as usize) {
             let request = client.request.insert(request);
-            self.by_patience[request.patience as usize] += 1;
+            self.by_read_delay[request.read_delay as usize] += 1;
             self.busy += 1;
         }
     }
 
     /// Removes a finished request from its client.
-    pub(super) fn take_request(&mut self, index: u32) -> Option<Request> {
+    pub(super) fn take_request(&mut self, index: u32) -> Option<ActiveRequest> {
         let request = self.get_mut(index)?.request.take()?;
         self.busy -= 1;
-        self.by_patience[request.patience as usize] -= 1;
+        self.by_read_delay[request.read_delay as usize] -= 1;
         Some(request)
     }
 
-    pub(super) fn set_free_since(&mut self, index: u32, at_ns: u64) {
+    pub(super) fn set_idle_since(&mut self, index: u32, at_ns: u64) {
         if let Some(client) = self.get_mut(index) {
-            client.free_since_ns = at_ns;
+            client.idle_since_ns = at_ns;
         }
     }
 
     /// Sets the state of a client and returns the previous state, or `None` if the client does not exist.
-    pub(super) fn set_state(&mut self, index: u32, state: State) -> Option<State> {
+    pub(super) fn set_state(&mut self, index: u32, state: ClientState) -> Option<ClientState> {
         let client = self.clients.get_mut(index as usize)?;
-        let is_in_flight = |state: &State| u32::from(matches!(state, State::Sent(_)));
+        let is_in_flight = |state: &ClientState| u32::from(matches!(state, ClientState::Sent(_)));
         let added = is_in_flight(&state);
-        let before = mem::replace(&mut client.state, state);
-        let removed = is_in_flight(&before);
+        let previous = mem::replace(&mut client.state, state);
+        let removed = is_in_flight(&previous);
         self.in_flight = self.in_flight + added - removed;
         let on_connection = &client.connection.in_flight;
         let was_in_use = on_connection.replace(on_connection.get() + added - removed) > 0;
         self.connections_in_use += u32::from(on_connection.get() > 0);
         self.connections_in_use -= u32::from(was_in_use);
-        Some(before)
+        Some(previous)
     }
 
     /// True if every current request is in flight, is alone on its connection, and tolerates a read delay of at least
     /// `min_delay`.
-    pub(super) fn all_can_wait(&self, least: Patience) -> bool {
+    pub(super) fn can_delay_reads(&self, min_delay: ReadDelay) -> bool {
         self.in_flight == self.busy
             && self.connections_in_use == self.busy
-            && self.by_patience[..least as usize]
+            && self.by_read_delay[..min_delay as usize]
                 .iter()
                 .all(|count| *count == 0)
     }

@@ -10,104 +10,105 @@
 
 use std::time::{Duration, Instant};
 
-use super::{Phase, State, lifecycle::Cutoff};
-use crate::{net::exchange::End, request::SourceError, shard::drain::Draining};
+use super::{ClientState, Phase, lifecycle::Cutoff};
+use crate::{net::exchange::ExchangeEnd, request::SourceError, shard::drain::DrainPeriod};
 
 /// Time limit, at the end of a phase, for fetching the remaining arrival times that were scheduled before the end.
-const LONGEST_COUNT: Duration = Duration::from_secs(1);
+const FINAL_SCHEDULE_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Phase {
     pub(super) fn close_if_exhausted(&mut self) {
-        if self.is_over() {
+        if self.is_closed() {
             return;
         }
-        let is_out_of_requests = self.feed.is_over();
-        if self.dispatch.is_exhausted() {
+        let is_out_of_requests = self.feed.is_exhausted();
+        if self.rate_limiter.is_exhausted() {
             self.close();
         } else if is_out_of_requests {
-            self.dispatch.end_of_requests();
+            self.rate_limiter.on_source_exhausted();
             self.close();
         }
         if is_out_of_requests {
-            self.drain(Draining::cut_short);
+            self.update_drain(DrainPeriod::start_early);
         }
     }
 
     fn close(&mut self) {
-        self.recorder.counters.unanswered += u64::from(self.clients.busy());
+        self.recorder.counters.in_flight_at_end += u64::from(self.clients.busy());
         self.lifecycle.closed = Some(self.progress());
-        self.drain(Draining::begin);
-        self.end_last_watches();
+        self.update_drain(DrainPeriod::start);
+        self.end_remaining_watches();
         self.signals.pacer.notify_one();
         self.signals.runner.notify_one();
     }
 
     /// Starts or shortens the drain period.
-    fn drain(&mut self, change: impl FnOnce(&mut Draining, Instant)) {
-        change(&mut self.lifecycle.draining, Instant::now());
-        self.set_alarm(self.clients.len() as u32, self.lifecycle.draining.end());
+    fn update_drain(&mut self, change: impl FnOnce(&mut DrainPeriod, Instant)) {
+        change(&mut self.lifecycle.drain, Instant::now());
+        self.set_timer(self.clients.len() as u32, self.lifecycle.drain.end());
     }
 
-    pub(in crate::shard) fn time_is_up(&mut self) {
-        self.lifecycle.cut_off(Cutoff::TimeUp);
+    pub(in crate::shard) fn on_duration_elapsed(&mut self) {
+        self.lifecycle.cut_off(Cutoff::DurationElapsed);
         self.end();
-        for (me, client) in (0..).zip(self.clients.iter()) {
-            if matches!(client.state, State::Holding(_)) {
-                self.alarms.set(me, Some(Instant::now()));
+        for (client_id, client) in (0..).zip(self.clients.iter()) {
+            if matches!(client.state, ClientState::Holding(_)) {
+                self.timers.set(client_id, Some(Instant::now()));
             }
         }
     }
 
     fn end(&mut self) {
-        if self.is_over() {
+        if self.is_closed() {
             return;
         }
         let now = Instant::now();
-        let now_ns = self.clock.at_ns(now);
-        self.dispatch.drop_due(now_ns);
+        let now_ns = self.clock.to_ns(now);
+        self.rate_limiter.drop_backlog(now_ns);
         // Arrival times are fetched from the source in batches, so fetch the remaining times up to now.
-        while self.dispatch.lacks_times() && now.elapsed() < LONGEST_COUNT {
-            if self.reschedule().is_err() || self.dispatch.lacks_times() {
+        while self.rate_limiter.needs_replay_times() && now.elapsed() < FINAL_SCHEDULE_TIMEOUT {
+            if self.reschedule().is_err() || self.rate_limiter.needs_replay_times() {
                 break;
             }
-            self.dispatch.drop_due(now_ns);
+            self.rate_limiter.drop_backlog(now_ns);
         }
-        self.dispatch.end(now_ns);
+        self.rate_limiter.end(now_ns);
         self.close();
     }
 
     pub(in crate::shard) fn fail(&mut self, error: SourceError) {
         self.lifecycle.failure.get_or_insert(error);
         self.end();
-        self.drain(Draining::cut_short);
-        self.lifecycle.all_shards.stop();
+        self.update_drain(DrainPeriod::start_early);
+        self.lifecycle.stop_all.stop();
     }
 
     pub(in crate::shard) fn stop(&mut self) {
         self.lifecycle.cut_off(Cutoff::Stopped);
         self.end();
-        self.drain(Draining::cut_short);
-        (0..self.clients.len() as u32).for_each(|me| self.end_wait(me));
+        self.update_drain(DrainPeriod::start_early);
+        (0..self.clients.len() as u32).for_each(|client_id| self.end_wait(client_id));
     }
 
-    pub(in crate::shard) fn hurry(&mut self) {
+    pub(in crate::shard) fn interrupt(&mut self) {
         self.stop();
-        self.drain(Draining::hurry);
+        self.update_drain(DrainPeriod::interrupt);
     }
 
     pub(in crate::shard) fn abort(&mut self) {
         self.stop();
-        (0..self.clients.len() as u32).for_each(|me| self.give_up(me, End::Aborted));
+        (0..self.clients.len() as u32)
+            .for_each(|client_id| self.cancel_request(client_id, ExchangeEnd::Aborted));
     }
 
     /// Abandons the requests that are still in flight at the end of the drain period.
-    pub(super) fn give_up_unanswered(&mut self, now: Instant) {
-        let holds_watches = self.lifecycle.draining.holds_watches(now);
-        for me in 0..self.clients.len() as u32 {
-            let state = self.clients.get(me).map(|client| &client.state);
-            if !(holds_watches && matches!(state, Some(State::Holding(_)))) {
-                self.end_wait(me);
-                self.give_up(me, End::GivenUp);
+    pub(super) fn abandon_in_flight(&mut self, now: Instant) {
+        let holds_watches = self.lifecycle.drain.holds_watches(now);
+        for client_id in 0..self.clients.len() as u32 {
+            let state = self.clients.get(client_id).map(|client| &client.state);
+            if !(holds_watches && matches!(state, Some(ClientState::Holding(_)))) {
+                self.end_wait(client_id);
+                self.cancel_request(client_id, ExchangeEnd::Abandoned);
             }
         }
     }

@@ -1,7 +1,7 @@
 //! How far a phase has advanced towards its end. The transitions are in [`super::end`].
 
 use super::Progress;
-use crate::{request::SourceError, shard::drain::Draining, stop::Stop};
+use crate::{request::SourceError, shard::drain::DrainPeriod, stop::StopSignal};
 
 /// Whether a phase has been cut off. The value only advances, in the order of the variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -9,7 +9,7 @@ pub(super) enum Cutoff {
     /// Watches are held open and requests are retried.
     None,
     /// The planned duration has elapsed. Watches are closed; requests are still retried.
-    TimeUp,
+    DurationElapsed,
     /// The phase was stopped. Watches are closed and no request is retried.
     Stopped,
 }
@@ -19,25 +19,25 @@ pub(super) struct Lifecycle {
     /// The progress when the last request was handed to a client.
     pub(super) closed: Option<Progress>,
     cutoff: Cutoff,
-    pub(super) draining: Draining,
+    pub(super) drain: DrainPeriod,
     /// True if the watches that are held for the whole phase have been signalled to end.
     pub(super) has_ended_watches: bool,
     pub(super) failure: Option<SourceError>,
     /// Stops the phase on all shards if this shard fails, because the other shards alone would send less than the
     /// configured load.
-    pub(super) all_shards: Stop,
+    pub(super) stop_all: StopSignal,
     pub(super) has_panicked: bool,
 }
 
 impl Lifecycle {
-    pub(super) fn new(draining: Draining, all_shards: Stop) -> Self {
+    pub(super) fn new(drain: DrainPeriod, stop_all: StopSignal) -> Self {
         Self {
             closed: None,
             cutoff: Cutoff::None,
-            draining,
+            drain,
             has_ended_watches: false,
             failure: None,
-            all_shards,
+            stop_all,
             has_panicked: false,
         }
     }

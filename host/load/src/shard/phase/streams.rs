@@ -3,17 +3,17 @@
 
 use std::time::{Duration, Instant};
 
-use super::Request;
+use super::ActiveRequest;
 use crate::{
-    histogram::{TimeHistogram, TimeLog},
-    pace::clock::as_ns,
+    histogram::{SampleBuffer, TimeHistogram},
+    rate_limiter::clock::as_ns,
     result::StreamUsage,
 };
 
 /// Collects the [`StreamUsage`] of one shard over a phase.
 #[derive(Debug, Default)]
 pub(in crate::shard) struct StreamRecorder {
-    pub(super) waits: TimeLog,
+    pub(super) waits: SampleBuffer,
     pub(super) max_service_ns: u64,
     pub(super) is_exhausted_by_watches: bool,
 }
@@ -21,7 +21,7 @@ pub(in crate::shard) struct StreamRecorder {
 impl StreamRecorder {
     pub(in crate::shard) fn take_usage(&mut self) -> StreamUsage {
         let mut waits = TimeHistogram::default();
-        self.waits.move_to(&mut waits);
+        self.waits.drain_into(&mut waits);
         StreamUsage {
             waits,
             max_service_time: Duration::from_nanos(self.max_service_ns),
@@ -30,14 +30,14 @@ impl StreamRecorder {
     }
 }
 
-impl Request {
+impl ActiveRequest {
     /// Ends the current wait for a stream, if there is one. A request may wait again for each page and each retry.
     pub(super) fn end_stream_wait(&mut self, now: Instant) {
         if let Some(since) = self.stream_wait_since.take() {
             let wait = now.saturating_duration_since(since);
             self.stream_wait_ns += as_ns(wait);
-            if self.sent.is_some() {
-                self.paused += wait;
+            if self.first_sent_at.is_some() {
+                self.excluded_time += wait;
             }
         }
     }

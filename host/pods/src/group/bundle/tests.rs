@@ -11,12 +11,12 @@ fn bundle(part_bytes: usize) -> Bundle {
         })
         .into();
     let plan = Plan::new("g", "r1", 3, 7);
-    Bundle::pack_in(plan, "version: 1\n".to_owned(), &components, part_bytes).unwrap()
+    Bundle::pack_with_part_size(plan, "version: 1\n".to_owned(), &components, part_bytes).unwrap()
 }
 
 #[test]
-fn what_arrives_is_what_was_packed() {
-    for (part_bytes, parts) in [(PART_BYTES, 2), (8 << 10, 6)] {
+fn bundle_round_trips_through_pack_and_unpack() {
+    for (part_bytes, parts) in [(MAX_PART_BYTES, 2), (8 << 10, 6)] {
         let bundle = bundle(part_bytes);
         assert_eq!(bundle.parts.len(), parts);
         let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
@@ -28,28 +28,28 @@ fn what_arrives_is_what_was_packed() {
 }
 
 #[test]
-fn damage_is_noticed() {
+fn unpack_rejects_corrupt_or_invalid_bundles() {
     let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let path = |file: &str| from.path().join(file);
-    let refused = |change: &dyn Fn()| {
+    let unpack_error = |tamper: &dyn Fn()| {
         bundle(8 << 10).write(from.path()).unwrap();
-        change();
+        tamper();
         unpack(from.path(), to.path()).unwrap_err().to_string()
     };
-    let message = refused(&|| fs::write(path("profile.yaml"), "version: 2").unwrap());
+    let message = unpack_error(&|| fs::write(path("profile.yaml"), "version: 2").unwrap());
     assert!(message.contains("profile.yaml is corrupt"), "{message}");
-    let message = refused(&|| fs::rename(path("a.wasm.gz.1"), path("b.wasm.gz.1")).unwrap());
+    let message = unpack_error(&|| fs::rename(path("a.wasm.gz.1"), path("b.wasm.gz.1")).unwrap());
     assert!(message.contains("a.wasm.gz.1"), "{message}");
-    let message = refused(&|| {
+    let message = unpack_error(&|| {
         fs::copy(path("a.wasm.gz.2"), path("b.wasm.gz.2")).unwrap();
     });
     assert!(message.contains("b.wasm is corrupt"), "{message}");
-    let message = refused(&|| {
+    let message = unpack_error(&|| {
         let text = fs::read_to_string(path(PLAN_FILE)).unwrap();
         fs::write(path(PLAN_FILE), text.replace("group/v3", "group/v2")).unwrap();
     });
     assert!(message.contains("same version"), "{message}");
-    let message = refused(&|| {
+    let message = unpack_error(&|| {
         let text = fs::read_to_string(path(PLAN_FILE)).unwrap();
         fs::write(path(PLAN_FILE), text.replace("\"a.wasm\"", "\"../a.wasm\"")).unwrap();
     });

@@ -2,8 +2,8 @@ use super::*;
 use crate::{group::wait::newest_failure, store::DirectoryStore};
 
 #[test]
-fn the_newest_event_says_why_there_are_no_pods() {
-    let event = |reason: &str, at: &str, message: &str| serde_json::json!({"reason": reason, "lastTimestamp": at, "message": message});
+fn reports_newest_failed_create_event() {
+    let event = |reason: &str, timestamp: &str, message: &str| serde_json::json!({"reason": reason, "lastTimestamp": timestamp, "message": message});
     let events = [
         event("FailedCreate", "2026-01-01T00:00:09Z", "quota exceeded"),
         event(
@@ -21,18 +21,20 @@ fn the_newest_event_says_why_there_are_no_pods() {
 }
 
 #[tokio::test]
-async fn a_word_that_cannot_be_read_is_its_runners_failure() {
-    let folder = tempfile::tempdir().unwrap();
-    let store = Store::Directory(DirectoryStore::new(folder.path()));
+async fn corrupt_status_fails_only_that_runner() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = Store::Directory(DirectoryStore::new(directory.path()));
     let plan = Plan::new("g", "r", 3, 1);
-    let mail = Mail::new(MailState::Done, "g-0", "n");
-    store.deliver(0, 1, mail, Some(b"{}")).await.unwrap();
-    std::fs::write(folder.path().join("runner-1.json"), "\0").unwrap();
-    let mut ends = Vec::new();
-    collect(&store, &plan, &mut |runner| ends.push(runner.end))
+    let status = StatusMessage::new(PodState::Done, "g-0", "n");
+    store.deliver(0, 1, status, Some(b"{}")).await.unwrap();
+    std::fs::write(directory.path().join("runner-1.json"), "\0").unwrap();
+    let mut outcomes = Vec::new();
+    collect(&store, &plan, &mut |runner| outcomes.push(runner.outcome))
         .await
         .unwrap();
-    assert_eq!(ends[0], End::Reported(b"{}".to_vec()));
-    assert!(matches!(&ends[1], End::Failed(why) if why.contains("runner-1.json")));
-    assert_eq!(ends[2], End::Silent { was_ready: false });
+    assert_eq!(outcomes[0], RunnerOutcome::Reported(b"{}".to_vec()));
+    assert!(
+        matches!(&outcomes[1], RunnerOutcome::Failed(reason) if reason.contains("runner-1.json"))
+    );
+    assert_eq!(outcomes[2], RunnerOutcome::NoReport { was_ready: false });
 }

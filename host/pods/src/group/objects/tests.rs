@@ -29,7 +29,7 @@ fn spec() -> GroupSpec {
     }
 }
 
-fn of_kind<'a>(objects: &'a [Value], kind: &str) -> Vec<&'a Value> {
+fn filter_by_kind<'a>(objects: &'a [Value], kind: &str) -> Vec<&'a Value> {
     objects
         .iter()
         .filter(|object| object["kind"] == kind)
@@ -37,10 +37,10 @@ fn of_kind<'a>(objects: &'a [Value], kind: &str) -> Vec<&'a Value> {
 }
 
 #[test]
-fn everything_is_found_by_its_labels() {
+fn objects_have_run_labels_and_job_follows_spec() {
     let objects = objects(&spec());
     // One each for the plan, a component and the start, and two for each of three runners.
-    assert_eq!(of_kind(&objects, "ConfigMap").len(), 9);
+    assert_eq!(filter_by_kind(&objects, "ConfigMap").len(), 9);
     for object in &objects {
         let labels = &object["metadata"]["labels"];
         assert_eq!(labels[kperf_cluster::RUN_LABEL], "r1", "{object:#}");
@@ -62,57 +62,65 @@ fn everything_is_found_by_its_labels() {
 }
 
 #[test]
-fn no_group_can_take_anothers_name() {
-    let named = |namespace: &str, name: &str| {
+fn object_names_of_different_groups_never_collide() {
+    let object_names = |namespace: &str, name: &str| {
         let mut spec = spec();
         (spec.namespace, spec.name) = (namespace.to_owned(), name.to_owned());
-        spec.check().unwrap();
+        spec.validate().unwrap();
         let names = objects(&spec).into_iter().map(|object| {
-            let at = |key: &str| object["metadata"][key].to_string();
-            format!("{} {} {}", object["kind"], at("namespace"), at("name"))
+            let metadata = |key: &str| object["metadata"][key].to_string();
+            format!(
+                "{} {} {}",
+                object["kind"],
+                metadata("namespace"),
+                metadata("name")
+            )
         });
         names.collect::<std::collections::BTreeSet<String>>()
     };
-    for (one, other) in [
+    for (first, second) in [
         (("a", "b-c"), ("a-b", "c")),
         (("a", "b"), ("a", "b-report-1")),
         (("a", "b"), ("a", "b-start")),
         (("a", "b"), ("a", "b-component-0")),
         (("a", "b-report-1"), ("a", "b-report-1-1")),
     ] {
-        let (one, other) = (named(one.0, one.1), named(other.0, other.1));
-        assert_eq!(one.intersection(&other).next(), None);
+        let (first, second) = (
+            object_names(first.0, first.1),
+            object_names(second.0, second.1),
+        );
+        assert_eq!(first.intersection(&second).next(), None);
     }
 }
 
 #[test]
-fn the_plan_says_where_the_load_has_rights() {
+fn plan_records_rbac_scope_of_the_load() {
     let text = objects(&spec())[0]["data"][PLAN_FILE].clone();
     let plan: Plan = serde_json::from_str(text.as_str().unwrap()).unwrap();
-    assert!(plan.reach.everywhere);
-    assert_eq!(plan.reach.namespaces, ["a".to_owned()].into());
+    assert!(plan.permission_scope.cluster_wide);
+    assert_eq!(plan.permission_scope.namespaces, ["a".to_owned()].into());
 }
 
 #[test]
-fn rights_are_by_name_and_by_place() {
+fn rbac_is_restricted_by_resource_name_and_namespace() {
     let objects = objects(&spec());
-    let roles = of_kind(&objects, "Role");
-    let own = roles[0];
-    assert_eq!(own["metadata"]["namespace"], "load");
-    let names = own["rules"][0]["resourceNames"].as_array().unwrap();
+    let roles = filter_by_kind(&objects, "Role");
+    let runner_role = roles[0];
+    assert_eq!(runner_role["metadata"]["namespace"], "load");
+    let names = runner_role["rules"][0]["resourceNames"].as_array().unwrap();
     assert_eq!(names.len(), 7);
     assert!(names.contains(&json!("lists.report-2.1")));
     assert!(!names.contains(&json!("lists")));
-    assert_eq!(own["rules"][0]["verbs"], json!(["get", "patch"]));
+    assert_eq!(runner_role["rules"][0]["verbs"], json!(["get", "patch"]));
     assert_eq!(roles[1]["metadata"]["namespace"], "a");
     assert_eq!(roles[1]["rules"].as_array().unwrap().len(), 2);
-    let everywhere = of_kind(&objects, "ClusterRole");
-    assert_eq!(everywhere.len(), 1);
+    let cluster_roles = filter_by_kind(&objects, "ClusterRole");
+    assert_eq!(cluster_roles.len(), 1);
     assert_eq!(
-        everywhere[0]["rules"],
+        cluster_roles[0]["rules"],
         json!([{"apiGroups": [""], "resources": ["nodes"], "verbs": ["list"]}])
     );
-    for binding in of_kind(&objects, "RoleBinding") {
+    for binding in filter_by_kind(&objects, "RoleBinding") {
         let subject = &binding["subjects"][0];
         assert_eq!(
             (&subject["name"], &subject["namespace"]),
@@ -125,13 +133,13 @@ fn rights_are_by_name_and_by_place() {
 }
 
 #[test]
-fn an_account_of_the_user_is_not_made() {
+fn uses_existing_service_account_and_sets_owner_reference() {
     let mut spec = spec();
     spec.service_account = Some("mine".to_owned());
     spec.owner = Some("v1:Pod:p:u".parse().unwrap());
     let objects = objects(&spec);
-    assert!(of_kind(&objects, "ServiceAccount").is_empty());
-    let schema = of_kind(&objects, "FlowSchema")[0];
+    assert!(filter_by_kind(&objects, "ServiceAccount").is_empty());
+    let schema = filter_by_kind(&objects, "FlowSchema")[0];
     let subject = &schema["spec"]["rules"][0]["subjects"][0]["serviceAccount"];
     assert_eq!(subject["name"], "mine");
     assert!(schema["metadata"]["ownerReferences"].is_null());

@@ -9,31 +9,31 @@ fn failure(code: Code, status: u16) -> ApiFailure {
         class: String::new(),
         message: code.to_string(),
         retry_after: None,
-        may_have_happened: false,
+        may_have_executed: false,
         is_transient: false,
     }
 }
 
 #[test]
-fn an_outage_does_not_end_the_wait() {
-    let look = |failure| answered(Err(LaunchError::api("cannot poll")(failure)));
+fn transient_api_errors_do_not_end_the_wait() {
+    let classify = |failure| classify_poll(Err(LaunchError::api("cannot poll")(failure)));
     for (code, status) in [
         (Code::Unreachable, 0),
         (Code::Timeout, 504),
         (Code::Throttled, 429),
         (Code::Failed, 503),
     ] {
-        let answer = look(failure(code, status)).unwrap();
-        assert_eq!(answer, Answer::None(code.to_string()));
+        let outcome = classify(failure(code, status)).unwrap();
+        assert_eq!(outcome, PollOutcome::Unavailable(code.to_string()));
     }
-    look(failure(Code::Forbidden, 403)).unwrap_err();
-    look(failure(Code::NotFound, 404)).unwrap_err();
-    let stopped = look(failure(Code::Interrupted, 0));
+    classify(failure(Code::Forbidden, 403)).unwrap_err();
+    classify(failure(Code::NotFound, 404)).unwrap_err();
+    let stopped = classify(failure(Code::Interrupted, 0));
     assert!(matches!(stopped, Err(LaunchError::Stopped)));
 }
 
-fn of(pod: &str, reason: &str) -> Trouble {
-    Trouble {
+fn problem(pod: &str, reason: &str) -> PodProblem {
+    PodProblem {
         pod: pod.to_owned(),
         reason: reason.to_owned(),
         message: String::new(),
@@ -41,44 +41,49 @@ fn of(pod: &str, reason: &str) -> Trouble {
 }
 
 #[test]
-fn lasting_troubles_are_hopeless() {
+fn persistent_pod_problems_fail_the_benchmark() {
     let start = Instant::now();
     let at = |seconds| start + Duration::from_secs(seconds);
-    let patience = Duration::from_secs(10);
-    let mut troubles = Troubles::default();
-    let first = vec![of("kperf-worker-0", "ErrImagePull")];
-    assert_eq!(troubles.look(first.clone(), at(0)).len(), 1);
-    assert!(troubles.look(first, at(1)).is_empty(), "already reported");
-    let back_off = vec![of("kperf-worker-0", "ImagePullBackOff")];
-    assert_eq!(troubles.look(back_off.clone(), at(5)).len(), 1);
+    let timeout = Duration::from_secs(10);
+    let mut problems = PodProblems::default();
+    let first = vec![problem("kperf-worker-0", "ErrImagePull")];
+    assert_eq!(problems.update(first.clone(), at(0)).len(), 1);
+    assert!(problems.update(first, at(1)).is_empty(), "already reported");
+    let back_off = vec![problem("kperf-worker-0", "ImagePullBackOff")];
+    assert_eq!(problems.update(back_off.clone(), at(5)).len(), 1);
     assert_eq!(
-        troubles.hopeless(&[("kperf-worker", 2)], at(9), patience),
+        problems.fatal_reasons(&[("kperf-worker", 2)], at(9), timeout),
         None
     );
     // Two of three workers are enough; one of two is not.
     assert_eq!(
-        troubles.hopeless(&[("kperf-worker", 3)], at(10), patience),
+        problems.fatal_reasons(&[("kperf-worker", 3)], at(10), timeout),
         None
     );
-    let why = troubles
-        .hopeless(&[("kperf-worker", 2)], at(10), patience)
+    let reasons = problems
+        .fatal_reasons(&[("kperf-worker", 2)], at(10), timeout)
         .unwrap();
-    assert_eq!(why, ["kperf-worker-0: ImagePullBackOff"]);
+    assert_eq!(reasons, ["kperf-worker-0: ImagePullBackOff"]);
     // The timer restarts after a pod has been running.
-    troubles.look(vec![], at(11));
-    troubles.look(back_off, at(12));
+    problems.update(vec![], at(11));
+    problems.update(back_off, at(12));
     assert_eq!(
-        troubles.hopeless(&[("kperf-worker", 2)], at(20), patience),
+        problems.fatal_reasons(&[("kperf-worker", 2)], at(20), timeout),
         None
     );
     // No benchmark can work without its orchestrator.
-    troubles.look(vec![of(ORCHESTRATOR, "CrashLoopBackOff")], at(30));
+    problems.update(vec![problem(ORCHESTRATOR, "CrashLoopBackOff")], at(30));
     let many = [("kperf-worker", 9)];
-    assert!(troubles.hopeless(&many, at(40), patience).is_some());
+    assert!(problems.fatal_reasons(&many, at(40), timeout).is_some());
     // Two running workers in one of the networks are enough.
-    let one = ["kperf-worker-0", "kperf-worker-1"].map(|pod| of(pod, "ErrImagePull"));
-    troubles.look(one.to_vec(), at(50));
+    let pod_network_down =
+        ["kperf-worker-0", "kperf-worker-1"].map(|pod| problem(pod, "ErrImagePull"));
+    problems.update(pod_network_down.to_vec(), at(50));
     let both = [("kperf-worker", 2), ("kperf-host-worker", 2)];
-    assert_eq!(troubles.hopeless(&both, at(60), patience), None);
-    assert!(troubles.hopeless(&both[..1], at(60), patience).is_some());
+    assert_eq!(problems.fatal_reasons(&both, at(60), timeout), None);
+    assert!(
+        problems
+            .fatal_reasons(&both[..1], at(60), timeout)
+            .is_some()
+    );
 }

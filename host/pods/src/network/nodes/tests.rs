@@ -4,14 +4,14 @@ use super::*;
 
 fn node(name: &str, ready: &str, spec: Value) -> Value {
     json!({
-        "metadata": {"name": name, "labels": {ZONE: "z1"}},
+        "metadata": {"name": name, "labels": {ZONE_LABEL: "z1"}},
         "spec": spec,
         "status": {"conditions": [{"type": "Ready", "status": ready}]},
     })
 }
 
 #[test]
-fn nodes_that_cannot_be_used_say_why() {
+fn excludes_cordoned_unready_and_tainted_nodes_with_reasons() {
     let taint = json!({"taints": [{"key": "gpu", "value": "yes", "effect": "NoSchedule"}]});
     let soft = json!({"taints": [{"key": "old", "effect": "PreferNoSchedule"}]});
     let nodes = [
@@ -20,15 +20,18 @@ fn nodes_that_cannot_be_used_say_why() {
         node("c", "Unknown", json!({})),
         node("a", "True", soft),
     ];
-    let choice = choose(&nodes, &[]);
+    let selection = select_nodes(&nodes, &[]);
     assert_eq!(
-        choice.nodes,
-        [ChosenNode {
+        selection.nodes,
+        [SelectedNode {
             name: "a".into(),
             zone: "z1".into()
         }]
     );
-    let message = choice.enough(2, "pool=x").unwrap_err().to_string();
+    let message = selection
+        .require_at_least(2, "pool=x")
+        .unwrap_err()
+        .to_string();
     assert_eq!(
         message,
         "a network benchmark needs at least 2 nodes, but only a with the labels \"pool=x\" can be used; \
@@ -49,9 +52,12 @@ fn nodes_that_cannot_be_used_say_why() {
         ),
         (json!({"value": "yes"}), 1),
     ] {
-        let choice = choose(&nodes, std::slice::from_ref(&toleration));
-        assert_eq!(choice.nodes.len(), expected, "{toleration}");
+        let selection = select_nodes(&nodes, std::slice::from_ref(&toleration));
+        assert_eq!(selection.nodes.len(), expected, "{toleration}");
     }
-    let none = choose(&[], &[]).enough(1, "").unwrap_err().to_string();
-    assert!(none.contains("none in the cluster"), "{none}");
+    let no_nodes = select_nodes(&[], &[])
+        .require_at_least(1, "")
+        .unwrap_err()
+        .to_string();
+    assert!(no_nodes.contains("none in the cluster"), "{no_nodes}");
 }

@@ -1,22 +1,22 @@
 use super::*;
 
 #[test]
-fn parts_end_where_the_values_change() {
+fn candidates_include_every_level_shift() {
     let levels = [(0.0, 7), (1.0, 5), (0.0, 9), (3.0, 2)];
     let values = levels.map(|(level, count)| vec![level; count]).concat();
-    let divisions = divide(&values);
+    let candidates = find_candidates(&values);
     for change in [7, 12, 21] {
-        assert!(divisions.contains(&change), "{divisions:?}");
+        assert!(candidates.contains(&change), "{candidates:?}");
     }
-    for few in [&[][..], &[1.0], &[1.0, 2.0, 3.0]] {
-        assert!(divide(few).is_empty());
+    for short_series in [&[][..], &[1.0], &[1.0, 2.0, 3.0]] {
+        assert!(find_candidates(short_series).is_empty());
     }
 }
 
 /// The expected values are those of Apache Otava 0.8.0: `PairDistanceCalculator(series).get_candidate_change_point(slice(0, 16))`.
 #[test]
-fn the_greatest_difference_is_where_otava_finds_it() {
-    for (values, at) in [
+fn best_split_matches_apache_otava() {
+    for (values, expected) in [
         (
             [
                 10.5, 9.8, 11.0, 9.8, 10.0, 11.5, 13.0, 12.0, 12.3, 13.0, 11.9, 9.7, 9.8, 11.0,
@@ -32,6 +32,6 @@ fn the_greatest_difference_is_where_otava_finds_it() {
             6,
         ),
     ] {
-        assert_eq!(greatest_difference(&values), at);
+        assert_eq!(best_split(&values), expected);
     }
 }

@@ -32,53 +32,57 @@ fn run(succeeded: u64, errors: &[&str]) -> Report {
     }
 }
 
-fn good() -> Report {
+fn valid_run() -> Report {
     Report {
         verdict: "certified".to_owned(),
         ..run(200, &[])
     }
 }
 
-fn told(before: [Report; 5], after: [Report; 5]) -> Comparison {
+fn compare_five(before: [Report; 5], after: [Report; 5]) -> Comparison {
     compare(&before, &after, &[])
 }
 
 #[test]
-fn runs_without_a_success_are_no_evidence() {
+fn runs_without_successful_requests_are_invalid() {
     for code in ["self-check/no-success", "self-check/dropped"] {
         let failed = || run(0, &[code]);
-        let all = |one: &dyn Fn() -> Report| [(); 5].map(|()| one());
-        let some = || [failed(), failed(), failed(), good(), good()];
+        let five = |make_run: &dyn Fn() -> Report| [(); 5].map(|()| make_run());
+        let mostly_failed = || [failed(), failed(), failed(), valid_run(), valid_run()];
         for (before, after, outcome) in [
-            (all(&failed), all(&failed), Outcome::Inconclusive),
-            (all(&failed), all(&good), Outcome::Inconclusive),
-            (all(&good), some(), Outcome::Inconclusive),
-            (all(&good), all(&failed), Outcome::Failed),
-            (all(&good), all(&good), Outcome::Passed),
+            (five(&failed), five(&failed), Outcome::Inconclusive),
+            (five(&failed), five(&valid_run), Outcome::Inconclusive),
+            (five(&valid_run), mostly_failed(), Outcome::Inconclusive),
+            (five(&valid_run), five(&failed), Outcome::Failed),
+            (five(&valid_run), five(&valid_run), Outcome::Passed),
         ] {
-            let told = told(before, after);
-            assert_eq!(told.outcome(), outcome, "{told:#?}");
+            let comparison = compare_five(before, after);
+            assert_eq!(comparison.outcome(), outcome, "{comparison:#?}");
         }
     }
-    let told = compare(
-        &[good(), good()],
-        &[good(), run(0, &["self-check/no-success"])],
+    let comparison = compare(
+        &[valid_run(), valid_run()],
+        &[valid_run(), run(0, &["self-check/no-success"])],
         &[],
     );
-    let report = told.report("r".to_owned(), std::time::UNIX_EPOCH);
-    let says = "excluded 1 of 2 runs after (): no request succeeded";
-    assert!(report.answer.message.ends_with(says), "{:?}", report.answer);
+    let report = comparison.report("r".to_owned(), std::time::UNIX_EPOCH);
+    let expected = "excluded 1 of 2 runs after (): no request succeeded";
+    assert!(
+        report.answer.message.ends_with(expected),
+        "{:?}",
+        report.answer
+    );
 }
 
 #[test]
-fn only_errors_of_the_load_leave_a_run_out() {
+fn only_load_generator_errors_exclude_a_run() {
     let behind = run(100, &["self-check/dropped", "server/restarted"]);
-    assert_eq!(usable(&[behind]).len(), 1);
-    assert_eq!(usable(&[run(100, &["self-check/feed-starved"])]).len(), 0);
+    assert_eq!(valid(&[behind]).len(), 1);
+    assert_eq!(valid(&[run(100, &["self-check/feed-starved"])]).len(), 0);
 }
 
 #[test]
-fn a_busy_core_is_known_by_its_lag() {
+fn cpu_saturated_run_is_valid_if_send_lag_is_known() {
     let busy = |sent: u64, [p50, p99]: [f64; 2], tick: &str| {
         let mut busy = run(200, &["self-check/shard-cpu"]);
         let phase = &mut busy.phases[0];
@@ -93,32 +97,47 @@ fn a_busy_core_is_known_by_its_lag() {
         }
         busy
     };
-    let late = |run: &Report| {
-        let numbers = numbers(run).into_iter();
-        let late: Vec<bool> = numbers.map(|one| one.late > 0.0).take(2).collect();
-        (late, usable(std::slice::from_ref(run)).len())
+    let bias_and_validity = |run: &Report| {
+        let observations = observations(run).into_iter();
+        let is_biased: Vec<bool> = observations
+            .map(|observation| observation.lag_bias > 0.0)
+            .take(2)
+            .collect();
+        (is_biased, valid(std::slice::from_ref(run)).len())
     };
     let lags = [0.0001, 0.004];
-    assert_eq!(late(&busy(200, lags, "0s")), (vec![false, true], 1));
-    assert_eq!(late(&busy(200, lags, "3.90ms")), (vec![false, false], 0));
-    assert_eq!(late(&busy(99, lags, "0s")), (vec![false, false], 0));
+    assert_eq!(
+        bias_and_validity(&busy(200, lags, "0s")),
+        (vec![false, true], 1)
+    );
+    assert_eq!(
+        bias_and_validity(&busy(200, lags, "3.90ms")),
+        (vec![false, false], 0)
+    );
+    assert_eq!(
+        bias_and_validity(&busy(99, lags, "0s")),
+        (vec![false, false], 0)
+    );
     let mut idle = busy(200, lags, "0s");
     idle.findings.clear();
-    assert_eq!(late(&idle).0, [false, false]);
+    assert_eq!(bias_and_validity(&idle).0, [false, false]);
 }
 
 #[test]
-fn what_only_some_runs_had_is_not_gone() {
-    let with = |name: &str| {
-        let mut run = good();
+fn metric_in_only_some_baseline_runs_is_not_missing() {
+    let with_phase = |name: &str| {
+        let mut run = valid_run();
         let mut phase = run.phases[0].clone();
         phase.name = name.to_owned();
         run.phases.push(phase);
         run
     };
-    let after = || [(); 5].map(|()| good());
-    let mut before = [(); 5].map(|()| with("300/s"));
-    assert_eq!(told(before.clone(), after()).outcome(), Outcome::Failed);
-    before[0] = with("310/s");
-    assert_eq!(told(before, after()).outcome(), Outcome::Passed);
+    let after = || [(); 5].map(|()| valid_run());
+    let mut before = [(); 5].map(|()| with_phase("300/s"));
+    assert_eq!(
+        compare_five(before.clone(), after()).outcome(),
+        Outcome::Failed
+    );
+    before[0] = with_phase("310/s");
+    assert_eq!(compare_five(before, after()).outcome(), Outcome::Passed);
 }

@@ -1,12 +1,12 @@
 use super::*;
 
-fn merged(of_runners: &[&str]) -> Vec<String> {
-    let mut all = Metrics::default();
-    for (at, json) in of_runners.iter().enumerate() {
+fn merged(per_runner: &[&str]) -> Vec<String> {
+    let mut accumulator = Metrics::default();
+    for (index, json) in per_runner.iter().enumerate() {
         let metrics: Vec<Metric> = serde_json::from_str(json).unwrap();
-        all.add(&format!("r{at}"), metrics);
+        accumulator.add(&format!("r{index}"), metrics);
     }
-    let shown = all.finish(of_runners.len()).map(|metric| {
+    let lines = accumulator.finish(per_runner.len()).map(|metric| {
         let labels: Vec<String> = metric
             .labels
             .iter()
@@ -14,24 +14,24 @@ fn merged(of_runners: &[&str]) -> Vec<String> {
             .collect();
         format!("{} {} {}", metric.name, metric.value, labels.join(","))
     });
-    shown.collect()
+    lines.collect()
 }
 
 #[test]
-fn each_metric_merges_as_its_meaning_allows() {
-    let one = r#"[{"name":"cpu","value":1.5,"unit":"seconds"},
+fn aggregation_depends_on_metric_name() {
+    let first = r#"[{"name":"cpu","value":1.5,"unit":"seconds"},
             {"name":"send_lag_p99","value":0.25,"unit":"seconds"},
             {"name":"achieved_rate","value":7,"unit":"x"},
             {"name":"server_cores","value":4,"unit":"count","labels":{"instance":"a"}},
             {"name":"server_cpu","value":2,"unit":"seconds"}]"#;
-    let two = r#"[{"name":"cpu","value":0.5,"unit":"seconds"},
+    let second = r#"[{"name":"cpu","value":0.5,"unit":"seconds"},
             {"name":"server_cores","value":4,"unit":"count","labels":{"instance":"a"}},
             {"name":"send_lag_p99","value":0.5,"unit":"seconds"},
             {"name":"server_cpu","value":3,"unit":"seconds"},
             {"name":"nothing","value":null,"unit":"seconds"},
             {"name":"mine","value":1,"unit":"seconds"}]"#;
     assert_eq!(
-        merged(&[one, two]),
+        merged(&[first, second]),
         [
             "cpu 2 ",
             "send_lag_p99 0.5 runner=r1",
@@ -44,7 +44,7 @@ fn each_metric_merges_as_its_meaning_allows() {
 }
 
 #[test]
-fn many_different_values_are_bounded() {
+fn many_distinct_values_reduce_to_min_mean_max() {
     let texts: Vec<String> = (0..100)
         .map(|value| format!(r#"[{{"name":"odd","value":{value},"unit":"count"}}]"#))
         .collect();
@@ -60,7 +60,7 @@ fn many_different_values_are_bounded() {
 }
 
 #[test]
-fn names_of_runners_nest() {
+fn nested_merge_prefixes_runner_label() {
     let json = r#"[{"name":"odd","value":1,"unit":"x","labels":{"runner":"pod-3"}}]"#;
     assert_eq!(merged(&[json, "[]"]), ["odd 1 runner=r0/pod-3"]);
 }

@@ -1,7 +1,7 @@
 use super::*;
 
-fn periods(parts: &[(u64, u64)]) -> Periods {
-    let mut periods = Periods::default();
+fn periods(parts: &[(u64, u64)]) -> ActivePeriods {
+    let mut periods = ActivePeriods::default();
     for (start, length) in parts {
         periods.add(*start, *length, &[]);
     }
@@ -9,21 +9,21 @@ fn periods(parts: &[(u64, u64)]) -> Periods {
 }
 
 #[test]
-fn overlaps_count_once_and_pauses_not_at_all() {
+fn length_counts_overlaps_once_and_excludes_gaps() {
     let parts = [(10, 5_000), (12, 5_000), (30, 1_000), (1, 2_000), (15, 1)];
-    let mut all = periods(&parts);
-    let stretches = [(1_000, 3_000), (10_000, 17_000), (30_000, 31_000)];
-    assert_eq!(all.stretches, stretches);
-    assert_eq!(all.length_ns(), 2_000 + 7_000 + 1_000);
-    assert_eq!(all.start_unix_us(), 1);
-    assert!(all.has_pauses());
-    all.add(2, 100_000, &[]);
-    assert_eq!(all.stretches, [(1_000, 102_000)]);
-    assert!(!all.has_pauses());
+    let mut active = periods(&parts);
+    let expected = [(1_000, 3_000), (10_000, 17_000), (30_000, 31_000)];
+    assert_eq!(active.ranges, expected);
+    assert_eq!(active.length_ns(), 2_000 + 7_000 + 1_000);
+    assert_eq!(active.start_unix_us(), 1);
+    assert!(active.has_gaps());
+    active.add(2, 100_000, &[]);
+    assert_eq!(active.ranges, [(1_000, 102_000)]);
+    assert!(!active.has_gaps());
 }
 
 #[test]
-fn stretches_in_any_order_give_the_same() {
+fn ranges_do_not_depend_on_insertion_order() {
     let mut parts = [
         (5, 1_000),
         (6, 1_000),
@@ -34,5 +34,5 @@ fn stretches_in_any_order_give_the_same() {
     ];
     let forward = periods(&parts);
     parts.reverse();
-    assert_eq!(forward.stretches, periods(&parts).stretches);
+    assert_eq!(forward.ranges, periods(&parts).ranges);
 }

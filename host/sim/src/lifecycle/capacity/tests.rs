@@ -12,8 +12,8 @@ fn node(name: &str, pods: u64) -> Value {
     })
 }
 
-fn one(cpu_milli: u64) -> Amount {
-    Amount {
+fn pod_request(cpu_milli: u64) -> ResourceAmounts {
+    ResourceAmounts {
         pods: 1,
         cpu_milli,
         memory_bytes: 0,
@@ -21,54 +21,74 @@ fn one(cpu_milli: u64) -> Amount {
 }
 
 #[test]
-fn pods_spread_by_room() {
+fn spreads_pods_in_proportion_to_node_capacity() {
     let mut nodes = Nodes::default();
     for (name, pods) in [("small", 10), ("big", 30)] {
         assert!(nodes.set(name, Some(&node(name, pods))));
     }
-    let any = Constraints::default();
-    let mut on: BTreeMap<String, usize> = BTreeMap::new();
+    let unconstrained = Constraints::default();
+    let mut pods_per_node: BTreeMap<String, usize> = BTreeMap::new();
     for _ in 0..20 {
-        let name = nodes.place(&any, None, one(0)).unwrap();
-        nodes.occupy(&name, one(0));
-        *on.entry(name.to_string()).or_default() += 1;
+        let name = nodes.select(&unconstrained, None, pod_request(0)).unwrap();
+        nodes.reserve(&name, pod_request(0));
+        *pods_per_node.entry(name.to_string()).or_default() += 1;
     }
-    assert_eq!((on["small"], on["big"]), (5, 15));
+    assert_eq!((pods_per_node["small"], pods_per_node["big"]), (5, 15));
     for _ in 20..40 {
-        let name = nodes.place(&any, None, one(0)).unwrap();
-        nodes.occupy(&name, one(0));
+        let name = nodes.select(&unconstrained, None, pod_request(0)).unwrap();
+        nodes.reserve(&name, pod_request(0));
     }
-    let why = nodes.place(&any, None, one(0)).unwrap_err();
+    let message = nodes
+        .select(&unconstrained, None, pod_request(0))
+        .unwrap_err();
     assert_eq!(
-        why,
+        message,
         "0/2 nodes are available: 2 node(s) had insufficient resources."
     );
-    nodes.vacate("big", one(0));
-    assert_eq!(&*nodes.place(&any, None, one(0)).unwrap(), "big");
-    assert!(nodes.place(&any, Some("small"), one(0)).is_err());
+    nodes.release("big", pod_request(0));
+    assert_eq!(
+        &*nodes.select(&unconstrained, None, pod_request(0)).unwrap(),
+        "big"
+    );
+    assert!(
+        nodes
+            .select(&unconstrained, Some("small"), pod_request(0))
+            .is_err()
+    );
 }
 
 #[test]
-fn classes_follow_changes_of_nodes() {
+fn node_selection_reflects_node_updates() {
     let mut nodes = Nodes::default();
-    let picky = Constraints::read(&json!({"nodeSelector": {"name": "b"}}));
+    let only_node_b = Constraints::from_pod_spec(&json!({"nodeSelector": {"name": "b"}}));
     nodes.set("a", Some(&node("a", 10)));
-    assert!(nodes.place(&picky, None, one(0)).is_err());
+    assert!(nodes.select(&only_node_b, None, pod_request(0)).is_err());
     nodes.set("b", Some(&node("b", 10)));
-    assert_eq!(&*nodes.place(&picky, None, one(0)).unwrap(), "b");
-    assert!(nodes.place(&picky, None, one(10_001)).is_err());
+    assert_eq!(
+        &*nodes.select(&only_node_b, None, pod_request(0)).unwrap(),
+        "b"
+    );
+    assert!(
+        nodes
+            .select(&only_node_b, None, pod_request(10_001))
+            .is_err()
+    );
     // An update that changes nothing relevant, such as a heartbeat.
     assert!(!nodes.set("b", Some(&node("b", 10))));
     let mut cordoned = node("b", 10);
     cordoned["spec"]["unschedulable"] = json!(true);
     assert!(nodes.set("b", Some(&cordoned)));
-    assert!(nodes.place(&picky, None, one(0)).is_err());
+    assert!(nodes.select(&only_node_b, None, pod_request(0)).is_err());
     assert!(nodes.set("b", None));
-    assert!(nodes.place(&picky, Some("b"), one(0)).is_err());
+    assert!(
+        nodes
+            .select(&only_node_b, Some("b"), pod_request(0))
+            .is_err()
+    );
 }
 
 #[test]
-fn requests_add_up() {
+fn pod_request_combines_containers_and_init_containers() {
     let spec = json!({
         "containers": [
             {"resources": {"requests": {"cpu": "100m", "memory": "1Ki"}}},
@@ -76,10 +96,10 @@ fn requests_add_up() {
         ],
         "initContainers": [{"resources": {"requests": {"memory": "4Ki"}}}],
     });
-    let expected = Amount {
+    let expected = ResourceAmounts {
         pods: 1,
         cpu_milli: 1100,
         memory_bytes: 4096,
     };
-    assert_eq!(Amount::requested(&spec), expected);
+    assert_eq!(ResourceAmounts::requested(&spec), expected);
 }

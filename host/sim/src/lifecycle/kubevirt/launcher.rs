@@ -3,16 +3,16 @@
 use serde_json::{Value, json};
 
 use crate::{
-    json::{entries_of, object},
-    lifecycle::child::{add_labels, from_template},
+    json::{object_entries, object_field_mut},
+    lifecycle::client::{add_labels, from_template},
     store::Object,
 };
 
 /// Seconds that a launcher pod's grace period adds to the grace period of its VM.
-const GRACE_BEYOND_SECS: i64 = 15;
+const EXTRA_GRACE_SECS: i64 = 15;
 
 /// The launcher pod, without its name and owner.
-pub(super) fn launcher(instance: &Object) -> Value {
+pub(super) fn launcher_pod(instance: &Object) -> Value {
     let spec = &instance.value["spec"];
     let mut pod = from_template(&json!({
         "metadata": {"labels": instance.value["metadata"]["labels"]},
@@ -37,7 +37,7 @@ pub(super) fn launcher(instance: &Object) -> Value {
             "resources": resources(&spec["domain"]),
         }],
         "restartPolicy": "Never",
-        "terminationGracePeriodSeconds": grace.saturating_add(GRACE_BEYOND_SECS),
+        "terminationGracePeriodSeconds": grace.saturating_add(EXTRA_GRACE_SECS),
     });
     for field in [
         "affinity",
@@ -57,11 +57,11 @@ pub(super) fn launcher(instance: &Object) -> Value {
 fn resources(domain: &Value) -> Value {
     let mut resources = json!({"requests": {}});
     for part in ["requests", "limits"] {
-        for (key, value) in entries_of(&domain["resources"][part]) {
+        for (key, value) in object_entries(&domain["resources"][part]) {
             resources[part][key] = value.clone();
         }
     }
-    let requests = object(&mut resources, "requests");
+    let requests = object_field_mut(&mut resources, "requests");
     let guest = &domain["memory"]["guest"];
     if !guest.is_null() {
         requests.entry("memory").or_insert_with(|| guest.clone());
@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_domain_says_what_it_needs() {
+    fn derives_launcher_resources_from_domain() {
         let domain = json!({
             "cpu": {"cores": 2},
             "memory": {"guest": "1Gi"},

@@ -2,26 +2,26 @@ use serde_json::json;
 
 use super::*;
 
-fn pod(phase: &str, ready: bool, leaving: bool) -> Member {
+fn pod(phase: &str, ready: bool, terminating: bool) -> Member {
     let mut value = json!({
         "metadata": {"uid": "u"},
         "status": {"phase": phase, "conditions": [{"type": "Ready", "status": if ready {"True"} else {"False"}}]},
     });
-    if leaving {
+    if terminating {
         value["metadata"]["deletionTimestamp"] = json!("2001-01-01T00:00:00Z");
     }
-    Member::read(&value)
+    Member::from_object(&value)
 }
 
 #[test]
-fn counts_follow_the_members() {
+fn counts_track_member_state_changes() {
     let mut members = Members::default();
     let mut set = |name: &str, member: Option<Member>| {
         members.set(
             Kind::Pod,
             "ns",
             name,
-            member.map(|m| ("owner".to_owned(), m)),
+            member.map(|member| ("owner".to_owned(), member)),
         );
         members.counts("owner")
     };
@@ -30,10 +30,10 @@ fn counts_follow_the_members() {
     set("c", Some(pod("Running", true, true)));
     let counts = set("d", Some(pod("Succeeded", false, false)));
     let expected = Counts {
-        all: 4,
+        total: 4,
         active: 2,
         ready: 1,
-        leaving: 1,
+        terminating: 1,
         succeeded: 1,
         failed: 0,
     };

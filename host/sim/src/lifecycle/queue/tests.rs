@@ -3,11 +3,11 @@ use std::time::Duration;
 use super::*;
 
 fn task(name: &str) -> Task {
-    Task::named(Step::Schedule, "", name)
+    Task::for_name(Step::Schedule, "", name)
 }
 
 #[test]
-fn tasks_come_when_due_in_order_and_once() {
+fn pops_due_tasks_in_order_without_duplicates() {
     let mut queue = Queue::default();
     let now = Instant::now();
     let later = now + Duration::from_secs(1);
@@ -19,7 +19,7 @@ fn tasks_come_when_due_in_order_and_once() {
         .map(|task| task.name)
         .collect();
     assert_eq!(names, ["b", "a"]);
-    assert_eq!(queue.next(), Some(later));
+    assert_eq!(queue.next_deadline(), Some(later));
     // A task can be queued again after it has been popped.
     queue.push(now, task("b"));
     assert_eq!(queue.pop(now).unwrap().name, "b");

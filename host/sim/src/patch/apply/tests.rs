@@ -1,11 +1,11 @@
 use super::*;
 
-fn run(current: &Value, wanted: Value, manager: &str, force: bool) -> Result<Value, Status> {
-    apply(current, &wanted, manager, force, "v1")
+fn run(current: &Value, config: Value, manager: &str, force: bool) -> Result<Value, Status> {
+    apply(current, &config, manager, force, "v1")
 }
 
 #[test]
-fn what_an_applier_drops_is_removed() {
+fn removes_fields_no_longer_applied() {
     let first = run(
         &Value::Null,
         json!({"metadata": {"name": "a"}, "data": {"x": "1", "y": "2"}}),
@@ -29,7 +29,7 @@ fn what_an_applier_drops_is_removed() {
 }
 
 #[test]
-fn another_appliers_value_is_a_conflict_until_forced() {
+fn conflicts_with_other_manager_unless_forced() {
     let first = run(&Value::Null, json!({"data": {"x": "1"}}), "alice", false).unwrap();
     let error = run(&first, json!({"data": {"x": "2"}}), "bob", false).unwrap_err();
     assert_eq!((error.code, error.reason), (409, "Conflict"));
@@ -59,7 +59,7 @@ fn another_appliers_value_is_a_conflict_until_forced() {
 }
 
 #[test]
-fn keyed_lists_are_owned_by_item() {
+fn tracks_ownership_per_item_in_keyed_lists() {
     let first = run(
         &Value::Null,
         json!({"spec": {"containers": [{"name": "a", "image": "1"}, {"name": "b", "image": "1"}]}}),

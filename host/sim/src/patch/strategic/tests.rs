@@ -8,7 +8,7 @@ fn patched(mut object: Value, patch: Value) -> Value {
 }
 
 #[test]
-fn lists_merge_by_their_keys() {
+fn merges_lists_by_merge_key() {
     let pod = json!({"spec": {"containers": [{"name": "a", "image": "1", "env": [{"name": "X", "value": "1"}]}, {"name": "b"}], "tolerations": [{"key": "a"}]}});
     let after = patched(
         pod,
@@ -24,7 +24,7 @@ fn lists_merge_by_their_keys() {
 }
 
 #[test]
-fn directives() {
+fn applies_order_delete_and_replace_directives() {
     let object = json!({"spec": {"containers": [{"name": "a"}, {"name": "b"}], "strategy": {"type": "x", "y": 1}}, "metadata": {"finalizers": ["a", "b"]}});
     let after = patched(
         object,
@@ -44,7 +44,7 @@ fn directives() {
 }
 
 #[test]
-fn what_a_patch_names_comes_in_its_order() {
+fn merged_list_follows_patch_order() {
     let list = |names: &[&str]| {
         let items: Vec<Value> = names.iter().map(|name| json!({"name": name})).collect();
         json!({ "containers": items })
@@ -57,12 +57,12 @@ fn what_a_patch_names_comes_in_its_order() {
         assert_eq!(patched(list(before), list(patch)), list(after), "{patch:?}");
     }
     // A list that becomes empty is removed.
-    let gone = json!({"containers": [{"name": "a", "$patch": "delete"}]});
-    assert_eq!(patched(list(&["a"]), gone), json!({}));
+    let delete_patch = json!({"containers": [{"name": "a", "$patch": "delete"}]});
+    assert_eq!(patched(list(&["a"]), delete_patch), json!({}));
 }
 
 #[test]
-fn hostile_patches_are_errors() {
+fn rejects_malformed_strategic_patches() {
     let object = json!({"spec": {"containers": [{"name": "a"}]}});
     for patch in [
         json!({"spec": {"containers": [{"image": "x"}]}}),

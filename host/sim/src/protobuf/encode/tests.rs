@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn what_is_written_is_read_again() {
+fn protobuf_encoding_round_trips() {
     let service = json!({
         "apiVersion": "v1", "kind": "Service",
         "metadata": {"name": "a", "labels": {"k": "v"}, "creationTimestamp": "2026-01-02T03:04:05Z"},

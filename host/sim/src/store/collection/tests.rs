@@ -7,7 +7,7 @@ use crate::version::Version;
 fn names(page: &Page) -> Vec<String> {
     page.items
         .iter()
-        .map(|o| format!("{}/{}", o.namespace(), o.name()))
+        .map(|object| format!("{}/{}", object.namespace(), object.name()))
         .collect()
 }
 
@@ -15,22 +15,22 @@ fn configmap(namespace: &str, name: &str) -> Value {
     json!({"metadata": {"namespace": namespace, "name": name}})
 }
 
-fn everything(_: &Object) -> bool {
+fn match_all(_: &Object) -> bool {
     true
 }
 
-fn whole_list() -> Query<'static> {
+fn list_all_query() -> Query<'static> {
     Query {
         namespace: None,
-        at: None,
+        revision: None,
         after: None,
         limit: 0,
-        matches: &everything,
+        matches: &match_all,
     }
 }
 
 #[test]
-fn pages_stay_consistent_while_objects_change() {
+fn pagination_reads_consistent_snapshot_despite_writes() {
     let store = Store::new(100, Version::default());
     let resource = store.resource("", "v1", "configmaps").unwrap();
     for (namespace, name) in [("a", "1"), ("a", "2"), ("b", "1"), ("b", "2")] {
@@ -40,7 +40,7 @@ fn pages_stay_consistent_while_objects_change() {
     }
     let query = Query {
         limit: 2,
-        ..whole_list()
+        ..list_all_query()
     };
     let first = resource
         .collection
@@ -52,12 +52,12 @@ fn pages_stay_consistent_while_objects_change() {
         .create(&resource, "a", "3", configmap("a", "3"))
         .unwrap();
     store
-        .update(&resource, "b", "1", |o| {
-            Ok::<_, ()>(Change::Remove(o.value.clone()))
+        .update(&resource, "b", "1", |object| {
+            Ok::<_, ()>(Change::Remove(object.value.clone()))
         })
         .unwrap();
     let query = Query {
-        at: Some(first.revision),
+        revision: Some(first.revision),
         after: Some(("a", "2")),
         ..query
     };
@@ -67,14 +67,14 @@ fn pages_stay_consistent_while_objects_change() {
         .unwrap();
     assert_eq!(names(&second), ["b/1", "b/2"]);
     assert_eq!((second.remaining, second.revision), (0, first.revision));
-    let now = resource
+    let current = resource
         .collection
-        .now(&|| store.revision(), None, &everything);
-    assert_eq!(names(&now), ["a/1", "a/2", "a/3", "b/2"]);
+        .list_current(&|| store.revision(), None, &match_all);
+    assert_eq!(names(&current), ["a/1", "a/2", "a/3", "b/2"]);
 }
 
 #[test]
-fn history_is_bounded_and_says_what_it_lost() {
+fn reads_before_compacted_revision_fail() {
     let store = Store::new(2, Version::default());
     let resource = store.resource("", "v1", "configmaps").unwrap();
     for name in ["1", "2", "3"] {
@@ -85,8 +85,8 @@ fn history_is_bounded_and_says_what_it_lost() {
     assert_eq!(resource.collection.events_since(1).unwrap_err(), 2);
     assert_eq!(resource.collection.events_since(2).unwrap().len(), 2);
     let query = Query {
-        at: Some(1),
-        ..whole_list()
+        revision: Some(1),
+        ..list_all_query()
     };
     assert!(
         resource
@@ -97,7 +97,7 @@ fn history_is_bounded_and_says_what_it_lost() {
 }
 
 #[test]
-fn an_update_is_tried_again_when_another_was_faster() {
+fn update_retries_after_concurrent_write() {
     let store = Store::new(10, Version::default());
     let resource = store.resource("", "v1", "configmaps").unwrap();
     store

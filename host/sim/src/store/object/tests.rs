@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn items_leave_out_kind_and_version() {
+fn list_items_omit_kind_and_api_version() {
     let registry = crate::registry::Registry::builtin();
     let configmaps = registry.find("", "v1", "configmaps").unwrap();
     let object = Object::new(

@@ -2,18 +2,18 @@ use super::*;
 use crate::registry::Registry;
 
 #[test]
-fn names() {
+fn validates_object_names() {
     let registry = Registry::builtin();
     let configmaps = registry.find("", "v1", "configmaps").unwrap();
-    let named = |name: &str| object(&configmaps, &json!({"metadata": {"name": name}}));
+    let validate_name = |name: &str| object(&configmaps, &json!({"metadata": {"name": name}}));
     for good in ["a", "1698765-12", "a.b-c.d", &"a".repeat(253)] {
-        assert!(named(good).is_ok(), "{good}");
+        assert!(validate_name(good).is_ok(), "{good}");
     }
     for bad in ["A", "-a", "a-", "a..b", "a_b", "a/b", "é", &"a".repeat(254)] {
-        assert_eq!(named(bad).unwrap_err().code, 422, "{bad}");
+        assert_eq!(validate_name(bad).unwrap_err().code, 422, "{bad}");
     }
     assert_eq!(
-        named("").unwrap_err().message,
+        validate_name("").unwrap_err().message,
         "ConfigMap \"\" is invalid: metadata.name: Required value: name or generateName is required"
     );
     let roles = registry
@@ -23,14 +23,14 @@ fn names() {
 }
 
 #[test]
-fn what_is_being_deleted_takes_no_finalizers() {
+fn rejects_new_finalizers_on_terminating_object() {
     let registry = Registry::builtin();
     let configmaps = registry.find("", "v1", "configmaps").unwrap();
-    let leaving = |finalizers: Value| json!({"metadata": {"name": "a", "deletionTimestamp": "2001-01-01T00:00:00Z", "finalizers": finalizers}});
-    let held = leaving(json!(["x/a", "x/b"]));
-    assert!(metadata_change(&configmaps, &held, &leaving(json!(["x/b"]))).is_ok());
-    assert!(metadata_change(&configmaps, &held, &leaving(json!(null))).is_ok());
-    let error = metadata_change(&configmaps, &held, &leaving(json!(["x/c"]))).unwrap_err();
+    let terminating = |finalizers: Value| json!({"metadata": {"name": "a", "deletionTimestamp": "2001-01-01T00:00:00Z", "finalizers": finalizers}});
+    let current = terminating(json!(["x/a", "x/b"]));
+    assert!(metadata_update(&configmaps, &current, &terminating(json!(["x/b"]))).is_ok());
+    assert!(metadata_update(&configmaps, &current, &terminating(json!(null))).is_ok());
+    let error = metadata_update(&configmaps, &current, &terminating(json!(["x/c"]))).unwrap_err();
     assert_eq!(error.code, 422);
     assert!(
         error
@@ -40,7 +40,7 @@ fn what_is_being_deleted_takes_no_finalizers() {
     // Setting `deletionTimestamp` does not delete an object.
     let alive = json!({"metadata": {"name": "a"}});
     assert_eq!(
-        metadata_change(&configmaps, &alive, &held)
+        metadata_update(&configmaps, &alive, &current)
             .unwrap_err()
             .code,
         422
@@ -48,7 +48,7 @@ fn what_is_being_deleted_takes_no_finalizers() {
 }
 
 #[test]
-fn pods_need_containers_and_keep_their_spec() {
+fn pod_requires_containers_and_spec_is_immutable() {
     let registry = Registry::builtin();
     let pods = registry.find("", "v1", "pods").unwrap();
     let error = object(&pods, &json!({"metadata": {"name": "a"}, "spec": {}})).unwrap_err();
@@ -58,10 +58,10 @@ fn pods_need_containers_and_keep_their_spec() {
     );
     let pod =
         json!({"metadata": {"name": "a"}, "spec": {"containers": [{"name": "c", "image": "1"}]}});
-    let mut image = pod.clone();
-    image["spec"]["containers"][0]["image"] = json!("2");
-    assert!(pod_change(&pods, &pod, &image).is_ok());
-    let mut node = pod.clone();
-    node["spec"]["nodeName"] = json!("n");
-    assert_eq!(pod_change(&pods, &pod, &node).unwrap_err().code, 422);
+    let mut new_image = pod.clone();
+    new_image["spec"]["containers"][0]["image"] = json!("2");
+    assert!(pod_update(&pods, &pod, &new_image).is_ok());
+    let mut new_node = pod.clone();
+    new_node["spec"]["nodeName"] = json!("n");
+    assert_eq!(pod_update(&pods, &pod, &new_node).unwrap_err().code, 422);
 }

@@ -19,12 +19,12 @@ const READ_TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) struct BodyBudget(Arc<Semaphore>);
 
 /// Returns its bytes to the budget when it is dropped.
-struct HeldBody {
+struct BudgetedBody {
     bytes: Vec<u8>,
     permit: OwnedSemaphorePermit,
 }
 
-impl AsRef<[u8]> for HeldBody {
+impl AsRef<[u8]> for BudgetedBody {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
@@ -43,29 +43,29 @@ impl BodyBudget {
         mut body: impl Body<Data = Bytes> + Unpin,
     ) -> Result<Bytes, StatusCode> {
         let read = async {
-            let mut held = HeldBody {
+            let mut buffer = BudgetedBody {
                 bytes: Vec::new(),
                 permit: self.reserve(0)?,
             };
             while let Some(frame) = body.frame().await {
                 let frame = frame.map_err(|_| StatusCode::BAD_REQUEST)?;
                 let data = frame.into_data().unwrap_or_default();
-                if held.bytes.len() + data.len() > MAX_BODY_BYTES {
+                if buffer.bytes.len() + data.len() > MAX_BODY_BYTES {
                     return Err(StatusCode::PAYLOAD_TOO_LARGE);
                 }
-                held.permit.merge(self.reserve(data.len())?);
-                held.bytes.extend_from_slice(&data);
+                buffer.permit.merge(self.reserve(data.len())?);
+                buffer.bytes.extend_from_slice(&data);
             }
-            Ok(Bytes::from_owner(held))
+            Ok(Bytes::from_owner(buffer))
         };
         let result = tokio::time::timeout(READ_TIMEOUT, read).await;
         result.unwrap_or(Err(StatusCode::REQUEST_TIMEOUT))
     }
 
     /// Counts a response body against the budget until it is dropped.
-    pub(super) fn hold(&self, bytes: Vec<u8>) -> Result<Bytes, StatusCode> {
+    pub(super) fn track(&self, bytes: Vec<u8>) -> Result<Bytes, StatusCode> {
         let permit = self.reserve(bytes.len())?;
-        Ok(Bytes::from_owner(HeldBody { bytes, permit }))
+        Ok(Bytes::from_owner(BudgetedBody { bytes, permit }))
     }
 
     /// Does not wait: partially read bodies that wait for each other would deadlock.
@@ -90,10 +90,10 @@ mod tests {
     async fn bodies_share_one_budget_until_they_are_dropped() {
         let budget = BodyBudget(Arc::new(Semaphore::new(100)));
         let request = budget.read(body(60)).await.unwrap();
-        let response = budget.clone().hold(vec![0; 40]).unwrap();
+        let response = budget.clone().track(vec![0; 40]).unwrap();
         let exhausted = Err(StatusCode::SERVICE_UNAVAILABLE);
         assert_eq!(budget.read(body(1)).await, exhausted);
-        assert_eq!(budget.hold(vec![0]), exhausted);
+        assert_eq!(budget.track(vec![0]), exhausted);
         drop((request, response));
         assert_eq!(budget.read(body(100)).await.unwrap().len(), 100);
     }

@@ -7,7 +7,7 @@ use std::{
 };
 
 use http::uri::Authority;
-use kperf_load::plan::Target;
+use kperf_load::config::Target;
 use kperf_runtime::{Failure, failure};
 use tokio::net::{TcpListener, lookup_host};
 
@@ -34,7 +34,7 @@ pub(super) async fn bind(
         })?;
         bind_ip(source, 0).await
     } else {
-        bind_given(address, server).await
+        bind_address(address, server).await
     };
     bound.map_err(|error| {
         let message = format!("cannot listen on the webhook address `{address}`: {error}");
@@ -52,7 +52,7 @@ async fn bind_loopback(address: &str) -> io::Result<(String, TcpListener)> {
     bind_ip(ip.unwrap_or(Ipv4Addr::LOCALHOST.into()), port).await
 }
 
-async fn bind_given(address: &str, server: &Target) -> io::Result<(String, TcpListener)> {
+async fn bind_address(address: &str, server: &Target) -> io::Result<(String, TcpListener)> {
     let (host, port) = parse(address)?;
     let candidates = match parse_ip(&host) {
         Some(ip) => vec![ip],

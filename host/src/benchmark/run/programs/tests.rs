@@ -8,28 +8,28 @@ fn words(text: &str) -> Vec<String> {
 
 fn programs(allowed: &str) -> Programs {
     let config = kube::Config::new("https://example.com:6443".parse().unwrap());
-    Programs::new(words(allowed), &config, Stop::new()).unwrap()
+    Programs::new(words(allowed), &config, StopSignal::new()).unwrap()
 }
 
 #[tokio::test]
-async fn only_what_is_allowed_runs_and_not_for_longer_than_its_time() {
+async fn enforces_program_allowlist_and_timeout() {
     let programs = programs("sh sleep");
     let script = "grep -o https://[a-z.:0-9]* $KUBECONFIG; stat -c %a $KUBECONFIG; exit 3";
     let script = ["sh", "-c", script].map(str::to_owned);
-    let end = programs
+    let exit = programs
         .start(&script, false)
         .unwrap()
         .wait(MINUTE_MS)
         .await;
-    let end = end.unwrap();
+    let exit = exit.unwrap();
     let expected = "https://example.com:6443\n600\n";
-    assert_eq!((end.exit_code, &*end.output), (3, expected));
-    let end = programs
+    assert_eq!((exit.exit_code, &*exit.output), (3, expected));
+    let exit = programs
         .start(&words("sleep 600"), false)
         .unwrap()
         .wait(1)
         .await;
-    assert_eq!(end.unwrap().exit_code, -1);
+    assert_eq!(exit.unwrap().exit_code, -1);
     let denied = programs
         .start(&words("cat /etc/passwd"), false)
         .err()
@@ -40,7 +40,7 @@ async fn only_what_is_allowed_runs_and_not_for_longer_than_its_time() {
 }
 
 #[tokio::test]
-async fn variables_are_filled_in_where_that_is_asked_for() {
+async fn expands_environment_variables_only_when_requested() {
     let programs = programs("echo");
     let command = words("echo $PATH ${NO_SUCH_VARIABLE}. 5$");
     let path = std::env::var("PATH").unwrap();
@@ -54,24 +54,24 @@ async fn variables_are_filled_in_where_that_is_asked_for() {
 }
 
 #[tokio::test]
-async fn what_programs_leave_behind_ends_with_the_run() {
+async fn terminates_background_processes_when_run_ends() {
     let programs = programs("sh sleep");
     let script = ["sh", "-c", "sleep 600 >/dev/null 2>&1 &"].map(str::to_owned);
-    let end = programs
+    let exit = programs
         .start(&script, false)
         .unwrap()
         .wait(MINUTE_MS)
         .await;
-    assert_eq!(end.unwrap().exit_code, 0);
+    assert_eq!(exit.unwrap().exit_code, 0);
     drop(programs.start(&words("sleep 600"), false).unwrap());
     let groups = programs.groups.lock().clone();
     for group in &groups {
         killpg(*group, None).unwrap();
     }
-    programs.end().await;
+    programs.terminate_all().await;
     for group in groups {
         while killpg(group, None).is_ok() {
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }

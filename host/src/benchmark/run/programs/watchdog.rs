@@ -12,7 +12,7 @@ use std::{
 
 use nix::unistd::Pid;
 
-use super::GRACE;
+use super::GRACE_PERIOD;
 
 /// Reads process group IDs until EOF. `$1` is the kubeconfig, `$2` the seconds between SIGTERM and SIGKILL.
 const SCRIPT: &str = r#"
@@ -33,7 +33,7 @@ impl Watchdog {
         Command::new("/bin/sh")
             .args(["-c", SCRIPT, "kperf-host-watchdog"])
             .arg(kubeconfig)
-            .arg(GRACE.as_secs().to_string())
+            .arg(GRACE_PERIOD.as_secs().to_string())
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .stderr(Stdio::null())

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn the_longest_time_without_an_answer_counts() {
+fn records_longest_not_ready_period() {
     let start = Instant::now();
     let at = |seconds| start + Duration::from_secs(seconds);
     let mut state = State::new();
@@ -13,8 +13,8 @@ fn the_longest_time_without_an_answer_counts() {
         (4, false),
         (6, true),
     ] {
-        state.note(at(second), is_ready);
+        state.record(at(second), is_ready);
     }
-    assert_eq!((state.found.ready, state.found.not_ready), (3, 3));
-    assert_eq!(state.found.longest_not_ready_ns, 3_000_000_000);
+    assert_eq!((state.readiness.ready, state.readiness.not_ready), (3, 3));
+    assert_eq!(state.readiness.longest_not_ready_ns, 3_000_000_000);
 }

@@ -6,16 +6,16 @@ use crate::{
     process::exit::Exit,
 };
 
-fn parse(words: &[&str]) -> BenchArgs {
-    let words = ["kperf-host", "bench"].iter().chain(words);
-    match Cli::try_parse_from(words).unwrap().command {
+fn parse(argv: &[&str]) -> BenchArgs {
+    let argv = ["kperf-host", "bench"].iter().chain(argv);
+    match Cli::try_parse_from(argv).unwrap().command {
         cli::Command::Bench(args) => args,
         other => panic!("{other:?}"),
     }
 }
 
 #[test]
-fn flags_go_before_and_after_the_name() {
+fn accepts_flags_before_and_after_scenario_name() {
     let args = parse(&[
         "--cleanup-timeout",
         "9s",
@@ -47,14 +47,21 @@ fn flags_go_before_and_after_the_name() {
 }
 
 #[test]
-fn help_is_that_of_the_scenario_once_there_is_a_name() {
+fn help_and_usage_errors_depend_on_scenario_name() {
     assert_eq!(parse(&["x", "--help"]).flags, ["--help"]);
     let general = Cli::try_parse_from(["kperf-host", "bench", "--help"]).unwrap_err();
     assert_eq!(general.kind(), ErrorKind::DisplayHelp);
     assert!(general.to_string().contains("read_update"), "{general}");
-    let none = Cli::try_parse_from(["kperf-host", "bench"]).unwrap_err();
-    assert!(none.to_string().contains("read_update"), "{none}");
-    assert_eq!(none.exit_code(), i32::from(Exit::Usage as u8));
-    let early = Cli::try_parse_from(["kperf-host", "bench", "--total", "5", "x"]).unwrap_err();
-    assert!(early.to_string().contains("after it"), "{early}");
+    let missing_name = Cli::try_parse_from(["kperf-host", "bench"]).unwrap_err();
+    assert!(
+        missing_name.to_string().contains("read_update"),
+        "{missing_name}"
+    );
+    assert_eq!(missing_name.exit_code(), i32::from(Exit::Usage as u8));
+    let misplaced_flag =
+        Cli::try_parse_from(["kperf-host", "bench", "--total", "5", "x"]).unwrap_err();
+    assert!(
+        misplaced_flag.to_string().contains("after it"),
+        "{misplaced_flag}"
+    );
 }

@@ -3,19 +3,19 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn keys_become_flags_as_kperf_spells_them() {
+fn converts_config_keys_to_kebab_case_flags() {
     for (key, flag) in [
         ("total", "total"),
         ("maxPods", "max-pods"),
         ("numCiliumIdentities", "num-cilium-identities"),
         ("read_ratio", "read-ratio"),
     ] {
-        assert_eq!(kebab(key), flag);
+        assert_eq!(to_kebab_case(key), flag);
     }
 }
 
 #[test]
-fn values_are_what_the_schema_takes() {
+fn flag_values_follow_schema_types() {
     let schema = json!({"properties": {
         "a": {"type": "integer", "description": "How\nmany.", "default": 5},
         "b": {"type": ["string", "null"]},
@@ -25,14 +25,14 @@ fn values_are_what_the_schema_takes() {
         "f": {"type": "array"},
         "g h": {"type": "string"},
     }});
-    let flags = of_schema(&schema);
+    let flags = schema_flags(&schema);
     let keys: Vec<&str> = flags.iter().map(|flag| flag.key.as_str()).collect();
     assert_eq!(keys, ["a", "b", "c", "d"]);
     assert_eq!(flags[0].help, "How many. [default: 5]");
-    assert_eq!(flags[0].value("7"), json!(7));
-    assert_eq!(flags[0].value("seven"), json!("seven"));
-    assert_eq!(flags[1].value("7"), json!("7"));
-    assert_eq!(flags[2].value("false"), json!(false));
-    assert_eq!(flags[3].value("json"), json!("json"));
+    assert_eq!(flags[0].parse_value("7"), json!(7));
+    assert_eq!(flags[0].parse_value("seven"), json!("seven"));
+    assert_eq!(flags[1].parse_value("7"), json!("7"));
+    assert_eq!(flags[2].parse_value("false"), json!(false));
+    assert_eq!(flags[3].parse_value("json"), json!("json"));
     assert_eq!(flags[3].choices, ["json", "protobuf"]);
 }

@@ -5,16 +5,16 @@ use clap::ValueEnum as _;
 use kperf_cluster::RunId;
 use kperf_network::{Address, Placement, WorkerInfo};
 use kperf_pods::network::{
-    ChosenNode, Credentials, LaunchSpec, TaskPath, ToolPort, planned_workers,
+    Credentials, LaunchSpec, SelectedNode, TaskPath, ToolPort, planned_workers,
 };
 use serde_json::{Value, json};
 
 use super::LaunchArgs;
 use crate::{
-    cli::config::each,
-    network::{Measurement, Prepared},
+    cli::config::parse_each,
+    network::{Measurement, PreparedMeasurement},
     plugins,
-    process::exit::{Exit, Failed, OrExit as _},
+    process::exit::{Exit, ExitError, OrExit as _},
 };
 
 /// Placeholder for private keys until they are generated at launch.
@@ -22,7 +22,7 @@ const PLACEHOLDER: &str = "generated at launch";
 
 /// Resolves the measurement's network paths: the configured paths, or else the paths that its tolerances compare, or
 /// else the pod network.
-pub(super) fn paths(
+pub(super) fn resolve_paths(
     measurement: &mut Measurement,
     host_network: bool,
 ) -> anyhow::Result<Vec<TaskPath>> {
@@ -31,10 +31,9 @@ pub(super) fn paths(
         names.push(TaskPath::Host.to_string());
     }
     if names.is_empty() {
-        let of_tolerances = measurement.tolerances.iter();
+        let tolerances = measurement.tolerances.iter();
         names.extend(
-            of_tolerances
-                .flat_map(|tolerance| [tolerance.path.clone(), tolerance.reference.clone()]),
+            tolerances.flat_map(|tolerance| [tolerance.path.clone(), tolerance.reference.clone()]),
         );
     }
     if names.is_empty() {
@@ -51,45 +50,45 @@ pub(super) fn paths(
 }
 
 /// Builds the launch spec, without nodes and keys.
-pub(super) fn spec(
+pub(super) fn build_spec(
     args: &LaunchArgs,
     measurement: &Measurement,
-    prepared: &Prepared,
+    prepared: &PreparedMeasurement,
     paths: Vec<TaskPath>,
     run: RunId,
-) -> Result<LaunchSpec, Failed> {
-    let of = &args.deployment;
-    let found = plugins::find(&measurement.benchmark).or_exit(Exit::Plugin)?;
-    let on_one_node = measurement.pairs.placements.contains(&Placement::SameNode);
-    let tolerations = each(&of.tolerations, toleration)?;
-    let pull_policy = of
+) -> Result<LaunchSpec, ExitError> {
+    let deployment = &args.deployment;
+    let component = plugins::resolve(&measurement.benchmark).or_exit(Exit::Plugin)?;
+    let has_same_node_pairs = measurement.pairs.placements.contains(&Placement::SameNode);
+    let tolerations = parse_each(&deployment.tolerations, parse_toleration)?;
+    let pull_policy = deployment
         .image_pull_policy
         .and_then(|policy| policy.to_possible_value());
     Ok(LaunchSpec {
-        namespace: of
+        namespace: deployment
             .namespace
             .clone()
             .unwrap_or_else(|| format!("kperf-net-{}", run.as_str())),
         run,
         benchmark: prepared.benchmark.clone(),
-        plugin: (!found.bundled).then_some(found.bytes),
+        plugin: (!component.is_builtin).then_some(component.bytes),
         programs: measurement.allow.clone(),
-        orchestrator_image: of
+        orchestrator_image: deployment
             .orch_image
             .clone()
-            .unwrap_or_else(|| of.worker_image.clone()),
-        worker_image: of.worker_image.clone(),
+            .unwrap_or_else(|| deployment.worker_image.clone()),
+        worker_image: deployment.worker_image.clone(),
         image_pull_policy: pull_policy
             .map_or_else(String::new, |policy| policy.get_name().to_owned()),
-        config: measurement.to_text(),
+        config: measurement.to_json(),
         nodes: Vec::new(),
-        workers_per_node: of
+        workers_per_node: deployment
             .workers_per_node
-            .map_or(if on_one_node { 2 } else { 1 }, usize::from),
+            .map_or(if has_same_node_pairs { 2 } else { 1 }, usize::from),
         credentials: Credentials::placeholder(PLACEHOLDER),
-        ports: ports(prepared),
+        ports: tool_ports(prepared),
         paths,
-        inject: of.inject,
+        inject: deployment.inject,
         mesh_refused: prepared
             .plans
             .iter()
@@ -97,9 +96,9 @@ pub(super) fn spec(
             .find(|reason| !reason.is_empty())
             .unwrap_or_default(),
         tolerations,
-        worker_cpu: of.worker_cpu.clone(),
-        worker_memory: of.worker_memory.clone(),
-        orchestrator_port: of.orchestrator_port,
+        worker_cpu: deployment.worker_cpu.clone(),
+        worker_memory: deployment.worker_memory.clone(),
+        orchestrator_port: deployment.orchestrator_port,
         deadline: args.deadline,
         timeout: args.timeout,
         keep: args.keep,
@@ -107,18 +106,18 @@ pub(super) fn spec(
 }
 
 /// Returns the distinct ports of all variants. Istio detects the protocol from the prefix of the port name.
-fn ports(prepared: &Prepared) -> Vec<ToolPort> {
+fn tool_ports(prepared: &PreparedMeasurement) -> Vec<ToolPort> {
     let is_http = prepared.benchmark.contains("http");
     let mut ports: Vec<ToolPort> = Vec::new();
     for port in prepared.plans.iter().flat_map(|plan| &plan.ports) {
         let protocol = port.protocol.to_lowercase();
-        let known = if is_http && protocol == "tcp" {
+        let prefix = if is_http && protocol == "tcp" {
             "http"
         } else {
             &protocol
         };
         let port = ToolPort {
-            name: format!("{known}-{}", port.number),
+            name: format!("{prefix}-{}", port.number),
             port: port.number,
             protocol: protocol.to_uppercase(),
         };
@@ -130,12 +129,15 @@ fn ports(prepared: &Prepared) -> Vec<ToolPort> {
 }
 
 /// Drops the nodes that need no workers because both clients and servers are restricted to other nodes.
-pub(super) fn named_nodes(nodes: Vec<ChosenNode>, measurement: &Measurement) -> Vec<ChosenNode> {
+pub(super) fn retain_named_nodes(
+    nodes: Vec<SelectedNode>,
+    measurement: &Measurement,
+) -> Vec<SelectedNode> {
     let pairs = &measurement.pairs;
     if pairs.client_nodes.is_empty() || pairs.server_nodes.is_empty() {
         return nodes;
     }
-    let is_named = |node: &ChosenNode| {
+    let is_named = |node: &SelectedNode| {
         pairs.client_nodes.contains(&node.name) || pairs.server_nodes.contains(&node.name)
     };
     nodes.into_iter().filter(is_named).collect()
@@ -160,14 +162,14 @@ pub(super) fn check_pairs(spec: &LaunchSpec, measurement: &Measurement) -> anyho
             network_namespace: String::new(),
         })
         .collect();
-    match measurement.pairs.problem(&workers) {
+    match measurement.pairs.validation_error(&workers) {
         Some(problem) => Err(anyhow!(problem)),
         None => Ok(()),
     }
 }
 
 /// Parses `KEY[=VALUE][:EFFECT]` or `*`.
-fn toleration(text: &str) -> anyhow::Result<Value> {
+fn parse_toleration(text: &str) -> anyhow::Result<Value> {
     if text == "*" {
         return Ok(json!({"operator": "Exists"}));
     }

@@ -1,11 +1,11 @@
 use super::*;
 
 #[test]
-fn a_plugin_that_cannot_be_loaded_spoils_its_own_line_only() {
+fn broken_plugin_does_not_affect_other_rows() {
     let row = |name, wasm: &[u8]| Row {
         name,
         summary: "Lists",
-        world: kperf_runtime::inspect(name, wasm).map(|seen| seen.world),
+        world: kperf_runtime::inspect(name, wasm).map(|inspection| inspection.world),
     };
     let quorum_list = kperf_plugins::find("quorum_list").unwrap().wasm();
     let rows = [row("broken", b""), row("quorum_list", &quorum_list)];
@@ -17,6 +17,6 @@ fn a_plugin_that_cannot_be_loaded_spoils_its_own_line_only() {
         "{table}"
     );
     assert!(lines[1].starts_with("quorum_list  0."), "{table}");
-    assert!(rows[0].json()["error"].is_string());
-    assert_eq!(rows[1].json()["world"], "generator");
+    assert!(rows[0].to_json()["error"].is_string());
+    assert_eq!(rows[1].to_json()["world"], "generator");
 }

@@ -12,10 +12,10 @@ fn entries(directory: &Path) -> Vec<String> {
 }
 
 #[test]
-fn a_file_appears_at_finish_with_its_directories() {
+fn finish_creates_file_and_parent_directories() {
     let root = tempfile::tempdir().unwrap();
     let path = root.path().join("a/b/report.json");
-    let mut file = Box::new(File::create(&path, &Arc::default()).unwrap());
+    let mut file = Box::new(OutputFile::create(&path, &Arc::default()).unwrap());
     file.write(b"one ").unwrap();
     file.write(b"two").unwrap();
     assert!(!path.exists());
@@ -30,11 +30,11 @@ fn a_file_appears_at_finish_with_its_directories() {
 }
 
 #[test]
-fn without_finish_nothing_remains_and_the_old_file_stays() {
+fn unfinished_write_keeps_old_file() {
     let root = tempfile::tempdir().unwrap();
     let path = root.path().join("report.json");
     fs::write(&path, "old").unwrap();
-    let mut file = File::create(&path, &Arc::default()).unwrap();
+    let mut file = OutputFile::create(&path, &Arc::default()).unwrap();
     file.write(b"half of the new").unwrap();
     drop(file);
     assert_eq!(entries(root.path()), ["report.json"]);
@@ -42,13 +42,13 @@ fn without_finish_nothing_remains_and_the_old_file_stays() {
 }
 
 #[test]
-fn a_symbolic_link_stays_one_and_a_mode_stays_too() {
+fn preserves_symlink_and_file_mode() {
     let root = tempfile::tempdir().unwrap();
     let (real, link) = (root.path().join("real"), root.path().join("link"));
     fs::write(&real, "old").unwrap();
     fs::set_permissions(&real, fs::Permissions::from_mode(0o640)).unwrap();
     symlink(&real, &link).unwrap();
-    let mut file = Box::new(File::create(&link, &Arc::default()).unwrap());
+    let mut file = Box::new(OutputFile::create(&link, &Arc::default()).unwrap());
     file.write(b"new").unwrap();
     file.finish().unwrap();
     assert!(
@@ -65,8 +65,8 @@ fn a_symbolic_link_stays_one_and_a_mode_stays_too() {
 }
 
 #[test]
-fn a_device_is_written_to_and_not_replaced() {
-    let mut file = Box::new(File::create(Path::new("/dev/null"), &Arc::default()).unwrap());
+fn writes_to_device_without_replacing_it() {
+    let mut file = Box::new(OutputFile::create(Path::new("/dev/null"), &Arc::default()).unwrap());
     file.write(b"gone").unwrap();
     file.finish().unwrap();
     assert!(
@@ -78,7 +78,7 @@ fn a_device_is_written_to_and_not_replaced() {
 }
 
 #[test]
-fn places_that_cannot_be_written_are_named() {
+fn error_names_unwritable_path() {
     let root = tempfile::tempdir().unwrap();
     fs::write(root.path().join("file"), "").unwrap();
     for path in [
@@ -86,7 +86,7 @@ fn places_that_cannot_be_written_are_named() {
         root.path().join("file/below"),
         PathBuf::from(".."),
     ] {
-        let failure = File::create(&path, &Arc::default()).err().unwrap();
+        let failure = OutputFile::create(&path, &Arc::default()).err().unwrap();
         assert_eq!(failure.code, "io");
         assert!(
             failure.message.contains(path.to_str().unwrap()),

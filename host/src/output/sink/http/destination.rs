@@ -45,16 +45,16 @@ impl fmt::Debug for HttpDestination {
 
 impl HttpDestination {
     pub(in crate::output::sink) fn parse(text: &str) -> Result<Self, DestinationError> {
-        let unusable = |why: &str| DestinationError::Url(why.to_owned());
+        let invalid = |reason: &str| DestinationError::Url(reason.to_owned());
         if text.contains('#') {
-            return Err(unusable("`#` is not allowed; encode it as %23"));
+            return Err(invalid("`#` is not allowed; encode it as %23"));
         }
         let uri: Uri = text
             .parse()
-            .map_err(|error: ::http::uri::InvalidUri| unusable(&error.to_string()))?;
-        let authority = uri.authority().ok_or_else(|| unusable("it has no host"))?;
+            .map_err(|error: ::http::uri::InvalidUri| invalid(&error.to_string()))?;
+        let authority = uri.authority().ok_or_else(|| invalid("it has no host"))?;
         if authority.host().is_empty() {
-            return Err(unusable("it has no host"));
+            return Err(invalid("it has no host"));
         }
         let (user_info, host_and_port) = match authority.as_str().rsplit_once('@') {
             Some((user_info, host_and_port)) => (Some(user_info), host_and_port),
@@ -69,11 +69,11 @@ impl HttpDestination {
                 .strip_prefix(':')
                 .is_none_or(|digits| digits.parse::<u16>().is_err())
         {
-            return Err(unusable("its port is not a number from 0 to 65535"));
+            return Err(invalid("its port is not a number from 0 to 65535"));
         }
         let path = uri.path().trim_end_matches('/');
         if !path.is_empty() {
-            check_path(path).map_err(|denial| unusable(&format!("its path {denial}")))?;
+            check_path(path).map_err(|denial| invalid(&format!("its path {denial}")))?;
         }
         Ok(Self {
             is_https: uri
@@ -82,7 +82,7 @@ impl HttpDestination {
             authority: host_and_port.to_owned(),
             path: path.to_owned(),
             query: uri.query().map(str::to_owned),
-            authorization: user_info.map(basic).transpose()?,
+            authorization: user_info.map(basic_auth_header).transpose()?,
         })
     }
 
@@ -95,7 +95,7 @@ impl HttpDestination {
     /// The CAs to trust for this destination.
     pub(super) fn trust(&self) -> Trust {
         if self.is_https {
-            Trust::Machine(Vec::new())
+            Trust::System(Vec::new())
         } else {
             Trust::PlainHttp
         }
@@ -116,21 +116,21 @@ impl HttpDestination {
                 "the path must not be an absolute URL".to_owned(),
             ));
         }
-        let separated = if path.is_empty() || path.starts_with('/') {
+        let suffix = if path.is_empty() || path.starts_with('/') {
             path.to_owned()
         } else {
             format!("/{path}")
         };
-        if !separated.is_empty() {
-            check_path(&separated)
-                .map_err(|why| SendError::Denied(format!("the path {why}: `{path}`")))?;
+        if !suffix.is_empty() {
+            check_path(&suffix)
+                .map_err(|reason| SendError::Denied(format!("the path {reason}: `{path}`")))?;
         }
         if query.is_some_and(|query| !query.bytes().all(is_url_byte)) {
             return Err(SendError::Denied(
                 "the query contains characters that must be percent-encoded".to_owned(),
             ));
         }
-        let mut full = format!("{}{separated}", self.path);
+        let mut full = format!("{}{suffix}", self.path);
         if full.is_empty() {
             full.push('/');
         }
@@ -149,8 +149,8 @@ impl HttpDestination {
     }
 }
 
-fn basic(user_info: &str) -> Result<HeaderValue, DestinationError> {
-    secrets::note_account("the password for an output", user_info);
+fn basic_auth_header(user_info: &str) -> Result<HeaderValue, DestinationError> {
+    secrets::register_userinfo("the password for an output", user_info);
     let (user, password) = user_info.split_once(':').unwrap_or((user_info, ""));
     let mut plain: Vec<u8> = percent_decode_str(user).collect();
     plain.push(b':');
@@ -178,7 +178,7 @@ fn check_path(path: &str) -> Result<(), &'static str> {
         if segment.is_empty() && !segments.is_empty() {
             return Err("contains an empty segment (`//`)");
         }
-        if !well_encoded(segment) {
+        if !has_valid_escapes(segment) {
             return Err("contains a % that is not followed by two hexadecimal digits");
         }
         let decoded: Vec<u8> = percent_decode_str(segment).collect();
@@ -195,7 +195,7 @@ fn check_path(path: &str) -> Result<(), &'static str> {
     Ok(())
 }
 
-fn well_encoded(segment: &str) -> bool {
+fn has_valid_escapes(segment: &str) -> bool {
     segment.split('%').skip(1).all(|after| {
         let digits = after.as_bytes().get(..2);
         digits.is_some_and(|digits| digits.iter().all(u8::is_ascii_hexdigit))

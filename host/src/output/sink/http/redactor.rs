@@ -32,16 +32,16 @@ impl Redactor {
         let basic = authorization
             .and_then(|value| value.to_str().ok()?.strip_prefix("Basic "))
             .unwrap_or_default();
-        let account = STANDARD.decode(basic).unwrap_or_default();
-        let account = String::from_utf8_lossy(&account);
-        let password = account.split_once(':').unwrap_or_default().1;
+        let credentials = STANDARD.decode(basic).unwrap_or_default();
+        let credentials = String::from_utf8_lossy(&credentials);
+        let password = credentials.split_once(':').unwrap_or_default().1;
         let values = query
             .split('&')
             .map(|pair| pair.split_once('=').map_or(pair, |(_, value)| value));
         let mut parts: Vec<String> = path
             .split('/')
             .chain(values)
-            .chain([basic, &account, password])
+            .chain([basic, &credentials, password])
             .flat_map(encodings)
             .collect();
         // Letters and digits survive every encoding of the characters between them.

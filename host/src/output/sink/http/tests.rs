@@ -30,7 +30,7 @@ fn delivery(method: &str, path: &str) -> Delivery {
 }
 
 #[test]
-fn paths_are_joined_below_the_url() {
+fn appends_paths_to_base_url() {
     for (url, path, expected) in [
         (
             "http://h:9091",
@@ -70,7 +70,7 @@ fn paths_are_joined_below_the_url() {
 }
 
 #[test]
-fn paths_that_climb_are_denied() {
+fn denies_path_traversal_and_malformed_paths() {
     for path in [
         "..",
         "/..",
@@ -109,7 +109,7 @@ fn paths_that_climb_are_denied() {
 }
 
 #[test]
-fn urls_that_cannot_be_used_are_refused_without_repeating_them() {
+fn rejects_invalid_urls_without_leaking_secrets() {
     for url in [
         "http://",
         "http:///a",
@@ -127,11 +127,11 @@ fn urls_that_cannot_be_used_are_refused_without_repeating_them() {
 }
 
 #[test]
-fn credentials_become_a_header_and_are_never_shown() {
-    let to = http("https://us%40er:pa%3Ass@h:1/p?token=query");
-    assert_eq!(to.to_string(), "https://h:1");
-    assert_eq!(format!("{to:?}"), "HttpDestination(https://h:1)");
-    let request = prepared(&to, delivery("PUT", "/a")).unwrap();
+fn url_credentials_become_basic_auth_and_are_not_printed() {
+    let destination = http("https://us%40er:pa%3Ass@h:1/p?token=query");
+    assert_eq!(destination.to_string(), "https://h:1");
+    assert_eq!(format!("{destination:?}"), "HttpDestination(https://h:1)");
+    let request = build_request(&destination, delivery("PUT", "/a")).unwrap();
     let authorization = request.headers().get(AUTHORIZATION).unwrap();
     assert_eq!(
         authorization,
@@ -142,12 +142,12 @@ fn credentials_become_a_header_and_are_never_shown() {
 }
 
 #[test]
-fn methods_and_headers_are_checked() {
-    let to = http("http://u:p@h");
+fn denies_unsupported_methods_and_reserved_headers() {
+    let destination = http("http://u:p@h");
     for method in ["PATCH", "put", "CONNECT", "", "GET\r\n"] {
         assert!(
             matches!(
-                prepared(&to, delivery(method, "/a")),
+                build_request(&destination, delivery(method, "/a")),
                 Err(SendError::Denied(_))
             ),
             "{method}"
@@ -169,34 +169,34 @@ fn methods_and_headers_are_checked() {
             value: value.to_owned(),
         });
         assert!(
-            matches!(prepared(&to, bad), Err(SendError::Denied(_))),
+            matches!(build_request(&destination, bad), Err(SendError::Denied(_))),
             "{name}"
         );
     }
     // If the URL has no credentials, a plugin may set its own.
-    let mut own = delivery("PUT", "/a");
-    own.headers.push(kperf_runtime::Label {
+    let mut with_token = delivery("PUT", "/a");
+    with_token.headers.push(kperf_runtime::Label {
         key: "Authorization".to_owned(),
         value: "Bearer x".to_owned(),
     });
-    assert!(prepared(&http("http://h"), own).is_ok());
+    assert!(build_request(&http("http://h"), with_token).is_ok());
 }
 
 #[test]
-fn pauses_double_and_stay_within_their_half() {
+fn backoff_doubles_with_bounded_jitter() {
     let client = Client::new(HttpLimits::default());
-    for (tries, whole) in [(1, 250), (2, 500), (3, 1_000), (4, 2_000)] {
-        let pause = client.pause(tries);
-        let whole = Duration::from_millis(whole);
-        assert!(pause >= whole / 2 && pause <= whole, "{pause:?}");
+    for (attempts, full_ms) in [(1, 250), (2, 500), (3, 1_000), (4, 2_000)] {
+        let backoff = client.backoff(attempts);
+        let full = Duration::from_millis(full_ms);
+        assert!(backoff >= full / 2 && backoff <= full, "{backoff:?}");
     }
-    assert!(client.pause(u32::MAX) < Duration::from_secs(600));
+    assert!(client.backoff(u32::MAX) < Duration::from_secs(600));
 }
 
 /// How the test server handles one request.
 #[derive(Clone, Copy)]
-enum Act {
-    Answer(u16),
+enum Action {
+    Respond(u16),
     Redirect,
     Large,
     Reset,
@@ -206,7 +206,7 @@ enum Act {
 struct Server {
     url: String,
     requests: Arc<AtomicU32>,
-    seen: Arc<Mutex<Vec<String>>>,
+    received: Arc<Mutex<Vec<String>>>,
     task: JoinHandle<()>,
 }
 
@@ -217,19 +217,20 @@ impl Drop for Server {
 }
 
 /// Starts a server that performs the actions in order, and repeats the last action for all later requests.
-async fn server(acts: &'static [Act]) -> Server {
+async fn start_server(actions: &'static [Action]) -> Server {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     let requests = Arc::new(AtomicU32::new(0));
-    let seen = Arc::new(Mutex::new(Vec::new()));
-    let (counter, log) = (Arc::clone(&requests), Arc::clone(&seen));
+    let received = Arc::new(Mutex::new(Vec::new()));
+    let (counter, log) = (Arc::clone(&requests), Arc::clone(&received));
     let task = tokio::spawn(async move {
         loop {
             let (stream, _) = listener.accept().await.unwrap();
             let (counter, log) = (Arc::clone(&counter), Arc::clone(&log));
             tokio::spawn(async move {
-                let next = acts[(counter.load(Ordering::SeqCst) as usize).min(acts.len() - 1)];
-                if matches!(next, Act::Reset) {
+                let next =
+                    actions[(counter.load(Ordering::SeqCst) as usize).min(actions.len() - 1)];
+                if matches!(next, Action::Reset) {
                     counter.fetch_add(1, Ordering::SeqCst);
                     stream.readable().await.ok();
                     stream.try_read(&mut [0; 16]).ok();
@@ -238,7 +239,7 @@ async fn server(acts: &'static [Act]) -> Server {
                 let service = service_fn(move |request: ::http::Request<Incoming>| {
                     let (counter, log) = (Arc::clone(&counter), Arc::clone(&log));
                     async move {
-                        let at = counter.fetch_add(1, Ordering::SeqCst) as usize;
+                        let index = counter.fetch_add(1, Ordering::SeqCst) as usize;
                         let line = format!(
                             "{} {} {:?}",
                             request.method(),
@@ -249,19 +250,19 @@ async fn server(acts: &'static [Act]) -> Server {
                         log.lock()
                             .unwrap()
                             .push(format!("{line} {}", String::from_utf8_lossy(&body)));
-                        let answer = |status: u16, body: Bytes| {
+                        let respond = |status: u16, body: Bytes| {
                             Response::builder().status(status).body(Full::new(body))
                         };
-                        match acts[at.min(acts.len() - 1)] {
-                            Act::Answer(status) => {
-                                answer(status, Bytes::from(format!("status {status}")))
+                        match actions[index.min(actions.len() - 1)] {
+                            Action::Respond(status) => {
+                                respond(status, Bytes::from(format!("status {status}")))
                             }
-                            Act::Redirect => Response::builder()
+                            Action::Redirect => Response::builder()
                                 .status(307)
                                 .header("location", "/elsewhere")
                                 .body(Full::new(Bytes::new())),
-                            Act::Large => answer(200, Bytes::from(vec![b'x'; 1 << 20])),
-                            Act::Reset | Act::Stall => std::future::pending().await,
+                            Action::Large => respond(200, Bytes::from(vec![b'x'; 1 << 20])),
+                            Action::Reset | Action::Stall => std::future::pending().await,
                         }
                     }
                 });
@@ -277,25 +278,25 @@ async fn server(acts: &'static [Act]) -> Server {
     Server {
         url,
         requests,
-        seen,
+        received,
         task,
     }
 }
 
 /// Limits with a negligible backoff and the default timeouts.
-fn quick() -> HttpLimits {
+fn fast_retries() -> HttpLimits {
     HttpLimits {
-        first_pause: Duration::from_micros(10),
+        initial_backoff: Duration::from_micros(10),
         ..HttpLimits::default()
     }
 }
 
 async fn send(server: &Server, limits: HttpLimits, delivery: Delivery) -> Result<Receipt, Failure> {
-    let declared = ExporterSink::with_limits(Destination::parse(&server.url).unwrap(), limits);
-    declared.send(ExporterSink::NAME, delivery).await
+    let sink = ExporterSink::with_limits(Destination::parse(&server.url).unwrap(), limits);
+    sink.send(ExporterSink::NAME, delivery).await
 }
 
-fn retried(method: &str, path: &str) -> Delivery {
+fn retryable(method: &str, path: &str) -> Delivery {
     Delivery {
         retry: true,
         ..delivery(method, path)
@@ -303,93 +304,102 @@ fn retried(method: &str, path: &str) -> Delivery {
 }
 
 #[tokio::test]
-async fn a_delivery_arrives_as_it_was_given() {
-    let server = server(&[Act::Answer(202)]).await;
+async fn sends_method_path_headers_and_body_unchanged() {
+    let server = start_server(&[Action::Respond(202)]).await;
     let mut request = delivery("PUT", "/metrics/job/a%20b?x=y");
     request.headers.push(kperf_runtime::Label {
         key: "X".to_owned(),
         value: "1".to_owned(),
     });
-    let receipt = send(&server, quick(), request).await.unwrap();
+    let receipt = send(&server, fast_retries(), request).await.unwrap();
     assert_eq!(
         (receipt.status, receipt.body.as_slice()),
         (202, b"status 202".as_slice())
     );
     assert_eq!(
-        *server.seen.lock().unwrap(),
+        *server.received.lock().unwrap(),
         ["PUT /metrics/job/a%20b?x=y Some(\"1\") a 1\n"]
     );
 }
 
 #[tokio::test]
-async fn refusals_that_may_pass_are_repeated_when_allowed() {
-    let acts = &[
-        Act::Answer(503),
-        Act::Answer(429),
-        Act::Answer(502),
-        Act::Answer(504),
-        Act::Answer(200),
+async fn retries_429_and_gateway_errors_only_when_allowed() {
+    let actions = &[
+        Action::Respond(503),
+        Action::Respond(429),
+        Action::Respond(502),
+        Action::Respond(504),
+        Action::Respond(200),
     ];
-    let patient = server(acts).await;
+    let with_retries = start_server(actions).await;
     assert_eq!(
-        send(&patient, quick(), retried("PUT", "/a"))
+        send(&with_retries, fast_retries(), retryable("PUT", "/a"))
             .await
             .unwrap()
             .status,
         200
     );
-    assert_eq!(patient.requests.load(Ordering::SeqCst), 5);
+    assert_eq!(with_retries.requests.load(Ordering::SeqCst), 5);
     assert!(
-        patient
-            .seen
+        with_retries
+            .received
             .lock()
             .unwrap()
             .iter()
-            .all(|seen| seen.ends_with("a 1\n")),
+            .all(|request| request.ends_with("a 1\n")),
         "every attempt must send the body"
     );
 
-    let once = server(acts).await;
-    let receipt = send(&once, quick(), delivery("PUT", "/a")).await.unwrap();
+    let without_retries = start_server(actions).await;
+    let receipt = send(&without_retries, fast_retries(), delivery("PUT", "/a"))
+        .await
+        .unwrap();
     assert_eq!(
-        (receipt.status, once.requests.load(Ordering::SeqCst)),
+        (
+            receipt.status,
+            without_retries.requests.load(Ordering::SeqCst)
+        ),
         (503, 1)
     );
 }
 
 #[tokio::test]
-async fn a_refusal_that_stays_is_a_receipt_and_others_are_not_repeated() {
-    let down = server(&[Act::Answer(503)]).await;
-    let receipt = send(&down, quick(), retried("PUT", "/a")).await.unwrap();
+async fn returns_last_503_and_does_not_retry_other_errors() {
+    let down = start_server(&[Action::Respond(503)]).await;
+    let receipt = send(&down, fast_retries(), retryable("PUT", "/a"))
+        .await
+        .unwrap();
     assert_eq!(
         (receipt.status, receipt.body.as_slice()),
         (503, b"status 503".as_slice())
     );
     assert_eq!(down.requests.load(Ordering::SeqCst), 5);
-    for act in [
-        &[Act::Answer(400)],
-        &[Act::Answer(500)],
-        &[Act::Answer(405)],
+    for actions in [
+        &[Action::Respond(400)],
+        &[Action::Respond(500)],
+        &[Action::Respond(405)],
     ] {
-        let server = server(act).await;
-        send(&server, quick(), retried("PUT", "/a")).await.unwrap();
+        let server = start_server(actions).await;
+        send(&server, fast_retries(), retryable("PUT", "/a"))
+            .await
+            .unwrap();
         assert_eq!(server.requests.load(Ordering::SeqCst), 1);
     }
 }
 
 #[tokio::test]
-async fn broken_connections_are_repeated_when_allowed() {
-    let acts = &[Act::Reset, Act::Reset, Act::Answer(200)];
-    let patient = server(acts).await;
+async fn retries_connection_resets_only_when_allowed() {
+    let actions = &[Action::Reset, Action::Reset, Action::Respond(200)];
+    let with_retries = start_server(actions).await;
     assert_eq!(
-        send(&patient, quick(), retried("PUT", "/a"))
+        send(&with_retries, fast_retries(), retryable("PUT", "/a"))
             .await
             .unwrap()
             .status,
         200
     );
-    let once = server(acts).await;
-    let failure = send(&once, quick(), delivery("PUT", "/a"))
+    let without_retries = start_server(actions).await;
+    let failure = send(&without_retries, fast_retries(), delivery("PUT", "/a"))
         .await
         .unwrap_err();
     assert_eq!(failure.code, "unreachable");
@@ -398,9 +408,9 @@ async fn broken_connections_are_repeated_when_allowed() {
 
 #[tokio::test]
 async fn redirects_are_not_followed() {
-    let server = server(&[Act::Redirect, Act::Answer(200)]).await;
+    let server = start_server(&[Action::Redirect, Action::Respond(200)]).await;
     assert_eq!(
-        send(&server, quick(), retried("POST", "/a"))
+        send(&server, fast_retries(), retryable("POST", "/a"))
             .await
             .unwrap()
             .status,
@@ -410,21 +420,23 @@ async fn redirects_are_not_followed() {
 }
 
 #[tokio::test]
-async fn a_large_answer_is_cut() {
-    let server = server(&[Act::Large]).await;
-    let receipt = send(&server, quick(), delivery("GET", "/a")).await.unwrap();
+async fn truncates_large_response_body() {
+    let server = start_server(&[Action::Large]).await;
+    let receipt = send(&server, fast_retries(), delivery("GET", "/a"))
+        .await
+        .unwrap();
     assert_eq!(receipt.body.len(), 64 << 10);
 }
 
 #[tokio::test]
-async fn a_stalled_server_costs_its_deadlines_and_says_so() {
-    let server = server(&[Act::Stall]).await;
+async fn stalled_server_times_out_on_every_attempt() {
+    let server = start_server(&[Action::Stall]).await;
     let limits = HttpLimits {
-        try_deadline: Duration::from_millis(20),
-        tries: 3,
-        ..quick()
+        attempt_timeout: Duration::from_millis(20),
+        max_attempts: 3,
+        ..fast_retries()
     };
-    let failure = send(&server, limits, retried("PUT", "/a"))
+    let failure = send(&server, limits, retryable("PUT", "/a"))
         .await
         .unwrap_err();
     assert_eq!(failure.code, "unreachable");
@@ -437,14 +449,14 @@ async fn a_stalled_server_costs_its_deadlines_and_says_so() {
 }
 
 #[tokio::test]
-async fn a_pause_that_does_not_fit_is_not_waited_for() {
-    let server = server(&[Act::Answer(503)]).await;
+async fn skips_retry_if_backoff_exceeds_total_timeout() {
+    let server = start_server(&[Action::Respond(503)]).await;
     let limits = HttpLimits {
-        first_pause: Duration::from_secs(3600),
+        initial_backoff: Duration::from_secs(3600),
         ..HttpLimits::default()
     };
     assert_eq!(
-        send(&server, limits, retried("PUT", "/a"))
+        send(&server, limits, retryable("PUT", "/a"))
             .await
             .unwrap()
             .status,
@@ -454,7 +466,7 @@ async fn a_pause_that_does_not_fit_is_not_waited_for() {
 }
 
 #[tokio::test]
-async fn a_dead_server_is_named_with_the_attempts_and_without_credentials() {
+async fn unreachable_error_has_address_and_attempts_but_no_credentials() {
     // Bind a port and close it again, so that nothing listens on it.
     let port = TcpListener::bind("127.0.0.1:0")
         .await
@@ -463,9 +475,9 @@ async fn a_dead_server_is_named_with_the_attempts_and_without_credentials() {
         .unwrap()
         .port();
     let url = format!("http://user:secret@127.0.0.1:{port}/push?token=secret");
-    let declared = ExporterSink::with_limits(Destination::parse(&url).unwrap(), quick());
-    let failure = declared
-        .send(ExporterSink::NAME, retried("PUT", "/a"))
+    let sink = ExporterSink::with_limits(Destination::parse(&url).unwrap(), fast_retries());
+    let failure = sink
+        .send(ExporterSink::NAME, retryable("PUT", "/a"))
         .await
         .unwrap_err();
     assert_eq!(failure.code, "unreachable");
@@ -486,10 +498,10 @@ async fn a_dead_server_is_named_with_the_attempts_and_without_credentials() {
 }
 
 #[tokio::test]
-async fn what_is_denied_is_never_sent() {
-    let server = server(&[Act::Answer(200)]).await;
+async fn denied_requests_are_not_sent() {
+    let server = start_server(&[Action::Respond(200)]).await;
     for path in ["/../a", "//h/a", "/%2e%2e"] {
-        let failure = send(&server, quick(), retried("PUT", path))
+        let failure = send(&server, fast_retries(), retryable("PUT", path))
             .await
             .unwrap_err();
         assert_eq!(failure.code, "denied");
@@ -498,7 +510,7 @@ async fn what_is_denied_is_never_sent() {
 }
 
 #[test]
-fn retry_after_is_read_in_seconds() {
+fn parses_retry_after_seconds_but_not_dates() {
     let mut headers = HeaderMap::new();
     assert_eq!(retry_after(&headers), None);
     headers.insert(RETRY_AFTER, HeaderValue::from_static(" 3 "));

@@ -1,25 +1,25 @@
 use super::*;
 
 #[test]
-fn poured_text_is_whole_in_memory_and_from_disk() {
+fn writes_complete_spool_from_memory_and_disk() {
     for size in [0, 10, SPOOL_BYTES + 100_000] {
-        let bytes: Vec<u8> = (0..size).map(|at| (at % 251) as u8).collect();
+        let bytes: Vec<u8> = (0..size).map(|index| (index % 251) as u8).collect();
         let mut spool = SpooledTempFile::new(SPOOL_BYTES);
         spool.write_all(&bytes).unwrap();
-        let mut poured = Vec::new();
-        pour(spool, &mut poured, false).unwrap();
-        assert!(poured == bytes, "{size} bytes");
+        let mut written = Vec::new();
+        write_spool(spool, &mut written, false).unwrap();
+        assert!(written == bytes, "{size} bytes");
     }
 }
 
 #[test]
-fn a_terminal_gets_data_as_text() {
+fn replaces_control_characters_on_terminal() {
     let mut spool = SpooledTempFile::new(SPOOL_BYTES);
     spool
         .write_all("{\n\t\"ü\": \"\x1b]0;x\x07\"}".as_bytes())
         .unwrap();
-    let mut poured = Vec::new();
-    pour(spool, &mut poured, true).unwrap();
-    let shown = "{\n\t\"ü\": \"\u{fffd}]0;x\u{fffd}\"}";
-    assert_eq!(String::from_utf8(poured).unwrap(), shown);
+    let mut written = Vec::new();
+    write_spool(spool, &mut written, true).unwrap();
+    let expected = "{\n\t\"ü\": \"\u{fffd}]0;x\u{fffd}\"}";
+    assert_eq!(String::from_utf8(written).unwrap(), expected);
 }

@@ -1,12 +1,12 @@
 use super::*;
 
 #[test]
-fn a_manifest_leads_to_one_component() {
+fn manifest_must_have_exactly_one_component_layer() {
     let layer = |kind: &str| json!({ "mediaType": kind, "digest": kind, "size": 1 });
-    let read = |manifest: Value| content(manifest.to_string().as_bytes());
-    for kind in [COMPONENT, OLDER_COMPONENT] {
+    let read = |manifest: Value| parse_manifest(manifest.to_string().as_bytes());
+    for kind in [COMPONENT_MEDIA_TYPE, LEGACY_COMPONENT_MEDIA_TYPE] {
         let found = read(json!({ "layers": [layer("text/plain"), layer(kind)] })).unwrap();
-        assert_eq!(found, Content::Component(kind.to_owned()));
+        assert_eq!(found, ManifestTarget::Component(kind.to_owned()));
     }
     let image = read(json!({ "layers": [layer("application/vnd.oci.image.layer.v1.tar")] }));
     let error = image.unwrap_err().to_string();
@@ -14,16 +14,16 @@ fn a_manifest_leads_to_one_component() {
         error.contains("not a plugin") && error.contains("tar"),
         "{error}"
     );
-    let two = read(json!({ "layers": [layer(COMPONENT), layer(COMPONENT)] }));
+    let two = read(json!({ "layers": [layer(COMPONENT_MEDIA_TYPE), layer(COMPONENT_MEDIA_TYPE)] }));
     assert!(two.unwrap_err().to_string().contains("2 components"));
 }
 
 #[test]
-fn of_several_machines_the_one_for_wasm_counts() {
-    let of = |architecture: &str| json!({ "digest": architecture, "platform": { "architecture": architecture } });
-    let index = json!({ "manifests": [of("amd64"), of("wasm")] }).to_string();
-    let found = content(index.as_bytes()).unwrap();
-    assert_eq!(found, Content::Manifest("wasm".to_owned()));
+fn selects_wasm_manifest_from_index() {
+    let descriptor = |architecture: &str| json!({ "digest": architecture, "platform": { "architecture": architecture } });
+    let index = json!({ "manifests": [descriptor("amd64"), descriptor("wasm")] }).to_string();
+    let found = parse_manifest(index.as_bytes()).unwrap();
+    assert_eq!(found, ManifestTarget::Manifest("wasm".to_owned()));
 }
 
 #[test]
@@ -36,9 +36,9 @@ fn layer_title_is_a_plain_file_name() {
 fn pushed_layer_has_a_title() {
     let mut plugins = crate::plugins::Plugins::new().unwrap();
     let plugin = plugins.load("stale_get").unwrap();
-    let (_, manifest) = describe(&plugin, b"component");
-    let expected = Content::Component(digest(b"component"));
-    assert_eq!(content(&manifest).unwrap(), expected);
+    let (_, manifest) = build_config_and_manifest(&plugin, b"component");
+    let expected = ManifestTarget::Component(digest(b"component"));
+    assert_eq!(parse_manifest(&manifest).unwrap(), expected);
     let manifest: Value = serde_json::from_slice(&manifest).unwrap();
     let title = &manifest["layers"][0]["annotations"]["org.opencontainers.image.title"];
     assert_eq!(title, "stale_get.wasm");

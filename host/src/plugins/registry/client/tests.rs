@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn only_this_machine_is_asked_without_tls() {
+fn only_loopback_registries_may_use_plain_http() {
     for host in [
         "localhost",
         "localhost:5000",
@@ -9,7 +9,7 @@ fn only_this_machine_is_asked_without_tls() {
         "[::1]:5000",
         "[::1]",
     ] {
-        assert!(is_here(host), "{host}");
+        assert!(is_local_registry(host), "{host}");
     }
     for host in [
         "ghcr.io",
@@ -17,19 +17,19 @@ fn only_this_machine_is_asked_without_tls() {
         "localhost.example.org",
         "127.0.0.1.example.org",
     ] {
-        assert!(!is_here(host), "{host}");
+        assert!(!is_local_registry(host), "{host}");
     }
 }
 
 #[test]
-fn an_account_is_for_the_registry_alone() {
+fn credentials_are_limited_to_registry_origin() {
     let client = Client::new(&"oci://x.org/a:1".parse().unwrap()).unwrap();
-    assert!(client.is_own("https://x.org/v2/a/blobs/1"));
+    assert!(client.is_registry_url("https://x.org/v2/a/blobs/1"));
     for other in [
         "https://x.org.evil.org/v2/",
         "https://cdn.x.org/v2/",
         "http://x.org/v2/",
     ] {
-        assert!(!client.is_own(other), "{other}");
+        assert!(!client.is_registry_url(other), "{other}");
     }
 }

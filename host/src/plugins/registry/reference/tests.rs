@@ -1,9 +1,9 @@
 use super::*;
 
 #[test]
-fn references_are_read_as_other_tools_read_them() {
+fn parses_and_normalises_oci_references() {
     let digest = format!("sha256:{}", "0a".repeat(32));
-    for (written, meant) in [
+    for (input, expected) in [
         (
             "oci://ghcr.io/acme/hot-pods:1.2",
             "oci://ghcr.io/acme/hot-pods:1.2",
@@ -20,15 +20,15 @@ fn references_are_read_as_other_tools_read_them() {
             &format!("oci://x.org/a@{digest}"),
         ),
     ] {
-        let read: Reference = written.parse().unwrap();
-        assert_eq!(read.to_string(), meant);
-        assert_eq!(meant.parse::<Reference>().unwrap(), read);
+        let parsed: Reference = input.parse().unwrap();
+        assert_eq!(parsed.to_string(), expected);
+        assert_eq!(expected.parse::<Reference>().unwrap(), parsed);
     }
 }
 
 #[test]
-fn what_is_no_reference_is_refused_with_an_example() {
-    for wrong in [
+fn rejects_invalid_references_with_format_hint() {
+    for invalid in [
         "oci://",
         "oci://ghcr.io",
         "oci://ghcr.io/",
@@ -43,7 +43,7 @@ fn what_is_no_reference_is_refused_with_an_example() {
         "oci://user:password@ghcr.io/a",
         "oci://ghcr.io/a?x=1",
     ] {
-        let error = format!("{:#}", wrong.parse::<Reference>().unwrap_err());
-        assert!(error.contains("oci://HOST/NAME:TAG"), "{wrong}: {error}");
+        let error = format!("{:#}", invalid.parse::<Reference>().unwrap_err());
+        assert!(error.contains("oci://HOST/NAME:TAG"), "{invalid}: {error}");
     }
 }

@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn expectations_become_queries_with_limits() {
+fn expectations_become_queries_with_thresholds() {
     let input = json!({
         "duration": "10m",
         "prometheusURL": "http://127.0.0.1:9090",
@@ -16,32 +16,36 @@ fn expectations_become_queries_with_limits() {
             "Running-phase-count": {"value": 100},
         },
     });
-    assert!(is_input(&input));
-    let made = queries(&input).unwrap();
-    assert_eq!(made.scrape_interval, Duration::from_secs(1));
-    let limited = made.queries.iter().filter(|query| !query.limits.is_empty());
-    assert_eq!(limited.count(), 5);
-    let of = |name: &str| {
-        made.queries
+    assert!(is_input_file(&input));
+    let parsed = to_queries(&input).unwrap();
+    assert_eq!(parsed.scrape_interval, Duration::from_secs(1));
+    let with_thresholds = parsed
+        .queries
+        .iter()
+        .filter(|query| !query.thresholds.is_empty());
+    assert_eq!(with_thresholds.count(), 5);
+    let find_query = |name: &str| {
+        parsed
+            .queries
             .iter()
             .find(|query| query.name == name)
             .unwrap()
     };
-    let creation = of("vmiCreationToRunningSecondsP50");
+    let creation = find_query("vmiCreationToRunningSecondsP50");
     assert!(
         creation.expr.starts_with("histogram_quantile(0.5, "),
         "{}",
         creation.expr
     );
-    assert!(creation.limits[0].expression().ends_with("<= 45"));
-    let ratio = of("PATCH-virtualmachineinstances-count/CREATE-pods-count");
+    assert!(creation.thresholds[0].expression().ends_with("<= 45"));
+    let ratio = find_query("PATCH-virtualmachineinstances-count/CREATE-pods-count");
     assert!(ratio.expr.contains(") / (sum"), "{}", ratio.expr);
-    assert!(ratio.limits[0].expression().ends_with("<= 2.5"));
+    assert!(ratio.thresholds[0].expression().ends_with("<= 2.5"));
 }
 
 #[test]
-fn memory_of_virt_handler_is_compared_between_nodes() {
-    let memory = query("maxVirtHandlerMemoryUsageInMB").unwrap();
+fn virt_handler_memory_is_aggregated_across_nodes() {
+    let memory = query_for_result("maxVirtHandlerMemoryUsageInMB").unwrap();
     assert_eq!(
         memory.expr,
         "max(avg_over_time((sum by (node) (container_memory_rss{namespace=\"kubevirt\",container=\"virt-handler\"}) \
@@ -50,23 +54,23 @@ fn memory_of_virt_handler_is_compared_between_nodes() {
 }
 
 #[test]
-fn all_is_asked_once_whatever_is_expected() {
+fn includes_default_queries_without_duplicates() {
     let input = json!({"prometheusURL": "", "thresholdExpectations": {
         "avgVirtAPICPUUsage": {"value": 1}, "Running-phase-count": {"value": 1},
     }});
-    assert!(is_input(&input) && is_input(&json!({"prometheusURL": ""})));
-    let made = queries(&input).unwrap().queries;
-    assert_eq!(made.len(), VALUES.len() + 3);
-    let silent = made.iter().filter(|query| query.empty == Empty::Silent);
-    assert_eq!(silent.count(), VALUES.len() + 1);
-    let phases = &made.last().unwrap().expr;
+    assert!(is_input_file(&input) && is_input_file(&json!({"prometheusURL": ""})));
+    let parsed = to_queries(&input).unwrap().queries;
+    assert_eq!(parsed.len(), RESULT_NAMES.len() + 3);
+    let silent = parsed.iter().filter(|query| query.empty == OnEmpty::Silent);
+    assert_eq!(silent.count(), RESULT_NAMES.len() + 1);
+    let phases = &parsed.last().unwrap().expr;
     let both = "(node:kubevirt_vmi_phase:sum or kubevirt_vmi_phase_count)";
     assert!(phases.contains(both), "{phases}");
 }
 
 #[test]
-fn every_ignored_key_is_named_without_its_value() {
-    let made = queries(&json!({
+fn warns_about_ignored_keys_without_leaking_values() {
+    let parsed = to_queries(&json!({
         "startTime": "2026-11-28T19:00:00Z",
         "endTime": null,
         "duration": "10m",
@@ -78,7 +82,7 @@ fn every_ignored_key_is_named_without_its_value() {
         "thresholdExpectations": {"Running-phase-count": {"value": 100}},
     }))
     .unwrap();
-    let named: Vec<&str> = made
+    let named: Vec<&str> = parsed
         .warnings
         .iter()
         .filter_map(|warning| Some(warning.split_once(": ignored; ")?.0))
@@ -94,11 +98,11 @@ fn every_ignored_key_is_named_without_its_value() {
             "startTime"
         ]
     );
-    assert!(!made.warnings.concat().contains("s3cret"));
+    assert!(!parsed.warnings.concat().contains("s3cret"));
 }
 
 #[test]
-fn what_is_not_understood_is_refused() {
+fn rejects_invalid_input_and_unknown_metrics() {
     for (input, reason) in [
         (json!({"thresholdExpectations": 1}), "expected a map"),
         (
@@ -122,7 +126,7 @@ fn what_is_not_understood_is_refused() {
             "to 86400000000000",
         ),
     ] {
-        let error = queries(&input).unwrap_err();
+        let error = to_queries(&input).unwrap_err();
         assert!(error.contains(reason), "{input}: {error}");
     }
     for name in [
@@ -131,6 +135,6 @@ fn what_is_not_understood_is_refused() {
         "midVirtAPIMemoryUsageInMB",
         "avgVirtXCPUUsage",
     ] {
-        assert!(query(name).is_none(), "{name}");
+        assert!(query_for_result(name).is_none(), "{name}");
     }
 }

@@ -3,16 +3,17 @@ use std::time::SystemTime;
 use super::*;
 
 #[test]
-fn a_limit_is_in_the_unit_of_its_query_or_one_that_converts() {
-    let parsed = |unit: &str, limit: &str| {
-        let text =
-            format!("queries: [{{name: a, expr: up, unit: '{unit}', thresholds: ['{limit}']}}]");
+fn threshold_unit_must_be_compatible_with_query_unit() {
+    let parsed = |unit: &str, threshold: &str| {
+        let text = format!(
+            "queries: [{{name: a, expr: up, unit: '{unit}', thresholds: ['{threshold}']}}]"
+        );
         Queries::parse(&text)
     };
-    for (unit, limit) in [("percent", "<= 0.1%"), ("ms", "< 1s"), ("cores", "<= 2")] {
-        assert!(parsed(unit, limit).is_ok(), "{unit} {limit}");
+    for (unit, threshold) in [("percent", "<= 0.1%"), ("ms", "< 1s"), ("cores", "<= 2")] {
+        assert!(parsed(unit, threshold).is_ok(), "{unit} {threshold}");
     }
-    for (unit, limit, says) in [
+    for (unit, threshold, expected) in [
         (
             "cores",
             "<= 1s",
@@ -25,13 +26,13 @@ fn a_limit_is_in_the_unit_of_its_query_or_one_that_converts() {
         ),
         ("", "<= 500ms", "set `unit: seconds`"),
     ] {
-        let error = parsed(unit, limit).unwrap_err();
-        assert!(error.contains(says), "{error}");
+        let error = parsed(unit, threshold).unwrap_err();
+        assert!(error.contains(expected), "{error}");
     }
 }
 
 #[test]
-fn a_file_is_read() {
+fn parses_queries_file_and_expands_placeholders() {
     let queries = Queries::parse(
         "scrapeInterval: 1s\nqueries:\n\
          - {name: a, expr: 'rate(x[$window])', unit: seconds, thresholds: ['<= 500ms']}\n\
@@ -43,10 +44,10 @@ fn a_file_is_read() {
         panic!("{queries:?}");
     };
     assert_eq!(
-        (a.limits.len(), a.aggregate, a.empty),
-        (1, None, Empty::Fail)
+        (a.thresholds.len(), a.aggregate, a.empty),
+        (1, None, OnEmpty::Fail)
     );
-    assert_eq!((b.limits.len(), b.warnings.len()), (0, 2));
+    assert_eq!((b.thresholds.len(), b.warn_only.len()), (0, 2));
     assert_eq!(
         (b.aggregate, b.step),
         (Some(Aggregate::Max), Some(Duration::from_secs(2)))
@@ -59,12 +60,12 @@ fn a_file_is_read() {
     let plain = Queries::parse("queries: [{name: a, expr: up}]").unwrap();
     assert_eq!(
         (plain.scrape_interval, plain.settle),
-        (SCRAPE_INTERVAL, SCRAPE_INTERVAL)
+        (DEFAULT_SCRAPE_INTERVAL, DEFAULT_SCRAPE_INTERVAL)
     );
 }
 
 #[test]
-fn mistakes_name_query_and_key() {
+fn parse_errors_name_the_query_and_key() {
     for (text, reason) in [
         ("queries: []", "queries: expected at least one query"),
         ("querys: []", "querys"),

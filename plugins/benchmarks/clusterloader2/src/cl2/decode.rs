@@ -15,7 +15,7 @@ pub struct Fields<'a> {
     path: String,
     entries: Vec<(&'a str, &'a Value)>,
     /// Keys that were looked up, whether present or not.
-    asked: Vec<String>,
+    requested_keys: Vec<String>,
     /// Keys of nested objects that were not read.
     nested_unknown: UnknownKeys,
     is_params: bool,
@@ -23,18 +23,18 @@ pub struct Fields<'a> {
 
 /// Returns an invalid-config failure for the field at `path` in the test config.
 pub fn invalid(path: &str, message: impl std::fmt::Display) -> Failure {
-    let shown = if path.is_empty() { "top level" } else { path };
-    Failure::invalid_config("testConfig", format!("test config, {shown}: {message}"))
+    let location = if path.is_empty() { "top level" } else { path };
+    Failure::invalid_config("testConfig", format!("test config, {location}: {message}"))
         .hint("path", path)
 }
 
 /// Prefixes a failure's message with the file name and the line number in the rendered text.
-pub fn placed(failure: Failure, file: &str, text: &str) -> Failure {
+pub fn with_location(failure: Failure, file: &str, text: &str) -> Failure {
     // In messages, a step's name follows its number: `steps[0] (Start).measurements[0]`.
     let path = failure.find_hint("path").unwrap_or_default().to_owned();
     let (step, rest) = path.split_once(" (").unwrap_or((path.as_str(), ""));
     let rest = rest.split_once(").").map_or("", |(_, rest)| rest);
-    let line = yaml::place(text, &format!("{step}.{rest}"));
+    let line = yaml::locate(text, &format!("{step}.{rest}"));
     let line = line.map(|(line, _)| format!(" line {line}:"));
     Failure {
         message: format!("{file}:{} {}", line.unwrap_or_default(), failure.message),
@@ -42,7 +42,7 @@ pub fn placed(failure: Failure, file: &str, text: &str) -> Failure {
     }
 }
 
-fn kind_of(value: &Value) -> &'static str {
+fn type_name(value: &Value) -> &'static str {
     match value {
         Value::Null => "null",
         Value::Bool(_) => "a boolean",
@@ -54,7 +54,7 @@ fn kind_of(value: &Value) -> &'static str {
 }
 
 /// Converts a scalar to a string. Numbers and booleans are accepted because templates often omit the quotes.
-fn text_of(value: &Value) -> Option<String> {
+fn scalar_to_string(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(text.clone()),
         Value::Number(number) => Some(number.to_string()),
@@ -65,25 +65,25 @@ fn text_of(value: &Value) -> Option<String> {
 
 impl<'a> Fields<'a> {
     /// Fails unless `value` is an object.
-    pub fn of(value: &'a Value, path: impl Into<String>) -> Result<Self, Failure> {
+    pub fn new(value: &'a Value, path: impl Into<String>) -> Result<Self, Failure> {
         let path = path.into();
         match value {
-            Value::Object(map) => Ok(Self::of_map(map, path)),
+            Value::Object(map) => Ok(Self::from_map(map, path)),
             other => Err(invalid(
                 &path,
-                format!("expected an object, found {}", kind_of(other)),
+                format!("expected an object, found {}", type_name(other)),
             )),
         }
     }
 
-    pub fn of_map(map: &'a Map<String, Value>, path: impl Into<String>) -> Self {
+    pub fn from_map(map: &'a Map<String, Value>, path: impl Into<String>) -> Self {
         Self {
             path: path.into(),
             entries: map
                 .iter()
                 .map(|(key, value)| (key.as_str(), value))
                 .collect(),
-            asked: Vec::new(),
+            requested_keys: Vec::new(),
             nested_unknown: UnknownKeys::default(),
             is_params: false,
         }
@@ -92,10 +92,10 @@ impl<'a> Fields<'a> {
     /// Wraps the parameters of a measurement. ClusterLoader2 looks them up in a map, so different rules apply: keys are
     /// case-sensitive, fractions are truncated where an integer is expected, and a negative duration expires
     /// immediately.
-    pub fn of_params(map: &'a Map<String, Value>, path: impl Into<String>) -> Self {
+    pub fn from_params(map: &'a Map<String, Value>, path: impl Into<String>) -> Self {
         Self {
             is_params: true,
-            ..Self::of_map(map, path)
+            ..Self::from_map(map, path)
         }
     }
 
@@ -106,7 +106,7 @@ impl<'a> Fields<'a> {
     }
 
     /// Returns the full path of a field, for error messages.
-    pub fn path_of(&self, key: &str) -> String {
+    pub fn field_path(&self, key: &str) -> String {
         if self.path.is_empty() {
             key.to_owned()
         } else {
@@ -117,30 +117,30 @@ impl<'a> Fields<'a> {
     /// Finds a key, preferring an exact match to a case-insensitive match.
     fn position(&self, key: &str) -> Option<usize> {
         let names = || self.entries.iter().map(|(name, _)| *name);
-        let is_alike = |name: &str| !self.is_params && name.eq_ignore_ascii_case(key);
+        let matches_ignoring_case = |name: &str| !self.is_params && name.eq_ignore_ascii_case(key);
         let exact = names().position(|name| name == key);
-        exact.or_else(|| names().position(is_alike))
+        exact.or_else(|| names().position(matches_ignoring_case))
     }
 
     /// True if [`Self::take`] would return a value.
     pub fn has(&self, key: &str) -> bool {
-        let entry = self.position(key).and_then(|at| self.entries.get(at));
+        let entry = self.position(key).and_then(|index| self.entries.get(index));
         entry.is_some_and(|(_, value)| !value.is_null())
     }
 
     /// Removes a field and returns its value. `null` counts as absent.
     pub fn take(&mut self, key: &str) -> Option<&'a Value> {
-        self.asked.push(key.to_owned());
-        let at = self.position(key)?;
-        let (_, value) = self.entries.swap_remove(at);
+        self.requested_keys.push(key.to_owned());
+        let index = self.position(key)?;
+        let (_, value) = self.entries.swap_remove(index);
         (!value.is_null()).then_some(value)
     }
 
     /// Removes a field and converts its value. Returns `None` if the field is absent.
-    fn converted<T>(
+    fn take_as<T>(
         &mut self,
         key: &str,
-        needed: &str,
+        expected: &str,
         convert: impl Fn(&Value) -> Option<T>,
     ) -> Result<Option<T>, Failure> {
         let Some(value) = self.take(key) else {
@@ -149,14 +149,14 @@ impl<'a> Fields<'a> {
         match convert(value) {
             Some(converted) => Ok(Some(converted)),
             None => Err(invalid(
-                &self.path_of(key),
-                format!("expected {needed}, found {value}"),
+                &self.field_path(key),
+                format!("expected {expected}, found {value}"),
             )),
         }
     }
 
     pub fn string(&mut self, key: &str) -> Result<Option<String>, Failure> {
-        self.converted(key, "a string", text_of)
+        self.take_as(key, "a string", scalar_to_string)
     }
 
     /// Reads a required field with `read`, which is another method of this type.
@@ -165,28 +165,33 @@ impl<'a> Fields<'a> {
         key: &str,
         read: fn(&mut Self, &str) -> Result<Option<T>, Failure>,
     ) -> Result<T, Failure> {
-        read(self, key)?.ok_or_else(|| invalid(&self.path_of(key), "is required"))
+        read(self, key)?.ok_or_else(|| invalid(&self.field_path(key), "is required"))
     }
 
     /// Reads a required number that must be greater than 0.
-    pub fn above_zero<T: Copy + Default + PartialOrd>(
+    pub fn required_positive<T: Copy + Default + PartialOrd>(
         &mut self,
         key: &str,
         read: fn(&mut Self, &str) -> Result<Option<T>, Failure>,
     ) -> Result<T, Failure> {
         let number = read(self, key)?.filter(|number| *number > T::default());
-        number.ok_or_else(|| invalid(&self.path_of(key), "is required and must be greater than 0"))
+        number.ok_or_else(|| {
+            invalid(
+                &self.field_path(key),
+                "is required and must be greater than 0",
+            )
+        })
     }
 
     /// Reads a required rate, in actions per second.
     pub fn rate(&mut self, key: &str) -> Result<f64, Failure> {
-        self.above_zero(key, Self::number)
+        self.required_positive(key, Self::number)
     }
 
     /// Parses a string field as a YAML document. Returns null if the field is absent or empty.
     pub fn yaml(&mut self, key: &str) -> Result<Value, Failure> {
         let text = self.string(key)?.unwrap_or_default();
-        let documents = documents(&text).map_err(|why| invalid(&self.path_of(key), why))?;
+        let documents = documents(&text).map_err(|error| invalid(&self.field_path(key), error))?;
         Ok(documents.into_iter().next().unwrap_or_default())
     }
 
@@ -194,14 +199,14 @@ impl<'a> Fields<'a> {
     pub fn required_string(&mut self, key: &str) -> Result<String, Failure> {
         match self.string(key)? {
             Some(text) if !text.is_empty() => Ok(text),
-            _ => Err(invalid(&self.path_of(key), "is required")),
+            _ => Err(invalid(&self.field_path(key), "is required")),
         }
     }
 
     /// Reads a non-negative integer. Accepts `10.0`, which templates produce when they divide.
     pub fn count(&mut self, key: &str) -> Result<Option<u32>, Failure> {
         let is_params = self.is_params;
-        self.converted(key, "a non-negative integer", |value| {
+        self.take_as(key, "a non-negative integer", |value| {
             if let Some(number) = value.as_u64() {
                 return u32::try_from(number).ok();
             }
@@ -210,45 +215,48 @@ impl<'a> Fields<'a> {
                 other if is_params => other.as_f64()?.trunc(),
                 other => other.as_f64()?,
             };
-            let whole = number.fract() == 0.0 && (0.0..=f64::from(u32::MAX)).contains(&number);
-            whole.then_some(number as u32)
+            let is_valid = number.fract() == 0.0 && (0.0..=f64::from(u32::MAX)).contains(&number);
+            is_valid.then_some(number as u32)
         })
     }
 
     pub fn number(&mut self, key: &str) -> Result<Option<f64>, Failure> {
-        self.number_that(key, "a number", |_| true)
+        self.validated_number(key, "a number", |_| true)
     }
 
     /// Reads a non-negative number. Defaults to 0.
-    pub fn positive_or_zero(&mut self, key: &str) -> Result<f64, Failure> {
-        let number = self.number_that(key, "a non-negative number", |number| number >= 0.0)?;
+    pub fn non_negative(&mut self, key: &str) -> Result<f64, Failure> {
+        let number = self.validated_number(key, "a non-negative number", |number| number >= 0.0)?;
         Ok(number.unwrap_or(0.0))
     }
 
-    fn number_that(
+    fn validated_number(
         &mut self,
         key: &str,
-        needed: &str,
-        fits: fn(f64) -> bool,
+        expected: &str,
+        is_valid: fn(f64) -> bool,
     ) -> Result<Option<f64>, Failure> {
-        self.converted(key, needed, |value| {
+        self.take_as(key, expected, |value| {
             let number = match value {
                 Value::String(text) => text.parse().ok()?,
                 other => other.as_f64()?,
             };
-            (number.is_finite() && fits(number)).then_some(number)
+            (number.is_finite() && is_valid(number)).then_some(number)
         })
     }
 
     /// Marks the remaining fields as read, because they have no effect here. A key that differs from a requested key
     /// only in case is a typo and remains unread.
-    pub fn ignore_rest(&mut self) {
-        self.entries
-            .retain(|(name, _)| self.asked.iter().any(|key| key.eq_ignore_ascii_case(name)));
+    pub fn ignore_remaining(&mut self) {
+        self.entries.retain(|(name, _)| {
+            self.requested_keys
+                .iter()
+                .any(|key| key.eq_ignore_ascii_case(name))
+        });
     }
 
     pub fn boolean(&mut self, key: &str) -> Result<Option<bool>, Failure> {
-        self.converted(key, "true or false", |value| match value {
+        self.take_as(key, "true or false", |value| match value {
             Value::String(text) => match &**text {
                 "1" | "t" | "T" | "true" | "True" | "TRUE" => Some(true),
                 "0" | "f" | "F" | "false" | "False" | "FALSE" => Some(false),
@@ -263,7 +271,7 @@ impl<'a> Fields<'a> {
         // A negative duration in parameters expires immediately. It becomes 1 ns, because a timeout of 0 can mean no
         // timeout.
         let if_negative = self.is_params.then_some(1);
-        self.converted(
+        self.take_as(
             key,
             "a non-negative duration such as 1m30s or 500ms",
             |value| {
@@ -277,7 +285,7 @@ impl<'a> Fields<'a> {
     /// Reads an object. Defaults to empty.
     pub fn object(&mut self, key: &str) -> Result<Map<String, Value>, Failure> {
         Ok(self
-            .converted(key, "an object", |value| value.as_object().cloned())?
+            .take_as(key, "an object", |value| value.as_object().cloned())?
             .unwrap_or_default())
     }
 
@@ -294,25 +302,25 @@ impl<'a> Fields<'a> {
             None => Ok(&[]),
             Some(Value::Array(list)) => Ok(list),
             Some(other) => Err(invalid(
-                &self.path_of(key),
-                format!("expected a list, found {}", kind_of(other)),
+                &self.field_path(key),
+                format!("expected a list, found {}", type_name(other)),
             )),
         }
     }
 
     /// Reads a list of strings. Defaults to empty.
     pub fn strings(&mut self, key: &str) -> Result<Vec<String>, Failure> {
-        let path = self.path_of(key);
+        let path = self.field_path(key);
         self.list(key)?
             .iter()
             .map(|value| {
                 let message = || {
                     format!(
                         "expected only strings in the list, found {}",
-                        kind_of(value)
+                        type_name(value)
                     )
                 };
-                text_of(value).ok_or_else(|| invalid(&path, message()))
+                scalar_to_string(value).ok_or_else(|| invalid(&path, message()))
             })
             .collect()
     }
@@ -327,7 +335,7 @@ impl<'a> Fields<'a> {
         unknown.0.append(&mut self.nested_unknown.0);
         for (key, value) in &self.entries {
             if !value.is_null() {
-                unknown.0.push(self.path_of(key));
+                unknown.0.push(self.field_path(key));
             }
         }
     }

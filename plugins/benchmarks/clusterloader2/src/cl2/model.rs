@@ -91,24 +91,24 @@ pub struct ObjectSpec {
     /// Additional variables for the template.
     pub fill_map: Map<String, Value>,
     /// Label selector for counting existing objects when the test handles such objects for the first time.
-    pub list_unknown: Option<String>,
+    pub existing_selector: Option<String>,
 }
 
 impl TestConfig {
     pub fn decode(value: &Value, unknown: &mut UnknownKeys) -> Result<Self, Failure> {
-        let mut fields = Fields::of(value, "")?;
+        let mut fields = Fields::new(value, "")?;
         let mut notes = Vec::new();
         let name = fields.string("name")?.unwrap_or_default();
-        let of_old = fields.count("automanagedNamespaces")?;
-        let nothing = Value::Object(Map::new());
-        let namespace = fields.take("namespace").unwrap_or(&nothing);
-        let namespace = NamespaceConfig::decode(namespace, of_old, unknown, &mut notes)?;
+        let legacy_count = fields.count("automanagedNamespaces")?;
+        let empty = Value::Object(Map::new());
+        let namespace = fields.take("namespace").unwrap_or(&empty);
+        let namespace = NamespaceConfig::decode(namespace, legacy_count, unknown, &mut notes)?;
         let names: Vec<String> = fields
             .list("dependencies")?
             .iter()
-            .filter_map(|one| {
-                let mut one = Fields::of(one, "dependencies").ok()?;
-                let name = one.string("name").ok()?.or(one.string("method").ok()?);
+            .filter_map(|dependency| {
+                let mut entry = Fields::new(dependency, "dependencies").ok()?;
+                let name = entry.string("name").ok()?.or(entry.string("method").ok()?);
                 Some(name.unwrap_or_else(|| "(unnamed)".to_owned()))
             })
             .collect();
@@ -118,22 +118,22 @@ impl TestConfig {
                 names.join(", ")
             ));
         }
-        let makes_nodes_fail = match fields.take("chaosMonkey") {
+        let has_chaos_monkey = match fields.take("chaosMonkey") {
             Some(Value::Object(map)) => !map.is_empty(),
-            found => found.is_some(),
+            other => other.is_some(),
         };
-        if makes_nodes_fail {
+        if has_chaos_monkey {
             notes.push("chaosMonkey is not supported: no node failures are injected".to_owned());
         }
         let mut tuning_sets: Vec<(String, Tuning)> = Vec::new();
-        for (at, value) in fields.list("tuningSets")?.iter().enumerate() {
+        for (index, value) in fields.list("tuningSets")?.iter().enumerate() {
             let (name, tuning) =
-                tuning::read(value, &format!("tuningSets[{at}]"), unknown, &mut notes)?;
-            if tuning_sets.iter().any(|(known, _)| *known == name) {
+                tuning::read(value, &format!("tuningSets[{index}]"), unknown, &mut notes)?;
+            if tuning_sets.iter().any(|(existing, _)| *existing == name) {
                 notes.push(format!(
                     "duplicate tuning set `{name}`; the last definition is used"
                 ));
-                tuning_sets.retain(|(known, _)| *known != name);
+                tuning_sets.retain(|(existing, _)| *existing != name);
             }
             tuning_sets.push((name, tuning));
         }
@@ -154,7 +154,7 @@ impl TestConfig {
     pub fn tuning_set(&self, name: &str) -> Option<&Tuning> {
         self.tuning_sets
             .iter()
-            .find(|(known, _)| known == name)
+            .find(|(existing, _)| existing == name)
             .map(|(_, tuning)| tuning)
     }
 }
@@ -162,16 +162,16 @@ impl TestConfig {
 impl NamespaceConfig {
     fn decode(
         value: &Value,
-        of_old: Option<u32>,
+        legacy_count: Option<u32>,
         unknown: &mut UnknownKeys,
         notes: &mut Vec<String>,
     ) -> Result<Self, Failure> {
-        let mut fields = Fields::of(value, "namespace")?;
+        let mut fields = Fields::new(value, "namespace")?;
         let namespace = Self {
             // 0 means 1. If the number is 1, the legacy key `automanagedNamespaces` takes precedence.
             number: match fields.count("number")? {
                 Some(number) if number > 1 => number,
-                _ => of_old.unwrap_or(1).max(1),
+                _ => legacy_count.unwrap_or(1).max(1),
             },
             prefix: fields.string("prefix")?.filter(|prefix| !prefix.is_empty()),
             enable_existing: fields.boolean("enableExistingNamespaces")?.unwrap_or(false),
@@ -191,32 +191,33 @@ impl NamespaceConfig {
 }
 
 /// Replaces the named steps of a test config or module with null. Returns the names that were found.
-pub fn leave_out(document: &mut Value, names: &[String]) -> Vec<String> {
-    let field = |map: &Map<String, Value>, key: &str| {
+pub fn skip_steps(document: &mut Value, names: &[String]) -> Vec<String> {
+    let find_key = |map: &Map<String, Value>, key: &str| {
         let mut keys = map.keys();
-        keys.find(|known| known.eq_ignore_ascii_case(key)).cloned()
+        keys.find(|candidate| candidate.eq_ignore_ascii_case(key))
+            .cloned()
     };
     let steps = document.as_object_mut().and_then(|config| {
-        let key = field(config, "steps")?;
+        let key = find_key(config, "steps")?;
         config.get_mut(&key)?.as_array_mut()
     });
-    let mut left_out = Vec::new();
+    let mut skipped = Vec::new();
     for step in steps.into_iter().flatten() {
         let name = step.as_object().and_then(|step| {
-            let name = step.get(&field(step, "name")?)?.as_str()?;
-            names.iter().find(|known| *known == name)
+            let name = step.get(&find_key(step, "name")?)?.as_str()?;
+            names.iter().find(|candidate| *candidate == name)
         });
         if let Some(name) = name {
-            left_out.push(name.clone());
+            skipped.push(name.clone());
             *step = Value::Null;
         }
     }
-    left_out
+    skipped
 }
 
 /// Decodes a module file, which contains only steps.
 pub fn decode_module(value: &Value, unknown: &mut UnknownKeys) -> Result<Vec<StepSource>, Failure> {
-    let mut fields = Fields::of(value, "")?;
+    let mut fields = Fields::new(value, "")?;
     let steps = decode_steps(&mut fields, unknown)?;
     fields.finish(unknown);
     Ok(steps)
@@ -226,13 +227,13 @@ fn decode_steps(
     fields: &mut Fields<'_>,
     unknown: &mut UnknownKeys,
 ) -> Result<Vec<StepSource>, Failure> {
-    let path = fields.path_of("steps");
+    let path = fields.field_path("steps");
     fields
         .list("steps")?
         .iter()
         .enumerate()
         .filter(|(_, value)| !value.is_null())
-        .map(|(at, value)| decode_step(value, &format!("{path}[{at}]"), unknown))
+        .map(|(index, value)| decode_step(value, &format!("{path}[{index}]"), unknown))
         .collect()
 }
 
@@ -241,9 +242,9 @@ fn decode_step(
     path: &str,
     unknown: &mut UnknownKeys,
 ) -> Result<StepSource, Failure> {
-    let mut fields = Fields::of(value, path)?;
+    let mut fields = Fields::new(value, path)?;
     let name = fields.string("name")?.unwrap_or_default();
-    let place = if name.is_empty() {
+    let location = if name.is_empty() {
         path.to_owned()
     } else {
         format!("{path} ({name})")
@@ -252,7 +253,7 @@ fn decode_step(
     let measurements = fields.list("measurements")?;
     let module = match fields.take("module") {
         Some(value) => {
-            let mut fields = Fields::of(value, format!("{path}.module"))?;
+            let mut fields = Fields::new(value, format!("{path}.module"))?;
             let path = fields.string("path")?.unwrap_or_default();
             let params = fields.variables("params")?;
             fields.finish(unknown);
@@ -267,9 +268,9 @@ fn decode_step(
         !measurements.is_empty(),
         module.is_some(),
     ];
-    if kinds.iter().filter(|given| **given).count() != 1 {
+    if kinds.iter().filter(|is_set| **is_set).count() != 1 {
         return Err(invalid(
-            &place,
+            &location,
             "exactly one of phases, measurements and module must be set",
         ));
     }
@@ -277,7 +278,8 @@ fn decode_step(
         return Ok(StepSource::Module { path, params });
     }
     let work = if measurements.is_empty() {
-        let decode = |(at, value)| decode_phase(value, format!("{place}.phases[{at}]"), unknown);
+        let decode =
+            |(index, value)| decode_phase(value, format!("{location}.phases[{index}]"), unknown);
         Work::Phases(
             phases
                 .iter()
@@ -287,9 +289,9 @@ fn decode_step(
         )
     } else {
         let mut calls = Vec::new();
-        for (at, value) in measurements.iter().enumerate() {
-            let path = format!("{place}.measurements[{at}]");
-            calls.extend(Call::read_all(value, at, &path, unknown)?);
+        for (index, value) in measurements.iter().enumerate() {
+            let path = format!("{location}.measurements[{index}]");
+            calls.extend(Call::read_all(value, index, &path, unknown)?);
         }
         Work::Measurements(calls)
     };
@@ -297,10 +299,10 @@ fn decode_step(
 }
 
 fn decode_phase(value: &Value, path: String, unknown: &mut UnknownKeys) -> Result<Phase, Failure> {
-    let mut fields = Fields::of(value, path.clone())?;
+    let mut fields = Fields::new(value, path.clone())?;
     let range = match fields.take("namespaceRange") {
         Some(value) => {
-            let mut fields = Fields::of(value, format!("{path}.namespaceRange"))?;
+            let mut fields = Fields::new(value, format!("{path}.namespaceRange"))?;
             let (min, max) = (fields.count("min")?, fields.count("max")?);
             let basename = fields.string("basename")?;
             fields.finish(unknown);
@@ -335,7 +337,9 @@ fn decode_phase(value: &Value, path: String, unknown: &mut UnknownKeys) -> Resul
         .list("objectBundle")?
         .iter()
         .enumerate()
-        .map(|(at, value)| decode_object(value, format!("{path}.objectBundle[{at}]"), unknown))
+        .map(|(index, value)| {
+            decode_object(value, format!("{path}.objectBundle[{index}]"), unknown)
+        })
         .collect::<Result<_, _>>()?;
     fields.finish(unknown);
     Ok(Phase {
@@ -351,12 +355,14 @@ fn decode_object(
     path: String,
     unknown: &mut UnknownKeys,
 ) -> Result<ObjectSpec, Failure> {
-    let mut fields = Fields::of(value, path.clone())?;
-    let list_unknown = match fields.take("listUnknownObjectOptions") {
+    let mut fields = Fields::new(value, path.clone())?;
+    let existing_selector = match fields.take("listUnknownObjectOptions") {
         Some(value) => {
-            let mut fields = Fields::of(value, format!("{path}.listUnknownObjectOptions"))?;
+            let mut fields = Fields::new(value, format!("{path}.listUnknownObjectOptions"))?;
             let selector = match fields.take("labelSelector") {
-                Some(value) => label_selector(value, &fields.path_of("labelSelector"), unknown)?,
+                Some(value) => {
+                    decode_label_selector(value, &fields.field_path("labelSelector"), unknown)?
+                }
                 None => String::new(),
             };
             fields.finish(unknown);
@@ -368,22 +374,26 @@ fn decode_object(
         basename: fields.required_string("basename")?,
         template_path: fields.required_string("objectTemplatePath")?,
         fill_map: fields.variables("templateFillMap")?,
-        list_unknown,
+        existing_selector,
     };
     fields.finish(unknown);
     Ok(object)
 }
 
 /// Converts a `LabelSelector` object to the string syntax that kubectl uses.
-fn label_selector(value: &Value, path: &str, unknown: &mut UnknownKeys) -> Result<String, Failure> {
-    let mut fields = Fields::of(value, path)?;
+fn decode_label_selector(
+    value: &Value,
+    path: &str,
+    unknown: &mut UnknownKeys,
+) -> Result<String, Failure> {
+    let mut fields = Fields::new(value, path)?;
     let mut terms: Vec<String> = fields
         .object("matchLabels")?
         .iter()
         .map(|(key, value)| format!("{key}={}", value.as_str().unwrap_or_default()))
         .collect();
-    for (at, value) in fields.list("matchExpressions")?.iter().enumerate() {
-        let mut fields = Fields::of(value, format!("{path}.matchExpressions[{at}]"))?;
+    for (index, value) in fields.list("matchExpressions")?.iter().enumerate() {
+        let mut fields = Fields::new(value, format!("{path}.matchExpressions[{index}]"))?;
         let key = fields.required_string("key")?;
         let values = fields.strings("values")?.join(",");
         let operator = fields.required_string("operator")?;
@@ -394,7 +404,7 @@ fn label_selector(value: &Value, path: &str, unknown: &mut UnknownKeys) -> Resul
             "DoesNotExist" => format!("!{key}"),
             other => {
                 return Err(invalid(
-                    &fields.path_of("operator"),
+                    &fields.field_path("operator"),
                     format!(
                         "unknown operator `{other}`; expected In, NotIn, Exists or DoesNotExist"
                     ),

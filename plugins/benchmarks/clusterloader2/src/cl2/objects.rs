@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 use workload::manifest::documents;
 
 use super::model::ObjectSpec;
-use super::source::{Sources, key_twice, render};
+use super::source::{Sources, duplicate_key_warning, render};
 
 /// The template of one object of a bundle.
 #[derive(Clone, Debug)]
@@ -77,17 +77,22 @@ impl ObjectTemplate {
         let (mut manifests, text) = render(&self.template, &Value::Object(variables), notes)?;
         // Duplicate keys are the same for every index: report them once.
         if index == 0 {
-            notes.extend(key_twice(&self.template, &text));
+            notes.extend(duplicate_key_warning(&self.template, &text));
         }
         for manifest in &mut manifests {
-            self.adopt(manifest, namespace, &name)?;
+            self.set_name_and_namespace(manifest, namespace, &name)?;
         }
         Ok(manifests)
     }
 
-    fn adopt(&self, manifest: &mut Value, namespace: &str, name: &str) -> Result<(), Failure> {
-        let is_text = |key: &str| manifest.get(key).is_some_and(Value::is_string);
-        if !is_text("apiVersion") || !is_text("kind") {
+    fn set_name_and_namespace(
+        &self,
+        manifest: &mut Value,
+        namespace: &str,
+        name: &str,
+    ) -> Result<(), Failure> {
+        let is_string = |key: &str| manifest.get(key).is_some_and(Value::is_string);
+        if !is_string("apiVersion") || !is_string("kind") {
             return Err(Failure::invalid_config(
                 "testConfig",
                 format!(
@@ -97,13 +102,13 @@ impl ObjectTemplate {
             ));
         }
         // ClusterLoader2 sends such a manifest unchanged, and the API server rejects it.
-        let written = manifest
+        let declared = manifest
             .pointer("/metadata/namespace")
             .and_then(Value::as_str);
-        let written = written.unwrap_or_default();
-        if !written.is_empty() && !namespace.is_empty() && written != namespace {
+        let declared = declared.unwrap_or_default();
+        if !declared.is_empty() && !namespace.is_empty() && declared != namespace {
             let message = format!(
-                "{}: the manifest sets namespace {written}, but its phase creates it in {namespace}; use {{{{.Namespace}}}}",
+                "{}: the manifest sets namespace {declared}, but its phase creates it in {namespace}; use {{{{.Namespace}}}}",
                 self.template.name()
             );
             return Err(Failure::invalid_config("testConfig", message));
@@ -130,13 +135,13 @@ impl ObjectTemplate {
     }
 }
 
-pub fn kind_of(manifest: &Value) -> Kind {
-    let text = |key: &str| manifest.get(key).and_then(Value::as_str).unwrap_or("");
-    Kind::new(text("apiVersion"), text("kind"))
+pub fn manifest_kind(manifest: &Value) -> Kind {
+    let string_field = |key: &str| manifest.get(key).and_then(Value::as_str).unwrap_or("");
+    Kind::new(string_field("apiVersion"), string_field("kind"))
 }
 
 /// The merge patch that makes an existing object match its manifest.
-pub fn merge_patch_of(manifest: &Value) -> Value {
+pub fn to_merge_patch(manifest: &Value) -> Value {
     let mut patch = manifest.clone();
     if let Some(patch) = patch.as_object_mut() {
         patch.remove("apiVersion");
@@ -168,26 +173,26 @@ fn literal_kinds(text: &str) -> Vec<Kind> {
     }
     if kinds.is_empty() {
         // A JSON template may be a valid document once its placeholders are removed.
-        let documents = documents(&without_placeholders(text)).unwrap_or_default();
+        let documents = documents(&strip_placeholders(text)).unwrap_or_default();
         kinds.extend(
             documents
                 .iter()
-                .map(kind_of)
+                .map(manifest_kind)
                 .filter(|kind| !kind.kind.is_empty() && !kind.api_version.is_empty()),
         );
     }
     kinds
 }
 
-fn without_placeholders(text: &str) -> String {
-    let mut kept = String::with_capacity(text.len());
+fn strip_placeholders(text: &str) -> String {
+    let mut stripped = String::with_capacity(text.len());
     let mut rest = text;
     while let Some((before, after)) = rest.split_once("{{") {
-        kept.push_str(before);
+        stripped.push_str(before);
         rest = after.split_once("}}").map_or("", |(_, after)| after);
     }
-    kept.push_str(rest);
-    kept
+    stripped.push_str(rest);
+    stripped
 }
 
 #[cfg(test)]

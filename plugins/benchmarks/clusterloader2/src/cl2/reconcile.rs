@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 /// Identifies the objects with the same kind and basename, which are counted together in each namespace.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Identity {
+pub struct ObjectSetKey {
     /// The object name without the index suffix.
     pub basename: String,
     /// For example `Deployment`.
@@ -37,7 +37,7 @@ impl Verb {
 
 /// One action of a phase: an operation on one bundle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Unit {
+pub struct BundleAction {
     /// Index of the namespace in the phase's list.
     pub namespace: u32,
     pub index: u32,
@@ -50,67 +50,67 @@ pub const MAX_ACTIONS: u64 = 2_000_000;
 /// Tracks the number of bundles that the test believes to exist.
 #[derive(Clone, Debug, Default)]
 pub struct Reconciler {
-    counts: BTreeMap<(String, Identity), u32>,
+    counts: BTreeMap<(String, ObjectSetKey), u32>,
 }
 
 impl Reconciler {
     /// Returns the recorded object count, or `None` if the test has not handled these objects yet.
-    pub fn known(&self, namespace: &str, identity: &Identity) -> Option<u32> {
+    pub fn count(&self, namespace: &str, key: &ObjectSetKey) -> Option<u32> {
         self.counts
-            .get(&(namespace.to_owned(), identity.clone()))
+            .get(&(namespace.to_owned(), key.clone()))
             .copied()
     }
 
-    pub fn set(&mut self, namespace: &str, identity: &Identity, count: u32) {
+    pub fn set_count(&mut self, namespace: &str, key: &ObjectSetKey, count: u32) {
         self.counts
-            .insert((namespace.to_owned(), identity.clone()), count);
+            .insert((namespace.to_owned(), key.clone()), count);
     }
 
     /// Plans the actions that result in `replicas` bundles in each namespace, and updates the recorded counts.
     pub fn plan(
         &mut self,
         namespaces: &[String],
-        bundle: &[Identity],
+        bundle: &[ObjectSetKey],
         replicas: u32,
-    ) -> Result<Vec<Unit>, String> {
-        let mut units = Vec::new();
+    ) -> Result<Vec<BundleAction>, String> {
+        let mut actions = Vec::new();
         let Some(first) = bundle.first() else {
-            return Ok(units);
+            return Ok(actions);
         };
-        for (at, namespace) in namespaces.iter().enumerate() {
-            let there = self.known(namespace, first).unwrap_or(0);
+        for (namespace_index, namespace) in namespaces.iter().enumerate() {
+            let current = self.count(namespace, first).unwrap_or(0);
             for member in bundle {
-                let of_member = self.known(namespace, member).unwrap_or(0);
-                if of_member != there {
+                let member_count = self.count(namespace, member).unwrap_or(0);
+                if member_count != current {
                     return Err(format!(
-                        "all objects of a bundle must have the same replica count, but namespace {namespace} has {there} of `{}` and \
-                         {of_member} of `{}`",
+                        "all objects of a bundle must have the same replica count, but namespace {namespace} has {current} of `{}` and \
+                         {member_count} of `{}`",
                         first.basename, member.basename
                     ));
                 }
             }
-            let (indices, verb) = match there.cmp(&replicas) {
-                std::cmp::Ordering::Greater => (replicas..there, Verb::Delete),
+            let (indices, verb) = match current.cmp(&replicas) {
+                std::cmp::Ordering::Greater => (replicas..current, Verb::Delete),
                 std::cmp::Ordering::Equal => (0..replicas, Verb::Patch),
-                std::cmp::Ordering::Less => (there..replicas, Verb::Create),
+                std::cmp::Ordering::Less => (current..replicas, Verb::Create),
             };
-            if units.len() as u64 + indices.len() as u64 > MAX_ACTIONS {
+            if actions.len() as u64 + indices.len() as u64 > MAX_ACTIONS {
                 return Err(format!(
                     "the phase exceeds the limit of {MAX_ACTIONS} actions"
                 ));
             }
-            units.extend(indices.map(|index| Unit {
-                namespace: at as u32,
+            actions.extend(indices.map(|index| BundleAction {
+                namespace: namespace_index as u32,
                 index,
                 verb,
             }));
         }
         for namespace in namespaces {
             for member in bundle {
-                self.set(namespace, member, replicas);
+                self.set_count(namespace, member, replicas);
             }
         }
-        Ok(units)
+        Ok(actions)
     }
 }
 

@@ -12,7 +12,7 @@ use workload::{manifest::documents, paths::join};
 /// Reads the files of a test and renders their templates.
 #[derive(Clone)]
 pub struct Sources {
-    read: Arc<ReadFile>,
+    read_file: Arc<ReadFile>,
     directory: String,
     functions: Functions,
     /// Variables available to all templates.
@@ -21,14 +21,14 @@ pub struct Sources {
     /// Client rate limit in req/s; 0 means unlimited. Defaults to the limit of ClusterLoader2's clients.
     pub client_qps: Option<f64>,
     /// Names of the variables that the templates parsed so far use.
-    read_variables: Arc<Mutex<BTreeSet<String>>>,
+    used_variables: Arc<Mutex<BTreeSet<String>>>,
 }
 
 impl Sources {
     /// `read_file` returns the contents of a file. `seed` makes the random template functions reproducible. Paths are
     /// relative to `directory`, which may be empty and must not end with `/`.
     pub fn new(
-        read: Arc<ReadFile>,
+        read_file: Arc<ReadFile>,
         directory: &str,
         seed: u64,
         mut variables: Map<String, Value>,
@@ -37,13 +37,13 @@ impl Sources {
             .entry("ImageRegistry")
             .or_insert_with(|| "registry.k8s.io".into());
         Self {
-            functions: cluster_loader::functions(seed, Arc::clone(&read)),
-            read,
+            functions: cluster_loader::functions(seed, Arc::clone(&read_file)),
+            read_file,
             directory: directory.to_owned(),
             variables,
             skipped_steps: Vec::new(),
             client_qps: None,
-            read_variables: Arc::default(),
+            used_variables: Arc::default(),
         }
     }
 
@@ -64,14 +64,14 @@ impl Sources {
     }
 
     /// Names of the variables that the templates parsed so far may use.
-    pub fn read_variables(&self) -> BTreeSet<String> {
-        let read = self.read_variables.lock();
-        read.unwrap_or_else(PoisonError::into_inner).clone()
+    pub fn used_variables(&self) -> BTreeSet<String> {
+        let used = self.used_variables.lock();
+        used.unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     pub fn text(&self, path: &str) -> Result<String, Failure> {
         let path = join(&self.directory, path);
-        (self.read)(&path)
+        (self.read_file)(&path)
             .map_err(|reason| Failure::invalid_config("testConfig", format!("{path}: {reason}")))
     }
 
@@ -79,11 +79,11 @@ impl Sources {
         let text = self.text(path)?;
         let template = Template::parse(path, &text, &self.functions)
             .map_err(|error| Failure::invalid_config("testConfig", error.to_string()))?;
-        let mut read = self
-            .read_variables
+        let mut used = self
+            .used_variables
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
-        read.extend(template.variables(self.variables.keys()));
+        used.extend(template.variables(self.variables.keys()));
         Ok((template, text))
     }
 
@@ -92,14 +92,14 @@ impl Sources {
     pub fn document(
         &self,
         path: &str,
-        more: &Map<String, Value>,
+        extra_variables: &Map<String, Value>,
         notes: &mut Vec<String>,
     ) -> Result<(Value, String), Failure> {
         let (template, _) = self.template(path)?;
         let mut variables = self.variables.clone();
-        variables.extend(more.clone());
+        variables.extend(extra_variables.clone());
         let (documents, text) = render(&template, &Value::Object(variables), notes)?;
-        notes.extend(key_twice(&template, &text));
+        notes.extend(duplicate_key_warning(&template, &text));
         if documents.len() > 1 {
             notes.push(format!(
                 "{path} contains multiple documents; only the first is used"
@@ -110,10 +110,10 @@ impl Sources {
 }
 
 /// Returns a warning if a rendered template has a duplicate key. As in ClusterLoader2, the last value is used.
-pub fn key_twice(template: &Template, text: &str) -> Option<String> {
-    let twice = workload::key_twice(text)?;
+pub fn duplicate_key_warning(template: &Template, text: &str) -> Option<String> {
+    let duplicate = workload::find_duplicate_key(text)?;
     Some(format!(
-        "{}, when rendered: {twice}; the last value is used",
+        "{}, when rendered: {duplicate}; the last value is used",
         template.name()
     ))
 }
@@ -125,7 +125,7 @@ pub fn render(
     notes: &mut Vec<String>,
 ) -> Result<(Vec<Value>, String), Failure> {
     let rendered = template
-        .render_with_notes(variables, &RenderOptions::default())
+        .render_reporting_missing(variables, &RenderOptions::default())
         .map_err(|error| Failure::invalid_config("testConfig", error.to_string()))?;
     for missing in rendered.missing {
         notes.push(format!(

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use kperf_sdk::Failure;
 use serde_json::Map;
 
-use super::decode::{UnknownKeys, invalid, placed};
+use super::decode::{UnknownKeys, invalid, with_location};
 use super::model::{
-    Namespaces, Phase, Step, StepSource, TestConfig, Work, decode_module, leave_out,
+    Namespaces, Phase, Step, StepSource, TestConfig, Work, decode_module, skip_steps,
 };
 use super::objects::ObjectTemplate;
-use super::reconcile::Identity;
+use super::reconcile::ObjectSetKey;
 use super::source::Sources;
 use super::tuning::Tuning;
 use crate::measurements::Call;
@@ -35,7 +35,7 @@ pub struct Test {
     /// Warnings for the user about ignored keys and skipped features.
     pub notes: Vec<String>,
     /// One message for each skipped measurement, starting with the method name.
-    pub not_measured: BTreeSet<String>,
+    pub skipped_measurements: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -77,21 +77,21 @@ impl Test {
         let mut notes = Vec::new();
         let mut unknown = UnknownKeys::default();
         let (mut document, text) = sources.document(path, &Map::new(), &mut notes)?;
-        let mut left_out = leave_out(&mut document, &sources.skipped_steps);
+        let mut skipped = skip_steps(&mut document, &sources.skipped_steps);
         let mut config = TestConfig::decode(&document, &mut unknown)
-            .map_err(|failure| placed(failure, path, &text))?;
+            .map_err(|failure| with_location(failure, path, &text))?;
         notes.append(&mut config.notes);
-        let mut flattened = Flattened {
+        let mut flattener = StepFlattener {
             sources,
             steps: Vec::new(),
-            left_out: &mut left_out,
+            skipped: &mut skipped,
             unknown: &mut unknown,
             notes: &mut notes,
         };
-        flattened.add(std::mem::take(&mut config.steps), 0)?;
-        let steps = flattened.steps;
+        flattener.add(std::mem::take(&mut config.steps), 0)?;
+        let steps = flattener.steps;
         let missing = sources.skipped_steps.iter();
-        let missing = missing.filter(|name| !left_out.contains(name));
+        let missing = missing.filter(|name| !skipped.contains(name));
         notes.extend(missing.map(|name| format!("skipSteps: step `{name}` not found")));
 
         let prefix = config
@@ -99,17 +99,17 @@ impl Test {
             .prefix
             .clone()
             .unwrap_or_else(|| default_prefix.to_owned());
-        let mut checked = Vec::with_capacity(steps.len());
-        let (mut started, mut not_measured) = (BTreeSet::new(), BTreeSet::new());
-        for (at, step) in steps.into_iter().enumerate() {
-            let name = format!("[step: {:02}] {}", at + 1, step.name);
+        let mut validated_steps = Vec::with_capacity(steps.len());
+        let (mut started, mut skipped_measurements) = (BTreeSet::new(), BTreeSet::new());
+        for (index, step) in steps.into_iter().enumerate() {
+            let name = format!("[step: {:02}] {}", index + 1, step.name);
             let work = match step.work {
                 Work::Measurements(mut calls) => {
                     for call in &mut calls {
                         call.task.read_files(sources, &mut notes)?;
                     }
                     check_order(&calls, &mut started)?;
-                    not_measured.extend(calls.iter().filter_map(Call::left_out));
+                    skipped_measurements.extend(calls.iter().filter_map(Call::skip_message));
                     StepWork::Measurements(calls)
                 }
                 Work::Phases(phases) => StepWork::Phases(
@@ -117,12 +117,12 @@ impl Test {
                         .into_iter()
                         .map(|phase| {
                             TestPhase::new(sources, &config, &prefix, phase, &mut notes)
-                                .map_err(|failure| prefixed(&name, failure))
+                                .map_err(|failure| with_step_name(&name, failure))
                         })
                         .collect::<Result<_, _>>()?,
                 ),
             };
-            checked.push(TestStep {
+            validated_steps.push(TestStep {
                 name: name.trim_end().to_owned(),
                 work,
             });
@@ -145,9 +145,9 @@ impl Test {
             delete_stale_namespaces: config.namespace.delete_stale,
             image_registry: sources.image_registry(),
             client_rate: sources.client_rate(),
-            steps: checked,
+            steps: validated_steps,
             notes,
-            not_measured,
+            skipped_measurements,
         })
     }
 
@@ -166,19 +166,19 @@ impl Test {
 
     /// Returns the test's own namespaces and the namespaces named by its phases, without duplicates.
     pub fn all_namespaces(&self) -> Vec<String> {
-        let mut all: Vec<String> = self.own_namespaces().collect();
-        let mut known: BTreeSet<String> = all.iter().cloned().collect();
+        let mut namespaces: Vec<String> = self.own_namespaces().collect();
+        let mut seen: BTreeSet<String> = namespaces.iter().cloned().collect();
         for step in &self.steps {
             let StepWork::Phases(phases) = &step.work else {
                 continue;
             };
             for namespace in phases.iter().flat_map(|phase| &phase.namespaces) {
-                if !namespace.is_empty() && known.insert(namespace.clone()) {
-                    all.push(namespace.clone());
+                if !namespace.is_empty() && seen.insert(namespace.clone()) {
+                    namespaces.push(namespace.clone());
                 }
             }
         }
-        all
+        namespaces
     }
 }
 
@@ -191,7 +191,7 @@ impl TestPhase {
         notes: &mut Vec<String>,
     ) -> Result<Self, Failure> {
         let Some(tuning) = config.tuning_set(&phase.tuning_set) else {
-            let known: Vec<&str> = config
+            let defined: Vec<&str> = config
                 .tuning_sets
                 .iter()
                 .map(|(name, _)| name.as_str())
@@ -201,7 +201,7 @@ impl TestPhase {
                 format!(
                     "unknown tuning set `{}`; defined tuning sets: {}",
                     phase.tuning_set,
-                    known.join(", ")
+                    defined.join(", ")
                 ),
             ));
         };
@@ -231,7 +231,7 @@ impl TestPhase {
                     template.manifests(namespace, 0, notes)?;
                 }
             }
-            bundle.push((template, spec.list_unknown));
+            bundle.push((template, spec.existing_selector));
         }
         let actions = namespaces.len() as f64 * f64::from(phase.replicas_per_namespace);
         let limit = sources.client_rate();
@@ -253,23 +253,23 @@ impl TestPhase {
     }
 
     /// Returns the key under which each object of the bundle is counted.
-    pub fn identities(&self) -> Vec<Identity> {
-        let identity = |(template, _): &(ObjectTemplate, Option<String>)| {
+    pub fn object_set_keys(&self) -> Vec<ObjectSetKey> {
+        let to_key = |(template, _): &(ObjectTemplate, Option<String>)| {
             let kind = template.kinds().first();
             let group = kind
                 .and_then(|kind| kind.api_version.split_once('/'))
                 .map_or("", |(group, _)| group);
-            Identity {
+            ObjectSetKey {
                 basename: template.basename().to_owned(),
                 kind: kind.map(|kind| kind.kind.clone()).unwrap_or_default(),
                 group: group.to_owned(),
             }
         };
-        self.bundle.iter().map(identity).collect()
+        self.bundle.iter().map(to_key).collect()
     }
 }
 
-fn prefixed(step: &str, failure: Failure) -> Failure {
+fn with_step_name(step: &str, failure: Failure) -> Failure {
     Failure {
         message: format!("{step}: {}", failure.message),
         ..failure
@@ -277,15 +277,15 @@ fn prefixed(step: &str, failure: Failure) -> Failure {
 }
 
 /// Collects all steps of a test, replacing each module with its steps.
-struct Flattened<'a> {
+struct StepFlattener<'a> {
     sources: &'a Sources,
     steps: Vec<Step>,
-    left_out: &'a mut Vec<String>,
+    skipped: &'a mut Vec<String>,
     unknown: &'a mut UnknownKeys,
     notes: &'a mut Vec<String>,
 }
 
-impl Flattened<'_> {
+impl StepFlattener<'_> {
     fn add(&mut self, steps: Vec<StepSource>, depth: usize) -> Result<(), Failure> {
         for step in steps {
             let (path, params) = match step {
@@ -306,10 +306,10 @@ impl Flattened<'_> {
             if document.is_null() {
                 continue;
             }
-            let left_out = leave_out(&mut document, &self.sources.skipped_steps);
-            self.left_out.extend(left_out);
+            let skipped = skip_steps(&mut document, &self.sources.skipped_steps);
+            self.skipped.extend(skipped);
             let steps = decode_module(&document, self.unknown)
-                .map_err(|failure| placed(failure, &path, &text))?;
+                .map_err(|failure| with_location(failure, &path, &text))?;
             self.add(steps, depth + 1)?;
         }
         Ok(())
@@ -320,13 +320,13 @@ impl Flattened<'_> {
 fn check_order(calls: &[Call], started: &mut BTreeSet<(String, String)>) -> Result<(), Failure> {
     for call in calls {
         let key = (call.method.clone(), call.identifier.clone());
-        match &*call.verb {
+        match &*call.action {
             "start" | "reset" | "setup" => {
                 started.insert(key);
             }
             // Pausing a measurement that never started does nothing.
             "pause" | "unpause" => {}
-            _ if call.task.needs_a_start() && !started.contains(&key) => {
+            _ if call.task.requires_start() && !started.contains(&key) => {
                 let message = format!(
                     "{} with identifier `{}` has not been started; add a `start` action before this one",
                     call.method, call.identifier

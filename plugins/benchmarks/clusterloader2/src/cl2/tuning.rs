@@ -53,7 +53,7 @@ pub enum Tuning {
 
 const NS_PER_SEC: f64 = 1e9;
 
-const KINDS: [&str; 8] = [
+const LOAD_KINDS: [&str; 8] = [
     "qpsLoad",
     "randomizedLoad",
     "steppedLoad",
@@ -71,7 +71,7 @@ pub(super) fn read(
     unknown: &mut UnknownKeys,
     notes: &mut Vec<String>,
 ) -> Result<(String, Tuning), Failure> {
-    let mut fields = Fields::of(value, path)?;
+    let mut fields = Fields::new(value, path)?;
     let name = fields.required_string("name")?;
     if fields.duration_ns("initialDelay")?.unwrap_or(0) > 0 {
         notes.push(format!(
@@ -79,9 +79,9 @@ pub(super) fn read(
         ));
     }
     let mut tunings = Vec::new();
-    for kind in KINDS {
+    for kind in LOAD_KINDS {
         if let Some(value) = fields.take(kind) {
-            let mut fields = Fields::of(value, fields.path_of(kind))?;
+            let mut fields = Fields::new(value, fields.field_path(kind))?;
             tunings.push(Tuning::read(kind, &mut fields, notes)?);
             fields.finish(unknown);
         }
@@ -92,7 +92,7 @@ pub(super) fn read(
         _ => {
             let message = format!(
                 "exactly one of these keys must be set: {}",
-                KINDS.join(", ")
+                LOAD_KINDS.join(", ")
             );
             Err(invalid(path, message))
         }
@@ -122,7 +122,7 @@ impl Tuning {
 
     /// Returns how long ClusterLoader2 sleeps after starting the last of `actions` actions. The next step waits for
     /// this delay.
-    pub fn rest_ns(&self, actions: usize) -> u64 {
+    pub fn trailing_delay_ns(&self, actions: usize) -> u64 {
         match *self {
             Self::Qps { qps } | Self::Randomized { average_qps: qps } => (NS_PER_SEC / qps) as u64,
             Self::TimeLimited { time_limit_ns } => time_limit_ns / actions.max(1) as u64,
@@ -147,20 +147,20 @@ impl Tuning {
             },
             "globalQPSLoad" => Self::GlobalQps {
                 qps: fields.rate("qps")?,
-                burst: fields.above_zero("burst", Fields::count)?,
+                burst: fields.required_positive("burst", Fields::count)?,
             },
             "steppedLoad" => Self::Stepped {
-                burst_size: fields.above_zero("burstSize", Fields::count)?,
-                step_delay_ns: fields.above_zero("stepDelay", Fields::duration_ns)?,
+                burst_size: fields.required_positive("burstSize", Fields::count)?,
+                step_delay_ns: fields.required_positive("stepDelay", Fields::duration_ns)?,
             },
             "parallelismLimitedLoad" => Self::ParallelismLimited {
-                limit: fields.above_zero("parallelismLimit", Fields::count)?,
+                limit: fields.required_positive("parallelismLimit", Fields::count)?,
             },
             _ => {
                 let time_limit_ns = fields.required("timeLimit", Fields::duration_ns)?;
                 // ClusterLoader2 rejects a time limit of 0, although its own tests compute 0 for small clusters.
                 if time_limit_ns == 0 {
-                    let path = fields.path_of("timeLimit");
+                    let path = fields.field_path("timeLimit");
                     notes.push(format!("{path} is 0, so all actions start immediately"));
                 }
                 match kind {
@@ -178,42 +178,42 @@ impl Tuning {
 /// The result is empty for the two tunings without a schedule: [`Tuning::ParallelismLimited`], and
 /// [`Tuning::GlobalQps`], which is paced by a [`TokenBucket`].
 pub fn schedule(tuning: &Tuning, actions: usize, random: &mut Random) -> Vec<u64> {
-    let mut gaps = |mut next_gap: Box<dyn FnMut(&mut Random) -> f64>| {
-        let mut at_sec = 0.0;
+    let mut accumulate_gaps = |mut next_gap: Box<dyn FnMut(&mut Random) -> f64>| {
+        let mut offset_sec = 0.0;
         let mut times = Vec::with_capacity(actions);
         for _ in 0..actions {
-            times.push((at_sec * NS_PER_SEC) as u64);
-            at_sec += next_gap(random);
+            times.push((offset_sec * NS_PER_SEC) as u64);
+            offset_sec += next_gap(random);
         }
         times
     };
     match *tuning {
         Tuning::Qps { qps } => (0..actions)
-            .map(|number| (number as f64 / qps * NS_PER_SEC) as u64)
+            .map(|index| (index as f64 / qps * NS_PER_SEC) as u64)
             .collect(),
         Tuning::Randomized { average_qps } => {
-            gaps(Box::new(move |random| 2.0 * random.unit() / average_qps))
+            accumulate_gaps(Box::new(move |random| 2.0 * random.unit() / average_qps))
         }
         Tuning::Poisson {
             expected_per_second,
-        } => gaps(Box::new(move |random| {
+        } => accumulate_gaps(Box::new(move |random| {
             -(1.0 - random.unit()).ln() / expected_per_second
         })),
         Tuning::Stepped {
             burst_size,
             step_delay_ns,
         } => (0..actions as u64)
-            .map(|number| (number / u64::from(burst_size.max(1))).saturating_mul(step_delay_ns))
+            .map(|index| (index / u64::from(burst_size.max(1))).saturating_mul(step_delay_ns))
             .collect(),
         Tuning::TimeLimited { time_limit_ns } => (0..actions as u128)
-            .map(|number| (number * u128::from(time_limit_ns) / actions as u128) as u64)
+            .map(|index| (index * u128::from(time_limit_ns) / actions as u128) as u64)
             .collect(),
         Tuning::RandomizedTimeLimited { time_limit_ns } => {
-            let mut at_ns = || match time_limit_ns {
+            let mut random_offset_ns = || match time_limit_ns {
                 0 => 0,
                 limit_ns => random.below(limit_ns),
             };
-            (0..actions).map(|_| at_ns()).collect()
+            (0..actions).map(|_| random_offset_ns()).collect()
         }
         Tuning::ParallelismLimited { .. } | Tuning::GlobalQps { .. } => Vec::new(),
     }
@@ -227,7 +227,7 @@ pub struct TokenBucket {
     burst: f64,
     /// Negative if tokens were reserved in advance.
     tokens: f64,
-    at_ns: u64,
+    last_refill_ns: u64,
 }
 
 impl TokenBucket {
@@ -237,19 +237,19 @@ impl TokenBucket {
             qps,
             burst,
             tokens: burst,
-            at_ns: 0,
+            last_refill_ns: 0,
         }
     }
 
     /// Reserves `tokens` tokens for an action scheduled at `now_ns`. Returns the delay until the first token is
     /// available, which is when the action starts.
-    pub fn take(&mut self, tokens: usize, now_ns: u64) -> u64 {
-        let passed_sec = now_ns.saturating_sub(self.at_ns) as f64 / NS_PER_SEC;
-        self.tokens = (self.tokens + passed_sec * self.qps).min(self.burst);
-        self.at_ns = now_ns;
-        let missing = (1.0 - self.tokens).max(0.0);
+    pub fn reserve(&mut self, tokens: usize, now_ns: u64) -> u64 {
+        let elapsed_sec = now_ns.saturating_sub(self.last_refill_ns) as f64 / NS_PER_SEC;
+        self.tokens = (self.tokens + elapsed_sec * self.qps).min(self.burst);
+        self.last_refill_ns = now_ns;
+        let deficit = (1.0 - self.tokens).max(0.0);
         self.tokens -= tokens as f64;
-        (missing / self.qps * NS_PER_SEC) as u64
+        (deficit / self.qps * NS_PER_SEC) as u64
     }
 }
 

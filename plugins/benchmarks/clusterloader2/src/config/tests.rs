@@ -1,14 +1,14 @@
 use super::*;
-use crate::measurements::limits::Thresholds;
+use crate::measurements::thresholds::Thresholds;
 
 fn parse(json: &str) -> Config {
     kperf_sdk::config::parse(json).unwrap()
 }
 
 #[test]
-fn nothing_need_be_configured() {
+fn empty_config_is_valid_and_uses_defaults() {
     let config = parse("{}");
-    config.check().unwrap();
+    config.validate().unwrap();
     assert_eq!(config.definition(), Definition::Watch2026);
     assert_eq!(config.threshold_ns().unwrap(), 5_000_000_000);
     assert_eq!(
@@ -18,7 +18,7 @@ fn nothing_need_be_configured() {
 }
 
 #[test]
-fn mistakes_are_named_by_key() {
+fn validation_errors_name_the_invalid_key() {
     for (json, key) in [
         (r#"{"testConfig": "a.yaml", "workload": {}}"#, "workload"),
         (r#"{"threshold": "5"}"#, "threshold"),
@@ -35,7 +35,7 @@ fn mistakes_are_named_by_key() {
         ),
         (r#"{"workload": {"timeout": "x"}}"#, "workload.timeout"),
     ] {
-        let failure = parse(json).check().unwrap_err();
+        let failure = parse(json).validate().unwrap_err();
         assert_eq!(failure.find_hint("key"), Some(key), "{json}");
     }
     assert!(kperf_sdk::config::parse::<Config>(r#"{"definition": "2025"}"#).is_err());
@@ -43,18 +43,21 @@ fn mistakes_are_named_by_key() {
 }
 
 #[test]
-fn a_measurements_own_threshold_goes_first() {
+fn measurement_threshold_overrides_config_threshold() {
     let config = parse(r#"{"threshold": "7s", "definition": "api-2024"}"#);
-    let of = |all_ns, perc99_ns| Thresholds {
-        all_ns,
+    let thresholds = |all_ns, perc99_ns| Thresholds {
+        default_ns: all_ns,
         perc99_ns,
         ..Thresholds::default()
     };
-    let seconds = |of: &Thresholds| {
-        let limits = of.or(config.threshold_ns().unwrap());
-        [limits.perc50_ns, limits.perc90_ns, limits.perc99_ns].map(|ns| ns / 1_000_000_000)
+    let seconds = |overrides: &Thresholds| {
+        let resolved = overrides.resolve(config.threshold_ns().unwrap());
+        [resolved.perc50_ns, resolved.perc90_ns, resolved.perc99_ns].map(|ns| ns / 1_000_000_000)
     };
-    assert_eq!(seconds(&of(None, None)), [7, 7, 7]);
-    assert_eq!(seconds(&of(Some(20_000_000_000), None)), [20, 20, 20]);
-    assert_eq!(seconds(&of(None, Some(9_000_000_000))), [7, 7, 9]);
+    assert_eq!(seconds(&thresholds(None, None)), [7, 7, 7]);
+    assert_eq!(
+        seconds(&thresholds(Some(20_000_000_000), None)),
+        [20, 20, 20]
+    );
+    assert_eq!(seconds(&thresholds(None, Some(9_000_000_000))), [7, 7, 9]);
 }

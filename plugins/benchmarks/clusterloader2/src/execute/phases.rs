@@ -6,59 +6,63 @@ use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 use workload::ms;
 
-use super::{Steps, Trouble};
-use crate::cl2::objects::{kind_of, merge_patch_of};
-use crate::cl2::reconcile::{Reconciler, Unit, Verb};
+use super::{StepError, StepRunner};
+use crate::cl2::objects::{manifest_kind, to_merge_patch};
+use crate::cl2::reconcile::{BundleAction, Reconciler, Verb};
 use crate::cl2::test::TestPhase;
-use crate::measurements::Started;
+use crate::measurements::MeasurementState;
 use crate::plan::StepPlan;
 
 /// Maximum number of actions submitted to the host in one call.
-const CHUNK: usize = 50;
+const BATCH_SIZE: usize = 50;
 
 /// Actions are submitted at most this long before their scheduled time, so that measurements can poll in the meantime.
-const AHEAD_NS: u64 = 10_000_000_000;
+const LOOKAHEAD_NS: u64 = 10_000_000_000;
 
 /// Sleep interval while no action is within the lookahead.
-const PAUSE_MS: u64 = 200;
+const IDLE_SLEEP_MS: u64 = 200;
 
 /// Sleep interval for unpaced bulk operations, where an action starts as soon as it is submitted.
-const SHORT_PAUSE_MS: u64 = 20;
+const UNPACED_IDLE_SLEEP_MS: u64 = 20;
 
 /// A bulk operation and its unsubmitted actions, each as (phase index, action index, scheduled time).
-struct Stream<'a> {
+struct BulkQueue<'a> {
     bulk: Bulk,
-    left: Peekable<Box<dyn Iterator<Item = (u32, u32, u64)> + 'a>>,
-    ahead_ns: u64,
-    pause_ms: u64,
+    pending: Peekable<Box<dyn Iterator<Item = (u32, u32, u64)> + 'a>>,
+    lookahead_ns: u64,
+    idle_sleep_ms: u64,
 }
 
-impl<'a> Stream<'a> {
-    fn new(options: &BulkOptions, left: impl Iterator<Item = (u32, u32, u64)> + 'a) -> Self {
-        let left: Box<dyn Iterator<Item = _>> = Box::new(left);
-        let (ahead_ns, pause_ms) = match options.scheduled {
-            true => (AHEAD_NS, PAUSE_MS),
-            false => (0, SHORT_PAUSE_MS),
+impl<'a> BulkQueue<'a> {
+    fn new(options: &BulkOptions, pending: impl Iterator<Item = (u32, u32, u64)> + 'a) -> Self {
+        let pending: Box<dyn Iterator<Item = _>> = Box::new(pending);
+        let (lookahead_ns, idle_sleep_ms) = match options.scheduled {
+            true => (LOOKAHEAD_NS, IDLE_SLEEP_MS),
+            false => (0, UNPACED_IDLE_SLEEP_MS),
         };
         Self {
             bulk: Bulk::new(options),
-            left: left.peekable(),
-            ahead_ns,
-            pause_ms,
+            pending: pending.peekable(),
+            lookahead_ns,
+            idle_sleep_ms,
         }
     }
 }
 
-impl Steps<'_> {
+impl StepRunner<'_> {
     /// Creates, patches and deletes the objects of a step. All paced phases share one bulk operation, because only a
     /// common schedule starts every action on time. Each parallelism-limited phase has its own bulk operation.
-    pub(super) fn phases(&mut self, name: &str, phases: &[TestPhase]) -> Result<(), Trouble> {
-        look_up_unknown(&mut self.plan.reconciler, phases)?;
+    pub(super) fn run_phases(
+        &mut self,
+        name: &str,
+        run_phases: &[TestPhase],
+    ) -> Result<(), StepError> {
+        count_existing_objects(&mut self.plan.reconciler, run_phases)?;
         let plan = self
             .plan
-            .step(phases, run::now_ns())
-            .map_err(Trouble::Step)?;
-        let result = self.run_plan(name, phases, &plan);
+            .plan_step(run_phases, run::now_ns())
+            .map_err(StepError::Failed)?;
+        let result = self.run_plan(name, run_phases, &plan);
         if !plan.only_creates() {
             self.shared.may_terminate.set(true);
         }
@@ -70,33 +74,37 @@ impl Steps<'_> {
         name: &str,
         phases: &[TestPhase],
         plan: &StepPlan,
-    ) -> Result<(), Trouble> {
-        let mut streams = Vec::new();
+    ) -> Result<(), StepError> {
+        let mut queues = Vec::new();
         if !plan.paced.is_empty() {
             let slots = plan.paced.iter();
             let options = BulkOptions::scheduled(name).in_flight(self.shared.config.in_flight);
-            streams.push(Stream::new(
+            queues.push(BulkQueue::new(
                 &options,
-                slots.map(|slot| (slot.phase, slot.unit, slot.at_ns)),
+                slots.map(|slot| (slot.phase, slot.action, slot.at_ns)),
             ));
         }
-        for closed in plan.closed.iter().filter(|one| !one.earliest_ns.is_empty()) {
-            let phase = closed.phase;
+        for closed_loop in plan
+            .closed_loop
+            .iter()
+            .filter(|phase| !phase.earliest_ns.is_empty())
+        {
+            let phase = closed_loop.phase;
             let name = format!("{name} [phase {phase}]");
-            let units = (0..).zip(&closed.earliest_ns);
-            streams.push(Stream::new(
-                &BulkOptions::unpaced(name, closed.workers),
-                units.map(move |(unit, at_ns)| (phase, unit, *at_ns)),
+            let actions = (0..).zip(&closed_loop.earliest_ns);
+            queues.push(BulkQueue::new(
+                &BulkOptions::unpaced(name, closed_loop.workers),
+                actions.map(move |(action, at_ns)| (phase, action, *at_ns)),
             ));
         }
-        let pushed = self.push_all(name, phases, plan, &mut streams);
+        let pushed = self.push_all(name, phases, plan, &mut queues);
         // Only finished bulk operations appear in the report, so finish them even after an interruption.
-        let outcomes: Vec<_> = streams.iter().map(|stream| stream.bulk.finish()).collect();
+        let outcomes: Vec<_> = queues.iter().map(|queue| queue.bulk.finish()).collect();
         pushed?;
         let mut problems = Vec::new();
         for outcome in outcomes {
             let outcome = outcome?;
-            problems.extend(judge(&outcome));
+            problems.extend(failure_message(&outcome));
             if outcome.late > 0 {
                 findings::warning(
                     "late-actions",
@@ -110,14 +118,14 @@ impl Steps<'_> {
             kperf_sdk::info!(
                 "{name}: {} in {}, {} operations/s",
                 kperf_text::count(outcome.actions, "action"),
-                go_duration::text(outcome.length_ns),
+                go_duration::format(outcome.length_ns),
                 outcome.achieved_rate
             );
         }
         if problems.is_empty() {
             Ok(())
         } else {
-            Err(Trouble::Step(problems.join("; ")))
+            Err(StepError::Failed(problems.join("; ")))
         }
     }
 
@@ -127,80 +135,81 @@ impl Steps<'_> {
         name: &str,
         phases: &[TestPhase],
         plan: &StepPlan,
-        streams: &mut [Stream<'_>],
+        queues: &mut [BulkQueue<'_>],
     ) -> Result<(), Failure> {
-        let total = plan.actions() as u64;
+        let total = plan.action_count() as u64;
         let mut pushed = 0;
         let start_ns = run::now_ns();
         // Scheduled times are relative to a bulk operation's first action, so submit one action to each immediately.
-        let mut most = 1;
+        let mut batch_size = 1;
         loop {
-            let passed_ns = run::now_ns() - start_ns;
-            let mut none_due = true;
-            for stream in &mut *streams {
-                let mut actions = Vec::with_capacity(CHUNK);
-                let until_ns = match most {
+            let elapsed_ns = run::now_ns() - start_ns;
+            let mut is_idle = true;
+            for queue in &mut *queues {
+                let mut actions = Vec::with_capacity(BATCH_SIZE);
+                let until_ns = match batch_size {
                     1 => u64::MAX,
-                    _ => passed_ns + stream.ahead_ns,
+                    _ => elapsed_ns + queue.lookahead_ns,
                 };
-                let mut due = || stream.left.next_if(|(.., at_ns)| *at_ns <= until_ns);
-                while actions.len() < most
-                    && let Some((phase, unit, at_ns)) = due()
+                let mut next_ready = || queue.pending.next_if(|(.., at_ns)| *at_ns <= until_ns);
+                while actions.len() < batch_size
+                    && let Some((phase, action_index, at_ns)) = next_ready()
                 {
-                    let found = phases.get(phase as usize).zip(
-                        plan.units
+                    let planned = phases.get(phase as usize).zip(
+                        plan.phase_actions
                             .get(phase as usize)
-                            .and_then(|units| units.get(unit as usize)),
+                            .and_then(|phase_actions| phase_actions.get(action_index as usize)),
                     );
-                    if let Some((phase, unit)) = found {
-                        actions.push(Action::all(operations(phase, *unit)?).at_ns(at_ns));
+                    if let Some((phase, action)) = planned {
+                        actions.push(Action::all(bundle_operations(phase, *action)?).at_ns(at_ns));
                     }
                 }
                 if actions.is_empty() {
                     continue;
                 }
-                none_due = false;
-                stream.bulk.push(&actions)?;
+                is_idle = false;
+                queue.bulk.push(&actions)?;
                 pushed += actions.len() as u64;
                 run::progress(name, pushed, total);
             }
-            let pause_ms = streams
+            let sleep_ms = queues
                 .iter_mut()
-                .filter_map(|stream| stream.left.peek().and(Some(stream.pause_ms)))
+                .filter_map(|queue| queue.pending.peek().and(Some(queue.idle_sleep_ms)))
                 .min();
-            let rest_ms = ms(plan.end_ns.saturating_sub(passed_ns));
-            let pause_ms = pause_ms.or((rest_ms > 0).then_some(rest_ms.min(PAUSE_MS)));
-            let Some(pause_ms) = pause_ms else {
+            let remaining_ms = ms(plan.end_ns.saturating_sub(elapsed_ns));
+            let sleep_ms =
+                sleep_ms.or((remaining_ms > 0).then_some(remaining_ms.min(IDLE_SLEEP_MS)));
+            let Some(sleep_ms) = sleep_ms else {
                 return Ok(());
             };
-            self.started.values_mut().for_each(Started::look);
-            if none_due {
-                run::sleep(pause_ms)?;
+            self.states.values_mut().for_each(MeasurementState::poll);
+            if is_idle {
+                run::sleep(sleep_ms)?;
             }
-            most = CHUNK;
+            batch_size = BATCH_SIZE;
         }
     }
 }
 
 /// Counts existing objects for bundles with `listUnknownObjectOptions` that the test has not handled yet.
-pub(crate) fn look_up_unknown(
+pub(crate) fn count_existing_objects(
     reconciler: &mut Reconciler,
     phases: &[TestPhase],
 ) -> Result<(), Failure> {
     for phase in phases {
-        let members = phase.bundle.iter().zip(phase.identities());
-        for ((template, selector), identity) in members {
+        let members = phase.bundle.iter().zip(phase.object_set_keys());
+        for ((template, selector), key) in members {
             let (Some(selector), Some(kind)) = (selector, template.kinds().first()) else {
                 continue;
             };
             for namespace in &phase.namespaces {
-                if reconciler.known(namespace, &identity).is_none() {
+                if reconciler.count(namespace, &key).is_none() {
                     let scope = Scope::namespace(namespace).labels(selector);
-                    let there = match cluster::list(kind, &scope) {
+                    let existing = match cluster::list(kind, &scope) {
                         Err(failure) if failure.code == "no-such-kind" => 0,
                         objects => objects?.len(),
                     };
-                    reconciler.set(namespace, &identity, there as u32);
+                    reconciler.set_count(namespace, &key, existing as u32);
                 }
             }
         }
@@ -209,16 +218,16 @@ pub(crate) fn look_up_unknown(
 }
 
 /// Returns the API operations for one bundle action.
-fn operations(phase: &TestPhase, unit: Unit) -> Result<Vec<Operation>, Failure> {
+fn bundle_operations(phase: &TestPhase, action: BundleAction) -> Result<Vec<Operation>, Failure> {
     let namespace = phase
         .namespaces
-        .get(unit.namespace as usize)
+        .get(action.namespace as usize)
         .map_or("", String::as_str);
     let mut operations = Vec::new();
-    if unit.verb == Verb::Delete {
+    if action.verb == Verb::Delete {
         for (template, _) in phase.bundle.iter().rev() {
             for kind in template.kinds() {
-                let name = template.name(unit.index);
+                let name = template.name(action.index);
                 operations.push(Operation::delete(kind.clone(), namespace, name));
             }
         }
@@ -226,15 +235,15 @@ fn operations(phase: &TestPhase, unit: Unit) -> Result<Vec<Operation>, Failure> 
     }
     for (template, _) in &phase.bundle {
         // Missing values were reported when the test was loaded.
-        for manifest in template.manifests(namespace, unit.index, &mut Vec::new())? {
-            if unit.verb == Verb::Create {
+        for manifest in template.manifests(namespace, action.index, &mut Vec::new())? {
+            if action.verb == Verb::Create {
                 operations.push(Operation::create(&manifest));
                 continue;
             }
             // ClusterLoader2 gets the object first to compute its patch.
-            let (kind, name) = (kind_of(&manifest), template.name(unit.index));
+            let (kind, name) = (manifest_kind(&manifest), template.name(action.index));
             operations.push(Operation::get(kind.clone(), namespace, &name));
-            let patch = merge_patch_of(&manifest);
+            let patch = to_merge_patch(&manifest);
             operations.push(Operation::merge_patch(kind, namespace, name, &patch));
         }
     }
@@ -243,8 +252,8 @@ fn operations(phase: &TestPhase, unit: Unit) -> Result<Vec<Operation>, Failure> 
 
 /// Returns an error message if operations failed. As in ClusterLoader2, `AlreadyExists` on create is not an error,
 /// because a retried request may have created the object.
-fn judge(outcome: &BulkOutcome) -> Option<String> {
-    let existing = workload::changes::errors_of(outcome, "already-exists");
+fn failure_message(outcome: &BulkOutcome) -> Option<String> {
+    let existing = workload::operations::error_count(outcome, "already-exists");
     let failed = outcome.failed.saturating_sub(existing);
     if failed == 0 {
         return None;

@@ -2,31 +2,31 @@
 
 use kperf_sdk::benchmark::run;
 
-use super::{Execution, Trouble};
+use super::{Execution, StepError};
 
 /// Minimum and maximum poll interval. Within these bounds, the interval is a tenth of the elapsed time.
-const PAUSES_MS: (u64, u64) = (100, 500);
+const POLL_INTERVAL_BOUNDS_MS: (u64, u64) = (100, 500);
 
 /// Maximum number of names in a message.
-const MAX_NAMED: usize = 10;
+const MAX_LISTED: usize = 10;
 
 /// Progress of an unfinished wait.
-pub(crate) struct Left {
+pub(crate) struct WaitProgress {
     pub(crate) done: u64,
-    pub(crate) all: u64,
+    pub(crate) total: u64,
     /// The message for the user if the wait times out.
-    pub(crate) why: String,
+    pub(crate) reason: String,
 }
 
-impl Left {
+impl WaitProgress {
     /// Describes the pending objects `names` out of `total` objects. Returns `None` if no object is pending.
-    pub(crate) fn of(names: &[String], all: u64, what: &str) -> Option<Self> {
-        let left = names.len();
-        let named = names.get(..left.min(MAX_NAMED))?.join("; ");
-        (left > 0).then(|| Self {
-            done: all - left as u64,
-            all,
-            why: format!("{left} of {all} {what}: {named}"),
+    pub(crate) fn from_pending(names: &[String], total: u64, description: &str) -> Option<Self> {
+        let pending = names.len();
+        let listed = names.get(..pending.min(MAX_LISTED))?.join("; ");
+        (pending > 0).then(|| Self {
+            done: total - pending as u64,
+            total,
+            reason: format!("{pending} of {total} {description}: {listed}"),
         })
     }
 }
@@ -36,22 +36,22 @@ impl Execution<'_> {
     pub(crate) async fn wait(
         &self,
         timeout_ns: u64,
-        mut look: impl FnMut(bool) -> Result<Option<Left>, Trouble>,
-    ) -> Result<(), Trouble> {
+        mut poll: impl FnMut(bool) -> Result<Option<WaitProgress>, StepError>,
+    ) -> Result<(), StepError> {
         let start_ns = run::now_ns();
         loop {
-            let waited_ns = run::now_ns() - start_ns;
-            let is_last = waited_ns >= timeout_ns;
-            let Some(left) = look(is_last)? else {
-                self.shared.waited_ns.set(run::now_ns());
+            let elapsed_ns = run::now_ns() - start_ns;
+            let is_last = elapsed_ns >= timeout_ns;
+            let Some(progress) = poll(is_last)? else {
+                self.shared.last_wait_end_ns.set(run::now_ns());
                 return Ok(());
             };
             if is_last {
-                return Err(Trouble::Step(format!("timed out; {}", left.why)));
+                return Err(StepError::Failed(format!("timed out; {}", progress.reason)));
             }
-            run::progress(&self.place, left.done, left.all);
-            let (shortest, longest) = PAUSES_MS;
-            self.pause((waited_ns / 10_000_000).clamp(shortest, longest))
+            run::progress(&self.location, progress.done, progress.total);
+            let (min_ms, max_ms) = POLL_INTERVAL_BOUNDS_MS;
+            self.sleep((elapsed_ns / 10_000_000).clamp(min_ms, max_ms))
                 .await?;
         }
     }

@@ -5,49 +5,49 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::{label, ms};
 
 use crate::cl2::decode::{Fields, invalid};
-use crate::execute::{Execution, Trouble};
+use crate::execute::{Execution, StepError};
 use crate::summaries::{ApiAvailability, Availability};
 
 /// Warning shown before the run if the test config requests per-host probes.
-pub(super) const LEFT_OUT: &str = "APIAvailability probes only the API server address of the run; individual control plane hosts \
+pub(super) const HOST_PROBES_NOTE: &str = "APIAvailability probes only the API server address of the run; individual control plane hosts \
      are not probed";
 
 #[derive(Clone, Debug)]
 pub enum Task {
     Start {
-        every_ns: u64,
-        least_percent: f64,
+        interval_ns: u64,
+        min_percent: f64,
         /// True if the test config requests probes of each control plane host.
-        wants_hosts: bool,
+        probe_hosts: bool,
     },
     Pause(bool),
     Gather,
 }
 
-pub(crate) struct Probed {
+pub(crate) struct State {
     probe: servers::Probe,
     /// Minimum percentage of probes that must find the server ready.
-    least_percent: f64,
+    min_percent: f64,
 }
 
 impl Task {
-    pub(super) fn read(verb: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
-        let every_ns = fields.duration_ns("pollFrequency")?.filter(|ns| *ns > 0);
-        let least_percent = fields.positive_or_zero("threshold")?;
-        let mut wants = |key| Ok::<_, Failure>(fields.boolean(key)? == Some(true));
-        let wants_hosts = wants("useHostInternalIPs")? | wants("useHostPublicIPs")?;
+    pub(super) fn read(action: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
+        let interval_ns = fields.duration_ns("pollFrequency")?.filter(|ns| *ns > 0);
+        let min_percent = fields.non_negative("threshold")?;
+        let mut is_enabled = |key| Ok::<_, Failure>(fields.boolean(key)? == Some(true));
+        let probe_hosts = is_enabled("useHostInternalIPs")? | is_enabled("useHostPublicIPs")?;
         // The remaining fields configure per-host probes, which require pods that can execute commands.
-        fields.ignore_rest();
-        Ok(match (verb, every_ns) {
+        fields.ignore_remaining();
+        Ok(match (action, interval_ns) {
             ("start", None) => {
-                return Err(invalid(&fields.path_of("pollFrequency"), "is required"));
+                return Err(invalid(&fields.field_path("pollFrequency"), "is required"));
             }
-            ("start", Some(every_ns)) => Some(Self::Start {
-                every_ns,
-                least_percent,
-                wants_hosts,
+            ("start", Some(interval_ns)) => Some(Self::Start {
+                interval_ns,
+                min_percent,
+                probe_hosts,
             }),
-            ("pause" | "unpause", _) => Some(Self::Pause(verb == "pause")),
+            ("pause" | "unpause", _) => Some(Self::Pause(action == "pause")),
             ("gather", _) => Some(Self::Gather),
             _ => None,
         })
@@ -57,22 +57,22 @@ impl Task {
         &self,
         identifier: &str,
         execution: &mut Execution<'_>,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), StepError> {
         match self {
             Self::Start {
-                every_ns,
-                least_percent,
+                interval_ns,
+                min_percent,
                 ..
-            } => execution.started.availability.start(|| {
-                Ok(Probed {
-                    probe: servers::Probe::start(ms(*every_ns))?,
-                    least_percent: *least_percent,
+            } => execution.state.availability.start(|| {
+                Ok(State {
+                    probe: servers::Probe::start(ms(*interval_ns))?,
+                    min_percent: *min_percent,
                 })
             }),
             Self::Pause(is_paused) => {
                 // Pausing a probe that never started does nothing, as in ClusterLoader2.
-                if let Ok(probed) = execution.started.availability.get() {
-                    probed.probe.pause(*is_paused);
+                if let Ok(state) = execution.state.availability.get() {
+                    state.probe.pause(*is_paused);
                 }
                 Ok(())
             }
@@ -81,36 +81,41 @@ impl Task {
     }
 }
 
-fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), Trouble> {
-    let probed = execution.started.availability.take()?;
-    let found = probed.probe.found();
-    let all = found.ready + found.not_ready;
-    let ready = match all {
+fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepError> {
+    let state = execution.state.availability.take()?;
+    let counts = state.probe.found();
+    let total = counts.ready + counts.not_ready;
+    let ready_ratio = match total {
         0 => 1.0,
-        all => found.ready as f64 / all as f64,
+        total => counts.ready as f64 / total as f64,
     };
     let labels = [
         label("measurement", identifier),
         label("test", &execution.shared.test.name),
     ];
-    let longest = found.longest_not_ready_ns;
-    run::report_metric("api_availability", ready, "ratio", &labels);
-    run::report_metric("api_unavailable", longest as f64 / 1e9, "seconds", &labels);
-    let percent = ready * 100.0;
+    let max_outage_ns = counts.longest_not_ready_ns;
+    run::report_metric("api_availability", ready_ratio, "ratio", &labels);
+    run::report_metric(
+        "api_unavailable",
+        max_outage_ns as f64 / 1e9,
+        "seconds",
+        &labels,
+    );
+    let percent = ready_ratio * 100.0;
     let summary = ApiAvailability {
         cluster_metrics: Availability {
             availability_percentage: percent,
-            longest_unavailable_period: go_duration::text(longest),
+            longest_unavailable_period: go_duration::format(max_outage_ns),
         },
         host_metrics: None,
     };
-    execution.document("APIAvailability", &summary);
-    if percent < probed.least_percent {
+    execution.report_document("APIAvailability", &summary);
+    if percent < state.min_percent {
         let message = format!(
-            "API server availability was {percent:.2}% over {all} probes, below the threshold of {:.2}%",
-            probed.least_percent
+            "API server availability was {percent:.2}% over {total} probes, below the threshold of {:.2}%",
+            state.min_percent
         );
-        execution.problem("threshold-missed", message);
+        execution.report_problem("threshold-missed", message);
     }
     Ok(())
 }

@@ -6,12 +6,12 @@ use kperf_sdk::benchmark::prelude::*;
 
 use super::{
     MINUTE, Selector,
-    limits::Thresholds,
-    pod_startup::moments::Latencies,
-    times::{between, exact},
+    latencies::{exact_receive_ns, from_receive_times},
+    pod_startup::timestamps::Latencies,
+    thresholds::Thresholds,
 };
 use crate::cl2::decode::Fields;
-use crate::execute::{self, Execution, Trouble};
+use crate::execute::{self, Execution, StepError};
 
 #[derive(Clone, Debug)]
 pub enum Task {
@@ -23,19 +23,19 @@ pub enum Task {
     Gather,
 }
 
-pub(crate) struct Followed {
-    claims: execute::Followed,
-    pods: execute::Followed,
+pub(crate) struct State {
+    claims: execute::TrackerSet,
+    pods: execute::TrackerSet,
     thresholds: Thresholds,
 }
 
 impl Task {
-    pub(super) fn read(verb: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
+    pub(super) fn read(action: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
         let start = Self::Start {
             selector: Selector::read(fields)?,
             thresholds: Thresholds::read(fields)?,
         };
-        Ok(match verb {
+        Ok(match action {
             "start" => Some(start),
             "gather" => Some(Self::Gather),
             _ => None,
@@ -46,7 +46,7 @@ impl Task {
         &self,
         identifier: &str,
         execution: &mut Execution<'_>,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), StepError> {
         let Self::Start {
             selector,
             thresholds,
@@ -55,19 +55,19 @@ impl Task {
             return gather(identifier, execution);
         };
         let namespaces = &execution.shared.namespaces;
-        execution.started.claims.start(|| {
-            let claims = execute::Followed::start(selector, namespaces, |scope| {
+        execution.state.claims.start(|| {
+            let claims = execute::TrackerSet::start(selector, namespaces, |scope| {
                 let kind = Kind::new("resource.k8s.io/v1", "ResourceClaim");
                 TrackerOptions::new(identifier, kind, scope)
                     .milestone(Milestone::new("create"))
                     .milestone(Milestone::new("allocate").when(Check::exists("/status/allocation")))
                     .capture("/metadata/ownerReferences/[kind=Pod]/uid")
             })?;
-            let pods = execute::Followed::start(selector, namespaces, |scope| {
+            let pods = execute::TrackerSet::start(selector, namespaces, |scope| {
                 TrackerOptions::new(identifier, Kind::new("v1", "Pod"), scope)
                     .milestone(Milestone::new("create"))
             })?;
-            Ok(Followed {
+            Ok(State {
                 claims,
                 pods,
                 thresholds: *thresholds,
@@ -76,29 +76,32 @@ impl Task {
     }
 }
 
-fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), Trouble> {
-    let followed = execution.started.claims.take()?;
-    followed.claims.catch_up("allocate")?;
-    followed.claims.stop();
-    followed.pods.stop();
+fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepError> {
+    let state = execution.state.claims.take()?;
+    state.claims.catch_up("allocate")?;
+    state.claims.stop();
+    state.pods.stop();
     let mut pods = BTreeMap::new();
-    followed.pods.for_each(|pod| {
-        pods.insert(pod.uid.clone(), pod.stamps.first().map_or(0, exact));
+    state.pods.for_each(|pod| {
+        pods.insert(
+            pod.uid.clone(),
+            pod.stamps.first().map_or(0, exact_receive_ns),
+        );
     });
     // Timestamps of each claim: pod creation, claim creation, allocation.
-    let (mut stamps, mut of_pods) = (Vec::new(), 0);
-    followed.claims.for_each(|claim| {
+    let (mut stamps, mut pod_owned_count) = (Vec::new(), 0);
+    state.claims.for_each(|claim| {
         let owner = claim.captures.first().map(String::as_str);
         let owner: Option<String> = owner.and_then(|uid| serde_json::from_str(uid).ok());
-        of_pods += usize::from(owner.is_some());
+        pod_owned_count += usize::from(owner.is_some());
         let pod = owner.and_then(|uid| pods.get(&uid).copied());
-        let own = claim.stamps.iter().map(exact);
-        stamps.push([pod.unwrap_or(0)].into_iter().chain(own).collect());
+        let claim_stamps = claim.stamps.iter().map(exact_receive_ns);
+        stamps.push([pod.unwrap_or(0)].into_iter().chain(claim_stamps).collect());
     });
-    let labels = execution.labels_of("ResourceClaimAllocationLatency", identifier);
-    let allocation = between(&stamps, 1, 2);
+    let labels = execution.distribution_labels("ResourceClaimAllocationLatency", identifier);
+    let allocation = from_receive_times(&stamps, 1, 2);
     let missing = stamps.len() - allocation.len();
-    workload::report_times("claim_allocation", &labels, &allocation, missing);
+    workload::report_latencies("claim_allocation", &labels, &allocation, missing);
     if missing > 0 {
         let message = format!(
             "{identifier}: {missing} of {} claims are excluded from the percentiles because a timestamp is missing, \
@@ -107,9 +110,9 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), Trouble
         );
         findings::warning("claims-without-times", &message);
     }
-    let after_pod = between(&stamps, 0, 1);
-    let without_pod = of_pods - after_pod.len();
-    workload::report_times(
+    let after_pod = from_receive_times(&stamps, 0, 1);
+    let without_pod = pod_owned_count - after_pod.len();
+    workload::report_latencies(
         "pod_create_to_claim_create",
         &labels,
         &after_pod,
@@ -122,10 +125,10 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), Trouble
         // Some claims may be allocated too quickly to be timed. They count as missing only if no claim could be timed.
         missing: if sorted.is_empty() { missing } else { 0 },
         sorted,
-        missing_at_most_ns: Vec::new(),
+        missing_upper_bounds_ns: Vec::new(),
     };
-    for violation in followed.thresholds.or(5 * MINUTE).violations(&latencies) {
-        execution.problem("threshold-exceeded", violation);
+    for violation in state.thresholds.resolve(5 * MINUTE).violations(&latencies) {
+        execution.report_problem("threshold-exceeded", violation);
     }
     Ok(())
 }

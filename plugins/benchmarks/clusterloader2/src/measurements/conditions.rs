@@ -5,29 +5,29 @@ use workload::tracked::capture;
 
 use super::{MINUTE, Selector};
 use crate::cl2::decode::Fields;
-use crate::execute::{Execution, Followed, Left, Namespaces, Trouble};
+use crate::execute::{DefaultNamespaces, Execution, StepError, TrackerSet, WaitProgress};
 
 #[derive(Clone, Debug)]
-pub struct Wanted {
+pub struct WaitParams {
     kind: Kind,
-    place: Place,
+    scope: ObjectScope,
     labels: String,
     /// Conditions, such as `Ready=True`, that make an object count as successful.
-    done: Vec<String>,
+    successful: Vec<String>,
     failed: Vec<String>,
     /// Minimum number of objects that must be successful or failed. Without conditions, the minimum number that must
     /// exist.
-    least: u32,
-    most_failed: u32,
+    min_count: u32,
+    max_failed: u32,
     timeout_ns: u64,
 }
 
 /// The namespaces in which objects are counted.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Place {
+enum ObjectScope {
     /// Only cluster-scoped objects.
     Cluster,
-    Everywhere,
+    AllNamespaces,
     /// `<prefix>-<first>` to `<prefix>-<last>`.
     Range {
         /// The prefix of the test's namespaces if `None`.
@@ -37,15 +37,15 @@ enum Place {
     },
 }
 
-impl Place {
+impl ObjectScope {
     fn read(fields: &mut Fields<'_>) -> Result<Self, Failure> {
-        let is_given = fields.has("namespaceRange");
+        let has_range = fields.has("namespaceRange");
         let range = fields.object("namespaceRange")?;
-        let mut range = Fields::of_params(&range, fields.path_of("namespaceRange"));
-        let place = if !is_given {
+        let mut range = Fields::from_params(&range, fields.field_path("namespaceRange"));
+        let scope = if !has_range {
             Self::Cluster
         } else if range.boolean("allNamespaces")? == Some(true) {
-            Self::Everywhere
+            Self::AllNamespaces
         } else {
             match range.string("prefix")? {
                 Some(prefix) if prefix.is_empty() => Self::Cluster,
@@ -56,13 +56,13 @@ impl Place {
                 },
             }
         };
-        range.ignore_rest();
+        range.ignore_remaining();
         fields.finish_nested(range);
-        Ok(place)
+        Ok(scope)
     }
 }
 
-impl Wanted {
+impl WaitParams {
     pub(super) fn read(fields: &mut Fields<'_>) -> Result<Self, Failure> {
         let group = fields.string("objectGroup")?.unwrap_or_default();
         let version = fields.required_string("objectVersion")?;
@@ -74,24 +74,24 @@ impl Wanted {
         fields.take("refreshInterval");
         Ok(Self {
             kind: Kind::new(api_version, fields.required_string("objectResource")?),
-            place: Place::read(fields)?,
+            scope: ObjectScope::read(fields)?,
             labels: fields.string("labelSelector")?.unwrap_or_default(),
-            done: fields.strings("successfulConditions")?,
+            successful: fields.strings("successfulConditions")?,
             failed: fields.strings("failedConditions")?,
-            least: fields.required("minDesiredObjectCount", Fields::count)?,
-            most_failed: fields.count("maxFailedObjectCount")?.unwrap_or(0),
+            min_count: fields.required("minDesiredObjectCount", Fields::count)?,
+            max_failed: fields.count("maxFailedObjectCount")?.unwrap_or(0),
             timeout_ns: fields.duration_ns("timeout")?.unwrap_or(30 * MINUTE),
         })
     }
 
-    pub(super) async fn wait(&self, execution: &mut Execution<'_>) -> Result<(), Trouble> {
+    pub(super) async fn wait(&self, execution: &mut Execution<'_>) -> Result<(), StepError> {
         let selector = Selector {
             labels: self.labels.clone(),
             ..Selector::default()
         };
-        let namespaces: Vec<String> = match &self.place {
-            Place::Cluster | Place::Everywhere => vec![String::new()],
-            Place::Range {
+        let namespaces: Vec<String> = match &self.scope {
+            ObjectScope::Cluster | ObjectScope::AllNamespaces => vec![String::new()],
+            ObjectScope::Range {
                 prefix,
                 first,
                 last,
@@ -102,63 +102,68 @@ impl Wanted {
                     .collect()
             }
         };
-        let objects = Followed::start(&selector, &Namespaces::only(namespaces), |scope| {
-            Followed::present("WaitForGenericK8sObjects", self.kind.clone(), scope)
+        let objects =
+            TrackerSet::start(&selector, &DefaultNamespaces::only(namespaces), |scope| {
+                TrackerSet::options_with_deletion(
+                    "WaitForGenericK8sObjects",
+                    self.kind.clone(),
+                    scope,
+                )
                 .capture("/status/conditions")
-        })?;
-        let (least, is_of_cluster) = (self.least, self.place == Place::Cluster);
-        let what = match is_of_cluster {
+            })?;
+        let (min_count, is_cluster_scoped) = (self.min_count, self.scope == ObjectScope::Cluster);
+        let description = match is_cluster_scoped {
             true => format!("cluster-scoped {}", self.kind.kind),
             false => self.kind.kind.clone(),
         };
         let mut failed = 0;
         execution
             .wait(self.timeout_ns, |_| {
-                let (mut there, mut done) = (0, 0);
+                let (mut total, mut successful) = (0, 0);
                 failed = 0;
                 objects.for_each_present(|object| {
-                    if is_of_cluster && !object.namespace.is_empty() {
+                    if is_cluster_scoped && !object.namespace.is_empty() {
                         return;
                     }
-                    there += 1;
-                    let is_wanted =
-                        |one: &String| self.done.contains(one) || self.failed.contains(one);
+                    total += 1;
+                    let is_listed =
+                        |condition: &String| self.successful.contains(condition) || self.failed.contains(condition);
                     // The first of the object's conditions that is in either list decides.
-                    match of(object).find(is_wanted) {
-                        Some(one) if self.done.contains(&one) => done += 1,
+                    match captured(object).find(is_listed) {
+                        Some(condition) if self.successful.contains(&condition) => successful += 1,
                         Some(_) => failed += 1,
                         None => {}
                     }
                 });
-                let reached = match (&*self.done, &*self.failed) {
-                    ([], []) => there,
-                    _ => done + failed,
+                let reached = match (&*self.successful, &*self.failed) {
+                    ([], []) => total,
+                    _ => successful + failed,
                 };
-                Ok((reached < least).then(|| Left {
+                Ok((reached < min_count).then(|| WaitProgress {
                     done: reached.into(),
-                    all: least.into(),
-                    why: format!(
-                        "{what}: {there} found, {done} successful, {failed} failed; expected at least {least}"
+                    total: min_count.into(),
+                    reason: format!(
+                        "{description}: {total} found, {successful} successful, {failed} failed; expected at least {min_count}"
                     ),
                 }))
             })
             .await?;
-        if failed > self.most_failed {
+        if failed > self.max_failed {
             let message = format!(
-                "{what}: {failed} failed, which exceeds maxFailedObjectCount ({})",
-                self.most_failed
+                "{description}: {failed} failed, which exceeds maxFailedObjectCount ({})",
+                self.max_failed
             );
-            return Err(Trouble::Step(message));
+            return Err(StepError::Failed(message));
         }
         Ok(())
     }
 }
 
 /// Returns the conditions in a tracked object's first capture, formatted as `Ready=True`.
-pub(super) fn of(object: &Tracked) -> impl Iterator<Item = String> {
+pub(super) fn captured(object: &Tracked) -> impl Iterator<Item = String> {
     let conditions: Vec<Value> = serde_json::from_value(capture(object, 0)).unwrap_or_default();
     conditions.into_iter().map(|condition| {
-        let text = |key: &str| condition.get(key).and_then(Value::as_str).unwrap_or("");
-        format!("{}={}", text("type"), text("status"))
+        let string_field = |key: &str| condition.get(key).and_then(Value::as_str).unwrap_or("");
+        format!("{}={}", string_field("type"), string_field("status"))
     })
 }

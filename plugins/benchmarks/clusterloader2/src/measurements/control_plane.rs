@@ -14,13 +14,13 @@ use super::Selector;
 use super::api_calls::histograms::quantile_ns;
 use super::prometheus::scheduler::{self, ALGORITHM, E2E, EXTENSION_POINT, PREEMPTION};
 use crate::cl2::test::Test;
-use crate::execute::{Execution, Followed, Namespaces, Trouble};
+use crate::execute::{DefaultNamespaces, Execution, StepError, TrackerSet};
 use crate::summaries::{LatencyMetric, SchedulingMetrics};
 
-const ROLE: &str = "node-role.kubernetes.io/control-plane";
+const CONTROL_PLANE_ROLE: &str = "node-role.kubernetes.io/control-plane";
 
 /// The only kubelet metrics that ClusterLoader2 reports.
-const OF_KUBELETS: [&str; 8] = [
+const KUBELET_METRICS: [&str; 8] = [
     "kubelet_container_manager_latency_microseconds",
     "kubelet_docker_errors",
     "kubelet_docker_operations_latency_microseconds",
@@ -38,34 +38,38 @@ pub(super) struct Node {
 }
 
 /// Returns all nodes, sorted by name. Uses a watch because, unlike a list, a watch has no size limit.
-pub(super) fn nodes() -> Result<Vec<Node>, Failure> {
-    let everywhere = Namespaces::only(vec![String::new()]);
-    let followed = Followed::start(&Selector::default(), &everywhere, |scope| {
-        Followed::present("nodes", Kind::new("v1", "Node"), scope)
-            .capture(format!("/metadata/labels/{}", ROLE.replace('/', "~1")))
+pub(super) fn list_nodes() -> Result<Vec<Node>, Failure> {
+    let cluster_scope = DefaultNamespaces::only(vec![String::new()]);
+    let trackers = TrackerSet::start(&Selector::default(), &cluster_scope, |scope| {
+        TrackerSet::options_with_deletion("nodes", Kind::new("v1", "Node"), scope)
+            .capture(format!(
+                "/metadata/labels/{}",
+                CONTROL_PLANE_ROLE.replace('/', "~1")
+            ))
             .capture("/spec/taints")
             .capture("/status/addresses/[type=ExternalIP]/address")
     })?;
     let mut nodes = Vec::new();
-    followed.for_each_present(|node| {
+    trackers.for_each_present(|node| {
         if let [role, taints, address] = &node.captures[..] {
             nodes.push(Node {
                 name: node.name.clone(),
-                is_control_plane: !role.is_empty() || taints.contains(&format!("\"{ROLE}\"")),
+                is_control_plane: !role.is_empty()
+                    || taints.contains(&format!("\"{CONTROL_PLANE_ROLE}\"")),
                 has_external_address: !address.is_empty(),
             });
         }
     });
-    nodes.sort_by(|one, other| one.name.cmp(&other.name));
+    nodes.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(nodes)
 }
 
 /// Warns before the test about measurements that require SSH. ClusterLoader2 connects to the external addresses of the
 /// control plane nodes, and skips these measurements if there are no such addresses.
-pub(crate) fn note_login(test: &Test) {
-    let can_log_in = |node: &Node| node.is_control_plane && node.has_external_address;
+pub(crate) fn warn_about_ssh_measurements(test: &Test) {
+    let is_ssh_target = |node: &Node| node.is_control_plane && node.has_external_address;
     if test.calls().any(|call| call.method == "TestMetrics")
-        && nodes().is_ok_and(|nodes| nodes.iter().any(can_log_in))
+        && list_nodes().is_ok_and(|nodes| nodes.iter().any(is_ssh_target))
     {
         let message = "TestMetrics skips CPUProfile, MemoryProfile, BlockProfile and EtcdMetrics, which ClusterLoader2 collects \
                        from the control plane over SSH if the provider supports it; the report contains the API servers' \
@@ -75,34 +79,34 @@ pub(crate) fn note_login(test: &Test) {
 }
 
 /// Reports why `subject` is not measured. Returns an error only if the run was interrupted.
-pub(super) fn not_measured(what: &str, failure: Failure) -> Result<(), Failure> {
+pub(super) fn warn_not_measured(subject: &str, failure: Failure) -> Result<(), Failure> {
     if failure.code == "interrupted" {
         return Err(failure);
     }
-    let message = format!("{what} is not measured: {}", failure.message);
+    let message = format!("{subject} is not measured: {}", failure.message);
     findings::warning("not-measured", &message);
     Ok(())
 }
 
 fn fetch(path: &str) -> Result<String, Failure> {
-    let body = workload::reply(&cluster::Call::fetch(path, workload::NOW)?)?.body;
+    let body = workload::wait_for_reply(&cluster::Call::fetch(path, workload::IMMEDIATELY)?)?.body;
     Ok(String::from_utf8_lossy(&body).into_owned())
 }
 
-fn path_of(component: &str, port: u16, node: &str) -> String {
+fn metrics_path(component: &str, port: u16, node: &str) -> String {
     format!("/api/v1/namespaces/kube-system/pods/https:{component}-{node}:{port}/proxy/metrics")
 }
 
 /// Reports all API server metrics. Scheduler and controller manager metrics are included if a node is named like a
 /// master.
 pub(super) fn report_metrics(
-    has_kubelets: bool,
+    include_kubelets: bool,
     identifier: &str,
     execution: &Execution<'_>,
-) -> Result<(), Trouble> {
+) -> Result<(), StepError> {
     #[derive(Serialize)]
     #[serde(rename_all = "PascalCase")]
-    struct All<'a> {
+    struct MetricsForE2E<'a> {
         #[serde(rename = "APIServerMetrics")]
         api_server_metrics: Option<Metrics<'a>>,
         controller_manager_metrics: Option<Metrics<'a>>,
@@ -110,35 +114,38 @@ pub(super) fn report_metrics(
         scheduler_metrics: Option<Metrics<'a>>,
         cluster_autoscaler_metrics: (),
     }
-    let what = format!("{identifier}: a part of MetricsForE2E");
-    let text_of = |path: &str| match fetch(path) {
+    let subject = format!("{identifier}: a part of MetricsForE2E");
+    let scrape = |path: &str| match fetch(path) {
         Ok(text) => Ok(Some(text)),
-        Err(failure) => not_measured(&what, failure).map(|()| None),
+        Err(failure) => warn_not_measured(&subject, failure).map(|()| None),
     };
-    let nodes = nodes().or_else(|why| not_measured(&what, why).map(|()| Vec::new()))?;
-    let of_master = |component, port| match nodes.iter().find(|node| is_master(&node.name)) {
-        Some(node) => text_of(&path_of(component, port, &node.name)),
+    let nodes = list_nodes()
+        .or_else(|failure| warn_not_measured(&subject, failure).map(|()| Vec::new()))?;
+    let scrape_master = |component, port| match nodes.iter().find(|node| is_master(&node.name)) {
+        Some(node) => scrape(&metrics_path(component, port, &node.name)),
         None => Ok(None),
     };
-    let server = text_of("/metrics")?;
-    let scheduler = of_master("kube-scheduler", 10259)?;
-    let controllers = of_master("kube-controller-manager", 10257)?;
+    let server = scrape("/metrics")?;
+    let scheduler = scrape_master("kube-scheduler", 10259)?;
+    let controllers = scrape_master("kube-controller-manager", 10257)?;
     let mut kubelet_metrics = BTreeMap::new();
-    for node in nodes.iter().filter(|_| has_kubelets) {
-        let text = text_of(&format!("/api/v1/nodes/{}/proxy/metrics", node.name))?;
-        let all = exposition::by_name(text.as_deref().unwrap_or_default());
-        let kept = OF_KUBELETS.map(|name| (name, json!(all.get(name))));
-        kubelet_metrics.insert(&*node.name, kept.into());
+    for node in nodes.iter().filter(|_| include_kubelets) {
+        let text = scrape(&format!("/api/v1/nodes/{}/proxy/metrics", node.name))?;
+        let metrics = exposition::group_by_name(text.as_deref().unwrap_or_default());
+        let selected = KUBELET_METRICS.map(|name| (name, json!(metrics.get(name))));
+        kubelet_metrics.insert(&*node.name, selected.into());
     }
-    let all = All {
-        api_server_metrics: server.as_deref().map(exposition::by_name),
-        controller_manager_metrics: controllers.as_deref().map(exposition::by_name),
+    let summary = MetricsForE2E {
+        api_server_metrics: server.as_deref().map(exposition::group_by_name),
+        controller_manager_metrics: controllers.as_deref().map(exposition::group_by_name),
         kubelet_metrics,
-        scheduler_metrics: scheduler.as_deref().map(exposition::by_name),
+        scheduler_metrics: scheduler.as_deref().map(exposition::group_by_name),
         cluster_autoscaler_metrics: (),
     };
     let test = label("test", &execution.shared.test.name);
-    workload::report_packed("MetricsForE2E", test, |to| go_json::write(to, &all));
+    workload::report_packed("MetricsForE2E", test, |writer| {
+        go_json::write(writer, &summary)
+    });
     Ok(())
 }
 
@@ -151,24 +158,27 @@ fn is_master(name: &str) -> bool {
 /// The merged histograms of all schedulers. Maps metric name and extension point to cumulative counts by upper bound in
 /// nanoseconds.
 #[derive(Default)]
-pub(crate) struct Schedulers(BTreeMap<(&'static str, String), BTreeMap<u64, u64>>);
+pub(crate) struct SchedulerHistograms(BTreeMap<(&'static str, String), BTreeMap<u64, u64>>);
 
-impl Schedulers {
+impl SchedulerHistograms {
     /// Scrapes all schedulers. Returns `None` if there is no control plane node; ClusterLoader2 then skips the
     /// measurement.
-    pub(super) fn now() -> Result<Option<Self>, Failure> {
-        let mut all: Option<Self> = None;
-        for node in nodes()?.iter().filter(|node| node.is_control_plane) {
-            let text = fetch(&path_of("kube-scheduler", 10259, &node.name))?;
-            all.get_or_insert_default().add(&text);
+    pub(super) fn scrape() -> Result<Option<Self>, Failure> {
+        let mut merged: Option<Self> = None;
+        for node in list_nodes()?.iter().filter(|node| node.is_control_plane) {
+            let text = fetch(&metrics_path("kube-scheduler", 10259, &node.name))?;
+            merged.get_or_insert_default().add(&text);
         }
-        Ok(all)
+        Ok(merged)
     }
 
     fn add(&mut self, text: &str) {
-        let all = exposition::by_name(text);
+        let metrics = exposition::group_by_name(text);
         for name in [E2E, ALGORITHM, PREEMPTION, EXTENSION_POINT] {
-            let buckets = all.get(&*format!("{name}_bucket")).into_iter().flatten();
+            let buckets = metrics
+                .get(&*format!("{name}_bucket"))
+                .into_iter()
+                .flatten();
             for Sample { metric, value } in buckets.filter_map(|line| line.sample()) {
                 let Some(Ok(bound)) = metric.get("le").map(|le| le.parse::<f64>()) else {
                     continue;
@@ -181,7 +191,7 @@ impl Schedulers {
         }
     }
 
-    fn since(&self, before: &Self, name: &'static str, point: &str) -> LatencyMetric {
+    fn latency_since(&self, before: &Self, name: &'static str, point: &str) -> LatencyMetric {
         let key = (name, point.to_owned());
         let mut buckets = self.0.get(&key).cloned().unwrap_or_default();
         for (bound, earlier) in before.0.get(&key).into_iter().flatten() {
@@ -206,16 +216,16 @@ impl Schedulers {
 }
 
 /// State of a started `SchedulingMetrics` measurement. Falls back to Prometheus if the schedulers cannot be scraped.
-pub(crate) struct Scheduling {
+pub(crate) struct SchedulingState {
     start_ns: u64,
-    before: Result<Option<Schedulers>, Failure>,
+    baseline: Result<Option<SchedulerHistograms>, Failure>,
 }
 
-impl Scheduling {
+impl SchedulingState {
     pub(super) fn start() -> Self {
         Self {
             start_ns: run::now_ns(),
-            before: Schedulers::now(),
+            baseline: SchedulerHistograms::scrape(),
         }
     }
 
@@ -224,30 +234,36 @@ impl Scheduling {
         &self,
         identifier: &str,
         execution: &Execution<'_>,
-    ) -> Result<bool, Trouble> {
+    ) -> Result<bool, StepError> {
         const METHOD: &str = "SchedulingMetrics";
-        let both = match &self.before {
-            Ok(Some(before)) => Schedulers::now().map(|now| now.map(|now| (before, now))),
+        let snapshots = match &self.baseline {
+            Ok(Some(before)) => {
+                SchedulerHistograms::scrape().map(|now| now.map(|now| (before, now)))
+            }
             Ok(None) => Ok(None),
             Err(failure) => Err(failure.clone()),
         };
-        match both {
+        match snapshots {
             Ok(Some((before, now))) => {
                 let points = scheduler::EXTENSION_POINTS.into_iter();
-                let points =
-                    points.map(|one| (one.to_owned(), now.since(before, EXTENSION_POINT, one)));
+                let points = points.map(|point| {
+                    (
+                        point.to_owned(),
+                        now.latency_since(before, EXTENSION_POINT, point),
+                    )
+                });
                 let summary = SchedulingMetrics {
                     framework_extension_point_duration: points.collect(),
-                    preemption_evaluation_latency: now.since(before, PREEMPTION, ""),
-                    e2e_scheduling_latency: now.since(before, E2E, ""),
-                    scheduling_latency: now.since(before, ALGORITHM, ""),
+                    preemption_evaluation_latency: now.latency_since(before, PREEMPTION, ""),
+                    e2e_scheduling_latency: now.latency_since(before, E2E, ""),
+                    scheduling_latency: now.latency_since(before, ALGORITHM, ""),
                 };
                 scheduler::report(METHOD, &summary, identifier, execution);
                 Ok(true)
             }
             _ if execution.has_prometheus()? => {
                 let window = super::prometheus::window_since(self.start_ns);
-                scheduler::ask_scheduler(METHOD, identifier, &window, execution)
+                scheduler::gather_latencies(METHOD, identifier, &window, execution)
             }
             Ok(None) => {
                 let message = format!(
@@ -258,7 +274,7 @@ impl Scheduling {
                 Ok(false)
             }
             Err(failure) => {
-                not_measured(&format!("{identifier}: {METHOD}"), failure)?;
+                warn_not_measured(&format!("{identifier}: {METHOD}"), failure)?;
                 Ok(false)
             }
         }

@@ -9,7 +9,7 @@ use kperf_sdk::benchmark::prelude::*;
 
 use super::{MINUTE, SEC, Selector};
 use crate::cl2::decode::Fields;
-use crate::execute::{self, Execution, Left, Trouble};
+use crate::execute::{self, Execution, StepError, WaitProgress};
 use controller::{CAPTURES, Controller, Tolerance, is_terminating};
 use owned_pods::{OwnedPods, Owner};
 
@@ -48,14 +48,14 @@ pub enum Task {
 }
 
 impl Task {
-    pub(super) fn read(verb: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
-        if verb == "start" {
+    pub(super) fn read(action: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
+        if action == "start" {
             return Self::read_start(fields).map(Some);
         }
         let sync_timeout_ns = fields.duration_ns("syncTimeout")?.unwrap_or(MINUTE);
         // Configs repeat the parameters of `start` in other calls, where they have no effect.
-        fields.ignore_rest();
-        Ok(match verb {
+        fields.ignore_remaining();
+        Ok(match action {
             "gather" => Some(Self::Gather { sync_timeout_ns }),
             "stop" => Some(Self::Stop),
             _ => None,
@@ -78,9 +78,9 @@ impl Task {
         Ok(start)
     }
 
-    pub(super) async fn run(&self, execution: &mut Execution<'_>) -> Result<(), Trouble> {
+    pub(super) async fn run(&self, execution: &mut Execution<'_>) -> Result<(), StepError> {
         let namespaces = &execution.shared.namespaces;
-        let kept = &mut execution.started.controlled_pods;
+        let slot = &mut execution.state.controlled_pods;
         match self {
             Self::Start {
                 kind,
@@ -89,14 +89,15 @@ impl Task {
                 tolerance,
             } => {
                 // A repeated `start` only updates the timeout and the tolerance.
-                if let Some(followed) = kept.get_mut() {
-                    followed.timeout_ns = *timeout_ns;
-                    followed.tolerance = *tolerance;
+                if let Some(tracker) = slot.get_mut() {
+                    tracker.timeout_ns = *timeout_ns;
+                    tracker.tolerance = *tolerance;
                     return Ok(());
                 }
                 let options = |scope| {
                     let name = "WaitForControlledPodsRunning";
-                    let options = execute::Followed::present(name, kind.clone(), scope);
+                    let options =
+                        execute::TrackerSet::options_with_deletion(name, kind.clone(), scope);
                     let captures: &[&str] = if has_pod_counts(kind) {
                         &CAPTURES
                     } else {
@@ -106,32 +107,32 @@ impl Task {
                         .iter()
                         .fold(options, |options, path| options.capture(*path))
                 };
-                kept.start(|| {
-                    Ok(Followed {
+                slot.start(|| {
+                    Ok(ControllerTracker {
                         kind: kind.clone(),
-                        objects: execute::Followed::start(selector, namespaces, options)?,
+                        objects: execute::TrackerSet::start(selector, namespaces, options)?,
                         pods: (!has_pod_counts(kind))
                             .then(|| OwnedPods::start(selector, namespaces))
                             .transpose()?,
                         timeout_ns: *timeout_ns,
                         tolerance: *tolerance,
                         waits: BTreeMap::new(),
-                        next_look_ns: 0,
+                        next_poll_ns: 0,
                         without_pods: BTreeSet::new(),
                     })
                 })
             }
             Self::Gather { sync_timeout_ns } => {
-                let mut followed = kept.take()?;
-                let gathered = followed.gather(execution, *sync_timeout_ns).await;
+                let mut tracker = slot.take()?;
+                let result = tracker.gather(execution, *sync_timeout_ns).await;
                 // Keep the trackers, as later steps may gather again.
-                execution.started.controlled_pods.keep(followed);
-                gathered
+                execution.state.controlled_pods.set(tracker);
+                result
             }
             Self::Stop => {
-                let followed = kept.take()?;
-                followed.objects.stop();
-                followed.pods.iter().for_each(OwnedPods::stop);
+                let tracker = slot.take()?;
+                tracker.objects.stop();
+                tracker.pods.iter().for_each(OwnedPods::stop);
                 Ok(())
             }
         }
@@ -139,30 +140,30 @@ impl Task {
 }
 
 /// Tracks controllers from `start` onwards.
-pub(crate) struct Followed {
+pub(crate) struct ControllerTracker {
     kind: Kind,
-    objects: execute::Followed,
+    objects: execute::TrackerSet,
     /// Pods are watched only if the status of the kind does not count them.
     pods: Option<OwnedPods>,
     timeout_ns: u64,
     tolerance: Tolerance,
     /// Keyed by controller UID.
-    waits: BTreeMap<String, Wait>,
-    next_look_ns: u64,
+    waits: BTreeMap<String, ControllerWait>,
+    next_poll_ns: u64,
     /// UIDs of deleted controllers whose pods are known to be gone.
     without_pods: BTreeSet<String>,
 }
 
 /// The wait for one generation of a controller. The timeout counts from the spec change.
-struct Wait {
+struct ControllerWait {
     generation: u64,
-    until_ns: u64,
-    state: State,
+    deadline_ns: u64,
+    state: WaitState,
     /// True if its old pods are known to be gone.
-    is_clean: bool,
+    old_pods_gone: bool,
 }
 
-enum State {
+enum WaitState {
     /// Holds a description of the missing pods.
     Waiting(String),
     /// The controller had all its pods in time. Later changes to the pods are ignored.
@@ -172,7 +173,7 @@ enum State {
 }
 
 /// Last known state of a controller.
-struct Seen {
+struct ControllerSnapshot {
     namespace: String,
     name: String,
     uid: String,
@@ -183,70 +184,73 @@ struct Seen {
     captures: Vec<String>,
 }
 
-impl Seen {
+impl ControllerSnapshot {
     fn controller(&self) -> Controller {
         Controller::new(&self.captures)
     }
 }
 
-impl Followed {
+impl ControllerTracker {
     /// Polls while other steps run, so that each timeout starts and expires on time. Polling takes at most 5% of the
     /// time.
-    pub(super) fn look_in_passing(&mut self) {
-        if run::now_ns() >= self.next_look_ns {
-            self.look();
+    pub(super) fn poll_if_due(&mut self) {
+        if run::now_ns() >= self.next_poll_ns {
+            self.poll();
         }
     }
 
-    fn end_of_wait(&self, start_ns: u64) -> u64 {
+    fn deadline_from(&self, start_ns: u64) -> u64 {
         match self.timeout_ns {
             0 => u64::MAX,
             timeout_ns => start_ns.saturating_add(timeout_ns),
         }
     }
 
-    fn look(&mut self) -> Vec<Seen> {
+    fn poll(&mut self) -> Vec<ControllerSnapshot> {
         let start_ns = run::now_ns();
         // Controllers may have become ready while polling was blocked, for example during `Exec`. Extend the deadlines
         // by that time.
-        let unseen_ns = start_ns.saturating_sub(self.next_look_ns + 2 * SEC);
+        let blocked_ns = start_ns.saturating_sub(self.next_poll_ns + 2 * SEC);
         for wait in self.waits.values_mut() {
-            wait.until_ns = wait.until_ns.saturating_add(unseen_ns);
+            wait.deadline_ns = wait.deadline_ns.saturating_add(blocked_ns);
         }
-        let seen = self.seen();
+        let snapshots = self.snapshots();
         let now_ns = run::now_ns();
-        let until_ns = self.end_of_wait(now_ns);
+        let deadline_ns = self.deadline_from(now_ns);
         let pods = self.pods.as_ref().map(OwnedPods::by_owner);
-        for object in seen.iter().filter(|object| object.deleted_ns == 0) {
+        for object in snapshots.iter().filter(|object| object.deleted_ns == 0) {
             let generation = object.generation;
-            let begun = || Wait {
+            let new_wait = || ControllerWait {
                 generation,
-                until_ns,
-                state: State::Waiting(String::new()),
-                is_clean: false,
+                deadline_ns,
+                state: WaitState::Waiting(String::new()),
+                old_pods_gone: false,
             };
-            let wait = self.waits.entry(object.uid.clone()).or_insert_with(begun);
+            let wait = self
+                .waits
+                .entry(object.uid.clone())
+                .or_insert_with(new_wait);
             if wait.generation != generation {
-                *wait = begun();
+                *wait = new_wait();
             }
-            if let State::Waiting(_) = wait.state {
+            if let WaitState::Waiting(_) = wait.state {
                 let shortfall = match &pods {
                     Some(pods) => Owner::new(&self.kind.kind, &object.captures)
-                        .shortfall(pods.of(&object.uid), self.tolerance),
+                        .shortfall(pods.get(&object.uid), self.tolerance),
                     None => object
                         .controller()
                         .shortfall(&self.kind.kind, self.tolerance),
                 };
                 wait.state = match shortfall {
-                    None => State::Done,
-                    Some(why) if now_ns >= wait.until_ns => State::TimedOut(why),
-                    Some(why) => State::Waiting(why),
+                    None => WaitState::Done,
+                    Some(reason) if now_ns >= wait.deadline_ns => WaitState::TimedOut(reason),
+                    Some(reason) => WaitState::Waiting(reason),
                 };
             }
         }
         let end_ns = run::now_ns();
-        self.next_look_ns = end_ns + SEC.max(20 * (end_ns - start_ns));
-        seen
+        self.next_poll_ns = end_ns + SEC.max(20 * (end_ns - start_ns));
+        snapshots
     }
 
     /// Waits until every controller has had all its pods, and the pods of deleted controllers are gone.
@@ -254,64 +258,70 @@ impl Followed {
         &mut self,
         execution: &Execution<'_>,
         sync_timeout_ns: u64,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), StepError> {
         self.sync(execution, sync_timeout_ns).await?;
         let kind = self.kind.kind.clone();
-        let (mut there, mut late, mut seen) = (0, Vec::new(), Vec::new());
+        let (mut total, mut timed_out, mut snapshots) = (0, Vec::new(), Vec::new());
         execution
             .wait(u64::MAX, |_| {
-                seen = self.look();
+                snapshots = self.poll();
                 let mut waiting = Vec::new();
-                (there, late) = (0, Vec::new());
-                for object in seen.iter().filter(|object| object.deleted_ns == 0) {
-                    there += 1;
-                    let named = |why| format!("{}/{}: {why}", object.namespace, object.name);
+                (total, timed_out) = (0, Vec::new());
+                for object in snapshots.iter().filter(|object| object.deleted_ns == 0) {
+                    total += 1;
+                    let describe =
+                        |reason| format!("{}/{}: {reason}", object.namespace, object.name);
                     match self.waits.get(&object.uid).map(|wait| &wait.state) {
-                        Some(State::Waiting(why)) => waiting.push(named(why)),
-                        Some(State::TimedOut(why)) => late.push(named(why)),
+                        Some(WaitState::Waiting(reason)) => waiting.push(describe(reason)),
+                        Some(WaitState::TimedOut(reason)) => timed_out.push(describe(reason)),
                         _ => {}
                     }
                 }
-                Ok(Left::of(
+                Ok(WaitProgress::from_pending(
                     &waiting,
-                    there,
+                    total,
                     &format!("{kind}s are missing pods"),
                 ))
             })
             .await?;
-        if let Some(left) = Left::of(&late, there, &format!("{kind}s were missing pods")) {
-            return Err(Trouble::Step(format!("timed out; {}", left.why)));
+        if let Some(progress) =
+            WaitProgress::from_pending(&timed_out, total, &format!("{kind}s were missing pods"))
+        {
+            return Err(StepError::Failed(format!("timed out; {}", progress.reason)));
         }
         if let Some(pods) = &self.pods {
-            return self.wait_for_orphans(pods, &seen, execution).await;
+            return self.wait_for_orphans(pods, &snapshots, execution).await;
         }
         // Only some kinds report terminating pods in their status. If missing pods are tolerated, terminating pods may
         // remain.
         if execution.shared.may_terminate.get() && self.tolerance.missing_pods == 0 {
-            for object in seen.iter().filter(|object| object.deleted_ns == 0) {
-                let is_told = object.controller().terminating(&kind).is_some();
+            for object in snapshots.iter().filter(|object| object.deleted_ns == 0) {
+                let reports_terminating = object.controller().terminating(&kind).is_some();
                 let wait = self.waits.get(&object.uid);
-                let Some(wait) = wait.filter(|wait| !is_told && !wait.is_clean) else {
+                let Some(wait) = wait.filter(|wait| !reports_terminating && !wait.old_pods_gone)
+                else {
                     continue;
                 };
                 // Pods that were evicted in the meantime need time to terminate.
-                let until_ns = wait.until_ns.max(run::now_ns() + MINUTE);
-                self.pods_are_gone(object, execution, until_ns).await?;
+                let deadline_ns = wait.deadline_ns.max(run::now_ns() + MINUTE);
+                self.wait_for_pod_deletion(object, execution, deadline_ns)
+                    .await?;
                 if let Some(wait) = self.waits.get_mut(&object.uid) {
-                    wait.is_clean = true;
+                    wait.old_pods_gone = true;
                 }
             }
         }
-        for object in seen.iter().filter(|object| object.deleted_ns > 0) {
+        for object in snapshots.iter().filter(|object| object.deleted_ns > 0) {
             // A new controller with the same name has pods with the same labels, and those pods do not go away.
-            let has_successor = seen.iter().any(|other| {
+            let has_successor = snapshots.iter().any(|other| {
                 other.deleted_ns == 0
                     && other.namespace == object.namespace
                     && other.name == object.name
             });
             if !has_successor && !self.without_pods.contains(&object.uid) {
-                let until_ns = self.end_of_wait(object.deleted_ns);
-                self.pods_are_gone(object, execution, until_ns).await?;
+                let deadline_ns = self.deadline_from(object.deleted_ns);
+                self.wait_for_pod_deletion(object, execution, deadline_ns)
+                    .await?;
                 self.without_pods.insert(object.uid.clone());
             }
         }
@@ -322,37 +332,41 @@ impl Followed {
     async fn wait_for_orphans(
         &self,
         pods: &OwnedPods,
-        owners: &[Seen],
+        owners: &[ControllerSnapshot],
         execution: &Execution<'_>,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), StepError> {
         let deleted = || owners.iter().filter(|owner| owner.deleted_ns > 0);
         let Some(last_deleted_ns) = deleted().map(|owner| owner.deleted_ns).max() else {
             return Ok(());
         };
         let timeout_ns = self
-            .end_of_wait(last_deleted_ns)
+            .deadline_from(last_deleted_ns)
             .saturating_sub(run::now_ns());
-        let what = format!("deleted {}s still have pods", self.kind.kind);
+        let description = format!("deleted {}s still have pods", self.kind.kind);
         execution
             .wait(timeout_ns, |_| {
                 let pods = pods.by_owner();
                 let names: Vec<String> = deleted()
                     .filter(|owner| {
                         Owner::DELETED
-                            .shortfall(pods.of(&owner.uid), self.tolerance)
+                            .shortfall(pods.get(&owner.uid), self.tolerance)
                             .is_some()
                     })
                     .map(|owner| format!("{}/{}", owner.namespace, owner.name))
                     .collect();
-                Ok(Left::of(&names, deleted().count() as u64, &what))
+                Ok(WaitProgress::from_pending(
+                    &names,
+                    deleted().count() as u64,
+                    &description,
+                ))
             })
             .await
     }
 
-    fn seen(&self) -> Vec<Seen> {
-        let mut seen = Vec::new();
+    fn snapshots(&self) -> Vec<ControllerSnapshot> {
+        let mut snapshots = Vec::new();
         self.objects.for_each(|object| {
-            seen.push(Seen {
+            snapshots.push(ControllerSnapshot {
                 namespace: object.namespace.clone(),
                 name: object.name.clone(),
                 uid: object.uid.clone(),
@@ -361,49 +375,53 @@ impl Followed {
                 captures: object.captures.clone(),
             });
         });
-        seen
+        snapshots
     }
 
     /// Waits until the watch has caught up with a fresh list, so that no change is missed.
-    async fn sync(&self, execution: &Execution<'_>, timeout_ns: u64) -> Result<(), Trouble> {
+    async fn sync(&self, execution: &Execution<'_>, timeout_ns: u64) -> Result<(), StepError> {
         let mut listed = BTreeMap::new();
         for scope in self.objects.scopes() {
             let objects = match cluster::list(&self.kind, scope) {
                 Ok(objects) => objects,
                 // The list is too large to read. Give the watch the time that it usually needs instead.
                 Err(failure) if failure.code == "too-large" => {
-                    return Ok(execution.pause(2_000).await?);
+                    return Ok(execution.sleep(2_000).await?);
                 }
                 Err(failure) => return Err(failure.into()),
             };
             for object in objects {
                 let object: Value = serde_json::from_str(&object).map_err(Failure::from)?;
-                let text = |pointer: &str| {
+                let string_at = |pointer: &str| {
                     let text = object.pointer(pointer).and_then(Value::as_str);
                     text.unwrap_or_default().to_owned()
                 };
-                if self.objects.includes(&text("/metadata/namespace")) {
+                if self.objects.includes(&string_at("/metadata/namespace")) {
                     let generation = object.pointer("/metadata/generation");
                     let generation = generation.and_then(Value::as_u64).unwrap_or(0);
-                    listed.insert(text("/metadata/uid"), generation);
+                    listed.insert(string_at("/metadata/uid"), generation);
                 }
             }
         }
         execution
             .wait(timeout_ns, |_| {
-                let seen = self.seen().into_iter();
-                let seen = seen.filter(|object| object.deleted_ns == 0);
-                let seen: BTreeMap<String, u64> =
-                    seen.map(|object| (object.uid, object.generation)).collect();
-                let is_new =
-                    |(uid, generation)| seen.get(uid).is_some_and(|seen| seen >= generation);
-                let is_same = seen.len() == listed.len() && listed.iter().all(is_new);
-                Ok((!is_same).then(|| Left {
-                    done: seen.len() as u64,
-                    all: listed.len() as u64,
-                    why: format!(
+                let watched = self.snapshots().into_iter();
+                let watched = watched.filter(|object| object.deleted_ns == 0);
+                let watched: BTreeMap<String, u64> = watched
+                    .map(|object| (object.uid, object.generation))
+                    .collect();
+                let is_current = |(uid, generation)| {
+                    watched
+                        .get(uid)
+                        .is_some_and(|watched_generation| watched_generation >= generation)
+                };
+                let is_synced = watched.len() == listed.len() && listed.iter().all(is_current);
+                Ok((!is_synced).then(|| WaitProgress {
+                    done: watched.len() as u64,
+                    total: listed.len() as u64,
+                    reason: format!(
                         "the watch has not caught up with the list: {} {}s watched, {} listed",
-                        seen.len(),
+                        watched.len(),
                         self.kind.kind,
                         listed.len()
                     ),
@@ -414,19 +432,19 @@ impl Followed {
 
     /// For a deleted controller, waits until no pod matches its selector. Otherwise waits until none of its pods is
     /// terminating.
-    async fn pods_are_gone(
+    async fn wait_for_pod_deletion(
         &self,
-        of: &Seen,
+        owner: &ControllerSnapshot,
         execution: &Execution<'_>,
-        until_ns: u64,
-    ) -> Result<(), Trouble> {
+        deadline_ns: u64,
+    ) -> Result<(), StepError> {
         let kind = &self.kind.kind;
-        let Some(selector) = of.controller().pod_selector(kind) else {
+        let Some(selector) = owner.controller().pod_selector(kind) else {
             return Ok(());
         };
-        let scope = Scope::namespace(&of.namespace).labels(selector);
-        let is_deleted = of.deleted_ns > 0;
-        let timeout_ns = until_ns.saturating_sub(run::now_ns());
+        let scope = Scope::namespace(&owner.namespace).labels(selector);
+        let is_deleted = owner.deleted_ns > 0;
+        let timeout_ns = deadline_ns.saturating_sub(run::now_ns());
         execution
             .wait(timeout_ns, |_| {
                 let pods = match cluster::list(&Kind::new("v1", "Pod"), &scope) {
@@ -435,7 +453,7 @@ impl Followed {
                     Err(failure) if failure.code == "too-large" && !is_deleted => return Ok(None),
                     pods => pods?,
                 };
-                let left = pods
+                let remaining = pods
                     .iter()
                     .filter(|pod| is_deleted || is_terminating(pod))
                     .count() as u64;
@@ -443,14 +461,14 @@ impl Followed {
                     true => ("deleted ", "pod"),
                     false => ("", "terminating pod"),
                 };
-                Ok((left > 0).then(|| Left {
+                Ok((remaining > 0).then(|| WaitProgress {
                     done: 0,
-                    all: left,
-                    why: format!(
+                    total: remaining,
+                    reason: format!(
                         "{state}{kind} {}/{} still has {}",
-                        of.namespace,
-                        of.name,
-                        kperf_text::count(left, noun)
+                        owner.namespace,
+                        owner.name,
+                        kperf_text::count(remaining, noun)
                     ),
                 }))
             })

@@ -5,7 +5,7 @@ use kperf_sdk::benchmark::cluster::Kind;
 
 use super::{MINUTE, Selector, conditions};
 use crate::cl2::decode::Fields;
-use crate::execute::{Execution, Followed, Left, Trouble};
+use crate::execute::{Execution, StepError, TrackerSet, WaitProgress};
 
 #[derive(Clone, Debug)]
 pub enum Task {
@@ -17,40 +17,48 @@ pub enum Task {
 }
 
 impl Task {
-    pub(super) fn read(verb: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
+    pub(super) fn read(action: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
         let selector = Selector::read(fields)?;
         let timeout_ns = fields.duration_ns("timeout")?.unwrap_or(10 * MINUTE);
-        Ok(match verb {
+        Ok(match action {
             "start" => Some(Self::Start(selector)),
             "gather" => Some(Self::Gather { timeout_ns }),
             _ => None,
         })
     }
 
-    pub(super) async fn run(&self, execution: &mut Execution<'_>) -> Result<(), Trouble> {
-        let jobs = &mut execution.started.finished_jobs;
+    pub(super) async fn run(&self, execution: &mut Execution<'_>) -> Result<(), StepError> {
+        let slot = &mut execution.state.finished_jobs;
         let timeout_ns = match self {
-            Self::Start(selector) => return jobs.start(|| Ok(selector.clone())),
+            Self::Start(selector) => return slot.start(|| Ok(selector.clone())),
             Self::Gather { timeout_ns } => *timeout_ns,
         };
-        let selector = jobs.get()?;
+        let selector = slot.get()?;
         // The watch can start this late because it also returns existing jobs.
-        let jobs = Followed::start(selector, &execution.shared.namespaces, |scope| {
-            Followed::present("WaitForFinishedJobs", Kind::new("batch/v1", "Job"), scope)
-                .capture("/status/conditions")
+        let jobs = TrackerSet::start(selector, &execution.shared.namespaces, |scope| {
+            TrackerSet::options_with_deletion(
+                "WaitForFinishedJobs",
+                Kind::new("batch/v1", "Job"),
+                scope,
+            )
+            .capture("/status/conditions")
         })?;
         execution
             .wait(timeout_ns, |_| {
-                let (mut all, mut unfinished) = (0, Vec::new());
+                let (mut total, mut unfinished) = (0, Vec::new());
                 jobs.for_each_present(|job| {
-                    all += 1;
-                    if !conditions::of(job)
-                        .any(|one| matches!(&*one, "Complete=True" | "Failed=True"))
+                    total += 1;
+                    if !conditions::captured(job)
+                        .any(|condition| matches!(&*condition, "Complete=True" | "Failed=True"))
                     {
                         unfinished.push(format!("{}/{}", job.namespace, job.name));
                     }
                 });
-                Ok(Left::of(&unfinished, all, "jobs have not finished"))
+                Ok(WaitProgress::from_pending(
+                    &unfinished,
+                    total,
+                    "jobs have not finished",
+                ))
             })
             .await
     }

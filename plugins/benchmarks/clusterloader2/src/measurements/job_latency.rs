@@ -3,9 +3,9 @@
 use kperf_sdk::benchmark::prelude::*;
 use workload::label;
 
-use super::{MINUTE, Selector, pod_startup::moments::Definition, times};
+use super::{MINUTE, Selector, latencies, pod_startup::timestamps::Definition};
 use crate::cl2::decode::Fields;
-use crate::execute::{Execution, Followed, Left, Trouble};
+use crate::execute::{Execution, StepError, TrackerSet, WaitProgress};
 
 #[derive(Clone, Debug)]
 pub enum Task {
@@ -24,10 +24,10 @@ const TRANSITIONS: [(&str, usize, usize); 3] = [
 ];
 
 impl Task {
-    pub(super) fn read(verb: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
+    pub(super) fn read(action: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
         let selector = Selector::read(fields)?;
         let timeout_ns = fields.duration_ns("timeout")?.unwrap_or(10 * MINUTE);
-        Ok(match verb {
+        Ok(match action {
             "start" => Some(Self::Start(selector)),
             "gather" => Some(Self::Gather { timeout_ns }),
             _ => None,
@@ -38,12 +38,14 @@ impl Task {
         &self,
         identifier: &str,
         execution: &mut Execution<'_>,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), StepError> {
         match self {
             Self::Start(selector) => {
                 let namespaces = &execution.shared.namespaces;
-                execution.started.job_latency.start(|| {
-                    Followed::start(selector, namespaces, |scope| options(identifier, scope))
+                execution.state.job_latency.start(|| {
+                    TrackerSet::start(selector, namespaces, |scope| {
+                        tracker_options(identifier, scope)
+                    })
                 })
             }
             Self::Gather { timeout_ns } => gather(identifier, *timeout_ns, execution).await,
@@ -51,7 +53,7 @@ impl Task {
     }
 }
 
-fn options(identifier: &str, scope: Scope) -> TrackerOptions {
+fn tracker_options(identifier: &str, scope: Scope) -> TrackerOptions {
     TrackerOptions::new(identifier, Kind::new("batch/v1", "Job"), scope)
         .milestone(Milestone::new("create").api_time("/metadata/creationTimestamp"))
         .milestone(
@@ -70,44 +72,44 @@ async fn gather(
     identifier: &str,
     timeout_ns: u64,
     execution: &mut Execution<'_>,
-) -> Result<(), Trouble> {
-    let jobs = execution.started.job_latency.take()?;
-    let complete = execution.wait(timeout_ns, |_| {
-        let (complete, all) = (jobs.reached("complete"), jobs.seen());
-        Ok((complete < all).then(|| Left {
+) -> Result<(), StepError> {
+    let jobs = execution.state.job_latency.take()?;
+    let wait = execution.wait(timeout_ns, |_| {
+        let (complete, total) = (jobs.reached("complete"), jobs.observed_count());
+        Ok((complete < total).then(|| WaitProgress {
             done: complete,
-            all,
-            why: format!("{complete} of {all} jobs are complete"),
+            total,
+            reason: format!("{complete} of {total} jobs are complete"),
         }))
     });
-    let complete = complete.await;
-    match complete {
+    let result = wait.await;
+    match result {
         // As in ClusterLoader2, incomplete jobs do not stop the test. The completed jobs are reported.
-        Err(Trouble::Step(why)) => {
-            findings::warning("jobs-incomplete", &format!("{identifier}: {why}"));
+        Err(StepError::Failed(reason)) => {
+            findings::warning("jobs-incomplete", &format!("{identifier}: {reason}"));
         }
-        complete => complete?,
+        other => other?,
     }
     jobs.stop();
     let definition = execution.shared.config.definition;
     let definition = definition.unwrap_or(Definition::Api2024);
-    let is_by_api = definition == Definition::Api2024;
+    let uses_api_timestamps = definition == Definition::Api2024;
     let mut stamps: Vec<Vec<u64>> = Vec::new();
     jobs.for_each(|job| {
-        let moment = match is_by_api {
+        let timestamp = match uses_api_timestamps {
             true => |stamp: &Stamp| stamp.api_unix_us * 1_000,
-            false => times::exact,
+            false => latencies::exact_receive_ns,
         };
-        stamps.push(job.stamps.iter().map(moment).collect());
+        stamps.push(job.stamps.iter().map(timestamp).collect());
     });
-    let labels = execution.labels_of("JobLifecycleLatency", identifier);
+    let labels = execution.distribution_labels("JobLifecycleLatency", identifier);
     let labels = [&labels[..], &[label("definition", definition.name())]].concat();
     for (name, from, to) in TRANSITIONS {
-        let times = match is_by_api {
-            true => times::by_api(&stamps, from, to),
-            false => times::between(&stamps, from, to),
+        let times = match uses_api_timestamps {
+            true => latencies::from_api_timestamps(&stamps, from, to),
+            false => latencies::from_receive_times(&stamps, from, to),
         };
-        workload::report_times(name, &labels, &times, stamps.len() - times.len());
+        workload::report_latencies(name, &labels, &times, stamps.len() - times.len());
     }
     Ok(())
 }

@@ -9,7 +9,7 @@ use workload::{label, ms};
 
 use super::{MINUTE, SEC};
 use crate::cl2::decode::{Fields, invalid};
-use crate::execute::{Execution, Left, Trouble};
+use crate::execute::{Execution, StepError, WaitProgress};
 use crate::summaries::{DataItem, PerfData};
 
 const METHOD: &str = "NetworkPerformanceMetrics";
@@ -19,7 +19,7 @@ const API_VERSION: &str = "clusterloader.io/v1alpha1";
 const KIND: &str = "NetworkTestRequest";
 const PLURAL: &str = "networktestrequests";
 /// All clients start together, this long after the first request is created.
-const DELAY_NS: u64 = 15 * SEC;
+const START_DELAY_NS: u64 = 15 * SEC;
 
 /// The reported metrics: protocol, name, unit, and index in a worker's metrics array.
 const METRICS: [(&str, &str, &str, usize); 6] = [
@@ -33,44 +33,44 @@ const METRICS: [(&str, &str, &str, usize); 6] = [
 
 #[derive(Clone, Debug)]
 pub enum Task {
-    Start(Traffic),
+    Start(TrafficSpec),
     Gather,
 }
 
 #[derive(Clone, Debug)]
-pub struct Traffic {
+pub struct TrafficSpec {
     protocol: String,
     duration_ns: u64,
     pairs: usize,
 }
 
 impl Task {
-    pub(super) fn read(verb: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
-        if verb != "start" {
-            fields.ignore_rest();
-            return Ok((verb == "gather").then_some(Self::Gather));
+    pub(super) fn read(action: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
+        if action != "start" {
+            fields.ignore_remaining();
+            return Ok((action == "gather").then_some(Self::Gather));
         }
         let duration_ns = fields.required("duration", Fields::duration_ns)?;
         let protocol = fields.required_string("protocol")?;
         let clients = fields.required("numberOfClients", Fields::count)?;
         let servers = fields.required("numberOfServers", Fields::count)?;
-        let refused = |key: &str, why: &str| Err(invalid(&fields.path_of(key), why));
+        let reject = |key: &str, reason: &str| Err(invalid(&fields.field_path(key), reason));
         if duration_ns == 0 || duration_ns % SEC != 0 {
-            return refused(
+            return reject(
                 "duration",
                 "must be a whole number of seconds and at least 1s",
             );
         }
-        if METRICS.iter().all(|(known, ..)| *known != protocol) {
-            return refused("protocol", "must be TCP, UDP or HTTP");
+        if METRICS.iter().all(|(supported, ..)| *supported != protocol) {
+            return reject("protocol", "must be TCP, UDP or HTTP");
         }
         if clients == 0 || clients != servers {
-            return refused(
+            return reject(
                 "numberOfClients",
                 "must be greater than 0 and equal to numberOfServers",
             );
         }
-        Ok(Some(Self::Start(Traffic {
+        Ok(Some(Self::Start(TrafficSpec {
             protocol,
             duration_ns,
             pairs: clients as usize,
@@ -81,54 +81,54 @@ impl Task {
         &self,
         identifier: &str,
         execution: &mut Execution<'_>,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), StepError> {
         match self {
             Self::Start(traffic) => {
                 traffic.start(execution.shared.context.start_unix_us)?;
-                execution.started.network.keep(traffic.clone());
+                execution.state.network.set(traffic.clone());
                 Ok(())
             }
             Self::Gather => {
-                let traffic = execution.started.network.take()?;
-                let gathered = traffic.gather(identifier, execution).await;
+                let traffic = execution.state.network.take()?;
+                let result = traffic.gather(identifier, execution).await;
                 // The next measurement needs new workers.
                 cluster::delete_namespace(NAMESPACE)?;
                 cluster::wait_namespaces_gone(&[NAMESPACE.to_owned()], ms(10 * MINUTE))?;
-                gathered
+                result
             }
         }
     }
 }
 
-impl Traffic {
-    fn start(&self, start_unix_us: u64) -> Result<(), Trouble> {
+impl TrafficSpec {
+    fn start(&self, start_unix_us: u64) -> Result<(), StepError> {
         cluster::create_namespace(NAMESPACE, &[])?;
-        for object in objects(2 * self.pairs) {
+        for object in worker_manifests(2 * self.pairs) {
             cluster::apply(&object.to_string())?;
         }
-        let pairs = pairs(workload::running_pods(
+        let pairs = pair_pods(workload::wait_for_running_pods(
             NAMESPACE,
             2 * self.pairs,
             5 * MINUTE,
         )?);
-        let begin_s = (start_unix_us * 1000 + run::now_ns() + DELAY_NS) / SEC;
-        for (at, pair) in pairs.iter().enumerate() {
-            let [client, server] = pair.each_ref().map(|pod| text(pod, "/metadata/name"));
+        let start_unix_s = (start_unix_us * 1000 + run::now_ns() + START_DELAY_NS) / SEC;
+        for (index, pair) in pairs.iter().enumerate() {
+            let [client, server] = pair.each_ref().map(|pod| string_at(pod, "/metadata/name"));
             let request = json!({
                 "apiVersion": API_VERSION,
                 "kind": KIND,
                 "metadata": {
                     "namespace": NAMESPACE,
-                    "name": format!("network-test-{at}"),
+                    "name": format!("network-test-{index}"),
                     "labels": {client: "clientPodName", server: "serverPodName"},
                 },
                 "spec": {
                     "clientPodName": client,
                     "serverPodName": server,
-                    "serverPodIP": text(&pair[1], "/status/podIP"),
+                    "serverPodIP": string_at(&pair[1], "/status/podIP"),
                     "protocol": self.protocol,
                     "duration": self.duration_ns / SEC,
-                    "clientStartTimestamp": begin_s,
+                    "clientStartTimestamp": start_unix_s,
                     "numberOfClients": 1,
                 },
                 "status": {"metrics": []},
@@ -138,60 +138,73 @@ impl Traffic {
         Ok(())
     }
 
-    async fn gather(&self, identifier: &str, execution: &Execution<'_>) -> Result<(), Trouble> {
-        let spare_ns = (self.pairs as u64 / 10).max(10) * SEC;
-        let (mut numbers, mut errors) = (Vec::<Vec<f64>>::new(), Vec::new());
-        let timeout_ns = self.duration_ns.saturating_add(DELAY_NS + spare_ns);
-        let waited = execution.wait(timeout_ns, |_| {
-            let all = cluster::list(&Kind::new(API_VERSION, KIND), &Scope::namespace(NAMESPACE))?;
-            (numbers, errors) = (Vec::new(), Vec::new());
-            for request in &all {
+    async fn gather(&self, identifier: &str, execution: &Execution<'_>) -> Result<(), StepError> {
+        let grace_ns = (self.pairs as u64 / 10).max(10) * SEC;
+        let (mut results, mut errors) = (Vec::<Vec<f64>>::new(), Vec::new());
+        let timeout_ns = self.duration_ns.saturating_add(START_DELAY_NS + grace_ns);
+        let wait = execution.wait(timeout_ns, |_| {
+            let requests =
+                cluster::list(&Kind::new(API_VERSION, KIND), &Scope::namespace(NAMESPACE))?;
+            (results, errors) = (Vec::new(), Vec::new());
+            for request in &requests {
                 let request: Value = serde_json::from_str(request).unwrap_or_default();
                 let metrics = request.pointer("/status/metrics").map(Vec::deserialize);
-                match (metrics, text(&request, "/status/error")) {
-                    (Some(Ok(metrics)), _) if !metrics.is_empty() => numbers.push(metrics),
+                match (metrics, string_at(&request, "/status/error")) {
+                    (Some(Ok(metrics)), _) if !metrics.is_empty() => results.push(metrics),
                     (_, "") => {}
                     (_, error) => errors.push(error.to_owned()),
                 }
             }
-            let (done, all) = ((numbers.len() + errors.len()) as u64, all.len() as u64);
-            let why = format!("{done} of {all} clients have reported");
-            Ok((done < all).then_some(Left { done, all, why }))
+            let (done, total) = ((results.len() + errors.len()) as u64, requests.len() as u64);
+            let reason = format!("{done} of {total} clients have reported");
+            Ok((done < total).then_some(WaitProgress {
+                done,
+                total,
+                reason,
+            }))
         });
-        let waited = waited.await;
-        if !numbers.is_empty() {
-            self.report(&numbers, identifier, execution);
+        let wait_result = wait.await;
+        if !results.is_empty() {
+            self.report(&results, identifier, execution);
         }
-        waited?;
-        if numbers.len() == self.pairs {
+        wait_result?;
+        if results.len() == self.pairs {
             return Ok(());
         }
-        let why = errors.first();
-        Err(Trouble::Step(format!(
+        let first_error = errors.first();
+        Err(StepError::Failed(format!(
             "only {} of {} pod pairs reported metrics: {}",
-            numbers.len(),
+            results.len(),
             self.pairs,
-            why.map_or("the pods of a pair must be on different nodes", |why| why)
+            first_error.map_or("the pods of a pair must be on different nodes", |error| {
+                error
+            })
         )))
     }
 
-    fn report(&self, numbers: &[Vec<f64>], identifier: &str, execution: &Execution<'_>) {
+    fn report(&self, results: &[Vec<f64>], identifier: &str, execution: &Execution<'_>) {
         let (ratio, percentiles) = match self.pairs {
             1 => ("1:1", &[("Value", 100)][..]),
             _ => ("N:M", &[("Perc05", 5), ("Perc50", 50), ("Perc95", 95)][..]),
         };
-        let metrics = METRICS.iter().filter(|(of, ..)| *of == self.protocol);
-        let items = metrics.map(|&(_, name, unit, at)| {
+        let metrics = METRICS
+            .iter()
+            .filter(|(protocol, ..)| *protocol == self.protocol);
+        let items = metrics.map(|&(_, name, unit, index)| {
             // iperf's latencies are negative if the clocks of the nodes differ.
-            let values = numbers.iter().filter_map(|one| one.get(at));
-            let least = if self.pairs > 1 { 0.0 } else { f64::MIN };
-            let mut values: Vec<f64> = values.map(|value| value.max(least)).collect();
+            let values = results.iter().filter_map(|result| result.get(index));
+            let min_value = if self.pairs > 1 { 0.0 } else { f64::MIN };
+            let mut values: Vec<f64> = values.map(|value| value.max(min_value)).collect();
             values.sort_by(f64::total_cmp);
             let data = percentiles.iter().filter_map(|&(key, percent)| {
                 let rank = (values.len() * percent).div_ceil(100).checked_sub(1)?;
                 let value = *values.get(rank)?;
-                let own = [label("metric", name), label("value", key)];
-                let labels = [&execution.labels_of(METHOD, identifier)[..], &own].concat();
+                let metric_labels = [label("metric", name), label("value", key)];
+                let labels = [
+                    &execution.distribution_labels(METHOD, identifier)[..],
+                    &metric_labels,
+                ]
+                .concat();
                 run::report_metric("network_performance", value, unit, &labels);
                 Some((key.to_owned(), value))
             });
@@ -205,20 +218,20 @@ impl Traffic {
             version: "v1".to_owned(),
             data_items: items.collect(),
         };
-        execution.document(&format!("{METHOD}_{ratio}_{}_P2P", self.protocol), &summary);
+        execution.report_document(&format!("{METHOD}_{ratio}_{}_P2P", self.protocol), &summary);
     }
 }
 
-fn text<'v>(object: &'v Value, path: &str) -> &'v str {
+fn string_at<'v>(object: &'v Value, path: &str) -> &'v str {
     let text = object.pointer(path).and_then(Value::as_str);
     text.unwrap_or_default()
 }
 
 /// Forms client and server pairs, always from the two nodes with the most unpaired pods.
-fn pairs(pods: Vec<Value>) -> Vec<[Value; 2]> {
+fn pair_pods(pods: Vec<Value>) -> Vec<[Value; 2]> {
     let mut by_node: BTreeMap<String, Vec<Value>> = BTreeMap::new();
     for pod in pods {
-        let node = text(&pod, "/spec/nodeName").to_owned();
+        let node = string_at(&pod, "/spec/nodeName").to_owned();
         by_node.entry(node).or_default().push(pod);
     }
     let mut nodes: Vec<Vec<Value>> = by_node.into_values().collect();
@@ -234,7 +247,7 @@ fn pairs(pods: Vec<Value>) -> Vec<[Value; 2]> {
 
 /// Returns the manifests for the workers. Unlike ClusterLoader2's workers, they are not cluster admins and write no log
 /// files to their node.
-fn objects(workers: usize) -> [Value; 4] {
+fn worker_manifests(workers: usize) -> [Value; 4] {
     let rbac = "rbac.authorization.k8s.io";
     let metadata = json!({"namespace": NAMESPACE, "name": "worker"});
     let labels = json!({"group": "network", "name": "worker"});

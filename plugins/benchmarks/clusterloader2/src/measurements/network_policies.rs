@@ -7,7 +7,7 @@ use kperf_sdk::benchmark::prelude::*;
 
 use super::MINUTE;
 use crate::cl2::decode::{Fields, invalid};
-use crate::execute::{Execution, Left, Trouble};
+use crate::execute::{Execution, StepError, WaitProgress};
 
 #[derive(Clone, Debug)]
 pub enum Task {
@@ -33,10 +33,10 @@ pub struct Setup {
 pub struct Measurement {
     test_type: TestType,
     target_port: u32,
-    most_targets: u32,
+    max_targets: u32,
     metrics_port: u32,
     /// Number of additional policies that are created as load, at `load_rate` per second.
-    load: u32,
+    load_count: u32,
     load_rate: u32,
     load_name: String,
 }
@@ -56,7 +56,7 @@ impl TestType {
             "pod-creation" => Ok(Self::PodCreation),
             _ => {
                 let message = "must be policy-creation or pod-creation";
-                Err(invalid(&fields.path_of("testType"), message))
+                Err(invalid(&fields.field_path("testType"), message))
             }
         }
     }
@@ -77,8 +77,8 @@ impl TestType {
 }
 
 impl Task {
-    pub(super) fn read(verb: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
-        let task = match verb {
+    pub(super) fn read(action: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
+        let task = match action {
             "setup" => {
                 let namespace = fields.string("testClientNamespace")?;
                 Self::SetUp(Setup {
@@ -93,9 +93,9 @@ impl Task {
                 Self::Run(Measurement {
                     test_type: TestType::read(fields)?,
                     target_port: fields.count("targetPort")?.unwrap_or(80),
-                    most_targets: fields.count("maxTargets")?.unwrap_or(1000),
+                    max_targets: fields.count("maxTargets")?.unwrap_or(1000),
                     metrics_port: fields.count("metricsPort")?.unwrap_or(9160),
-                    load: fields.count("policyLoadCount")?.unwrap_or(1000),
+                    load_count: fields.count("policyLoadCount")?.unwrap_or(1000),
                     load_rate: fields.count("policyLoadQPS")?.unwrap_or(10),
                     load_name: load_name.unwrap_or_else(|| "small-deployment".to_owned()),
                 })
@@ -103,7 +103,7 @@ impl Task {
             "complete" => Self::Complete(TestType::read(fields)?),
             _ => return Ok(None),
         };
-        fields.ignore_rest();
+        fields.ignore_remaining();
         Ok(Some(task))
     }
 
@@ -111,19 +111,19 @@ impl Task {
         &self,
         identifier: &str,
         execution: &mut Execution<'_>,
-    ) -> Result<(), Trouble> {
-        let started = &mut execution.started.network_policies;
+    ) -> Result<(), StepError> {
+        let slot = &mut execution.state.network_policies;
         match self {
-            Self::SetUp(setup) => started.start(|| {
+            Self::SetUp(setup) => slot.start(|| {
                 setup.create()?;
                 Ok(setup.clone())
             }),
             Self::Run(measurement) => {
-                let setup = started.get()?.clone();
+                let setup = slot.get()?.clone();
                 measurement.run(&setup, identifier, execution).await
             }
             Self::Complete(test_type) => {
-                let scope = Scope::namespace(&started.get()?.namespace);
+                let scope = Scope::namespace(&slot.get()?.namespace);
                 let scope = scope.labels(format!("type={}", test_type.name()));
                 Ok(cluster::delete_all(
                     &Kind::new("apps/v1", "Deployment"),
@@ -142,17 +142,17 @@ impl Setup {
     fn create(&self) -> Result<(), Failure> {
         let namespace = &self.namespace;
         cluster::create_namespace(namespace, &[])?;
-        let mut objects = self.rights();
+        let mut objects = self.rbac_manifests();
         if !self.is_baseline {
-            objects.push(self.lets_reach_the_server()?);
-            objects.push(self.policy(
+            objects.push(self.api_server_egress_policy()?);
+            objects.push(self.target_egress_policy(
                 "allow-egress-to-target-pod-creation",
                 TestType::PodCreation,
                 &self.target,
                 None,
             ));
             // No pod has this label, so the clients reach nothing until another policy is created.
-            objects.push(self.policy(
+            objects.push(self.target_egress_policy(
                 "deny-egress-to-target-policy-creation",
                 TestType::PolicyCreation,
                 "deny-traffic",
@@ -165,7 +165,7 @@ impl Setup {
         Ok(())
     }
 
-    fn rights(&self) -> Vec<Value> {
+    fn rbac_manifests(&self) -> Vec<Value> {
         vec![
             json!({
                 "apiVersion": "v1",
@@ -192,14 +192,14 @@ impl Setup {
     }
 
     /// Returns a policy that allows egress to the API server, which the other policies would block.
-    fn lets_reach_the_server(&self) -> Result<Value, Failure> {
+    fn api_server_egress_policy(&self) -> Result<Value, Failure> {
         let endpoints = cluster::get(&Kind::new("v1", "Endpoints"), "default", "kubernetes")?;
         let endpoints: Value = serde_json::from_str(&endpoints)?;
         let address = endpoints.pointer("/subsets/0/addresses/0/ip");
         let address = address
             .and_then(Value::as_str)
             .ok_or_else(|| Failure::new("failed", "Endpoints default/kubernetes has no address"))?;
-        Ok(policy(
+        Ok(egress_policy(
             "allow-egress-apiserver",
             &self.namespace,
             &json!({"test": CLIENT}),
@@ -212,17 +212,23 @@ impl Setup {
     }
 
     /// Returns a policy that allows egress to pods whose `net-pol-test` label is `target`, in one namespace or in all.
-    fn policy(&self, name: &str, test_type: TestType, target: &str, only: Option<&str>) -> Value {
-        let namespaces = match only {
+    fn target_egress_policy(
+        &self,
+        name: &str,
+        test_type: TestType,
+        target: &str,
+        target_namespace: Option<&str>,
+    ) -> Value {
+        let namespaces = match target_namespace {
             Some(name) => json!({"matchLabels": {"kubernetes.io/metadata.name": name}}),
             None => json!({}),
         };
-        let of_clients = json!({"type": test_type.name()});
-        policy(
+        let client_labels = json!({"type": test_type.name()});
+        egress_policy(
             name,
             &self.namespace,
-            &of_clients,
-            of_clients.clone(),
+            &client_labels,
+            client_labels.clone(),
             json!({"to": [{
                 "podSelector": {"matchLabels": {"net-pol-test": target}},
                 "namespaceSelector": namespaces,
@@ -231,7 +237,7 @@ impl Setup {
     }
 }
 
-fn policy(name: &str, namespace: &str, labels: &Value, pods: Value, egress: Value) -> Value {
+fn egress_policy(name: &str, namespace: &str, labels: &Value, pods: Value, egress: Value) -> Value {
     json!({
         "apiVersion": "networking.k8s.io/v1",
         "kind": "NetworkPolicy",
@@ -250,9 +256,9 @@ impl Measurement {
         setup: &Setup,
         identifier: &str,
         execution: &Execution<'_>,
-    ) -> Result<(), Trouble> {
-        let of_policies = self.test_type == TestType::PolicyCreation;
-        if of_policies && setup.is_baseline {
+    ) -> Result<(), StepError> {
+        let is_policy_creation = self.test_type == TestType::PolicyCreation;
+        if is_policy_creation && setup.is_baseline {
             return Ok(());
         }
         let prefix = format!("{}-", execution.shared.test.prefix);
@@ -263,27 +269,27 @@ impl Measurement {
             .iter()
             .filter(|name| name.starts_with(&prefix));
         let targets: Vec<&str> = targets.map(String::as_str).collect();
-        for (number, target) in targets.iter().enumerate() {
-            cluster::create(&self.deployment(setup, number, target).to_string())?;
+        for (index, target) in targets.iter().enumerate() {
+            cluster::create(&self.deployment(setup, index, target).to_string())?;
         }
-        if !of_policies {
+        if !is_policy_creation {
             return Ok(());
         }
         let clients = self.wait_for_clients(setup, targets.len() as u64, execution);
-        if let Err(trouble) = clients.await {
-            match trouble {
+        if let Err(error) = clients.await {
+            match error {
                 // The running clients still measure if some clients fail to start.
-                Trouble::Step(why) => {
-                    findings::warning("clients-missing", &format!("{identifier}: {why}"));
+                StepError::Failed(reason) => {
+                    findings::warning("clients-missing", &format!("{identifier}: {reason}"));
                 }
-                trouble => return Err(trouble),
+                error => return Err(error),
             }
         }
         self.create_policies(setup, &targets)
     }
 
-    fn deployment(&self, setup: &Setup, number: usize, target: &str) -> Value {
-        let name = format!("{}-{CLIENT}-{number}", self.test_type.name());
+    fn deployment(&self, setup: &Setup, index: usize, target: &str) -> Value {
+        let name = format!("{}-{CLIENT}-{index}", self.test_type.name());
         let mut command = format!(
             "./{} -HostNamespace=\"{}\" -TargetLabelSelector=\"net-pol-test = {}\" -TargetNamespace=\"{target}\" \
              -TargetPort={} -MaxTargets={} -MetricsPort={}",
@@ -291,13 +297,11 @@ impl Measurement {
             setup.namespace,
             setup.target,
             self.target_port,
-            self.most_targets,
+            self.max_targets,
             self.metrics_port,
         );
         if self.test_type == TestType::PolicyCreation {
-            command.push_str(&format!(
-                " -AllowPolicyName=allow-egress-to-target-{number}"
-            ));
+            command.push_str(&format!(" -AllowPolicyName=allow-egress-to-target-{index}"));
         }
         let labels = json!({"test": CLIENT, "type": self.test_type.name()});
         json!({
@@ -337,9 +341,9 @@ impl Measurement {
     async fn wait_for_clients(
         &self,
         setup: &Setup,
-        all: u64,
+        total: u64,
         execution: &Execution<'_>,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), StepError> {
         let scope =
             Scope::namespace(&setup.namespace).labels(format!("type={}", self.test_type.name()));
         let clients = Tracker::start(
@@ -350,36 +354,41 @@ impl Measurement {
             .wait(2 * MINUTE, |_| {
                 let ready = clients.counts().milestones;
                 let done = ready.first().map_or(0, |ready| ready.reached);
-                Ok((done < all).then(|| Left {
+                Ok((done < total).then(|| WaitProgress {
                     done,
-                    all,
-                    why: format!("{done} of {all} clients are ready"),
+                    total,
+                    reason: format!("{done} of {total} clients are ready"),
                 }))
             })
             .await
     }
 
     /// Creates the measured policies while the additional policies are created as load.
-    fn create_policies(&self, setup: &Setup, targets: &[&str]) -> Result<(), Trouble> {
+    fn create_policies(&self, setup: &Setup, targets: &[&str]) -> Result<(), StepError> {
         let rate = self.load_rate.max(1);
         let options = BulkOptions::rate("create network policies", f64::from(rate)).burst(rate);
         let bulk = Bulk::new(&options);
-        let of_each = self.load as usize / targets.len().max(1);
+        let per_target = self.load_count as usize / targets.len().max(1);
         let load: Vec<Action> = targets
             .iter()
             .enumerate()
-            .flat_map(|(number, target)| {
-                (0..of_each).map(move |at| {
-                    Action::of(Operation::create(&self.load_policy(number, target, at)))
+            .flat_map(|(target_index, target)| {
+                (0..per_target).map(move |index| {
+                    Action::of(Operation::create(&self.load_policy(
+                        target_index,
+                        target,
+                        index,
+                    )))
                 })
             })
             .collect();
         // `push` blocks while 1000 actions are pending.
         let (first, rest) = load.split_at(load.len().min(1000));
         bulk.push(first)?;
-        for (number, target) in targets.iter().enumerate() {
-            let name = format!("allow-egress-to-target-{number}");
-            let policy = setup.policy(&name, self.test_type, &setup.target, Some(target));
+        for (index, target) in targets.iter().enumerate() {
+            let name = format!("allow-egress-to-target-{index}");
+            let policy =
+                setup.target_egress_policy(&name, self.test_type, &setup.target, Some(target));
             cluster::create(&policy.to_string())?;
         }
         bulk.push(rest)?;
@@ -391,16 +400,16 @@ impl Measurement {
                 load.len(),
                 outcome.messages.join("; ")
             );
-            return Err(Trouble::Step(message));
+            return Err(StepError::Failed(message));
         }
         Ok(())
     }
 
-    fn load_policy(&self, number: usize, target: &str, at: usize) -> Value {
-        let pods = format!("policy-load-{}-{at}", self.load_name);
-        let cidr = format!("10.0.{}.0/24", number % 256);
-        policy(
-            &format!("{pods}-{number}"),
+    fn load_policy(&self, target_index: usize, target: &str, index: usize) -> Value {
+        let pods = format!("policy-load-{}-{index}", self.load_name);
+        let cidr = format!("10.0.{}.0/24", target_index % 256);
+        egress_policy(
+            &format!("{pods}-{target_index}"),
             target,
             &json!({"group": "load"}),
             json!({"name": pods}),

@@ -6,63 +6,71 @@ use serde_json::Value;
 
 use super::{MINUTE, Selector};
 use crate::cl2::decode::Fields;
-use crate::execute::{Execution, Followed, Left, Namespaces, Trouble};
+use crate::execute::{DefaultNamespaces, Execution, StepError, TrackerSet, WaitProgress};
 
 #[derive(Clone, Debug)]
-pub struct Wanted {
+pub struct WaitParams {
     selector: Selector,
-    least: u32,
-    most: u32,
+    min_count: u32,
+    max_count: u32,
     timeout_ns: u64,
 }
 
-impl Wanted {
+impl WaitParams {
     pub(super) fn read(fields: &mut Fields<'_>) -> Result<Self, Failure> {
-        let wanted = Self {
+        let params = Self {
             selector: Selector::read(fields)?,
-            least: fields.count("minDesiredNodeCount")?.unwrap_or(0),
-            most: fields.count("maxDesiredNodeCount")?.unwrap_or(u32::MAX),
+            min_count: fields.count("minDesiredNodeCount")?.unwrap_or(0),
+            max_count: fields.count("maxDesiredNodeCount")?.unwrap_or(u32::MAX),
             timeout_ns: fields.duration_ns("timeout")?.unwrap_or(30 * MINUTE),
         };
         // `refreshInterval` has no effect because the nodes are watched, not polled.
         fields.take("refreshInterval");
-        Ok(wanted)
+        Ok(params)
     }
 
-    pub(super) async fn wait(&self, execution: &mut Execution<'_>) -> Result<(), Trouble> {
-        let Self { least, most, .. } = *self;
-        let everywhere = Namespaces::only(vec![String::new()]);
-        let nodes = Followed::start(&self.selector, &everywhere, |scope| {
-            Followed::present("WaitForNodes", Kind::new("v1", "Node"), scope)
+    pub(super) async fn wait(&self, execution: &mut Execution<'_>) -> Result<(), StepError> {
+        let Self {
+            min_count,
+            max_count,
+            ..
+        } = *self;
+        let cluster_scope = DefaultNamespaces::only(vec![String::new()]);
+        let nodes = TrackerSet::start(&self.selector, &cluster_scope, |scope| {
+            TrackerSet::options_with_deletion("WaitForNodes", Kind::new("v1", "Node"), scope)
                 .capture("/spec")
                 .capture("/status/conditions")
         })?;
-        let wanted = match most {
-            u32::MAX => format!("at least {least}"),
-            most => format!("{least} to {most}"),
+        let expected = match max_count {
+            u32::MAX => format!("at least {min_count}"),
+            max_count => format!("{min_count} to {max_count}"),
         };
         execution
             .wait(self.timeout_ns, |_| {
                 let mut ready = 0;
                 nodes.for_each_present(|node| {
-                    let [spec, conditions] = [0, 1].map(|at| {
-                        let json = node.captures.get(at).map_or("", String::as_str);
+                    let [spec, conditions] = [0, 1].map(|index| {
+                        let json = node.captures.get(index).map_or("", String::as_str);
                         serde_json::from_str(json).unwrap_or_default()
                     });
-                    ready += u32::from(takes_pods(&spec, &conditions));
+                    ready += u32::from(is_schedulable(&spec, &conditions));
                 });
-                Ok((!(least..=most).contains(&ready)).then(|| Left {
-                    done: ready.into(),
-                    all: least.into(),
-                    why: format!("ready and schedulable nodes: found {ready}, expected {wanted}"),
-                }))
+                Ok(
+                    (!(min_count..=max_count).contains(&ready)).then(|| WaitProgress {
+                        done: ready.into(),
+                        total: min_count.into(),
+                        reason: format!(
+                            "ready and schedulable nodes: found {ready}, expected {expected}"
+                        ),
+                    }),
+                )
             })
             .await
     }
 }
 
 /// ClusterLoader2 does not count nodes with one of these taints. Pods may tolerate any other taint.
-const KEEP_PODS_OFF: [&str; 10] = [
+const UNSCHEDULABLE_TAINTS: [&str; 10] = [
     "node.kubernetes.io/not-ready",
     "node.kubernetes.io/unreachable",
     "node.kubernetes.io/unschedulable",
@@ -76,23 +84,25 @@ const KEEP_PODS_OFF: [&str; 10] = [
 ];
 
 /// True if ClusterLoader2 counts a node with this `spec` and these `status.conditions` as ready and schedulable.
-pub(crate) fn takes_pods(spec: &Value, conditions: &Value) -> bool {
+pub(crate) fn is_schedulable(spec: &Value, conditions: &Value) -> bool {
     let text = |value: &Value, key: &str| {
         let text = value.get(key).and_then(Value::as_str);
         text.unwrap_or_default().to_owned()
     };
     let list = |value: Option<&Value>| value.and_then(Value::as_array).cloned().unwrap_or_default();
-    let keeps_off = |taint: &Value| {
+    let blocks_scheduling = |taint: &Value| {
         matches!(&*text(taint, "effect"), "NoSchedule" | "NoExecute")
-            && KEEP_PODS_OFF.contains(&&*text(taint, "key"))
+            && UNSCHEDULABLE_TAINTS.contains(&&*text(taint, "key"))
     };
     let conditions = list(Some(conditions));
     let status = |kind: &str| {
-        let found = conditions.iter().find(|one| text(one, "type") == kind);
+        let found = conditions
+            .iter()
+            .find(|condition| text(condition, "type") == kind);
         found.map(|condition| text(condition, "status"))
     };
     spec.get("unschedulable") != Some(&Value::Bool(true))
-        && !list(spec.get("taints")).iter().any(keeps_off)
+        && !list(spec.get("taints")).iter().any(blocks_scheduling)
         && status("Ready").as_deref() == Some("True")
         && status("NetworkUnavailable").is_none_or(|status| status == "False")
 }

@@ -2,26 +2,26 @@
 
 use kperf_sdk::benchmark::prelude::*;
 
-use super::{Selector, pod_startup::moments::unix_us};
+use super::{Selector, pod_startup::timestamps::parse_unix_us};
 use crate::cl2::decode::Fields;
-use crate::execute::{Execution, Followed, Namespaces, Trouble};
+use crate::execute::{DefaultNamespaces, Execution, StepError, TrackerSet};
 
 /// Determines which OOM kills fail the test.
 #[derive(Clone, Debug)]
-pub struct Allowed {
-    processes: Vec<String>,
+pub struct OomPolicy {
+    ignored_processes: Vec<String>,
     /// True if an OOM kill of any other process fails the test.
     is_enforced: bool,
 }
 
-pub(crate) struct Started {
-    events: Followed,
+pub(crate) struct OomTracker {
+    events: TrackerSet,
     start_unix_us: i64,
 }
 
 /// An entry of ClusterLoader2's summary.
 #[derive(Debug, PartialEq, Eq, Serialize)]
-struct Killed {
+struct OomKill {
     node: String,
     process: String,
     memory: String,
@@ -31,22 +31,22 @@ struct Killed {
 
 #[derive(Default, Serialize)]
 struct Summary {
-    failures: Vec<Killed>,
-    ignored: Vec<Killed>,
+    failures: Vec<OomKill>,
+    ignored: Vec<OomKill>,
     /// OOM kills from before the measurement started.
-    past: Vec<Killed>,
+    past: Vec<OomKill>,
 }
 
-impl Allowed {
+impl OomPolicy {
     /// Returns `None` if the test config does not enable the tracker.
     pub(super) fn read(fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
-        let is_wanted = fields.boolean("clusterOOMsTrackerEnabled")?;
+        let is_enabled = fields.boolean("clusterOOMsTrackerEnabled")?;
         let processes = fields.string("clusterOOMsIgnoredProcesses")?;
         let is_enforced = fields.boolean("clusterOOMsFailureEnabled")?;
-        Ok((is_wanted == Some(true)).then(|| Self {
-            processes: processes
+        Ok((is_enabled == Some(true)).then(|| Self {
+            ignored_processes: processes
                 .iter()
-                .flat_map(|all| all.split(','))
+                .flat_map(|list| list.split(','))
                 .map(str::to_owned)
                 .collect(),
             is_enforced: is_enforced.unwrap_or(true),
@@ -55,54 +55,54 @@ impl Allowed {
 
     pub(super) fn gather(
         &self,
-        started: Started,
+        tracker: OomTracker,
         execution: &mut Execution<'_>,
-    ) -> Result<(), Trouble> {
-        started.events.catch_up("seen")?;
-        started.events.stop();
-        let (mut all, mut unnamed) = (Summary::default(), Vec::new());
-        started.events.for_each(|event| {
-            let killed = Killed::read(&event.captures);
-            if unix_us(&killed.time).is_none_or(|at_us| at_us < started.start_unix_us) {
-                all.past.push(killed);
+    ) -> Result<(), StepError> {
+        tracker.events.catch_up("seen")?;
+        tracker.events.stop();
+        let (mut summary, mut aggregated) = (Summary::default(), Vec::new());
+        tracker.events.for_each(|event| {
+            let kill = OomKill::from_captures(&event.captures);
+            if parse_unix_us(&kill.time).is_none_or(|time_us| time_us < tracker.start_unix_us) {
+                summary.past.push(kill);
                 return;
             }
             // From the tenth similar Event on, client-go aggregates them into one Event and replaces its message each
             // time.
-            let count = event.captures.get(COUNT_AT);
+            let count = event.captures.get(COUNT_INDEX);
             let count: u64 = count.and_then(|count| count.parse().ok()).unwrap_or(1);
             if count > 1 {
-                unnamed.push(format!(
+                aggregated.push(format!(
                     "{count} processes were OOM-killed on {}, but the aggregated Event names only the last; see the node's kernel log",
-                    killed.node
+                    kill.node
                 ));
             }
-            let list = match self.processes.contains(&killed.process) {
-                true => &mut all.ignored,
-                false => &mut all.failures,
+            let list = match self.ignored_processes.contains(&kill.process) {
+                true => &mut summary.ignored,
+                false => &mut summary.failures,
             };
-            list.push(killed);
+            list.push(kill);
         });
-        execution.document("ClusterOOMsTracker", &all);
-        for message in unnamed {
-            execution.judged("out-of-memory", message, false);
+        execution.report_document("ClusterOOMsTracker", &summary);
+        for message in aggregated {
+            execution.report_violation("out-of-memory", message, false);
         }
-        for Killed { node, process, .. } in &all.failures {
+        for OomKill { node, process, .. } in &summary.failures {
             let message = format!("{process} was OOM-killed on {node}");
-            execution.judged("out-of-memory", message, self.is_enforced);
+            execution.report_violation("out-of-memory", message, self.is_enforced);
         }
         Ok(())
     }
 }
 
-impl Started {
-    pub(super) fn now(context: &RunContext) -> Result<Self, Failure> {
+impl OomTracker {
+    pub(super) fn start(context: &RunContext) -> Result<Self, Failure> {
         let selector = Selector {
             fields: "reason=OOMKilling".to_owned(),
             ..Selector::default()
         };
-        let everywhere = Namespaces::only(vec![String::new()]);
-        let events = Followed::start(&selector, &everywhere, |scope| {
+        let all_namespaces = DefaultNamespaces::only(vec![String::new()]);
+        let events = TrackerSet::start(&selector, &all_namespaces, |scope| {
             let options = TrackerOptions::new("out of memory", Kind::new("v1", "Event"), scope)
                 .milestone(Milestone::new("seen"));
             CAPTURES.into_iter().fold(options, TrackerOptions::capture)
@@ -123,13 +123,14 @@ const CAPTURES: [&str; 5] = [
     "/firstTimestamp",
     "/count",
 ];
-const COUNT_AT: usize = 4;
+const COUNT_INDEX: usize = 4;
 
-impl Killed {
-    fn read(captures: &[String]) -> Self {
-        let text = |at: usize| -> Option<String> { serde_json::from_str(captures.get(at)?).ok() };
+impl OomKill {
+    fn from_captures(captures: &[String]) -> Self {
+        let text =
+            |index: usize| -> Option<String> { serde_json::from_str(captures.get(index)?).ok() };
         let message = text(1).unwrap_or_default();
-        let (pid, process, memory) = killed(&message).unwrap_or_default();
+        let (pid, process, memory) = parse_oom_message(&message).unwrap_or_default();
         Self {
             node: text(0).unwrap_or_default(),
             process: process.to_owned(),
@@ -141,7 +142,7 @@ impl Killed {
 }
 
 /// Extracts the PID, process name and virtual memory size from a kernel OOM message.
-fn killed(message: &str) -> Option<(&str, &str, &str)> {
+fn parse_oom_message(message: &str) -> Option<(&str, &str, &str)> {
     let (_, rest) = message.split_once("Killed process ")?;
     let (pid, rest) = rest.split_once(" (")?;
     let (process, rest) = rest.rsplit_once(") total-vm:")?;
@@ -154,10 +155,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_kernel_names_the_process() {
+    fn parses_kernel_oom_kill_message() {
         let message = "Memory cgroup out of memory: Killed process 123 (a (b)) total-vm:1680kB, anon-rss:4kB, \
                        file-rss:0kB, shmem-rss:0kB";
-        assert_eq!(killed(message), Some(("123", "a (b)", "1680kB")));
-        assert_eq!(killed("something else"), None);
+        assert_eq!(parse_oom_message(message), Some(("123", "a (b)", "1680kB")));
+        assert_eq!(parse_oom_message("something else"), None);
     }
 }

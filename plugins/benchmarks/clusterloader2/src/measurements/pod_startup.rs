@@ -1,24 +1,25 @@
 //! `PodStartupLatency`: how long pods take to start.
 
-pub mod moments;
+pub mod timestamps;
 
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 use kperf_text::time;
 use workload::label;
 
-use self::moments::{
-    Definition, Latencies, POD_STARTUP, PodSet, Reading, ScheduledAt, Startup, unix_us, was_there,
+use self::timestamps::{
+    Definition, Latencies, POD_STARTUP, PodSet, PodStartups, ScheduleTimes, TimestampExtractor,
+    is_preexisting, parse_unix_us,
 };
 use super::{
     Selector,
-    limits::{Limits, Thresholds},
+    thresholds::{ResolvedThresholds, Thresholds},
 };
 use crate::cl2::decode::Fields;
-use crate::execute::{self, Execution, Trouble};
+use crate::execute::{self, Execution, StepError};
 
 /// Maximum number of pods listed in a finding.
-const MAX_NAMED: usize = 10;
+const MAX_LISTED: usize = 10;
 
 #[derive(Clone, Debug)]
 pub enum Task {
@@ -31,21 +32,21 @@ pub enum Task {
 }
 
 /// The pods tracked since `start`.
-pub(crate) struct Followed {
-    pods: execute::Followed,
+pub(crate) struct State {
+    pods: execute::TrackerSet,
     /// When the tracker's initial list of pods was complete.
     listed_ns: u64,
     selector: Selector,
-    limits: Limits,
+    thresholds: ResolvedThresholds,
 }
 
 impl Task {
-    pub(super) fn read(verb: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
+    pub(super) fn read(action: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
         let selector = Selector::read(fields)?;
         let thresholds = Thresholds::read(fields)?;
         // `mapEventsByOrder` has no effect: each Event names its pod.
         fields.take("mapEventsByOrder");
-        Ok(match verb {
+        Ok(match action {
             "start" => Some(Self::Start {
                 selector,
                 thresholds,
@@ -65,20 +66,20 @@ impl Task {
         &self,
         identifier: &str,
         execution: &mut Execution<'_>,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), StepError> {
         match self {
             Self::Start {
                 selector,
                 thresholds,
             } => {
                 let (config, namespaces) = (execution.shared.config, &execution.shared.namespaces);
-                execution.started.pod_startup.start(|| {
+                execution.state.pod_startup.start(|| {
                     let options = |scope| tracker_options(identifier, config.definition(), scope);
-                    Ok(Followed {
-                        pods: execute::Followed::start(selector, namespaces, options)?,
+                    Ok(State {
+                        pods: execute::TrackerSet::start(selector, namespaces, options)?,
                         listed_ns: run::now_ns(),
                         selector: selector.clone(),
-                        limits: thresholds.or(config.threshold_ns()?),
+                        thresholds: thresholds.resolve(config.threshold_ns()?),
                     })
                 })
             }
@@ -111,23 +112,23 @@ fn tracker_options(identifier: &str, definition: Definition, scope: Scope) -> Tr
 }
 
 impl Execution<'_> {
-    fn gather_startup(&mut self, identifier: &str, scheduler: &str) -> Result<(), Trouble> {
-        let followed = self.started.pod_startup.get()?;
-        followed.pods.catch_up("run")?;
+    fn gather_startup(&mut self, identifier: &str, scheduler: &str) -> Result<(), StepError> {
+        let state = self.state.pod_startup.get()?;
+        state.pods.catch_up("run")?;
         let scheduled_at = match self.shared.config.definition() {
-            Definition::Api2024 => self.scheduled_at(&followed.selector, scheduler)?,
-            Definition::Watch2026 => ScheduledAt::new(),
+            Definition::Api2024 => self.scheduled_at(&state.selector, scheduler)?,
+            Definition::Watch2026 => ScheduleTimes::new(),
         };
         // Take the state only now, so that the pods can still be reported if the run is interrupted earlier.
-        let followed = self.started.pod_startup.take()?;
-        self.measure_startup(identifier, &followed, &scheduled_at, true);
+        let state = self.state.pod_startup.take()?;
+        self.measure_startup(identifier, &state, &scheduled_at, true);
         Ok(())
     }
 
     /// Reports pods that were not gathered because the test ended early.
-    pub(crate) fn keep_startup(&mut self, identifier: &str) {
-        if let Ok(followed) = self.started.pod_startup.take() {
-            self.measure_startup(identifier, &followed, &ScheduledAt::new(), false);
+    pub(crate) fn report_ungathered_startup(&mut self, identifier: &str) {
+        if let Ok(state) = self.state.pod_startup.take() {
+            self.measure_startup(identifier, &state, &ScheduleTimes::new(), false);
         }
     }
 
@@ -135,67 +136,73 @@ impl Execution<'_> {
     fn measure_startup(
         &mut self,
         identifier: &str,
-        followed: &Followed,
-        scheduled_at: &ScheduledAt,
-        is_judged: bool,
+        state: &State,
+        scheduled_at: &ScheduleTimes,
+        evaluate_thresholds: bool,
     ) {
-        followed.pods.stop();
+        state.pods.stop();
         if self.shared.config.report_pods {
-            followed.pods.report_objects();
+            state.pods.report_objects();
         }
-        let reading = Reading {
+        let extractor = TimestampExtractor {
             definition: self.shared.config.definition(),
             scheduled_at,
             start_unix_us: self.shared.context.start_unix_us,
         };
-        let mut startup = Startup::default();
-        let mut earlier = 0;
-        followed.pods.for_each(|pod| {
-            if was_there(pod, followed.listed_ns) {
-                earlier += 1;
+        let mut startups = PodStartups::default();
+        let mut preexisting = 0;
+        state.pods.for_each(|pod| {
+            if is_preexisting(pod, state.listed_ns) {
+                preexisting += 1;
             } else {
-                startup.add(pod, &reading);
+                startups.add(pod, &extractor);
             }
         });
-        if earlier > 0 {
+        if preexisting > 0 {
             let message = format!(
                 "{identifier}: excluded {} that existed before the measurement; ClusterLoader2 counts such pods with a startup \
                  latency of 0",
-                kperf_text::count(earlier, "pod")
+                kperf_text::count(preexisting, "pod")
             );
             findings::warning("earlier-pods", &message);
         }
-        self.report(identifier, &startup, &followed.limits, is_judged);
+        self.report_startup(
+            identifier,
+            &startups,
+            &state.thresholds,
+            evaluate_thresholds,
+        );
     }
 
     /// Reads the scheduling timestamp of each pod from the scheduler's Events.
-    fn scheduled_at(&self, selector: &Selector, scheduler: &str) -> Result<ScheduledAt, Failure> {
-        let of_pods = Selector {
+    fn scheduled_at(&self, selector: &Selector, scheduler: &str) -> Result<ScheduleTimes, Failure> {
+        let event_selector = Selector {
             namespace: selector.namespace.clone(),
             labels: String::new(),
             fields: format!("involvedObject.kind=Pod,source={scheduler}"),
         };
-        let events = execute::Followed::start(&of_pods, &self.shared.namespaces, |scope| {
-            TrackerOptions::new("scheduler events", Kind::new("v1", "Event"), scope)
-                .milestone(Milestone::new("seen"))
-                .capture("/involvedObject/name")
-                .capture("/reason")
-                .capture("/eventTime")
-                .capture("/firstTimestamp")
-        })?;
+        let events =
+            execute::TrackerSet::start(&event_selector, &self.shared.namespaces, |scope| {
+                TrackerOptions::new("scheduler events", Kind::new("v1", "Event"), scope)
+                    .milestone(Milestone::new("seen"))
+                    .capture("/involvedObject/name")
+                    .capture("/reason")
+                    .capture("/eventTime")
+                    .capture("/firstTimestamp")
+            })?;
         events.stop();
-        let mut scheduled_at = ScheduledAt::new();
+        let mut scheduled_at = ScheduleTimes::new();
         events.for_each(|event| {
-            let text = |at: usize| -> Option<String> {
-                serde_json::from_str(event.captures.get(at)?).ok()
+            let text = |index: usize| -> Option<String> {
+                serde_json::from_str(event.captures.get(index)?).ok()
             };
             if text(1).as_deref() != Some("Scheduled") {
                 return;
             }
-            let time = |at: usize| unix_us(&text(at)?);
+            let time = |index: usize| parse_unix_us(&text(index)?);
             // Older Events have only `firstTimestamp`, in whole seconds.
-            if let (Some(pod), Some(at_us)) = (text(0), time(2).or_else(|| time(3))) {
-                scheduled_at.insert((event.namespace.clone(), pod), at_us);
+            if let (Some(pod), Some(time_us)) = (text(0), time(2).or_else(|| time(3))) {
+                scheduled_at.insert((event.namespace.clone(), pod), time_us);
             }
         });
         if scheduled_at.is_empty() {
@@ -212,98 +219,104 @@ impl Execution<'_> {
         Ok(scheduled_at)
     }
 
-    fn report(&mut self, identifier: &str, startup: &Startup, limits: &Limits, is_judged: bool) {
+    fn report_startup(
+        &mut self,
+        identifier: &str,
+        startups: &PodStartups,
+        thresholds: &ResolvedThresholds,
+        evaluate_thresholds: bool,
+    ) {
         let definition = self.shared.config.definition();
         let base = [
             label("measurement", identifier),
             label("test", &self.shared.test.name),
             label("definition", definition.name()),
         ];
-        let mut lacking = Vec::new();
-        for set in PodSet::EACH {
-            let of_set = [&base[..], &[label("set", set.prefix())]].concat();
-            for count in startup.counts(definition, set) {
+        let mut incomplete = Vec::new();
+        for set in PodSet::VARIANTS {
+            let set_labels = [&base[..], &[label("set", set.prefix())]].concat();
+            for count in startups.counts(definition, set) {
                 let transition = count.transition.map(|name| label("transition", name));
-                let labels: Vec<Label> = of_set.iter().cloned().chain(transition).collect();
+                let labels: Vec<Label> = set_labels.iter().cloned().chain(transition).collect();
                 run::report_metric(count.name, count.pods as f64, "objects", &labels);
             }
             for transition in definition.transitions() {
-                let latencies = startup.latencies(transition, set);
+                let latencies = startups.latencies(transition, set);
                 let values: Vec<u64> = latencies.sorted.iter().map(|(ns, _)| *ns).collect();
-                run::report_distribution(transition.name, &of_set, &values);
-                log(set, startup, &latencies, limits);
+                run::report_distribution(transition.name, &set_labels, &values);
+                log_latencies(set, startups, &latencies, thresholds);
                 if latencies.missing > 0 && set == PodSet::All {
-                    lacking.push(format!("{} ({})", transition.name, latencies.missing));
+                    incomplete.push(format!("{} ({})", transition.name, latencies.missing));
                 }
-                if transition.name == POD_STARTUP && is_judged {
-                    self.check(identifier, set, startup, &latencies, limits);
+                if transition.name == POD_STARTUP && evaluate_thresholds {
+                    self.evaluate_startup(identifier, set, startups, &latencies, thresholds);
                 }
             }
         }
-        if !lacking.is_empty() {
+        if !incomplete.is_empty() {
             let message = format!(
                 "{identifier}: some of the {} pods are excluded from the percentiles because a timestamp is missing, or two \
                  events arrived together; excluded pods: {}",
-                startup.count(PodSet::All),
-                lacking.join(", ")
+                startups.count(PodSet::All),
+                incomplete.join(", ")
             );
             findings::warning("pods-without-times", &message);
         }
-        for (percentile, ns) in limits.by_percentile() {
+        for (percentile, ns) in thresholds.by_percentile() {
             let labels = [&base[..], &[label("percentile", percentile.to_string())]].concat();
             run::report_metric("threshold", ns as f64 / 1e9, "seconds", &labels);
         }
-        let never_ran = startup.never_ran();
-        if never_ran.len() > 0 && is_judged {
+        let never_ran = startups.never_ran();
+        if never_ran.len() > 0 && evaluate_thresholds {
             run::report_metric("pods_never_ran", never_ran.len() as f64, "objects", &base);
-            let (all, count) = (startup.count(PodSet::All), never_ran.len());
-            let named: Vec<&str> = never_ran.take(MAX_NAMED).collect();
-            self.problem(
+            let (total, count) = (startups.count(PodSet::All), never_ran.len());
+            let listed: Vec<&str> = never_ran.take(MAX_LISTED).collect();
+            self.report_problem(
                 "pods-never-ran",
                 format!(
-                    "{count} of {all} pods never ran: {}{}",
-                    named.join(", "),
-                    if count > named.len() { ", …" } else { "" }
+                    "{count} of {total} pods never ran: {}{}",
+                    listed.join(", "),
+                    if count > listed.len() { ", …" } else { "" }
                 ),
             );
         }
     }
 
     /// Evaluates the `pod_startup` thresholds and reports the slowest pods.
-    fn check(
+    fn evaluate_startup(
         &mut self,
         identifier: &str,
         set: PodSet,
-        startup: &Startup,
+        startups: &PodStartups,
         latencies: &Latencies,
-        limits: &Limits,
+        thresholds: &ResolvedThresholds,
     ) {
         let name = format!("{}{identifier}", set.prefix());
         if set == PodSet::All {
             findings::info(
                 "worst-pods",
-                &format!("{name}: {}", worst(startup, latencies)),
+                &format!("{name}: {}", format_slowest_pods(startups, latencies)),
             );
             self.results.push(format!(
                 "{identifier}: {} ({})",
-                in_words(latencies),
+                summarise(latencies),
                 self.shared.config.definition().name()
             ));
         }
-        let of_set = match set {
+        let set_prefix = match set {
             PodSet::All => String::new(),
             set => format!("{} pods: ", set.prefix()),
         };
-        for violation in limits.violations(latencies) {
-            self.problem("threshold-exceeded", format!("{of_set}{violation}"));
+        for violation in thresholds.violations(latencies) {
+            self.report_problem("threshold-exceeded", format!("{set_prefix}{violation}"));
         }
     }
 }
 
 /// Formats a summary such as `98 pods, startup latency p50 1.20s, p99 2.50s, 2 more not measured`.
-fn in_words(latencies: &Latencies) -> String {
-    let (known, missing) = (latencies.sorted.len(), latencies.missing);
-    match (known, missing) {
+fn summarise(latencies: &Latencies) -> String {
+    let (measured, missing) = (latencies.sorted.len(), latencies.missing);
+    match (measured, missing) {
         (0, 0) => return "no pods".to_owned(),
         (0, _) => {
             return format!(
@@ -315,7 +328,7 @@ fn in_words(latencies: &Latencies) -> String {
     }
     let mut text = format!(
         "{}, startup latency p50 {}, p99 {}",
-        kperf_text::count(known, "pod"),
+        kperf_text::count(measured, "pod"),
         time(latencies.percentile_ns(50)),
         time(latencies.percentile_ns(99))
     );
@@ -325,43 +338,53 @@ fn in_words(latencies: &Latencies) -> String {
     text
 }
 
-fn percentiles(latencies: &Latencies) -> String {
-    let of = |percent| go_duration::text(latencies.percentile_ns(percent));
-    format!("perc50: {}, perc90: {}, perc99: {}", of(50), of(90), of(99))
+fn format_percentiles(latencies: &Latencies) -> String {
+    let percentile = |percent| go_duration::format(latencies.percentile_ns(percent));
+    format!(
+        "perc50: {}, perc90: {}, perc99: {}",
+        percentile(50),
+        percentile(90),
+        percentile(99)
+    )
 }
 
 /// Lists the slowest pods in the format of ClusterLoader2's log.
-fn worst(startup: &Startup, latencies: &Latencies) -> String {
-    let worst = latencies.worst(MAX_NAMED);
-    let named: Vec<String> = worst
+fn format_slowest_pods(startups: &PodStartups, latencies: &Latencies) -> String {
+    let slowest = latencies.slowest(MAX_LISTED);
+    let entries: Vec<String> = slowest
         .iter()
         .map(|(ns, pod)| {
-            let name = startup.pods.get(*pod).map_or("", String::as_str);
-            format!("{{{name} {}}}", go_duration::text(*ns))
+            let name = startups.pods.get(*pod).map_or("", String::as_str);
+            format!("{{{name} {}}}", go_duration::format(*ns))
         })
         .collect();
     format!(
         "{} worst {} latencies: [{}]",
-        worst.len(),
+        slowest.len(),
         latencies.transition,
-        named.join(" ")
+        entries.join(" ")
     )
 }
 
-fn log(set: PodSet, startup: &Startup, latencies: &Latencies, limits: &Limits) {
+fn log_latencies(
+    set: PodSet,
+    startups: &PodStartups,
+    latencies: &Latencies,
+    thresholds: &ResolvedThresholds,
+) {
     let name = format!("{}PodStartupLatency", set.prefix());
-    kperf_sdk::info!("{name}: {}", worst(startup, latencies));
-    let limits = if latencies.transition == POD_STARTUP {
+    kperf_sdk::info!("{name}: {}", format_slowest_pods(startups, latencies));
+    let thresholds_text = if latencies.transition == POD_STARTUP {
         format!(
             "; thresholds {}, {}, {}",
-            go_duration::text(limits.perc50_ns),
-            go_duration::text(limits.perc90_ns),
-            go_duration::text(limits.perc99_ns)
+            go_duration::format(thresholds.perc50_ns),
+            go_duration::format(thresholds.perc90_ns),
+            go_duration::format(thresholds.perc99_ns)
         )
     } else {
         String::new()
     };
-    kperf_sdk::info!("{name}: {}{limits}", percentiles(latencies));
+    kperf_sdk::info!("{name}: {}{thresholds_text}", format_percentiles(latencies));
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use kperf_sdk::benchmark::prelude::*;
 
 use super::{MINUTE, SEC, prometheus};
 use crate::cl2::decode::Fields;
-use crate::execute::{Execution, Left, Trouble};
+use crate::execute::{Execution, StepError, WaitProgress};
 
 const NAMESPACE: &str = "probes";
 
@@ -18,7 +18,7 @@ pub enum Task {
     Start {
         probe: Probe,
         replicas: u32,
-        pause_ns: u64,
+        ping_interval_ns: u64,
         timeout_ns: u64,
     },
     Gather {
@@ -57,30 +57,33 @@ impl Probe {
     }
 
     /// Returns the name and container arguments of each Deployment.
-    fn deployments(self, pause_ns: u64) -> Vec<(&'static str, Vec<String>)> {
-        let words = |words: &[&str]| words.iter().map(|&word| word.to_owned()).collect();
-        let pause = format!("--ping-sleep-duration={}", go_duration::text(pause_ns));
+    fn deployments(self, ping_interval_ns: u64) -> Vec<(&'static str, Vec<String>)> {
+        let args = |args: &[&str]| args.iter().map(|&word| word.to_owned()).collect();
+        let interval_arg = format!(
+            "--ping-sleep-duration={}",
+            go_duration::format(ping_interval_ns)
+        );
         match self {
             Self::Network => vec![
                 (
                     "ping-server",
-                    words(&[
+                    args(&[
                         "--mode=ping-server",
                         "--ping-server-bind-address=0.0.0.0:8081",
                     ]),
                 ),
                 (
                     "ping-client",
-                    words(&[
+                    args(&[
                         "--mode=ping-client",
                         "--ping-server-address=ping-server:8081",
-                        &pause,
+                        &interval_arg,
                     ]),
                 ),
             ],
             Self::Dns => vec![(
                 "dns",
-                words(&["--mode=dns", "--dns-probe-url=ping-server.probes"]),
+                args(&["--mode=dns", "--dns-probe-url=ping-server.probes"]),
             )],
         }
     }
@@ -89,7 +92,7 @@ impl Probe {
 impl Task {
     pub(super) fn read(
         method: &str,
-        verb: &str,
+        action: &str,
         fields: &mut Fields<'_>,
     ) -> Result<Option<Self>, Failure> {
         let probe = match method {
@@ -97,11 +100,11 @@ impl Task {
             _ => Probe::Network,
         };
         let threshold_ns = fields.duration_ns("threshold")?.unwrap_or(0);
-        let task = match verb {
+        let task = match action {
             "start" => Self::Start {
                 probe,
                 replicas: fields.required("replicasPerProbe", Fields::count)?,
-                pause_ns: fields.duration_ns("pingSleepDuration")?.unwrap_or(SEC),
+                ping_interval_ns: fields.duration_ns("pingSleepDuration")?.unwrap_or(SEC),
                 timeout_ns: fields
                     .duration_ns("checkProbesReadyTimeout")?
                     .unwrap_or(15 * MINUTE),
@@ -113,7 +116,7 @@ impl Task {
             _ => return Ok(None),
         };
         // Configs repeat the parameters of `start` in other calls, where they have no effect.
-        fields.ignore_rest();
+        fields.ignore_remaining();
         Ok(Some(task))
     }
 
@@ -121,27 +124,27 @@ impl Task {
         &self,
         identifier: &str,
         execution: &mut Execution<'_>,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), StepError> {
         // The user was warned before the run.
         if !execution.has_prometheus()? {
-            execution.is_left_out = true;
+            execution.is_skipped = true;
             return Ok(());
         }
         match *self {
             Self::Start {
                 probe,
                 replicas,
-                pause_ns,
+                ping_interval_ns,
                 timeout_ns,
             } => {
-                create(
+                deploy_probes(
                     probe,
                     replicas,
-                    pause_ns,
+                    ping_interval_ns,
                     &execution.shared.test.image_registry,
                 )?;
                 wait_for_targets(probe, replicas, timeout_ns, execution).await?;
-                execution.started.probes.start(|| Ok(run::now_ns()))
+                execution.state.probes.start(|| Ok(run::now_ns()))
             }
             Self::Gather {
                 probe,
@@ -151,20 +154,25 @@ impl Task {
     }
 }
 
-fn create(probe: Probe, replicas: u32, pause_ns: u64, registry: &str) -> Result<(), Failure> {
+fn deploy_probes(
+    probe: Probe,
+    replicas: u32,
+    ping_interval_ns: u64,
+    registry: &str,
+) -> Result<(), Failure> {
     cluster::create_namespace(NAMESPACE, &[])?;
     // The DNS probes look up the name of this service.
     let mut objects = vec![service("ping-server")];
-    for (name, arguments) in probe.deployments(pause_ns) {
+    for (name, arguments) in probe.deployments(ping_interval_ns) {
         objects.push(deployment(name, &arguments, replicas, registry));
         objects.push(service(name));
     }
-    objects.extend(rights_of_prometheus());
+    objects.extend(prometheus_rbac());
     for object in objects {
         cluster::apply(&object.to_string())?;
     }
-    for (name, _) in probe.deployments(pause_ns) {
-        match cluster::apply(&monitor(name).to_string()) {
+    for (name, _) in probe.deployments(ping_interval_ns) {
+        match cluster::apply(&service_monitor(name).to_string()) {
             // Without the Prometheus operator, Prometheus finds the pods by their annotations.
             Err(failure) if failure.code == "no-such-kind" => {}
             applied => drop(applied?),
@@ -218,7 +226,7 @@ fn service(name: &str) -> Value {
     })
 }
 
-fn monitor(name: &str) -> Value {
+fn service_monitor(name: &str) -> Value {
     json!({
         "apiVersion": "monitoring.coreos.com/v1",
         "kind": "ServiceMonitor",
@@ -232,7 +240,7 @@ fn monitor(name: &str) -> Value {
 }
 
 /// Returns the Role and RoleBinding that kube-prometheus needs to discover targets in the namespace.
-fn rights_of_prometheus() -> [Value; 2] {
+fn prometheus_rbac() -> [Value; 2] {
     let metadata = json!({"namespace": NAMESPACE, "name": "prometheus-k8s"});
     let group = "rbac.authorization.k8s.io";
     let role = json!({
@@ -261,21 +269,21 @@ async fn wait_for_targets(
     replicas: u32,
     timeout_ns: u64,
     execution: &Execution<'_>,
-) -> Result<(), Trouble> {
+) -> Result<(), StepError> {
     let names: Vec<&str> = probe.deployments(0).iter().map(|(name, _)| *name).collect();
     let query = format!(
         "up{{namespace=\"{NAMESPACE}\", job=~\"{}\"}} == 1",
         names.join("|")
     );
-    let all = u64::from(replicas) * names.len() as u64;
+    let total = u64::from(replicas) * names.len() as u64;
     execution
         .wait(timeout_ns, |_| {
-            let done = prometheus::ask(&query)?.len() as u64;
-            Ok((done < all).then(|| Left {
+            let done = prometheus::run_query(&query)?.len() as u64;
+            Ok((done < total).then(|| WaitProgress {
                 done,
-                all,
-                why: format!(
-                    "Prometheus has scraped {done} of {all} probe pods in namespace {NAMESPACE}"
+                total,
+                reason: format!(
+                    "Prometheus has scraped {done} of {total} probe pods in namespace {NAMESPACE}"
                 ),
             }))
         })
@@ -287,21 +295,21 @@ fn gather(
     threshold_ns: u64,
     identifier: &str,
     execution: &mut Execution<'_>,
-) -> Result<(), Trouble> {
+) -> Result<(), StepError> {
     let method = probe.method();
-    let start_ns = execution.started.probes.take()?;
+    let start_ns = execution.state.probes.take()?;
     let window = prometheus::window_since(start_ns);
     let (rule, histogram) = probe.series();
-    let Some(times) = prometheus::by_rule(rule, histogram, &window)? else {
+    let Some(quantiles) = prometheus::query_recorded_quantiles(rule, histogram, &window)? else {
         let message = format!("Prometheus has no samples of {histogram} for the last {window}");
-        return Err(Trouble::Step(message));
+        return Err(StepError::Failed(message));
     };
-    prometheus::report_quantiles("prometheus_latency", &times, identifier, execution);
-    execution.document(method, &prometheus::perf_data(method, &times));
+    prometheus::report_quantiles("prometheus_latency", &quantiles, identifier, execution);
+    execution.report_document(method, &prometheus::perf_data(method, &quantiles));
     if threshold_ns > 0
-        && let Some(violation) = times.above(threshold_ns)
+        && let Some(violation) = quantiles.violation(threshold_ns)
     {
-        execution.problem("threshold-exceeded", violation);
+        execution.report_problem("threshold-exceeded", violation);
     }
     Ok(())
 }

@@ -9,51 +9,51 @@ mod windows;
 
 use kperf_sdk::benchmark::{prelude::*, prometheus::Sample};
 
-use self::{latency::Latency, queries::Queries, restarts::AllowedRestarts};
+use self::{latency::LatencyQuery, queries::GenericQueries, restarts::AllowedRestarts};
 use crate::cl2::decode::Fields;
 use crate::cl2::test::Test;
-use crate::execute::{Execution, Trouble};
+use crate::execute::{Execution, StepError};
 use crate::measurements::Call;
 
-pub(super) use latency::{by_rule, perf_data, report_quantiles};
+pub(super) use latency::{perf_data, query_recorded_quantiles, report_quantiles};
 
 #[derive(Clone, Debug)]
 pub enum Task {
     Start {
-        question: Question,
+        query: MeasurementQuery,
         is_enforced: bool,
     },
     Gather {
         method: String,
         /// For methods that take their parameters at `gather`.
-        question: Question,
+        query: MeasurementQuery,
         /// True if a failed threshold fails the test.
         is_enforced: bool,
     },
 }
 
 #[derive(Clone, Debug)]
-pub enum Question {
+pub enum MeasurementQuery {
     /// The queries are parameters of `start`, so this is `None` for `gather`.
-    Queries(Option<Queries>),
+    Queries(Option<GenericQueries>),
     Restarts(AllowedRestarts),
     Scheduler,
     /// The scheduler's peak one-minute throughput must be at least `min_throughput` pods per second.
     Throughput {
-        least: f64,
+        min_throughput: f64,
     },
-    Latency(Latency),
-    EndpointGroups(endpoint_groups::Limits),
+    Latency(LatencyQuery),
+    EndpointGroups(endpoint_groups::NegSlos),
     Windows,
 }
 
-pub(crate) struct Started {
-    question: Question,
+pub(crate) struct State {
+    query: MeasurementQuery,
     is_enforced: bool,
     start_ns: u64,
 }
 
-impl Question {
+impl MeasurementQuery {
     pub(super) const METHODS: [&str; 9] = [
         "ContainerRestarts",
         "GenericPrometheusQuery",
@@ -66,47 +66,53 @@ impl Question {
         "WindowsResourceUsagePrometheus",
     ];
 
-    fn read(method: &str, verb: &str, fields: &mut Fields<'_>) -> Result<Self, Failure> {
-        let question = match method {
-            "GenericPrometheusQuery" if verb == "gather" => Self::Queries(None),
-            "GenericPrometheusQuery" => Self::Queries(Some(Queries::read(fields)?)),
+    fn read(method: &str, action: &str, fields: &mut Fields<'_>) -> Result<Self, Failure> {
+        let query = match method {
+            "GenericPrometheusQuery" if action == "gather" => Self::Queries(None),
+            "GenericPrometheusQuery" => Self::Queries(Some(GenericQueries::read(fields)?)),
             "ContainerRestarts" => Self::Restarts(AllowedRestarts::read(fields)?),
             "PrometheusSchedulingMetrics" => Self::Scheduler,
             "SchedulingThroughputPrometheus" => Self::Throughput {
-                least: fields.positive_or_zero("threshold")?,
+                min_throughput: fields.non_negative("threshold")?,
             },
-            "NegLatency" => Self::EndpointGroups(endpoint_groups::Limits::read(fields)?),
+            "NegLatency" => Self::EndpointGroups(endpoint_groups::NegSlos::read(fields)?),
             "WindowsResourceUsagePrometheus" => Self::Windows,
-            _ => Self::Latency(Latency::read(method, fields)?),
+            _ => Self::Latency(LatencyQuery::read(method, fields)?),
         };
         // Fields that select a Prometheus server have no effect: the user configures the only server.
-        fields.ignore_rest();
-        Ok(question)
+        fields.ignore_remaining();
+        Ok(query)
     }
 
     /// Runs the queries and reports the results. Returns a message for each failed threshold, or `None` if nothing was
     /// measured.
-    fn ask(
+    fn evaluate(
         &self,
         method: &str,
         identifier: &str,
         window: &str,
         execution: &Execution<'_>,
-    ) -> Result<Option<Vec<String>>, Trouble> {
+    ) -> Result<Option<Vec<String>>, StepError> {
         Ok(match self {
-            Self::Queries(Some(queries)) => Some(queries.ask(window, execution)?),
+            Self::Queries(Some(queries)) => Some(queries.evaluate(window, execution)?),
             Self::Queries(None) => Some(Vec::new()),
-            Self::Restarts(allowed) => Some(allowed.ask(window, execution)?),
+            Self::Restarts(allowed) => Some(allowed.evaluate(window, execution)?),
             Self::Scheduler => {
-                let is_measured = scheduler::ask_scheduler(method, identifier, window, execution)?;
+                let is_measured =
+                    scheduler::gather_latencies(method, identifier, window, execution)?;
                 is_measured.then(Vec::new)
             }
-            Self::Throughput { least } => Some(scheduler::ask_throughput(
-                *least, identifier, window, execution,
+            Self::Throughput { min_throughput } => Some(scheduler::evaluate_throughput(
+                *min_throughput,
+                identifier,
+                window,
+                execution,
             )?),
-            Self::EndpointGroups(limits) => Some(limits.ask(window, execution)?),
+            Self::EndpointGroups(thresholds) => Some(thresholds.evaluate(window, execution)?),
             Self::Windows => Some(windows::report(execution).map(|()| Vec::new())?),
-            Self::Latency(latency) => Some(latency.ask(method, identifier, window, execution)?),
+            Self::Latency(latency) => {
+                Some(latency.evaluate(method, identifier, window, execution)?)
+            }
         })
     }
 }
@@ -114,22 +120,19 @@ impl Question {
 impl Task {
     pub(super) fn read(
         method: &str,
-        verb: &str,
+        action: &str,
         fields: &mut Fields<'_>,
     ) -> Result<Option<Self>, Failure> {
         let is_enforced = fields.boolean("enableViolations")?.unwrap_or(false)
             && (method != "ContainerRestarts" || fields.boolean("failureEnabled")?.unwrap_or(true))
             // ClusterLoader2 has no threshold for this method, so a failed threshold is only a warning.
             && method != "MetricsServerPrometheus";
-        let question = Question::read(method, verb, fields)?;
-        Ok(match verb {
-            "start" | "reset" => Some(Self::Start {
-                question,
-                is_enforced,
-            }),
+        let query = MeasurementQuery::read(method, action, fields)?;
+        Ok(match action {
+            "start" | "reset" => Some(Self::Start { query, is_enforced }),
             "gather" => Some(Self::Gather {
                 method: method.to_owned(),
-                question,
+                query,
                 is_enforced,
             }),
             _ => None,
@@ -140,48 +143,46 @@ impl Task {
         &self,
         identifier: &str,
         execution: &mut Execution<'_>,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), StepError> {
         // The user was warned before the run.
         if !execution.has_prometheus()? {
-            execution.is_left_out = true;
+            execution.is_skipped = true;
             return Ok(());
         }
         match self {
-            Self::Start {
-                question,
-                is_enforced,
-            } => {
-                if matches!(question, Question::Latency(latency) if latency.lacks_threshold()) {
-                    return Err(Trouble::Step(
+            Self::Start { query, is_enforced } => {
+                if matches!(query, MeasurementQuery::Latency(latency) if latency.lacks_threshold())
+                {
+                    return Err(StepError::Failed(
                         "`start` requires a threshold parameter".to_owned(),
                     ));
                 }
-                let started = Started {
-                    question: question.clone(),
+                let state = State {
+                    query: query.clone(),
                     is_enforced: *is_enforced,
                     start_ns: run::now_ns(),
                 };
-                execution.started.prometheus.keep(started);
+                execution.state.prometheus.set(state);
                 Ok(())
             }
             Self::Gather {
                 method,
-                question,
+                query,
                 is_enforced,
             } => {
-                let started = execution.started.prometheus.get()?;
-                let (question, is_enforced) = match question {
-                    Question::Queries(None) => (&started.question, *is_enforced),
-                    Question::Latency(latency) if latency.is_set_by_start() => {
-                        (&started.question, *is_enforced && started.is_enforced)
+                let state = execution.state.prometheus.get()?;
+                let (query, is_enforced) = match query {
+                    MeasurementQuery::Queries(None) => (&state.query, *is_enforced),
+                    MeasurementQuery::Latency(latency) if latency.is_configured_at_start() => {
+                        (&state.query, *is_enforced && state.is_enforced)
                     }
-                    question => (question, *is_enforced),
+                    query => (query, *is_enforced),
                 };
-                let window = window_since(started.start_ns);
-                let violations = question.ask(method, identifier, &window, execution)?;
-                execution.is_left_out = violations.is_none();
+                let window = window_since(state.start_ns);
+                let violations = query.evaluate(method, identifier, &window, execution)?;
+                execution.is_skipped = violations.is_none();
                 for violation in violations.into_iter().flatten() {
-                    execution.judged("threshold-exceeded", violation, is_enforced);
+                    execution.report_violation("threshold-exceeded", violation, is_enforced);
                 }
                 Ok(())
             }
@@ -193,13 +194,14 @@ impl Execution<'_> {
     /// True if the user configured a Prometheus server.
     pub(super) fn has_prometheus(&self) -> Result<bool, Failure> {
         match self.shared.has_prometheus.get() {
-            Some(is_named) => Ok(*is_named),
-            None => is_named().map(|named| *self.shared.has_prometheus.get_or_init(|| named)),
+            Some(cached) => Ok(*cached),
+            None => is_prometheus_configured()
+                .map(|configured| *self.shared.has_prometheus.get_or_init(|| configured)),
         }
     }
 }
 
-fn is_named() -> Result<bool, Failure> {
+fn is_prometheus_configured() -> Result<bool, Failure> {
     match prometheus::query("vector(1)") {
         Err(failure) if failure.code == "not-found" => Ok(false),
         Err(failure) if failure.code == "interrupted" => Err(failure),
@@ -209,23 +211,23 @@ fn is_named() -> Result<bool, Failure> {
 }
 
 /// Warns before the test about measurements that are skipped or differ without Prometheus.
-pub(crate) fn note_missing(test: &Test) -> Result<(), Failure> {
-    let mut asked: Vec<String> = test
+pub(crate) fn warn_if_not_configured(test: &Test) -> Result<(), Failure> {
+    let mut dependent: Vec<String> = test
         .calls()
-        .filter(|call| call.task.needs_prometheus() && matches!(&*call.verb, "start" | "reset"))
+        .filter(|call| call.task.needs_prometheus() && matches!(&*call.action, "start" | "reset"))
         .map(|call| format!("{} {}", call.method, call.identifier))
         .collect();
-    asked.dedup();
-    let mut otherwise: Vec<&str> = test.calls().filter_map(Call::otherwise).collect();
-    otherwise.sort_unstable();
-    otherwise.dedup();
-    let needs_answers = !otherwise.is_empty() || !asked.is_empty();
-    if needs_answers && !is_named()? {
-        for one in otherwise {
-            findings::warning("measured-otherwise", one);
+    dependent.dedup();
+    let mut fallback_notes: Vec<&str> = test.calls().filter_map(Call::fallback_note).collect();
+    fallback_notes.sort_unstable();
+    fallback_notes.dedup();
+    let uses_prometheus = !fallback_notes.is_empty() || !dependent.is_empty();
+    if uses_prometheus && !is_prometheus_configured()? {
+        for note in fallback_notes {
+            findings::warning("measured-otherwise", note);
         }
-        for one in asked {
-            let message = format!("{one} requires Prometheus; set --prometheus URL");
+        for measurement in dependent {
+            let message = format!("{measurement} requires Prometheus; set --prometheus URL");
             findings::warning("not-measured", &message);
         }
     }
@@ -233,16 +235,16 @@ pub(crate) fn note_missing(test: &Test) -> Result<(), Failure> {
 }
 
 /// ClusterLoader2 passes a measurement for which Prometheus has no data, so this is only a warning.
-fn warn_without_data(summary: &str) {
+fn warn_no_data(summary: &str) {
     let message = format!("{summary} is not measured: Prometheus has no data for it");
     findings::warning("not-measured", &message);
 }
 
 /// Runs an instant query. A Prometheus error fails the step, but the run continues.
-pub(super) fn ask(expression: &str) -> Result<Vec<Sample>, Trouble> {
+pub(super) fn run_query(expression: &str) -> Result<Vec<Sample>, StepError> {
     prometheus::query(expression).map_err(|failure| match &*failure.code {
-        "interrupted" => Trouble::Run(failure),
-        _ => Trouble::Step(failure.message),
+        "interrupted" => StepError::Abort(failure),
+        _ => StepError::Failed(failure.message),
     })
 }
 
@@ -254,8 +256,8 @@ pub(super) fn window_since(start_ns: u64) -> String {
 }
 
 /// Returns the value of a label, or an empty string if the sample has no such label.
-pub(super) fn value_of(sample: &Sample, label: &str) -> String {
+pub(super) fn label_value(sample: &Sample, label: &str) -> String {
     let mut labels = sample.labels.iter();
-    let found = labels.find(|known| known.key == label);
+    let found = labels.find(|candidate| candidate.key == label);
     found.map(|label| label.value.clone()).unwrap_or_default()
 }

@@ -11,10 +11,10 @@ use kperf_sdk::benchmark::{
 use self::states::{CAPTURES, PodStates};
 use super::{MINUTE, Selector};
 use crate::cl2::decode::Fields;
-use crate::execute::{Execution, Followed, Left, Trouble};
+use crate::execute::{Execution, StepError, TrackerSet, WaitProgress};
 
 #[derive(Clone, Debug)]
-pub struct Wanted {
+pub struct WaitParams {
     selector: Selector,
     /// Exact number of pods that must be running and ready.
     desired: u32,
@@ -23,7 +23,7 @@ pub struct Wanted {
     is_fatal: bool,
 }
 
-impl Wanted {
+impl WaitParams {
     pub(super) fn read(fields: &mut Fields<'_>) -> Result<Self, Failure> {
         // `refreshInterval` has no effect because the pods are watched, not polled.
         fields.take("refreshInterval");
@@ -35,37 +35,45 @@ impl Wanted {
         })
     }
 
-    pub(super) async fn wait(&self, execution: &mut Execution<'_>) -> Result<(), Trouble> {
-        let pods = Followed::start(&self.selector, &execution.shared.namespaces, |scope| {
-            let options = Followed::present("WaitForRunningPods", Kind::new("v1", "Pod"), scope)
-                .milestone(
-                    Milestone::new("ready")
-                        .when(Check::equals("/status/phase", "Running"))
-                        .when(Check::condition("Ready")),
-                );
+    pub(super) async fn wait(&self, execution: &mut Execution<'_>) -> Result<(), StepError> {
+        let pods = TrackerSet::start(&self.selector, &execution.shared.namespaces, |scope| {
+            let options = TrackerSet::options_with_deletion(
+                "WaitForRunningPods",
+                Kind::new("v1", "Pod"),
+                scope,
+            )
+            .milestone(
+                Milestone::new("ready")
+                    .when(Check::equals("/status/phase", "Running"))
+                    .when(Check::condition("Ready")),
+            );
             CAPTURES.into_iter().fold(options, TrackerOptions::capture)
         })?;
-        let all = self.desired.into();
-        let waited = execution
+        let total = self.desired.into();
+        let result = execution
             .wait(self.timeout_ns, |is_last| {
                 let done = pods.reached("ready");
                 // Read the pods only once enough of them may be ready.
-                if done < all && !is_last {
-                    let why = String::new();
-                    return Ok(Some(Left { done, all, why }));
+                if done < total && !is_last {
+                    let reason = String::new();
+                    return Ok(Some(WaitProgress {
+                        done,
+                        total,
+                        reason,
+                    }));
                 }
                 let mut states = PodStates::default();
                 pods.for_each_present(|pod| states.add(pod));
-                Ok((!states.are_exactly(self.desired)).then(|| Left {
+                Ok((!states.are_exactly(self.desired)).then(|| WaitProgress {
                     done,
-                    all,
-                    why: format!("pods: {}", states.describe(self.desired)),
+                    total,
+                    reason: format!("pods: {}", states.describe(self.desired)),
                 }))
             })
             .await;
-        match waited {
-            Err(Trouble::Step(message)) if self.is_fatal => Err(Trouble::Fatal(message)),
-            waited => waited,
+        match result {
+            Err(StepError::Failed(message)) if self.is_fatal => Err(StepError::Fatal(message)),
+            other => other,
         }
     }
 }

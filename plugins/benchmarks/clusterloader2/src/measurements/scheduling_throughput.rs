@@ -5,7 +5,7 @@ use workload::label;
 
 use super::{SEC, Selector};
 use crate::cl2::decode::Fields;
-use crate::execute::{self, Execution, Trouble};
+use crate::execute::{self, Execution, StepError};
 use crate::summaries::SchedulingThroughput;
 
 #[derive(Clone, Debug)]
@@ -19,20 +19,20 @@ pub enum Task {
     Gather { threshold: f64, is_enforced: bool },
 }
 
-pub(crate) struct Followed {
-    pods: execute::Followed,
+pub(crate) struct State {
+    pods: execute::TrackerSet,
     start_ns: u64,
     interval_ns: u64,
 }
 
 impl Task {
-    pub(super) fn read(verb: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
+    pub(super) fn read(action: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
         let selector = Selector::read(fields)?;
         // ClusterLoader2 misspells this key.
         let interval_ns = fields.duration_ns("measurmentInterval")?;
-        let threshold = fields.positive_or_zero("threshold")?;
+        let threshold = fields.non_negative("threshold")?;
         let is_enforced = fields.boolean("enableViolations")?.unwrap_or(true);
-        Ok(match verb {
+        Ok(match action {
             "start" => Some(Self::Start {
                 selector,
                 interval_ns: interval_ns.unwrap_or(5 * SEC).max(SEC / 10),
@@ -49,7 +49,7 @@ impl Task {
         &self,
         identifier: &str,
         execution: &mut Execution<'_>,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), StepError> {
         match self {
             Self::Start {
                 selector,
@@ -65,9 +65,9 @@ impl Task {
                         )
                         .milestone(Milestone::new("deleted").on_deletion())
                 };
-                execution.started.scheduling_throughput.start(|| {
-                    Ok(Followed {
-                        pods: execute::Followed::start(selector, namespaces, options)?,
+                execution.state.scheduling_throughput.start(|| {
+                    Ok(State {
+                        pods: execute::TrackerSet::start(selector, namespaces, options)?,
                         start_ns: run::now_ns(),
                         interval_ns: *interval_ns,
                     })
@@ -86,17 +86,17 @@ fn gather(
     threshold: f64,
     is_enforced: bool,
     execution: &mut Execution<'_>,
-) -> Result<(), Trouble> {
-    let followed = execution.started.scheduling_throughput.take()?;
-    let since_start = |ns: u64| ns.saturating_sub(followed.start_ns);
-    let (length_ns, waited_ns) = (
+) -> Result<(), StepError> {
+    let state = execution.state.scheduling_throughput.take()?;
+    let since_start = |ns: u64| ns.saturating_sub(state.start_ns);
+    let (duration_ns, wait_end_ns) = (
         since_start(run::now_ns()),
-        since_start(execution.shared.waited_ns.get()),
+        since_start(execution.shared.last_wait_end_ns.get()),
     );
-    followed.pods.catch_up("schedule")?;
-    followed.pods.stop();
+    state.pods.catch_up("schedule")?;
+    state.pods.stop();
     let mut changes = Vec::new();
-    followed.pods.for_each(|pod| {
+    state.pods.for_each(|pod| {
         let mut times = pod.stamps.iter().map(|stamp| stamp.received_ns);
         let Some(scheduled_ns) = times.next().filter(|ns| *ns > 0) else {
             return;
@@ -105,8 +105,8 @@ fn gather(
         let ended_ns = times.filter(|ns| *ns > 0).min();
         changes.extend(ended_ns.map(|ns| (since_start(ns.max(scheduled_ns)), -1)));
     });
-    let rates = rates(&changes, length_ns, waited_ns, followed.interval_ns);
-    if rates.len() as u64 > length_ns / followed.interval_ns {
+    let rates = interval_rates(&changes, duration_ns, wait_end_ns, state.interval_ns);
+    if rates.len() as u64 > duration_ns / state.interval_ns {
         let message = format!(
             "{identifier}: the incomplete last interval is counted as a full interval because a wait ended in it; \
              ClusterLoader2 waits longer and would have completed it"
@@ -119,7 +119,7 @@ fn gather(
         perc99: nearest_rank(&rates, 99),
         max: nearest_rank(&rates, 100),
     };
-    execution.document("SchedulingThroughput", &summary);
+    execution.report_document("SchedulingThroughput", &summary);
     for (name, value) in [
         ("perc50", summary.perc50),
         ("perc90", summary.perc90),
@@ -143,7 +143,7 @@ fn gather(
             "peak scheduling throughput is {} pods/s, which is below the threshold of {threshold}",
             summary.max
         );
-        execution.judged("threshold-missed", message, is_enforced);
+        execution.report_violation("threshold-missed", message, is_enforced);
     }
     Ok(())
 }
@@ -153,15 +153,20 @@ fn gather(
 ///
 /// ClusterLoader2's waits last up to 5 s longer than this plugin's, which lets it complete another interval. The
 /// incomplete last interval therefore counts if a wait ended in it, at `wait_end_ns`, and pods were added.
-fn rates(changes: &[(u64, i32)], length_ns: u64, waited_ns: u64, interval_ns: u64) -> Vec<f64> {
-    let whole = length_ns / interval_ns;
-    let mut counts = vec![0; whole as usize + 1];
+fn interval_rates(
+    changes: &[(u64, i32)],
+    duration_ns: u64,
+    wait_end_ns: u64,
+    interval_ns: u64,
+) -> Vec<f64> {
+    let complete_intervals = duration_ns / interval_ns;
+    let mut counts = vec![0; complete_intervals as usize + 1];
     for (at_ns, change) in changes {
         if let Some(count) = counts.get_mut((at_ns / interval_ns) as usize) {
             *count += change;
         }
     }
-    counts.pop_if(|last| *last <= 0 || waited_ns <= whole * interval_ns);
+    counts.pop_if(|last| *last <= 0 || wait_end_ns <= complete_intervals * interval_ns);
     let seconds = interval_ns as f64 / 1e9;
     let mut rates: Vec<f64> = counts
         .iter()
@@ -182,10 +187,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pods_are_counted_by_interval_from_the_start_on() {
-        let rates = |changes: &[(u64, i32)], length, waited| {
-            let changes: Vec<_> = changes.iter().map(|(at, by)| (at * SEC, *by)).collect();
-            rates(&changes, length * SEC, waited * SEC, 5 * SEC)
+    fn computes_scheduling_throughput_per_interval() {
+        let rates = |changes: &[(u64, i32)], duration, wait_end| {
+            let changes: Vec<_> = changes
+                .iter()
+                .map(|(second, delta)| (second * SEC, *delta))
+                .collect();
+            interval_rates(&changes, duration * SEC, wait_end * SEC, 5 * SEC)
         };
         let changes = [(0, 5), (6, 20), (8, -20), (11, -5), (16, 10)];
         assert_eq!(rates(&changes, 17, 0), [-1.0, 0.0, 1.0]);

@@ -1,14 +1,14 @@
 //! `ServiceCreationLatency`: the time until services and ingresses get an address, become reachable, and are deleted.
 
-mod callers;
+mod prober;
 
 use kperf_sdk::benchmark::prelude::*;
 use workload::tracked::capture;
 
-use self::callers::Callers;
-use super::{MINUTE, Selector, times};
+use self::prober::ServiceProber;
+use super::{MINUTE, Selector, latencies};
 use crate::cl2::decode::Fields;
-use crate::execute::{self, Execution, Left, Trouble};
+use crate::execute::{self, Execution, StepError, WaitProgress};
 
 /// Indices of the milestones, followed by the index of the first successful probe.
 const CREATE: usize = 0;
@@ -37,7 +37,7 @@ const TRANSITIONS: [(&str, usize, usize); 4] = [
 pub enum Task {
     Start {
         selector: Selector,
-        has_ingresses: bool,
+        include_ingresses: bool,
         timeout_ns: u64,
     },
     /// Wait until all services are reachable.
@@ -48,22 +48,22 @@ pub enum Task {
 }
 
 /// Tracks Services and, if requested, Ingresses.
-pub(crate) struct Followed {
-    services: execute::Followed,
-    ingresses: Option<execute::Followed>,
+pub(crate) struct ServiceTracker {
+    services: execute::TrackerSet,
+    ingresses: Option<execute::TrackerSet>,
     /// `None` if commands cannot be executed in the cluster's pods.
-    callers: Option<Callers>,
+    prober: Option<ServiceProber>,
     timeout_ns: u64,
 }
 
 impl Task {
-    pub(super) fn read(verb: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
+    pub(super) fn read(action: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
         let start = Self::Start {
             selector: Selector::read(fields)?,
-            has_ingresses: fields.boolean("checkIngress")?.unwrap_or(false),
+            include_ingresses: fields.boolean("checkIngress")?.unwrap_or(false),
             timeout_ns: fields.duration_ns("waitTimeout")?.unwrap_or(10 * MINUTE),
         };
-        Ok(match verb {
+        Ok(match action {
             "start" => Some(start),
             "waitForReady" => Some(Self::WaitForReady),
             "waitForDeletion" => Some(Self::WaitForDeletion),
@@ -76,24 +76,24 @@ impl Task {
         &self,
         identifier: &str,
         execution: &mut Execution<'_>,
-    ) -> Result<(), Trouble> {
-        let wanted = match self {
+    ) -> Result<(), StepError> {
+        let milestone = match self {
             Self::Start {
                 selector,
-                has_ingresses,
+                include_ingresses,
                 timeout_ns,
             } => {
                 let shared = execution.shared;
-                let follow = |kind: Kind| {
-                    let options = |scope| options(identifier, kind.clone(), scope);
-                    execute::Followed::start(selector, &shared.namespaces, options)
+                let track = |kind: Kind| {
+                    let options = |scope| tracker_options(identifier, kind.clone(), scope);
+                    execute::TrackerSet::start(selector, &shared.namespaces, options)
                 };
                 let ingresses = Kind::new("networking.k8s.io/v1", "Ingress");
-                return execution.started.services.start(|| {
-                    Ok(Followed {
-                        callers: start_callers(&shared.test.image_registry)?,
-                        services: follow(Kind::new("v1", "Service"))?,
-                        ingresses: has_ingresses.then(|| follow(ingresses)).transpose()?,
+                return execution.state.services.start(|| {
+                    Ok(ServiceTracker {
+                        prober: start_prober(&shared.test.image_registry)?,
+                        services: track(Kind::new("v1", "Service"))?,
+                        ingresses: include_ingresses.then(|| track(ingresses)).transpose()?,
                         timeout_ns: *timeout_ns,
                     })
                 });
@@ -102,17 +102,17 @@ impl Task {
             Self::WaitForDeletion => GONE,
             Self::Gather => return gather(identifier, execution),
         };
-        let mut followed = execution.started.services.take()?;
-        let timeout_ns = followed.timeout_ns;
-        let waited = execution.wait(timeout_ns, |_| Ok(followed.left(wanted)));
-        let waited = waited.await;
-        execution.started.services.keep(followed);
-        waited
+        let mut tracker = execution.state.services.take()?;
+        let timeout_ns = tracker.timeout_ns;
+        let wait = execution.wait(timeout_ns, |_| Ok(tracker.poll_progress(milestone)));
+        let result = wait.await;
+        execution.state.services.set(tracker);
+        result
     }
 }
 
-fn start_callers(registry: &str) -> Result<Option<Callers>, Failure> {
-    match Callers::start(registry) {
+fn start_prober(registry: &str) -> Result<Option<ServiceProber>, Failure> {
+    match ServiceProber::start(registry) {
         Err(failure) if failure.code != "interrupted" => {
             let message = format!(
                 "ServiceCreationLatency is not measured beyond the assignment of load balancer addresses, because exec in the probe pods failed: {}",
@@ -125,30 +125,30 @@ fn start_callers(registry: &str) -> Result<Option<Callers>, Failure> {
     }
 }
 
-impl Followed {
+impl ServiceTracker {
     /// Calls `visit` with each object and ClusterLoader2's name for its type.
-    fn for_each(&self, mut each: impl FnMut(&'static str, &Tracked)) {
+    fn for_each(&self, mut visit: impl FnMut(&'static str, &Tracked)) {
         self.services.for_each(|service| {
-            let of = capture(service, TYPE);
-            let of = of.as_str().unwrap_or_default();
+            let spec_type = capture(service, TYPE);
+            let spec_type = spec_type.as_str().unwrap_or_default();
             if let Some(service_type) = TYPES
                 .iter()
-                .find(|service_type| service_type.eq_ignore_ascii_case(of))
+                .find(|service_type| service_type.eq_ignore_ascii_case(spec_type))
             {
-                each(service_type, service);
+                visit(service_type, service);
             }
         });
         if let Some(ingresses) = &self.ingresses {
-            ingresses.for_each(|ingress| each("ingress", ingress));
+            ingresses.for_each(|ingress| visit("ingress", ingress));
         }
     }
 
     /// Probes the services that have an address and have not responded yet, the most overdue first.
-    pub(super) fn call_due_services(&mut self) {
-        let Some(mut callers) = self.callers.take_if(Callers::is_time) else {
+    pub(super) fn probe_due_services(&mut self) {
+        let Some(mut prober) = self.prober.take_if(ServiceProber::start_poll_if_due) else {
             return;
         };
-        callers.take_replies();
+        prober.collect_results();
         let (mut due, now_ns) = (Vec::new(), run::now_ns());
         self.for_each(|service_type, object| {
             let is_reached = |index: usize| {
@@ -157,7 +157,7 @@ impl Followed {
                     .get(index)
                     .is_some_and(|stamp| stamp.received_ns > 0)
             };
-            if let Some(due_ns) = callers.due_ns(&object.uid).filter(|ns| *ns <= now_ns)
+            if let Some(due_ns) = prober.due_ns(&object.uid).filter(|ns| *ns <= now_ns)
                 && (is_reached(ASSIGNED) || !is_assigned_later(service_type))
                 && !is_reached(GONE)
             {
@@ -166,54 +166,63 @@ impl Followed {
         });
         due.sort_by_key(|(due_ns, ..)| *due_ns);
         for (_, service_type, object) in due {
-            callers.call(&object.uid, |node| addresses(service_type, &object, node));
+            prober.probe(&object.uid, |node| addresses(service_type, &object, node));
         }
-        self.callers = Some(callers);
+        self.prober = Some(prober);
     }
 
     /// Returns the timestamps of each object of a type. A timestamp is 0 if the milestone was not reached.
-    fn moments(&self, of: &str, ns: fn(&Stamp) -> u64) -> Vec<Vec<u64>> {
-        let mut all = Vec::new();
+    fn timestamps(&self, wanted_type: &str, to_ns: fn(&Stamp) -> u64) -> Vec<Vec<u64>> {
+        let mut timestamps = Vec::new();
         self.for_each(|service_type, object| {
-            if service_type == of && (self.callers.is_some() || is_assigned_later(service_type)) {
-                let callers = self.callers.as_ref();
-                let available = callers.and_then(|callers| callers.available_ns.get(&object.uid));
-                let stamps = object.stamps.iter().map(ns);
-                all.push(stamps.chain([available.copied().unwrap_or(0)]).collect());
+            if service_type == wanted_type
+                && (self.prober.is_some() || is_assigned_later(service_type))
+            {
+                let prober = self.prober.as_ref();
+                let available = prober.and_then(|prober| prober.available_ns.get(&object.uid));
+                let stamps = object.stamps.iter().map(to_ns);
+                timestamps.push(stamps.chain([available.copied().unwrap_or(0)]).collect());
             }
         });
-        all
+        timestamps
     }
 
-    fn left(&mut self, wanted: usize) -> Option<Left> {
-        self.call_due_services();
-        let (wanted, in_words) = match (wanted, &self.callers) {
-            (AVAILABLE, Some(callers)) => (AVAILABLE, format!("are reachable; {}", callers.why)),
+    fn poll_progress(&mut self, milestone: usize) -> Option<WaitProgress> {
+        self.probe_due_services();
+        let (milestone, description) = match (milestone, &self.prober) {
+            (AVAILABLE, Some(prober)) => {
+                (AVAILABLE, format!("are reachable; {}", prober.last_error))
+            }
             (AVAILABLE, None) => (ASSIGNED, "have an address".to_owned()),
-            _ => (wanted, "are deleted".to_owned()),
+            _ => (milestone, "are deleted".to_owned()),
         };
-        let all = TYPES.map(|service_type| self.moments(service_type, |stamp| stamp.received_ns));
-        let all = all.concat();
+        let services =
+            TYPES.map(|service_type| self.timestamps(service_type, |stamp| stamp.received_ns));
+        let services = services.concat();
         // A deleted object no longer needs an address.
-        let done = all.iter();
-        let done = done.filter(|moments| is_reached(moments, wanted) || is_reached(moments, GONE));
-        let (done, all) = (done.count() as u64, all.len() as u64);
-        (done < all).then(|| Left {
+        let done = services.iter();
+        let done = done
+            .filter(|timestamps| is_reached(timestamps, milestone) || is_reached(timestamps, GONE));
+        let (done, total) = (done.count() as u64, services.len() as u64);
+        (done < total).then(|| WaitProgress {
             done,
-            all,
-            why: format!("{done} of {all} services {in_words}"),
+            total,
+            reason: format!("{done} of {total} services {description}"),
         })
     }
 }
 
-fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), Trouble> {
-    let mut followed = execution.started.services.take()?;
-    followed.callers.iter_mut().for_each(Callers::take_replies);
-    let mut is_any = false;
+fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepError> {
+    let mut tracker = execution.state.services.take()?;
+    tracker
+        .prober
+        .iter_mut()
+        .for_each(ServiceProber::collect_results);
+    let mut has_services = false;
     for service_type in TYPES {
-        let exact = followed.moments(service_type, times::exact);
-        let all = followed.moments(service_type, |stamp| stamp.received_ns);
-        is_any |= !all.is_empty();
+        let exact = tracker.timestamps(service_type, latencies::exact_receive_ns);
+        let received = tracker.timestamps(service_type, |stamp| stamp.received_ns);
+        has_services |= !received.is_empty();
         let count = if is_assigned_later(service_type) {
             4
         } else {
@@ -221,26 +230,29 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), Trouble
         };
         for (name, from, to) in TRANSITIONS.into_iter().take(count) {
             // If services are probed, ClusterLoader2's file has all entries, including empty entries.
-            if followed.callers.is_none() && (to == AVAILABLE || all.is_empty()) {
+            if tracker.prober.is_none() && (to == AVAILABLE || received.is_empty()) {
                 continue;
             }
-            let labels = execution.labels_of("ServiceCreationLatency", identifier);
-            let times = times::between(&exact, from, to);
+            let labels = execution.distribution_labels("ServiceCreationLatency", identifier);
+            let times = latencies::from_receive_times(&exact, from, to);
             // Objects that never reached the first milestone, such as objects that are never deleted, do not count as
             // missing.
-            let begun = all.iter().filter(|stamps| is_reached(stamps, from)).count();
-            let missing = begun - times.len();
-            workload::report_times(&format!("{name}_{service_type}"), &labels, &times, missing);
+            let started = received
+                .iter()
+                .filter(|stamps| is_reached(stamps, from))
+                .count();
+            let missing = started - times.len();
+            workload::report_latencies(&format!("{name}_{service_type}"), &labels, &times, missing);
         }
     }
-    if !is_any {
+    if !has_services {
         let message = format!("{identifier} is not measured: no load balancers found");
         findings::warning("no-load-balancers", &message);
     }
     Ok(())
 }
 
-fn options(identifier: &str, kind: Kind, scope: Scope) -> TrackerOptions {
+fn tracker_options(identifier: &str, kind: Kind, scope: Scope) -> TrackerOptions {
     // In the order of `CREATE` and the other indices.
     TrackerOptions::new(identifier, kind, scope)
         .milestone(Milestone::new("create"))
@@ -255,9 +267,19 @@ fn options(identifier: &str, kind: Kind, scope: Scope) -> TrackerOptions {
 
 /// Returns the `host:port` addresses to probe, using the first port. `node` is the host for a NodePort.
 fn addresses(service_type: &str, object: &Tracked, node: &str) -> Vec<String> {
-    let list = |at| capture(object, at).as_array().cloned().unwrap_or_default();
+    let list = |index| {
+        capture(object, index)
+            .as_array()
+            .cloned()
+            .unwrap_or_default()
+    };
     let port = |key: &str| capture(object, FIRST_PORT).get(key).and_then(Value::as_u64);
-    let host = |one: Value| one.get("ip").or_else(|| one.get("hostname")).cloned();
+    let host = |ingress: Value| {
+        ingress
+            .get("ip")
+            .or_else(|| ingress.get("hostname"))
+            .cloned()
+    };
     let (hosts, port) = match service_type {
         "clusterip" => (list(CLUSTER_IPS), port("port")),
         "nodeport" => (vec![node.into()], port("nodePort")),
@@ -279,6 +301,6 @@ fn is_assigned_later(service_type: &str) -> bool {
     matches!(service_type, "loadbalancer" | "ingress")
 }
 
-fn is_reached(stamps: &[u64], at: usize) -> bool {
-    stamps.get(at).is_some_and(|ns| *ns > 0)
+fn is_reached(stamps: &[u64], index: usize) -> bool {
+    stamps.get(index).is_some_and(|ns| *ns > 0)
 }

@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use kperf_sdk::benchmark::prelude::*;
 
 use super::{
-    control_plane::{Scheduling, report_metrics},
+    control_plane::{SchedulingState, report_metrics},
     ooms,
-    usage::{Kubelets, Usage},
+    usage::{KubeletScraper, UsageConfig},
 };
 use crate::cl2::decode::{Fields, invalid};
-use crate::execute::{Execution, Trouble};
+use crate::execute::{Execution, StepError};
 use crate::summaries::{SystemContainer, SystemPod, SystemPodMetrics};
 
 #[derive(Clone, Debug)]
@@ -20,7 +20,7 @@ pub enum Task {
         counts_restarts: bool,
         tracks_ooms: bool,
         /// `None` if CPU and memory are not measured.
-        usage: Option<Usage>,
+        usage: Option<UsageConfig>,
         has_scheduler: bool,
     },
     Pause,
@@ -28,9 +28,9 @@ pub enum Task {
     Gather {
         /// `None` if the test config does not enable restart counting.
         limits: Option<RestartLimits>,
-        ooms: Option<ooms::Allowed>,
+        ooms: Option<ooms::OomPolicy>,
         /// True if `MetricsForE2E` includes kubelet metrics.
-        has_kubelets: bool,
+        include_kubelets: bool,
     },
 }
 
@@ -45,22 +45,22 @@ pub struct RestartLimits {
 }
 
 /// Restart counts by pod and container.
-pub(crate) type Restarts = BTreeMap<(String, String), u64>;
+pub(crate) type RestartCounts = BTreeMap<(String, String), u64>;
 
 #[derive(Default)]
-pub(crate) struct Started {
-    usage: Option<(Usage, Kubelets)>,
+pub(crate) struct State {
+    usage: Option<(UsageConfig, KubeletScraper)>,
     /// `None` unless the method is `TestMetrics`.
-    scheduling: Option<Scheduling>,
+    scheduling: Option<SchedulingState>,
     /// `None` if restarts are not counted.
-    restarts: Option<Restarts>,
-    ooms: Option<ooms::Started>,
+    restarts: Option<RestartCounts>,
+    ooms: Option<ooms::OomTracker>,
 }
 
 impl Task {
     pub(super) fn read(
         method: &str,
-        verb: &str,
+        action: &str,
         fields: &mut Fields<'_>,
     ) -> Result<Option<Self>, Failure> {
         let counts_restarts = matches!(method, "SystemPodMetrics" | "TestMetrics")
@@ -70,16 +70,16 @@ impl Task {
             false => None,
         };
         let ooms = match method {
-            "ClusterOOMsTracker" | "TestMetrics" => ooms::Allowed::read(fields)?,
+            "ClusterOOMsTracker" | "TestMetrics" => ooms::OomPolicy::read(fields)?,
             _ => None,
         };
         let usage = match method {
-            "ResourceUsageSummary" | "TestMetrics" => Some(Usage::read(fields)?),
+            "ResourceUsageSummary" | "TestMetrics" => Some(UsageConfig::read(fields)?),
             _ => None,
         };
-        let has_kubelets = fields.boolean("gatherKubeletsMetrics")?.unwrap_or(false);
-        fields.ignore_rest();
-        Ok(match (verb, method) {
+        let include_kubelets = fields.boolean("gatherKubeletsMetrics")?.unwrap_or(false);
+        fields.ignore_remaining();
+        Ok(match (action, method) {
             ("start", _) => Some(Self::Start {
                 counts_restarts,
                 tracks_ooms: ooms.is_some(),
@@ -95,7 +95,7 @@ impl Task {
             ("gather", _) => Some(Self::Gather {
                 limits,
                 ooms,
-                has_kubelets,
+                include_kubelets,
             }),
             _ => None,
         })
@@ -105,100 +105,102 @@ impl Task {
         &self,
         identifier: &str,
         execution: &mut Execution<'_>,
-    ) -> Result<(), Trouble> {
-        let kept = &mut execution.started.system_pods;
+    ) -> Result<(), StepError> {
+        let slot = &mut execution.state.system_pods;
         match self {
             Self::Start {
                 counts_restarts,
                 tracks_ooms,
                 usage,
                 has_scheduler,
-            } => kept.start(|| {
-                let mut started = Started {
+            } => slot.start(|| {
+                let mut state = State {
                     usage: usage.as_ref().map(|usage| (usage.clone(), usage.start())),
-                    scheduling: has_scheduler.then(Scheduling::start),
-                    ..Started::default()
+                    scheduling: has_scheduler.then(SchedulingState::start),
+                    ..State::default()
                 };
                 if *counts_restarts {
-                    started.restarts = Some(restarts(&pods()?));
+                    state.restarts = Some(restart_counts(&list_system_pods()?));
                 }
                 if *tracks_ooms {
-                    started.ooms = Some(ooms::Started::now(execution.shared.context)?);
+                    state.ooms = Some(ooms::OomTracker::start(execution.shared.context)?);
                 }
-                Ok(started)
+                Ok(state)
             }),
             Self::Pause => Ok(()),
             // Restarts during the pause do not count.
             Self::Resume => {
-                if let Some(Started {
+                if let Some(State {
                     restarts: Some(before),
                     ..
-                }) = kept.get_mut()
+                }) = slot.get_mut()
                 {
-                    *before = restarts(&pods()?);
+                    *before = restart_counts(&list_system_pods()?);
                 }
                 Ok(())
             }
             Self::Gather {
                 limits,
                 ooms,
-                has_kubelets,
+                include_kubelets,
             } => {
-                let mut started = match kept.take() {
-                    Err(trouble) if limits.is_some() || ooms.is_some() => return Err(trouble),
-                    started => started.unwrap_or_default(),
+                let mut state = match slot.take() {
+                    Err(error) if limits.is_some() || ooms.is_some() => return Err(error),
+                    state => state.unwrap_or_default(),
                 };
-                let is_measured = gather_usage(identifier, started.usage.take(), execution)?;
-                execution.is_left_out = !is_measured && started.scheduling.is_none();
-                if let Some(scheduling) = &started.scheduling {
+                let is_measured = gather_usage(identifier, state.usage.take(), execution)?;
+                execution.is_skipped = !is_measured && state.scheduling.is_none();
+                if let Some(scheduling) = &state.scheduling {
                     scheduling.gather(identifier, execution)?;
-                    report_metrics(*has_kubelets, identifier, execution)?;
+                    report_metrics(*include_kubelets, identifier, execution)?;
                 }
-                gather(limits.as_ref(), ooms.as_ref(), started, execution)
+                gather(limits.as_ref(), ooms.as_ref(), state, execution)
             }
         }
     }
 }
 
-impl Started {
-    pub(super) fn look_in_passing(&mut self) {
+impl State {
+    pub(super) fn poll_if_due(&mut self) {
         if let Some((_, kubelets)) = &mut self.usage {
-            kubelets.look();
+            kubelets.poll_if_due();
         }
     }
 }
 
 impl RestartLimits {
     fn read(fields: &mut Fields<'_>) -> Result<Self, Failure> {
-        let path = fields.path_of("restartCountThresholdOverrides");
-        let numbers = match fields.yaml("restartCountThresholdOverrides")? {
+        let path = fields.field_path("restartCountThresholdOverrides");
+        let overrides = match fields.yaml("restartCountThresholdOverrides")? {
             Value::Null => Vec::new(),
-            Value::Object(numbers) => numbers.into_iter().collect(),
+            Value::Object(overrides) => overrides.into_iter().collect(),
             _ => return Err(invalid(&path, "must be a YAML mapping")),
         };
-        let numbers = numbers.into_iter().map(|(container, number)| {
+        let overrides = overrides.into_iter().map(|(container, number)| {
             let number = number.as_u64();
             let number =
                 number.ok_or_else(|| invalid(&path, "values must be non-negative integers"));
             Ok((container, number?))
         });
         Ok(Self {
-            by_container: numbers.collect::<Result<_, Failure>>()?,
+            by_container: overrides.collect::<Result<_, Failure>>()?,
             are_checked: fields.boolean("enableRestartCountCheck")?.unwrap_or(false),
             are_enforced: fields.boolean("systemPodsFailureEnabled")?.unwrap_or(true),
         })
     }
 
     /// Returns a message for each container that restarted too often.
-    fn violations(&self, all: &SystemPodMetrics) -> Vec<String> {
-        let of = |name: &str| self.by_container.get(name).copied();
+    fn violations(&self, metrics: &SystemPodMetrics) -> Vec<String> {
+        let limit_for = |name: &str| self.by_container.get(name).copied();
         let mut violations = Vec::new();
-        for pod in &all.pods {
+        for pod in &metrics.pods {
             for container in &pod.containers {
-                let most = of(&container.name).or_else(|| of("default")).unwrap_or(0);
-                if container.restart_count > most {
+                let limit = limit_for(&container.name)
+                    .or_else(|| limit_for("default"))
+                    .unwrap_or(0);
+                if container.restart_count > limit {
                     violations.push(format!(
-"container {} of pod {} restarted {}, which exceeds the threshold of {most}",
+"container {} of pod {} restarted {}, which exceeds the threshold of {limit}",
 container.name, pod.name, kperf_text::count(container.restart_count, "time")
 ));
                 }
@@ -211,60 +213,60 @@ container.name, pod.name, kperf_text::count(container.restart_count, "time")
 /// Returns false if resource usage was requested but no data is available.
 fn gather_usage(
     identifier: &str,
-    started: Option<(Usage, Kubelets)>,
+    state: Option<(UsageConfig, KubeletScraper)>,
     execution: &mut Execution<'_>,
-) -> Result<bool, Trouble> {
-    let Some((usage, kubelets)) = started else {
+) -> Result<bool, StepError> {
+    let Some((usage, kubelets)) = state else {
         return Ok(true);
     };
     let violations = usage.gather(identifier, kubelets, execution)?;
     let is_measured = violations.is_some();
     for violation in violations.into_iter().flatten() {
-        execution.problem("resource-constraints", violation);
+        execution.report_problem("resource-constraints", violation);
     }
     Ok(is_measured)
 }
 
 fn gather(
     limits: Option<&RestartLimits>,
-    allowed: Option<&ooms::Allowed>,
-    started: Started,
+    oom_policy: Option<&ooms::OomPolicy>,
+    state: State,
     execution: &mut Execution<'_>,
-) -> Result<(), Trouble> {
+) -> Result<(), StepError> {
     let not_started =
         |parameter: &str| format!("`{parameter}: true` must also be set in the `start` action");
-    match (allowed, started.ooms) {
-        (Some(allowed), Some(ooms)) => allowed.gather(ooms, execution)?,
+    match (oom_policy, state.ooms) {
+        (Some(oom_policy), Some(ooms)) => oom_policy.gather(ooms, execution)?,
         // As in ClusterLoader2, the other parts are still gathered.
         (Some(_), None) => {
-            execution.problem("step-failed", not_started("clusterOOMsTrackerEnabled"));
+            execution.report_problem("step-failed", not_started("clusterOOMsTrackerEnabled"));
         }
         (None, _) => {}
     }
     let Some(limits) = limits else {
         return Ok(());
     };
-    let before = started.restarts;
-    let before = before.ok_or_else(|| Trouble::Step(not_started("systemPodMetricsEnabled")))?;
-    let mut now = pods()?;
-    subtract(&mut now, &before);
-    execution.document("SystemPodMetrics", &now);
+    let before = state.restarts;
+    let before = before.ok_or_else(|| StepError::Failed(not_started("systemPodMetricsEnabled")))?;
+    let mut current = list_system_pods()?;
+    subtract_restarts(&mut current, &before);
+    execution.report_document("SystemPodMetrics", &current);
     if limits.are_checked {
-        for violation in limits.violations(&now) {
-            execution.judged("container-restarts", violation, limits.are_enforced);
+        for violation in limits.violations(&current) {
+            execution.report_violation("container-restarts", violation, limits.are_enforced);
         }
     }
     Ok(())
 }
 
-fn pods() -> Result<SystemPodMetrics, Failure> {
+fn list_system_pods() -> Result<SystemPodMetrics, Failure> {
     let pods = cluster::list(&Kind::new("v1", "Pod"), &Scope::namespace("kube-system"))?;
     Ok(SystemPodMetrics {
-        pods: pods.iter().map(|pod| read(pod)).collect(),
+        pods: pods.iter().map(|pod| parse_system_pod(pod)).collect(),
     })
 }
 
-fn read(pod: &str) -> SystemPod {
+fn parse_system_pod(pod: &str) -> SystemPod {
     let pod: Value = serde_json::from_str(pod).unwrap_or_default();
     let text = |value: &Value, pointer: &str| {
         let text = value.pointer(pointer).and_then(Value::as_str);
@@ -280,11 +282,11 @@ fn read(pod: &str) -> SystemPod {
         let name = text(status, "/name");
         let image = images.get(&name).cloned();
         let count = status.get("restartCount").and_then(Value::as_u64);
-        let ended = status.pointer("/lastState/terminated");
+        let terminated = status.pointer("/lastState/terminated");
         SystemContainer {
             image: without_registry_and_tag(&image.unwrap_or_else(|| text(status, "/image"))),
             restart_count: count.unwrap_or(0),
-            last_restart_reason: ended.map(as_go_shows).unwrap_or_default(),
+            last_restart_reason: terminated.map(format_terminated_state).unwrap_or_default(),
             name,
         }
     });
@@ -295,8 +297,8 @@ fn read(pod: &str) -> SystemPod {
 }
 
 /// Formats a `ContainerStateTerminated` as Go prints it.
-fn as_go_shows(ended: &Value) -> String {
-    let text = |key: &str| match ended.get(key) {
+fn format_terminated_state(terminated: &Value) -> String {
+    let text = |key: &str| match terminated.get(key) {
         Some(Value::String(text)) => text.clone(),
         Some(Value::Number(number)) => number.to_string(),
         _ => String::new(),
@@ -304,7 +306,7 @@ fn as_go_shows(ended: &Value) -> String {
     let number = |key: &str| Some(text(key)).filter(|text| !text.is_empty());
     // API timestamps are whole seconds in UTC.
     let time = |key: &str| match text(key) {
-        none if none.is_empty() => "0001-01-01 00:00:00 +0000 UTC".to_owned(),
+        empty if empty.is_empty() => "0001-01-01 00:00:00 +0000 UTC".to_owned(),
         time => format!("{} +0000 UTC", time.replace('T', " ").trim_end_matches('Z')),
     };
     format!(
@@ -324,26 +326,26 @@ fn without_registry_and_tag(image: &str) -> String {
         Some((registry, rest)) if registry.contains(['.', ':']) => rest,
         _ => image,
     };
-    let name_at = image.rfind('/').map_or(0, |slash| slash + 1);
-    let (path, name) = image.split_at(name_at);
+    let name_start = image.rfind('/').map_or(0, |slash| slash + 1);
+    let (path, name) = image.split_at(name_start);
     let name = name.split([':', '@']).next().unwrap_or_default();
     format!("{path}{name}")
 }
 
-fn restarts(of: &SystemPodMetrics) -> Restarts {
-    let mut all = Restarts::new();
-    for pod in &of.pods {
+fn restart_counts(metrics: &SystemPodMetrics) -> RestartCounts {
+    let mut counts = RestartCounts::new();
+    for pod in &metrics.pods {
         for container in &pod.containers {
             let key = (pod.name.clone(), container.name.clone());
-            all.insert(key, container.restart_count);
+            counts.insert(key, container.restart_count);
         }
     }
-    all
+    counts
 }
 
 /// Subtracts the restart counts in `before`, leaving only the restarts since then.
-fn subtract(now: &mut SystemPodMetrics, before: &Restarts) {
-    for pod in &mut now.pods {
+fn subtract_restarts(current: &mut SystemPodMetrics, before: &RestartCounts) {
+    for pod in &mut current.pods {
         for container in &mut pod.containers {
             let key = (pod.name.clone(), container.name.clone());
             let before = before.get(&key).copied().unwrap_or(0);

@@ -8,7 +8,7 @@ use workload::label;
 
 use crate::cl2::decode::Fields;
 use crate::cl2::test::Test;
-use crate::execute::{Execution, Trouble};
+use crate::execute::{Execution, StepError};
 use crate::summaries::{DataItem, PerfData};
 
 #[derive(Clone, Debug)]
@@ -22,13 +22,13 @@ pub enum Task {
 #[derive(Default)]
 pub(crate) struct Timers {
     started_ns: BTreeMap<String, u64>,
-    lengths_ns: BTreeMap<String, u64>,
+    durations_ns: BTreeMap<String, u64>,
 }
 
 /// Notes before the test that timers will report shorter durations than in ClusterLoader2.
-pub(crate) fn note_shorter_waits(test: &Test) {
-    let has = |prefix: &str| test.calls().any(|call| call.method.starts_with(prefix));
-    if has("Timer") && has("WaitFor") {
+pub(crate) fn report_timer_difference(test: &Test) {
+    let has_method = |prefix: &str| test.calls().any(|call| call.method.starts_with(prefix));
+    if has_method("Timer") && has_method("WaitFor") {
         let message = "Timer: waits end as soon as their objects are ready; ClusterLoader2 polls only every 5 s (30 s for nodes \
                        and generic objects), so its durations are longer by up to one poll interval per wait";
         findings::info("measured-otherwise", message);
@@ -36,9 +36,9 @@ pub(crate) fn note_shorter_waits(test: &Test) {
 }
 
 impl Task {
-    pub(super) fn read(verb: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
+    pub(super) fn read(action: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
         let label = fields.string("label")?.unwrap_or_default();
-        Ok(match verb {
+        Ok(match action {
             "start" => Some(Self::Start { label }),
             "stop" => Some(Self::Stop { label }),
             "gather" => Some(Self::Gather),
@@ -50,8 +50,8 @@ impl Task {
         &self,
         identifier: &str,
         execution: &mut Execution<'_>,
-    ) -> Result<(), Trouble> {
-        let timers = &mut execution.started.timer;
+    ) -> Result<(), StepError> {
+        let timers = &mut execution.state.timer;
         match self {
             Self::Start { label } => {
                 timers.started_ns.insert(label.clone(), run::now_ns());
@@ -59,10 +59,10 @@ impl Task {
             Self::Stop { label } => {
                 let Some(started_ns) = timers.started_ns.remove(label) else {
                     let message = format!("timer `{label}` was not started");
-                    return Err(Trouble::Step(message));
+                    return Err(StepError::Failed(message));
                 };
                 let ns = run::now_ns().saturating_sub(started_ns);
-                timers.lengths_ns.insert(label.clone(), ns);
+                timers.durations_ns.insert(label.clone(), ns);
             }
             Self::Gather => gather(identifier, execution),
         }
@@ -71,8 +71,8 @@ impl Task {
 }
 
 fn gather(identifier: &str, execution: &Execution<'_>) {
-    let timed = execution.started.timer.lengths_ns.iter();
-    let seconds: BTreeMap<String, f64> = timed
+    let durations = execution.state.timer.durations_ns.iter();
+    let seconds: BTreeMap<String, f64> = durations
         .map(|(name, ns)| (name.clone(), *ns as f64 / 1e9))
         .collect();
     for (name, seconds) in &seconds {
@@ -91,5 +91,5 @@ fn gather(identifier: &str, execution: &Execution<'_>) {
             labels: [("test".to_owned(), "phases".to_owned())].into(),
         }],
     };
-    execution.document("Timer", &summary);
+    execution.report_document("Timer", &summary);
 }

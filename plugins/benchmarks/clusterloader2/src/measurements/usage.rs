@@ -8,26 +8,26 @@ use kperf_sdk::benchmark::prelude::*;
 use serde_json::Map;
 use workload::label;
 
-use super::control_plane::not_measured;
+use super::control_plane::warn_not_measured;
 use crate::cl2::decode::{Fields, invalid};
 use crate::cl2::source::Sources;
-use crate::execute::{Execution, Trouble};
+use crate::execute::{Execution, StepError};
 
-pub(super) use kubelets::Kubelets;
+pub(super) use kubelets::KubeletScraper;
 
 /// The namespace whose pods are measured, and their resource constraints.
 #[derive(Clone, Debug)]
-pub struct Usage {
+pub struct UsageConfig {
     namespace: String,
     /// Path of the resource constraints file. Empty if there is none.
-    file_of_limits: String,
-    limits: BTreeMap<String, Limit>,
+    constraints_file: String,
+    constraints: BTreeMap<String, ResourceConstraint>,
 }
 
 /// Thresholds on a container's p99 resource usage; 0 means no threshold.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-struct Limit {
+struct ResourceConstraint {
     /// Cores.
     cpu_constraint: f64,
     /// Bytes.
@@ -36,7 +36,7 @@ struct Limit {
 
 /// An entry of ClusterLoader2's summary.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
-struct Used {
+struct ContainerUsage {
     /// `pod/container`.
     #[serde(rename = "Name")]
     name: String,
@@ -48,33 +48,34 @@ struct Used {
     memory: u64,
 }
 
-impl Usage {
+impl UsageConfig {
     pub(super) fn read(fields: &mut Fields<'_>) -> Result<Self, Failure> {
         let namespace = fields.string("namespace")?;
         Ok(Self {
             namespace: namespace.unwrap_or_else(|| "kube-system".to_owned()),
-            file_of_limits: fields.string("resourceConstraints")?.unwrap_or_default(),
-            limits: BTreeMap::new(),
+            constraints_file: fields.string("resourceConstraints")?.unwrap_or_default(),
+            constraints: BTreeMap::new(),
         })
     }
 
-    pub(super) fn read_limits(
+    pub(super) fn read_constraints(
         &mut self,
         sources: &Sources,
         notes: &mut Vec<String>,
     ) -> Result<(), Failure> {
-        if !self.file_of_limits.is_empty() {
-            let file = &self.file_of_limits;
+        if !self.constraints_file.is_empty() {
+            let file = &self.constraints_file;
             let (document, _) = sources.document(file, &Map::new(), notes)?;
-            let limits = Option::deserialize(document);
-            let limits = limits.map_err(|error| invalid("", format!("{file}: {error}")))?;
-            self.limits = limits.unwrap_or_default();
+            let constraints = Option::deserialize(document);
+            let constraints =
+                constraints.map_err(|error| invalid("", format!("{file}: {error}")))?;
+            self.constraints = constraints.unwrap_or_default();
         }
         Ok(())
     }
 
-    pub(super) fn start(&self) -> Kubelets {
-        Kubelets::start(&self.namespace)
+    pub(super) fn start(&self) -> KubeletScraper {
+        KubeletScraper::start(&self.namespace)
     }
 
     /// Reports CPU and memory percentiles over the duration of the test. Returns a message for each violated
@@ -82,57 +83,61 @@ impl Usage {
     pub(super) fn gather(
         &self,
         identifier: &str,
-        mut kubelets: Kubelets,
+        mut kubelets: KubeletScraper,
         execution: &Execution<'_>,
-    ) -> Result<Option<Vec<String>>, Trouble> {
+    ) -> Result<Option<Vec<String>>, StepError> {
         kubelets.stop();
         let mut summary = BTreeMap::new();
         for percent in [50, 90, 99, 100] {
-            let used = kubelets.percentile(percent);
-            for one in &used {
-                one.report(percent, identifier, execution);
+            let usages = kubelets.percentile(percent);
+            for usage in &usages {
+                usage.report(percent, identifier, execution);
             }
-            summary.insert(percent.to_string(), used);
+            summary.insert(percent.to_string(), usages);
         }
         if summary.values().all(Vec::is_empty) {
-            let none = || Failure::new("not-found", "no kubelet reported container stats");
-            let what = format!("{identifier}: ResourceUsageSummary");
-            not_measured(&what, kubelets.why.unwrap_or_else(none))?;
+            let no_data = || Failure::new("not-found", "no kubelet reported container stats");
+            let subject = format!("{identifier}: ResourceUsageSummary");
+            warn_not_measured(&subject, kubelets.last_error.unwrap_or_else(no_data))?;
             return Ok(None);
         }
-        if let Some(why) = kubelets.why {
-            not_measured(
+        if let Some(failure) = kubelets.last_error {
+            warn_not_measured(
                 &format!("{identifier}: a part of ResourceUsageSummary"),
-                why,
+                failure,
             )?;
         }
-        execution.document("ResourceUsageSummary", &summary);
+        execution.report_document("ResourceUsageSummary", &summary);
         Ok(Some(self.violations(&summary["99"])))
     }
 
-    fn violations(&self, all: &[Used]) -> Vec<String> {
+    fn violations(&self, usages: &[ContainerUsage]) -> Vec<String> {
         let mut violations = Vec::new();
-        for used in all {
-            let container = used.name.split_once('/').map_or("", |(_, name)| name);
-            let Some(limit) = self.limits.get(container) else {
+        for usage in usages {
+            let container = usage.name.split_once('/').map_or("", |(_, name)| name);
+            let Some(constraint) = self.constraints.get(container) else {
                 continue;
             };
-            let mut check = |value: f64, most: f64, unit: &str| {
-                if most > 0.0 && value > most {
-                    let name = &used.name;
+            let mut check = |value: f64, threshold: f64, unit: &str| {
+                if threshold > 0.0 && value > threshold {
+                    let name = &usage.name;
                     violations.push(format!(
-                        "{name} uses {value} {unit}, which exceeds the threshold of {most}"
+                        "{name} uses {value} {unit}, which exceeds the threshold of {threshold}"
                     ));
                 }
             };
-            check(used.cpu, limit.cpu_constraint, "cores");
-            check(used.memory as f64, limit.memory_constraint as f64, "bytes");
+            check(usage.cpu, constraint.cpu_constraint, "cores");
+            check(
+                usage.memory as f64,
+                constraint.memory_constraint as f64,
+                "bytes",
+            );
         }
         violations
     }
 }
 
-impl Used {
+impl ContainerUsage {
     fn report(&self, percent: usize, identifier: &str, execution: &Execution<'_>) {
         for (name, value, unit) in [
             ("system_pod_cpu", self.cpu, "cores"),

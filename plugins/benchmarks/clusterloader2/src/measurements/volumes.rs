@@ -5,10 +5,10 @@ use kperf_sdk::benchmark::cluster::Kind;
 
 use super::{MINUTE, Selector};
 use crate::cl2::decode::Fields;
-use crate::execute::{Execution, Followed, Left, Namespaces, Trouble};
+use crate::execute::{DefaultNamespaces, Execution, StepError, TrackerSet, WaitProgress};
 
 #[derive(Clone, Debug)]
-pub struct Wanted {
+pub struct WaitParams {
     kind: &'static str,
     selector: Selector,
     /// Count only volumes of this provisioner. Empty means all provisioners.
@@ -17,12 +17,12 @@ pub struct Wanted {
     timeout_ns: u64,
 }
 
-impl Wanted {
-    pub(super) fn claims(fields: &mut Fields<'_>) -> Result<Self, Failure> {
+impl WaitParams {
+    pub(super) fn for_claims(fields: &mut Fields<'_>) -> Result<Self, Failure> {
         Self::read("PersistentVolumeClaim", "desiredPVCCount", fields)
     }
 
-    pub(super) fn volumes(fields: &mut Fields<'_>) -> Result<Self, Failure> {
+    pub(super) fn for_volumes(fields: &mut Fields<'_>) -> Result<Self, Failure> {
         let provisioner = fields.string("provisioner")?.unwrap_or_default();
         Ok(Self {
             provisioner,
@@ -40,14 +40,14 @@ impl Wanted {
         })
     }
 
-    pub(super) async fn wait(&self, execution: &mut Execution<'_>) -> Result<(), Trouble> {
-        let everywhere = Namespaces::only(vec![String::new()]);
-        let (ready, namespaces) = match self.kind {
-            "PersistentVolume" => (&["\"Bound\"", "\"Available\""][..], &everywhere),
+    pub(super) async fn wait(&self, execution: &mut Execution<'_>) -> Result<(), StepError> {
+        let cluster_scope = DefaultNamespaces::only(vec![String::new()]);
+        let (ready_phases, namespaces) = match self.kind {
+            "PersistentVolume" => (&["\"Bound\"", "\"Available\""][..], &cluster_scope),
             _ => (&["\"Bound\""][..], &execution.shared.namespaces),
         };
-        let objects = Followed::start(&self.selector, namespaces, |scope| {
-            Followed::present(self.kind, Kind::new("v1", self.kind), scope)
+        let objects = TrackerSet::start(&self.selector, namespaces, |scope| {
+            TrackerSet::options_with_deletion(self.kind, Kind::new("v1", self.kind), scope)
                 .capture("/status/phase")
                 .capture("/metadata/annotations/pv.kubernetes.io~1provisioned-by")
         })?;
@@ -55,21 +55,22 @@ impl Wanted {
         let (kind, desired) = (self.kind, self.desired);
         execution
             .wait(self.timeout_ns, |_| {
-                let (mut all, mut as_wanted, mut pending) = (0, 0, 0);
+                let (mut total, mut ready, mut pending) = (0, 0, 0);
                 objects.for_each_present(|object| {
-                    let captured = |at: usize| object.captures.get(at).map_or("", String::as_str);
+                    let captured =
+                        |index: usize| object.captures.get(index).map_or("", String::as_str);
                     if self.provisioner.is_empty() || captured(1) == provisioner {
-                        all += 1;
-                        as_wanted += u32::from(ready.contains(&captured(0)));
+                        total += 1;
+                        ready += u32::from(ready_phases.contains(&captured(0)));
                         pending += u32::from(captured(0) == "\"Pending\"");
                     }
                 });
                 // The wait must not succeed if a volume is lost or has failed.
-                let is_done = as_wanted == desired && as_wanted + pending == all;
-                Ok((!is_done).then(|| Left {
-                    done: as_wanted.into(),
-                    all: desired.into(),
-                    why: format!("{as_wanted} of {all} {kind}s are ready, expected {desired}"),
+                let is_done = ready == desired && ready + pending == total;
+                Ok((!is_done).then(|| WaitProgress {
+                    done: ready.into(),
+                    total: desired.into(),
+                    reason: format!("{ready} of {total} {kind}s are ready, expected {desired}"),
                 }))
             })
             .await

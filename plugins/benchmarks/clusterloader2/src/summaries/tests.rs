@@ -3,8 +3,8 @@ use crate::measurements::api_calls::histograms::ApiCall;
 
 /// Keys and labels as ClusterLoader2 writes them.
 #[test]
-fn api_calls_are_clusterloader2_s() {
-    let written = of_api_calls(&[Measured {
+fn api_calls_summary_matches_clusterloader2_format() {
+    let summary = api_calls_summary(&[ApiCallStats {
         call: ApiCall {
             resource: "pods".to_owned(),
             verb: "LIST".to_owned(),
@@ -16,7 +16,7 @@ fn api_calls_are_clusterloader2_s() {
         percentiles_ns: [500_000_000, 6_000_000_000, 6_500_000_000],
     }]);
     assert_eq!(
-        serde_json::to_value(written).unwrap(),
+        serde_json::to_value(summary).unwrap(),
         serde_json::json!({"version": "v1", "dataItems": [{
             "data": { "Perc50": 500.0, "Perc90": 6000.0, "Perc99": 6500.0 },
             "unit": "ms",

@@ -18,14 +18,14 @@ fn phases(test: &Test) -> Vec<(Vec<String>, u32)> {
 }
 
 #[test]
-fn nothing_is_left_unread() {
+fn default_workload_loads_without_warnings() {
     let test = load(&Workload::default());
     assert_eq!(test.notes, Vec::<String>::new());
     assert_eq!(phases(&test), [(vec!["test-abcdef-1".to_owned()], 10)]);
 }
 
 #[test]
-fn pods_are_spread_evenly() {
+fn spreads_pods_evenly_over_namespaces() {
     let test = load(&Workload {
         pods: 8,
         namespaces: 3,
@@ -36,7 +36,7 @@ fn pods_are_spread_evenly() {
 }
 
 #[test]
-fn what_the_user_writes_is_no_template() {
+fn workload_values_are_not_expanded_as_templates() {
     let test = load(&Workload {
         kwok: true,
         image: "a{{.b}}\"c".to_owned(),

@@ -1,8 +1,8 @@
 use super::*;
 
 #[test]
-fn a_job_is_for_its_own_pool_and_has_a_ttl_only_if_asked() {
-    let mut job = JobShape {
+fn job_manifest_has_pool_affinity_and_optional_ttl() {
+    let mut job = JobParams {
         namespace: "n",
         name: "batchjobs",
         pods: 100,

@@ -1,18 +1,18 @@
 use super::*;
 
-const SIZE: Size = Size {
+const SIZE: RunnerSize = RunnerSize {
     rate: 10,
     conns: 10,
     clients: 100,
 };
 
 #[test]
-fn total_wins_over_duration_and_kperfs_total_is_the_last_resort() {
+fn total_overrides_duration_and_defaults_to_kperf_total() {
     let spec = |total, duration| {
-        let load = Load {
+        let load = LoadConfig {
             total,
             duration,
-            ..Load::default()
+            ..LoadConfig::default()
         };
         let spec = spec(&load, SIZE, 1000, Vec::new());
         (spec["total"].as_u64(), spec["duration"].as_u64())
@@ -27,8 +27,8 @@ fn total_wins_over_duration_and_kperfs_total_is_the_last_resort() {
 }
 
 #[test]
-fn requests_have_every_key_of_kperfs() {
-    let requests = lists_of_everything();
+fn list_requests_have_all_kperf_keys() {
+    let requests = cluster_wide_list_mix();
     let keys: Vec<&String> = requests[0]["staleList"]
         .as_object()
         .unwrap()

@@ -7,9 +7,9 @@
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
-    Load, Scenario,
-    end::{self, Work},
-    profile::{Of, Resource, Size, profile, spec, stale_list},
+    LoadConfig, Scenario,
+    conclusion::{self, WorkloadOutcome},
+    profile::{ListOptions, Resource, RunnerSize, profile, spec, stale_list},
 };
 
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -17,7 +17,7 @@ use crate::{
 #[schemars(deny_unknown_fields)]
 pub(crate) struct Config {
     #[serde(flatten)]
-    load: Load,
+    load: LoadConfig,
     /// Whether to create Cilium's CRDs. If false, they must already exist.
     install_cilium_crds: bool,
     /// Number of CiliumIdentities.
@@ -31,7 +31,7 @@ pub(crate) struct Config {
 impl Default for Config {
     fn default() -> Self {
         Self {
-            load: Load::default(),
+            load: LoadConfig::default(),
             install_cilium_crds: true,
             num_cilium_identities: 1000,
             num_cilium_endpoints: 1000,
@@ -41,47 +41,47 @@ impl Default for Config {
 
 const RUNNERS: u32 = 10;
 const TOTAL: u64 = 12_000;
-const SIZE: Size = Size {
+const SIZE: RunnerSize = RunnerSize {
     rate: 20,
     conns: 500,
     clients: 500,
 };
 /// Matches kperf's number of workers.
-const IN_FLIGHT: u32 = 50;
+const MAX_IN_FLIGHT: u32 = 50;
 const NAMESPACE: &str = "default";
 /// The maximum number of polls, [`POLL_INTERVAL_MS`] apart, until the server serves a new CRD.
-const LOOKS: u32 = 240;
-const LOOK_MS: u64 = 250;
+const MAX_POLLS: u32 = 240;
+const POLL_INTERVAL_MS: u64 = 250;
 
-struct Custom {
+struct CustomResource {
     kind: &'static str,
     plural: &'static str,
     singular: &'static str,
-    short: &'static str,
+    short_name: &'static str,
     namespaced: bool,
 }
 
-const IDENTITY: Custom = Custom {
+const IDENTITY: CustomResource = CustomResource {
     kind: "CiliumIdentity",
     plural: "ciliumidentities",
     singular: "ciliumidentity",
-    short: "ciliumid",
+    short_name: "ciliumid",
     namespaced: false,
 };
-const ENDPOINT: Custom = Custom {
+const ENDPOINT: CustomResource = CustomResource {
     kind: "CiliumEndpoint",
     plural: "ciliumendpoints",
     singular: "ciliumendpoint",
-    short: "cep",
+    short_name: "cep",
     namespaced: true,
 };
 
-impl Custom {
+impl CustomResource {
     fn kind(&self) -> Kind {
         Kind::new("cilium.io/v2", self.kind)
     }
 
-    fn definition(&self) -> Value {
+    fn crd_manifest(&self) -> Value {
         json!({
             "apiVersion": "apiextensions.k8s.io/v1",
             "kind": "CustomResourceDefinition",
@@ -93,7 +93,7 @@ impl Custom {
                     "listKind": format!("{}List", self.kind),
                     "plural": self.plural,
                     "singular": self.singular,
-                    "shortNames": [self.short],
+                    "shortNames": [self.short_name],
                     "categories": ["cilium"],
                 },
                 "scope": if self.namespaced { "Namespaced" } else { "Cluster" },
@@ -108,8 +108,8 @@ impl Custom {
     }
 
     /// Creates the CRD. Fails if it already exists.
-    fn define(&self) -> Result<(), Failure> {
-        match cluster::create(&self.definition().to_string()) {
+    fn create_crd(&self) -> Result<(), Failure> {
+        match cluster::create(&self.crd_manifest().to_string()) {
             Ok(_) => Ok(()),
             Err(failure) if failure.code == "already-exists" => Err(Failure::new(
                 "already-exists",
@@ -124,28 +124,30 @@ impl Custom {
     }
 
     /// Waits until the server serves the resource.
-    fn wait_served(&self) -> Result<(), Failure> {
-        let mut last = Failure::new("timeout", "");
-        for _ in 0..LOOKS {
-            let within = Scope::everywhere().labels("kperf-host.io/run=none");
-            match cluster::list(&self.kind(), &within) {
+    fn wait_until_served(&self) -> Result<(), Failure> {
+        let mut last_failure = Failure::new("timeout", "");
+        for _ in 0..MAX_POLLS {
+            let empty_scope = Scope::everywhere().labels("kperf-host.io/run=none");
+            match cluster::list(&self.kind(), &empty_scope) {
                 Ok(_) => return Ok(()),
                 Err(failure) if matches!(failure.code.as_str(), "no-such-kind" | "not-found") => {
-                    last = failure;
-                    run::sleep(LOOK_MS)?;
+                    last_failure = failure;
+                    run::sleep(POLL_INTERVAL_MS)?;
                 }
                 Err(failure) => return Err(failure),
             }
         }
-        Err(last)
+        Err(last_failure)
     }
 
     fn create(&self, count: u32, manifest: fn(u32) -> Value) -> Result<(), Failure> {
-        let what = format!("create {}", self.plural);
-        let bulk = Bulk::new(&BulkOptions::unpaced(what.as_str(), IN_FLIGHT).stop_on_failure());
+        let operation_name = format!("create {}", self.plural);
+        let bulk = Bulk::new(
+            &BulkOptions::unpaced(operation_name.as_str(), MAX_IN_FLIGHT).stop_on_failure(),
+        );
         for index in 0..count {
             bulk.push(&[Action::of(Operation::create(&manifest(index)))])?;
-            run::progress(&what, u64::from(index) + 1, count.into());
+            run::progress(&operation_name, u64::from(index) + 1, count.into());
         }
         bulk.finish().map(drop)
     }
@@ -213,12 +215,12 @@ fn endpoint(index: u32) -> Value {
 
 fn requests() -> Vec<Value> {
     let resource = |plural| -> Resource { ("cilium.io", "v2", plural) };
-    let endpoints = Of {
+    let endpoints = ListOptions {
         namespace: NAMESPACE,
-        ..Of::default()
+        ..ListOptions::default()
     };
     vec![
-        stale_list(1000, resource(IDENTITY.plural), Of::default()),
+        stale_list(1000, resource(IDENTITY.plural), ListOptions::default()),
         stale_list(1000, resource(ENDPOINT.plural), endpoints),
     ]
 }
@@ -244,13 +246,13 @@ impl Scenario for CiliumCrList {
     }
 
     fn run(_: &RunContext, config: &Config) -> Result<Verdict, Failure> {
-        for custom in [&IDENTITY, &ENDPOINT] {
+        for resource in [&IDENTITY, &ENDPOINT] {
             if config.install_cilium_crds {
-                custom.define()?;
+                resource.create_crd()?;
             }
         }
-        for custom in [&IDENTITY, &ENDPOINT] {
-            custom.wait_served()?;
+        for resource in [&IDENTITY, &ENDPOINT] {
+            resource.wait_until_served()?;
         }
         IDENTITY.create(config.num_cilium_identities, identity)?;
         ENDPOINT.create(config.num_cilium_endpoints, endpoint)?;
@@ -268,7 +270,7 @@ impl Scenario for CiliumCrList {
             vec![spec(&config.load, SIZE, TOTAL, requests())],
         );
         let phase = config.load.start(&profile, RUNNERS)?;
-        end::wait(&phase, Work::Done(String::new()))
+        conclusion::conclude(&phase, WorkloadOutcome::Done(String::new()))
     }
 }
 
@@ -277,12 +279,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_and_addresses_differ() {
-        let names: Vec<Value> = [0, 255, 256, 65_536]
+    fn cilium_objects_have_unique_names_and_addresses() {
+        let addresses: Vec<Value> = [0, 255, 256, 65_536]
             .map(|index| endpoint(index)["status"]["networking"]["addressing"][0]["ipv4"].clone())
             .into();
         assert_eq!(
-            names,
+            addresses,
             ["10.64.0.0", "10.64.0.255", "10.64.1.0", "10.65.0.0"]
         );
         assert_ne!(

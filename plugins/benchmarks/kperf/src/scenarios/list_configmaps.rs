@@ -5,10 +5,10 @@
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
-    Load, Scenario,
-    config_maps::SetShape,
-    end::{self, Work},
-    profile::{CONFIG_MAPS, Of, Size, profile, quorum_list, spec, stale_list},
+    LoadConfig, Scenario,
+    conclusion::{self, WorkloadOutcome},
+    config_maps::ConfigMapSet,
+    profile::{CONFIG_MAPS, ListOptions, RunnerSize, profile, quorum_list, spec, stale_list},
 };
 
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -16,7 +16,7 @@ use crate::{
 #[schemars(deny_unknown_fields)]
 pub(crate) struct Config {
     #[serde(flatten)]
-    load: Load,
+    load: LoadConfig,
     /// Bytes of data in each ConfigMap.
     #[schemars(range(min = 1, max = 1_000_000))]
     size: u32,
@@ -31,7 +31,7 @@ pub(crate) struct Config {
 impl Default for Config {
     fn default() -> Self {
         Self {
-            load: Load::default(),
+            load: LoadConfig::default(),
             size: 1000,
             group_size: 100,
             configmap_amount: 1024,
@@ -40,10 +40,10 @@ impl Default for Config {
 }
 
 const NAMESPACE: &str = "kperf-configmaps-bench";
-const SET: &str = "runkperf-bench";
+const SET_NAME: &str = "runkperf-bench";
 const RUNNERS: u32 = 10;
 const TOTAL: u64 = 1000;
-const SIZE: Size = Size {
+const SIZE: RunnerSize = RunnerSize {
     rate: 10,
     conns: 10,
     clients: 10,
@@ -66,9 +66,9 @@ impl Scenario for ListConfigmaps {
 
     fn run(context: &RunContext, config: &Config) -> Result<Verdict, Failure> {
         cluster::create_namespace(NAMESPACE, &[])?;
-        SetShape {
+        ConfigMapSet {
             namespace: NAMESPACE,
-            name: SET,
+            name: SET_NAME,
             total: config.configmap_amount,
             size: config.size,
             group_size: config.group_size,
@@ -77,17 +77,17 @@ impl Scenario for ListConfigmaps {
         run::report_fact("configmapSizeInBytes", &config.size.to_string());
 
         let requests = vec![
-            stale_list(100, CONFIG_MAPS, Of::default()),
-            quorum_list(100, CONFIG_MAPS, Of::default()),
+            stale_list(100, CONFIG_MAPS, ListOptions::default()),
+            quorum_list(100, CONFIG_MAPS, ListOptions::default()),
         ];
         let profile = profile(
             "list-configmaps",
             vec![spec(&config.load, SIZE, TOTAL, requests)],
         );
-        let begin_ns = run::now_ns();
+        let start_ns = run::now_ns();
         let phase = config.load.start(&profile, RUNNERS)?;
-        let verdict = end::wait(&phase, Work::Done(String::new()))?;
-        let seconds = run::now_ns().saturating_sub(begin_ns) as f64 / 1e9;
+        let verdict = conclusion::conclude(&phase, WorkloadOutcome::Done(String::new()))?;
+        let seconds = run::now_ns().saturating_sub(start_ns) as f64 / 1e9;
         run::report_fact("runningTime", &json!(format!("{seconds:.3}s")).to_string());
         Ok(verdict)
     }

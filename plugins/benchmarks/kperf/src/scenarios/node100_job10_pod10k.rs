@@ -8,11 +8,11 @@
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
-    Load, Scenario,
-    end::{self, Work},
-    jobs::{self, JobShape},
-    pool::NodeShape,
-    profile::{GRANTS_OF_READS, Size, profile, reads, spec},
+    LoadConfig, Scenario,
+    conclusion::{self, WorkloadOutcome},
+    jobs::{self, JobParams},
+    node_pool::NodePoolConfig,
+    profile::{READ_MIX_GRANTS, RunnerSize, profile, read_mix, spec},
 };
 
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -20,9 +20,9 @@ use crate::{
 #[schemars(deny_unknown_fields)]
 pub(crate) struct Config {
     #[serde(flatten)]
-    load: Load,
+    load: LoadConfig,
     #[serde(flatten)]
-    nodes: NodeShape,
+    nodes: NodePoolConfig,
     /// Number of Jobs.
     #[schemars(range(min = 6, max = 10_000))]
     jobs: u32,
@@ -39,8 +39,8 @@ pub(crate) struct Config {
 impl Default for Config {
     fn default() -> Self {
         Self {
-            load: Load::default(),
-            nodes: NodeShape::default(),
+            load: LoadConfig::default(),
+            nodes: NodePoolConfig::default(),
             jobs: 10,
             pods_per_job: 1000,
             parallelism: 100,
@@ -53,9 +53,9 @@ const POOL: &str = "node100job10pod10k";
 const NODES: u32 = 100;
 const NAMESPACE: &str = "job10pod10k";
 /// The Job that the load reads. It always exists, as there are at least 6 Jobs.
-const READ: &str = "benchmark-jobs-5";
+const READ_JOB_NAME: &str = "benchmark-jobs-5";
 const RUNNERS: u32 = 10;
-const SIZE: Size = Size {
+const SIZE: RunnerSize = RunnerSize {
     rate: 10,
     conns: 10,
     clients: 10,
@@ -66,7 +66,7 @@ pub(crate) struct Node100Job10Pod10k;
 impl Scenario for Node100Job10Pod10k {
     type Config = Config;
 
-    const GRANTS: &'static [&'static str] = GRANTS_OF_READS;
+    const GRANTS: &'static [&'static str] = READ_MIX_GRANTS;
 
     fn describe(config: &Config) -> Result<String, Failure> {
         let nodes = config.nodes.nodes.unwrap_or(NODES);
@@ -78,21 +78,21 @@ impl Scenario for Node100Job10Pod10k {
 
     fn run(_: &RunContext, config: &Config) -> Result<Verdict, Failure> {
         let nodes = config.nodes.nodes.unwrap_or(NODES);
-        config.nodes.add(POOL, NODES)?;
+        config.nodes.create_pool(POOL, NODES)?;
         cluster::create_namespace(NAMESPACE, &[])?;
         let tracker = jobs::track(NAMESPACE)?;
-        deploy(config)?;
+        create_jobs(config)?;
         let spec = spec(
             &config.load,
             SIZE,
             1000,
-            reads(NAMESPACE, POOL, nodes, READ),
+            read_mix(NAMESPACE, POOL, nodes, READ_JOB_NAME),
         );
         let phase = config
             .load
             .start(&profile("node100-job10-pod10k", vec![spec]), RUNNERS)?;
-        let work = Work::of(follow(&phase, &tracker, config))?;
-        let verdict = end::wait(&phase, work)?;
+        let workload = WorkloadOutcome::from_result(wait_for_jobs(&phase, &tracker, config))?;
+        let verdict = conclusion::conclude(&phase, workload)?;
         tracker.report_latency(
             "job_completion",
             &[],
@@ -104,11 +104,11 @@ impl Scenario for Node100Job10Pod10k {
     }
 }
 
-fn deploy(config: &Config) -> Result<(), Failure> {
+fn create_jobs(config: &Config) -> Result<(), Failure> {
     let bulk = Bulk::new(&BulkOptions::unpaced("create Jobs", 10).stop_on_failure());
-    for number in 0..config.jobs {
-        let name = format!("benchmark-jobs-{number}");
-        let job = JobShape {
+    for index in 0..config.jobs {
+        let name = format!("benchmark-jobs-{index}");
+        let job = JobParams {
             namespace: NAMESPACE,
             name: &name,
             pods: config.pods_per_job,
@@ -122,10 +122,17 @@ fn deploy(config: &Config) -> Result<(), Failure> {
 }
 
 /// Waits until the Jobs are complete or the load has ended, whichever comes first. Returns a summary.
-fn follow(phase: &load::Phase, tracker: &Tracker, config: &Config) -> Result<String, Failure> {
-    jobs::reached(phase, tracker, "complete", config.jobs.into())?;
+fn wait_for_jobs(
+    phase: &load::Phase,
+    tracker: &Tracker,
+    config: &Config,
+) -> Result<String, Failure> {
+    jobs::wait_for_milestone(phase, tracker, "complete", config.jobs.into())?;
     let counts = tracker.counts();
-    let complete = counts.milestones.iter().find(|one| one.name == "complete");
+    let complete = counts
+        .milestones
+        .iter()
+        .find(|milestone| milestone.name == "complete");
     let completed = complete.map_or(0, |complete| complete.reached);
     run::report_metric("jobs_begun", f64::from(config.jobs), "objects", &[]);
     run::report_metric("jobs_completed", completed as f64, "objects", &[]);

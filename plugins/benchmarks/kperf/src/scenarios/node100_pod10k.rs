@@ -6,10 +6,10 @@ use kperf_sdk::benchmark::prelude::*;
 use kperf_sdk::random::Random;
 
 use crate::{
-    Load, Scenario,
-    end::{self, Work},
-    pool::{NodeShape, pod_spec},
-    profile::{Of, PODS, Size, profile, quorum_list, spec, stale_list},
+    LoadConfig, Scenario,
+    conclusion::{self, WorkloadOutcome},
+    node_pool::{NodePoolConfig, pod_spec},
+    profile::{ListOptions, PODS, RunnerSize, profile, quorum_list, spec, stale_list},
 };
 
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -17,9 +17,9 @@ use crate::{
 #[schemars(deny_unknown_fields)]
 pub(crate) struct Config {
     #[serde(flatten)]
-    load: Load,
+    load: LoadConfig,
     #[serde(flatten)]
-    nodes: NodeShape,
+    nodes: NodePoolConfig,
     /// Number of Deployments. Each has its own namespace, `benchmark-<i>`.
     #[schemars(range(min = 1, max = 10_000))]
     deployments: u32,
@@ -36,8 +36,8 @@ pub(crate) struct Config {
 impl Default for Config {
     fn default() -> Self {
         Self {
-            load: Load::default(),
-            nodes: NodeShape::default(),
+            load: LoadConfig::default(),
+            nodes: NodePoolConfig::default(),
             deployments: 20,
             pods: 10_000,
             padding_bytes: 0,
@@ -48,10 +48,10 @@ impl Default for Config {
 
 impl Config {
     /// Returns the replica count of a Deployment. If the pods do not divide evenly, the first Deployments get one more.
-    fn replicas(&self, number: u32) -> u32 {
+    fn replicas(&self, index: u32) -> u32 {
         let deployments = self.deployments.max(1);
-        let more = u32::from(number < self.pods % deployments);
-        (self.pods / deployments + more).max(1)
+        let extra = u32::from(index < self.pods % deployments);
+        (self.pods / deployments + extra).max(1)
     }
 }
 
@@ -59,16 +59,16 @@ const POOL: &str = "node100pod10k";
 const NODES: u32 = 100;
 const RUNNERS: u32 = 10;
 const TOTAL: u64 = 36_000;
-const SIZE: Size = Size {
+const SIZE: RunnerSize = RunnerSize {
     rate: 10,
     conns: 10,
     clients: 100,
 };
 const LABEL: &str = "benchmark";
 /// The timeout for the initial rollout and for each restart, as in kperf.
-const PATIENCE_MS: u64 = 10 * 60 * 1_000;
+const ROLLOUT_TIMEOUT_MS: u64 = 10 * 60 * 1_000;
 /// The interval at which the status of a Deployment is polled.
-const LOOK_MS: u64 = 500;
+const POLL_INTERVAL_MS: u64 = 500;
 
 pub(crate) struct Node100Pod10k;
 
@@ -78,7 +78,7 @@ impl Scenario for Node100Pod10k {
     const GRANTS: &'static [&'static str] = &["create:nodes", "list:pods"];
 
     fn describe(config: &Config) -> Result<String, Failure> {
-        milliseconds(&config.interval)?;
+        parse_interval_ms(&config.interval)?;
         let nodes = config.nodes.nodes.unwrap_or(NODES);
         Ok(format!(
             "Environment: {nodes} virtual nodes managed by kwok. Workload: {} Deployments with {} pods in total, restarted one \
@@ -88,21 +88,21 @@ impl Scenario for Node100Pod10k {
     }
 
     fn run(context: &RunContext, config: &Config) -> Result<Verdict, Failure> {
-        let interval_ms = milliseconds(&config.interval)?;
+        let interval_ms = parse_interval_ms(&config.interval)?;
         let nodes = config.nodes.nodes.unwrap_or(NODES);
-        config.nodes.add(POOL, NODES)?;
-        deploy(config, context.seed)?;
-        for number in 0..config.deployments {
+        config.nodes.create_pool(POOL, NODES)?;
+        create_deployments(config, context.seed)?;
+        for index in 0..config.deployments {
             run::progress(
                 "Deployments available",
-                number.into(),
+                index.into(),
                 config.deployments.into(),
             );
-            if !settled(number, None)? {
+            if !wait_for_rollout(index, None)? {
                 return Err(Failure::new(
                     "timeout",
                     format!(
-                        "timed out after 10 minutes waiting for the pods of Deployment benchmark-{number} to become available"
+                        "timed out after 10 minutes waiting for the pods of Deployment benchmark-{index} to become available"
                     ),
                 ));
             }
@@ -115,14 +115,18 @@ impl Scenario for Node100Pod10k {
             vec![spec(&config.load, SIZE, TOTAL, requests(nodes))],
         );
         let phase = config.load.start(&profile, RUNNERS)?;
-        let work = Work::of(restarts(&phase, config.deployments, interval_ms))?;
-        end::wait(&phase, work)
+        let workload = WorkloadOutcome::from_result(restart_deployments(
+            &phase,
+            config.deployments,
+            interval_ms,
+        ))?;
+        conclusion::conclude(&phase, workload)
     }
 }
 
 fn requests(nodes: u32) -> Vec<Value> {
     // Select the middle node, like kperf's node 49 of 100.
-    let of_node = format!(
+    let node_selector = format!(
         "spec.nodeName={POOL}-{}",
         nodes.div_ceil(2).saturating_sub(1)
     );
@@ -130,20 +134,20 @@ fn requests(nodes: u32) -> Vec<Value> {
         stale_list(
             1000,
             PODS,
-            Of {
-                field_selector: &of_node,
-                ..Of::default()
+            ListOptions {
+                field_selector: &node_selector,
+                ..ListOptions::default()
             },
         ),
-        stale_list(100, PODS, Of::default()),
+        stale_list(100, PODS, ListOptions::default()),
         quorum_list(
             200,
             PODS,
-            Of {
+            ListOptions {
                 namespace: "benchmark-0",
                 limit: 100,
                 selector: "app=benchmark",
-                ..Of::default()
+                ..ListOptions::default()
             },
         ),
     ]
@@ -153,29 +157,29 @@ fn kind() -> Kind {
     Kind::new("apps/v1", "Deployment")
 }
 
-fn name(number: u32) -> String {
-    format!("benchmark-{number}")
+fn deployment_name(index: u32) -> String {
+    format!("benchmark-{index}")
 }
 
-fn deploy(config: &Config, seed: u64) -> Result<(), Failure> {
+fn create_deployments(config: &Config, seed: u64) -> Result<(), Failure> {
     let mut random = Random::new(seed);
     let mut padding = Vec::new();
     random.fill_alphanumeric(config.padding_bytes as usize, &mut padding);
     let padding = String::from_utf8_lossy(&padding);
-    for number in 0..config.deployments {
+    for index in 0..config.deployments {
         run::progress(
             "create Deployments",
-            number.into(),
+            index.into(),
             config.deployments.into(),
         );
-        cluster::create_namespace(&name(number), &[])?;
-        cluster::create(&manifest(number, config.replicas(number), &padding).to_string())?;
+        cluster::create_namespace(&deployment_name(index), &[])?;
+        cluster::create(&manifest(index, config.replicas(index), &padding).to_string())?;
     }
     Ok(())
 }
 
-fn manifest(number: u32, replicas: u32, padding: &str) -> Value {
-    let labels = json!({"app": LABEL, "index": number.to_string()});
+fn manifest(index: u32, replicas: u32, padding: &str) -> Value {
+    let labels = json!({"app": LABEL, "index": index.to_string()});
     let mut template = json!({"metadata": {"labels": labels}, "spec": pod_spec(POOL)});
     if let (false, Some(metadata)) = (
         padding.is_empty(),
@@ -186,7 +190,7 @@ fn manifest(number: u32, replicas: u32, padding: &str) -> Value {
     json!({
         "apiVersion": "apps/v1",
         "kind": "Deployment",
-        "metadata": {"namespace": name(number), "name": name(number), "labels": labels},
+        "metadata": {"namespace": deployment_name(index), "name": deployment_name(index), "labels": labels},
         "spec": {
             "replicas": replicas,
             "selector": {"matchLabels": labels},
@@ -198,74 +202,78 @@ fn manifest(number: u32, replicas: u32, padding: &str) -> Value {
 
 /// Waits until every pod of a Deployment is up to date and available, as `kubectl rollout status` does. Returns false
 /// on timeout, or if the load ends first.
-fn settled(number: u32, phase: Option<&load::Phase>) -> Result<bool, Failure> {
-    for _ in 0..PATIENCE_MS / LOOK_MS {
-        let text = cluster::get(&kind(), &name(number), &name(number))?;
+fn wait_for_rollout(index: u32, phase: Option<&load::Phase>) -> Result<bool, Failure> {
+    for _ in 0..ROLLOUT_TIMEOUT_MS / POLL_INTERVAL_MS {
+        let text = cluster::get(&kind(), &deployment_name(index), &deployment_name(index))?;
         let deployment: Value = serde_json::from_str(&text).unwrap_or_default();
-        if is_settled(&deployment) {
+        if is_rollout_complete(&deployment) {
             return Ok(true);
         }
         match phase {
-            Some(phase) if phase.ended_within(LOOK_MS)? => return Ok(false),
+            Some(phase) if phase.ended_within(POLL_INTERVAL_MS)? => return Ok(false),
             Some(_) => {}
-            None => run::sleep(LOOK_MS)?,
+            None => run::sleep(POLL_INTERVAL_MS)?,
         }
     }
     Ok(false)
 }
 
-fn is_settled(deployment: &Value) -> bool {
+fn is_rollout_complete(deployment: &Value) -> bool {
     let number = |path: &str| {
         deployment
             .pointer(path)
             .and_then(Value::as_u64)
             .unwrap_or(0)
     };
-    let wanted = number("/spec/replicas");
+    let desired = number("/spec/replicas");
     number("/status/observedGeneration") >= number("/metadata/generation")
-        && number("/status/updatedReplicas") >= wanted
-        && number("/status/availableReplicas") >= wanted
-        && number("/status/replicas") <= wanted
+        && number("/status/updatedReplicas") >= desired
+        && number("/status/availableReplicas") >= desired
+        && number("/status/replicas") <= desired
 }
 
 /// Restarts the Deployments one at a time, waiting for each rollout, until the load has ended.
-fn restarts(phase: &load::Phase, deployments: u32, interval_ms: u64) -> Result<String, Failure> {
-    let mut done = 0_u64;
+fn restart_deployments(
+    phase: &load::Phase,
+    deployments: u32,
+    interval_ms: u64,
+) -> Result<String, Failure> {
+    let mut completed = 0_u64;
     'all: loop {
         if phase.ended_within(interval_ms)? {
             break;
         }
-        for number in 0..deployments {
-            let at = format!("{} ns after the start", run::now_ns());
+        for index in 0..deployments {
+            let restarted_at = format!("{} ns after the start", run::now_ns());
             let patch = json!({"spec": {"template": {"metadata": {"annotations": {
-                "kubectl.kubernetes.io/restartedAt": at,
+                "kubectl.kubernetes.io/restartedAt": restarted_at,
             }}}}});
             cluster::patch(
                 &kind(),
-                &name(number),
-                &name(number),
+                &deployment_name(index),
+                &deployment_name(index),
                 "strategic",
                 "",
                 &patch.to_string(),
             )?;
-            if !settled(number, Some(phase))? {
+            if !wait_for_rollout(index, Some(phase))? {
                 if phase.ended_within(0)? {
                     break 'all;
                 }
                 return Err(Failure::new(
                     "timeout",
                     format!(
-                        "timed out after 10 minutes waiting for the restart of Deployment benchmark-{number}"
+                        "timed out after 10 minutes waiting for the restart of Deployment benchmark-{index}"
                     ),
                 ));
             }
-            done += 1;
-            run::progress("Deployment restarts completed", done, 0);
+            completed += 1;
+            run::progress("Deployment restarts completed", completed, 0);
         }
     }
-    run::report_metric("restarts_completed", done as f64, "objects", &[]);
+    run::report_metric("restarts_completed", completed as f64, "objects", &[]);
     Ok(format!(
-        "Deployment restarts completed during the load: {done}"
+        "Deployment restarts completed during the load: {completed}"
     ))
 }
 
@@ -273,13 +281,13 @@ fn restarts(phase: &load::Phase, deployments: u32, interval_ms: u64) -> Result<S
 /// tracker, because a LIST of the namespace may exceed the size that a benchmark can receive in one call.
 fn pod_size() -> Result<usize, Failure> {
     let pods = Kind::new("v1", "Pod");
-    let scope = Scope::namespace(name(0)).labels(format!("app={LABEL}"));
+    let scope = Scope::namespace(deployment_name(0)).labels(format!("app={LABEL}"));
     let options =
         TrackerOptions::new("pod to weigh", pods.clone(), scope).milestone(Milestone::new("seen"));
     let tracker = Tracker::start(&options)?;
     tracker.stop();
-    let seen = tracker.objects(0);
-    let size = match seen.first() {
+    let tracked = tracker.objects(0);
+    let size = match tracked.first() {
         Some(pod) => cluster::get(&pods, &pod.namespace, &pod.name)?.len(),
         None => 0,
     };
@@ -287,7 +295,7 @@ fn pod_size() -> Result<usize, Failure> {
 }
 
 /// Parses an interval such as `10s`, `500ms`, `1m` or `1h` into milliseconds.
-fn milliseconds(text: &str) -> Result<u64, Failure> {
+fn parse_interval_ms(text: &str) -> Result<u64, Failure> {
     go_duration::single_term(text)
         .and_then(|term| {
             let unit_ms = go_duration::unit_ns(term.unit)? / 1_000_000;

@@ -10,10 +10,10 @@
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
-    Load, Scenario, end,
-    jobs::{self, JobShape},
-    pool::NodeShape,
-    profile::{GRANTS_OF_READS, Size, lists_of_everything, profile, reads, spec},
+    LoadConfig, Scenario, conclusion,
+    jobs::{self, JobParams},
+    node_pool::NodePoolConfig,
+    profile::{READ_MIX_GRANTS, RunnerSize, cluster_wide_list_mix, profile, read_mix, spec},
 };
 
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
@@ -21,9 +21,9 @@ use crate::{
 #[schemars(deny_unknown_fields)]
 pub(crate) struct Config {
     #[serde(flatten)]
-    load: Load,
+    load: LoadConfig,
     #[serde(flatten)]
-    nodes: NodeShape,
+    nodes: NodePoolConfig,
     /// Number of pods of the Job. Defaults to the number in the scenario's name.
     #[schemars(range(min = 1, max = 1_000_000))]
     pods: Option<u32>,
@@ -33,7 +33,7 @@ pub(crate) struct Config {
 }
 
 /// The Job and runner parameters in which these scenarios differ.
-pub(crate) struct Numbers {
+pub(crate) struct Defaults {
     /// The name of the node pool. Its nodes are named `<pool>-<i>`.
     pool: &'static str,
     nodes: u32,
@@ -42,18 +42,18 @@ pub(crate) struct Numbers {
     parallelism: u32,
     profile: &'static str,
     runners: u32,
-    size: Size,
+    size: RunnerSize,
     total: u64,
     requests: fn(nodes: u32) -> Vec<Value>,
 }
 
 pub(crate) trait OneJob: 'static {
     const GRANTS: &'static [&'static str] = &["create:nodes", "list:pods", "list:events"];
-    const NUMBERS: Numbers;
+    const DEFAULTS: Defaults;
 }
 
-const fn size(rate: u32, clients: u32) -> Size {
-    Size {
+const fn size(rate: u32, clients: u32) -> RunnerSize {
+    RunnerSize {
         rate,
         conns: 10,
         clients,
@@ -63,7 +63,7 @@ const fn size(rate: u32, clients: u32) -> Size {
 pub(crate) struct Node10Job1Pod100;
 
 impl OneJob for Node10Job1Pod100 {
-    const NUMBERS: Numbers = Numbers {
+    const DEFAULTS: Defaults = Defaults {
         pool: "node10job1pod100",
         nodes: 10,
         namespace: "job1pod100",
@@ -73,15 +73,15 @@ impl OneJob for Node10Job1Pod100 {
         runners: 1,
         size: size(10, 10),
         total: 1000,
-        requests: |_| lists_of_everything(),
+        requests: |_| cluster_wide_list_mix(),
     };
 }
 
 pub(crate) struct Node10Job1Pod1k;
 
 impl OneJob for Node10Job1Pod1k {
-    const GRANTS: &'static [&'static str] = GRANTS_OF_READS;
-    const NUMBERS: Numbers = Numbers {
+    const GRANTS: &'static [&'static str] = READ_MIX_GRANTS;
+    const DEFAULTS: Defaults = Defaults {
         pool: "node10job1pod1k",
         nodes: 10,
         namespace: "job1pod1k",
@@ -91,14 +91,14 @@ impl OneJob for Node10Job1Pod1k {
         runners: 10,
         size: size(10, 10),
         total: 1000,
-        requests: |nodes| reads("job1pod1k", "node10job1pod1k", nodes, JOB),
+        requests: |nodes| read_mix("job1pod1k", "node10job1pod1k", nodes, JOB_NAME),
     };
 }
 
 pub(crate) struct Node100Job1Pod3k;
 
 impl OneJob for Node100Job1Pod3k {
-    const NUMBERS: Numbers = Numbers {
+    const DEFAULTS: Defaults = Defaults {
         pool: "node100job1pod3k",
         nodes: 100,
         namespace: "job1pod3k",
@@ -108,14 +108,14 @@ impl OneJob for Node100Job1Pod3k {
         runners: 10,
         size: size(10, 100),
         total: 36_000,
-        requests: |_| lists_of_everything(),
+        requests: |_| cluster_wide_list_mix(),
     };
 }
 
 pub(crate) struct Warmup;
 
 impl OneJob for Warmup {
-    const NUMBERS: Numbers = Numbers {
+    const DEFAULTS: Defaults = Defaults {
         pool: "warmup",
         nodes: 100,
         namespace: "warmupjob",
@@ -125,12 +125,12 @@ impl OneJob for Warmup {
         runners: 10,
         size: size(20, 100),
         total: 10_000,
-        requests: |_| lists_of_everything(),
+        requests: |_| cluster_wide_list_mix(),
     };
 }
 
 /// The Job's name, as in kperf.
-const JOB: &str = "batchjobs";
+const JOB_NAME: &str = "batchjobs";
 
 impl<S: OneJob> Scenario for S {
     type Config = Config;
@@ -138,33 +138,33 @@ impl<S: OneJob> Scenario for S {
     const GRANTS: &'static [&'static str] = <S as OneJob>::GRANTS;
 
     fn describe(config: &Config) -> Result<String, Failure> {
-        let numbers = S::NUMBERS;
+        let defaults = S::DEFAULTS;
         Ok(format!(
             "Environment: {} virtual nodes managed by kwok. Workload: 1 Job of {} pods with a parallelism of {}, recreated \
              repeatedly with a pause of 5 s",
-            config.nodes.nodes.unwrap_or(numbers.nodes),
-            config.pods.unwrap_or(numbers.pods),
-            config.parallelism.unwrap_or(numbers.parallelism),
+            config.nodes.nodes.unwrap_or(defaults.nodes),
+            config.pods.unwrap_or(defaults.pods),
+            config.parallelism.unwrap_or(defaults.parallelism),
         ))
     }
 
     fn run(_: &RunContext, config: &Config) -> Result<Verdict, Failure> {
-        let numbers = S::NUMBERS;
-        config.nodes.add(numbers.pool, numbers.nodes)?;
-        cluster::create_namespace(numbers.namespace, &[])?;
-        let requests = (numbers.requests)(config.nodes.nodes.unwrap_or(numbers.nodes));
-        let spec = spec(&config.load, numbers.size, numbers.total, requests);
-        let profile = profile(numbers.profile, vec![spec]);
-        let phase = config.load.start(&profile, numbers.runners)?;
-        let job = JobShape {
-            namespace: numbers.namespace,
-            name: JOB,
-            pods: config.pods.unwrap_or(numbers.pods),
-            parallelism: config.parallelism.unwrap_or(numbers.parallelism),
-            pool: numbers.pool,
+        let defaults = S::DEFAULTS;
+        config.nodes.create_pool(defaults.pool, defaults.nodes)?;
+        cluster::create_namespace(defaults.namespace, &[])?;
+        let requests = (defaults.requests)(config.nodes.nodes.unwrap_or(defaults.nodes));
+        let spec = spec(&config.load, defaults.size, defaults.total, requests);
+        let profile = profile(defaults.profile, vec![spec]);
+        let phase = config.load.start(&profile, defaults.runners)?;
+        let job = JobParams {
+            namespace: defaults.namespace,
+            name: JOB_NAME,
+            pods: config.pods.unwrap_or(defaults.pods),
+            parallelism: config.parallelism.unwrap_or(defaults.parallelism),
+            pool: defaults.pool,
             ttl_seconds: None,
         };
-        let work = jobs::repeat(&phase, &job)?;
-        end::wait(&phase, work)
+        let workload = jobs::repeat(&phase, &job)?;
+        conclusion::conclude(&phase, workload)
     }
 }

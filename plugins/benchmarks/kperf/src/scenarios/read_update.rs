@@ -10,10 +10,10 @@
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
-    Load, Scenario,
-    config_maps::SetShape,
-    end::{self, Work},
-    profile::{CONFIG_MAPS, Of, Size, profile, spec, stale_list},
+    LoadConfig, Scenario,
+    conclusion::{self, WorkloadOutcome},
+    config_maps::ConfigMapSet,
+    profile::{CONFIG_MAPS, ListOptions, RunnerSize, profile, spec, stale_list},
 };
 
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -21,7 +21,7 @@ use crate::{
 #[schemars(deny_unknown_fields)]
 pub(crate) struct Config {
     #[serde(flatten)]
-    load: Load,
+    load: LoadConfig,
     /// Namespace of the ConfigMaps. It must not exist yet: the run creates and deletes it.
     #[schemars(length(min = 1))]
     read_update_namespace: String,
@@ -42,7 +42,7 @@ pub(crate) struct Config {
 impl Default for Config {
     fn default() -> Self {
         Self {
-            load: Load::default(),
+            load: LoadConfig::default(),
             read_update_namespace: "kperf-read-update".to_owned(),
             read_update_configmap_total: 100,
             read_update_configmap_size: 1024,
@@ -54,35 +54,36 @@ impl Default for Config {
 
 const RUNNERS: u32 = 10;
 const TOTAL: u64 = 3600;
-const SIZE: Size = Size {
+const SIZE: RunnerSize = RunnerSize {
     rate: 10,
     conns: 10,
     clients: 10,
 };
 /// As in kperf, two ConfigMaps are created concurrently.
-const GROUP: u32 = 2;
+const CREATE_CONCURRENCY: u32 = 2;
 /// Number of different patches.
-const BODIES: u32 = 16;
+const PATCH_VARIANTS: u32 = 16;
 
 impl Config {
     /// Builds the mix of LISTs and PATCHes. The shares are scaled by [`PATCH_VARIANTS`], so that the write share
     /// divides evenly among the patches.
     fn requests(&self, prefix: &str) -> Vec<Value> {
         let reads = (self.read_ratio * 100.0).round() as u32;
-        let list = Of {
+        let list = ListOptions {
             namespace: &self.read_update_namespace,
-            ..Of::default()
+            ..ListOptions::default()
         };
-        let mut requests = vec![stale_list(reads * BODIES, CONFIG_MAPS, list)];
+        let mut requests = vec![stale_list(reads * PATCH_VARIANTS, CONFIG_MAPS, list)];
         let writes = 100_u32.saturating_sub(reads);
         if writes > 0 {
-            requests.extend((0..BODIES).map(|body| self.patch(writes, prefix, body)));
+            requests.extend((0..PATCH_VARIANTS).map(|variant| self.patch(writes, prefix, variant)));
         }
         requests
     }
 
-    fn patch(&self, shares: u32, prefix: &str, body: u32) -> Value {
-        let body = json!({"metadata": {"labels": {"test-label": format!("mutation-test-{body}")}}});
+    fn patch(&self, shares: u32, prefix: &str, variant: u32) -> Value {
+        let body =
+            json!({"metadata": {"labels": {"test-label": format!("mutation-test-{variant}")}}});
         json!({"shares": shares, "patch": {
             "group": "", "version": "v1", "resource": "configmaps",
             "namespace": self.read_update_namespace, "name": prefix,
@@ -110,12 +111,12 @@ impl Scenario for ReadUpdate {
     }
 
     fn run(context: &RunContext, config: &Config) -> Result<Verdict, Failure> {
-        let set = SetShape {
+        let set = ConfigMapSet {
             namespace: &config.read_update_namespace,
             name: &config.read_update_name_pattern,
             total: config.read_update_configmap_total,
             size: config.read_update_configmap_size,
-            group_size: GROUP,
+            group_size: CREATE_CONCURRENCY,
         };
         cluster::create_namespace(set.namespace, &[]).map_err(|failure| {
             if failure.code != "already-exists" {
@@ -130,7 +131,7 @@ impl Scenario for ReadUpdate {
             )
         })?;
         set.create(context.seed)?;
-        let watches = watches(&set)?;
+        let watches = start_watches(&set)?;
 
         let requests = config.requests(&set.prefix());
         let profile = profile(
@@ -143,16 +144,16 @@ impl Scenario for ReadUpdate {
         let events: u64 = watches.iter().map(|watch| watch.counts().events).sum();
         run::report_metric("watches", watches.len() as f64, "objects", &[]);
         run::report_metric("watch_events", events as f64, "objects", &[]);
-        let text = format!(
+        let summary = format!(
             "{} background watches received {events} events",
             watches.len()
         );
-        end::wait(&phase, Work::Done(text))
+        conclusion::conclude(&phase, WorkloadOutcome::Done(summary))
     }
 }
 
 /// Starts one watch per ConfigMap, selected by name.
-fn watches(set: &SetShape<'_>) -> Result<Vec<Tracker>, Failure> {
+fn start_watches(set: &ConfigMapSet<'_>) -> Result<Vec<Tracker>, Failure> {
     (0..set.total)
         .map(|index| {
             run::progress("start watches", index.into(), set.total.into());

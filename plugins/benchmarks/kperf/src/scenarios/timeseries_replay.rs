@@ -7,9 +7,9 @@
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
-    Load, Scenario,
-    end::{self, Work},
-    profile::{Of, PODS, Size, profile, quorum_list, spec_of, stale_list},
+    LoadConfig, Scenario,
+    conclusion::{self, WorkloadOutcome},
+    profile::{ListOptions, PODS, RunnerSize, profile, quorum_list, spec_with_length, stale_list},
 };
 
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
@@ -29,42 +29,42 @@ pub(crate) struct Config {
 
 const RUNNERS: u32 = 10;
 /// Duration of all phases in kperf, in seconds.
-const SECONDS: u64 = 80;
+const DEFAULT_SECONDS: u64 = 80;
 /// One year. A longer duration is assumed to be a typo.
 const MAX_SECONDS: u64 = 365 * 24 * 60 * 60;
 
 /// For each phase: its size, its duration out of [`DEFAULT_SECONDS`], and the shares of LISTs from the watch cache and
 /// from etcd.
-const PHASES: [(Size, u64, [u32; 2]); 3] = [
+const PHASES: [(RunnerSize, u64, [u32; 2]); 3] = [
     (size(10, 5, 10), 30, [70, 30]),
     (size(100, 20, 50), 20, [60, 40]),
     (size(25, 10, 20), 30, [80, 20]),
 ];
 
-const fn size(rate: u32, conns: u32, clients: u32) -> Size {
-    Size {
+const fn size(rate: u32, conns: u32, clients: u32) -> RunnerSize {
+    RunnerSize {
         rate,
         conns,
         clients,
     }
 }
 
-fn specs(load: &Load) -> Vec<Value> {
-    let whole = load.duration.unwrap_or(SECONDS);
-    let page = Of {
+fn specs(load: &LoadConfig) -> Vec<Value> {
+    let total_seconds = load.duration.unwrap_or(DEFAULT_SECONDS);
+    let paginated = ListOptions {
         limit: 100,
-        ..Of::default()
+        ..ListOptions::default()
     };
     PHASES
         .iter()
         .map(|(size, seconds, [stale, quorum])| {
             let requests = vec![
-                stale_list(*stale, PODS, Of::default()),
-                quorum_list(*quorum, PODS, page),
+                stale_list(*stale, PODS, ListOptions::default()),
+                quorum_list(*quorum, PODS, paginated),
             ];
             // The schema limits the duration, so this never overflows.
-            let part = whole.saturating_mul(*seconds) / SECONDS;
-            spec_of(load, *size, 0, part.max(1), requests)
+            let phase_seconds = total_seconds.saturating_mul(*seconds) / DEFAULT_SECONDS;
+            spec_with_length(load, *size, 0, phase_seconds.max(1), requests)
         })
         .collect()
 }
@@ -88,15 +88,15 @@ impl Scenario for TimeseriesReplay {
     }
 
     fn run(_: &RunContext, config: &Config) -> Result<Verdict, Failure> {
-        let load = Load {
+        let load = LoadConfig {
             duration: config.duration.filter(|seconds| *seconds > 0),
             content_type: config.content_type,
             runners: config.runners,
-            ..Load::default()
+            ..LoadConfig::default()
         };
         let profile = profile("timeseries-replay", specs(&load));
         let phase = load.start(&profile, RUNNERS)?;
-        end::wait(&phase, Work::Done(String::new()))
+        conclusion::conclude(&phase, WorkloadOutcome::Done(String::new()))
     }
 }
 

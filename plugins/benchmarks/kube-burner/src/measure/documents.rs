@@ -3,11 +3,13 @@
 use kperf_formats::rfc3339;
 use kperf_sdk::benchmark::prelude::*;
 
-use super::{Followed, Measured, limit::took_ns, machines::Machines};
+use super::{
+    JobMeasurements, MeasurementTracker, threshold::elapsed_ns, vm_creation::VmCreationTimes,
+};
 use crate::execute::Execution;
 
 /// Maximum number of documents in one report entry, which is limited to 4 MiB.
-pub(super) const MOST_AT_ONCE: usize = 4000;
+pub(super) const MAX_DOCUMENTS_PER_BATCH: usize = 4000;
 
 /// Fields captured from each object, in this order.
 pub(super) const CAPTURES: [&str; 3] = [
@@ -18,7 +20,7 @@ pub(super) const CAPTURES: [&str; 3] = [
 
 /// kube-burner's names for a document and its fields.
 #[derive(Clone, Copy)]
-pub(super) struct Names {
+pub(super) struct DocumentSchema {
     pub(super) document: &'static str,
     pub(super) object: &'static str,
     /// Objects that have not reached this condition have no document.
@@ -30,71 +32,79 @@ pub(super) struct Names {
 }
 
 /// Returns the captured field at `index`, or an empty string.
-pub(super) fn captured(object: &Tracked, at: usize) -> String {
-    let text = object.captures.get(at);
+pub(super) fn captured(object: &Tracked, index: usize) -> String {
+    let text = object.captures.get(index);
     text.map_or("", |text| text.trim_matches('"')).to_owned()
 }
 
 /// Reports a document for each measured object.
 pub(super) fn report(
     execution: &Execution<'_>,
-    measured: &Measured,
-    followed: &Followed,
-    machines: &Machines,
+    measurements: &JobMeasurements,
+    tracked: &MeasurementTracker,
+    vms: &VmCreationTimes,
 ) {
-    let (measure, tracker) = (followed.measure, &followed.tracker);
-    let Some(names) = measure.document else {
+    let (definition, tracker) = (tracked.definition, &tracked.tracker);
+    let Some(schema) = definition.document else {
         return;
     };
-    let labels = measured.labels();
-    let put = |documents: Vec<Value>| {
-        run::report_document(names.document, &labels, &Value::from(documents).to_string());
+    let labels = measurements.labels();
+    let report_batch = |documents: Vec<Value>| {
+        run::report_document(
+            schema.document,
+            &labels,
+            &Value::from(documents).to_string(),
+        );
     };
     let milestones = tracker.counts().milestones;
-    let at = |name: &str| milestones.iter().position(|one| one.name == name);
+    let milestone_index = |name: &str| {
+        milestones
+            .iter()
+            .position(|milestone| milestone.name == name)
+    };
     let mut documents = Vec::new();
-    followed.for_each(|object, is_old| {
-        let start = machines.start_of(object, measure.machine_of(object));
+    tracked.for_each(|object, is_preexisting| {
+        let start = vms.start_time(object, definition.vm_name(object));
         let latency = |condition: &str| {
-            let reached = object.stamps.get(at(condition)?)?;
-            took_ns(&start?, reached, is_old)
+            let reached = object.stamps.get(milestone_index(condition)?)?;
+            elapsed_ns(&start?, reached, is_preexisting)
         };
-        if latency(names.required).is_none() {
+        if latency(schema.required).is_none() {
             return;
         }
-        let mut document = describe(execution, object, start);
-        for (at, (name, _)) in names.fields.iter().enumerate() {
-            let value = object.captures.get(CAPTURES.len() + at);
+        let mut document = common_fields(execution, object, start);
+        for (index, (name, _)) in schema.fields.iter().enumerate() {
+            let value = object.captures.get(CAPTURES.len() + index);
             let value = value.and_then(|value| serde_json::from_str(value).ok());
             document[*name] = value.unwrap_or_default();
         }
-        document["metricName"] = names.document.into();
-        document["jobName"] = (&*measured.job).into();
-        document[names.object] = (&*object.name).into();
-        for (condition, name) in names.latencies {
+        document["metricName"] = schema.document.into();
+        document["jobName"] = (&*measurements.job).into();
+        document[schema.object] = (&*object.name).into();
+        for (condition, name) in schema.latencies {
             if let Some(ns) = latency(condition) {
                 document[*name] = ((ns + 500_000) / 1_000_000).into();
                 document[format!("{name}Ns")] = ns.into();
             }
         }
         documents.push(document);
-        if documents.len() == MOST_AT_ONCE {
-            put(std::mem::take(&mut documents));
+        if documents.len() == MAX_DOCUMENTS_PER_BATCH {
+            report_batch(std::mem::take(&mut documents));
         }
     });
     if !documents.is_empty() {
-        put(documents);
+        report_batch(documents);
     }
 }
 
 /// Returns the fields that all documents share.
-fn describe(execution: &Execution<'_>, object: &Tracked, created: Option<Stamp>) -> Value {
-    let number = |at: usize| captured(object, at).parse::<u64>().unwrap_or(0);
+fn common_fields(execution: &Execution<'_>, object: &Tracked, created: Option<Stamp>) -> Value {
+    let number = |index: usize| captured(object, index).parse::<u64>().unwrap_or(0);
     let (created_ns, created_us) =
         created.map_or((0, 0), |stamp| (stamp.received_ns, stamp.api_unix_us));
     let mut document = json!({
         "uuid": execution.run_id,
-        "timestamp": rfc3339::text(u128::from(created_us) * 1000),
+        "timestamp": rfc3339::format_nanos(u128::from(created_us) * 1000),
         "namespace": object.namespace,
         "jobIteration": number(1),
         "replica": number(2),
@@ -102,8 +112,8 @@ fn describe(execution: &Execution<'_>, object: &Tracked, created: Option<Stamp>)
     if !captured(object, 0).is_empty() {
         document["nodeName"] = captured(object, 0).into();
     }
-    let is_of_churn = |(start, end): (u64, u64)| (start..end).contains(&created_ns);
-    if execution.churn_ns.is_some_and(is_of_churn) {
+    let is_during_churn = |(start, end): (u64, u64)| (start..end).contains(&created_ns);
+    if execution.churn_ns.is_some_and(is_during_churn) {
         document["churnMetric"] = true.into();
     }
     document

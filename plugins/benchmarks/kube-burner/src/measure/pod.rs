@@ -36,6 +36,6 @@ pub(super) fn start(
         },
     });
     cluster::apply(&pod.to_string())?;
-    let mut pods = workload::running_pods(namespace, 1, TIMEOUT_NS)?;
+    let mut pods = workload::wait_for_running_pods(namespace, 1, TIMEOUT_NS)?;
     Ok(pods.pop().unwrap_or_default())
 }

@@ -7,7 +7,7 @@ use kperf_formats::rfc3339;
 use kperf_sdk::benchmark::prelude::*;
 use workload::{label, ms};
 
-use crate::file::{Measurement, PprofTarget};
+use crate::config_file::{Measurement, PprofTarget};
 
 /// Name of the namespace, the DaemonSet and its RBAC objects.
 const COLLECTOR: &str = "kube-burner-pprof-collector";
@@ -18,11 +18,11 @@ pub(super) struct Pprof {
     job: String,
     start_unix_us: u64,
     targets: Vec<PprofTarget>,
-    repeated: Vec<Profile>,
+    periodic: Vec<ProfileCall>,
 }
 
 /// The file name prefix of a profile and the call that fetches it.
-struct Profile(String, cluster::Call);
+struct ProfileCall(String, cluster::Call);
 
 impl Pprof {
     pub(super) fn start(
@@ -31,7 +31,7 @@ impl Pprof {
         start_unix_us: u64,
     ) -> Result<Self, Failure> {
         if !measurement.node_affinity.is_empty() {
-            or_warn(start_collectors(&measurement.node_affinity))?;
+            warn_on_error(start_collectors(&measurement.node_affinity))?;
         }
         let targets = measurement.pprof_targets.iter();
         let targets = targets.filter(|target| !target.has_certificate());
@@ -39,12 +39,12 @@ impl Pprof {
             job: job.to_owned(),
             start_unix_us,
             targets: targets.cloned().collect(),
-            repeated: Vec::new(),
+            periodic: Vec::new(),
         };
         pprof.collect("start")?;
-        if let Ok(every_ns @ 1..) = u64::try_from(measurement.pprof_interval.ns) {
-            let every_ms = ms(every_ns).max(100);
-            pprof.repeated = pprof.call(cluster::CallTimes {
+        if let Ok(interval_ns @ 1..) = u64::try_from(measurement.pprof_interval.ns) {
+            let every_ms = ms(interval_ns).max(100);
+            pprof.periodic = pprof.start_calls(cluster::CallTimes {
                 after_ms: every_ms,
                 every_ms,
             })?;
@@ -53,12 +53,12 @@ impl Pprof {
     }
 
     /// Stops the periodic calls and reports their profiles.
-    pub(super) fn end_intervals(&mut self) -> Result<(), Failure> {
-        for Profile(name, call) in std::mem::take(&mut self.repeated) {
+    pub(super) fn stop_periodic(&mut self) -> Result<(), Failure> {
+        for ProfileCall(name, call) in std::mem::take(&mut self.periodic) {
             while let Some(reply) = call.next(0).transpose() {
-                or_warn(reply.map(|reply| {
+                warn_on_error(reply.map(|reply| {
                     let unix_s = (self.start_unix_us + reply.begin_ns / 1000) / 1_000_000;
-                    let time = rfc3339::to_the_second(unix_s.into()).replace(':', "_");
+                    let time = rfc3339::format_seconds(unix_s.into()).replace(':', "_");
                     report(&format!("{name}-{time}"), &reply.body);
                 }))?;
             }
@@ -66,26 +66,30 @@ impl Pprof {
         Ok(())
     }
 
-    pub(super) fn collect(&self, moment: &str) -> Result<(), Failure> {
+    pub(super) fn collect(&self, stage: &str) -> Result<(), Failure> {
         run::progress(
-            &format!("collect profiles at the {moment} of {}", self.job),
+            &format!("collect profiles at the {stage} of {}", self.job),
             0,
             0,
         );
-        for Profile(name, call) in self.call(workload::NOW)? {
-            let name = format!("{name}-{}-{moment}", self.job);
-            or_warn(workload::reply(&call).map(|reply| report(&name, &reply.body)))?;
+        for ProfileCall(name, call) in self.start_calls(workload::IMMEDIATELY)? {
+            let name = format!("{name}-{}-{stage}", self.job);
+            warn_on_error(workload::wait_for_reply(&call).map(|reply| report(&name, &reply.body)))?;
         }
         Ok(())
     }
 
     /// Starts one call per target and pod.
-    fn call(&self, times: cluster::CallTimes) -> Result<Vec<Profile>, Failure> {
-        let mut all = Vec::new();
+    fn start_calls(&self, times: cluster::CallTimes) -> Result<Vec<ProfileCall>, Failure> {
+        let mut profiles = Vec::new();
         for target in &self.targets {
-            or_warn(target.call(times).map(|calls| all.extend(calls)))?;
+            warn_on_error(
+                target
+                    .start_calls(times)
+                    .map(|calls| profiles.extend(calls)),
+            )?;
         }
-        Ok(all)
+        Ok(profiles)
     }
 }
 
@@ -95,8 +99,8 @@ impl PprofTarget {
         !self.cert_file.is_empty() || !self.cert.is_empty()
     }
 
-    fn call(&self, times: cluster::CallTimes) -> Result<Vec<Profile>, Failure> {
-        let (scope, named_by) = match &self.label_selector {
+    fn start_calls(&self, times: cluster::CallTimes) -> Result<Vec<ProfileCall>, Failure> {
+        let (scope, name_path) = match &self.label_selector {
             Some(labels) => {
                 let labels = labels.iter().map(|(key, value)| format!("{key}={value}"));
                 let labels = labels.collect::<Vec<_>>().join(",");
@@ -125,7 +129,10 @@ impl PprofTarget {
             let (namespace, name) = (text("/metadata/namespace"), text("/metadata/name"));
             let container = text("/spec/containers/0/name");
             let call = cluster::Call::exec(namespace, name, container, &self.command(), times)?;
-            Ok(Profile(format!("{}-{}", self.name, text(named_by)), call))
+            Ok(ProfileCall(
+                format!("{}-{}", self.name, text(name_path)),
+                call,
+            ))
         };
         pods.iter().map(call).collect()
     }
@@ -146,11 +153,13 @@ impl PprofTarget {
 }
 
 fn report(name: &str, profile: &[u8]) {
-    workload::report_packed("pprof", label("file", name), |to| to.write_all(profile));
+    workload::report_packed("pprof", label("file", name), |writer| {
+        writer.write_all(profile)
+    });
 }
 
 /// Turns a failure into a warning. As in kube-burner, a missing profile does not stop the job.
-fn or_warn(result: Result<(), Failure>) -> Result<(), Failure> {
+fn warn_on_error(result: Result<(), Failure>) -> Result<(), Failure> {
     match result {
         Err(failure) if failure.code != "interrupted" => {
             let message = format!("pprof could not collect a profile: {}", failure.message);
@@ -165,15 +174,15 @@ fn or_warn(result: Result<(), Failure>) -> Result<(), Failure> {
 fn start_collectors(labels: &BTreeMap<String, String>) -> Result<(), Failure> {
     let level = label("pod-security.kubernetes.io/enforce", "privileged");
     cluster::create_namespace(COLLECTOR, &[level])?;
-    for object in objects(labels) {
+    for object in collector_manifests(labels) {
         cluster::apply(&object.to_string())?;
     }
-    let end_ns = run::now_ns() + COLLECTOR_TIMEOUT_NS;
-    while run::now_ns() < end_ns {
-        let set = cluster::get(&Kind::new("apps/v1", "DaemonSet"), COLLECTOR, COLLECTOR)?;
-        let set: Value = serde_json::from_str(&set).unwrap_or_default();
-        let status = &set["status"];
-        if status["observedGeneration"] == set["metadata"]["generation"]
+    let deadline_ns = run::now_ns() + COLLECTOR_TIMEOUT_NS;
+    while run::now_ns() < deadline_ns {
+        let daemon_set = cluster::get(&Kind::new("apps/v1", "DaemonSet"), COLLECTOR, COLLECTOR)?;
+        let daemon_set: Value = serde_json::from_str(&daemon_set).unwrap_or_default();
+        let status = &daemon_set["status"];
+        if status["observedGeneration"] == daemon_set["metadata"]["generation"]
             && status["numberReady"] == status["desiredNumberScheduled"]
         {
             return Ok(());
@@ -186,7 +195,7 @@ fn start_collectors(labels: &BTreeMap<String, String>) -> Result<(), Failure> {
     Err(Failure::new("timeout", message))
 }
 
-fn objects(node_labels: &BTreeMap<String, String>) -> [Value; 4] {
+fn collector_manifests(node_labels: &BTreeMap<String, String>) -> [Value; 4] {
     let rbac = "rbac.authorization.k8s.io";
     let metadata = json!({"namespace": COLLECTOR, "name": COLLECTOR});
     let labels = json!({"app": COLLECTOR});

@@ -1,9 +1,9 @@
 use super::*;
 
 #[test]
-fn an_alert_is_asked_about_the_time_of_a_job() {
+fn queries_cover_the_job_time_range() {
     let s = 1_000_000_000;
-    let window = |start_ns, end_ns| Window {
+    let window = |start_ns, end_ns| JobWindow {
         job: "j".to_owned(),
         has_metrics: true,
         start_ns,
@@ -16,7 +16,9 @@ fn an_alert_is_asked_about_the_time_of_a_job() {
     let environment = [("PLACE".to_owned(), "here".to_owned())].into();
     let over = |query: &Query, start_ns, end_ns, now_ns| {
         let window = window(start_ns, end_ns);
-        query.over(&window, now_ns, &environment).unwrap()
+        query
+            .window_expression(&window, now_ns, &environment)
+            .unwrap()
     };
     assert_eq!(
         over(&alert, 5 * s, 155 * s, 160 * s),
@@ -26,13 +28,13 @@ fn an_alert_is_asked_about_the_time_of_a_job() {
         over(&alert, 0, 2 * s, 2 * s),
         "last_over_time((rate(x[2s]) > 1)[2s:2s] offset 0s)"
     );
-    let fine = Query {
+    let short_step = Query {
         expr: "up == 0 # down".to_owned(),
         step_s: 1,
         ..Query::default()
     };
     assert_eq!(
-        over(&fine, 0, 40 * s, 40 * s),
+        over(&short_step, 0, 40 * s, 40 * s),
         "last_over_time((up == 0 # down\n)[40s:1s] offset 0s)"
     );
     let instant = Query {
@@ -56,10 +58,10 @@ fn an_alert_is_asked_about_the_time_of_a_job() {
 }
 
 #[test]
-fn profiles_that_are_not_there_are_named() {
+fn records_missing_profiles() {
     let file =
         json!({"metricsEndpoints": [{"alerts": ["a.yml", ""], "metrics": ["m.yml", "gone.yml"]}]});
-    let file: File = serde_json::from_value(file).unwrap();
+    let file: ConfigFile = serde_json::from_value(file).unwrap();
     let search_path = SearchPath {
         directory: "f".to_owned(),
         working_directory: None,
@@ -77,15 +79,15 @@ fn profiles_that_are_not_there_are_named() {
 }
 
 #[test]
-fn a_misspelt_key_does_not_disarm_an_alert() {
+fn rejects_unknown_key_in_alert_profile() {
     let file = json!({"metricsEndpoints": [{"alerts": ["a.yml"]}]});
-    let file: File = serde_json::from_value(file).unwrap();
-    let read = Profiles::read(&file, &SearchPath::default(), &|_| {
+    let file: ConfigFile = serde_json::from_value(file).unwrap();
+    let result = Profiles::read(&file, &SearchPath::default(), &|_| {
         Ok("- {expr: x, severty: error}".to_owned())
     });
-    let refused = read.unwrap_err().message;
+    let message = result.unwrap_err().message;
     assert!(
-        refused.contains("a.yml: unknown field `severty`"),
-        "{refused}"
+        message.contains("a.yml: unknown field `severty`"),
+        "{message}"
     );
 }

@@ -2,8 +2,8 @@ use serde_json::json;
 
 use super::*;
 
-fn checked(key: &str, value: &str) -> Result<Check, String> {
-    check(&StatusPath {
+fn parse(key: &str, value: &str) -> Result<Check, String> {
+    to_check(&StatusPath {
         key: key.to_owned(),
         value: value.to_owned(),
     })
@@ -11,7 +11,7 @@ fn checked(key: &str, value: &str) -> Result<Check, String> {
 
 /// Covers all filters in kube-burner 2.7.3, its documentation and kube-burner-ocp.
 #[test]
-fn published_filters_are_understood() {
+fn parses_published_jq_filters() {
     let ready = "/status/conditions/[type=Ready]/status";
     for (key, value, path, accepted) in [
         (
@@ -51,10 +51,10 @@ fn published_filters_are_understood() {
             json!(["3", 3]),
         ),
     ] {
-        let check = checked(key, value).unwrap();
+        let check = parse(key, value).unwrap();
         assert_eq!((&*check.path, check.value), (path, Some(accepted)), "{key}");
     }
-    let any = checked(".conditions[].type", "Available").unwrap();
+    let any = parse(".conditions[].type", "Available").unwrap();
     assert_eq!(
         (&*any.path, any.op),
         ("/status/conditions/[type=Available]", Op::Exists)
@@ -62,8 +62,8 @@ fn published_filters_are_understood() {
 }
 
 #[test]
-fn another_filter_is_refused() {
-    for (key, says) in [
+fn rejects_unsupported_jq_filters() {
+    for (key, expected) in [
         (".a | length", "unsupported jq syntax at `length`"),
         (".a) | .b", "unsupported jq syntax at `) | .b`"),
         ("(.a", "expected `)`"),
@@ -74,7 +74,7 @@ fn another_filter_is_refused() {
         (".a[] | .b | .c", "`[]` is supported only before"),
         (r#".a | select(.b == "c")"#, "only after `[]`"),
     ] {
-        let refused = checked(key, "x").unwrap_err();
-        assert!(refused.contains(says), "{key}: {refused}");
+        let error = parse(key, "x").unwrap_err();
+        assert!(error.contains(expected), "{key}: {error}");
     }
 }

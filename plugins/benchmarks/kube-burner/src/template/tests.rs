@@ -11,9 +11,9 @@ fn template(text: &str, object: Value) -> ObjectTemplate {
 }
 
 #[test]
-fn variables_are_kube_burners() {
+fn renders_kube_burner_built_in_variables() {
     let text = "{{.JobName}}-{{.Iteration}}-{{.Replica}}";
-    let rendered = |object| template(text, object).text("run", 4, 1).unwrap();
+    let rendered = |object| template(text, object).render("run", 4, 1).unwrap();
     assert_eq!(
         rendered(serde_json::json!({"repeatEveryNIterations": 2})),
         "j-2-1"
@@ -25,29 +25,33 @@ fn variables_are_kube_burners() {
 }
 
 #[test]
-fn a_namespace_that_the_template_fills_in_is_the_jobs() {
+fn templated_namespace_is_not_treated_as_explicit() {
     let text = "metadata: {name: a-{{.Iteration}}, namespace: there}\n---\nmetadata:\n  namespace: {{.place}}\n";
     let template = template(text, serde_json::json!({"inputVars": {"place": "filled"}}));
     let documents = template.documents("run", 0, 1).unwrap();
-    assert_eq!(template.own_namespace(0, &documents[0]), "there");
+    assert_eq!(template.explicit_namespace(0, &documents[0]), "there");
     assert_eq!(documents[1]["metadata"]["namespace"], "filled");
-    assert_eq!(template.own_namespace(1, &documents[1]), "");
+    assert_eq!(template.explicit_namespace(1, &documents[1]), "");
 }
 
 #[test]
-fn documents_that_kube_burner_would_leave_out_are_told() {
-    let told = |text: &str| {
-        template(text, serde_json::json!({"inputVars": {"all": [1, 2, 3]}})).more_documents()
+fn warns_about_documents_kube_burner_would_skip() {
+    let warning_for = |text: &str| {
+        template(text, serde_json::json!({"inputVars": {"all": [1, 2, 3]}}))
+            .extra_documents_warning()
     };
-    assert_eq!(told("---\na: 1\n---\nb: {{.Replica}}\n"), None);
-    for (text, says) in [
+    assert_eq!(warning_for("---\na: 1\n---\nb: {{.Replica}}\n"), None);
+    for (text, expected) in [
         ("a: 1\n---\n# no more\n---\nb: 2\n", "has 2 documents"),
         (
             "{{range .all}}a: {{.}}\nb: 1\n---\n{{end}}",
             "has 3 documents",
         ),
     ] {
-        let told = told(text).unwrap();
-        assert!(told.contains(says) && told.contains("only 1"), "{told}");
+        let warning = warning_for(text).unwrap();
+        assert!(
+            warning.contains(expected) && warning.contains("only 1"),
+            "{warning}"
+        );
     }
 }

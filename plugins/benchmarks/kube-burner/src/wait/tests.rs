@@ -4,35 +4,46 @@ fn object(options: Value) -> Object {
     serde_json::from_value(json!({"waitOptions": options})).unwrap()
 }
 
-fn waits(api_version: &str, kind: &str, options: Value) -> Option<Wait> {
+fn wait_spec(api_version: &str, kind: &str, options: Value) -> Option<WaitSpec> {
     let first = json!({"apiVersion": api_version, "kind": kind, "spec": {}});
-    Wait::of(&object(options), &first, "run").unwrap()
+    WaitSpec::for_object(&object(options), &first, "run").unwrap()
 }
 
 #[test]
-fn kinds_that_kube_burner_does_not_know_are_not_waited_for() {
+fn waits_only_for_kinds_known_to_kube_burner() {
     for (api_version, kind) in [
         ("v1", "ConfigMap"),
         ("shop.example.com/v1", "Thing"),
         ("route.openshift.io/v1", "Route"),
         ("v1", "Namespace"),
     ] {
-        let waits = waits(api_version, kind, json!({}));
-        assert!(waits.is_none(), "{kind}");
+        let spec = wait_spec(api_version, kind, json!({}));
+        assert!(spec.is_none(), "{kind}");
     }
     for (kind, api_version) in KINDS {
-        let readiness = waits(api_version, kind, json!({})).unwrap().own.unwrap();
-        assert!(!readiness.is_mere_data(), "{kind}");
+        let readiness = wait_spec(api_version, kind, json!({}))
+            .unwrap()
+            .object_readiness
+            .unwrap();
+        assert!(!readiness.is_ready_on_creation(), "{kind}");
     }
 }
 
 #[test]
-fn what_is_asked_for_is_waited_for() {
+fn wait_options_select_custom_paths_and_other_kinds() {
     let path = json!({"customStatusPaths": [{"key": ".phase", "value": "Done"}]});
-    assert!(waits("v1", "ConfigMap", path).unwrap().own.is_some());
-    let others = json!({"kind": "Pod", "labelSelector": {"a": 1}});
-    let Wait { own, awaited: pods } = waits("v1", "ConfigMap", others).unwrap();
-    assert!(own.is_none());
+    assert!(
+        wait_spec("v1", "ConfigMap", path)
+            .unwrap()
+            .object_readiness
+            .is_some()
+    );
+    let pod_options = json!({"kind": "Pod", "labelSelector": {"a": 1}});
+    let WaitSpec {
+        object_readiness,
+        target: pods,
+    } = wait_spec("v1", "ConfigMap", pod_options).unwrap();
+    assert!(object_readiness.is_none());
     assert_eq!(
         (pods.kind.to_string(), &*pods.selector),
         ("v1 Pod".to_owned(), "kube-burner.io/runid=run,a=1")
@@ -47,26 +58,28 @@ fn what_is_asked_for_is_waited_for() {
 }
 
 #[test]
-fn what_was_ready_must_still_be() {
+fn running_object_also_needs_ready_condition() {
     for kind in ["Pod", "VirtualMachineInstance"] {
-        let own = waits(api_version(kind).unwrap(), kind, json!({}));
-        let own = own.unwrap().awaited;
+        let spec = wait_spec(api_version(kind).unwrap(), kind, json!({}));
+        let target = spec.unwrap().target;
         let fields = |ready: &'static str| {
             move |path: &str| match path {
                 "/status/phase" => Some(json!("Running")),
                 _ => Some(json!(ready)),
             }
         };
-        assert!(own.is_ready(&fields("True")) && !own.is_ready(&fields("False")));
+        assert!(target.is_ready(&fields("True")) && !target.is_ready(&fields("False")));
     }
 }
 
 #[test]
-fn a_deployment_has_as_many_ready_pods_as_it_asks_for() {
-    let awaited = waits("apps/v1", "Deployment", json!({})).unwrap().awaited;
-    let is_ready = |wanted: u64, ready: Option<u64>| {
-        awaited.is_ready(&|path| match path {
-            "/spec/replicas" => Some(wanted.into()),
+fn deployment_is_ready_when_ready_replicas_equal_desired() {
+    let target = wait_spec("apps/v1", "Deployment", json!({}))
+        .unwrap()
+        .target;
+    let is_ready = |desired: u64, ready: Option<u64>| {
+        target.is_ready(&|path| match path {
+            "/spec/replicas" => Some(desired.into()),
             READY_REPLICAS => ready.map(Value::from),
             "/status/availableReplicas" => None,
             _ => Some(json!(1)),

@@ -1,19 +1,19 @@
 use super::*;
 
 #[test]
-fn steps_are_long_enough_for_their_limits() {
-    let least = |limit: &str| least_requests(&[limit.to_owned()]).round();
-    assert_eq!(least("response p99 < 1s"), 1000.0);
-    assert_eq!(least("response p99.9<1s"), 10_000.0);
-    assert_eq!(least("errors ratio < 1%"), 1000.0);
-    assert_eq!(least("errors ratio <= 0.1%"), 2000.0);
-    let seconds = |limit: &str| {
+fn step_duration_scales_with_thresholds() {
+    let required = |threshold: &str| min_requests(&[threshold.to_owned()]).round();
+    assert_eq!(required("response p99 < 1s"), 1000.0);
+    assert_eq!(required("response p99.9<1s"), 10_000.0);
+    assert_eq!(required("errors ratio < 1%"), 1000.0);
+    assert_eq!(required("errors ratio <= 0.1%"), 2000.0);
+    let seconds = |threshold: &str| {
         let config = Config {
-            limits: vec![limit.to_owned()],
+            limits: vec![threshold.to_owned()],
             ..Config::default()
         };
-        let load = Load::new(&json!({"specs": [{}]}), &config).unwrap();
-        load.seconds(1000.0)
+        let load = RequestWorkload::new(&json!({"specs": [{}]}), &config).unwrap();
+        load.step_seconds(1000.0)
     };
     assert_eq!(seconds("response p99 < 1s"), 5);
     assert_eq!(seconds("response p99 < 10s"), 20);
@@ -23,12 +23,12 @@ fn steps_are_long_enough_for_their_limits() {
         timeout_seconds: Some(80),
         ..Config::default()
     };
-    let load = Load::new(&json!({"specs": [{}]}), &config).unwrap();
-    assert_eq!(load.seconds(20.0), 10);
+    let load = RequestWorkload::new(&json!({"specs": [{}]}), &config).unwrap();
+    assert_eq!(load.step_seconds(20.0), 10);
 }
 
 #[test]
-fn there_are_clients_for_the_times_that_limits_allow() {
+fn client_count_scales_with_latency_threshold() {
     let config = Config {
         limits: vec![
             "response p99<=5s".to_owned(),
@@ -37,50 +37,52 @@ fn there_are_clients_for_the_times_that_limits_allow() {
         ..Config::default()
     };
     let clients = |config: &Config, rate| {
-        let load = Load::new(&json!({"specs": [{"client": 4}]}), config).unwrap();
-        load.at(rate, 5).pointer("/specs/0/client").cloned()
+        let load = RequestWorkload::new(&json!({"specs": [{"client": 4}]}), config).unwrap();
+        load.step_profile(rate, 5)
+            .pointer("/specs/0/client")
+            .cloned()
     };
     assert_eq!(clients(&config, 10.0), Some(json!(100)));
     // A waiting client must not delay the next request.
     assert_eq!(clients(&config, 0.2), Some(json!(10)));
-    let chosen = Config {
+    let fixed = Config {
         clients: Some(5),
         ..config
     };
-    assert_eq!(clients(&chosen, 10.0), Some(json!(5)));
+    assert_eq!(clients(&fixed, 10.0), Some(json!(5)));
 }
 
 #[test]
-fn requests_that_pile_up_are_told_from_slow_ones() {
-    let backlog = |unanswered: f64, halfway: f64| {
-        Backlog::new(&[Some(unanswered), Some(0.0), Some(halfway)], 1000.0, 5.0)
+fn distinguishes_growing_backlog_from_high_latency() {
+    let backlog = |pending: f64, halfway: f64| {
+        Backlog::new(&[Some(pending), Some(0.0), Some(halfway)], 1000.0, 5.0)
     };
     // Each request takes half a second, so 500 are always in flight.
-    assert!(!backlog(500.0, 500.0).piles_up());
+    assert!(!backlog(500.0, 500.0).is_growing());
     // The rate is 2% above the server's capacity.
-    assert!(backlog(100.0, 50.0).piles_up());
+    assert!(backlog(100.0, 50.0).is_growing());
     // The same rate, after a stall at the start.
-    assert!(backlog(600.0, 550.0).piles_up());
-    assert!(!backlog(5.0, 1.0).piles_up());
+    assert!(backlog(600.0, 550.0).is_growing());
+    assert!(!backlog(5.0, 1.0).is_growing());
     // A single pending request at a low rate is not a backlog.
-    let few = Backlog::new(&[Some(1.0), None, Some(0.0)], 0.3, 60.0);
-    assert!(!few.piles_up());
+    let low_rate = Backlog::new(&[Some(1.0), None, Some(0.0)], 0.3, 60.0);
+    assert!(!low_rate.is_growing());
     let one_unsent = Backlog::new(&[Some(1.0), Some(1.0), Some(1.0)], 20.0, 5.0);
-    assert!(!one_unsent.piles_up() && !one_unsent.all_wait());
+    assert!(!one_unsent.is_growing() && !one_unsent.all_clients_busy());
     // All clients are waiting.
     let unsent = Backlog::new(&[Some(1000.0), Some(400.0), Some(1000.0)], 2000.0, 5.0);
-    assert!(unsent.piles_up());
+    assert!(unsent.is_growing());
 }
 
 #[test]
-fn only_the_pace_of_a_profile_changes() {
+fn step_profile_overrides_pacing_and_keeps_requests() {
     let profile = json!({
         "version": 1, "thresholds": ["response p99 < 1s"],
         "specs": [{"name": "gets", "total": 10, "client": 7, "conns": 60, "requests": [{"shares": 1, "staleList": {}}]}],
     });
-    let load = Load::new(&profile, &Config::default()).unwrap();
+    let load = RequestWorkload::new(&profile, &Config::default()).unwrap();
     assert_eq!(
-        load.at(1000.0, 5),
+        load.step_profile(1000.0, 5),
         json!({
             "version": 1, "warmUp": 1,
             "specs": [{
@@ -89,5 +91,5 @@ fn only_the_pace_of_a_profile_changes() {
             }],
         })
     );
-    assert!(Load::new(&json!({"specs": []}), &Config::default()).is_err());
+    assert!(RequestWorkload::new(&json!({"specs": []}), &Config::default()).is_err());
 }

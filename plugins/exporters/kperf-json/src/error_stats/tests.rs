@@ -17,17 +17,17 @@ fn classes() -> report::Counts {
 }
 
 #[test]
-fn the_map_has_every_class_once() {
-    let json = serde_json::to_value(error_stats(&classes(), Style::Map)).unwrap();
+fn map_format_has_one_entry_per_error_class() {
+    let json = serde_json::to_value(error_stats(&classes(), ErrorStatsFormat::Map)).unwrap();
     assert_eq!(json["http/429"], 3);
     assert_eq!(json["unknown/what/ever"], 2);
     assert_eq!(json.as_object().unwrap().len(), 7);
-    assert!(error_stats(&report::Counts::new(), Style::Map).is_omitted());
+    assert!(error_stats(&report::Counts::new(), ErrorStatsFormat::Map).is_omitted());
 }
 
 #[test]
-fn the_old_object_sorts_classes_into_its_keys() {
-    let json = serde_json::to_value(error_stats(&classes(), Style::Classic)).unwrap();
+fn classic_format_groups_errors_by_type() {
+    let json = serde_json::to_value(error_stats(&classes(), ErrorStatsFormat::Classic)).unwrap();
     assert_eq!(
         json,
         serde_json::json!({
@@ -44,15 +44,15 @@ fn the_old_object_sorts_classes_into_its_keys() {
 }
 
 #[test]
-fn the_old_object_is_there_without_errors_and_bounded_with_many() {
-    let empty = error_stats(&report::Counts::new(), Style::Classic);
+fn classic_format_is_never_omitted_and_caps_unknown_errors() {
+    let empty = error_stats(&report::Counts::new(), ErrorStatsFormat::Classic);
     assert!(!empty.is_omitted());
     assert_eq!(
         serde_json::to_string(&empty).unwrap(),
         r#"{"unknownErrors":[],"netErrors":{},"responseCodes":{},"http2Errors":{}}"#
     );
     let many = report::counts([("unknown/x", u64::MAX)]);
-    let ErrorStats::Classic(stats) = error_stats(&many, Style::Classic) else {
+    let ErrorStats::Classic(stats) = error_stats(&many, ErrorStatsFormat::Classic) else {
         panic!("expected the classic format")
     };
     assert_eq!(stats.unknown_errors.len(), 1_000);

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn nearest_rank_of_a_hundred_values() {
+fn percentiles_use_nearest_rank() {
     let latencies = Latencies::new(
         (1..=100)
             .rev()
@@ -22,20 +22,20 @@ fn nearest_rank_of_a_hundred_values() {
 }
 
 #[test]
-fn one_value_is_every_percentile_and_none_is_no_percentile() {
-    let one = Latencies::new(vec![5_000_000]);
-    assert_eq!(one.percentiles(), PERCENTILES.map(|p| [p, 0.005]));
+fn percentiles_handle_single_sample_and_empty_input() {
+    let single = Latencies::new(vec![5_000_000]);
+    assert_eq!(single.percentiles(), PERCENTILES.map(|p| [p, 0.005]));
     assert!(Latencies::new(Vec::new()).percentiles().is_empty());
 }
 
 #[test]
-fn merging_sorts_again() {
+fn merged_latencies_are_sorted() {
     let (low, high) = (Latencies::new(vec![1, 9]), Latencies::new(vec![5]));
-    assert_eq!(Latencies::merged([&low, &high].into_iter()).0, [1, 5, 9]);
+    assert_eq!(Latencies::merge([&low, &high].into_iter()).0, [1, 5, 9]);
 }
 
 #[test]
-fn a_histogram_gives_its_quantiles() {
+fn reads_percentiles_from_histogram() {
     let histogram = report::Histogram {
         count: 10,
         min_ns: 1_000,
@@ -55,7 +55,7 @@ fn a_histogram_gives_its_quantiles() {
         hdr_v2_deflate_base64: String::new(),
     };
     assert_eq!(
-        of_histogram(&histogram),
+        histogram_percentiles(&histogram),
         [
             [0.0, 1e-6],
             [0.5, 5e-6],
@@ -69,5 +69,5 @@ fn a_histogram_gives_its_quantiles() {
         count: 0,
         ..histogram
     };
-    assert!(of_histogram(&empty).is_empty());
+    assert!(histogram_percentiles(&empty).is_empty());
 }

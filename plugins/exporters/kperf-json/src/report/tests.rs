@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn keys_get_the_server_and_other_names_stay() {
+fn url_key_inserts_server_only_for_request_names() {
     let server = "https://10.0.0.1:443";
     for (name, expected) in [
         (
@@ -16,14 +16,14 @@ fn keys_get_the_server_and_other_names_stay() {
         (" /api", " /api"),
         ("", ""),
     ] {
-        assert_eq!(key(name, server), expected);
+        assert_eq!(url_key(name, server), expected);
     }
 }
 
 #[test]
-fn an_exchange_ends_after_its_response() {
+fn end_timestamp_adds_response_time_to_scheduled_time() {
     assert_eq!(
-        rfc3339_nano(1_700_000_000_000_001, 999),
+        end_timestamp(1_700_000_000_000_001, 999),
         "2023-11-14T22:13:20.000001999Z"
     );
 }

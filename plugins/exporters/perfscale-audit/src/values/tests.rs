@@ -15,12 +15,12 @@ fn limit(expression: &str, measured: f64, limit: f64) -> Threshold {
 }
 
 #[test]
-fn values_and_expectations_have_their_names() {
+fn writes_values_and_thresholds_in_perfscale_audit_format() {
     let count = |verb: &str, resource: &str, value| Metric {
         labels: labels([("resource", resource), ("verb", verb)]),
         ..Metric::new("count", value, "requests")
     };
-    let whole = Report {
+    let report = Report {
         metrics: vec![
             Metric::new("avgVirtAPICPUUsage", 0.5, "cores"),
             Metric::new("PATCH-vmis/status-count/CREATE-pods-count", 3.0, ""),
@@ -43,7 +43,7 @@ fn values_and_expectations_have_their_names() {
         ..Report::default()
     };
     let mut text = Vec::new();
-    go_json::write(&mut text, &of(&whole)).unwrap();
+    go_json::write(&mut text, &from_report(&report)).unwrap();
     let expected = r#"{
   "Values": {
     "CREATE-pods-count": {

@@ -1,22 +1,22 @@
 use super::*;
 
-fn parsed(json: &str) -> Result<Config, Failure> {
+fn parse_and_validate(json: &str) -> Result<Config, Failure> {
     let config: Config = kperf_sdk::config::parse(json)?;
     config.validate().map(|()| config)
 }
 
 #[test]
-fn nothing_configured_is_a_put_for_job_kperf_with_histograms() {
-    let config = parsed("{}").unwrap();
+fn defaults_to_put_job_kperf_and_histograms() {
+    let config = parse_and_validate("{}").unwrap();
     assert_eq!(
         (config.job.as_str(), config.method, config.latency),
-        ("kperf", Method::Put, Shape::Histogram)
+        ("kperf", Method::Put, LatencyType::Histogram)
     );
     assert!(!config.per_interval);
 }
 
 #[test]
-fn mistakes_name_their_key() {
+fn config_errors_name_the_invalid_key() {
     for (json, key) in [
         (r#"{"job": ""}"#, "job"),
         (r#"{"grouping": {"a-b": "x"}}"#, "grouping.a-b"),
@@ -31,12 +31,12 @@ fn mistakes_name_their_key() {
         (r#"{"method": "DELETE"}"#, "method"),
         (r#"{"latency": "gauge"}"#, "latency"),
     ] {
-        let failure = parsed(json).unwrap_err();
+        let failure = parse_and_validate(json).unwrap_err();
         assert_eq!(failure.code, "invalid-config", "{json}");
         assert_eq!(failure.find_hint("key"), Some(key), "{json}");
     }
     assert!(
-        parsed(r#"{"jobs": "x"}"#)
+        parse_and_validate(r#"{"jobs": "x"}"#)
             .unwrap_err()
             .message
             .contains("jobs")
@@ -44,7 +44,7 @@ fn mistakes_name_their_key() {
 }
 
 #[test]
-fn the_schema_refuses_what_it_can() {
+fn schema_rejects_invalid_config() {
     let schema = kperf_sdk::config::schema::<Config>(None);
     let (mut schemas, mut compiler) = (boon::Schemas::new(), boon::Compiler::new());
     compiler.add_resource("config", schema).unwrap();

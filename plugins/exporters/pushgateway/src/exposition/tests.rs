@@ -1,14 +1,14 @@
 use super::*;
 
 #[test]
-fn a_family_stands_together_however_its_samples_came() {
+fn groups_samples_by_family_and_sums_duplicate_counters() {
     let mut exposition = Exposition::default();
     exposition.counter("a_total", "A.", Labels::new().with("x", "1"), 1);
     exposition.gauge("b", "B\\ and\nmore.", Labels::new(), 0.5);
     exposition.counter("a_total", "A.", Labels::new().with("x", "2"), 2);
     exposition.counter("a_total", "A.", Labels::new().with("x", "1"), 10);
     assert_eq!(
-        exposition.text(),
+        exposition.to_text(),
         "# HELP a_total A.\n# TYPE a_total counter\na_total{x=\"1\"} 11\na_total{x=\"2\"} 2\n\
          # HELP b B\\\\ and\\nmore.\n# TYPE b gauge\nb 0.5\n"
     );
@@ -24,20 +24,20 @@ fn label_values_are_escaped_and_empty_ones_dropped() {
     exposition.gauge("g", "G.", labels, 1.0);
     assert!(
         exposition
-            .text()
+            .to_text()
             .ends_with("g{a=\"x\\\"y\\\\z\\n\",c=\"ü\r\"} 1\n")
     );
 }
 
 #[test]
-fn foreign_labels_cannot_collide() {
+fn prefixed_label_names_are_sanitised_and_unique() {
     let labels = Labels::new()
         .with("le", "own")
-        .with_foreign("le", "1")
-        .with_foreign("a-b", "2");
+        .with_prefixed("le", "1")
+        .with_prefixed("a-b", "2");
     let labels = labels
-        .with_foreign("a.b", "3")
-        .with_foreign("__name__", "4");
+        .with_prefixed("a.b", "3")
+        .with_prefixed("__name__", "4");
     let names: Vec<&str> = labels.0.iter().map(|(name, _)| name.as_str()).collect();
     assert_eq!(
         names,
@@ -52,7 +52,7 @@ fn foreign_labels_cannot_collide() {
 }
 
 #[test]
-fn numbers_are_what_go_reads() {
+fn formats_floats_in_go_syntax() {
     for (value, text) in [
         (f64::INFINITY, "+Inf"),
         (f64::NEG_INFINITY, "-Inf"),
@@ -61,12 +61,12 @@ fn numbers_are_what_go_reads() {
         (1e9, "1000000000"),
         (60.0, "60"),
     ] {
-        assert_eq!(number(value), text);
+        assert_eq!(format_float(value), text);
     }
 }
 
 #[test]
-fn distributions_have_ascending_buckets_sum_and_count() {
+fn histogram_has_cumulative_buckets_sum_and_count() {
     let bounds = [0.5, 2.0, 10.0];
     let latency = Latency::from_values(
         &bounds,
@@ -80,7 +80,7 @@ fn distributions_have_ascending_buckets_sum_and_count() {
         &latency,
     );
     assert_eq!(
-        exposition.text(),
+        exposition.to_text(),
         "# HELP h_seconds H.\n# TYPE h_seconds histogram\n\
          h_seconds_bucket{series=\"s\",le=\"0.5\"} 2\nh_seconds_bucket{series=\"s\",le=\"2\"} 3\n\
          h_seconds_bucket{series=\"s\",le=\"10\"} 3\nh_seconds_bucket{series=\"s\",le=\"+Inf\"} 4\n\

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn values_survive_the_way_through_a_path() {
+fn encodes_label_values_as_single_path_segments() {
     for (value, segment) in [
         ("a", "zone/a"),
         ("a b", "zone/a%20b"),
@@ -29,7 +29,7 @@ fn values_survive_the_way_through_a_path() {
 }
 
 #[test]
-fn the_job_follows_the_same_rules_and_labels_are_sorted() {
+fn path_encodes_job_and_sorts_labels() {
     let labels = BTreeMap::from([
         ("b".to_owned(), "2".to_owned()),
         ("a".to_owned(), "1".to_owned()),

@@ -3,7 +3,7 @@ use hdrhistogram::serialization::{Serializer, V2DeflateSerializer};
 use super::*;
 
 /// Builds a histogram as the host reports it.
-pub(crate) fn reported(values_ns: &[u64]) -> report::Histogram {
+pub(crate) fn report_histogram(values_ns: &[u64]) -> report::Histogram {
     let mut hdr = Histogram::<u64>::new_with_bounds(1, 3_600_000_000_000, 3).unwrap();
     for value_ns in values_ns {
         hdr.record(*value_ns).unwrap();
@@ -25,9 +25,9 @@ pub(crate) fn reported(values_ns: &[u64]) -> report::Histogram {
 }
 
 #[test]
-fn values_on_a_bound_are_counted_below_it() {
-    let latency = Latency::read(
-        &reported(&[1_000_000, 1_000_000, 1_100_000, 5_000_000_000]),
+fn bucket_upper_bounds_are_inclusive() {
+    let latency = Latency::from_histogram(
+        &report_histogram(&[1_000_000, 1_000_000, 1_100_000, 5_000_000_000]),
         &[0.001, 0.01],
     )
     .unwrap();
@@ -42,8 +42,8 @@ fn values_on_a_bound_are_counted_below_it() {
 }
 
 #[test]
-fn an_empty_histogram_has_its_buckets_at_zero() {
-    let latency = Latency::read(&reported(&[]), &[0.1]).unwrap();
+fn empty_histogram_has_zero_bucket_counts() {
+    let latency = Latency::from_histogram(&report_histogram(&[]), &[0.1]).unwrap();
     assert_eq!(
         latency.cumulative().collect::<Vec<_>>(),
         [(0.1, 0), (f64::INFINITY, 0)]
@@ -51,11 +51,17 @@ fn an_empty_histogram_has_its_buckets_at_zero() {
 }
 
 #[test]
-fn adding_sums_counts_and_keeps_the_newest_quantiles() {
+fn add_sums_counts_and_keeps_latest_quantiles() {
     let mut sum = Latency::default();
-    sum.add(&Latency::read(&reported(&[1_000_000]), &[0.01, 1.0]).unwrap());
-    sum.add(&Latency::read(&reported(&[100_000_000, 2_000_000_000]), &[0.01, 1.0]).unwrap());
-    sum.add(&Latency::read(&reported(&[]), &[0.01, 1.0]).unwrap());
+    sum.add(&Latency::from_histogram(&report_histogram(&[1_000_000]), &[0.01, 1.0]).unwrap());
+    sum.add(
+        &Latency::from_histogram(
+            &report_histogram(&[100_000_000, 2_000_000_000]),
+            &[0.01, 1.0],
+        )
+        .unwrap(),
+    );
+    sum.add(&Latency::from_histogram(&report_histogram(&[]), &[0.01, 1.0]).unwrap());
     assert_eq!(
         sum.cumulative().collect::<Vec<_>>(),
         [(0.01, 1), (1.0, 2), (f64::INFINITY, 3)]
@@ -66,26 +72,28 @@ fn adding_sums_counts_and_keeps_the_newest_quantiles() {
 }
 
 #[test]
-fn a_broken_encoding_is_an_error_and_never_a_panic() {
-    let good = reported(&[1, 2, 3]);
+fn invalid_histogram_encoding_returns_error() {
+    let valid = report_histogram(&[1, 2, 3]);
     for broken in [
         String::new(),
         "////////".to_owned(),
         "no base64".to_owned(),
-        good.hdr_v2_deflate_base64.get(..12).unwrap().to_owned(),
+        valid.hdr_v2_deflate_base64.get(..12).unwrap().to_owned(),
     ] {
         let histogram = report::Histogram {
             hdr_v2_deflate_base64: broken,
-            ..good.clone()
+            ..valid.clone()
         };
         assert_eq!(
-            Latency::read(&histogram, &[0.1]).unwrap_err().code,
+            Latency::from_histogram(&histogram, &[0.1])
+                .unwrap_err()
+                .code,
             "invalid-report"
         );
     }
-    let lying = report::Histogram { count: 4, ..good };
+    let wrong_count = report::Histogram { count: 4, ..valid };
     assert!(
-        Latency::read(&lying, &[0.1])
+        Latency::from_histogram(&wrong_count, &[0.1])
             .unwrap_err()
             .message
             .contains("count is 4")

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn network_metrics_have_labels_of_their_own() {
+fn network_metrics_keep_unprefixed_labels() {
     let labels = ["client_worker", "path", "le"].map(|name| (name, format!("{name}'s")));
     let metric = |name: &str| report::Metric {
         name: name.to_owned(),
@@ -9,31 +9,31 @@ fn network_metrics_have_labels_of_their_own() {
         unit: "bits-per-second".to_owned(),
         labels: report::labels(labels.clone()),
     };
-    let text = |name: &str| {
+    let sample_line = |name: &str| {
         let mut exposition = Exposition::default();
-        measured(&mut exposition, "kperf_run", Labels::new(), &metric(name));
-        let text = exposition.text();
+        add_report_metric(&mut exposition, "kperf_run", Labels::new(), &metric(name));
+        let text = exposition.to_text();
         let line = text.lines().find(|line| !line.starts_with('#'));
         line.unwrap_or_default().to_owned()
     };
     assert_eq!(
-        text("network_bandwidth_bits_per_second"),
+        sample_line("network_bandwidth_bits_per_second"),
         "kperf_network_bandwidth_bits_per_second{client_worker=\"client_worker's\",label_le=\"le's\",\
          path=\"path's\"} 1.5"
     );
-    assert!(text("bandwidth").contains("{label_client_worker="));
+    assert!(sample_line("bandwidth").contains("{label_client_worker="));
 
     // The Pushgateway would overwrite the samples' own values.
     let mut exposition = Exposition::default();
     exposition.grouping.insert("path".to_owned());
     let metric = metric("network_bandwidth");
-    measured(&mut exposition, "kperf_run", Labels::new(), &metric);
-    let text = exposition.text();
+    add_report_metric(&mut exposition, "kperf_run", Labels::new(), &metric);
+    let text = exposition.to_text();
     assert!(text.contains("label_path=\"path's\""), "{text}");
 }
 
 #[test]
-fn gauges_carry_their_unit_once_and_no_reserved_ending() {
+fn gauge_name_appends_unit_once_and_avoids_reserved_suffixes() {
     for (name, unit, expected) in [
         (
             "achieved-rate",

@@ -1,9 +1,9 @@
 use super::*;
 use kperf_sdk::testing::context;
 
-fn names(shard: u32, pairs: &[(&str, &str)]) -> Names {
+fn names(shard: u32, pairs: &[(&str, &str)]) -> NameGenerator {
     let labels = pairs.iter().map(|pair| (*pair).into()).collect();
-    Names::new(&OpenContext {
+    NameGenerator::new(&OpenContext {
         shard,
         labels,
         ..context()
@@ -11,8 +11,8 @@ fn names(shard: u32, pairs: &[(&str, &str)]) -> Names {
 }
 
 #[test]
-fn runs_entries_and_shards_do_not_meet() {
-    let all = [
+fn name_prefixes_are_unique_per_run_entry_and_shard() {
+    let generators = [
         names(0, &[]),
         names(1, &[]),
         names(0, &[("run-id", "a")]),
@@ -20,18 +20,22 @@ fn runs_entries_and_shards_do_not_meet() {
         names(0, &[("run-id", "a"), ("entry", "1")]),
         names(0, &[("run-id", "a"), ("phase", "1")]),
     ];
-    let prefixes: std::collections::BTreeSet<_> = all.iter().map(Names::prefix).collect();
-    assert_eq!(prefixes.len(), all.len());
-    assert_eq!(names(0, &[("run-id", "a")]).prefix(), all[2].prefix());
+    let prefixes: std::collections::BTreeSet<_> =
+        generators.iter().map(NameGenerator::prefix).collect();
+    assert_eq!(prefixes.len(), generators.len());
+    assert_eq!(
+        names(0, &[("run-id", "a")]).prefix(),
+        generators[2].prefix()
+    );
     for prefix in prefixes {
         assert!(prefix.len() < 60);
-        let fits = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
-        assert!(prefix.bytes().all(fits), "{prefix}");
+        let is_allowed = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
+        assert!(prefix.bytes().all(is_allowed), "{prefix}");
     }
 }
 
 #[test]
-fn the_label_is_always_a_valid_value() {
+fn run_label_is_always_a_valid_label_value() {
     assert_eq!(
         names(0, &[("run-id", "2026-11-22_a.b")]).run_label(),
         "2026-11-22_a.b"

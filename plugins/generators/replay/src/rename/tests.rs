@@ -1,12 +1,12 @@
 use super::*;
 
 #[test]
-fn a_star_stands_for_the_same_text() {
-    let of = |pairs: &[(&str, &str)]| {
+fn wildcard_renames_namespaces_in_paths_and_service_accounts() {
+    let renamer = |pairs: &[(&str, &str)]| {
         let pairs = pairs.iter();
-        Rename::new(pairs.map(|(a, b)| ((*a).into(), (*b).into())).collect())
+        NamespaceRenamer::new(pairs.map(|(a, b)| ((*a).into(), (*b).into())).collect())
     };
-    let rename = of(&[("prod", "test"), ("team-*-a", "copy-*"), ("x*", "one")]).unwrap();
+    let rename = renamer(&[("prod", "test"), ("team-*-a", "copy-*"), ("x*", "one")]).unwrap();
     for (from, to) in [
         (
             "/api/v1/namespaces/prod/pods",
@@ -36,5 +36,5 @@ fn a_star_stands_for_the_same_text() {
     ] {
         assert_eq!(rename.user(from), to);
     }
-    assert!(of(&[("a*b*", "c")]).is_err());
+    assert!(renamer(&[("a*b*", "c")]).is_err());
 }

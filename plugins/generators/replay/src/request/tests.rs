@@ -1,6 +1,6 @@
 use super::*;
 
-fn request(verb: &str, uri: &str, body: Option<&str>) -> Result<Request, LeftOut> {
+fn request(verb: &str, uri: &str, body: Option<&str>) -> Result<Request, SkipReason> {
     let record = Record {
         start_ns: 0,
         end_ns: 0,
@@ -8,16 +8,20 @@ fn request(verb: &str, uri: &str, body: Option<&str>) -> Result<Request, LeftOut
         id: "".into(),
         verb: verb.into(),
         uri: uri.into(),
-        is_of_gke: false,
+        is_gke: false,
         body: body.map(Into::into),
         user: None,
     };
     let rename = [("prod-*".to_owned(), "test-*".to_owned())];
-    Request::of(&record, &Rename::new(rename.into()).unwrap(), true)
+    Request::from_record(
+        &record,
+        &NamespaceRenamer::new(rename.into()).unwrap(),
+        true,
+    )
 }
 
 #[test]
-fn series_have_no_names() {
+fn series_masks_object_and_namespace_names() {
     for (verb, uri, series) in [
         ("list", "/api/v1/pods?limit=500", "LIST /api/v1/pods"),
         (
@@ -50,8 +54,8 @@ fn series_have_no_names() {
 }
 
 #[test]
-fn what_only_the_recorded_server_knew_is_left_out() {
-    for (verb, query, expected, wants_revision) in [
+fn strips_recorded_continue_tokens_and_resource_versions() {
+    for (verb, query, expected, needs_resource_version) in [
         ("list", "limit=5&continue=abc", "?limit=5", false),
         ("list", "resourceVersion=0", "?resourceVersion=0", false),
         ("list", "resourceVersion=77", "?resourceVersion=0", false),
@@ -78,12 +82,15 @@ fn what_only_the_recorded_server_knew_is_left_out() {
     ] {
         let request = request(verb, &format!("/api/v1/pods?{query}"), None).unwrap();
         assert_eq!(request.uri, format!("/api/v1/pods{expected}"), "{query}");
-        assert_eq!(request.wants_revision, wants_revision, "{query}");
+        assert_eq!(
+            request.needs_resource_version, needs_resource_version,
+            "{query}"
+        );
     }
 }
 
 #[test]
-fn writes_go_where_they_are_told_and_without_identity() {
+fn writes_are_renamed_sanitised_and_exclude_secrets() {
     let object = r#"{"metadata":{"name":"a","namespace":"prod-1","uid":"u","resourceVersion":"5"},"data":{}}"#;
     let uri = "/api/v1/namespaces/prod-1/configmaps/a";
     let put = request("update", uri, Some(object)).unwrap();
@@ -140,7 +147,7 @@ fn writes_go_where_they_are_told_and_without_identity() {
 }
 
 #[test]
-fn updates_need_no_resource_version() {
+fn updates_become_patches_if_resource_version_is_required() {
     let put = ("PUT", "PUT", "application/json");
     let patch = ("PATCH", "PATCH", "application/merge-patch+json");
     for (uri, expected) in [
@@ -164,7 +171,7 @@ fn updates_need_no_resource_version() {
 }
 
 #[test]
-fn owners_of_the_recorded_server_are_left_out() {
+fn strips_owner_references_from_bodies_and_patches() {
     let uri = "/api/v1/namespaces/a/pods";
     let pod = r#"{"metadata":{"name":"b","ownerReferences":[{"kind":"ReplicaSet","name":"r","uid":"u"}]}}"#;
     let created = request("create", uri, Some(pod)).unwrap();
@@ -178,13 +185,13 @@ fn owners_of_the_recorded_server_are_left_out() {
 }
 
 #[test]
-fn connections_are_not_opened() {
+fn skips_exec_proxy_and_log_follow_requests() {
     for uri in [
         "/api/v1/namespaces/a/pods/b/exec?command=sh",
         "/api/v1/namespaces/a/services/b/proxy/metrics",
         "/api/v1/nodes/a/proxy",
         "/api/v1/namespaces/a/pods/b/log?follow=true",
     ] {
-        assert_eq!(request("get", uri, None), Err(CONNECTIONS), "{uri}");
+        assert_eq!(request("get", uri, None), Err(STREAMING), "{uri}");
     }
 }

@@ -2,8 +2,8 @@
 
 use serde_json::{Map, Number, Value};
 
+use crate::comparison::type_name;
 use crate::print::print;
-use crate::truth::type_name;
 
 /// Maximum length of a list, or of a string in bytes, that a function may return.
 pub(super) const MAX_LENGTH: usize = 4 * 1024 * 1024;

@@ -13,18 +13,18 @@ pub use super::ReadFile;
 use super::{
     Arity, Functions,
     arguments::{MAX_LENGTH, argument, from_float, string},
-    random::{Random, seed_of},
+    random::{Random, seed_from_str},
 };
+use crate::comparison::{integer, type_name};
 use crate::print::print;
 use crate::printf::quote;
-use crate::truth::{integer, type_name};
 
 /// Returns all ClusterLoader2 functions. `read_file` receives the path as written in the template.
 pub fn functions(seed: u64, read_file: Arc<ReadFile>) -> Functions {
     let mut functions = Functions::new();
-    numbers(&mut functions);
-    lists_and_texts(&mut functions);
-    random(&mut functions, seed);
+    add_arithmetic(&mut functions);
+    add_lists_and_strings(&mut functions);
+    add_random(&mut functions, seed);
     for name in ["IncludeFile", "IncludeEmbedFile"] {
         let read_file = Arc::clone(&read_file);
         functions.insert(name, Arity::exactly(1), move |arguments| {
@@ -56,11 +56,15 @@ fn to_float(value: &Value) -> Result<f64, String> {
 
 /// Removes the `_` that Go allows between the digits of a number.
 fn without_separators(text: &str) -> Cow<'_, str> {
-    let separates = |at: usize| {
-        let digit = |at: usize| text.as_bytes().get(at).is_some_and(u8::is_ascii_digit);
-        at.checked_sub(1).is_some_and(digit) && digit(at + 1)
+    let is_between_digits = |index: usize| {
+        let is_digit = |index: usize| text.as_bytes().get(index).is_some_and(u8::is_ascii_digit);
+        index.checked_sub(1).is_some_and(is_digit) && is_digit(index + 1)
     };
-    if text.contains('_') && text.match_indices('_').all(|(at, _)| separates(at)) {
+    if text.contains('_')
+        && text
+            .match_indices('_')
+            .all(|(index, _)| is_between_digits(index))
+    {
         return Cow::Owned(text.replace('_', ""));
     }
     Cow::Borrowed(text)
@@ -84,10 +88,10 @@ fn floats(arguments: &[Value]) -> Result<Vec<f64>, String> {
 
 type Calculation = fn(&[f64]) -> Result<f64, String>;
 
-fn numbers(functions: &mut Functions) {
+fn add_arithmetic(functions: &mut Functions) {
     let extreme = |name: &'static str, numbers: &[f64], pick: fn(f64, f64) -> f64| {
-        let found = numbers.iter().copied().reduce(pick);
-        found.ok_or_else(|| format!("{name} undefined"))
+        let extremum = numbers.iter().copied().reduce(pick);
+        extremum.ok_or_else(|| format!("{name} undefined"))
     };
     let calculations: [(&str, Arity, Calculation); 6] = [
         ("Add", Arity::at_least(0), |numbers| {
@@ -109,7 +113,7 @@ fn numbers(functions: &mut Functions) {
         ("Min", Arity::at_least(0), |_| Ok(0.0)),
     ];
     for (name, arity, calculate) in calculations {
-        let result = move |arguments: &[Value]| {
+        let evaluate = move |arguments: &[Value]| {
             let numbers = floats(arguments)?;
             match name {
                 "Max" => extreme("maximum", &numbers, f64::max),
@@ -118,10 +122,10 @@ fn numbers(functions: &mut Functions) {
             }
         };
         functions.insert(format!("{name}Float"), arity, move |arguments| {
-            from_float(result(arguments)?)
+            from_float(evaluate(arguments)?)
         });
         functions.insert(format!("{name}Int"), arity, move |arguments| {
-            to_int(result(arguments)?).map(Value::from)
+            to_int(evaluate(arguments)?).map(Value::from)
         });
     }
     functions.insert("Ceil", Arity::exactly(1), |arguments| {
@@ -144,7 +148,7 @@ fn length(value: &Value) -> Result<usize, String> {
         .ok_or_else(|| format!("length {count} must be between 0 and {MAX_LENGTH}"))
 }
 
-fn lists_and_texts(functions: &mut Functions) {
+fn add_lists_and_strings(functions: &mut Functions) {
     for name in ["Seq", "SliceOfZeros"] {
         functions.insert(name, Arity::exactly(1), |arguments| {
             Ok(vec![Value::from(0); length(argument(arguments, 0))?].into())
@@ -155,9 +159,9 @@ fn lists_and_texts(functions: &mut Functions) {
         Ok((0..count).map(Value::from).collect::<Vec<_>>().into())
     });
     functions.insert("DefaultParam", Arity::exactly(2), |arguments| {
-        let given = argument(arguments, 0);
+        let value = argument(arguments, 0);
         let default = argument(arguments, 1);
-        Ok(if given.is_null() { default } else { given }.clone())
+        Ok(if value.is_null() { default } else { value }.clone())
     });
     functions.insert("IfThenElse", Arity::exactly(3), |arguments| {
         let condition = argument(arguments, 0);
@@ -168,8 +172,8 @@ fn lists_and_texts(functions: &mut Functions) {
         Ok(argument(arguments, if *condition { 1 } else { 2 }).clone())
     });
     functions.insert("Concat", Arity::at_least(0), |arguments| {
-        let texts: Result<Vec<&str>, String> = arguments.iter().map(string).collect();
-        Ok(texts?.concat().into())
+        let strings: Result<Vec<&str>, String> = arguments.iter().map(string).collect();
+        Ok(strings?.concat().into())
     });
     functions.insert("Lowercase", Arity::exactly(1), |arguments| {
         Ok(string(argument(arguments, 0))?.to_lowercase().into())
@@ -206,13 +210,14 @@ fn lists_and_texts(functions: &mut Functions) {
 /// Formats a string as a YAML scalar with a trailing newline: plain if it parses back to the same string, otherwise
 /// quoted. A multi-line string becomes a block scalar.
 fn yaml_scalar(text: &str) -> String {
-    let odd = |c: char| c.is_control() || c == '\u{2028}' || c == '\u{2029}' || c == '\u{feff}';
+    let needs_escape =
+        |c: char| c.is_control() || c == '\u{2028}' || c == '\u{2029}' || c == '\u{feff}';
     if text.contains('\n') {
-        let block = !text.starts_with([' ', '\n', '\t'])
+        let fits_block_style = !text.starts_with([' ', '\n', '\t'])
             && !text.contains(" \n")
             && !text.ends_with([' ', '\t'])
-            && text.lines().all(|line| !line.contains(odd));
-        if !block {
+            && text.lines().all(|line| !line.contains(needs_escape));
+        if !fits_block_style {
             return format!("{}\n", quote(text, false));
         }
         let (body, chomping) = match text.strip_suffix('\n') {
@@ -229,7 +234,7 @@ fn yaml_scalar(text: &str) -> String {
             .collect();
         return format!("|{chomping}\n{}\n", lines.join("\n"));
     }
-    if text.contains(odd) || means_something_else(text) {
+    if text.contains(needs_escape) || parses_as_non_string(text) {
         return format!("{}\n", quote(text, false));
     }
     if is_plain(text) {
@@ -239,9 +244,9 @@ fn yaml_scalar(text: &str) -> String {
 }
 
 /// Returns true if a YAML parser would read the unquoted text as a number, boolean, null or date.
-fn means_something_else(text: &str) -> bool {
+fn parses_as_non_string(text: &str) -> bool {
     let lower = text.to_ascii_lowercase();
-    let word = matches!(
+    let is_keyword = matches!(
         lower.as_str(),
         "" | "~"
             | "null"
@@ -259,11 +264,12 @@ fn means_something_else(text: &str) -> bool {
             | "+.inf"
             | "<<"
     );
-    let starts = lower.trim_start_matches(['+', '-', '.']);
-    word || (starts.starts_with(|c: char| c.is_ascii_digit())
-        && lower
-            .chars()
-            .all(|c| c.is_ascii_hexdigit() || "+-._:xotz ".contains(c)))
+    let unsigned = lower.trim_start_matches(['+', '-', '.']);
+    is_keyword
+        || (unsigned.starts_with(|c: char| c.is_ascii_digit())
+            && lower
+                .chars()
+                .all(|c| c.is_ascii_hexdigit() || "+-._:xotz ".contains(c)))
 }
 
 fn is_plain(text: &str) -> bool {
@@ -279,7 +285,7 @@ fn is_plain(text: &str) -> bool {
         && !text.contains(|c: char| ",[]{}?".contains(c))
 }
 
-fn random(functions: &mut Functions, seed: u64) {
+fn add_random(functions: &mut Functions, seed: u64) {
     let random = Arc::new(Mutex::new(Random::new(seed)));
     let stream = Arc::clone(&random);
     functions.insert("RandInt", Arity::exactly(1), move |arguments| {
@@ -300,11 +306,11 @@ fn random(functions: &mut Functions, seed: u64) {
     functions.insert("RandData", Arity::exactly(1), move |arguments| {
         let length = length(argument(arguments, 0))?;
         let mut random = random.lock().unwrap_or_else(PoisonError::into_inner);
-        Ok(random.text(length).into())
+        Ok(random.alphanumeric(length).into())
     });
     functions.insert("RandDataWithSeed", Arity::exactly(2), |arguments| {
         let length = length(argument(arguments, 0))?;
-        let seed = seed_of(string(argument(arguments, 1))?);
-        Ok(Random::new(seed).text(length).into())
+        let seed = seed_from_str(string(argument(arguments, 1))?);
+        Ok(Random::new(seed).alphanumeric(length).into())
     });
 }

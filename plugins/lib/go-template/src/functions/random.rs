@@ -15,15 +15,15 @@ impl Random {
         self.0.below(count)
     }
 
-    pub(super) fn text(&mut self, length: usize) -> String {
-        self.text_of(
+    pub(super) fn alphanumeric(&mut self, length: usize) -> String {
+        self.string_from_alphabet(
             b"0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ",
             length,
         )
     }
 
     /// Returns a random string. The alphabet must be ASCII.
-    pub(super) fn text_of(&mut self, alphabet: &[u8], length: usize) -> String {
+    pub(super) fn string_from_alphabet(&mut self, alphabet: &[u8], length: usize) -> String {
         (0..length)
             .map(|_| {
                 let index = usize::try_from(self.below(alphabet.len() as u64)).unwrap_or(0);
@@ -43,7 +43,7 @@ impl Random {
 }
 
 /// Hashes a string into a seed with FNV-1a.
-pub(super) fn seed_of(text: &str) -> u64 {
+pub(super) fn seed_from_str(text: &str) -> u64 {
     text.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3)
     })

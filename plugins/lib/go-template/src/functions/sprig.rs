@@ -4,15 +4,15 @@
 //! the caller's seed, so that runs are reproducible. Time zones must be UTC or a fixed offset. Results that are not
 //! valid UTF-8, such as the bytes of an image, are errors.
 
-mod coding;
+mod dates;
+mod encoding;
 mod lists;
 mod maps;
-mod moments;
 mod numbers;
 mod paths;
-mod patterns;
 mod random;
-mod texts;
+mod regexes;
+mod strings;
 mod urls;
 mod versions;
 mod words;
@@ -33,7 +33,7 @@ use super::{
 
 /// The external state that template functions can access.
 #[derive(Clone)]
-pub struct Outside {
+pub struct SprigContext {
     /// Seed of the random functions.
     pub seed: u64,
     /// Returns the current time, in nanoseconds since the Unix epoch.
@@ -41,35 +41,39 @@ pub struct Outside {
     /// Environment variables.
     pub environment: Arc<BTreeMap<String, String>>,
     /// Names of the variables that templates read but `environment` does not contain.
-    pub unknown: Arc<Mutex<BTreeSet<String>>>,
+    pub unset_variables: Arc<Mutex<BTreeSet<String>>>,
 }
 
-type Call = fn(&[Value]) -> Result<Value, String>;
-type Table = &'static [(&'static str, Arity, Call)];
+type FunctionPtr = fn(&[Value]) -> Result<Value, String>;
+type FunctionTable = &'static [(&'static str, Arity, FunctionPtr)];
 
 const ONE: Arity = Arity::exactly(1);
 const TWO: Arity = Arity::exactly(2);
 const THREE: Arity = Arity::exactly(3);
 const ANY: Arity = Arity::at_least(0);
-const SOME: Arity = Arity::at_least(1);
+const AT_LEAST_ONE: Arity = Arity::at_least(1);
 
-const TABLES: [Table; 10] = [
+const TABLES: [FunctionTable; 10] = [
     numbers::TABLE,
-    texts::TABLE,
+    strings::TABLE,
     lists::TABLE,
     maps::TABLE,
-    moments::TABLE,
+    dates::TABLE,
     paths::TABLE,
-    patterns::TABLE,
-    coding::TABLE,
+    regexes::TABLE,
+    encoding::TABLE,
     urls::TABLE,
     versions::TABLE,
 ];
 
 /// A named function that maps one string to another.
-type OfText = (&'static str, fn(&str) -> String);
+type StringFunction = (&'static str, fn(&str) -> String);
 
-const OF_TEXT: [&[OfText]; 3] = [words::OF_TEXT, paths::OF_TEXT, coding::OF_TEXT];
+const STRING_FUNCTIONS: [&[StringFunction]; 3] = [
+    words::STRING_FUNCTIONS,
+    paths::STRING_FUNCTIONS,
+    encoding::STRING_FUNCTIONS,
+];
 
 /// Alternative function names. In sprig, a `must` variant fails the template with an error where the plain function
 /// panics or returns nothing.
@@ -116,7 +120,7 @@ const ALIASES: &[(&str, &[&str])] = &[
 ];
 
 /// Functions that mutate their map argument, because Go maps are references.
-const CHANGING: &[&str] = &[
+const MUTATING: &[&str] = &[
     "set",
     "unset",
     "merge",
@@ -125,91 +129,89 @@ const CHANGING: &[&str] = &[
     "mustMergeOverwrite",
 ];
 
-const NO_KEYS: &str =
+const NO_CRYPTO: &str =
     "templates cannot generate keys, certificates or passwords; provide them as literal text";
 
-const REFUSED: &[(&str, &str)] = &[
-    ("bcrypt", NO_KEYS),
-    ("htpasswd", NO_KEYS),
-    ("derivePassword", NO_KEYS),
-    ("genPrivateKey", NO_KEYS),
-    ("buildCustomCert", NO_KEYS),
-    ("genCA", NO_KEYS),
-    ("genCAWithKey", NO_KEYS),
-    ("genSelfSignedCert", NO_KEYS),
-    ("genSelfSignedCertWithKey", NO_KEYS),
-    ("genSignedCert", NO_KEYS),
-    ("genSignedCertWithKey", NO_KEYS),
-    ("encryptAES", NO_KEYS),
-    ("decryptAES", NO_KEYS),
+const UNSUPPORTED: &[(&str, &str)] = &[
+    ("bcrypt", NO_CRYPTO),
+    ("htpasswd", NO_CRYPTO),
+    ("derivePassword", NO_CRYPTO),
+    ("genPrivateKey", NO_CRYPTO),
+    ("buildCustomCert", NO_CRYPTO),
+    ("genCA", NO_CRYPTO),
+    ("genCAWithKey", NO_CRYPTO),
+    ("genSelfSignedCert", NO_CRYPTO),
+    ("genSelfSignedCertWithKey", NO_CRYPTO),
+    ("genSignedCert", NO_CRYPTO),
+    ("genSignedCertWithKey", NO_CRYPTO),
+    ("encryptAES", NO_CRYPTO),
+    ("decryptAES", NO_CRYPTO),
     (
         "getHostByName",
         "templates cannot make DNS lookups; use the IP address",
     ),
 ];
 
-pub fn functions(outside: &Outside) -> Functions {
+pub fn functions(context: &SprigContext) -> Functions {
     let mut functions = Functions {
-        changing: CHANGING,
-        refused: REFUSED,
+        mutating: MUTATING,
+        unsupported: UNSUPPORTED,
         ..Functions::new()
     };
     for (name, arity, call) in TABLES.into_iter().flatten() {
         functions.insert(*name, *arity, *call);
     }
-    for (name, call) in OF_TEXT.into_iter().flatten() {
-        functions.insert(*name, ONE, move |all| {
-            Ok(call(string(argument(all, 0))?).into())
+    for (name, call) in STRING_FUNCTIONS.into_iter().flatten() {
+        functions.insert(*name, ONE, move |args| {
+            Ok(call(string(argument(args, 0))?).into())
         });
     }
-    random::add(&mut functions, outside.seed);
-    moments::add(&mut functions, &outside.now);
-    add_environment(&mut functions, outside.clone());
-    for (name, others) in ALIASES {
-        for other in *others {
-            functions.alias(name, other);
+    random::register(&mut functions, context.seed);
+    dates::register(&mut functions, &context.now);
+    add_environment(&mut functions, context.clone());
+    for (name, aliases) in ALIASES {
+        for alias in *aliases {
+            functions.alias(name, alias);
         }
     }
     functions
 }
 
-fn add_environment(functions: &mut Functions, outside: Outside) {
-    let get = move |name: &str| {
-        let known = outside.environment.get(name).cloned();
-        known.unwrap_or_else(|| {
-            let unknown = outside.unknown.lock();
-            let mut unknown = unknown.unwrap_or_else(PoisonError::into_inner);
-            unknown.insert(name.to_owned());
+fn add_environment(functions: &mut Functions, context: SprigContext) {
+    let lookup = move |name: &str| {
+        let value = context.environment.get(name).cloned();
+        value.unwrap_or_else(|| {
+            let unset = context.unset_variables.lock();
+            let mut unset = unset.unwrap_or_else(PoisonError::into_inner);
+            unset.insert(name.to_owned());
             String::new()
         })
     };
-    let value = get.clone();
-    functions.insert("env", ONE, move |all| {
-        Ok(value(string(argument(all, 0))?).into())
+    let env_lookup = lookup.clone();
+    functions.insert("env", ONE, move |args| {
+        Ok(env_lookup(string(argument(args, 0))?).into())
     });
-    functions.insert("expandenv", ONE, move |all| {
+    functions.insert("expandenv", ONE, move |args| {
         let mut out = String::new();
-        let mut rest = string(argument(all, 0))?;
+        let mut rest = string(argument(args, 0))?;
         while let Some((before, after)) = rest.split_once('$') {
             out.push_str(before);
-            let is_word = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
-            let (name, left) = match after
+            let is_name_char = |c: char| c.is_ascii_alphanumeric() || c == '_';
+            let (name, remainder) = match after
                 .strip_prefix('{')
                 .and_then(|name| name.split_once('}'))
             {
                 Some(braced) => braced,
                 // Special variables such as `$$` have single-character names.
-                None if after.starts_with(|mark: char| "*#$@!?-".contains(mark)) => {
-                    after.split_at(1)
-                }
+                None if after.starts_with(|c: char| "*#$@!?-".contains(c)) => after.split_at(1),
                 None => after.split_at(
                     after
-                        .find(|letter: char| !is_word(letter))
+                        .find(|c: char| !is_name_char(c))
                         .unwrap_or(after.len()),
                 ),
             };
-            out.push_str(&get(name));
-            rest = left;
+            out.push_str(&lookup(name));
+            rest = remainder;
         }
         out.push_str(rest);
         Ok(out.into())
@@ -218,9 +220,9 @@ fn add_environment(functions: &mut Functions, outside: Outside) {
 
 /// Evaluates a field or method of a time or a version, which are both represented as strings: `now.Unix`,
 /// `(semver "1.2.3").Major`.
-pub(crate) fn part_of_text(value: &Value, key: &str) -> Option<Value> {
+pub(crate) fn string_field(value: &Value, key: &str) -> Option<Value> {
     let text = value.as_str()?;
-    moments::part(text, key).or_else(|| versions::part(text, key))
+    dates::field(text, key).or_else(|| versions::field(text, key))
 }
 
 #[cfg(test)]

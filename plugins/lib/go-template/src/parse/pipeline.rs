@@ -4,43 +4,47 @@ use serde_json::Value;
 
 use super::{KEYWORDS, Parser};
 use crate::ast::{Command, Operand, Pipe, Term};
-use crate::error::Located;
-use crate::lex::Kind;
+use crate::error::OffsetError;
+use crate::lex::TokenKind;
 use crate::{builtins, literal};
 
 /// Returns true for `env .name` and `printf "X_%s" .a | env`, but not for `env "HOME"`.
-fn asks_for_computed_name(commands: &[Command]) -> bool {
-    let is_text = |operand: &Operand| matches!(operand.term, Term::Literal(_));
-    let mut before = None;
+fn reads_computed_env_name(commands: &[Command]) -> bool {
+    let is_literal = |operand: &Operand| matches!(operand.term, Term::Literal(_));
+    let mut previous = None;
     commands.iter().any(|command| {
-        let piped = before.replace(&command.first);
-        let asks = matches!(&command.first.term, Term::Function(name) if ["env", "expandenv"].contains(&&**name));
-        asks && !command.arguments.last().or(piped).is_some_and(is_text)
+        let piped = previous.replace(&command.first);
+        let reads_env = matches!(&command.first.term, Term::Function(name) if ["env", "expandenv"].contains(&&**name));
+        reads_env && !command.arguments.last().or(piped).is_some_and(is_literal)
     })
 }
 
 impl Parser<'_> {
-    pub(super) fn pipe(&mut self, context: &'static str, end: Kind) -> Result<Pipe, Located> {
-        let at = self.peek_word().at;
+    pub(super) fn pipe(
+        &mut self,
+        context: &'static str,
+        end: TokenKind,
+    ) -> Result<Pipe, OffsetError> {
+        let offset = self.peek_non_space().offset;
         let mut pipe = Pipe {
-            at,
+            offset,
             source: String::new(),
             variables: Vec::new(),
-            assigns: false,
+            is_assignment: false,
             commands: Vec::new(),
         };
         self.declarations(&mut pipe, context)?;
         loop {
-            let token = self.peek_word();
+            let token = self.peek_non_space();
             if token.kind == end {
                 self.next();
-                let source = self.text.get(at..token.at).unwrap_or_default();
+                let source = self.text.get(offset..token.offset).unwrap_or_default();
                 pipe.source = source.trim().to_owned();
                 break;
             }
             if pipe.commands.len() > 1_000 {
-                return Err(Located::new(
-                    token.at,
+                return Err(OffsetError::new(
+                    token.offset,
                     "more than 1000 commands in a pipeline",
                 ));
             }
@@ -50,86 +54,100 @@ impl Parser<'_> {
             if !pipe.commands.is_empty() && !executable {
                 let stage = pipe.commands.len() + 1;
                 let message = format!("non executable command in pipeline stage {stage}");
-                return Err(Located::new(command.first.at, message));
+                return Err(OffsetError::new(command.first.offset, message));
             }
             pipe.commands.push(command);
         }
         if pipe.commands.is_empty() {
-            return Err(Located::new(at, format!("missing value for {context}")));
+            return Err(OffsetError::new(
+                offset,
+                format!("missing value for {context}"),
+            ));
         }
-        if asks_for_computed_name(&pipe.commands) {
-            self.computed.push((at, pipe.source.clone()));
+        if reads_computed_env_name(&pipe.commands) {
+            self.computed_env_names.push((offset, pipe.source.clone()));
         }
         Ok(pipe)
     }
 
     /// Parses `$x :=` or `$x =`; in a `range`, also `$i, $v :=`.
-    fn declarations(&mut self, pipe: &mut Pipe, context: &str) -> Result<(), Located> {
-        while self.peek_word().kind == Kind::Variable {
+    fn declarations(&mut self, pipe: &mut Pipe, context: &str) -> Result<(), OffsetError> {
+        while self.peek_non_space().kind == TokenKind::Variable {
             let variable = self.peek();
             let spaces = (1..)
-                .take_while(|ahead| self.look(*ahead).kind == Kind::Space)
+                .take_while(|ahead| self.peek_nth(*ahead).kind == TokenKind::Space)
                 .count();
-            let after = self.look(1 + spaces);
-            let declared = match after.kind {
-                Kind::Assign | Kind::Declare => true,
-                Kind::Comma => false,
+            let after = self.peek_nth(1 + spaces);
+            let is_last_variable = match after.kind {
+                TokenKind::Assign | TokenKind::Declare => true,
+                TokenKind::Comma => false,
                 _ => return Ok(()),
             };
-            self.at += spaces + 2;
-            if !declared && (context != "range" || !pipe.variables.is_empty()) {
+            self.position += spaces + 2;
+            if !is_last_variable && (context != "range" || !pipe.variables.is_empty()) {
                 let message = format!("too many declarations in {context}");
-                return Err(Located::new(after.at, message));
+                return Err(OffsetError::new(after.offset, message));
             }
             pipe.variables.push(variable.text.to_owned());
-            if after.kind == Kind::Assign {
-                pipe.assigns = true;
+            if after.kind == TokenKind::Assign {
+                pipe.is_assignment = true;
                 for name in &pipe.variables {
-                    self.defined_variable(variable.at, name)?;
+                    self.check_variable_defined(variable.offset, name)?;
                 }
             }
-            if declared {
+            if is_last_variable {
                 self.variables.extend(pipe.variables.iter().cloned());
                 return Ok(());
             }
-            let next = self.peek_word();
-            if next.kind != Kind::Variable {
-                return Err(Located::new(next.at, "range can only initialize variables"));
+            let next = self.peek_non_space();
+            if next.kind != TokenKind::Variable {
+                return Err(OffsetError::new(
+                    next.offset,
+                    "range can only initialize variables",
+                ));
             }
         }
         Ok(())
     }
 
-    fn defined_variable(&self, at: usize, name: &str) -> Result<(), Located> {
+    fn check_variable_defined(&self, offset: usize, name: &str) -> Result<(), OffsetError> {
         if self.variables.iter().any(|variable| variable == name) {
             return Ok(());
         }
-        Err(Located::new(at, format!("undefined variable {name:?}")))
+        Err(OffsetError::new(
+            offset,
+            format!("undefined variable {name:?}"),
+        ))
     }
 
-    fn command(&mut self, context: &str) -> Result<Command, Located> {
+    fn command(&mut self, context: &str) -> Result<Command, OffsetError> {
         let mut operands = Vec::new();
         loop {
-            let word = self.peek_word();
-            if matches!(word.kind, Kind::Close | Kind::CloseParenthesis | Kind::Pipe)
-                && !operands.is_empty()
+            let word = self.peek_non_space();
+            if matches!(
+                word.kind,
+                TokenKind::Close | TokenKind::CloseParenthesis | TokenKind::Pipe
+            ) && !operands.is_empty()
             {
                 break;
             }
             operands.push(self.operand(context)?);
             let token = self.peek();
             match token.kind {
-                Kind::Space | Kind::Close | Kind::CloseParenthesis | Kind::Pipe => {}
+                TokenKind::Space
+                | TokenKind::Close
+                | TokenKind::CloseParenthesis
+                | TokenKind::Pipe => {}
                 _ => return Err(Self::unexpected(token, "operand")),
             }
         }
         let token = self.peek();
-        if token.kind == Kind::Pipe {
+        if token.kind == TokenKind::Pipe {
             self.next();
         }
         let mut operands = operands.into_iter();
         let Some(first) = operands.next() else {
-            return Err(Located::new(token.at, "empty command"));
+            return Err(OffsetError::new(token.offset, "empty command"));
         };
         Ok(Command {
             first,
@@ -137,12 +155,12 @@ impl Parser<'_> {
         })
     }
 
-    fn operand(&mut self, context: &str) -> Result<Operand, Located> {
+    fn operand(&mut self, context: &str) -> Result<Operand, OffsetError> {
         let token = self.next();
-        let at = token.at;
-        let located = |message: String| Located::new(at, message);
+        let offset = token.offset;
+        let error_here = |message: String| OffsetError::new(offset, message);
         let term = match token.kind {
-            Kind::Identifier => match token.text {
+            TokenKind::Identifier => match token.text {
                 "true" => Term::Literal(Value::Bool(true)),
                 "false" => Term::Literal(Value::Bool(false)),
                 "nil" => Term::Nil,
@@ -150,73 +168,81 @@ impl Parser<'_> {
                     return Err(Self::unexpected(token, context));
                 }
                 name => {
-                    self.known_function(at, name)?;
+                    self.check_function_defined(offset, name)?;
                     Term::Function(name.to_owned())
                 }
             },
-            Kind::Dot => Term::Dot,
-            Kind::Variable => {
-                self.defined_variable(at, token.text)?;
+            TokenKind::Dot => Term::Dot,
+            TokenKind::Variable => {
+                self.check_variable_defined(offset, token.text)?;
                 Term::Variable(token.text.to_owned(), Vec::new())
             }
-            Kind::Field => {
+            TokenKind::Field => {
                 let key = token.text[1..].to_owned();
-                self.keys.insert(key.clone());
+                self.field_names.insert(key.clone());
                 Term::Field(vec![key])
             }
-            Kind::Number => Term::Literal(literal::number(token.text).map_err(located)?),
-            Kind::Character => {
-                Term::Literal(literal::character(token.text).map_err(located)?.into())
+            TokenKind::Number => Term::Literal(literal::number(token.text).map_err(error_here)?),
+            TokenKind::Character => {
+                Term::Literal(literal::character(token.text).map_err(error_here)?.into())
             }
-            Kind::Quoted => self.text(literal::quoted(token.text).map_err(located)?),
-            Kind::Raw => self.text(literal::raw(token.text)),
-            Kind::OpenParenthesis => {
-                self.enter(at)?;
-                let pipe = self.pipe("parenthesized pipeline", Kind::CloseParenthesis)?;
+            TokenKind::Quoted => {
+                self.string_literal(literal::quoted(token.text).map_err(error_here)?)
+            }
+            TokenKind::Raw => self.string_literal(literal::raw(token.text)),
+            TokenKind::OpenParenthesis => {
+                self.enter(offset)?;
+                let pipe = self.pipe("parenthesized pipeline", TokenKind::CloseParenthesis)?;
                 self.depth -= 1;
                 Term::Parenthesised(Box::new(pipe))
             }
             _ => return Err(Self::unexpected(token, context)),
         };
         let mut fields = Vec::new();
-        while self.peek().kind == Kind::Field {
+        while self.peek().kind == TokenKind::Field {
             fields.push(self.next().text[1..].to_owned());
         }
         let Some(first) = fields.first() else {
-            return Ok(Operand { at, term });
+            return Ok(Operand { offset, term });
         };
         if matches!(&term, Term::Variable(name, _) if name == "$") {
-            self.keys.insert(first.clone());
+            self.field_names.insert(first.clone());
         }
         let term = match term {
-            Term::Field(mut first) => {
-                first.extend(fields);
-                Term::Field(first)
+            Term::Field(mut path) => {
+                path.extend(fields);
+                Term::Field(path)
             }
             Term::Variable(name, _) => Term::Variable(name, fields),
             Term::Literal(_) | Term::Dot | Term::Nil => {
                 let message = format!("unexpected . after term {:?}", token.text);
-                return Err(Located::new(at, message));
+                return Err(OffsetError::new(offset, message));
             }
-            other => Term::Chain(Box::new(Operand { at, term: other }), fields),
+            other => Term::Chain(
+                Box::new(Operand {
+                    offset,
+                    term: other,
+                }),
+                fields,
+            ),
         };
-        Ok(Operand { at, term })
+        Ok(Operand { offset, term })
     }
 
-    fn text(&mut self, text: String) -> Term {
-        self.texts.insert(text.clone());
-        Term::Literal(text.into())
+    fn string_literal(&mut self, string_literal: String) -> Term {
+        self.string_literals.insert(string_literal.clone());
+        Term::Literal(string_literal.into())
     }
 
-    fn known_function(&self, at: usize, name: &str) -> Result<(), Located> {
+    fn check_function_defined(&self, offset: usize, name: &str) -> Result<(), OffsetError> {
         if self.functions.get(name).is_some() || builtins::is_builtin(name) {
             return Ok(());
         }
-        let message = match (name, self.functions.refused(name)) {
+        let message = match (name, self.functions.unsupported_reason(name)) {
             ("call" | "js", _) => format!("function {name:?} of Go's templates is not supported"),
-            (_, Some(why)) => format!("function {name:?} is not supported: {why}"),
+            (_, Some(reason)) => format!("function {name:?} is not supported: {reason}"),
             _ => format!("function {name:?} not defined"),
         };
-        Err(Located::new(at, message))
+        Err(OffsetError::new(offset, message))
     }
 }

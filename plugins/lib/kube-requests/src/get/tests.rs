@@ -12,7 +12,7 @@ fn path<const STALE: bool>(config: Value) -> String {
 }
 
 #[test]
-fn series_and_path_are_kperfs() {
+fn series_and_path_match_kperf() {
     let node = json!({"version": "v1", "resource": "nodes", "name": "n1"});
     let pod = json!({"version": "v1", "resource": "pods", "namespace": "ns1", "name": "p1"});
     let stale = "?resourceVersion=0&timeout=1m0s";
@@ -24,7 +24,7 @@ fn series_and_path_are_kperfs() {
 }
 
 #[test]
-fn the_defaults_open() {
+fn default_configs_are_valid() {
     let quorum = path::<false>(Get::<false>::default_config().unwrap());
     assert_eq!(quorum, "/api/v1/namespaces/ns-0/pods/pod-0?timeout=1m0s");
     let stale = path::<true>(Get::<true>::default_config().unwrap());
@@ -32,7 +32,7 @@ fn the_defaults_open() {
 }
 
 #[test]
-fn wrong_fields_are_refused_in_kperfs_words() {
+fn rejects_invalid_config_with_kperf_messages() {
     for (version, resource, name, message) in [
         ("v1", "nodes", "", "name is required"),
         ("", "nodes", "a", "kube metadata: version is required"),

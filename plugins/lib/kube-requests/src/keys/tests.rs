@@ -2,7 +2,7 @@ use super::*;
 use kperf_sdk::testing::context;
 
 #[test]
-fn an_empty_key_space_is_an_error() {
+fn rejects_non_positive_key_space_size() {
     for size in [0, -1, i64::MIN] {
         let keys = KeySpace::new(&context(), "/api/v1/nodes", "n", size, &Query::default());
         let failure = keys.unwrap_err();
@@ -12,7 +12,7 @@ fn an_empty_key_space_is_an_error() {
 }
 
 #[test]
-fn keys_repeat_with_the_seed_and_cover_the_space() {
+fn keys_are_seeded_and_cover_key_space() {
     let keys = |seed| {
         let mut context = context();
         context.seed = seed;
@@ -22,6 +22,6 @@ fn keys_repeat_with_the_seed_and_cover_the_space() {
     };
     assert_eq!(keys(1), keys(1));
     assert_ne!(keys(1), keys(2));
-    let drawn = keys(1);
-    assert!((0..10).all(|key| drawn.contains(&key)) && drawn.iter().all(|key| *key < 10));
+    let sampled = keys(1);
+    assert!((0..10).all(|key| sampled.contains(&key)) && sampled.iter().all(|key| *key < 10));
 }

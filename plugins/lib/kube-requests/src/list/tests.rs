@@ -12,7 +12,7 @@ fn path<const STALE: bool>(config: Value) -> Result<String, Failure> {
 }
 
 #[test]
-fn series_and_path_are_kperfs() {
+fn series_and_path_match_kperf() {
     let config = json!({
         "group": "apps", "version": "v1", "resource": "deployments", "namespace": "ns1",
         "selector": "app=a", "fieldSelector": "spec.nodeName=n1"
@@ -28,7 +28,7 @@ fn series_and_path_are_kperfs() {
 }
 
 #[test]
-fn all_pages_are_asked_of_the_host() {
+fn all_pages_enables_pagination_and_requires_limit() {
     let config = json!({"version": "v1", "resource": "pods", "limit": 5, "allPages": true});
     let opened = testing::open::<List<false>>(config).unwrap();
     assert_eq!(opened.templates[0].kind, "pages");
@@ -38,7 +38,7 @@ fn all_pages_are_asked_of_the_host() {
 }
 
 #[test]
-fn the_defaults_list_all_pods() {
+fn default_config_lists_all_pods() {
     let config = List::<false>::default_config().unwrap();
     let quorum = path::<false>(config.clone()).unwrap();
     assert_eq!(quorum, "/api/v1/pods?timeout=1m0s");
@@ -47,7 +47,7 @@ fn the_defaults_list_all_pods() {
 }
 
 #[test]
-fn wrong_fields_are_refused() {
+fn rejects_invalid_list_config() {
     for (config, key) in [
         (json!({"version": "", "resource": "pods"}), "version"),
         (
@@ -76,15 +76,15 @@ fn wrong_fields_are_refused() {
 }
 
 #[test]
-fn the_older_spelling_counts_unless_it_contradicts() {
-    let listed = |selector: &str, seletor: &str| {
+fn accepts_seletor_alias_unless_conflicting() {
+    let list_path = |selector: &str, seletor: &str| {
         path::<false>(json!({
             "version": "v1", "resource": "pods", "selector": selector, "seletor": seletor
         }))
     };
-    assert_eq!(listed("a=b", ""), listed("", "a=b"));
-    let both = listed("a=b", "a=b").unwrap();
+    assert_eq!(list_path("a=b", ""), list_path("", "a=b"));
+    let both = list_path("a=b", "a=b").unwrap();
     assert_eq!(both, "/api/v1/pods?labelSelector=a%3Db&timeout=1m0s");
-    let failure = listed("a=b", "a=c").unwrap_err();
+    let failure = list_path("a=b", "a=c").unwrap_err();
     assert_eq!(failure.find_hint("key"), Some("seletor"));
 }

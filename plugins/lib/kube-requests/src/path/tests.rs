@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn joined_as_go_does() {
+fn joins_and_cleans_paths_like_go() {
     assert_eq!(join_path(&["/api", "v1", "", "pods"]), "/api/v1/pods");
     assert_eq!(
         join_path(&["api//v1/", "/pods/", "./a", "../b"]),
@@ -12,7 +12,7 @@ fn joined_as_go_does() {
 }
 
 #[test]
-fn escaped_as_go_does() {
+fn percent_encodes_paths_like_go() {
     assert_eq!(
         encode_path("/api/v1/a:b@c=d;e,f+g$h&i~"),
         "/api/v1/a:b@c=d;e,f+g$h&i~"

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn sorted_and_escaped_as_go_does() {
+fn sorts_and_escapes_query_like_go() {
     let mut query = Query::default();
     assert_eq!(query.suffix(), "");
     query

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn paths_of_groups_and_scopes() {
+fn builds_collection_paths_for_groups_and_namespaces() {
     let path = |group, resource, namespace| {
         Resource::new(group, "v1", resource)
             .unwrap()

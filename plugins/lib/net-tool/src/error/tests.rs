@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn messages_of_different_versions_fall_into_one_class() {
+fn classifies_error_messages_across_tool_versions() {
     for (message, class) in [
         (
             "unable to connect to server: Connection refused",
@@ -22,23 +22,23 @@ fn messages_of_different_versions_fall_into_one_class() {
         ),
         ("the server has terminated", ErrorClass::ConnectionLost),
     ] {
-        assert_eq!(ErrorClass::of_message(message), Some(class), "{message}");
+        assert_eq!(ErrorClass::from_message(message), Some(class), "{message}");
     }
-    assert_eq!(ErrorClass::of_message("iperf Done."), None);
+    assert_eq!(ErrorClass::from_message("iperf Done."), None);
 }
 
 #[test]
-fn phrases_stand_in_order_of_precedence() {
+fn error_phrases_are_sorted_by_precedence() {
     let classes = PHRASES.map(|(class, _)| class);
     assert!(classes.is_sorted());
     assert!(ErrorClass::ALL.is_sorted());
 }
 
 #[test]
-fn a_message_is_one_bounded_line_without_control_characters() {
+fn error_message_is_truncated_and_sanitised() {
     let error = ToolError::malformed(format!("  a\u{1b}[1mb\n{}", "x".repeat(9_999)));
     assert_eq!(error.message, "a [1mb");
     assert!(!ToolError::malformed(" \n").message.is_empty());
     let error = ToolError::malformed("é".repeat(9_999));
-    assert_eq!(error.message.chars().count(), LONGEST_MESSAGE);
+    assert_eq!(error.message.chars().count(), MAX_MESSAGE_CHARS);
 }

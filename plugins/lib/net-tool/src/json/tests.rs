@@ -1,58 +1,67 @@
 use super::*;
 
 #[test]
-fn lines_of_another_stream_are_taken_out_of_an_object() {
+fn skips_log_lines_interleaved_with_json_object() {
     let object = "{\n  \"a\": [\n    1\n  ]\n}";
     let mixed = "{\n  \"a\": [\nwarning: slow\n{\"ts\":1}\n    1\n  ]\n}\nDone\n{\"c\":3}\n";
-    let found = scan(mixed);
-    assert_eq!(found.objects, [object, "{\"c\":3}"]);
-    assert_eq!(found.check_whole(), Ok(()));
+    let scanned = scan(mixed);
+    assert_eq!(scanned.objects, [object, "{\"c\":3}"]);
+    assert_eq!(scanned.check_complete(), Ok(()));
     for line in [r#"time="09:00" msg="a {b}""#, r#"W0302 no file "a": b"#] {
-        assert_eq!(scan(&mixed.replace("warning: slow", line)), found, "{line}");
+        assert_eq!(
+            scan(&mixed.replace("warning: slow", line)),
+            scanned,
+            "{line}"
+        );
     }
     // Corrupt lines of the object itself are not skipped.
-    for damaged in ["\"a\": [", "1 }", "x: \"y\"", "no line feed  \"b\": 2,"] {
+    for corrupt in ["\"a\": [", "1 }", "x: \"y\"", "no line feed  \"b\": 2,"] {
         assert!(
-            scan(&mixed.replace("warning: slow", damaged))
-                .broken
+            scan(&mixed.replace("warning: slow", corrupt))
+                .invalid
                 .is_some(),
-            "{damaged}"
+            "{corrupt}"
         );
     }
 }
 
 #[test]
-fn objects_between_other_lines() {
+fn finds_json_objects_between_other_lines() {
     let text = "Starting\n{\"ts\":1}\n{\n  \"a\": {\n}\n}\nDone {\"no\":1}\n";
-    let found = scan(text);
-    assert_eq!(found.objects, ["{\"ts\":1}", "{\n  \"a\": {\n}\n}"]);
-    assert_eq!(found.broken, None);
+    let scanned = scan(text);
+    assert_eq!(scanned.objects, ["{\"ts\":1}", "{\n  \"a\": {\n}\n}"]);
+    assert_eq!(scanned.invalid, None);
 }
 
 #[test]
-fn cut_and_interleaved_are_told_apart() {
-    assert!(scan("{\n\"a\": [1,\n").broken.unwrap().cut);
-    assert!(!scan("{\n\"a\": [1,\nlog line\n2]}\n").broken.unwrap().cut);
-    assert!(scan("{\n\"a\": [\n{\"ts\":1}\n").broken.unwrap().cut);
+fn distinguishes_truncated_from_malformed_json() {
+    assert!(scan("{\n\"a\": [1,\n").invalid.unwrap().truncated);
+    assert!(
+        !scan("{\n\"a\": [1,\nlog line\n2]}\n")
+            .invalid
+            .unwrap()
+            .truncated
+    );
+    assert!(scan("{\n\"a\": [\n{\"ts\":1}\n").invalid.unwrap().truncated);
 }
 
 #[test]
-fn an_object_on_the_line_of_an_error_is_found() {
-    let found = scan("{\n\"a\": 1,\n{\"ts\":1}\n\"b\": 2\n}\n{\"c\":3}\n");
-    assert_eq!(found.objects, ["{\"ts\":1}", "{\"c\":3}"]);
-    assert!(!found.broken.unwrap().cut);
+fn resumes_scan_at_line_of_json_error() {
+    let scanned = scan("{\n\"a\": 1,\n{\"ts\":1}\n\"b\": 2\n}\n{\"c\":3}\n");
+    assert_eq!(scanned.objects, ["{\"ts\":1}", "{\"c\":3}"]);
+    assert!(!scanned.invalid.unwrap().truncated);
 }
 
 #[test]
-fn neither_depth_nor_repetition_overwhelms() {
+fn scans_deeply_nested_and_repetitive_input_quickly() {
     // These inputs would take quadratic time if the scan restarted at each line.
-    assert!(scan(&"{\"a\":".repeat(1_000_000)).broken.is_some());
-    assert!(scan(&"{\"a\":\n".repeat(1_000_000)).broken.is_some());
+    assert!(scan(&"{\"a\":".repeat(1_000_000)).invalid.is_some());
+    assert!(scan(&"{\"a\":\n".repeat(1_000_000)).invalid.is_some());
     assert!(
         scan(&("{\"a\":\n".repeat(1_000_000) + "!"))
-            .broken
+            .invalid
             .is_some()
     );
-    assert!(scan(&"{\n".repeat(1_000_000)).broken.is_some());
-    assert!(scan(&"{\n!\n".repeat(1_000_000)).broken.is_some());
+    assert!(scan(&"{\n".repeat(1_000_000)).invalid.is_some());
+    assert!(scan(&"{\n!\n".repeat(1_000_000)).invalid.is_some());
 }

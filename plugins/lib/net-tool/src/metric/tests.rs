@@ -2,7 +2,7 @@ use super::*;
 use crate::ErrorClass;
 
 #[test]
-fn only_measurements_get_in() {
+fn rejects_negative_non_finite_and_duplicate_metrics() {
     let mut metrics = Metrics::default();
     for value in [-1.0, f64::NAN, f64::INFINITY] {
         let error = metrics.add("duration_seconds", value).unwrap_err();
@@ -17,7 +17,7 @@ fn only_measurements_get_in() {
 }
 
 #[test]
-fn names_end_in_their_unit() {
+fn derives_unit_from_metric_name_suffix() {
     for (name, unit) in [
         ("bandwidth_bits_per_second", "bits-per-second"),
         ("message_rate_per_second", "per-second"),
@@ -27,6 +27,6 @@ fn names_end_in_their_unit() {
         ("lost_ratio", "ratio"),
         ("retransmits", "count"),
     ] {
-        assert_eq!(Metric::unit_of(name), unit, "{name}");
+        assert_eq!(Metric::unit_for_name(name), unit, "{name}");
     }
 }

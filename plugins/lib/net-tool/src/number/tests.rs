@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn decimals() {
+fn parses_only_plain_unsigned_decimals() {
     for (text, value) in [
         ("0", Some(0.0)),
         ("1.59", Some(1.59)),
@@ -25,7 +25,7 @@ fn decimals() {
 }
 
 #[test]
-fn counts_with_thousands_commas() {
+fn parses_counts_with_thousands_separators() {
     for (text, value) in [
         ("17,032", Some(17_032)),
         ("65,536", Some(65_536)),
@@ -44,7 +44,7 @@ fn counts_with_thousands_commas() {
 }
 
 #[test]
-fn durations_of_go() {
+fn parses_go_durations() {
     for (text, value) in [
         ("10s", Some(10.0)),
         ("1.5s", Some(1.5)),
@@ -58,10 +58,10 @@ fn durations_of_go() {
         ("10", None),
         ("", None),
     ] {
-        let found = go_duration_seconds(text);
-        match (found, value) {
-            (Some(found), Some(value)) => assert!((found - value).abs() < 1e-9, "{text}"),
-            _ => assert_eq!(found, value, "{text}"),
+        let parsed = go_duration_seconds(text);
+        match (parsed, value) {
+            (Some(parsed), Some(value)) => assert!((parsed - value).abs() < 1e-9, "{text}"),
+            _ => assert_eq!(parsed, value, "{text}"),
         }
     }
 }

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn how_it_ended_counts_more_than_what_it_wrote() {
+fn rejects_timed_out_killed_clipped_and_empty_output() {
     let mut output = Output {
         stdout: "numbers".to_owned(),
         exit: Exit::TimedOut,
@@ -21,11 +21,11 @@ fn how_it_ended_counts_more_than_what_it_wrote() {
 }
 
 #[test]
-fn options_apart_and_joined() {
+fn finds_separate_and_joined_option_values() {
     let args = ["-l", "10", "-f", "G", "-P0", "--time=5"].map(str::to_owned);
-    assert_eq!(option(&args, &["-l"]), Some("10"));
-    assert_eq!(option(&args, &["-P"]), Some("0"));
-    assert_eq!(option(&args, &["-t", "--time"]), Some("5"));
-    assert_eq!(option(&args, &["-x"]), None);
-    assert_eq!(option(&["-l".to_owned()], &["-l"]), None);
+    assert_eq!(option_value(&args, &["-l"]), Some("10"));
+    assert_eq!(option_value(&args, &["-P"]), Some("0"));
+    assert_eq!(option_value(&args, &["-t", "--time"]), Some("5"));
+    assert_eq!(option_value(&args, &["-x"]), None);
+    assert_eq!(option_value(&["-l".to_owned()], &["-l"]), None);
 }

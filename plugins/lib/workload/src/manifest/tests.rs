@@ -3,12 +3,12 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn labels_are_merged() {
+fn add_labels_merges_or_creates_label_map() {
     for text in [
         "---\napiVersion: v1\nkind: Pod\nmetadata:\n  name: a\n  labels: {app: x}\n",
         "{apiVersion: v1, kind: Pod, metadata: {generateName: a-, labels: }}",
     ] {
-        let mut object = only(text).unwrap();
+        let mut object = parse_single(text).unwrap();
         add_labels(&mut object, [("run", "1")]);
         assert_eq!(object["metadata"]["labels"]["run"], "1", "{text}");
     }
@@ -18,7 +18,7 @@ fn labels_are_merged() {
 }
 
 #[test]
-fn what_is_no_single_object_is_refused() {
+fn rejects_yaml_that_is_not_one_valid_object() {
     let pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: a}\n";
     let two = format!("{pod}---\n{pod}");
     for (text, reason) in [
@@ -44,21 +44,27 @@ fn what_is_no_single_object_is_refused() {
             "labels is not an object",
         ),
     ] {
-        let error = only(text).unwrap_err();
+        let error = parse_single(text).unwrap_err();
         assert!(error.contains(reason), "{text:?}: {error}");
     }
 }
 
 #[test]
-fn an_object_goes_where_it_says_or_where_it_is_put() {
-    let placed = |mut object: Value, namespace: &str| {
-        place(&mut object, namespace);
+fn explicit_namespace_wins_over_default_unless_cluster_scoped() {
+    let resulting_namespace = |mut object: Value, namespace: &str| {
+        default_namespace(&mut object, namespace);
         object["metadata"]["namespace"].clone()
     };
-    assert_eq!(placed(json!({"metadata": {"name": "a"}}), "ns"), "ns");
-    assert_eq!(placed(json!({"metadata": {"namespace": "b"}}), "ns"), "b");
     assert_eq!(
-        placed(json!({"metadata": {"namespace": "b"}}), ""),
+        resulting_namespace(json!({"metadata": {"name": "a"}}), "ns"),
+        "ns"
+    );
+    assert_eq!(
+        resulting_namespace(json!({"metadata": {"namespace": "b"}}), "ns"),
+        "b"
+    );
+    assert_eq!(
+        resulting_namespace(json!({"metadata": {"namespace": "b"}}), ""),
         Value::Null
     );
 }

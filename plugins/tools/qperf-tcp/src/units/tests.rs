@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn every_step_of_the_ladders() {
+fn converts_qperf_units_to_base_units() {
     for (text, value) in [
         ("1773502464 bytes/sec", Some(14_188_019_712.0)),
         ("859 MB/sec", Some(6_872_000_000.0)),

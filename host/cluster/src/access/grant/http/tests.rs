@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn paths_are_read_as_the_server_reads_them() {
+fn parses_resource_paths_like_the_api_server() {
     for (method, path, expected) in [
         ("GET", "/api/v1/pods?limit=5", "list  pods   "),
         (
@@ -57,10 +57,10 @@ fn paths_are_read_as_the_server_reads_them() {
             "get  pods  a p",
         ),
     ] {
-        let Asked::Resource(request) = Asked::of(method, path) else {
+        let RequestClass::Resource(request) = RequestClass::parse(method, path) else {
             panic!("{method} {path}");
         };
-        let said = format!(
+        let actual = format!(
             "{} {} {} {} {} {}",
             request.verb.as_str(),
             request.group,
@@ -69,12 +69,12 @@ fn paths_are_read_as_the_server_reads_them() {
             request.namespace.unwrap_or_default(),
             request.name.unwrap_or_default()
         );
-        assert_eq!(said, expected, "{method} {path}");
+        assert_eq!(actual, expected, "{method} {path}");
     }
 }
 
 #[test]
-fn what_every_client_needs_can_be_read_and_no_more() {
+fn only_discovery_and_health_reads_are_public() {
     for path in [
         "/version",
         "/version/",
@@ -89,8 +89,16 @@ fn what_every_client_needs_can_be_read_and_no_more() {
         "/openapi/v2",
         "/openapi/v3/apis/apps/v1",
     ] {
-        assert_eq!(Asked::of("GET", path), Asked::Fact, "{path}");
-        assert_eq!(Asked::of("POST", path), Asked::Other, "{path}");
+        assert_eq!(
+            RequestClass::parse("GET", path),
+            RequestClass::Public,
+            "{path}"
+        );
+        assert_eq!(
+            RequestClass::parse("POST", path),
+            RequestClass::Other,
+            "{path}"
+        );
     }
     for path in [
         "/",
@@ -123,7 +131,14 @@ fn what_every_client_needs_can_be_read_and_no_more() {
         "/api/v1/watch/pods",
         "/api/v1/proxy/nodes/n",
     ] {
-        assert_eq!(Asked::of("GET", path), Asked::Other, "{path}");
+        assert_eq!(
+            RequestClass::parse("GET", path),
+            RequestClass::Other,
+            "{path}"
+        );
     }
-    assert_eq!(Asked::of("TRACE", "/api/v1/pods"), Asked::Other);
+    assert_eq!(
+        RequestClass::parse("TRACE", "/api/v1/pods"),
+        RequestClass::Other
+    );
 }

@@ -1,15 +1,15 @@
 use super::*;
 
 #[test]
-fn names_lead_back_to_their_set() {
+fn member_names_parse_back_to_set_and_index() {
     for kind in DataKind::ALL {
         for set in ["a", "a-1", "a-b-c", "7"] {
-            let name = kind.member(set, 12);
-            assert_eq!(kind.parse(&name), Some((set, 12)), "{name}");
+            let name = kind.member_name(set, 12);
+            assert_eq!(kind.parse_member_name(&name), Some((set, 12)), "{name}");
         }
     }
     let cm = DataKind::ConfigMap;
-    assert_eq!(cm.member("x", 0), "runkperf-cm-x-0");
+    assert_eq!(cm.member_name("x", 0), "runkperf-cm-x-0");
     for name in [
         "runkperf-cm-x",
         "runkperf-cm-x-",
@@ -18,6 +18,6 @@ fn names_lead_back_to_their_set() {
         "runkperf-secret-x-1",
         "kube-root-ca.crt",
     ] {
-        assert_eq!(cm.parse(name), None, "{name}");
+        assert_eq!(cm.parse_member_name(name), None, "{name}");
     }
 }

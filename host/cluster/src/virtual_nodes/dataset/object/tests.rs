@@ -1,10 +1,10 @@
 use super::*;
 
 #[test]
-fn a_member_has_kperfs_name_labels_and_its_size() {
+fn member_has_kperf_name_labels_and_payload_size() {
     let mut spec = DataSpec::new(DataKind::ConfigMap, "x");
     spec.size = 123;
-    let object = object(&spec, 3);
+    let object = manifest(&spec, 3);
     assert_eq!(object["metadata"]["name"], "runkperf-cm-x-3");
     assert_eq!(
         object["metadata"]["labels"],
@@ -16,7 +16,7 @@ fn a_member_has_kperfs_name_labels_and_its_size() {
 }
 
 #[test]
-fn sizes_are_read_back() {
+fn payload_size_round_trips_for_every_kind() {
     for kind in DataKind::ALL {
         if kind == DataKind::DaemonSet {
             continue;
@@ -24,18 +24,18 @@ fn sizes_are_read_back() {
         for size in [1, 10, 11, 5000] {
             let mut spec = DataSpec::new(kind, "x");
             spec.size = size;
-            assert_eq!(payload_bytes(kind, &object(&spec, 0)), size);
+            assert_eq!(payload_bytes(kind, &manifest(&spec, 0)), size);
         }
     }
 }
 
 #[test]
-fn payloads_differ_but_do_not_change() {
+fn payloads_are_distinct_and_deterministic() {
     let spec = DataSpec::new(DataKind::ConfigMap, "x");
-    assert_eq!(object(&spec, 1), object(&spec, 1));
-    assert_ne!(letters(&spec, 1), letters(&spec, 2));
+    assert_eq!(manifest(&spec, 1), manifest(&spec, 1));
+    assert_ne!(payload(&spec, 1), payload(&spec, 2));
     assert_ne!(
-        letters(&spec, 1),
-        letters(&DataSpec::new(DataKind::ConfigMap, "y"), 1)
+        payload(&spec, 1),
+        payload(&DataSpec::new(DataKind::ConfigMap, "y"), 1)
     );
 }

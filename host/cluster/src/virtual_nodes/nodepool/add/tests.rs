@@ -3,13 +3,13 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn what_keeps_a_controller_from_running_is_said() {
+fn reports_why_controller_pod_is_not_running() {
     let pod = |status: Value| json!({"metadata": {"name": "a-0"}, "status": status});
     let waiting = |reason: &str| {
         let waiting = json!({"reason": reason, "message": "no such host"});
         json!({"phase": "Pending", "containerStatuses": [{"state": {"waiting": waiting}}]})
     };
-    for (status, said) in [
+    for (status, expected) in [
         (json!({"phase": "Running"}), None),
         (
             waiting("ErrImagePull"),
@@ -19,6 +19,6 @@ fn what_keeps_a_controller_from_running_is_said() {
         (json!({"phase": "Failed"}), Some("a-0: Failed")),
         (json!({}), Some("a-0: Unknown")),
     ] {
-        assert_eq!(why_not(&pod(status)).as_deref(), said);
+        assert_eq!(not_running_reason(&pod(status)).as_deref(), expected);
     }
 }

@@ -3,20 +3,20 @@ use std::collections::BTreeSet;
 use super::*;
 
 #[test]
-fn a_record_brings_the_pool_back() {
+fn spec_round_trips_through_config_map() {
     let mut spec = PoolSpec::new("example");
     spec.node_labels.insert("team".into(), "blue".into());
     spec.affinity
         .insert("zone".into(), vec!["a".into(), "b".into()]);
-    let record = record(&spec).unwrap();
-    assert_eq!(recorded(&record), Some(spec));
-    assert_eq!(recorded(&json!({"data": {SPEC_FILE: "{"}})), None);
-    assert_eq!(recorded(&json!({})), None);
+    let record = record_manifest(&spec).unwrap();
+    assert_eq!(spec_from_record(&record), Some(spec));
+    assert_eq!(spec_from_record(&json!({"data": {SPEC_FILE: "{"}})), None);
+    assert_eq!(spec_from_record(&json!({})), None);
 }
 
 /// The delays and effects of the stages are KWOK's own. This test only checks that no stage is missing.
 #[test]
-fn the_stages_are_those_of_kperf() {
+fn kwok_stages_match_kperf() {
     let names: Vec<&str> = STAGES
         .split("\n---\n")
         .map(|stage| {
@@ -41,7 +41,7 @@ fn the_stages_are_those_of_kperf() {
 }
 
 #[test]
-fn controllers_share_the_nodes_and_nothing_of_two_pools_is_the_same_object() {
+fn controller_manifests_are_per_pool_sharded_and_restricted() {
     let mut a = PoolSpec::new("a");
     a.nodes = 2500;
     let key = |object: &Value| {
@@ -55,26 +55,29 @@ fn controllers_share_the_nodes_and_nothing_of_two_pools_is_the_same_object() {
             metadata["name"].as_str().unwrap().to_owned(),
         )
     };
-    let of = |spec: &PoolSpec| {
-        let mut all = objects(spec);
-        all.push(record(spec).unwrap());
-        all.iter().map(key).collect::<BTreeSet<_>>()
+    let object_keys = |spec: &PoolSpec| {
+        let mut manifests_with_record = manifests(spec);
+        manifests_with_record.push(record_manifest(spec).unwrap());
+        manifests_with_record
+            .iter()
+            .map(key)
+            .collect::<BTreeSet<_>>()
     };
-    assert_eq!(of(&a).len(), 6);
-    assert!(of(&a).is_disjoint(&of(&PoolSpec::new("b"))));
-    for object in objects(&a) {
+    assert_eq!(object_keys(&a).len(), 6);
+    assert!(object_keys(&a).is_disjoint(&object_keys(&PoolSpec::new("b"))));
+    for object in manifests(&a) {
         let labels = &object["metadata"]["labels"];
         assert_eq!(labels[POOL_LABEL], "a", "{object}");
         assert_eq!(labels[OWNER_LABEL], OWNER, "{object}");
     }
-    let set = stateful_set(&a);
-    assert_eq!(set["spec"]["replicas"], 3);
-    let args = set["spec"]["template"]["spec"]["containers"][0]["args"].to_string();
+    let controllers = stateful_set(&a);
+    assert_eq!(controllers["spec"]["replicas"], 3);
+    let args = controllers["spec"]["template"]["spec"]["containers"][0]["args"].to_string();
     assert!(
         args.contains("--manage-nodes-with-label-selector=alpha.kperf.io/nodepool=a,kperf-host.io/nodepool-controller=$(POD_NAME)"),
         "{args}"
     );
-    let pod = &set["spec"]["template"]["spec"];
+    let pod = &controllers["spec"]["template"]["spec"];
     assert!(pod["affinity"].is_null());
     // The `restricted` Pod Security level requires these settings.
     assert_eq!(pod["securityContext"]["runAsNonRoot"], true);

@@ -2,11 +2,11 @@ use super::*;
 use crate::api::json::is_node_ready;
 
 #[test]
-fn a_node_is_kperfs() {
+fn node_manifest_matches_kperf() {
     let mut spec = PoolSpec::new("example");
     spec.shared_provider_id = "cloud://x".into();
     spec.node_labels.insert("team".into(), "blue".into());
-    let node = node(&spec, 7);
+    let node = manifest(&spec, 7);
     assert_eq!(
         node,
         json!({
@@ -54,10 +54,10 @@ fn a_node_is_kperfs() {
 }
 
 #[test]
-fn ready_is_what_the_condition_says() {
-    let with =
+fn node_is_ready_only_if_ready_condition_is_true() {
+    let node_with_status =
         |status: &str| json!({"status": {"conditions": [{"type": "Ready", "status": status}]}});
-    assert!(is_node_ready(&with("True")));
-    assert!(!is_node_ready(&with("Unknown")));
+    assert!(is_node_ready(&node_with_status("True")));
+    assert!(!is_node_ready(&node_with_status("Unknown")));
     assert!(!is_node_ready(&json!({})));
 }

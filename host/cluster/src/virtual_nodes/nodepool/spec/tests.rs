@@ -1,37 +1,48 @@
 use super::*;
 
-fn why(change: impl FnOnce(&mut PoolSpec)) -> String {
+fn validation_error(modify: impl FnOnce(&mut PoolSpec)) -> String {
     let mut spec = PoolSpec::new("a");
-    change(&mut spec);
+    modify(&mut spec);
     spec.validate().unwrap_err().to_string()
 }
 
 #[test]
-fn kperfs_words_for_what_cannot_be() {
+fn validation_uses_kperf_messages_and_rejects_invalid_names() {
     PoolSpec::new("a").validate().unwrap();
-    assert!(why(|s| s.nodes = 0).starts_with("invalid count=0 or cpu=8 or memory=16"));
-    assert_eq!(why(|s| s.max_pods = 0), "required max pods > 0, but got 0");
-    assert_eq!(why(|s| s.name.clear()), "required non-empty name");
+    assert!(
+        validation_error(|spec| spec.nodes = 0)
+            .starts_with("invalid count=0 or cpu=8 or memory=16")
+    );
     assert_eq!(
-        why(|s| s.name = "a-controller".into()),
+        validation_error(|spec| spec.max_pods = 0),
+        "required max pods > 0, but got 0"
+    );
+    assert_eq!(
+        validation_error(|spec| spec.name.clear()),
+        "required non-empty name"
+    );
+    assert_eq!(
+        validation_error(|spec| spec.name = "a-controller".into()),
         "name can't contain -controller as suffix"
     );
     for name in ["A", "a_b", "-a", "a.b", "../x", &"a".repeat(51)] {
-        assert!(why(|s| s.name = name.to_owned()).contains("invalid nodepool name"));
+        assert!(
+            validation_error(|spec| spec.name = name.to_owned()).contains("invalid nodepool name")
+        );
     }
 }
 
 #[test]
-fn labels_are_labels_and_not_ours() {
-    let with = |key: &str, value: &str| {
-        why(|s| {
-            s.node_labels.insert(key.to_owned(), value.to_owned());
+fn rejects_invalid_and_reserved_node_labels() {
+    let label_error = |key: &str, value: &str| {
+        validation_error(|spec| {
+            spec.node_labels.insert(key.to_owned(), value.to_owned());
         })
     };
-    assert!(with("a b", "c").contains("invalid label key"));
-    assert!(with("UP.io/a", "c").contains("invalid label key"));
-    assert!(with("a", "b c").contains("invalid label value"));
-    assert!(with("type", "x").contains("reserved"));
+    assert!(label_error("a b", "c").contains("invalid label key"));
+    assert!(label_error("UP.io/a", "c").contains("invalid label key"));
+    assert!(label_error("a", "b c").contains("invalid label value"));
+    assert!(label_error("type", "x").contains("reserved"));
     let mut spec = PoolSpec::new("a");
     spec.node_labels
         .insert("example.io/a".into(), String::new());
@@ -39,22 +50,22 @@ fn labels_are_labels_and_not_ours() {
 }
 
 #[test]
-fn every_node_has_one_controller() {
+fn assigns_nodes_to_controllers_in_blocks() {
     let mut spec = PoolSpec::new("a");
     for (nodes, controllers) in [(1, 1), (1000, 1), (1001, 2), (2500, 3)] {
         spec.nodes = nodes;
-        assert_eq!(spec.controllers(), controllers);
+        assert_eq!(spec.controller_count(), controllers);
         assert_eq!(
-            spec.controller_of(nodes - 1),
+            spec.controller_name(nodes - 1),
             format!("a-{}", controllers - 1)
         );
     }
-    assert_eq!(spec.controller_of(999), "a-0");
-    assert_eq!(spec.controller_of(1000), "a-1");
+    assert_eq!(spec.controller_name(999), "a-0");
+    assert_eq!(spec.controller_name(1000), "a-1");
 }
 
 #[test]
-fn differences_are_named() {
+fn difference_lists_changed_node_settings() {
     let a = PoolSpec::new("a");
     let mut b = a.clone();
     b.affinity.insert("zone".into(), vec!["x".into()]);

@@ -11,8 +11,8 @@ fn origin() -> Origin {
 
 /// All fields of a block, read with [`FieldReader`].
 fn fields(block: &[u8]) -> Vec<(String, String)> {
-    let text = |text: Text| String::from_utf8(text.decode().unwrap().into_owned()).unwrap();
-    let mut fields = Fields::new(block).unwrap();
+    let text = |text: HeaderString| String::from_utf8(text.decode().unwrap().into_owned()).unwrap();
+    let mut fields = FieldReader::new(block).unwrap();
     let mut out = Vec::new();
     while let Some(field) = fields.next().unwrap() {
         out.push((text(field.name), text(field.value)));
@@ -21,7 +21,7 @@ fn fields(block: &[u8]) -> Vec<(String, String)> {
 }
 
 #[test]
-fn a_request_reads_back_as_it_was() {
+fn request_headers_round_trip() {
     let mut headers = HeaderMap::new();
     headers.insert(header::ACCEPT, HeaderValue::from_static("application/json"));
     let mut token = HeaderValue::from_str(&format!("Bearer {}", "t".repeat(300))).unwrap();
@@ -29,7 +29,7 @@ fn a_request_reads_back_as_it_was() {
     headers.insert(header::AUTHORIZATION, token);
     headers.insert("x-mine", HeaderValue::from_static("1"));
     for method in [Method::GET, Method::POST, Method::PATCH] {
-        let head = Head::new(&origin(), &method, &headers);
+        let head = RequestHead::new(&origin(), &method, &headers);
         let mut block = vec![NO_DYNAMIC_TABLE];
         head.put(&mut block, b"/api/v1/pods?limit=5", 1234);
         let expected: Vec<(String, String)> = [
@@ -45,14 +45,14 @@ fn a_request_reads_back_as_it_was() {
         .map(|(name, value)| (name.to_owned(), value.to_owned()))
         .into();
         assert_eq!(fields(&block), expected);
-        let own = (
+        let extra = (
             HeaderName::from_static("if-match"),
             HeaderValue::from_static("\"5\""),
         );
-        let mut with_own = vec![NO_DYNAMIC_TABLE];
-        head.with(&[own]).put(&mut with_own, b"/", 0);
+        let mut with_extra = vec![NO_DYNAMIC_TABLE];
+        head.with_headers(&[extra]).put(&mut with_extra, b"/", 0);
         let last = ("if-match".to_owned(), "\"5\"".to_owned());
-        assert_eq!(fields(&with_own).last(), Some(&last));
+        assert_eq!(fields(&with_extra).last(), Some(&last));
         let secret = block.iter().position(|&byte| byte == 0x1f).unwrap();
         // The index of `authorization`, 23, is split into 15 in the first byte and the remainder in the second. The
         // first byte also marks the field as "never indexed".
@@ -62,14 +62,14 @@ fn a_request_reads_back_as_it_was() {
 
 /// The first response of RFC 7541, appendix C.6.1, and the same with `content-length`.
 #[test]
-fn a_coded_response_is_read() {
+fn parses_huffman_encoded_response() {
     let mut block = vec![
         0x48, 0x82, 0x64, 0x02, 0x58, 0x85, 0xae, 0xc3, 0x77, 0x1a, 0x4b, 0x61, 0x96, 0xd0, 0x7a,
         0xbe, 0x94, 0x10, 0x54, 0xd4, 0x44, 0xa8, 0x20, 0x05, 0x95, 0x04, 0x0b, 0x81, 0x66, 0xe0,
         0x82, 0xa6, 0x2d, 0x1b, 0xff,
     ];
-    let response = Response::parse(&block).unwrap();
-    assert_eq!((response.status, response.announced_bytes), (302, None));
+    let response = ResponseHead::parse(&block).unwrap();
+    assert_eq!((response.status, response.content_length), (302, None));
     assert_eq!(response.header("cache-control").unwrap(), b"private");
     assert_eq!(
         response.header("date").unwrap(),
@@ -78,19 +78,19 @@ fn a_coded_response_is_read() {
     assert_eq!(response.header("retry-after"), None);
     put_literal(&mut block, NOT_INDEXED, CONTENT_LENGTH, b"70000");
     assert_eq!(
-        Response::parse(&block).unwrap().announced_bytes,
+        ResponseHead::parse(&block).unwrap().content_length,
         Some(70_000)
     );
     put_literal(&mut block, NOT_INDEXED, CONTENT_LENGTH, b"70001");
     assert!(
-        Response::parse(&block).is_err(),
+        ResponseHead::parse(&block).is_err(),
         "conflicting content-length values"
     );
 }
 
 #[test]
-fn what_breaks_the_rules_is_refused() {
-    for (block, why) in [
+fn rejects_malformed_header_blocks() {
+    for (block, case) in [
         (&[][..], "no status"),
         (&[0x0f, 0x0d, 0x01, b'1'], "first field is not the status"),
         (&[0xbe], "dynamic table entry"),
@@ -112,40 +112,40 @@ fn what_breaks_the_rules_is_refused() {
             "non-numeric content-length",
         ),
     ] {
-        assert!(Response::parse(block).is_err(), "{why}");
+        assert!(ResponseHead::parse(block).is_err(), "{case}");
     }
-    assert_eq!(Response::parse(&[0x20, 0x88]).unwrap().status, 200);
+    assert_eq!(ResponseHead::parse(&[0x20, 0x88]).unwrap().status, 200);
 }
 
 #[test]
-fn the_length_is_found_however_it_is_spelt() {
+fn finds_content_length_in_any_encoding() {
     assert_eq!(
-        huffman::decode(CODED_CONTENT_LENGTH).unwrap(),
+        huffman::decode(HUFFMAN_CONTENT_LENGTH).unwrap(),
         b"content-length"
     );
-    let coded = [&[0x00, 0x80 | 10][..], CODED_CONTENT_LENGTH].concat();
+    let encoded = [&[0x00, 0x80 | 10][..], HUFFMAN_CONTENT_LENGTH].concat();
     let plain = [&[0x00, 14][..], b"content-length"].concat();
     // `302` in Huffman code, and in plain text.
     for value in [&[0x82, 0x64, 0x02][..], &[3, b'3', b'0', b'2']] {
-        for name in [&coded[..], &plain, &[0x0f, 13]] {
+        for name in [&encoded[..], &plain, &[0x0f, 13]] {
             let block = [&[0x88][..], name, value].concat();
-            let response = Response::parse(&block).unwrap();
-            assert_eq!(response.announced_bytes, Some(302), "{block:x?}");
+            let response = ResponseHead::parse(&block).unwrap();
+            assert_eq!(response.content_length, Some(302), "{block:x?}");
         }
     }
     for value in [&[2, b'+', b'5'][..], &[0], &[21; 22]] {
         let block = [&[0x88, 0x0f, 13][..], value].concat();
-        assert!(Response::parse(&block).is_err(), "{value:?}");
+        assert!(ResponseHead::parse(&block).is_err(), "{value:?}");
     }
 }
 
 #[test]
-fn gzip_is_found_however_it_is_spelt() {
+fn detects_gzip_in_any_header_encoding() {
     assert_eq!(
-        huffman::decode(CODED_CONTENT_ENCODING).unwrap(),
+        huffman::decode(HUFFMAN_CONTENT_ENCODING).unwrap(),
         b"content-encoding"
     );
-    let coded = [&[0x00, 0x80 | 11][..], CODED_CONTENT_ENCODING].concat();
+    let encoded = [&[0x00, 0x80 | 11][..], HUFFMAN_CONTENT_ENCODING].concat();
     let plain = [&[0x00, 16][..], b"content-encoding"].concat();
     // `gzip` in plain text and in Huffman code, and another encoding.
     for (value, is_gzip) in [
@@ -153,16 +153,16 @@ fn gzip_is_found_however_it_is_spelt() {
         (&[0x83, 0x9b, 0xd9, 0xab], true),
         (b"\x02br", false),
     ] {
-        for name in [&coded[..], &plain, &[0x0f, 11]] {
+        for name in [&encoded[..], &plain, &[0x0f, 11]] {
             let block = [&[0x88][..], name, value].concat();
-            let response = Response::parse(&block).unwrap();
+            let response = ResponseHead::parse(&block).unwrap();
             assert_eq!(response.is_gzip, is_gzip, "{block:x?}");
         }
     }
 }
 
 #[test]
-fn garbage_never_panics() {
+fn random_header_blocks_do_not_panic() {
     let mut state = 1_u64;
     for _ in 0..20_000 {
         let block: Vec<u8> = (0..state % 40)
@@ -174,15 +174,15 @@ fn garbage_never_panics() {
             })
             .collect();
         state = state.wrapping_add(1);
-        if let Ok(response) = Response::parse(&block) {
+        if let Ok(response) = ResponseHead::parse(&block) {
             let _ = response.header("date");
         }
-        let _ = check(&block);
+        let _ = validate(&block);
     }
 }
 
 #[test]
-fn numbers_are_written_as_decimals() {
+fn formats_integers_as_decimal() {
     for number in [0, 7, 10, 65_536, usize::MAX] {
         assert_eq!(decimal(number, &mut [0; 20]), number.to_string().as_bytes());
     }
@@ -190,26 +190,26 @@ fn numbers_are_written_as_decimals() {
 
 #[test]
 fn finds_content_type_in_any_encoding() {
-    let coded = |text: &[u8]| [&[0x80 | text.len() as u8], text].concat();
+    let encoded = |text: &[u8]| [&[0x80 | text.len() as u8], text].concat();
     let plain = |text: &[u8]| [&[text.len() as u8], text].concat();
     let names = [
         vec![0x0f, 16],
-        [vec![0], coded(CODED_CONTENT_TYPE)].concat(),
+        [vec![0], encoded(HUFFMAN_CONTENT_TYPE)].concat(),
         [vec![0], plain(b"content-type")].concat(),
     ];
     assert_eq!(
-        huffman::decode(CODED_CONTENT_TYPE).unwrap(),
+        huffman::decode(HUFFMAN_CONTENT_TYPE).unwrap(),
         b"content-type"
     );
     for name in names {
-        for text in [CODED_JSON, CODED_PROTOBUF, CODED_CONTENT_LENGTH] {
+        for text in [HUFFMAN_JSON, HUFFMAN_PROTOBUF, HUFFMAN_CONTENT_LENGTH] {
             let decoded = huffman::decode(text).unwrap();
-            for value in [coded(text), plain(&decoded)] {
+            for value in [encoded(text), plain(&decoded)] {
                 let block = [&[0x88][..], &name, &value].concat();
-                let response = Response::parse(&block).unwrap();
+                let response = ResponseHead::parse(&block).unwrap();
                 assert_eq!(response.content_type().unwrap(), decoded);
             }
         }
     }
-    assert_eq!(Response::parse(&[0x88]).unwrap().content_type(), None);
+    assert_eq!(ResponseHead::parse(&[0x88]).unwrap().content_type(), None);
 }

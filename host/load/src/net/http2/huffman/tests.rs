@@ -2,8 +2,8 @@ use super::*;
 
 /// Examples from RFC 7541, appendices C.4 and C.6.
 #[test]
-fn the_examples_of_the_standard_decode() {
-    for (coded, text) in [
+fn decodes_rfc_7541_examples() {
+    for (encoded, text) in [
         (
             &[
                 0xf1, 0xe3, 0xc2, 0xe5, 0xf2, 0x3a, 0x6b, 0xa0, 0xab, 0x90, 0xf4, 0xff,
@@ -22,22 +22,25 @@ fn the_examples_of_the_standard_decode() {
         ),
         (&[], ""),
     ] {
-        assert_eq!(decode(coded).as_deref(), Some(text.as_bytes()), "{text}");
+        assert_eq!(decode(encoded).as_deref(), Some(text.as_bytes()), "{text}");
     }
 }
 
 #[test]
-fn every_symbol_has_its_code() {
+fn decodes_every_huffman_symbol() {
     // Kraft's equality: the lengths form a complete prefix code.
-    let room: f64 = LENGTHS.iter().map(|&l| 0.5_f64.powi(i32::from(l))).sum();
-    assert!((room - 1.0).abs() < 1e-12);
+    let kraft_sum: f64 = CODE_LENGTHS
+        .iter()
+        .map(|&length| 0.5_f64.powi(i32::from(length)))
+        .sum();
+    assert!((kraft_sum - 1.0).abs() < 1e-12);
     // Encode every symbol by the definition of canonical codes, and decode it again.
     let mut order: Vec<usize> = (0..SYMBOLS).collect();
-    order.sort_by_key(|&symbol| (LENGTHS[symbol], symbol));
+    order.sort_by_key(|&symbol| (CODE_LENGTHS[symbol], symbol));
     let (mut code, mut length) = (0_u64, 0_u8);
     for symbol in order {
-        code <<= LENGTHS[symbol] - length;
-        length = LENGTHS[symbol];
+        code <<= CODE_LENGTHS[symbol] - length;
+        length = CODE_LENGTHS[symbol];
         let padding = (8 - length % 8) % 8;
         let padded = (code << padding) | ((1 << padding) - 1);
         let bytes = padded.to_be_bytes();
@@ -49,7 +52,7 @@ fn every_symbol_has_its_code() {
 }
 
 #[test]
-fn wrong_padding_is_refused() {
+fn rejects_invalid_huffman_padding() {
     assert_eq!(decode(&[0xa8, 0xeb, 0x10, 0x64, 0x9c, 0xbe]), None);
     assert_eq!(decode(&[0xff]), None);
     assert_eq!(decode(&[0xff, 0xff, 0xff, 0xff]), None);

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn tolerations() {
+fn parses_valid_tolerations_and_rejects_invalid_ones() {
     let exists = |key: &str| json!({"key": key, "operator": "Exists"});
     for (text, expected) in [
         ("*", json!({"operator": "Exists"})),
@@ -15,19 +15,19 @@ fn tolerations() {
             json!({"key": "gpu", "operator": "Exists", "effect": "NoExecute"}),
         ),
     ] {
-        assert_eq!(toleration(text).unwrap(), expected, "{text}");
+        assert_eq!(parse_toleration(text).unwrap(), expected, "{text}");
     }
-    for bad in ["", "=a", "gpu:Never", ":NoSchedule"] {
-        toleration(bad).expect_err(bad);
+    for invalid in ["", "=a", "gpu:Never", ":NoSchedule"] {
+        parse_toleration(invalid).expect_err(invalid);
     }
 }
 
 #[test]
-fn paths_are_those_that_are_named_or_compared() {
-    let of = |text: &str, host_network: bool| {
+fn resolves_paths_from_config_tolerances_or_default() {
+    let resolve = |text: &str, host_network: bool| {
         let text = format!("{{benchmark: b, {text}}}");
         let mut measurement = Measurement::parse(&text, "test").unwrap();
-        let paths = paths(&mut measurement, host_network);
+        let paths = resolve_paths(&mut measurement, host_network);
         paths.map(|paths| (paths, measurement.pairs.paths))
     };
     for (text, host_network, expected) in [
@@ -44,10 +44,10 @@ fn paths_are_those_that_are_named_or_compared() {
             vec![TaskPath::Pod, TaskPath::Host],
         ),
     ] {
-        let (paths, named) = of(text, host_network).unwrap();
+        let (paths, path_names) = resolve(text, host_network).unwrap();
         assert_eq!(paths, expected, "{text}");
-        assert_eq!(named.len(), expected.len(), "{text}");
+        assert_eq!(path_names.len(), expected.len(), "{text}");
     }
-    let error = of("pairs: {paths: [loopback]}", false).unwrap_err();
+    let error = resolve("pairs: {paths: [loopback]}", false).unwrap_err();
     assert!(error.to_string().contains("loopback"), "{error}");
 }

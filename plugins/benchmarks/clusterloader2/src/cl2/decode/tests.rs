@@ -2,11 +2,11 @@ use super::*;
 use serde_json::json;
 
 #[test]
-fn keys_match_in_any_case_and_the_rest_is_noted() {
+fn matches_keys_case_insensitively_and_records_unknown_keys() {
     let value = json!({
         "Identifier": "a", "identifier": "b", "PARAMS": {"x": 1}, "gone": null, "extra": 1
     });
-    let mut fields = Fields::of(&value, "steps[0]").unwrap();
+    let mut fields = Fields::new(&value, "steps[0]").unwrap();
     assert_eq!(fields.required_string("identifier").unwrap(), "b");
     assert_eq!(fields.object("params").unwrap()["x"], 1);
     assert_eq!(fields.count("gone").unwrap(), None);
@@ -17,9 +17,9 @@ fn keys_match_in_any_case_and_the_rest_is_noted() {
 }
 
 #[test]
-fn wrong_values_name_their_place() {
+fn invalid_value_errors_include_field_path() {
     let value = json!({"n": -1, "d": "5", "l": {}, "f": 0});
-    let mut fields = Fields::of(&value, "namespace").unwrap();
+    let mut fields = Fields::new(&value, "namespace").unwrap();
     for message in [
         fields.count("n").unwrap_err().message,
         fields.duration_ns("d").unwrap_err().message,
@@ -28,13 +28,13 @@ fn wrong_values_name_their_place() {
     ] {
         assert!(message.starts_with("test config, namespace."), "{message}");
     }
-    assert!(Fields::of(&json!([]), "").is_err());
+    assert!(Fields::new(&json!([]), "").is_err());
 }
 
 #[test]
-fn numbers_come_as_templates_write_them() {
+fn accepts_whole_floats_and_quoted_scalars() {
     let value = json!({"n": 10.0, "s": "7", "b": "true", "h": 1.5});
-    let mut fields = Fields::of(&value, "").unwrap();
+    let mut fields = Fields::new(&value, "").unwrap();
     assert_eq!(fields.count("n").unwrap(), Some(10));
     assert_eq!(fields.count("s").unwrap(), Some(7));
     assert_eq!(fields.boolean("b").unwrap(), Some(true));
@@ -42,15 +42,15 @@ fn numbers_come_as_templates_write_them() {
 }
 
 #[test]
-fn parameters_are_read_as_clusterloader2_looks_them_up() {
+fn measurement_params_are_case_sensitive_with_lenient_values() {
     let value = json!({"Threshold": "1s", "n": 2.7, "b": "True", "d": "-10s", "command": ["sleep", 1], "other": 1});
-    let mut fields = Fields::of_params(value.as_object().unwrap(), "params");
+    let mut fields = Fields::from_params(value.as_object().unwrap(), "params");
     assert_eq!(fields.duration_ns("threshold").unwrap(), None);
     assert_eq!(fields.count("n").unwrap(), Some(2));
     assert_eq!(fields.boolean("b").unwrap(), Some(true));
     assert_eq!(fields.duration_ns("d").unwrap(), Some(1));
     assert_eq!(fields.strings("command").unwrap(), ["sleep", "1"]);
-    fields.ignore_rest();
+    fields.ignore_remaining();
     let mut unknown = UnknownKeys::default();
     fields.finish(&mut unknown);
     assert_eq!(unknown.0, ["params.Threshold"]);

@@ -14,13 +14,13 @@ fn template(text: &'static str) -> Result<ObjectTemplate, Failure> {
             basename: "web".to_owned(),
             template_path: "web.yaml".to_owned(),
             fill_map,
-            list_unknown: None,
+            existing_selector: None,
         },
     )
 }
 
 #[test]
-fn every_index_has_its_manifests() {
+fn renders_manifests_with_indexed_name_and_namespace() {
     let template = template(
         "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: {{.Name}}\n  labels:\n    group: {{.BaseName}}\n\
          spec:\n  replicas: {{MultiplyInt .Replicas .Nodes}}\n  index: {{.Index}}\n\
@@ -43,9 +43,9 @@ fn every_index_has_its_manifests() {
     assert_eq!(manifests[0]["spec"]["index"], 3);
     assert_eq!(manifests[1]["metadata"]["name"], "web-3");
     assert!(notes.is_empty(), "{notes:?}");
-    let of_cluster = template.manifests("", 0, &mut notes).unwrap();
-    assert_eq!(of_cluster[0]["metadata"].get("namespace"), None);
-    let patch = merge_patch_of(&manifests[0]);
+    let cluster_scoped = template.manifests("", 0, &mut notes).unwrap();
+    assert_eq!(cluster_scoped[0]["metadata"].get("namespace"), None);
+    let patch = to_merge_patch(&manifests[0]);
     assert_eq!(
         patch,
         serde_json::json!({
@@ -56,7 +56,7 @@ fn every_index_has_its_manifests() {
 }
 
 #[test]
-fn a_template_must_say_its_kind() {
+fn template_requires_literal_kind() {
     assert!(template("apiVersion: v1\nkind: {{.Kind}}\n").is_err());
     let json = template("{\"apiVersion\": \"v1\", \"kind\": \"Pod\", \"n\": \"{{.Index}}\"}");
     assert_eq!(json.unwrap().kinds(), [Kind::new("v1", "Pod")]);

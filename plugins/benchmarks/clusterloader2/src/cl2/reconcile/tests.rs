@@ -1,28 +1,28 @@
 use super::*;
 
-fn identity(basename: &str) -> Identity {
-    Identity {
+fn deployment_key(basename: &str) -> ObjectSetKey {
+    ObjectSetKey {
         basename: basename.to_owned(),
         kind: "Deployment".to_owned(),
         group: "apps".to_owned(),
     }
 }
 
-fn shown(units: &[Unit]) -> Vec<(u32, u32, &'static str)> {
-    units
+fn to_tuples(actions: &[BundleAction]) -> Vec<(u32, u32, &'static str)> {
+    actions
         .iter()
-        .map(|unit| (unit.namespace, unit.index, unit.verb.name()))
+        .map(|action| (action.namespace, action.index, action.verb.name()))
         .collect()
 }
 
 #[test]
-fn counts_decide_the_verb() {
-    let mut state = Reconciler::default();
+fn plans_create_patch_or_delete_from_replica_counts() {
+    let mut reconciler = Reconciler::default();
     let namespaces = ["t-1".to_owned(), "t-2".to_owned()];
-    let bundle = [identity("a")];
-    let units = state.plan(&namespaces, &bundle, 2).unwrap();
+    let bundle = [deployment_key("a")];
+    let actions = reconciler.plan(&namespaces, &bundle, 2).unwrap();
     assert_eq!(
-        shown(&units),
+        to_tuples(&actions),
         [
             (0, 0, "create"),
             (0, 1, "create"),
@@ -30,17 +30,17 @@ fn counts_decide_the_verb() {
             (1, 1, "create")
         ]
     );
-    let units = state.plan(&namespaces[..1], &bundle, 3).unwrap();
-    assert_eq!(shown(&units), [(0, 2, "create")]);
+    let actions = reconciler.plan(&namespaces[..1], &bundle, 3).unwrap();
+    assert_eq!(to_tuples(&actions), [(0, 2, "create")]);
     // The first namespace has three bundles now, the second two.
-    let units = state.plan(&namespaces, &bundle, 2).unwrap();
+    let actions = reconciler.plan(&namespaces, &bundle, 2).unwrap();
     assert_eq!(
-        shown(&units),
+        to_tuples(&actions),
         [(0, 2, "delete"), (1, 0, "patch"), (1, 1, "patch")]
     );
-    let units = state.plan(&namespaces, &bundle, 0).unwrap();
+    let actions = reconciler.plan(&namespaces, &bundle, 0).unwrap();
     assert_eq!(
-        shown(&units),
+        to_tuples(&actions),
         [
             (0, 0, "delete"),
             (0, 1, "delete"),
@@ -48,37 +48,39 @@ fn counts_decide_the_verb() {
             (1, 1, "delete")
         ]
     );
-    assert!(state.plan(&namespaces, &bundle, 0).unwrap().is_empty());
+    assert!(reconciler.plan(&namespaces, &bundle, 0).unwrap().is_empty());
 }
 
 #[test]
-fn a_bundle_stays_together() {
-    let mut state = Reconciler::default();
+fn rejects_bundle_with_unequal_object_counts() {
+    let mut reconciler = Reconciler::default();
     let namespaces = ["t-1".to_owned()];
-    state.plan(&namespaces, &[identity("a")], 1).unwrap();
-    let error = state
-        .plan(&namespaces, &[identity("a"), identity("b")], 2)
+    reconciler
+        .plan(&namespaces, &[deployment_key("a")], 1)
+        .unwrap();
+    let error = reconciler
+        .plan(&namespaces, &[deployment_key("a"), deployment_key("b")], 2)
         .unwrap_err();
     assert!(error.contains("`b`"), "{error}");
-    assert!(state.plan(&namespaces, &[], 5).unwrap().is_empty());
+    assert!(reconciler.plan(&namespaces, &[], 5).unwrap().is_empty());
 }
 
 #[test]
-fn what_was_there_before_counts() {
-    let mut state = Reconciler::default();
-    assert_eq!(state.known("t-1", &identity("a")), None);
-    state.set("t-1", &identity("a"), 4);
-    let units = state
-        .plan(&["t-1".to_owned()], &[identity("a")], 5)
+fn plan_accounts_for_existing_objects() {
+    let mut reconciler = Reconciler::default();
+    assert_eq!(reconciler.count("t-1", &deployment_key("a")), None);
+    reconciler.set_count("t-1", &deployment_key("a"), 4);
+    let actions = reconciler
+        .plan(&["t-1".to_owned()], &[deployment_key("a")], 5)
         .unwrap();
-    assert_eq!(shown(&units), [(0, 4, "create")]);
+    assert_eq!(to_tuples(&actions), [(0, 4, "create")]);
 }
 
 #[test]
-fn too_many_actions_are_refused() {
-    let mut state = Reconciler::default();
-    let error = state
-        .plan(&["t-1".to_owned()], &[identity("a")], u32::MAX)
+fn rejects_phase_exceeding_max_actions() {
+    let mut reconciler = Reconciler::default();
+    let error = reconciler
+        .plan(&["t-1".to_owned()], &[deployment_key("a")], u32::MAX)
         .unwrap_err();
     assert!(error.contains("2000000"), "{error}");
 }

@@ -2,7 +2,7 @@ use super::*;
 use serde_json::json;
 
 #[test]
-fn a_document_is_rendered_and_parsed() {
+fn renders_template_and_parses_first_yaml_document() {
     let read = |path: &str| match path {
         "t/a.yaml" => Ok("sum: {{AddInt .Nodes .more}}\nmissing: \"{{.CL2_NONE}}\"".to_owned()),
         "t/twice.yaml" => Ok("a: 1\nb: {c: 1, c: 2}\n".to_owned()),
@@ -11,23 +11,29 @@ fn a_document_is_rendered_and_parsed() {
     };
     let variables = json!({"Nodes": 3}).as_object().unwrap().clone();
     let sources = Sources::new(Arc::new(read), "t", 1, variables);
-    let more = json!({"more": 4}).as_object().unwrap().clone();
+    let extra_variables = json!({"more": 4}).as_object().unwrap().clone();
     let mut notes = Vec::new();
-    let (document, _) = sources.document("a.yaml", &more, &mut notes).unwrap();
+    let (document, _) = sources
+        .document("a.yaml", &extra_variables, &mut notes)
+        .unwrap();
     assert_eq!(document["sum"], 7);
     assert_eq!(notes.len(), 1, "{notes:?}");
     assert!(notes[0].contains("a.yaml:2:"), "{notes:?}");
-    let (document, _) = sources.document("twice.yaml", &more, &mut notes).unwrap();
+    let (document, _) = sources
+        .document("twice.yaml", &extra_variables, &mut notes)
+        .unwrap();
     assert_eq!(document["b"]["c"], 2);
     assert_eq!(
         notes[1],
         "twice.yaml, when rendered: line 2, column 11: b: the key \"c\" stands there twice; the last value is used"
     );
-    let (document, _) = sources.document("two.yaml", &more, &mut notes).unwrap();
+    let (document, _) = sources
+        .document("two.yaml", &extra_variables, &mut notes)
+        .unwrap();
     assert_eq!(document, json!({"a": 1}));
     assert!(notes[2].contains("only the first is used"), "{notes:?}");
     let error = sources
-        .document("none.yaml", &more, &mut notes)
+        .document("none.yaml", &extra_variables, &mut notes)
         .unwrap_err();
     assert!(error.message.contains("t/none.yaml"), "{}", error.message);
 }

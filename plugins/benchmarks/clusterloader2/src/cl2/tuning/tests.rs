@@ -2,69 +2,76 @@ use super::*;
 
 const SEC: u64 = 1_000_000_000;
 
-fn times(tuning: Tuning, actions: usize) -> Vec<u64> {
+fn start_times(tuning: Tuning, actions: usize) -> Vec<u64> {
     schedule(&tuning, actions, &mut Random::new(7))
 }
 
 #[test]
-fn qps_is_even_and_does_not_drift() {
-    assert_eq!(times(Tuning::Qps { qps: 1.0 }, 3), [0, SEC, 2 * SEC]);
-    assert_eq!(times(Tuning::Qps { qps: 0.5 }, 2), [0, 2 * SEC]);
-    let many = times(Tuning::Qps { qps: 30.0 }, 30_001);
+fn qps_load_is_evenly_spaced_without_drift() {
+    assert_eq!(start_times(Tuning::Qps { qps: 1.0 }, 3), [0, SEC, 2 * SEC]);
+    assert_eq!(start_times(Tuning::Qps { qps: 0.5 }, 2), [0, 2 * SEC]);
+    let many = start_times(Tuning::Qps { qps: 30.0 }, 30_001);
     assert_eq!(many.last(), Some(&(1000 * SEC)));
-    assert!(times(Tuning::Qps { qps: 1.0 }, 0).is_empty());
+    assert!(start_times(Tuning::Qps { qps: 1.0 }, 0).is_empty());
 }
 
 #[test]
-fn steps_come_in_bursts() {
+fn stepped_load_starts_actions_in_bursts() {
     let tuning = Tuning::Stepped {
         burst_size: 2,
         step_delay_ns: 5 * SEC,
     };
-    assert_eq!(times(tuning, 5), [0, 0, 5 * SEC, 5 * SEC, 10 * SEC]);
+    assert_eq!(start_times(tuning, 5), [0, 0, 5 * SEC, 5 * SEC, 10 * SEC]);
 }
 
 #[test]
-fn a_time_limit_is_divided_evenly() {
+fn time_limited_load_spaces_actions_evenly() {
     let tuning = Tuning::TimeLimited {
         time_limit_ns: 10 * SEC,
     };
-    assert_eq!(times(tuning, 4), [0, 2_500_000_000, 5 * SEC, 7_500_000_000]);
+    assert_eq!(
+        start_times(tuning, 4),
+        [0, 2_500_000_000, 5 * SEC, 7_500_000_000]
+    );
 }
 
 #[test]
-fn random_times_lie_within_the_limit() {
+fn randomized_time_limited_load_is_bounded_and_seeded() {
     let tuning = Tuning::RandomizedTimeLimited {
         time_limit_ns: 10 * SEC,
     };
-    let drawn = times(tuning.clone(), 10_000);
-    assert!(drawn.iter().all(|&at| at < 10 * SEC));
-    let mean = drawn.iter().sum::<u64>() as f64 / 10_000.0 / 1e9;
+    let offsets = start_times(tuning.clone(), 10_000);
+    assert!(offsets.iter().all(|&offset| offset < 10 * SEC));
+    let mean = offsets.iter().sum::<u64>() as f64 / 10_000.0 / 1e9;
     assert!((4.8..5.2).contains(&mean), "{mean}");
     assert_eq!(
-        drawn,
-        times(tuning.clone(), 10_000),
+        offsets,
+        start_times(tuning.clone(), 10_000),
         "the same seed must produce the same schedule"
     );
-    assert_ne!(drawn, schedule(&tuning, 10_000, &mut Random::new(8)));
+    assert_ne!(offsets, schedule(&tuning, 10_000, &mut Random::new(8)));
 }
 
 #[test]
-fn no_time_is_all_at_once() {
+fn zero_time_limit_starts_all_actions_immediately() {
     let time_limit_ns = 0;
-    assert_eq!(times(Tuning::TimeLimited { time_limit_ns }, 3), [0; 3]);
     assert_eq!(
-        times(Tuning::RandomizedTimeLimited { time_limit_ns }, 3),
+        start_times(Tuning::TimeLimited { time_limit_ns }, 3),
+        [0; 3]
+    );
+    assert_eq!(
+        start_times(Tuning::RandomizedTimeLimited { time_limit_ns }, 3),
         [0; 3]
     );
 }
 
 #[test]
-fn random_gaps_have_the_mean_and_the_shape_asked_for() {
+fn randomized_and_poisson_intervals_have_expected_distribution() {
     let gaps = |tuning| {
-        let at = times(tuning, 20_001);
-        assert_eq!(at.first(), Some(&0));
-        at.windows(2)
+        let offsets = start_times(tuning, 20_001);
+        assert_eq!(offsets.first(), Some(&0));
+        offsets
+            .windows(2)
             .map(|pair| (pair[1] - pair[0]) as f64 / 1e9)
             .collect::<Vec<_>>()
     };
@@ -82,34 +89,46 @@ fn random_gaps_have_the_mean_and_the_shape_asked_for() {
 }
 
 #[test]
-fn a_bucket_is_shared_over_time() {
+fn token_bucket_allows_burst_and_refills_at_rate() {
     let mut bucket = TokenBucket::new(2.0, 3);
     // A burst of three tokens, then two per second.
-    assert_eq!([0; 5].map(|at| bucket.take(1, at)), [0, 0, 0, SEC / 2, SEC]);
+    assert_eq!(
+        [0; 5].map(|now_ns| bucket.reserve(1, now_ns)),
+        [0, 0, 0, SEC / 2, SEC]
+    );
     // Two tokens were reserved in advance, so none is left at 1 s.
-    assert_eq!([SEC; 2].map(|at| bucket.take(1, at)), [SEC / 2, SEC]);
+    assert_eq!(
+        [SEC; 2].map(|now_ns| bucket.reserve(1, now_ns)),
+        [SEC / 2, SEC]
+    );
     // After a long idle period the bucket is full, capped at the burst size.
-    assert_eq!([100 * SEC; 3].map(|at| bucket.take(2, at)), [0, 0, SEC]);
+    assert_eq!(
+        [100 * SEC; 3].map(|now_ns| bucket.reserve(2, now_ns)),
+        [0, 0, SEC]
+    );
 }
 
 /// Matches `Execute` in ClusterLoader2's `qps_load.go`, `time_limited.go` and `stepped_load.go`.
 #[test]
-fn a_phase_lasts_until_the_sleep_after_its_last_action() {
+fn trailing_delay_matches_clusterloader2() {
     let stepped = Tuning::Stepped {
         burst_size: 2,
         step_delay_ns: 5 * SEC,
     };
-    assert_eq!([4, 5].map(|actions| stepped.rest_ns(actions)), [5 * SEC, 0]);
+    assert_eq!(
+        [4, 5].map(|actions| stepped.trailing_delay_ns(actions)),
+        [5 * SEC, 0]
+    );
     let time_limit_ns = 10 * SEC;
     assert_eq!(
-        Tuning::TimeLimited { time_limit_ns }.rest_ns(4),
+        Tuning::TimeLimited { time_limit_ns }.trailing_delay_ns(4),
         2_500_000_000
     );
-    assert_eq!(Tuning::Qps { qps: 2.0 }.rest_ns(9), SEC / 2);
+    assert_eq!(Tuning::Qps { qps: 2.0 }.trailing_delay_ns(9), SEC / 2);
 }
 
 #[test]
-fn two_loads_have_no_schedule() {
-    assert!(times(Tuning::ParallelismLimited { limit: 3 }, 5).is_empty());
-    assert!(times(Tuning::GlobalQps { qps: 1.0, burst: 1 }, 5).is_empty());
+fn parallelism_limited_and_global_qps_have_no_schedule() {
+    assert!(start_times(Tuning::ParallelismLimited { limit: 3 }, 5).is_empty());
+    assert!(start_times(Tuning::GlobalQps { qps: 1.0, burst: 1 }, 5).is_empty());
 }

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn what_is_there_already_is_no_error() {
+fn already_exists_errors_do_not_fail_the_step() {
     let outcome = |errors: &[(&str, &str)], failed| BulkOutcome {
         actions: 5,
         succeeded: 5 - failed,
@@ -18,13 +18,13 @@ fn what_is_there_already_is_no_error() {
         achieved_rate: 0.0,
         late: 0,
     };
-    assert_eq!(judge(&outcome(&[], 0)), None);
+    assert_eq!(failure_message(&outcome(&[], 0)), None);
     let existing = |count| outcome(&[("http/409", "2"), ("already-exists", count)], 2);
-    assert_eq!(judge(&existing("2")), None);
+    assert_eq!(failure_message(&existing("2")), None);
     assert_eq!(
-        judge(&existing("1")).unwrap(),
+        failure_message(&existing("1")).unwrap(),
         "1 of 5 operations failed: first"
     );
     let conflicts = outcome(&[("http/409", "2")], 2);
-    assert!(judge(&conflicts).unwrap().starts_with("2 of 5"));
+    assert!(failure_message(&conflicts).unwrap().starts_with("2 of 5"));
 }

@@ -14,7 +14,7 @@ use crate::cl2::decode::{Fields, invalid};
 use crate::measurements::SEC;
 
 /// Threshold for calls that involve multiple objects.
-const SEVERAL_NS: u64 = 30 * SEC;
+const MULTI_OBJECT_THRESHOLD_NS: u64 = 30 * SEC;
 
 /// A kind of API request. ClusterLoader2 reports each kind separately.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -31,10 +31,10 @@ pub struct ApiCall {
 impl fmt::Display for ApiCall {
     /// Formats the call as `LIST pods/status (namespace)`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let part = if self.subresource.is_empty() { "" } else { "/" };
+        let separator = if self.subresource.is_empty() { "" } else { "/" };
         write!(
             f,
-            "{} {}{part}{} ({})",
+            "{} {}{separator}{} ({})",
             self.verb, self.resource, self.subresource, self.scope
         )
     }
@@ -42,17 +42,17 @@ impl fmt::Display for ApiCall {
 
 /// Latency thresholds and query options.
 #[derive(Clone, Debug)]
-pub struct Limits {
+pub struct ApiCallThresholds {
     /// Name of the summary file.
-    pub summary: String,
+    pub summary_name: String,
     /// True if a slow call makes the test fail.
     pub are_enforced: bool,
     /// True if Prometheus computes percentiles over the whole measurement instead of over sliding windows.
-    pub is_simple: bool,
+    pub use_simple_query: bool,
     /// A kind of call passes if it has at most this many slow requests.
-    pub allowed_slow: u64,
+    pub allowed_slow_calls: u64,
     /// Threshold for single-object calls.
-    pub single_ns: u64,
+    pub single_object_ns: u64,
     /// Threshold overrides for specific kinds of calls.
     pub custom: Vec<(ApiCall, u64)>,
 }
@@ -61,10 +61,10 @@ pub struct Limits {
 pub const WATCH_LIST: &str = "WATCHLIST";
 
 /// Streaming subresources, which have no request-response latency.
-const STREAMS: [&str; 5] = ["log", "exec", "portforward", "attach", "proxy"];
+const STREAMING_SUBRESOURCES: [&str; 5] = ["log", "exec", "portforward", "attach", "proxy"];
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Measured {
+pub struct ApiCallStats {
     pub call: ApiCall,
     pub count: u64,
     /// Number of requests that exceeded the Kubernetes SLO: 5 s for a namespaced list, 30 s for a cluster-wide list,
@@ -75,88 +75,91 @@ pub struct Measured {
 }
 
 /// Computes the statistics of each kind of request, sorted slowest first.
-pub fn measured(answered: &[Answered]) -> Vec<Measured> {
+pub fn stats_from_histograms(histograms: &[Answered]) -> Vec<ApiCallStats> {
     let mut calls: BTreeMap<ApiCall, BTreeMap<u64, u64>> = BTreeMap::new();
-    for one in answered {
+    for histogram in histograms {
         // Non-resource requests, such as scrapes of `/metrics`, are not part of the test.
-        let is_of_none = one.resource.is_empty();
-        if is_of_none || one.verb == "WATCH" || STREAMS.contains(&&*one.subresource) {
+        let is_non_resource = histogram.resource.is_empty();
+        if is_non_resource
+            || histogram.verb == "WATCH"
+            || STREAMING_SUBRESOURCES.contains(&&*histogram.subresource)
+        {
             continue;
         }
         let call = ApiCall {
-            resource: one.resource.clone(),
-            subresource: one.subresource.clone(),
-            verb: one.verb.clone(),
-            scope: one.scope.clone(),
+            resource: histogram.resource.clone(),
+            subresource: histogram.subresource.clone(),
+            verb: histogram.verb.clone(),
+            scope: histogram.scope.clone(),
         };
         // Resources with the same name in different API groups are counted together.
-        let times = calls.entry(call).or_default();
+        let buckets = calls.entry(call).or_default();
         for Bucket {
             at_most_seconds,
             count,
-        } in &one.times
+        } in &histogram.times
         {
             // The cast saturates an infinite bound to `u64::MAX`.
-            *times
+            *buckets
                 .entry((at_most_seconds * SEC as f64) as u64)
                 .or_default() += count;
         }
     }
-    let mut all: Vec<Measured> = calls
+    let mut stats: Vec<ApiCallStats> = calls
         .into_iter()
-        .map(|(call, times)| {
-            let count = times.values().last().copied().unwrap_or(0);
-            let promised_ns = match (&*call.verb, &*call.scope) {
-                ("LIST", "cluster") => SEVERAL_NS,
+        .map(|(call, buckets)| {
+            let count = buckets.values().last().copied().unwrap_or(0);
+            let slo_ns = match (&*call.verb, &*call.scope) {
+                ("LIST", "cluster") => MULTI_OBJECT_THRESHOLD_NS,
                 ("LIST", _) => 5 * SEC,
                 _ => SEC,
             };
-            let fast = times.range(..=promised_ns).last();
-            Measured {
+            let fast = buckets.range(..=slo_ns).last();
+            ApiCallStats {
                 slow: count - fast.map_or(0, |(_, count)| *count),
-                percentiles_ns: [0.5, 0.9, 0.99].map(|q| quantile_ns(&times, q)),
+                percentiles_ns: [0.5, 0.9, 0.99].map(|q| quantile_ns(&buckets, q)),
                 count,
                 call,
             }
         })
         .collect();
-    sort(&mut all);
-    all
+    sort_slowest_first(&mut stats);
+    stats
 }
 
-fn sort(all: &mut [Measured]) {
-    all.sort_by_key(|one| {
-        let [p50_ns, p90_ns, p99_ns] = one.percentiles_ns;
+fn sort_slowest_first(stats: &mut [ApiCallStats]) {
+    stats.sort_by_key(|call_stats| {
+        let [p50_ns, p90_ns, p99_ns] = call_stats.percentiles_ns;
         Reverse([p99_ns, p90_ns, p50_ns])
     });
 }
 
 /// Collects Prometheus query results by kind of request.
 #[derive(Debug, Default)]
-pub struct ByPrometheus(BTreeMap<ApiCall, Answers>);
+pub struct PrometheusResults(BTreeMap<ApiCall, CallSamples>);
 
 #[derive(Debug, Default)]
-struct Answers {
+struct CallSamples {
     percentiles_ns: [u64; 3],
     count: f64,
-    fast: f64,
+    within_slo: f64,
 }
 
-impl ByPrometheus {
+impl PrometheusResults {
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// Sets a latency quantile, in seconds. Quantiles that ClusterLoader2 does not report are ignored.
-    pub fn latency(&mut self, call: &ApiCall, quantile: &str, seconds: f64) {
-        let place = match quantile.parse() {
+    pub fn set_latency(&mut self, call: &ApiCall, quantile: &str, seconds: f64) {
+        let index = match quantile.parse() {
             Ok(0.5) => 0,
             Ok(0.9) => 1,
             Ok(0.99) => 2,
             _ => return,
         };
-        let answers = self.0.entry(call.clone()).or_default();
-        if let Some(ns) = answers.percentiles_ns.get_mut(place) {
+        let samples = self.0.entry(call.clone()).or_default();
+        if let Some(ns) = samples.percentiles_ns.get_mut(index) {
             *ns = (seconds * SEC as f64) as u64;
         }
     }
@@ -166,54 +169,54 @@ impl ByPrometheus {
     }
 
     /// Sets the number of requests that met the Kubernetes SLO.
-    pub fn fast(&mut self, call: &ApiCall, count: f64) {
-        self.0.entry(call.clone()).or_default().fast = count.round();
+    pub fn set_within_slo(&mut self, call: &ApiCall, count: f64) {
+        self.0.entry(call.clone()).or_default().within_slo = count.round();
     }
 
     /// Returns the statistics of each kind of request, sorted slowest first.
-    pub fn finish(self) -> Vec<Measured> {
-        let of_resources = self
+    pub fn finish(self) -> Vec<ApiCallStats> {
+        let resource_calls = self
             .0
             .into_iter()
             .filter(|(call, _)| !call.resource.is_empty());
-        let mut all: Vec<Measured> = of_resources
-            .map(|(call, answers)| Measured {
-                count: answers.count as u64,
+        let mut stats: Vec<ApiCallStats> = resource_calls
+            .map(|(call, samples)| ApiCallStats {
+                count: samples.count as u64,
                 slow: match &*call.verb {
                     // Kubernetes has no SLO for watch-lists.
                     WATCH_LIST => 0,
-                    _ => (answers.count - answers.fast) as u64,
+                    _ => (samples.count - samples.within_slo) as u64,
                 },
-                percentiles_ns: answers.percentiles_ns,
+                percentiles_ns: samples.percentiles_ns,
                 call,
             })
             .collect();
-        sort(&mut all);
-        all
+        sort_slowest_first(&mut stats);
+        stats
     }
 }
 
 /// Estimates a quantile like Prometheus' `histogram_quantile`. Values are assumed to be uniformly distributed within a
 /// bucket, and values above the last finite bound count as that bound.
-pub(crate) fn quantile_ns(times: &BTreeMap<u64, u64>, q: f64) -> u64 {
-    let rank = q * times.values().last().copied().unwrap_or(0) as f64;
-    let (mut above_ns, mut below) = (0, 0);
-    for (&bound_ns, &count) in times {
-        if count as f64 >= rank && count > below {
+pub(crate) fn quantile_ns(buckets: &BTreeMap<u64, u64>, q: f64) -> u64 {
+    let rank = q * buckets.values().last().copied().unwrap_or(0) as f64;
+    let (mut lower_bound_ns, mut count_below) = (0, 0);
+    for (&bound_ns, &count) in buckets {
+        if count as f64 >= rank && count > count_below {
             if bound_ns == u64::MAX {
                 break;
             }
-            let share = (rank - below as f64) / (count - below) as f64;
-            return above_ns + ((bound_ns - above_ns) as f64 * share) as u64;
+            let fraction = (rank - count_below as f64) / (count - count_below) as f64;
+            return lower_bound_ns + ((bound_ns - lower_bound_ns) as f64 * fraction) as u64;
         }
-        (above_ns, below) = (bound_ns, count);
+        (lower_bound_ns, count_below) = (bound_ns, count);
     }
-    above_ns
+    lower_bound_ns
 }
 
-impl Limits {
+impl ApiCallThresholds {
     pub(super) fn read(fields: &mut Fields<'_>) -> Result<Self, Failure> {
-        let path = fields.path_of("customThresholds");
+        let path = fields.field_path("customThresholds");
         let mut custom = Vec::new();
         let entries = match fields.yaml("customThresholds")? {
             Value::Null => Vec::new(),
@@ -221,7 +224,7 @@ impl Limits {
             _ => return Err(invalid(&path, "must be a YAML list of thresholds")),
         };
         for entry in &entries {
-            let mut entry = Fields::of(entry, path.clone())?;
+            let mut entry = Fields::new(entry, path.clone())?;
             let mut text = |key| entry.string(key).map(Option::unwrap_or_default);
             let call = ApiCall {
                 resource: text("resource")?,
@@ -230,44 +233,44 @@ impl Limits {
                 scope: text("scope")?,
             };
             match entry.duration_ns("threshold")? {
-                Some(limit_ns) if limit_ns > 0 => custom.push((call, limit_ns)),
+                Some(threshold_ns) if threshold_ns > 0 => custom.push((call, threshold_ns)),
                 _ => {
                     return Err(invalid(
-                        &entry.path_of("threshold"),
+                        &entry.field_path("threshold"),
                         "must be greater than 0",
                     ));
                 }
             }
         }
-        let summary = fields.string("summaryName")?;
-        let single_ns = fields.duration_ns("singleResourceThreshold")?;
+        let summary_name = fields.string("summaryName")?;
+        let single_object_ns = fields.duration_ns("singleResourceThreshold")?;
         Ok(Self {
-            summary: summary.unwrap_or_else(|| "APIResponsivenessPrometheus".to_owned()),
+            summary_name: summary_name.unwrap_or_else(|| "APIResponsivenessPrometheus".to_owned()),
             are_enforced: fields.boolean("enableViolations")?.unwrap_or(false),
-            is_simple: fields.boolean("useSimpleLatencyQuery")?.unwrap_or(false),
-            allowed_slow: fields.count("allowedSlowCalls")?.unwrap_or(0).into(),
-            single_ns: single_ns.unwrap_or(SEC),
+            use_simple_query: fields.boolean("useSimpleLatencyQuery")?.unwrap_or(false),
+            allowed_slow_calls: fields.count("allowedSlowCalls")?.unwrap_or(0).into(),
+            single_object_ns: single_object_ns.unwrap_or(SEC),
             custom,
         })
     }
 
     /// Returns the p99 threshold for a kind of call.
-    pub fn limit_ns(&self, call: &ApiCall) -> u64 {
-        let custom = self.custom.iter().find(|(of, _)| of == call);
+    pub fn threshold_ns(&self, call: &ApiCall) -> u64 {
+        let custom = self.custom.iter().find(|(candidate, _)| candidate == call);
         custom.map_or_else(
             || match &*call.scope {
-                "resource" => self.single_ns,
-                _ => SEVERAL_NS,
+                "resource" => self.single_object_ns,
+                _ => MULTI_OBJECT_THRESHOLD_NS,
             },
-            |(_, limit_ns)| *limit_ns,
+            |(_, threshold_ns)| *threshold_ns,
         )
     }
 
     /// True if a kind of call passes its threshold.
-    pub fn allow(&self, one: &Measured) -> bool {
-        let [.., p99_ns] = one.percentiles_ns;
-        (self.allowed_slow > 0 && one.slow <= self.allowed_slow)
-            || p99_ns <= self.limit_ns(&one.call)
+    pub fn is_met_by(&self, stats: &ApiCallStats) -> bool {
+        let [.., p99_ns] = stats.percentiles_ns;
+        (self.allowed_slow_calls > 0 && stats.slow <= self.allowed_slow_calls)
+            || p99_ns <= self.threshold_ns(&stats.call)
     }
 }
 

@@ -20,15 +20,15 @@ pub(super) struct Sample<'a> {
     pub(super) value: f64,
 }
 
-pub(super) fn by_name(text: &str) -> Metrics<'_> {
-    let mut all = Metrics::new();
+pub(super) fn group_by_name(text: &str) -> Metrics<'_> {
+    let mut metrics = Metrics::new();
     for line in text.lines().filter(|line| !line.starts_with('#')) {
         if let Some(end) = line.find(['{', ' ']) {
             let (name, rest) = line.split_at(end);
-            all.entry(name).or_default().push(Line { name, rest });
+            metrics.entry(name).or_default().push(Line { name, rest });
         }
     }
-    all
+    metrics
 }
 
 impl<'a> Line<'a> {
@@ -61,7 +61,7 @@ impl<'a> Line<'a> {
 
 impl Serialize for Line<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let written = self.sample().map(|Sample { metric, value }| {
+        let sample_json = self.sample().map(|Sample { metric, value }| {
             let value = match value {
                 f64::INFINITY => "+Inf".to_owned(),
                 f64::NEG_INFINITY => "-Inf".to_owned(),
@@ -69,7 +69,7 @@ impl Serialize for Line<'_> {
             };
             json!({"metric": metric, "value": [0, value]})
         });
-        written.serialize(serializer)
+        sample_json.serialize(serializer)
     }
 }
 
@@ -78,12 +78,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn samples_are_written_as_in_go() {
+    fn serialises_samples_like_go_model_samples() {
         let text = "# TYPE a gauge\na{b=\"x\\\"},\\n\",c=\"\"} 1.5e+09\n\nup +Inf 7\nup{cut=\"\n";
         let expected = json!({
             "a": [{"metric": {"__name__": "a", "b": "x\"},\n", "c": ""}, "value": [0, "1500000000"]}],
             "up": [{"metric": {"__name__": "up"}, "value": [0, "+Inf"]}, null],
         });
-        assert_eq!(json!(by_name(text)), expected);
+        assert_eq!(json!(group_by_name(text)), expected);
     }
 }

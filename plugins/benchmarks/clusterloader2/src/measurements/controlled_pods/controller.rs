@@ -39,9 +39,9 @@ pub struct Tolerance {
 impl Controller {
     /// Parses the values of [`CAPTURES`].
     pub(super) fn new(captures: &[String]) -> Self {
-        let value = |at: usize| -> Value {
+        let value = |index: usize| -> Value {
             captures
-                .get(at)
+                .get(index)
                 .and_then(|json| serde_json::from_str(json).ok())
                 .unwrap_or_default()
         };
@@ -71,7 +71,7 @@ impl Controller {
     /// Describes the missing, surplus or terminating pods. Returns `None` if the controller has exactly its desired
     /// pods.
     pub(super) fn shortfall(&self, kind: &str, tolerance: Tolerance) -> Option<String> {
-        self.missing(kind, tolerance).or_else(|| {
+        self.replica_mismatch(kind, tolerance).or_else(|| {
             let terminating = self.terminating(kind).unwrap_or(0);
             (terminating > 0 && tolerance.missing_pods == 0).then(|| {
                 format!(
@@ -82,7 +82,7 @@ impl Controller {
         })
     }
 
-    fn missing(&self, kind: &str, tolerance: Tolerance) -> Option<String> {
+    fn replica_mismatch(&self, kind: &str, tolerance: Tolerance) -> Option<String> {
         if kind == "Job" {
             // A Job's status has no `observedGeneration`. Succeeded pods do not count as missing.
             let active = self.status("active");
@@ -92,9 +92,9 @@ impl Controller {
                     self.parallelism
                 ));
             }
-            let desired = self
-                .completions
-                .map_or(self.parallelism, |all| all.min(self.parallelism));
+            let desired = self.completions.map_or(self.parallelism, |completions| {
+                completions.min(self.parallelism)
+            });
             let (ready, succeeded) = (self.status("ready"), self.status("succeeded"));
             let enough = ready + succeeded + tolerance.missing_pods >= desired;
             return (!enough)
@@ -107,7 +107,7 @@ impl Controller {
                 self.generation
             ));
         }
-        let (desired, there, ready, updated) = match kind {
+        let (desired, current, ready, updated) = match kind {
             "DaemonSet" => (
                 self.status("desiredNumberScheduled"),
                 self.status("currentNumberScheduled"),
@@ -123,8 +123,10 @@ impl Controller {
         };
         let has_updated = matches!(kind, "Deployment" | "StatefulSet" | "DaemonSet");
         let enough = |pods: u64| pods + tolerance.missing_pods >= desired;
-        if there > desired {
-            return Some(format!("too many pods: found {there}, expected {desired}"));
+        if current > desired {
+            return Some(format!(
+                "too many pods: found {current}, expected {desired}"
+            ));
         }
         if !enough(ready) {
             return Some(format!("{ready} of {desired} pods are ready"));

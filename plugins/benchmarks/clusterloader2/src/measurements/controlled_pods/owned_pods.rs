@@ -12,7 +12,7 @@ use workload::tracked::capture;
 
 use super::controller::Tolerance;
 use crate::{
-    execute::{Followed, Namespaces},
+    execute::{DefaultNamespaces, TrackerSet},
     measurements::Selector,
 };
 
@@ -36,23 +36,26 @@ const POD_CAPTURES: [&str; 5] = [
 ];
 
 /// A watch on all pods in the namespaces of a measurement.
-pub(super) struct OwnedPods(Followed);
+pub(super) struct OwnedPods(TrackerSet);
 
 impl OwnedPods {
     /// The label and field selectors apply to owners, not to their pods.
-    pub(super) fn start(owners: &Selector, namespaces: &Namespaces) -> Result<Self, Failure> {
+    pub(super) fn start(
+        owners: &Selector,
+        namespaces: &DefaultNamespaces,
+    ) -> Result<Self, Failure> {
         let selector = Selector {
             namespace: owners.namespace.clone(),
             ..Selector::default()
         };
         let options = |scope| {
             let name = "pods of WaitForControlledPodsRunning";
-            let options = Followed::present(name, Kind::new("v1", "Pod"), scope);
+            let options = TrackerSet::options_with_deletion(name, Kind::new("v1", "Pod"), scope);
             POD_CAPTURES
                 .into_iter()
                 .fold(options, TrackerOptions::capture)
         };
-        Followed::start(&selector, namespaces, options).map(Self)
+        TrackerSet::start(&selector, namespaces, options).map(Self)
     }
 
     pub(super) fn by_owner(&self) -> PodsByOwner {
@@ -77,13 +80,13 @@ impl OwnedPods {
 pub(super) struct PodsByOwner(BTreeMap<String, Vec<Pod>>);
 
 impl PodsByOwner {
-    pub(super) fn of(&self, uid: &str) -> &[Pod] {
+    pub(super) fn get(&self, uid: &str) -> &[Pod] {
         self.0.get(uid).map_or(&[], Vec::as_slice)
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
+enum PodState {
     Ready,
     /// Succeeded or failed.
     Inactive,
@@ -93,7 +96,7 @@ enum State {
 
 #[derive(Debug)]
 pub(super) struct Pod {
-    state: State,
+    state: PodState,
     /// The containers as JSON, parsed only for comparison. Empty if the tracker had no capacity left to capture them.
     containers: String,
 }
@@ -101,10 +104,10 @@ pub(super) struct Pod {
 impl Pod {
     fn new(pod: &Tracked) -> Self {
         let state = match capture(pod, 2).as_str() {
-            _ if !capture(pod, 1).is_null() => State::Other,
-            Some("Running") if capture(pod, 3) == "True" => State::Ready,
-            Some("Succeeded" | "Failed") => State::Inactive,
-            _ => State::Other,
+            _ if !capture(pod, 1).is_null() => PodState::Other,
+            Some("Running") if capture(pod, 3) == "True" => PodState::Ready,
+            Some("Succeeded" | "Failed") => PodState::Inactive,
+            _ => PodState::Other,
         };
         Self {
             state,
@@ -147,10 +150,10 @@ impl Owner {
     /// Describes what is missing; `None` if the owner has exactly its pods.
     pub(super) fn shortfall(&self, pods: &[Pod], tolerance: Tolerance) -> Option<String> {
         let in_state = |state| pods.iter().filter(move |pod| pod.state == state);
-        let inactive = in_state(State::Inactive).count() as u64;
+        let inactive = in_state(PodState::Inactive).count() as u64;
         let active = pods.len() as u64 - inactive;
-        let ready = in_state(State::Ready).count() as u64;
-        let updated = in_state(State::Ready)
+        let ready = in_state(PodState::Ready).count() as u64;
+        let updated = in_state(PodState::Ready)
             .filter(|pod| tolerance.old_pods || self.is_updated(pod))
             .count() as u64;
         let (desired, margin) = (self.replicas, tolerance.missing_pods);
@@ -177,9 +180,11 @@ fn is_derived(template: &Value, actual: &Value, parent: &str) -> bool {
     match template {
         Value::Null => true,
         // The API server rewrites quantities: `0.5` is stored as `500m`.
-        Value::Object(resources) if matches!(parent, "requests" | "limits") => resources
-            .iter()
-            .all(|(name, amount)| quantity::milli(amount) == quantity::milli(&actual[name])),
+        Value::Object(resources) if matches!(parent, "requests" | "limits") => {
+            resources.iter().all(|(name, amount)| {
+                quantity::parse_milli(amount) == quantity::parse_milli(&actual[name])
+            })
+        }
         Value::Object(fields) => fields
             .iter()
             .all(|(key, value)| is_derived(value, &actual[key], key)),

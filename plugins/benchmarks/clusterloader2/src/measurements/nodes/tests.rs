@@ -2,14 +2,14 @@ use super::*;
 use serde_json::json;
 
 #[test]
-fn a_node_counts_if_it_is_ready_and_open_to_pods() {
+fn node_is_schedulable_if_ready_without_blocking_taints() {
     let ready = json!([{"type": "Ready", "status": "True"}]);
     let tainted = |key: &str, effect: &str| {
-        takes_pods(&json!({"taints": [{"key": key, "effect": effect}]}), &ready)
+        is_schedulable(&json!({"taints": [{"key": key, "effect": effect}]}), &ready)
     };
-    assert!(takes_pods(&json!({}), &ready));
-    assert!(!takes_pods(&json!({}), &Value::Null));
-    assert!(!takes_pods(&json!({"unschedulable": true}), &ready));
+    assert!(is_schedulable(&json!({}), &ready));
+    assert!(!is_schedulable(&json!({}), &Value::Null));
+    assert!(!is_schedulable(&json!({"unschedulable": true}), &ready));
     assert!(!tainted("node.kubernetes.io/not-ready", "NoSchedule"));
     assert!(tainted("node.kubernetes.io/not-ready", "PreferNoSchedule"));
     assert!(tainted(
@@ -19,7 +19,7 @@ fn a_node_counts_if_it_is_ready_and_open_to_pods() {
     assert!(tainted("kwok.x-k8s.io/node", "NoSchedule"));
     let network = |status: &str| {
         let condition = json!({"type": "NetworkUnavailable", "status": status});
-        takes_pods(&json!({}), &json!([ready[0], condition]))
+        is_schedulable(&json!({}), &json!([ready[0], condition]))
     };
     assert!(network("False") && !network("True"));
 }

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use kperf_sdk::Failure;
 
-use super::{ask, value_of, warn_without_data};
+use super::{label_value, run_query, warn_no_data};
 use crate::cl2::decode::Fields;
-use crate::execute::{Execution, Trouble};
+use crate::execute::{Execution, StepError};
 
 /// Each entry has the name in the summary, the histogram, the prefix of its SLO parameters, and the default SLO in
 /// seconds.
@@ -20,48 +20,48 @@ const HISTOGRAMS: [(&str, &str, &str, f64); 3] = [
 /// The SLO of each histogram: a bucket bound in seconds, and the percentage of operations that must be within that
 /// bound.
 #[derive(Clone, Debug)]
-pub struct Limits(Vec<(f64, f64)>);
+pub struct NegSlos(Vec<(f64, f64)>);
 
-impl Limits {
+impl NegSlos {
     pub(super) fn read(fields: &mut Fields<'_>) -> Result<Self, Failure> {
-        let mut limits = Vec::new();
+        let mut slos = Vec::new();
         for (.., key, seconds) in HISTOGRAMS {
-            let mut read = |end: &str, default: f64| {
-                let number = fields.number(&format!("{key}{end}"))?;
+            let mut read = |suffix: &str, default: f64| {
+                let number = fields.number(&format!("{key}{suffix}"))?;
                 Ok::<_, Failure>(number.filter(|number| *number != 0.0).unwrap_or(default))
             };
-            limits.push((read("BucketSLO", seconds)?, read("PercentileSLO", 95.0)?));
+            slos.push((read("BucketSLO", seconds)?, read("PercentileSLO", 95.0)?));
         }
-        Ok(Self(limits))
+        Ok(Self(slos))
     }
 
-    pub(super) fn ask(
+    pub(super) fn evaluate(
         &self,
         window: &str,
         execution: &Execution<'_>,
-    ) -> Result<Vec<String>, Trouble> {
+    ) -> Result<Vec<String>, StepError> {
         let (mut summary, mut violations) = (BTreeMap::new(), Vec::new());
         for ((name, histogram, ..), (seconds, percent)) in HISTOGRAMS.into_iter().zip(&self.0) {
-            let samples = ask(&format!(
+            let samples = run_query(&format!(
                 "sum(sum_over_time(neg_controller_neg_{histogram}[{window}])) by (le)"
             ))?;
             if samples.is_empty() {
-                warn_without_data(&format!("{name} of NegLatency"));
+                warn_no_data(&format!("{name} of NegLatency"));
             }
             let mut buckets: BTreeMap<String, u64> = BTreeMap::new();
             for sample in &samples {
                 // Prometheus 2 stores `le="16"` and Prometheus 3 stores `le="16.0"`; a window that spans an upgrade
                 // contains both.
-                let bound = value_of(sample, "le");
+                let bound = label_value(sample, "le");
                 let bound = bound.strip_suffix(".0").unwrap_or(&bound);
                 let count = buckets.entry(bound.to_owned()).or_default();
                 *count = count.saturating_add(sample.value.round() as u64);
             }
-            let at_most = |bound: f64| {
+            let count_within = |bound: f64| {
                 let bucket = buckets.iter().find(|(le, _)| le.parse() == Ok(bound));
                 bucket.map_or(0.0, |(_, count)| *count as f64)
             };
-            let within = 100.0 * at_most(*seconds) / at_most(f64::INFINITY);
+            let within = 100.0 * count_within(*seconds) / count_within(f64::INFINITY);
             if within < *percent {
                 violations.push(format!(
                     "{name}: {within:.1}% of operations finished within {seconds} s, below the threshold of {percent}%"
@@ -69,7 +69,7 @@ impl Limits {
             }
             summary.extend((!buckets.is_empty()).then_some((name, buckets)));
         }
-        execution.document("NegLatency", &summary);
+        execution.report_document("NegLatency", &summary);
         Ok(violations)
     }
 }

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use kperf_sdk::benchmark::prelude::*;
 use workload::label;
 
-use super::{ask, value_of};
+use super::{label_value, run_query};
 use crate::cl2::decode::Fields;
-use crate::execute::{Execution, Trouble};
+use crate::execute::{Execution, StepError};
 use crate::summaries::{DataItem, PerfData};
 
 #[derive(Clone, Debug)]
-pub struct Queries {
+pub struct GenericQueries {
     metric: String,
     /// Format version of the summary.
     version: String,
@@ -26,26 +26,26 @@ struct Query {
     name: String,
     /// A PromQL expression, in which `%v` is replaced by the duration of the measurement.
     expression: String,
-    limit: Option<f64>,
+    threshold: Option<f64>,
     /// True if `threshold` is a minimum instead of a maximum.
     is_lower_bound: bool,
     /// True if an empty query result is a violation.
-    needs_samples: bool,
+    require_samples: bool,
 }
 
-impl Queries {
+impl GenericQueries {
     pub(super) fn read(fields: &mut Fields<'_>) -> Result<Self, Failure> {
         fields.decode_as_config();
-        let path = fields.path_of("queries");
+        let path = fields.field_path("queries");
         let mut queries = Vec::new();
-        for (at, query) in fields.list("queries")?.iter().enumerate() {
-            let mut query = Fields::of(query, format!("{path}[{at}]"))?;
+        for (index, query) in fields.list("queries")?.iter().enumerate() {
+            let mut query = Fields::new(query, format!("{path}[{index}]"))?;
             queries.push(Query {
                 name: query.required_string("name")?,
                 expression: query.required_string("query")?,
-                limit: query.number("threshold")?,
+                threshold: query.number("threshold")?,
                 is_lower_bound: query.boolean("lowerBound")?.unwrap_or(false),
-                needs_samples: query.boolean("requireSamples")?.unwrap_or(false),
+                require_samples: query.boolean("requireSamples")?.unwrap_or(false),
             });
         }
         Ok(Self {
@@ -57,21 +57,21 @@ impl Queries {
         })
     }
 
-    pub(super) fn ask(
+    pub(super) fn evaluate(
         &self,
         window: &str,
         execution: &Execution<'_>,
-    ) -> Result<Vec<String>, Trouble> {
+    ) -> Result<Vec<String>, StepError> {
         let mut items: BTreeMap<Vec<String>, DataItem> = BTreeMap::new();
         let mut violations = Vec::new();
         for query in &self.queries {
-            let samples = ask(&query.expression.replace("%v", window))?;
+            let samples = run_query(&query.expression.replace("%v", window))?;
             if samples.is_empty() {
                 let message = format!(
                     "{} {}: the query returned no samples",
                     self.metric, query.name
                 );
-                if query.needs_samples {
+                if query.require_samples {
                     violations.push(message);
                 } else {
                     findings::info("no-values", &message);
@@ -79,21 +79,28 @@ impl Queries {
             }
             for sample in samples {
                 violations.extend(query.violation(sample.value));
-                let place: Vec<String> = self
+                let dimension_values: Vec<String> = self
                     .dimensions
                     .iter()
-                    .map(|name| value_of(&sample, name))
+                    .map(|name| label_value(&sample, name))
                     .collect();
-                self.report(query, &place, sample.value, execution);
+                self.report(query, &dimension_values, sample.value, execution);
                 // JSON has no infinity and no NaN.
                 if !sample.value.is_finite() {
                     continue;
                 }
-                let item = items.entry(place.clone()).or_insert_with(|| DataItem {
-                    data: BTreeMap::new(),
-                    unit: self.unit.clone(),
-                    labels: self.dimensions.iter().cloned().zip(place).collect(),
-                });
+                let item = items
+                    .entry(dimension_values.clone())
+                    .or_insert_with(|| DataItem {
+                        data: BTreeMap::new(),
+                        unit: self.unit.clone(),
+                        labels: self
+                            .dimensions
+                            .iter()
+                            .cloned()
+                            .zip(dimension_values)
+                            .collect(),
+                    });
                 if item.data.contains_key(&query.name) {
                     violations.push(format!(
                         "{}: the query returned multiple samples; add the labels that distinguish them to `dimensions`",
@@ -105,7 +112,7 @@ impl Queries {
             }
         }
         violations.dedup();
-        execution.document(
+        execution.report_document(
             &format!("GenericPrometheusQuery {}", self.metric),
             &PerfData {
                 version: self.version.clone(),
@@ -115,13 +122,19 @@ impl Queries {
         Ok(violations)
     }
 
-    fn report(&self, query: &Query, place: &[String], value: f64, execution: &Execution<'_>) {
+    fn report(
+        &self,
+        query: &Query,
+        dimension_values: &[String],
+        value: f64,
+        execution: &Execution<'_>,
+    ) {
         let mut labels = vec![
             label("measurement", &self.metric),
             label("test", &execution.shared.test.name),
             label("query", &query.name),
         ];
-        let dimensions = self.dimensions.iter().zip(place);
+        let dimensions = self.dimensions.iter().zip(dimension_values);
         labels.extend(dimensions.map(|(name, value)| label(name, value)));
         run::report_metric("prometheus_query", value, &self.unit, &labels);
     }
@@ -130,14 +143,14 @@ impl Queries {
 impl Query {
     /// Returns a message if `value` violates the threshold.
     fn violation(&self, value: f64) -> Option<String> {
-        let limit = self.limit?;
+        let threshold = self.threshold?;
         let (is_violated, relation) = match self.is_lower_bound {
-            true => (value < limit, "is below"),
-            false => (value > limit, "exceeds"),
+            true => (value < threshold, "is below"),
+            false => (value > threshold, "exceeds"),
         };
         is_violated.then(|| {
             format!(
-                "{} is {value}, which {relation} the threshold of {limit}",
+                "{} is {value}, which {relation} the threshold of {threshold}",
                 self.name
             )
         })
@@ -149,13 +162,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_limit_is_the_most_or_the_least() {
-        let query = |limit, is_lower_bound| Query {
+    fn query_threshold_is_upper_or_lower_bound() {
+        let query = |threshold, is_lower_bound| Query {
             name: "Perc99".to_owned(),
             expression: String::new(),
-            limit,
+            threshold,
             is_lower_bound,
-            needs_samples: false,
+            require_samples: false,
         };
         assert_eq!(query(None, false).violation(9.0), None);
         assert_eq!(query(Some(5.0), false).violation(5.0), None);

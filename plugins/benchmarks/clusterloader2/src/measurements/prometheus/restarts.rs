@@ -3,9 +3,9 @@
 use kperf_sdk::Failure;
 use serde_json::Value;
 
-use super::{ask, value_of};
+use super::{label_value, run_query};
 use crate::cl2::decode::{Fields, invalid};
-use crate::execute::{Execution, Trouble};
+use crate::execute::{Execution, StepError};
 use crate::summaries::ContainerRestarts;
 
 /// The maximum number of restarts per container.
@@ -19,7 +19,7 @@ pub struct AllowedRestarts {
 
 impl AllowedRestarts {
     pub(super) fn read(fields: &mut Fields<'_>) -> Result<Self, Failure> {
-        let path = fields.path_of("customAllowedRestarts");
+        let path = fields.field_path("customAllowedRestarts");
         let entries = match fields.yaml("customAllowedRestarts")? {
             Value::Null => Vec::new(),
             Value::Array(entries) => entries,
@@ -27,7 +27,7 @@ impl AllowedRestarts {
         };
         let mut by_pod = Vec::new();
         for entry in &entries {
-            let mut entry = Fields::of(entry, path.clone())?;
+            let mut entry = Fields::new(entry, path.clone())?;
             let allowed = entry.count("allowedRestarts")?.unwrap_or(0);
             by_pod.push((entry.string("pod")?.unwrap_or_default(), allowed.into()));
         }
@@ -37,52 +37,56 @@ impl AllowedRestarts {
         })
     }
 
-    pub(super) fn ask(
+    pub(super) fn evaluate(
         &self,
         window: &str,
         execution: &Execution<'_>,
-    ) -> Result<Vec<String>, Trouble> {
-        let samples = ask(&format!("changes(container_start_time_seconds[{window}])"))?;
-        let all: Vec<ContainerRestarts> = samples
+    ) -> Result<Vec<String>, StepError> {
+        let samples = run_query(&format!("changes(container_start_time_seconds[{window}])"))?;
+        let restarts: Vec<ContainerRestarts> = samples
             .iter()
             .map(|sample| ContainerRestarts {
-                container: value_of(sample, "container"),
-                pod: value_of(sample, "pod"),
-                namespace: value_of(sample, "namespace"),
+                container: label_value(sample, "container"),
+                pod: label_value(sample, "pod"),
+                namespace: label_value(sample, "namespace"),
                 restart_count: sample.value.round() as u64,
             })
             .collect();
-        execution.document("ContainerRestarts", &all);
-        Ok(self.violations(&all))
+        execution.report_document("ContainerRestarts", &restarts);
+        Ok(self.violations(&restarts))
     }
 
     /// Returns a message for each container that restarted too often.
-    fn violations(&self, all: &[ContainerRestarts]) -> Vec<String> {
-        let violation =
-            |one: &ContainerRestarts| {
-                let own = self.by_pod.iter();
-                let own = own.filter(|(pattern, _)| matches(pattern, &one.pod));
-                let most = own.map(|(_, most)| *most).fold(self.default, u64::max);
-                (one.restart_count > most).then(|| {
+    fn violations(&self, restarts: &[ContainerRestarts]) -> Vec<String> {
+        let violation = |entry: &ContainerRestarts| {
+            let overrides = self.by_pod.iter();
+            let overrides = overrides.filter(|(pattern, _)| matches_wildcard(pattern, &entry.pod));
+            let allowed = overrides
+                .map(|(_, allowed)| *allowed)
+                .fold(self.default, u64::max);
+            (entry.restart_count > allowed).then(|| {
 format!(
-"container {} of pod {}/{} restarted {}, which exceeds the threshold of {most}",
-one.container, one.namespace, one.pod, kperf_text::count(one.restart_count, "time")
+"container {} of pod {}/{} restarted {}, which exceeds the threshold of {allowed}",
+entry.container, entry.namespace, entry.pod, kperf_text::count(entry.restart_count, "time")
 )
             })
-            };
-        all.iter().filter_map(violation).collect()
+        };
+        restarts.iter().filter_map(violation).collect()
     }
 }
 
 /// True if `name` matches `pattern`, in which `*` matches any text.
-fn matches(pattern: &str, name: &str) -> bool {
+fn matches_wildcard(pattern: &str, name: &str) -> bool {
     let Some((first, rest)) = pattern.split_once('*') else {
         return pattern == name;
     };
     let Some(name) = name.strip_prefix(first) else {
         return false;
     };
-    (0..=name.len()).any(|at| name.get(at..).is_some_and(|left| matches(rest, left)))
+    (0..=name.len()).any(|offset| {
+        name.get(offset..)
+            .is_some_and(|suffix| matches_wildcard(rest, suffix))
+    })
 }
 
 #[cfg(test)]

@@ -4,9 +4,9 @@ use kperf_sdk::benchmark::{findings, run};
 use serde_json::json;
 use workload::label;
 
-use super::ask;
-use super::latency::{quantiles, report_quantiles};
-use crate::execute::{Execution, Trouble};
+use super::latency::{query_quantiles, report_quantiles};
+use super::run_query;
+use crate::execute::{Execution, StepError};
 use crate::summaries::{LatencyMetric, SchedulingMetrics};
 
 /// The scheduler's histograms.
@@ -32,16 +32,19 @@ pub(crate) const EXTENSION_POINTS: [&str; 11] = [
 ];
 
 /// Queries and reports the scheduler latencies. Returns false if Prometheus has no data.
-pub(in crate::measurements) fn ask_scheduler(
+pub(in crate::measurements) fn gather_latencies(
     method: &str,
     identifier: &str,
     window: &str,
     execution: &Execution<'_>,
-) -> Result<bool, Trouble> {
-    let one = |histogram: &str| -> Result<Option<LatencyMetric>, Trouble> {
-        Ok(quantiles(histogram, "", "", window)?.into_values().next())
+) -> Result<bool, StepError> {
+    let overall_quantiles = |histogram: &str| -> Result<Option<LatencyMetric>, StepError> {
+        Ok(query_quantiles(histogram, "", "", window)?
+            .into_values()
+            .next())
     };
-    let (Some(e2e), Some(algorithm)) = (one(E2E)?, one(ALGORITHM)?) else {
+    let (Some(e2e), Some(algorithm)) = (overall_quantiles(E2E)?, overall_quantiles(ALGORITHM)?)
+    else {
         let message = format!(
             "{method} {identifier}: Prometheus has no scheduler metrics for the last {window}; check that it scrapes \
              the scheduler"
@@ -49,7 +52,7 @@ pub(in crate::measurements) fn ask_scheduler(
         findings::warning("not-measured", &message);
         return Ok(false);
     };
-    let mut by_point = quantiles(EXTENSION_POINT, "", "extension_point", window)?;
+    let mut by_point = query_quantiles(EXTENSION_POINT, "", "extension_point", window)?;
     by_point.retain(|point, _| EXTENSION_POINTS.contains(&&**point));
     for point in EXTENSION_POINTS {
         by_point.entry(point.to_owned()).or_default();
@@ -57,7 +60,7 @@ pub(in crate::measurements) fn ask_scheduler(
     let summary = SchedulingMetrics {
         framework_extension_point_duration: by_point,
         // Most tests preempt no pods, so this histogram is often empty.
-        preemption_evaluation_latency: one(PREEMPTION)?.unwrap_or_default(),
+        preemption_evaluation_latency: overall_quantiles(PREEMPTION)?.unwrap_or_default(),
         e2e_scheduling_latency: e2e,
         scheduling_latency: algorithm,
     };
@@ -78,32 +81,35 @@ pub(crate) fn report(
         "SchedulingMetrics" => method.to_owned(),
         _ => format!("{identifier}_{method}"),
     };
-    execution.document(&name, summary);
+    execution.report_document(&name, summary);
 }
 
 /// Reports the peak scheduling throughput. Returns a violation if it is below `min_throughput` pods per second.
-pub(super) fn ask_throughput(
-    least: f64,
+pub(super) fn evaluate_throughput(
+    min_throughput: f64,
     identifier: &str,
     window: &str,
     execution: &Execution<'_>,
-) -> Result<Vec<String>, Trouble> {
-    let samples = ask(&format!(
+) -> Result<Vec<String>, StepError> {
+    let samples = run_query(&format!(
         "max_over_time(sum(irate(apiserver_request_total{{{BINDINGS}}}[1m]))[{window}:5s])"
     ))?;
-    let Some(most) = samples.first().map(|sample| sample.value) else {
+    let Some(peak) = samples.first().map(|sample| sample.value) else {
         let message = format!("Prometheus has no data on scheduled pods for the last {window}");
-        return Err(Trouble::Step(message));
+        return Err(StepError::Failed(message));
     };
     let labels = [
         label("measurement", identifier),
         label("test", &execution.shared.test.name),
         label("value", "max"),
     ];
-    run::report_metric("scheduling_throughput", most, "objects-per-second", &labels);
-    execution.document("SchedulingThroughputPrometheus", &json!({ "max": most }));
+    run::report_metric("scheduling_throughput", peak, "objects-per-second", &labels);
+    execution.report_document("SchedulingThroughputPrometheus", &json!({ "max": peak }));
     let violation = format!(
-        "peak scheduling throughput is {most} pods/s, which is below the threshold of {least}"
+        "peak scheduling throughput is {peak} pods/s, which is below the threshold of {min_throughput}"
     );
-    Ok((most < least).then_some(violation).into_iter().collect())
+    Ok((peak < min_throughput)
+        .then_some(violation)
+        .into_iter()
+        .collect())
 }

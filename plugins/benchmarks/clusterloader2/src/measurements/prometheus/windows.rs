@@ -1,7 +1,7 @@
 //! `WindowsResourceUsagePrometheus`: node metrics from windows_exporter at the end of a test.
 
-use super::{ask, value_of, warn_without_data};
-use crate::execute::{Execution, Trouble};
+use super::{label_value, run_query, warn_no_data};
+use crate::execute::{Execution, StepError};
 use crate::summaries::{DataItem, PerfData};
 
 const MIB: f64 = 1024.0 * 1024.0;
@@ -23,25 +23,29 @@ const SUMMARIES: [([&str; 4], f64, &str); 7] = [
      "topk(10, sum by (instance) (windows_container_count))"),
 ];
 
-pub(super) fn report(execution: &Execution<'_>) -> Result<(), Trouble> {
-    for ([summary, number, unit, label], divisor, query) in SUMMARIES {
-        let items = ask(query)?.into_iter().map(|sample| DataItem {
+pub(super) fn report(execution: &Execution<'_>) -> Result<(), StepError> {
+    for ([summary, value_name, unit, label], divisor, query) in SUMMARIES {
+        let items = run_query(query)?.into_iter().map(|sample| DataItem {
             data: [(
-                number.to_owned(),
+                value_name.to_owned(),
                 (sample.value * 100.0 / divisor).round() / 100.0,
             )]
             .into(),
             unit: unit.to_owned(),
-            labels: [(label.to_owned(), value_of(&sample, &label.to_lowercase()))].into(),
+            labels: [(
+                label.to_owned(),
+                label_value(&sample, &label.to_lowercase()),
+            )]
+            .into(),
         });
         let data = PerfData {
             version: "v1".to_owned(),
             data_items: items.collect(),
         };
         if data.data_items.is_empty() {
-            warn_without_data(summary);
+            warn_no_data(summary);
         }
-        execution.document(summary, &data);
+        execution.report_document(summary, &data);
     }
     Ok(())
 }

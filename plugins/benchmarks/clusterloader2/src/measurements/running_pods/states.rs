@@ -27,14 +27,14 @@ pub(super) struct PodStates {
 impl PodStates {
     /// Counts an existing pod by its last known state.
     pub(super) fn add(&mut self, pod: &Tracked) {
-        let captured = |at: usize| pod.captures.get(at).map_or("", String::as_str);
-        let there = |at: usize| !matches!(captured(at), "" | "null" | "\"\"");
+        let captured = |index: usize| pod.captures.get(index).map_or("", String::as_str);
+        let is_set = |index: usize| !matches!(captured(index), "" | "null" | "\"\"");
         let count = match captured(0) {
             "\"Succeeded\"" | "\"Failed\"" => &mut self.inactive,
-            _ if there(3) => &mut self.terminating,
+            _ if is_set(3) => &mut self.terminating,
             "\"Running\"" if captured(1) == "\"True\"" => &mut self.running,
             "\"Running\"" => &mut self.not_ready,
-            "\"Pending\"" | "" if there(2) => &mut self.pending_scheduled,
+            "\"Pending\"" | "" if is_set(2) => &mut self.pending_scheduled,
             "\"Pending\"" | "" => &mut self.not_scheduled,
             _ => &mut self.unknown,
         };

@@ -10,16 +10,16 @@ fn metrics(restarts: u64) -> SystemPodMetrics {
         }]},
     });
     SystemPodMetrics {
-        pods: vec![read(&pod.to_string())],
+        pods: vec![parse_system_pod(&pod.to_string())],
     }
 }
 
 #[test]
-fn only_restarts_of_the_test_count() {
-    let before = restarts(&metrics(3));
-    let mut now = metrics(5);
-    subtract(&mut now, &before);
-    let container = &now.pods[0].containers[0];
+fn counts_and_limits_only_restarts_since_start() {
+    let before = restart_counts(&metrics(3));
+    let mut current = metrics(5);
+    subtract_restarts(&mut current, &before);
+    let container = &current.pods[0].containers[0];
     assert_eq!(container.image, "a/etcd");
     assert_eq!(container.restart_count, 2);
     assert_eq!(
@@ -30,19 +30,19 @@ fn only_restarts_of_the_test_count() {
     let limits = |by_container: &[(&str, u64)]| RestartLimits {
         by_container: by_container
             .iter()
-            .map(|(name, most)| ((*name).to_owned(), *most))
+            .map(|(name, limit)| ((*name).to_owned(), *limit))
             .collect(),
         are_checked: true,
         are_enforced: true,
     };
     assert_eq!(
-        limits(&[]).violations(&now),
+        limits(&[]).violations(&current),
         ["container etcd of pod etcd restarted 2 times, which exceeds the threshold of 0"]
     );
-    assert!(limits(&[("default", 2)]).violations(&now).is_empty());
+    assert!(limits(&[("default", 2)]).violations(&current).is_empty());
     assert_eq!(
         limits(&[("default", 2), ("etcd", 1)])
-            .violations(&now)
+            .violations(&current)
             .len(),
         1
     );

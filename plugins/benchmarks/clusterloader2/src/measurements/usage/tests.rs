@@ -5,7 +5,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn containers_may_use_what_the_file_says() {
+fn checks_usage_against_resource_constraints_file() {
     let read = |path: &str| match path {
         "dir/limits.yaml" => Ok(
             "etcd:\n  cpuConstraint: {{if gt .Nodes 4}}2{{else}}0.5{{end}}\n\
@@ -18,39 +18,50 @@ fn containers_may_use_what_the_file_says() {
     let sources = Sources::new(Arc::new(read), "dir", 1, variables);
     let usage = |file: &str| {
         let params = json!({"resourceConstraints": file});
-        let mut usage = Usage::read(&mut Fields::of(&params, "").unwrap()).unwrap();
-        usage.read_limits(&sources, &mut Vec::new()).map(|()| usage)
+        let mut usage = UsageConfig::read(&mut Fields::new(&params, "").unwrap()).unwrap();
+        usage
+            .read_constraints(&sources, &mut Vec::new())
+            .map(|()| usage)
     };
-    let used = |name: &str| Used {
+    let container = |name: &str| ContainerUsage {
         name: name.to_owned(),
         cpu: 0.75,
         memory: 2000,
     };
-    let all = [used("a/etcd"), used("b/other"), used("c/third")];
+    let containers = [
+        container("a/etcd"),
+        container("b/other"),
+        container("c/third"),
+    ];
     assert_eq!(
-        usage("limits.yaml").unwrap().violations(&all),
+        usage("limits.yaml").unwrap().violations(&containers),
         [
             "a/etcd uses 0.75 cores, which exceeds the threshold of 0.5",
             "b/other uses 2000 bytes, which exceeds the threshold of 1000"
         ]
     );
-    assert!(usage("").unwrap().violations(&all).is_empty());
+    assert!(usage("").unwrap().violations(&containers).is_empty());
     assert!(usage("none.yaml").is_err());
 }
 
 /// Matches `ComputePercentiles` in ClusterLoader2's `resource.go`.
 #[test]
-fn percentiles_are_those_of_what_kubelets_said() {
-    let mut kubelets = Kubelets::default();
+fn computes_usage_percentiles_from_kubelet_stats() {
+    let mut kubelets = KubeletScraper::default();
     for (cpu, memory) in [(250_000_000, 3072), (1_500_000_000, 1024), (1000, 2048)] {
         let container = json!({"name": "kubelet", "cpu": {"usageNanoCores": cpu}, "memory": {"workingSetBytes": memory}});
         let summary = json!({"node": {"systemContainers": [container, {"name": "without-stats"}]}});
         kubelets.add("a", summary.to_string().as_bytes());
     }
-    let used = |percent| {
-        let all = kubelets.percentile(percent);
-        (all.len(), all[0].name.clone(), all[0].cpu, all[0].memory)
+    let usage_at = |percent| {
+        let usages = kubelets.percentile(percent);
+        (
+            usages.len(),
+            usages[0].name.clone(),
+            usages[0].cpu,
+            usages[0].memory,
+        )
     };
-    assert_eq!(used(50), (1, "a/kubelet".to_owned(), 0.25, 2048));
-    assert_eq!(used(99), (1, "a/kubelet".to_owned(), 1.5, 3072));
+    assert_eq!(usage_at(50), (1, "a/kubelet".to_owned(), 0.25, 2048));
+    assert_eq!(usage_at(99), (1, "a/kubelet".to_owned(), 1.5, 3072));
 }

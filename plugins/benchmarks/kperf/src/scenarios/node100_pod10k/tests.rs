@@ -1,46 +1,46 @@
 use super::*;
 
 #[test]
-fn intervals() {
-    assert_eq!(milliseconds("10s").unwrap(), 10_000);
-    assert_eq!(milliseconds("500ms").unwrap(), 500);
-    for wrong in ["", "10", "0s", "s", "1d", "99999999999999999999s"] {
+fn parses_intervals_and_rejects_invalid_values() {
+    assert_eq!(parse_interval_ms("10s").unwrap(), 10_000);
+    assert_eq!(parse_interval_ms("500ms").unwrap(), 500);
+    for invalid in ["", "10", "0s", "s", "1d", "99999999999999999999s"] {
         assert_eq!(
-            milliseconds(wrong).unwrap_err().code,
+            parse_interval_ms(invalid).unwrap_err().code,
             "invalid-config",
-            "{wrong}"
+            "{invalid}"
         );
     }
 }
 
 #[test]
-fn a_deployment_has_settled_when_no_old_pod_is_left() {
+fn rollout_completes_when_no_old_pods_remain() {
     let mut deployment = json!({
         "metadata": {"generation": 2},
         "spec": {"replicas": 3},
         "status": {"observedGeneration": 2, "replicas": 3, "updatedReplicas": 3, "availableReplicas": 3},
     });
-    assert!(is_settled(&deployment));
+    assert!(is_rollout_complete(&deployment));
     deployment["status"]["replicas"] = json!(4);
-    assert!(!is_settled(&deployment));
+    assert!(!is_rollout_complete(&deployment));
     deployment["status"]["replicas"] = json!(3);
     deployment["metadata"]["generation"] = json!(3);
-    assert!(!is_settled(&deployment));
+    assert!(!is_rollout_complete(&deployment));
 }
 
 #[test]
-fn deployments_have_all_pods_together() {
+fn distributes_pods_evenly_across_deployments() {
     let config = Config {
         deployments: 3,
         pods: 11,
         ..Config::default()
     };
-    let all: Vec<u32> = (0..3).map(|number| config.replicas(number)).collect();
-    assert_eq!(all, [4, 4, 3]);
+    let replicas: Vec<u32> = (0..3).map(|index| config.replicas(index)).collect();
+    assert_eq!(replicas, [4, 4, 3]);
 }
 
 #[test]
-fn padding_is_an_annotation_of_the_pods() {
+fn padding_is_added_as_pod_annotation() {
     let deployment = manifest(1, 5, "xxx");
     let template = &deployment["spec"]["template"]["metadata"];
     assert_eq!(template["annotations"]["data"], "xxx");
@@ -48,20 +48,20 @@ fn padding_is_an_annotation_of_the_pods() {
         deployment["spec"]["strategy"]["rollingUpdate"]["maxSurge"],
         100
     );
-    let bare = manifest(1, 5, "");
+    let unpadded = manifest(1, 5, "");
     assert!(
-        bare["spec"]["template"]["metadata"]
+        unpadded["spec"]["template"]["metadata"]
             .get("annotations")
             .is_none()
     );
 }
 
 #[test]
-fn interval_is_one_integer_with_a_unit() {
+fn interval_must_be_single_integer_with_unit() {
     for (text, ms) in [("1m", 60_000), ("2h", 7_200_000)] {
-        assert_eq!(milliseconds(text).unwrap(), ms, "{text}");
+        assert_eq!(parse_interval_ms(text).unwrap(), ms, "{text}");
     }
     for text in ["1.5s", "1m30s", "+1s", "5000us"] {
-        assert!(milliseconds(text).is_err(), "{text}");
+        assert!(parse_interval_ms(text).is_err(), "{text}");
     }
 }

@@ -6,16 +6,17 @@ fn shares(read_ratio: f64) -> (u64, u64) {
         ..Config::default()
     };
     let requests = config.requests("x");
-    let of = |key: &str| {
-        let with = requests.iter().filter(|request| request.get(key).is_some());
-        with.map(|request| request["shares"].as_u64().unwrap())
+    let total_shares = |key: &str| {
+        let matching = requests.iter().filter(|request| request.get(key).is_some());
+        matching
+            .map(|request| request["shares"].as_u64().unwrap())
             .sum()
     };
-    (of("staleList"), of("patch"))
+    (total_shares("staleList"), total_shares("patch"))
 }
 
 #[test]
-fn reads_and_writes_have_the_ratio_asked_for() {
+fn request_shares_follow_read_ratio() {
     assert_eq!(shares(0.5), (800, 800));
     assert_eq!(shares(0.2), (320, 1280));
     assert_eq!(shares(1.0), (1600, 0));

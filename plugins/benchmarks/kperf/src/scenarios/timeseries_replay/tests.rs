@@ -1,11 +1,11 @@
 use super::*;
 
 #[test]
-fn phases_keep_their_shares_of_the_time() {
+fn phase_durations_scale_proportionally() {
     let seconds = |duration| {
-        let load = Load {
+        let load = LoadConfig {
             duration,
-            ..Load::default()
+            ..LoadConfig::default()
         };
         let specs = specs(&load);
         specs

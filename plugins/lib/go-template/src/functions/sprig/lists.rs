@@ -3,107 +3,112 @@
 use serde_json::Value;
 
 use super::{
-    ANY, ONE, SOME, TWO, Table,
+    ANY, AT_LEAST_ONE, FunctionTable, ONE, TWO,
     numbers::{int, length},
-    texts::texts_of,
+    strings::to_strings,
 };
+use crate::comparison::{equal, is_true};
 use crate::functions::arguments::{argument, list};
-use crate::truth::{equal, is_true};
 
-fn with(list: &Value, change: impl FnOnce(&mut Vec<Value>)) -> Result<Value, String> {
+fn modify_list(list: &Value, modify: impl FnOnce(&mut Vec<Value>)) -> Result<Value, String> {
     let mut items = self::list(list)?.clone();
-    change(&mut items);
+    modify(&mut items);
     Ok(items.into())
 }
 
-fn has(items: &[Value], value: &Value) -> bool {
-    let is_same = |item: &Value| item == value || equal(item, value) == Ok(true);
-    items.iter().any(is_same)
+fn contains_value(items: &[Value], value: &Value) -> bool {
+    let is_equal = |item: &Value| item == value || equal(item, value) == Ok(true);
+    items.iter().any(is_equal)
 }
 
-fn part(all: &[Value]) -> Result<Value, String> {
-    let items = list(argument(all, 0))?;
+fn slice(args: &[Value]) -> Result<Value, String> {
+    let items = list(argument(args, 0))?;
     if items.is_empty() {
         return Ok(Value::Null);
     }
-    let start = length(argument(all, 1))?;
-    let end = all.get(2).map_or(Ok(items.len()), length)?;
-    let part = items.get(start..end);
-    part.map(|part| part.to_vec().into()).ok_or_else(|| {
-        format!(
-            "slice index out of bounds: {start} to {end} of {}",
-            items.len()
-        )
-    })
+    let start = length(argument(args, 1))?;
+    let end = args.get(2).map_or(Ok(items.len()), length)?;
+    let selected = items.get(start..end);
+    selected
+        .map(|selected| selected.to_vec().into())
+        .ok_or_else(|| {
+            format!(
+                "slice index out of bounds: {start} to {end} of {}",
+                items.len()
+            )
+        })
 }
 
-pub(super) const TABLE: Table = &[
-    ("list", ANY, |all| Ok(all.to_vec().into())),
-    ("append", TWO, |all| {
-        with(argument(all, 0), |items| {
-            items.push(argument(all, 1).clone())
+pub(super) const TABLE: FunctionTable = &[
+    ("list", ANY, |args| Ok(args.to_vec().into())),
+    ("append", TWO, |args| {
+        modify_list(argument(args, 0), |items| {
+            items.push(argument(args, 1).clone())
         })
     }),
-    ("prepend", TWO, |all| {
-        with(argument(all, 0), |items| {
-            items.insert(0, argument(all, 1).clone())
+    ("prepend", TWO, |args| {
+        modify_list(argument(args, 0), |items| {
+            items.insert(0, argument(args, 1).clone())
         })
     }),
-    ("concat", ANY, |all| {
-        let lists = all.iter().map(list).collect::<Result<Vec<_>, _>>()?;
+    ("concat", ANY, |args| {
+        let lists = args.iter().map(list).collect::<Result<Vec<_>, _>>()?;
         Ok(lists.into_iter().flatten().cloned().collect())
     }),
-    ("first", ONE, |all| {
-        Ok(list(argument(all, 0))?.first().cloned().unwrap_or_default())
+    ("first", ONE, |args| {
+        Ok(list(argument(args, 0))?
+            .first()
+            .cloned()
+            .unwrap_or_default())
     }),
-    ("last", ONE, |all| {
-        Ok(list(argument(all, 0))?.last().cloned().unwrap_or_default())
+    ("last", ONE, |args| {
+        Ok(list(argument(args, 0))?.last().cloned().unwrap_or_default())
     }),
-    ("rest", ONE, |all| {
-        Ok(list(argument(all, 0))?.iter().skip(1).cloned().collect())
+    ("rest", ONE, |args| {
+        Ok(list(argument(args, 0))?.iter().skip(1).cloned().collect())
     }),
-    ("initial", ONE, |all| {
-        with(argument(all, 0), |items| drop(items.pop()))
+    ("initial", ONE, |args| {
+        modify_list(argument(args, 0), |items| drop(items.pop()))
     }),
-    ("reverse", ONE, |all| {
-        with(argument(all, 0), |items| items.reverse())
+    ("reverse", ONE, |args| {
+        modify_list(argument(args, 0), |items| items.reverse())
     }),
-    ("uniq", ONE, |all| {
-        let mut seen: Vec<Value> = Vec::new();
-        for item in list(argument(all, 0))? {
-            if !has(&seen, item) {
-                seen.push(item.clone());
+    ("uniq", ONE, |args| {
+        let mut unique: Vec<Value> = Vec::new();
+        for item in list(argument(args, 0))? {
+            if !contains_value(&unique, item) {
+                unique.push(item.clone());
             }
         }
-        Ok(seen.into())
+        Ok(unique.into())
     }),
-    ("compact", ONE, |all| {
-        with(argument(all, 0), |items| items.retain(is_true))
+    ("compact", ONE, |args| {
+        modify_list(argument(args, 0), |items| items.retain(is_true))
     }),
-    ("without", SOME, |all| {
-        let others = all.get(1..).unwrap_or_default();
-        with(argument(all, 0), |items| {
-            items.retain(|item| !has(others, item))
+    ("without", AT_LEAST_ONE, |args| {
+        let excluded = args.get(1..).unwrap_or_default();
+        modify_list(argument(args, 0), |items| {
+            items.retain(|item| !contains_value(excluded, item))
         })
     }),
-    ("has", TWO, |all| match argument(all, 1) {
+    ("has", TWO, |args| match argument(args, 1) {
         Value::Null => Ok(false.into()),
-        items => Ok(has(list(items)?, argument(all, 0)).into()),
+        items => Ok(contains_value(list(items)?, argument(args, 0)).into()),
     }),
-    ("slice", SOME, part),
-    ("chunk", TWO, |all| {
-        let size = usize::try_from(int(argument(all, 0))).unwrap_or(0);
+    ("slice", AT_LEAST_ONE, slice),
+    ("chunk", TWO, |args| {
+        let size = usize::try_from(int(argument(args, 0))).unwrap_or(0);
         if size == 0 {
             return Err("chunk size must be at least 1".to_owned());
         }
-        Ok(list(argument(all, 1))?
+        Ok(list(argument(args, 1))?
             .chunks(size)
             .map(Value::from)
             .collect())
     }),
-    ("sortAlpha", ONE, |all| {
-        let mut texts = texts_of(argument(all, 0))?;
-        texts.sort();
-        Ok(texts.into())
+    ("sortAlpha", ONE, |args| {
+        let mut strings = to_strings(argument(args, 0))?;
+        strings.sort();
+        Ok(strings.into())
     }),
 ];

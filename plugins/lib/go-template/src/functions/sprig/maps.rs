@@ -2,32 +2,32 @@
 
 use serde_json::{Map, Value};
 
-use super::{ANY, Arity, ONE, SOME, THREE, TWO, Table};
+use super::{ANY, AT_LEAST_ONE, Arity, FunctionTable, ONE, THREE, TWO};
+use crate::comparison::is_true;
 use crate::functions::arguments::{argument, map, string, text};
 use crate::print::sorted;
-use crate::truth::is_true;
 
-fn without(all: &[Value], is_kept: fn(bool) -> bool) -> Result<Value, String> {
-    let mut fields = map(argument(all, 0))?.clone();
-    let named = all.get(1..).unwrap_or_default();
-    fields.retain(|key, _| is_kept(named.iter().any(|name| name == key.as_str())));
+fn filter_keys(args: &[Value], should_keep: fn(bool) -> bool) -> Result<Value, String> {
+    let mut fields = map(argument(args, 0))?.clone();
+    let names = args.get(1..).unwrap_or_default();
+    fields.retain(|key, _| should_keep(names.iter().any(|name| name == key.as_str())));
     Ok(fields.into())
 }
 
-fn merged(all: &[Value], overwrites: bool) -> Result<Value, String> {
-    let mut merged = map(argument(all, 0))?.clone();
-    for more in all.iter().skip(1) {
-        merge(&mut merged, map(more)?, overwrites);
+fn merge_all(args: &[Value], overwrite: bool) -> Result<Value, String> {
+    let mut merged = map(argument(args, 0))?.clone();
+    for source in args.iter().skip(1) {
+        merge(&mut merged, map(source)?, overwrite);
     }
     Ok(merged.into())
 }
 
 /// Merges `from` into `into`. Empty and zero values in `into` are always replaced.
-fn merge(into: &mut Map<String, Value>, from: &Map<String, Value>, overwrites: bool) {
+fn merge(into: &mut Map<String, Value>, from: &Map<String, Value>, overwrite: bool) {
     for (key, new) in from.iter().filter(|(_, new)| !new.is_null()) {
         match (into.get_mut(key), new) {
-            (Some(Value::Object(old)), Value::Object(new)) => merge(old, new, overwrites),
-            (Some(old), _) if !overwrites && is_true(old) => {}
+            (Some(Value::Object(old)), Value::Object(new)) => merge(old, new, overwrite),
+            (Some(old), _) if !overwrite && is_true(old) => {}
             _ => {
                 into.insert(key.clone(), new.clone());
             }
@@ -36,70 +36,78 @@ fn merge(into: &mut Map<String, Value>, from: &Map<String, Value>, overwrites: b
 }
 
 /// `dig "a" "b" DEFAULT DICT` returns `DICT.a.b`, or `DEFAULT` if a key is missing.
-fn dig(all: &[Value]) -> Result<Value, String> {
-    let [keys @ .., default, whole] = all else {
+fn dig(args: &[Value]) -> Result<Value, String> {
+    let [keys @ .., default, root] = args else {
         return Err("expected keys, a default value and a dict".to_owned());
     };
-    let mut found = whole;
+    let mut current = root;
     for key in keys {
-        match map(found)?.get(string(key)?) {
-            Some(value) => found = value,
+        match map(current)?.get(string(key)?) {
+            Some(value) => current = value,
             None => return Ok(default.clone()),
         }
     }
-    Ok(found.clone())
+    Ok(current.clone())
 }
 
-pub(super) const TABLE: Table = &[
-    ("dict", ANY, |all| {
-        let pairs = all.chunks(2).map(|pair| {
+pub(super) const TABLE: FunctionTable = &[
+    ("dict", ANY, |args| {
+        let pairs = args.chunks(2).map(|pair| {
             let value = pair.get(1).cloned().unwrap_or_else(|| "".into());
             Ok((text(argument(pair, 0))?, value))
         });
         Ok(Value::Object(pairs.collect::<Result<_, String>>()?))
     }),
-    ("get", TWO, |all| {
-        let found = map(argument(all, 0))?.get(string(argument(all, 1))?);
-        Ok(found.cloned().unwrap_or_else(|| "".into()))
+    ("get", TWO, |args| {
+        let value = map(argument(args, 0))?.get(string(argument(args, 1))?);
+        Ok(value.cloned().unwrap_or_else(|| "".into()))
     }),
-    ("set", THREE, |all| {
-        let mut changed = map(argument(all, 0))?.clone();
-        changed.insert(
-            string(argument(all, 1))?.to_owned(),
-            argument(all, 2).clone(),
+    ("set", THREE, |args| {
+        let mut updated = map(argument(args, 0))?.clone();
+        updated.insert(
+            string(argument(args, 1))?.to_owned(),
+            argument(args, 2).clone(),
         );
-        Ok(changed.into())
+        Ok(updated.into())
     }),
-    ("unset", TWO, |all| {
-        let mut changed = map(argument(all, 0))?.clone();
-        changed.remove(string(argument(all, 1))?);
-        Ok(changed.into())
+    ("unset", TWO, |args| {
+        let mut updated = map(argument(args, 0))?.clone();
+        updated.remove(string(argument(args, 1))?);
+        Ok(updated.into())
     }),
-    ("hasKey", TWO, |all| {
-        Ok(map(argument(all, 0))?
-            .contains_key(string(argument(all, 1))?)
+    ("hasKey", TWO, |args| {
+        Ok(map(argument(args, 0))?
+            .contains_key(string(argument(args, 1))?)
             .into())
     }),
-    ("pluck", SOME, |all| {
-        let key = string(argument(all, 0))?;
-        let maps = all.iter().skip(1).map(map).collect::<Result<Vec<_>, _>>()?;
+    ("pluck", AT_LEAST_ONE, |args| {
+        let key = string(argument(args, 0))?;
+        let maps = args
+            .iter()
+            .skip(1)
+            .map(map)
+            .collect::<Result<Vec<_>, _>>()?;
         Ok(maps
             .into_iter()
             .filter_map(|map| map.get(key).cloned())
             .collect())
     }),
-    ("pick", SOME, |all| without(all, |is_named| is_named)),
-    ("omit", SOME, |all| without(all, |is_named| !is_named)),
-    ("keys", ANY, |all| {
-        let maps = all.iter().map(map).collect::<Result<Vec<_>, _>>()?;
+    ("pick", AT_LEAST_ONE, |args| {
+        filter_keys(args, |is_named| is_named)
+    }),
+    ("omit", AT_LEAST_ONE, |args| {
+        filter_keys(args, |is_named| !is_named)
+    }),
+    ("keys", ANY, |args| {
+        let maps = args.iter().map(map).collect::<Result<Vec<_>, _>>()?;
         let keys = maps.into_iter().flat_map(sorted);
         Ok(keys.map(|(key, _)| Value::from(key.as_str())).collect())
     }),
-    ("values", ONE, |all| {
-        let entries = sorted(map(argument(all, 0))?).into_iter();
+    ("values", ONE, |args| {
+        let entries = sorted(map(argument(args, 0))?).into_iter();
         Ok(entries.map(|(_, value)| value.clone()).collect())
     }),
-    ("merge", SOME, |all| merged(all, false)),
-    ("mergeOverwrite", SOME, |all| merged(all, true)),
+    ("merge", AT_LEAST_ONE, |args| merge_all(args, false)),
+    ("mergeOverwrite", AT_LEAST_ONE, |args| merge_all(args, true)),
     ("dig", Arity::at_least(3), dig),
 ];

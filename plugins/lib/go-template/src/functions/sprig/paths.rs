@@ -1,9 +1,9 @@
 //! File path functions, with the semantics of Go's `path` package.
 
-use super::{ONE, OfText, Table};
+use super::{FunctionTable, ONE, StringFunction};
 use crate::functions::arguments::{argument, string};
 
-pub(super) const OF_TEXT: &[OfText] = &[
+pub(super) const STRING_FUNCTIONS: &[StringFunction] = &[
     ("clean", clean),
     ("base", |path| {
         let name = path.trim_end_matches('/').rsplit('/').next();
@@ -22,13 +22,13 @@ pub(super) const OF_TEXT: &[OfText] = &[
     }),
     ("ext", |path| {
         let name = path.rsplit('/').next().unwrap_or_default();
-        let end = name.rfind('.').and_then(|at| name.get(at..));
-        end.unwrap_or_default().to_owned()
+        let extension = name.rfind('.').and_then(|dot| name.get(dot..));
+        extension.unwrap_or_default().to_owned()
     }),
 ];
 
-pub(super) const TABLE: Table = &[("isAbs", ONE, |all| {
-    Ok(string(argument(all, 0))?.starts_with('/').into())
+pub(super) const TABLE: FunctionTable = &[("isAbs", ONE, |args| {
+    Ok(string(argument(args, 0))?.starts_with('/').into())
 })];
 
 /// Returns the shortest equivalent path, like Go's `path.Clean`.
@@ -45,7 +45,7 @@ fn clean(path: &str) -> String {
     }
     let root = if is_rooted { "/" } else { "" };
     match format!("{root}{}", parts.join("/")) {
-        nothing if nothing.is_empty() => ".".to_owned(),
-        clean => clean,
+        cleaned if cleaned.is_empty() => ".".to_owned(),
+        cleaned => cleaned,
     }
 }

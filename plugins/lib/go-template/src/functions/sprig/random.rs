@@ -18,11 +18,11 @@ use crate::functions::{
 const DIGITS: &[u8] = b"0123456789";
 const LETTERS: &[u8] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 
-type Draw = fn(&mut Random, &[Value]) -> Result<Value, String>;
+type RandomFunction = fn(&mut Random, &[Value]) -> Result<Value, String>;
 
-const TABLE: [(&str, Arity, Draw); 8] = [
-    ("randInt", TWO, |random, all| {
-        let (low, high) = (int(argument(all, 0)), int(argument(all, 1)));
+const TABLE: [(&str, Arity, RandomFunction); 8] = [
+    ("randInt", TWO, |random, args| {
+        let (low, high) = (int(argument(args, 0)), int(argument(args, 1)));
         if low >= high {
             return Err(format!(
                 "empty range: min {low} must be less than max {high}"
@@ -30,46 +30,52 @@ const TABLE: [(&str, Arity, Draw); 8] = [
         }
         Ok(random.between(low, high - 1).into())
     }),
-    ("randNumeric", ONE, |random, all| of(random, all, DIGITS)),
-    ("randAlpha", ONE, |random, all| of(random, all, LETTERS)),
-    ("randAlphaNum", ONE, |random, all| {
-        of(random, all, &[DIGITS, LETTERS].concat())
+    ("randNumeric", ONE, |random, args| {
+        random_string(random, args, DIGITS)
     }),
-    ("randAscii", ONE, |random, all| {
-        of(random, all, &(b' '..=b'~').collect::<Vec<u8>>())
+    ("randAlpha", ONE, |random, args| {
+        random_string(random, args, LETTERS)
     }),
-    ("randBytes", ONE, |random, all| {
-        let bytes = (0..length(argument(all, 0))?).map(|_| random.below(256));
+    ("randAlphaNum", ONE, |random, args| {
+        random_string(random, args, &[DIGITS, LETTERS].concat())
+    }),
+    ("randAscii", ONE, |random, args| {
+        random_string(random, args, &(b' '..=b'~').collect::<Vec<u8>>())
+    }),
+    ("randBytes", ONE, |random, args| {
+        let bytes = (0..length(argument(args, 0))?).map(|_| random.below(256));
         let bytes: Vec<u8> = bytes.filter_map(|byte| u8::try_from(byte).ok()).collect();
         Ok(BASE64.encode(&bytes).into())
     }),
-    ("shuffle", ONE, |random, all| {
-        let mut letters: Vec<char> = string(argument(all, 0))?.chars().collect();
-        for at in (1..letters.len()).rev() {
-            let other = usize::try_from(random.below(at as u64 + 1)).unwrap_or(at);
-            letters.swap(at, other);
+    ("shuffle", ONE, |random, args| {
+        let mut chars: Vec<char> = string(argument(args, 0))?.chars().collect();
+        for index in (1..chars.len()).rev() {
+            let other = usize::try_from(random.below(index as u64 + 1)).unwrap_or(index);
+            chars.swap(index, other);
         }
-        Ok(letters.into_iter().collect::<String>().into())
+        Ok(chars.into_iter().collect::<String>().into())
     }),
     ("uuidv4", Arity::exactly(0), |random, _| {
-        let mut hex = |length| random.text_of(b"0123456789abcdef", length);
+        let mut hex = |length| random.string_from_alphabet(b"0123456789abcdef", length);
         let (start, middle, end) = (hex(8), hex(4), hex(12));
         Ok(format!("{start}-{middle}-4{}-8{}-{end}", hex(3), hex(3)).into())
     }),
 ];
 
-fn of(random: &mut Random, all: &[Value], alphabet: &[u8]) -> Result<Value, String> {
-    Ok(random.text_of(alphabet, length(argument(all, 0))?).into())
+fn random_string(random: &mut Random, args: &[Value], alphabet: &[u8]) -> Result<Value, String> {
+    Ok(random
+        .string_from_alphabet(alphabet, length(argument(args, 0))?)
+        .into())
 }
 
-pub(super) fn add(functions: &mut Functions, seed: u64) {
+pub(super) fn register(functions: &mut Functions, seed: u64) {
     let stream = Arc::new(Mutex::new(Random::new(seed)));
-    for (name, arity, draw) in TABLE {
+    for (name, arity, function) in TABLE {
         let stream = Arc::clone(&stream);
-        functions.insert(name, arity, move |all| {
-            draw(
+        functions.insert(name, arity, move |args| {
+            function(
                 &mut stream.lock().unwrap_or_else(PoisonError::into_inner),
-                all,
+                args,
             )
         });
     }

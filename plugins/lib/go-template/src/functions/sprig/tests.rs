@@ -2,24 +2,24 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use super::Outside;
+use super::SprigContext;
 use crate::{RenderOptions, Template};
 
 fn render(text: &str) -> Result<String, String> {
-    let outside = Outside {
+    let context = SprigContext {
         seed: 1,
         now: Arc::new(|| 1_700_000_000_000_000_000),
         environment: Arc::default(),
-        unknown: Arc::default(),
+        unset_variables: Arc::default(),
     };
-    let template = Template::parse("t", text, &super::functions(&outside));
+    let template = Template::parse("t", text, &super::functions(&context));
     let rendered =
         template.and_then(|template| template.render(&json!({"n": 3}), &RenderOptions::default()));
     rendered.map_err(|error| error.to_string())
 }
 
 #[test]
-fn the_present_is_the_callers() {
+fn date_functions_use_injected_clock() {
     for (template, expected) in [
         ("{{now}}", "2023-11-14 22:13:20 +0000 UTC"),
         ("{{now.Unix}} {{unixEpoch now}}", "1700000000 1700000000"),
@@ -37,18 +37,18 @@ fn the_present_is_the_callers() {
 }
 
 #[test]
-fn chance_repeats_and_differs() {
+fn random_functions_are_reproducible_and_vary_between_calls() {
     let text =
         "{{randAlphaNum 8}} {{randInt 1 9000}} {{uuidv4}} {{randBytes 3}} {{shuffle \"abcdefgh\"}}";
     assert_eq!(render(text), render(text));
     let twice = render("{{randAlphaNum 8}} {{randAlphaNum 8}}").unwrap();
-    let (one, other) = twice.split_once(' ').unwrap();
-    assert_ne!(one, other);
+    let (first, second) = twice.split_once(' ').unwrap();
+    assert_ne!(first, second);
 }
 
 #[test]
-fn what_cannot_be_done_is_an_error() {
-    for (template, why) in [
+fn rejects_invalid_arguments_and_unsupported_functions() {
+    for (template, expected) in [
         ("{{randInt 3 3}}", "empty range"),
         ("{{repeat 3000000 \"ab\"}}", "longer"),
         ("{{until 9000000000}}", "exceeds the limit"),
@@ -60,6 +60,6 @@ fn what_cannot_be_done_is_an_error() {
         ("{{b64dec \"gIGC\"}}", "not valid UTF-8"),
     ] {
         let error = render(template).expect_err(template);
-        assert!(error.contains(why), "{template}: {error}");
+        assert!(error.contains(expected), "{template}: {error}");
     }
 }

@@ -2,25 +2,23 @@
 
 use serde_json::{Map, Value, json};
 
-use super::{ONE, Table};
-use crate::builtins::escape;
+use super::{FunctionTable, ONE};
+use crate::builtins::percent_encode;
 use crate::functions::arguments::{argument, map, string};
 
-pub(super) const TABLE: Table = &[
-    ("urlParse", ONE, |all| parse(string(argument(all, 0))?)),
-    (
-        "urlJoin",
-        ONE,
-        |all| Ok(join(map(argument(all, 0))?).into()),
-    ),
+pub(super) const TABLE: FunctionTable = &[
+    ("urlParse", ONE, |args| parse(string(argument(args, 0))?)),
+    ("urlJoin", ONE, |args| {
+        Ok(join(map(argument(args, 0))?).into())
+    }),
 ];
 
 fn parse(url: &str) -> Result<Value, String> {
     let (rest, fragment) = url.split_once('#').unwrap_or((url, ""));
     let is_scheme = |scheme: &str| {
-        let is_known = |letter: char| letter.is_ascii_alphanumeric() || "+-.".contains(letter);
+        let is_scheme_char = |c: char| c.is_ascii_alphanumeric() || "+-.".contains(c);
         scheme.starts_with(|first: char| first.is_ascii_alphabetic())
-            && scheme.chars().all(is_known)
+            && scheme.chars().all(is_scheme_char)
     };
     let (scheme, rest) = match rest.split_once(':') {
         Some((scheme, rest)) if is_scheme(scheme) => (scheme, rest),
@@ -42,15 +40,15 @@ fn parse(url: &str) -> Result<Value, String> {
         "scheme": scheme.to_lowercase(),
         "host": host,
         "hostname": name.trim_matches(['[', ']']),
-        "path": decoded(path)?,
+        "path": percent_decode(path)?,
         "query": query,
         "opaque": opaque,
-        "fragment": decoded(fragment)?,
+        "fragment": percent_decode(fragment)?,
         "userinfo": user,
     }))
 }
 
-fn decoded(text: &str) -> Result<String, String> {
+fn percent_decode(text: &str) -> Result<String, String> {
     let mut bytes = Vec::new();
     let mut rest = text.bytes();
     while let Some(byte) = rest.next() {
@@ -69,27 +67,27 @@ fn decoded(text: &str) -> Result<String, String> {
 fn join(parts: &Map<String, Value>) -> String {
     let part = |key: &str| parts.get(key).and_then(Value::as_str).unwrap_or_default();
     let (host, user, path) = (part("host"), part("userinfo"), part("path"));
-    let followed = |text: &str, by: &str| match text {
+    let with_suffix = |text: &str, suffix: &str| match text {
         "" => String::new(),
-        text => format!("{text}{by}"),
+        text => format!("{text}{suffix}"),
     };
-    let mut url = followed(part("scheme"), ":");
+    let mut url = with_suffix(part("scheme"), ":");
     if part("opaque").is_empty() {
         if !host.is_empty() || !user.is_empty() || !url.is_empty() && !path.is_empty() {
             url.push_str("//");
         }
-        url.push_str(&followed(user, "@"));
+        url.push_str(&with_suffix(user, "@"));
         url.push_str(host);
         if !host.is_empty() && !path.is_empty() && !path.starts_with('/') {
             url.push('/');
         }
-        url.push_str(&escape(path, "$&+,/:;=@-_.~", "%20"));
+        url.push_str(&percent_encode(path, "$&+,/:;=@-_.~", "%20"));
     } else {
         url.push_str(part("opaque"));
     }
-    for (mark, key) in [('?', "query"), ('#', "fragment")] {
+    for (delimiter, key) in [('?', "query"), ('#', "fragment")] {
         if !part(key).is_empty() {
-            url.push(mark);
+            url.push(delimiter);
             url.push_str(part(key));
         }
     }

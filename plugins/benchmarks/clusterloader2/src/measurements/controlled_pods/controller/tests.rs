@@ -22,11 +22,14 @@ fn controller(generation: u64, spec: &Value, status: Value) -> Controller {
 }
 
 #[test]
-fn a_deployment_is_done_when_new_pods_are_ready() {
-    let of = |status| controller(2, &json!({"replicas": 3}), status);
+fn deployment_requires_updated_ready_replicas() {
+    let with_status = |status| controller(2, &json!({"replicas": 3}), status);
     let done =
         json!({"observedGeneration": 2, "replicas": 3, "readyReplicas": 3, "updatedReplicas": 3});
-    assert_eq!(of(done.clone()).shortfall("Deployment", EXACT), None);
+    assert_eq!(
+        with_status(done.clone()).shortfall("Deployment", EXACT),
+        None
+    );
     for (key, value, word) in [
         ("observedGeneration", 1, "generation"),
         ("readyReplicas", 2, "ready"),
@@ -35,7 +38,7 @@ fn a_deployment_is_done_when_new_pods_are_ready() {
     ] {
         let mut status = done.clone();
         status[key] = json!(value);
-        let shortfall = of(status).shortfall("Deployment", EXACT).unwrap();
+        let shortfall = with_status(status).shortfall("Deployment", EXACT).unwrap();
         assert!(shortfall.contains(word), "{shortfall}");
     }
     let mut old = done;
@@ -45,24 +48,28 @@ fn a_deployment_is_done_when_new_pods_are_ready() {
         old_pods: true,
         missing_pods: 1,
     };
-    assert_eq!(of(old).shortfall("Deployment", lenient), None);
+    assert_eq!(with_status(old).shortfall("Deployment", lenient), None);
     // A newly created controller has no status.
-    assert!(of(Value::Null).shortfall("Deployment", EXACT).is_some());
+    assert!(
+        with_status(Value::Null)
+            .shortfall("Deployment", EXACT)
+            .is_some()
+    );
 }
 
 #[test]
-fn replicas_default_to_one() {
+fn missing_spec_replicas_defaults_to_one() {
     let status = json!({"observedGeneration": 1, "replicas": 1, "readyReplicas": 1});
-    let one = controller(1, &json!({}), status);
-    assert_eq!(one.shortfall("ReplicaSet", EXACT), None);
+    let single_replica = controller(1, &json!({}), status);
+    assert_eq!(single_replica.shortfall("ReplicaSet", EXACT), None);
     assert!(
-        one.shortfall("StatefulSet", EXACT).is_some(),
+        single_replica.shortfall("StatefulSet", EXACT).is_some(),
         "no pod is updated"
     );
 }
 
 #[test]
-fn a_daemon_set_and_a_job_count_otherwise() {
+fn daemon_set_and_job_use_their_own_status_fields() {
     let status = json!({
         "observedGeneration": 1, "desiredNumberScheduled": 2, "currentNumberScheduled": 2,
         "numberReady": 2, "updatedNumberScheduled": 2
@@ -81,22 +88,22 @@ fn a_daemon_set_and_a_job_count_otherwise() {
 }
 
 #[test]
-fn terminating_pods_are_waited_for() {
+fn waits_for_terminating_pods_unless_tolerated() {
     let status = json!({
         "observedGeneration": 1, "replicas": 1, "readyReplicas": 1, "updatedReplicas": 1, "terminatingReplicas": 2
     });
-    let of = |status: &Value| controller(1, &json!({}), status.clone());
-    let shortfall = of(&status).shortfall("Deployment", EXACT);
+    let with_status = |status: &Value| controller(1, &json!({}), status.clone());
+    let shortfall = with_status(&status).shortfall("Deployment", EXACT);
     assert_eq!(shortfall.unwrap(), "2 pods are terminating");
     let lenient = Tolerance {
         missing_pods: 1,
         ..EXACT
     };
-    assert_eq!(of(&status).shortfall("Deployment", lenient), None);
+    assert_eq!(with_status(&status).shortfall("Deployment", lenient), None);
     let mut gone = status;
     gone["terminatingReplicas"] = json!(0);
-    assert_eq!(of(&gone).shortfall("Deployment", EXACT), None);
-    let job = of(&json!({"ready": 1, "terminating": 1}));
+    assert_eq!(with_status(&gone).shortfall("Deployment", EXACT), None);
+    let job = with_status(&json!({"ready": 1, "terminating": 1}));
     assert!(job.shortfall("Job", EXACT).is_some());
     assert_eq!(job.terminating("StatefulSet"), None);
     assert!(is_terminating(
@@ -106,17 +113,18 @@ fn terminating_pods_are_waited_for() {
 }
 
 #[test]
-fn pods_are_found_by_the_selector() {
-    let of = |selector: Value| controller(1, &json!({ "selector": selector }), Value::Null);
+fn builds_pod_label_selector_from_spec() {
+    let with_selector =
+        |selector: Value| controller(1, &json!({ "selector": selector }), Value::Null);
     let labels = json!({"matchLabels": {"app": "a", "tier": "b"}});
     assert_eq!(
-        of(labels).pod_selector("Deployment").unwrap(),
+        with_selector(labels).pod_selector("Deployment").unwrap(),
         "app=a,tier=b"
     );
-    let plain = of(json!({"app": "a"}));
+    let plain = with_selector(json!({"app": "a"}));
     assert_eq!(
         plain.pod_selector("ReplicationController").unwrap(),
         "app=a"
     );
-    assert_eq!(of(json!({})).pod_selector("Job"), None);
+    assert_eq!(with_selector(json!({})).pod_selector("Job"), None);
 }

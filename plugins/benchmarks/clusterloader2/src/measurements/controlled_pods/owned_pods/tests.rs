@@ -5,7 +5,7 @@ const EXACT: Tolerance = Tolerance {
     missing_pods: 0,
 };
 
-fn pod(state: State, image: &str) -> Pod {
+fn pod(state: PodState, image: &str) -> Pod {
     let resources = json!({"requests": {"cpu": "500m"}});
     let containers =
         json!([{"name": "c", "image": image, "resources": resources, "imagePullPolicy": "Always"}]);
@@ -24,7 +24,7 @@ fn owner() -> Owner {
 
 #[test]
 fn requires_exactly_the_desired_number_of_ready_pods() {
-    use State::{Inactive, Other, Ready};
+    use PodState::{Inactive, Other, Ready};
     for (states, margin, is_complete) in [
         (&[Ready, Ready][..], 0, true),
         (&[Ready, Ready, Inactive], 0, true),
@@ -49,8 +49,8 @@ fn requires_exactly_the_desired_number_of_ready_pods() {
 }
 
 #[test]
-fn pods_of_an_older_template_count_only_if_allowed() {
-    let pods = [pod(State::Ready, "new"), pod(State::Ready, "old")];
+fn outdated_pods_count_only_if_tolerated() {
+    let pods = [pod(PodState::Ready, "new"), pod(PodState::Ready, "old")];
     assert!(owner().shortfall(&pods, EXACT).is_some());
     let tolerance = Tolerance {
         old_pods: true,

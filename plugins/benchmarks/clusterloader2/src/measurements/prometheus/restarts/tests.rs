@@ -1,14 +1,14 @@
 use super::*;
 
 #[test]
-fn pods_may_have_limits_of_their_own() {
+fn pod_patterns_override_default_allowed_restarts() {
     let restarts = |pod: &str, restart_count| ContainerRestarts {
         container: "c".to_owned(),
         pod: pod.to_owned(),
         namespace: "n".to_owned(),
         restart_count,
     };
-    let all = [
+    let containers = [
         restarts("dns-1.a", 2),
         restarts("dns-2.b", 2),
         restarts("x", 1),
@@ -18,7 +18,7 @@ fn pods_may_have_limits_of_their_own() {
         by_pod: vec![("dns-*.a".to_owned(), 2), ("*x*".to_owned(), 1)],
     };
     assert_eq!(
-        allowed.violations(&all),
+        allowed.violations(&containers),
         ["container c of pod n/dns-2.b restarted 2 times, which exceeds the threshold of 0"]
     );
 }

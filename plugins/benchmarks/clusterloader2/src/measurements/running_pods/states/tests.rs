@@ -13,7 +13,7 @@ fn pod(captures: [&str; 4]) -> Tracked {
 }
 
 #[test]
-fn every_pod_has_one_state() {
+fn counts_each_pod_in_exactly_one_state() {
     let mut states = PodStates::default();
     for captures in [
         ["\"Running\"", "\"True\"", "\"n\"", ""],
@@ -31,8 +31,10 @@ fn every_pod_has_one_state() {
          0 unknown, 1 runningButNotReady"
     );
     assert!(!states.are_exactly(1));
-    let mut one = PodStates::default();
-    one.add(&pod(["\"Running\"", "\"True\"", "\"n\"", ""]));
-    assert!(one.are_exactly(1) && !one.are_exactly(0) && !one.are_exactly(2));
+    let mut single_ready = PodStates::default();
+    single_ready.add(&pod(["\"Running\"", "\"True\"", "\"n\"", ""]));
+    assert!(
+        single_ready.are_exactly(1) && !single_ready.are_exactly(0) && !single_ready.are_exactly(2)
+    );
     assert!(PodStates::default().are_exactly(0));
 }

@@ -1,0 +1,207 @@
+//! A streaming parser for the Prometheus text format (version 0.0.4).
+//!
+//! The parser accepts chunks of any size, and strictly parses the samples whose names pass a filter. An API server
+//! exposes several megabytes, of which little is needed: for other lines the parser reads only the name, and it never
+//! buffers more than one line.
+
+use std::borrow::Cow;
+
+use memchr::{memchr, memchr2};
+
+/// API servers do not produce longer lines.
+const MAX_LINE_BYTES: usize = 64 << 10;
+
+#[derive(Debug, PartialEq)]
+pub(crate) struct Sample<'a> {
+    pub(crate) name: &'a str,
+    labels: Vec<(&'a str, Cow<'a, str>)>,
+    pub(crate) value: f64,
+}
+
+impl Sample<'_> {
+    /// Returns an empty string for a missing label, as Prometheus does.
+    pub(crate) fn label(&self, name: &str) -> &str {
+        self.labels
+            .iter()
+            .find(|(key, _)| *key == name)
+            .map_or("", |(_, value)| value)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("line {line}: {reason}")]
+pub struct MetricsParseError {
+    /// 1-based.
+    pub line: usize,
+    pub reason: String,
+}
+
+/// Splits the stream into lines and parses those that pass the filter.
+#[derive(Debug, Default)]
+pub(crate) struct Parser {
+    /// The start of an incomplete line.
+    partial_line: Vec<u8>,
+    line: usize,
+    /// The last name that the filter rejected. Most lines have the same name as the previous line.
+    last_skipped_name: Vec<u8>,
+}
+
+impl Parser {
+    pub(crate) fn feed(
+        &mut self,
+        mut bytes: &[u8],
+        wanted: impl Fn(&str) -> bool,
+        mut on_sample: impl FnMut(&Sample<'_>),
+    ) -> Result<(), MetricsParseError> {
+        while let Some(end) = memchr(b'\n', bytes) {
+            let (line, after) = bytes.split_at(end);
+            bytes = after.get(1..).unwrap_or_default();
+            self.line += 1;
+            let joined;
+            let line = if self.partial_line.is_empty() {
+                line
+            } else {
+                self.partial_line.extend_from_slice(line);
+                joined = std::mem::take(&mut self.partial_line);
+                &joined
+            };
+            let after_name = line.strip_prefix(self.last_skipped_name.as_slice());
+            if !self.last_skipped_name.is_empty() && matches!(after_name, Some([b'{', ..])) {
+                continue;
+            }
+            let wanted = |name: &str| {
+                let is_wanted = wanted(name);
+                if !is_wanted {
+                    name.as_bytes().clone_into(&mut self.last_skipped_name);
+                }
+                is_wanted
+            };
+            parse_line(line, wanted, &mut on_sample).map_err(|reason| MetricsParseError {
+                line: self.line,
+                reason,
+            })?;
+        }
+        if self.partial_line.len() + bytes.len() > MAX_LINE_BYTES {
+            return Err(MetricsParseError {
+                line: self.line + 1,
+                reason: format!("the line is longer than {MAX_LINE_BYTES} bytes"),
+            });
+        }
+        self.partial_line.extend_from_slice(bytes);
+        Ok(())
+    }
+
+    /// Must be called at the end of the input. Every line ends with a newline, so a partial line means that the input
+    /// was truncated.
+    pub(crate) fn finish(self) -> Result<(), MetricsParseError> {
+        if self.partial_line.is_empty() {
+            return Ok(());
+        }
+        Err(MetricsParseError {
+            line: self.line + 1,
+            reason: "unexpected end of input".to_owned(),
+        })
+    }
+}
+
+fn parse_line(
+    line: &[u8],
+    wanted: impl FnOnce(&str) -> bool,
+    on_sample: &mut impl FnMut(&Sample<'_>),
+) -> Result<(), String> {
+    let line = line.trim_ascii();
+    if line.is_empty() || line.first() == Some(&b'#') {
+        return Ok(());
+    }
+    let name_end = line
+        .iter()
+        .position(|byte| !(byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b':')))
+        .unwrap_or(line.len());
+    let (name, rest) = line.split_at(name_end);
+    let name = std::str::from_utf8(name).unwrap_or_default();
+    if name.is_empty() || name.starts_with(|first: char| first.is_ascii_digit()) {
+        return Err("expected a metric name".to_owned());
+    }
+    if !wanted(name) {
+        return Ok(());
+    }
+    let rest = std::str::from_utf8(rest).map_err(|_| format!("{name}: invalid UTF-8"))?;
+    let (labels, rest) = match strip_delimiter(b'{', rest) {
+        Some(inside) => parse_labels(inside).map_err(|reason| format!("{name}: {reason}"))?,
+        None => (Vec::new(), rest),
+    };
+    let mut fields = rest.split_ascii_whitespace();
+    let value = fields.next().unwrap_or_default();
+    let value = value
+        .parse()
+        .map_err(|_| format!("{name}: {value:?} is not a number"))?;
+    // A timestamp may follow, although API servers do not send one.
+    if let Some(timestamp) = fields.next()
+        && timestamp.parse::<i64>().is_err()
+    {
+        return Err(format!("{name}: {timestamp:?} is not a timestamp"));
+    }
+    if fields.next().is_some() {
+        return Err(format!("{name}: unexpected text after the timestamp"));
+    }
+    on_sample(&Sample {
+        name,
+        labels,
+        value,
+    });
+    Ok(())
+}
+
+type Labels<'a> = Vec<(&'a str, Cow<'a, str>)>;
+
+/// Returns the labels and the text after the closing brace.
+fn parse_labels(mut text: &str) -> Result<(Labels<'_>, &str), String> {
+    let mut labels = Vec::with_capacity(12);
+    loop {
+        if let Some(after) = strip_delimiter(b'}', text) {
+            return Ok((labels, after));
+        }
+        let (key, after) = memchr(b'=', text.as_bytes())
+            .and_then(|index| Some((text.get(..index)?.trim_ascii(), text.get(index + 1..)?)))
+            .ok_or("missing closing brace after the labels")?;
+        let after = strip_delimiter(b'"', after)
+            .ok_or_else(|| format!("the value of label {key} is not quoted"))?;
+        let (value, after) = parse_quoted(after)
+            .ok_or_else(|| format!("the value of label {key} has no closing quote"))?;
+        labels.push((key, value));
+        text = match strip_delimiter(b',', after) {
+            Some(after) => after,
+            None if strip_delimiter(b'}', after).is_some() => after,
+            None => return Err(format!("expected a comma after label {key}")),
+        };
+    }
+}
+
+/// Returns the text after `delimiter`, if only whitespace precedes it.
+fn strip_delimiter(delimiter: u8, text: &str) -> Option<&str> {
+    let text = text.trim_ascii_start();
+    text.get(1..)
+        .filter(|_| text.as_bytes().first() == Some(&delimiter))
+}
+
+/// Returns the unescaped text before the closing quote, and the text after it.
+fn parse_quoted(mut text: &str) -> Option<(Cow<'_, str>, &str)> {
+    let mut value = Cow::Borrowed("");
+    loop {
+        let (piece, rest) = text.split_at_checked(memchr2(b'"', b'\\', text.as_bytes())?)?;
+        value += piece;
+        let (unescaped, length) = match rest.as_bytes() {
+            [b'"', ..] => return Some((value, rest.get(1..)?)),
+            [_, b'n', ..] => ('\n', 2),
+            [_, b'"', ..] => ('"', 2),
+            [_, b'\\', ..] => ('\\', 2),
+            // Any other escape sequence is taken literally, including the backslash.
+            _ => ('\\', 1),
+        };
+        value.to_mut().push(unescaped);
+        text = rest.get(length..)?;
+    }
+}
+
+#[cfg(test)]
+mod tests;

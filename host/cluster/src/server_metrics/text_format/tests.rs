@@ -1,0 +1,70 @@
+use super::*;
+
+type ParsedSamples = Vec<(String, Vec<(String, String)>, f64)>;
+
+fn parse_in_chunks(text: &str, chunk_size: usize) -> Result<ParsedSamples, MetricsParseError> {
+    let mut parser = Parser::default();
+    let mut samples = Vec::new();
+    for bytes in text.as_bytes().chunks(chunk_size) {
+        parser.feed(
+            bytes,
+            |name| name != "unwanted",
+            |sample| {
+                let labels = sample
+                    .labels
+                    .iter()
+                    .map(|(key, value)| ((*key).to_owned(), value.to_string()))
+                    .collect();
+                samples.push((sample.name.to_owned(), labels, sample.value));
+            },
+        )?;
+    }
+    parser.finish()?;
+    Ok(samples)
+}
+
+#[test]
+fn parses_text_format_with_any_chunk_size() {
+    let text = "# HELP a Something \"quoted\" {.\n# TYPE a counter\na 1\n\
+        a{le=\"+Inf\",code=\"200\"} 3.5e+06\n\na{x=\"a\\\"b\\\\c\\nd\\e\",} NaN 1700000000000\r\n\
+        unwanted{this is not even a label\n  b { y = \"ü,}\" } -Inf\n";
+    let whole = parse_in_chunks(text, text.len()).unwrap();
+    assert_eq!(whole.len(), 4);
+    assert_eq!(whole[0], ("a".to_owned(), vec![], 1.0));
+    assert_eq!(whole[1].1[0], ("le".to_owned(), "+Inf".to_owned()));
+    assert_eq!(whole[1].2, 3_500_000.0);
+    assert_eq!(whole[2].1, [("x".to_owned(), "a\"b\\c\nd\\e".to_owned())]);
+    assert!(whole[2].2.is_nan());
+    assert_eq!(whole[3].1, [("y".to_owned(), "ü,}".to_owned())]);
+    assert_eq!(whole[3].2, f64::NEG_INFINITY);
+    for chunk_size in [1, 2, 3, 7] {
+        let chunked = parse_in_chunks(text, chunk_size).unwrap();
+        assert_eq!(format!("{chunked:?}"), format!("{whole:?}"), "{chunk_size}");
+    }
+}
+
+#[test]
+fn rejects_malformed_lines_with_line_number() {
+    for (text, reason) in [
+        ("a 1\n<html>\n", "line 2: expected a metric name"),
+        ("a\n", "a: \"\" is not a number"),
+        ("a one\n", "a: \"one\" is not a number"),
+        ("a 1 soon\n", "a: \"soon\" is not a timestamp"),
+        ("a 1 2 3\n", "a: unexpected text after the timestamp"),
+        ("a{b=\"c\" 1\n", "a: expected a comma after label b"),
+        (
+            "a{b=\"c 1\n",
+            "a: the value of label b has no closing quote",
+        ),
+        ("a{b=c} 1\n", "a: the value of label b is not quoted"),
+        ("a{ 1\n", "a: missing closing brace after the labels"),
+        ("a{b=\"\\\n", "a: the value of label b has no closing quote"),
+        ("a 1\na 2", "line 2: unexpected end of input"),
+    ] {
+        let error = parse_in_chunks(text, 5).unwrap_err().to_string();
+        assert!(error.contains(reason), "{text:?}: {error}");
+    }
+    let too_long = "a".repeat(MAX_LINE_BYTES + 1);
+    let error = parse_in_chunks(&too_long, 4096).unwrap_err().to_string();
+    assert!(error.contains("longer than"), "{error}");
+}

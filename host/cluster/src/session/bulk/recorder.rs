@@ -1,0 +1,202 @@
+//! Records the measurements of a bulk in the load engine's result types.
+
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant, SystemTime},
+};
+
+use kperf_load::{
+    histogram::TimeHistogram,
+    request::SourceError,
+    result::{Counters, EndReason, PhaseResult, Series, counter},
+};
+
+use super::{BulkOutcome, pacing::Pacing};
+use crate::{
+    api::{ApiFailure, Code},
+    session::operation::OperationOutcome,
+};
+
+/// Maximum number of messages stored per error class.
+const MAX_MESSAGES: usize = 20;
+/// Maximum number of distinct error classes, as in the load engine.
+const MAX_CLASSES: usize = 64;
+const OTHER_CLASSES: &str = "unknown/other";
+
+#[derive(Debug, Default)]
+pub(super) struct Recorder {
+    /// The scheduled start of the first action.
+    pub(super) start: Option<(Instant, SystemTime)>,
+    last_response: Option<Instant>,
+    series: BTreeMap<String, Series>,
+    messages: BTreeMap<String, Vec<String>>,
+    already_existing: u64,
+    conflicts: usize,
+    pub(super) actions: u64,
+    pub(super) started_actions: u64,
+    pub(super) late: u64,
+    pub(super) starved: u64,
+    pacing: Pacing,
+    /// The reason why the bulk ended early.
+    pub(super) error: Option<ApiFailure>,
+}
+
+impl Recorder {
+    pub(super) fn new(pacing: Pacing) -> Self {
+        Self {
+            pacing,
+            ..Self::default()
+        }
+    }
+
+    /// Records an operation that was sent. `scheduled` is when it should have been sent.
+    pub(super) fn record_sent(
+        &mut self,
+        outcome: &OperationOutcome,
+        scheduled: Instant,
+        is_late: bool,
+    ) {
+        let ns_since = |from: Instant| {
+            let time = outcome.completed_at.saturating_duration_since(from);
+            u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
+        };
+        let series = self
+            .series
+            .entry(outcome.series.clone())
+            .or_insert_with(|| Series::empty(&outcome.series));
+        series.sent += 1;
+        for (name, count) in [
+            (counter::RETRIES, u64::from(outcome.retries)),
+            (counter::LATE, u64::from(is_late)),
+        ] {
+            if count > 0 {
+                *series.counters.entry(name).or_default() += count;
+            }
+        }
+        match &outcome.result {
+            Ok(body) => {
+                series.succeeded += 1;
+                series.received_bytes += body.len() as u64;
+                series.response_time.record(ns_since(scheduled));
+                series.service_time.record(ns_since(outcome.sent_at));
+            }
+            Err(failure) => self.record_failure(&outcome.series, failure),
+        }
+        self.last_response = self.last_response.max(Some(outcome.completed_at));
+    }
+
+    /// Records an operation that was not sent. It is counted in a separate series, because its request is unknown.
+    pub(super) fn record_unsent(&mut self, failure: &ApiFailure) {
+        self.record_failure("not sent", failure);
+    }
+
+    fn record_failure(&mut self, name: &str, failure: &ApiFailure) {
+        let series = self.series.entry(name.to_owned());
+        let series = series.or_insert_with(|| Series::empty(name));
+        series.failed += 1;
+        self.already_existing += u64::from(failure.code == Code::AlreadyExists);
+        let class = bounded_class(&series.errors, &failure.class);
+        *series.errors.entry(class).or_default() += 1;
+        if self.messages.len() >= MAX_CLASSES && !self.messages.contains_key(&failure.class) {
+            return;
+        }
+        let messages = self.messages.entry(failure.class.clone()).or_default();
+        let mut position = messages.len();
+        // AlreadyExists errors have the same class as conflicts, and must not displace the conflict messages.
+        if failure.code == Code::Conflict {
+            position = position.min(self.conflicts);
+            self.conflicts += 1;
+        }
+        if position < MAX_MESSAGES {
+            messages.insert(position, failure.message.clone());
+            messages.truncate(MAX_MESSAGES);
+        }
+    }
+
+    /// Returns the numbers of succeeded and failed operations.
+    pub(super) fn progress(&self) -> (u64, u64) {
+        self.series
+            .values()
+            .fold((0, 0), |(succeeded, failed), series| {
+                (succeeded + series.succeeded, failed + series.failed)
+            })
+    }
+
+    pub(super) fn into_outcome(self, name: &str) -> BulkOutcome {
+        let (start, start_time) = self
+            .start
+            .unwrap_or_else(|| (Instant::now(), SystemTime::now()));
+        let length = self
+            .last_response
+            .map_or(Duration::ZERO, |last| last.saturating_duration_since(start));
+        // The last action occupies a full interval like all others: three actions at 2/s take 1.5 s, not 1 s.
+        let is_complete = self.error.is_none() && self.started_actions > 1;
+        let next_scheduled_ns = self.pacing.scheduled_ns(self.started_actions, 0);
+        let scheduled = next_scheduled_ns
+            .filter(|_| is_complete)
+            .unwrap_or_default();
+        let length = length.max(Duration::from_nanos(scheduled));
+        let series: Vec<Series> = self.series.into_values().collect();
+        let sum = |count: fn(&Series) -> u64| series.iter().map(count).sum::<u64>();
+        let retries = |series: &Series| {
+            series
+                .counters
+                .get(counter::RETRIES)
+                .copied()
+                .unwrap_or_default()
+        };
+        let counters: Counters = [
+            (counter::SCHEDULED, self.actions),
+            (counter::SENT, sum(|series| series.sent)),
+            (counter::LATE, self.late),
+            (
+                counter::DROPPED,
+                self.actions.saturating_sub(self.started_actions),
+            ),
+            (counter::RETRIES, sum(retries)),
+            (counter::FEED_STARVED, self.starved),
+        ]
+        .into();
+        let ended = match &self.error {
+            Some(failure) if failure.code != Code::Interrupted => EndReason::Failed(SourceError {
+                code: failure.code.to_string(),
+                message: failure.message.clone(),
+            }),
+            Some(_) => EndReason::Interrupted,
+            None => EndReason::Completed,
+        };
+        BulkOutcome {
+            actions: self.actions,
+            succeeded: sum(|series| series.succeeded),
+            failed: sum(|series| series.failed),
+            already_existing: self.already_existing,
+            late: self.late,
+            retries: sum(retries),
+            messages: self.messages,
+            error: self.error,
+            phase: PhaseResult {
+                name: name.to_owned(),
+                start: start_time,
+                length,
+                series,
+                counters,
+                shards: Vec::new(),
+                raw: None,
+                watch_delivery: TimeHistogram::default(),
+                is_replay: false,
+                end_reason: ended,
+            },
+        }
+    }
+}
+
+fn bounded_class(errors: &BTreeMap<String, u64>, class: &str) -> String {
+    if errors.len() >= MAX_CLASSES && !errors.contains_key(class) {
+        OTHER_CLASSES.to_owned()
+    } else {
+        class.to_owned()
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,34 @@
+use serde_json::json;
+
+use super::*;
+
+#[test]
+fn describes_why_deletion_is_pending() {
+    let timestamp = "2026-01-01T00:00:00Z";
+    for (metadata, expected) in [
+        (json!({}), "not deleted yet"),
+        (json!({"finalizers": ["a"]}), "not deleted yet"),
+        (json!({"deletionTimestamp": timestamp}), "terminating"),
+        (
+            json!({"deletionTimestamp": timestamp, "finalizers": ["x.io/a"]}),
+            "waiting for finalizer x.io/a",
+        ),
+        (
+            json!({"deletionTimestamp": timestamp, "finalizers": ["a", "b"]}),
+            "waiting for finalizers a, b",
+        ),
+    ] {
+        assert_eq!(ListedObject::new(&metadata).reason, expected);
+    }
+    let namespace = json!({
+        "metadata": {"deletionTimestamp": timestamp},
+        "status": {"conditions": [
+            {"type": "NamespaceDeletionDiscoveryFailure", "status": "False", "message": "fine"},
+            {"type": "NamespaceFinalizersRemaining", "status": "True", "message": "x.io/a in 1 instances"},
+        ]},
+    });
+    assert_eq!(
+        namespace_deletion_status(&namespace),
+        "x.io/a in 1 instances"
+    );
+}

@@ -1,0 +1,167 @@
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use serde_json::Value;
+
+use crate::{api::Resource, track::request_timing::RequestTimings};
+
+/// The kinds that a run created, and in which namespaces. The objects themselves are found by the run label; their UIDs
+/// distinguish them from other objects with that label.
+#[derive(Clone, Debug, Default)]
+pub struct RunObjects {
+    /// Each kind appears once, in the version in which the run first created it. The list is short.
+    kinds: Vec<(Arc<Resource>, BTreeSet<String>)>,
+    /// Namespaces that the run requested, with their UIDs once the server has created them.
+    namespaces: BTreeMap<String, Option<String>>,
+    /// Number of create requests without a response, per object. The server may still be executing them.
+    pending_creations: BTreeMap<CreationKey, u32>,
+    /// Objects that the server has created. If `None`, the run owns every object with its label.
+    created: Option<Arc<RequestTimings>>,
+}
+
+/// Resource, namespace and name of a requested object. The name is empty if the server generates it.
+type CreationKey = (String, String, String);
+
+fn creation_key(resource: &Resource, namespace: &str, name: &str) -> CreationKey {
+    (resource.to_string(), namespace.to_owned(), name.to_owned())
+}
+
+impl RunObjects {
+    /// `created` receives the request timing of each object that the server creates.
+    pub(crate) fn with_timings(created: Arc<RequestTimings>) -> Self {
+        Self {
+            created: Some(created),
+            ..Self::default()
+        }
+    }
+
+    /// For callers that know the kinds without having recorded them. Cluster-scoped kinds have an empty set of
+    /// namespaces.
+    pub fn from_kinds(kinds: impl IntoIterator<Item = (Arc<Resource>, BTreeSet<String>)>) -> Self {
+        Self {
+            kinds: kinds.into_iter().collect(),
+            ..Self::default()
+        }
+    }
+
+    /// Treats every object with the run label as owned, regardless of its UID; for runs without a plugin. The
+    /// `deletecollection` permission is then sufficient in every namespace.
+    #[must_use]
+    pub fn owned_by_label(mut self) -> Self {
+        self.created = None;
+        self
+    }
+
+    /// `namespace` is empty for cluster-scoped kinds.
+    pub(crate) fn add(&mut self, resource: &Arc<Resource>, namespace: &str) {
+        let existing = self
+            .kinds
+            .iter_mut()
+            .find(|(existing, _)| existing.is(&resource.group, &resource.plural));
+        if let Some((_, namespaces)) = existing {
+            if !namespaces.contains(namespace) {
+                namespaces.insert(namespace.to_owned());
+            }
+        } else {
+            let namespaces = BTreeSet::from([namespace.to_owned()]);
+            self.kinds.push((Arc::clone(resource), namespaces));
+        }
+    }
+
+    /// Records a namespace before the server creates it. Ignores an empty name, which the server has yet to generate.
+    pub(crate) fn add_requested_namespace(&mut self, name: &str) {
+        if !name.is_empty() {
+            self.namespaces.entry(name.to_owned()).or_default();
+        }
+    }
+
+    /// Records a namespace that the server has created.
+    pub(crate) fn add_namespace(&mut self, name: &str, uid: &str) {
+        self.namespaces
+            .insert(name.to_owned(), Some(uid.to_owned()));
+    }
+
+    /// Returns the UID of the latest namespace that was created with this name.
+    pub(crate) fn namespace_uid(&self, name: &str) -> Option<String> {
+        self.namespaces.get(name).cloned().flatten()
+    }
+
+    /// Records that a create request is being sent.
+    pub(crate) fn start_creation(&mut self, resource: &Resource, namespace: &str, name: &str) {
+        let key = creation_key(resource, namespace, name);
+        *self.pending_creations.entry(key).or_default() += 1;
+    }
+
+    /// Records that a create request has received its response.
+    pub(crate) fn finish_creation(&mut self, resource: &Resource, namespace: &str, name: &str) {
+        let key = creation_key(resource, namespace, name);
+        if let Some(count) = self.pending_creations.get_mut(&key) {
+            *count -= 1;
+            if *count == 0 {
+                self.pending_creations.remove(&key);
+            }
+        }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.kinds.is_empty()
+    }
+
+    pub fn kinds(&self) -> impl Iterator<Item = (&Arc<Resource>, &BTreeSet<String>)> {
+        self.kinds
+            .iter()
+            .map(|(resource, namespaces)| (resource, namespaces))
+    }
+
+    /// Returns the namespaces in which the run created the kind, in any version.
+    pub(crate) fn namespaces_for(&self, resource: &Resource) -> Vec<String> {
+        self.kinds
+            .iter()
+            .filter(|(existing, _)| existing.is(&resource.group, &resource.plural))
+            .flat_map(|(_, namespaces)| namespaces.iter().cloned())
+            .collect()
+    }
+
+    /// Returns the namespaces that the run requested, whether or not they were created.
+    pub(crate) fn namespaces(&self) -> impl Iterator<Item = &String> {
+        self.namespaces.keys()
+    }
+
+    pub(crate) fn created_namespace(&self, name: &str) -> bool {
+        self.namespaces.get(name).is_some_and(Option::is_some)
+    }
+
+    pub(crate) fn has_pending_creations(&self) -> bool {
+        !self.pending_creations.is_empty()
+    }
+
+    /// Returns whether the run owns every object with its label in this namespace.
+    pub(crate) fn owns_all_in(&self, namespace: &str) -> bool {
+        self.created.is_none() || self.created_namespace(namespace)
+    }
+
+    /// Returns whether the run created an object that has the run label.
+    pub(crate) fn owns(&self, resource: &Resource, metadata: &Value) -> bool {
+        let text = |key: &str| metadata[key].as_str().unwrap_or_default();
+        let (namespace, name) = (text("namespace"), text("name"));
+        let is_created = self.created.as_ref().is_some_and(|created| {
+            let timing = created.get(resource, namespace, name, text("uid"));
+            timing.is_some()
+        });
+        let is_pending = |name: &str| {
+            self.has_pending_creations()
+                && self
+                    .pending_creations
+                    .contains_key(&creation_key(resource, namespace, name))
+        };
+        self.owns_all_in(namespace)
+            || is_created
+            || is_pending(name)
+            || (!text("generateName").is_empty() && is_pending(""))
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,114 @@
+use super::*;
+
+/// Returns the values that are sent to it, and closes `_drop_signal` when it is dropped.
+struct ScriptedSource {
+    values: mpsc::Receiver<Result<&'static str, String>>,
+    _drop_signal: mpsc::Sender<()>,
+}
+
+impl TokenSource for ScriptedSource {
+    fn fetch(&mut self, _: bool) -> Result<HeaderValue, String> {
+        match self.values.recv() {
+            Ok(value) => value.map(HeaderValue::from_static),
+            Err(_) => Err("no more values".into()),
+        }
+    }
+}
+
+#[test]
+fn refresh_thread_survives_errors_and_stops_on_drop() {
+    let (script, values) = mpsc::channel();
+    let (drop_signal, dropped) = mpsc::channel();
+    let mut static_headers = HeaderMap::new();
+    static_headers.insert("impersonate-user", HeaderValue::from_static("someone"));
+    let provider = RefreshingHeaders::start_with_interval(
+        Duration::from_millis(1),
+        static_headers,
+        HeaderValue::from_static("Bearer first"),
+        Box::new(ScriptedSource {
+            values,
+            _drop_signal: drop_signal,
+        }),
+    );
+    let authorization = || provider.headers().get(AUTHORIZATION).cloned().unwrap();
+    assert_eq!(authorization(), "Bearer first");
+    script.send(Err("no".into())).unwrap();
+    script.send(Ok("Bearer second")).unwrap();
+    while authorization() == "Bearer first" {
+        thread::yield_now();
+    }
+    assert_eq!(authorization(), "Bearer second");
+    assert_eq!(
+        provider.headers().get("impersonate-user").unwrap(),
+        "someone"
+    );
+    let debug = format!("{provider:?}");
+    assert!(
+        debug.contains("authorization") && !debug.contains("second"),
+        "{debug}"
+    );
+
+    drop(provider);
+    drop(script);
+    // Returns only after the thread has dropped the source.
+    assert!(dropped.recv().is_err());
+}
+
+/// Counts the refreshes that a 401 triggered.
+struct CountingSource(u32);
+
+impl TokenSource for CountingSource {
+    fn fetch(&mut self, was_rejected: bool) -> Result<HeaderValue, String> {
+        self.0 += u32::from(was_rejected);
+        HeaderValue::try_from(self.0.to_string()).map_err(|error| error.to_string())
+    }
+}
+
+#[test]
+fn refresh_after_401_is_immediate_and_rate_limited() {
+    let hour = Duration::from_secs(3600);
+    let first = HeaderValue::from_static("0");
+    let provider = RefreshingHeaders::start_with_interval(
+        hour,
+        HeaderMap::new(),
+        first,
+        Box::new(CountingSource(0)),
+    );
+    let old = provider.headers();
+    while provider.on_unauthorized(&old) {
+        thread::yield_now();
+    }
+    let new = provider.headers();
+    assert_eq!(new.get(AUTHORIZATION).unwrap(), "1");
+    for headers in [&old, &new] {
+        assert!(!provider.on_unauthorized(headers));
+    }
+}
+
+#[test]
+fn token_file_is_trimmed_and_reloaded() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("token");
+    std::fs::write(&path, "one\n").unwrap();
+    let mut file = TokenFile::new(path.clone(), "user \"u\"".into());
+    assert_eq!(file.fetch(false).unwrap(), "Bearer one");
+    std::fs::write(&path, "  two  \n\n").unwrap();
+    assert_eq!(file.fetch(false).unwrap(), "Bearer two");
+    // PowerShell redirects a command's output in this encoding.
+    std::fs::write(&path, b"\xff\xfeo\0n\0e\0\r\0\n\0").unwrap();
+    assert_eq!(file.fetch(false).unwrap(), "Bearer one");
+    std::fs::write(&path, "\n").unwrap();
+    assert!(file.fetch(false).unwrap_err().contains("is empty"));
+    std::fs::write(&path, "s3cret\ns3cret").unwrap();
+    let message = file.fetch(false).unwrap_err();
+    assert!(
+        message.contains("token on one line") && !message.contains("s3cret"),
+        "{message}"
+    );
+    std::fs::remove_file(&path).unwrap();
+    let message = file.fetch(false).unwrap_err();
+    assert!(
+        message.contains("user \"u\": tokenFile: cannot read"),
+        "{message}"
+    );
+}

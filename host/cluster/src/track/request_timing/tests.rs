@@ -1,0 +1,56 @@
+use super::*;
+
+fn resource(plural: &str) -> Resource {
+    Resource {
+        group: String::new(),
+        version: "v1".into(),
+        plural: plural.into(),
+        kind: String::new(),
+        namespaced: true,
+        verbs: Vec::new(),
+        subresources: Vec::new(),
+    }
+}
+
+#[test]
+fn timings_are_keyed_by_resource_namespace_name_and_uid() {
+    let timings = RequestTimings::default();
+    let (pods, jobs) = (resource("pods"), resource("jobs"));
+    let timing = |sent_ns| RequestTiming {
+        sent_ns,
+        response_ns: sent_ns + 1,
+    };
+    timings.record(&pods, "a", "bc", "u", timing(1));
+    timings.record(&pods, "ab", "c", "u", timing(2));
+    timings.record(&jobs, "a", "bc", "u", timing(3));
+    timings.record(&jobs, "a", "bc", "v", timing(4));
+    // The same object, applied later.
+    timings.record(&jobs, "a", "bc", "u", timing(5));
+    assert_eq!(timings.get(&pods, "a", "bc", "u"), Some(timing(1)));
+    assert_eq!(timings.get(&pods, "ab", "c", "u"), Some(timing(2)));
+    assert_eq!(timings.get(&jobs, "a", "bc", "u"), Some(timing(3)));
+    assert_eq!(timings.get(&jobs, "a", "bc", "v"), Some(timing(4)));
+    assert_eq!(timings.get(&jobs, "a", "bc", "w"), None);
+    assert_eq!(timings.get(&jobs, "ab", "c", "u"), None);
+    assert_eq!(timings.len(), 4);
+}
+
+#[test]
+fn falls_back_to_name_without_uid() {
+    let (timings, pods) = (RequestTimings::default(), resource("pods"));
+    let timing = RequestTiming {
+        sent_ns: 1,
+        response_ns: 2,
+    };
+    timings.record(&pods, "a", "b", "", timing);
+    assert_eq!(timings.get(&pods, "a", "b", ""), Some(timing));
+    // A tracker reports this string as the UID.
+    assert_eq!(timings.get(&pods, "a", "b", "a/b"), Some(timing));
+}
+
+#[test]
+fn timing_entry_uses_at_most_100_bytes() {
+    // After growing, a hash table is at least 7/16 full, and it has one control byte for each entry.
+    let entry = size_of::<(u128, RequestTiming)>() + 1;
+    assert!(entry * 16 / 7 <= 100, "{entry}");
+}

@@ -1,0 +1,218 @@
+//! The engine's configuration: the target server, the settings of a run, and the settings of each phase.
+
+use std::{net::SocketAddr, sync::Arc, time::Duration};
+
+use http::{HeaderMap, HeaderValue};
+
+#[derive(Clone, Debug)]
+pub struct Target {
+    /// Host name or address as written in the URL; also sent as `:authority`.
+    pub host: String,
+    pub port: u16,
+    /// Addresses to connect to. If empty, `host` is resolved.
+    pub addresses: Vec<SocketAddr>,
+    /// Path prefix of the server URL without a trailing slash; may be empty.
+    pub path_prefix: String,
+    /// `None` means plain HTTP. The engine sets ALPN.
+    pub tls: Option<TlsConfig>,
+    /// Headers of every request, including `authorization`. They are read at the start of a phase, once a second, and soon
+    /// after a 401, so that renewed credentials take effect.
+    pub headers: Arc<dyn HeaderProvider>,
+    pub proxy: Option<Proxy>,
+}
+
+#[derive(Clone, Debug)]
+pub struct TlsConfig {
+    /// Trusted roots, client certificate and certificate verifier.
+    pub config: Arc<rustls::ClientConfig>,
+    /// The name that the server's certificate must have; differs from the host with `tls-server-name`.
+    pub server_name: rustls_pki_types::ServerName<'static>,
+    /// False with `insecure-skip-tls-verify`.
+    pub is_verified: bool,
+}
+
+/// A proxy for connections to the server. The proxy resolves the server's name.
+#[derive(Clone, Debug)]
+pub struct Proxy {
+    pub host: String,
+    pub port: u16,
+    pub kind: ProxyKind,
+}
+
+/// Protocol of a proxy. `Debug` hides the credentials.
+#[derive(Clone)]
+pub enum ProxyKind {
+    /// HTTP proxy: a tunnel is opened with `CONNECT`.
+    Http {
+        /// Value of `proxy-authorization`, if the proxy's URL had credentials.
+        authorization: Option<HeaderValue>,
+    },
+    /// SOCKS5 (RFC 1928).
+    Socks5 {
+        /// User name and password (RFC 1929), if the proxy's URL had credentials.
+        credentials: Option<(String, String)>,
+    },
+}
+
+impl std::fmt::Debug for ProxyKind {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::Http { .. } => "Http",
+            Self::Socks5 { .. } => "Socks5",
+        })
+    }
+}
+
+/// Headers that may change during a run.
+pub trait HeaderProvider: Send + Sync + std::fmt::Debug {
+    /// The current headers. Must not block: shards call it between requests.
+    fn headers(&self) -> HeaderMap;
+
+    /// Called when the server responded with 401 to a request with these headers. Must not block. Returns true if new
+    /// headers are being fetched.
+    fn on_unauthorized(&self, _headers: &HeaderMap) -> bool {
+        false
+    }
+}
+
+/// A fixed set of headers.
+impl HeaderProvider for HeaderMap {
+    fn headers(&self) -> HeaderMap {
+        self.clone()
+    }
+}
+
+impl Target {
+    /// Scheme, host, port and path prefix, such as `https://10.0.0.1:443`.
+    #[must_use]
+    pub fn url(&self) -> String {
+        let scheme = if self.tls.is_some() { "https" } else { "http" };
+        let host = self.bracketed_host();
+        format!("{scheme}://{host}:{}{}", self.port, self.path_prefix)
+    }
+
+    /// The host as written before a port: an IPv6 address is in brackets.
+    pub(crate) fn bracketed_host(&self) -> String {
+        if self.host.contains(':') {
+            format!("[{}]", self.host)
+        } else {
+            self.host.clone()
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Protocol {
+    /// Several clients share a connection.
+    Http2,
+    /// Each client has its own socket.
+    Http1,
+}
+
+/// Settings for all phases of a run.
+#[derive(Clone, Debug)]
+pub struct EngineConfig {
+    /// Number of threads; `None` means one. Each thread has its own connection pool, so at most `conns` threads are
+    /// used.
+    pub shards: Option<u32>,
+    /// Total number of connections in the connection pools, opened before the first phase. Connection `c` belongs to
+    /// shard `c % shards`.
+    pub conns: u32,
+    pub protocol: Protocol,
+    /// Timeout for connecting, including the TLS and HTTP/2 handshakes.
+    pub connect_timeout: Duration,
+    /// Timeout from the actual send of a request to the last byte of its response; `None` means no timeout.
+    pub deadline: Option<Duration>,
+    /// Maximum wait for in-flight requests after the last send. With `None`, each request has until its deadline.
+    pub drain: Option<Duration>,
+    /// A phase without a duration ends once the server has been unreachable for this long; `None` means never.
+    pub max_outage: Option<Duration>,
+    /// Maximum number of arrivals that wait for an idle client; further arrivals are dropped. `None` means ten seconds
+    /// of arrivals, but at least 10,000.
+    pub max_backlog: Option<u64>,
+    /// Arrivals within one tick are sent together; zero sends each at its own time.
+    pub tick: Duration,
+    /// Maximum pause before sockets are read, so that one read returns several responses. The pause is at most an
+    /// eighth of the latency of fast responses, and never delays an arrival. A response that is alone on its connection
+    /// keeps its exact timestamp, so its read may be delayed for longer. Zero disables both kinds of pause, as does the
+    /// lack of kernel timestamps.
+    pub coalescing_window: Duration,
+    /// Use kernel receive timestamps where they are available.
+    pub kernel_timestamps: bool,
+    pub user_agent: HeaderValue,
+    /// `accept` header for templates without one.
+    pub accept: HeaderValue,
+    /// Let the server compress response bodies, as client-go does.
+    pub gzip: bool,
+    pub interval: Duration,
+    /// Store a raw sample for every exchange.
+    pub raw: bool,
+    /// Store raw samples for failed exchanges, at most 100,000, even if `raw` is off.
+    pub failures: bool,
+}
+
+impl EngineConfig {
+    /// The coalescing window, or zero without kernel timestamps: delayed reads would then inflate the latencies.
+    pub(crate) fn effective_coalescing_window(&self) -> Duration {
+        if crate::net::SUPPORTS_KERNEL_TIMESTAMPS && self.kernel_timestamps {
+            self.coalescing_window
+        } else {
+            Duration::ZERO
+        }
+    }
+
+    /// Maximum number of arrivals that wait for an idle client in `phase`.
+    #[must_use]
+    pub fn max_backlog_for(&self, phase: &PhaseConfig) -> u64 {
+        let ten_seconds = (phase.pacing.rate_per_sec() * 10.0) as u64;
+        self.max_backlog.unwrap_or(ten_seconds.max(10_000))
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Pacing {
+    /// Each client sends its next request as soon as it has received the previous response.
+    ClosedLoop,
+    /// The rate limiter schedules arrival `i` at `start + i / rate`, regardless of the server's speed.
+    OpenLoop {
+        /// Arrivals per second over all shards; finite and above 0.
+        rate_per_sec: f64,
+    },
+}
+
+impl Pacing {
+    /// Creates the pacing for a rate in requests per second; 0 means closed loop.
+    #[must_use]
+    pub fn new(rate_per_sec: f64) -> Self {
+        if rate_per_sec == 0.0 {
+            Self::ClosedLoop
+        } else {
+            Self::OpenLoop { rate_per_sec }
+        }
+    }
+
+    /// The rate in requests per second; 0 for a closed loop.
+    #[must_use]
+    pub fn rate_per_sec(self) -> f64 {
+        match self {
+            Self::ClosedLoop => 0.0,
+            Self::OpenLoop { rate_per_sec } => rate_per_sec,
+        }
+    }
+}
+
+/// The configuration of one phase: a profile's `spec` with all defaults applied.
+#[derive(Clone, Debug, PartialEq)]
+pub struct PhaseConfig {
+    /// Name in reports.
+    pub name: String,
+    pub pacing: Pacing,
+    /// Number of requests over all shards. If there is also a duration, the phase ends with whichever is reached first.
+    pub total: Option<u64>,
+    /// How long requests are sent.
+    pub duration: Option<Duration>,
+    /// Number of clients. Client `i` uses connection `i % conns`.
+    pub clients: u32,
+    /// Maximum number of retries after a 429 or 5xx with `Retry-After`.
+    pub max_retries: u32,
+}

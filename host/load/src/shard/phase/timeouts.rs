@@ -1,0 +1,179 @@
+//! Handles client timers: request deadlines, held watches, and retry delays.
+
+use std::time::{Duration, Instant};
+
+use super::{ActiveRequest, Client, ClientState, Phase};
+use crate::{
+    net::exchange::{Completion, ExchangeEnd},
+    request::SourceError,
+};
+
+impl Phase {
+    pub(super) fn set_timer(&mut self, client_id: u32, expires_at: Option<Instant>) {
+        if self.timers.set(client_id, expires_at) {
+            self.signals.runner.notify_one();
+        }
+    }
+
+    /// Starts the deadline of a request. The deadline first covers the wait for a stream, and restarts when the request
+    /// is sent.
+    pub(super) fn start_deadline(&mut self, client_id: u32, now: Instant) {
+        let client = self.clients.get(client_id);
+        let deadline = client.and_then(|client| client.request.as_ref()?.deadline);
+        let expires_at = deadline.and_then(|deadline| now.checked_add(deadline));
+        self.set_timer(client_id, expires_at);
+    }
+
+    /// Holds a watch open after its response headers have arrived.
+    pub(super) fn hold_watch(&mut self, client_id: u32) {
+        let Some(client) = self.clients.get_mut(client_id) else {
+            return;
+        };
+        let duration = client
+            .request
+            .as_ref()
+            .and_then(ActiveRequest::hold_duration);
+        if let Some(hold) = duration
+            && let ClientState::Sent(stream) = self.transition(client_id, ClientState::Idle)
+        {
+            self.transition(client_id, ClientState::Holding(stream));
+            if let Some(Client { connection, .. }) = self.clients.get(client_id) {
+                // Held watches do not count as in flight.
+                self.totals.streams.is_exhausted_by_watches |=
+                    connection.in_flight.get() == 0 && connection.is_at_stream_limit();
+            }
+            let hold = if self.lifecycle.is_cut_off() {
+                Duration::ZERO
+            } else {
+                hold
+            };
+            self.set_timer(client_id, Instant::now().checked_add(hold));
+            self.fail_if_deadlocked();
+            // The phase is closed just before its last request is sent, which may be this watch.
+            self.lifecycle.has_ended_watches = false;
+            self.end_remaining_watches();
+        }
+    }
+
+    /// Fails the phase if every client holds a watch for the whole phase, while the phase can only end after further
+    /// requests.
+    fn fail_if_deadlocked(&mut self) {
+        // The source may have reported its end only after its last request.
+        self.close_if_exhausted();
+        if !self.settings.ends_by_count
+            || self.is_closed()
+            || self.clients.in_flight() > 0
+            || self.clients.idle_count() > 0
+        {
+            return;
+        }
+        let holds_until_end = |client: &Client| {
+            let request = client.request.as_ref();
+            matches!(client.state, ClientState::Holding(_))
+                && request.is_some_and(ActiveRequest::is_whole_phase_watch)
+        };
+        if self.clients.iter().all(holds_until_end) {
+            self.fail(SourceError {
+                code: "no-free-client".to_owned(),
+                message: format!(
+                    "every client of a load generator thread ({} in total) holds a watch until the load ends, so the other requests \
+                     cannot be sent; add clients (--client), or set --duration",
+                    self.clients.len()
+                ),
+            });
+        }
+    }
+
+    /// Ends the watches that are held for the whole phase, once there is nothing else to wait for.
+    pub(super) fn end_remaining_watches(&mut self) {
+        let now = Instant::now();
+        if self.lifecycle.has_ended_watches
+            || !self.is_closed()
+            || self.clients.in_flight() > 0
+            || self.lifecycle.drain.holds_watches(now)
+        {
+            return;
+        }
+        let is_waiting =
+            |client: &Client| !matches!(client.state, ClientState::Idle | ClientState::Holding(_));
+        if self.clients.iter().any(is_waiting) {
+            return;
+        }
+        self.lifecycle.has_ended_watches = true;
+        for (client_id, client) in (0..).zip(self.clients.iter()) {
+            let request = client.request.as_ref();
+            if request.is_some_and(ActiveRequest::is_whole_phase_watch) {
+                self.timers.set(client_id, Some(now));
+            }
+        }
+        self.signals.runner.notify_one();
+    }
+
+    /// Handles every expired client timer.
+    pub(in crate::shard) fn fire_timers(&mut self) {
+        let now = Instant::now();
+        while let Some(client_id) = self.timers.pop_expired(now) {
+            let Some(client) = self.clients.get_mut(client_id) else {
+                self.abandon_in_flight(now);
+                continue;
+            };
+            match (&client.state, &mut client.request) {
+                (ClientState::AwaitingRetry { since, .. }, Some(request)) => {
+                    request.excluded_time += now - *since;
+                    request.retries += 1;
+                    if let Some(series) = self.recorder.series.get_mut(request.series) {
+                        series.retries += 1;
+                    }
+                    self.send(client_id, now);
+                }
+                (ClientState::Holding(_), _) => self.end_wait(client_id),
+                _ => self.cancel_request(client_id, ExchangeEnd::DeadlineExceeded),
+            }
+        }
+    }
+
+    /// Ends a held watch or a retry delay early. The watch counts as a success; for a retry delay, the response that
+    /// requested the retry is recorded.
+    pub(super) fn end_wait(&mut self, client_id: u32) {
+        match self.transition(client_id, ClientState::Idle) {
+            ClientState::Holding(stream) => {
+                if let Some(exchange) = stream.cancel() {
+                    self.finish(client_id, exchange.close_watch(Instant::now()));
+                }
+            }
+            ClientState::AwaitingRetry { completion, .. } => self.finish(client_id, completion),
+            other => {
+                self.transition(client_id, other);
+            }
+        }
+    }
+
+    /// Ends a client's request without a response.
+    pub(super) fn cancel_request(&mut self, client_id: u32, reason: ExchangeEnd) {
+        let exchange = match self.transition(client_id, ClientState::Idle) {
+            ClientState::Idle => return,
+            ClientState::Sent(stream) | ClientState::Holding(stream) => match stream.cancel() {
+                // The response has already arrived, and will be recorded.
+                None => return,
+                exchange => exchange,
+            },
+            ClientState::Queued | ClientState::AwaitingRetry { .. } => None,
+        };
+        if let Some(exchange) = exchange {
+            return self.finish(client_id, exchange.complete(reason, Instant::now()));
+        }
+        let Some(client) = self.clients.get(client_id) else {
+            return;
+        };
+        client.connection.dequeue(client_id);
+        let request = client.request.as_ref();
+        let lacks_stream = request.is_none_or(|request| {
+            request.first_sent_at.is_none() || request.stream_wait_since.is_some()
+        });
+        let end = match reason {
+            ExchangeEnd::DeadlineExceeded if lacks_stream => ExchangeEnd::StreamWaitTimeout,
+            reason => reason,
+        };
+        self.finish(client_id, Completion::without_response(client_id, end));
+    }
+}

@@ -1,0 +1,77 @@
+//! Messages that pods write to the store: the status of a runner or a network orchestrator, and a group's agreed start
+//! time.
+
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum PodState {
+    /// The pod is running: a runner is waiting for the start or sending its load, or an orchestrator is working.
+    Ready,
+    /// The pod has finished, and its report is stored.
+    Done,
+    /// The pod has failed, and the message contains the reason. There may be an incomplete report.
+    Failed,
+}
+
+impl PodState {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Ready => "ready",
+            Self::Done => "done",
+            Self::Failed => "failed",
+        }
+    }
+
+    /// Returns whether this is a final state.
+    pub fn is_final(self) -> bool {
+        matches!(self, Self::Done | Self::Failed)
+    }
+}
+
+/// The latest status that a pod has posted.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StatusMessage {
+    pub state: PodState,
+    pub name: String,
+    pub node: String,
+    /// When the pod became ready, on its own clock; 0 if it never did.
+    pub ready_unix_us: u64,
+    /// How far the pod's clock is ahead of the API server's, in milliseconds, accurate to about half a second; `None`
+    /// if unknown.
+    #[serde(default)]
+    pub clock_ahead_ms: Option<i64>,
+    pub message: String,
+    pub parts: u32,
+    pub bytes: u64,
+    pub sha256: String,
+}
+
+impl StatusMessage {
+    pub fn new(state: PodState, name: impl Into<String>, node: impl Into<String>) -> Self {
+        Self {
+            state,
+            name: name.into(),
+            node: node.into(),
+            ready_unix_us: 0,
+            clock_ahead_ms: None,
+            message: String::new(),
+            parts: 0,
+            bytes: 0,
+            sha256: String::new(),
+        }
+    }
+}
+
+/// The start time that the runners of a group agreed on. It is written only once.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AgreedStart {
+    /// Start time on the clock of the runner that wrote it.
+    pub start_unix_us: u64,
+    /// Number of runners that were ready.
+    pub ready: u32,
+    /// Runners that were not ready, and do not take part.
+    pub missing: Vec<u32>,
+    #[serde(rename = "by")]
+    pub leader: u32,
+}

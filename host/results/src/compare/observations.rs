@@ -1,0 +1,381 @@
+//! Extracts the metrics to compare from a report.
+
+use std::{collections::BTreeMap, fmt, str::FromStr};
+
+use kperf_report::{Finding, Histogram, Metric, Phase, Report, Series};
+
+use crate::terminal::format_labels;
+
+/// The value of one metric in one run.
+pub(super) struct Observation {
+    pub(super) name: String,
+    pub(super) measure: Measure,
+    /// In the unit of the measure.
+    pub(super) value: f64,
+    /// Lower bound of the standard deviation, on the measure's scale.
+    pub(super) min_std_dev: f64,
+    /// Maximum bias caused by send lag: the true value may be better by this much, on the measure's scale.
+    pub(super) lag_bias: f64,
+    /// True for the primary metrics of a run, false for breakdowns and other secondary metrics.
+    pub(super) is_primary: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Measure {
+    /// Geometric mean of p50 and p99 over all loads and distributions, in seconds.
+    OverallLatency,
+    P50,
+    P99,
+    /// Mean of a server-side latency, in seconds. The server's histograms are too coarse for percentiles.
+    Mean,
+    /// Fraction of the requests that failed.
+    ErrorRatio,
+    /// Throughput of a closed-loop load in requests per second, which the server determines. Higher is better.
+    Rate,
+    /// CPU time of the server per request, in seconds.
+    Cpu,
+    /// Peak memory of the server, in bytes.
+    Memory,
+}
+
+/// Converts a relative change in latency to an equally important change in the error ratio: 0.1 percentage points more
+/// errors matter as much as 5 % higher latency.
+const ERROR_RATIO_SCALE: f64 = 0.02;
+const QUANTILES: [(Measure, f64); 2] = [(Measure::P50, 0.5), (Measure::P99, 0.99)];
+/// Smaller send lags, in seconds, are ignored because they are equally likely before and after the change. This does
+/// not apply if a CPU core was saturated.
+const MIN_SEND_LAG: f64 = 0.02;
+/// With fewer requests, the p99 of the send lag is the maximum, which is not representative of the other requests.
+const MIN_LAG_SAMPLES: u64 = 100;
+/// Lag below this fraction of the service time is ignored, because runs vary by more than that.
+const NEGLIGIBLE_LAG_FRACTION: f64 = 0.05;
+
+impl Measure {
+    const ALL: [Self; 8] = [
+        Self::OverallLatency,
+        Self::P50,
+        Self::P99,
+        Self::Mean,
+        Self::ErrorRatio,
+        Self::Rate,
+        Self::Cpu,
+        Self::Memory,
+    ];
+
+    fn name(self) -> &'static str {
+        match self {
+            Self::OverallLatency => "together",
+            Self::P50 => "p50",
+            Self::P99 => "p99",
+            Self::Mean => "mean",
+            Self::ErrorRatio => "failed",
+            Self::Rate => "rate",
+            Self::Cpu => "cpu",
+            Self::Memory => "memory",
+        }
+    }
+
+    /// The base unit as written in reports.
+    pub fn unit(self) -> &'static str {
+        match self {
+            Self::ErrorRatio => "ratio",
+            Self::Rate => "requests-per-second",
+            Self::Memory => "bytes",
+            _ => "seconds",
+        }
+    }
+
+    fn is_higher_better(self) -> bool {
+        self == Self::Rate
+    }
+
+    /// The factor that makes a regression positive: -1 if higher is better, otherwise 1.
+    pub(super) fn sign(self) -> f64 {
+        if self.is_higher_better() { -1.0 } else { 1.0 }
+    }
+
+    /// Converts a value to the comparison scale: its logarithm, except for the error ratio, which may be 0.
+    pub(super) fn scaled(self, value: f64) -> f64 {
+        match self {
+            Self::ErrorRatio => value,
+            _ => value.ln(),
+        }
+    }
+
+    pub(super) fn unscaled(self, scaled: f64) -> f64 {
+        match self {
+            Self::ErrorRatio => scaled,
+            _ => scaled.exp(),
+        }
+    }
+
+    /// Converts a difference on the scale to a relative change: 0.1 is an increase of 10 %. The error ratio keeps the
+    /// absolute difference.
+    pub(super) fn relative_change(self, difference: f64) -> f64 {
+        match self {
+            Self::ErrorRatio => difference,
+            _ => difference.exp_m1(),
+        }
+    }
+
+    /// The difference on the scale that corresponds to a regression by `fraction`.
+    pub(super) fn scaled_regression(self, fraction: f64) -> f64 {
+        match self {
+            Self::ErrorRatio => fraction,
+            // On a logarithmic scale, a decrease of 10 % is larger than an increase of 10 %.
+            _ if self.is_higher_better() => -(-fraction.min(0.99)).ln_1p(),
+            _ => fraction.ln_1p(),
+        }
+    }
+
+    /// The difference on the scale that is as important as a latency increase by `fraction`.
+    pub(super) fn scaled_margin(self, fraction: f64) -> f64 {
+        match self {
+            Self::ErrorRatio => fraction * ERROR_RATIO_SCALE,
+            _ => fraction.ln_1p(),
+        }
+    }
+}
+
+impl fmt::Display for Measure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+impl FromStr for Measure {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let mut measures = Self::ALL.into_iter();
+        measures
+            .find(|measure| measure.name() == text)
+            .ok_or_else(|| {
+                let names = Self::ALL.map(Self::name).join(", ");
+                format!("unknown measure `{text}`: expected one of {names}")
+            })
+    }
+}
+
+/// Returns all observations of a report. A name occurs at most once per measure.
+pub(super) fn observations(report: &Report) -> Vec<Observation> {
+    let mut collector = Collector(Vec::new());
+    let is_busy = |finding: &Finding| finding.is_error() && finding.code == "self-check/shard-cpu";
+    let min_lag = if report.findings.iter().any(is_busy) {
+        0.0
+    } else {
+        MIN_SEND_LAG
+    };
+    for (name, phase) in loads(report) {
+        collector.add_phase(&name, phase, send_lags(phase, min_lag));
+    }
+    if !has_success(report) {
+        // Without a successful request, the latencies only show when requests were abandoned.
+        collector
+            .0
+            .retain(|observation| observation.measure == Measure::ErrorRatio);
+    }
+    for distribution in &report.distributions {
+        let labels = format_labels(&distribution.labels);
+        let name = format!("{}{labels}", distribution.name);
+        collector.add_quantiles(&name, &distribution.times, true);
+        let (measured, missing) = (distribution.times.count, distribution.missing);
+        collector.add_error_ratio(&name, missing, measured + missing, true);
+    }
+    // Sum bulk operations by name, because a benchmark may have hundreds.
+    let mut bulks: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
+    for phase in report.phases.iter().filter(|phase| phase.is_bulk()) {
+        let (failed, sent) = bulks.entry(&phase.name).or_default();
+        *failed += phase.overall.failed;
+        *sent += phase.overall.sent;
+    }
+    for (name, (failed, sent)) in bulks {
+        collector.add_error_ratio(name, failed, sent, false);
+    }
+    collector.add_server_metrics(&report.metrics);
+    collector.0
+}
+
+/// False if requests were scheduled and none succeeded in any load.
+pub(super) fn has_success(report: &Report) -> bool {
+    let is_failure = |finding: &Finding| {
+        let is_server_failure = matches!(
+            &*finding.code,
+            "self-check/dropped" | "self-check/no-success"
+        );
+        finding.is_error() && is_server_failure
+    };
+    !report.findings.iter().any(is_failure)
+        || loads(report).any(|(_, load)| load.overall.succeeded > 0)
+}
+
+/// The load phases with their names, excluding bulk operations. A repeated name gets a number as its suffix.
+pub(super) fn loads(report: &Report) -> impl Iterator<Item = (String, &Phase)> {
+    let mut occurrences: BTreeMap<&str, u32> = BTreeMap::new();
+    let loads = report.phases.iter().filter(|phase| !phase.is_bulk());
+    loads.map(move |phase| {
+        let occurrence = occurrences.entry(&phase.name).or_default();
+        *occurrence += 1;
+        let name = match occurrence {
+            1 => phase.name.clone(),
+            _ => format!("{} #{occurrence}", phase.name),
+        };
+        (name, phase)
+    })
+}
+
+struct Collector(Vec<Observation>);
+
+impl Collector {
+    fn add(
+        &mut self,
+        name: &str,
+        measure: Measure,
+        value: f64,
+        is_primary: bool,
+    ) -> Option<&mut Observation> {
+        let is_duplicate =
+            |existing: &Observation| existing.measure == measure && existing.name == name;
+        // Skip latencies and rates of 0: they have no logarithm, and were not measured.
+        if !measure.scaled(value).is_finite() || self.0.iter().any(is_duplicate) {
+            return None;
+        }
+        self.0.push(Observation {
+            name: name.to_owned(),
+            measure,
+            value,
+            min_std_dev: 0.0,
+            lag_bias: 0.0,
+            is_primary,
+        });
+        self.0.last_mut()
+    }
+
+    fn add_quantiles(&mut self, name: &str, latencies: &Histogram, is_primary: bool) {
+        for (measure, q) in QUANTILES {
+            if let Some(latency) = quantile_seconds(latencies, q) {
+                self.add(name, measure, latency, is_primary);
+            }
+        }
+    }
+
+    /// Adds the response times of a series. `lags` is the send lag at each of [`QUANTILES`].
+    fn add_response_times(
+        &mut self,
+        name: &str,
+        series: &Series,
+        lags: [f64; 2],
+        is_primary: bool,
+    ) {
+        for ((measure, q), lag) in QUANTILES.into_iter().zip(lags) {
+            if let Some(response) = quantile_seconds(&series.response_time, q)
+                && let Some(observation) = self.add(name, measure, response, is_primary)
+                && let Some(service) = quantile_seconds(&series.service_time, q)
+            {
+                observation.lag_bias = max_lag_bias(response, service, lag);
+            }
+        }
+    }
+
+    fn add_error_ratio(&mut self, name: &str, failed: u64, sent: u64, is_primary: bool) {
+        if sent == 0 {
+            return;
+        }
+        let (failed, sent) = (failed as f64, sent as f64);
+        if let Some(observation) = self.add(name, Measure::ErrorRatio, failed / sent, is_primary) {
+            // Laplace's rule of succession: the estimated error probability is above zero even if no request failed.
+            let probability = (failed + 1.0) / (sent + 2.0);
+            observation.min_std_dev = (probability * (1.0 - probability) / sent).sqrt();
+        }
+    }
+
+    fn add_phase(&mut self, name: &str, phase: &Phase, lags: [f64; 2]) {
+        let Series { failed, sent, .. } = phase.overall;
+        self.add_response_times(name, &phase.overall, lags, true);
+        self.add_error_ratio(name, failed, sent, true);
+        if phase.setting("rate") == Some("0")
+            && let Some(rate) = phase.metric("achieved_rate")
+        {
+            let observation = self.add(name, Measure::Rate, rate, true);
+            let [lag, _] = lags;
+            if let Some((observation, service)) =
+                observation.zip(quantile_seconds(&phase.overall.service_time, 0.5))
+            {
+                observation.lag_bias = max_lag_bias(service + lag, service, lag);
+            }
+        }
+        if phase.series.len() > 1 {
+            for series in &phase.series {
+                let labels = format_labels(&series.labels);
+                let name = format!("{name}: {}{labels}", series.name);
+                self.add_response_times(&name, series, lags, false);
+            }
+        }
+    }
+
+    fn add_server_metrics(&mut self, metrics: &[Metric]) {
+        let named = |name: &'static str| metrics.iter().filter(move |metric| metric.name == name);
+        let sum = |name| named(name).map(|metric| metric.value).sum::<f64>();
+        let cpu = sum("server_cpu") / sum("server_answered");
+        self.add("server: a request", Measure::Cpu, cpu, false);
+        let memory = named("server_memory").filter(|metric| metric.label("when") == Some("max"));
+        let memory = memory.map(|metric| metric.value).sum();
+        self.add("server: all instances", Measure::Memory, memory, false);
+        for (prefix, name) in [
+            ("", "server_latency"),
+            ("etcd ", "server_etcd_latency"),
+            ("queue of ", "server_queue_wait"),
+        ] {
+            for metric in named(name).filter(|metric| metric.label("quantile") == Some("mean")) {
+                let labels = metric.labels.iter().filter(|(key, _)| *key != "quantile");
+                let labels: Vec<&str> = labels.rev().map(|(_, text)| &**text).collect();
+                // Skip `(others)`: it may group different series in each run.
+                if !labels.contains(&"(others)") {
+                    let name = format!("server: {prefix}{}", labels.join(" "));
+                    self.add(&name, Measure::Mean, metric.value, false);
+                }
+            }
+        }
+    }
+}
+
+fn quantile_seconds(histogram: &Histogram, q: f64) -> Option<f64> {
+    Some(histogram.quantile_ns(q)? as f64 / 1e9)
+}
+
+/// True if a phase sent enough requests to estimate its send lag.
+pub(super) fn has_enough_lag_samples(phase: &Phase) -> bool {
+    phase.overall.sent >= MIN_LAG_SAMPLES
+}
+
+/// The send lag in seconds at each of [`QUANTILES`]; 0 if it is unknown or below `min_lag`.
+fn send_lags(phase: &Phase, min_lag: f64) -> [f64; 2] {
+    // The user configured the tick, so waiting for the end of a tick does not count as lag.
+    let tick = phase.setting("tick").and_then(|tick| tick.parse().ok());
+    let tick = tick.map_or(0.0, |tick: jiff::SignedDuration| tick.as_secs_f64());
+    let max_lag = |name: &str| {
+        let lags = phase.metrics.iter().filter(|metric| metric.name == name);
+        let lags = lags.map(|metric| (metric.value - tick).max(0.0));
+        lags.reduce(f64::max)
+    };
+    match max_lag("send_lag_p99") {
+        Some(p99) if p99 >= min_lag && has_enough_lag_samples(phase) => {
+            // Without a p50, use the p99 as an upper bound.
+            [max_lag("send_lag_p50").unwrap_or(p99), p99]
+        }
+        _ => [0.0; 2],
+    }
+}
+
+/// Upper bound of the bias that send lag adds to a response time, as a difference of logarithms. A late request delays
+/// the response by at most the lag, and the response is read late by the same amount, so the lag counts twice. Waiting
+/// for a free client may delay a request further, but that wait is not part of the service time.
+fn max_lag_bias(response: f64, service: f64, lag: f64) -> f64 {
+    let generator_delay = 2.0 * lag;
+    if generator_delay <= service * NEGLIGIBLE_LAG_FRACTION {
+        return 0.0;
+    }
+    (response / (service - generator_delay).max(0.0))
+        .ln()
+        .max(0.0)
+}

@@ -1,0 +1,268 @@
+//! Formats a comparison as text, and converts it to a report for exporters.
+
+use std::{fmt, time::SystemTime};
+
+use kperf_report::{Answer, Finding, Metric, Outcome, Report, Threshold, labels};
+use kperf_text::Amount;
+
+use super::{Comparison, Row, Verdict, runs::EXCLUDED_RUNS};
+use crate::report_builder::{self, ExtraResults, RunMetadata};
+
+/// Finding code that test result exporters report as a skipped test.
+const NOT_MEASURED: &str = "not-measured";
+/// Maximum length of the explanation for excluded runs, in bytes.
+const MAX_REASONS_LEN: usize = 500;
+
+impl Comparison {
+    /// The result is inconclusive unless each side has at least two valid runs, and at least half of its runs are
+    /// valid.
+    pub fn outcome(&self) -> Outcome {
+        let is_enough = |valid: usize, total: usize| valid >= 2 && 2 * valid >= total;
+        if !is_enough(self.runs.0, self.input_runs.0) || !is_enough(self.runs.1, self.input_runs.1)
+        {
+            Outcome::Inconclusive
+        } else if self.has_regression() {
+            Outcome::Failed
+        } else {
+            Outcome::Passed
+        }
+    }
+
+    /// A one-line summary: `regression: load p99 +12.0 % and 2 more (5 runs before, 5 after)`. If runs were excluded,
+    /// the run counts come first.
+    pub fn summary(&self) -> String {
+        let ((before, after), (total_before, total_after)) = (self.runs, self.input_runs);
+        let runs = if before == 1 { "run" } else { "runs" };
+        let is_conclusive = self.outcome() != Outcome::Inconclusive;
+        if self.runs == self.input_runs {
+            let result = if is_conclusive {
+                self.describe_changes()
+            } else {
+                "inconclusive: too few runs to estimate the variance; use 5 interleaved runs on each side"
+                    .to_owned()
+            };
+            return format!("{result} ({before} {runs} before, {after} after)");
+        }
+        let counts =
+            format!("{before} of {total_before} runs before and {after} of {total_after} after");
+        if is_conclusive {
+            format!("with {counts}: {}", self.describe_changes())
+        } else {
+            format!(
+                "inconclusive: only {counts} are valid; fix the cause and repeat the excluded runs"
+            )
+        }
+    }
+
+    fn describe_changes(&self) -> String {
+        let regressions: Vec<&Row> = self.rows.iter().filter(|row| row.is_regression()).collect();
+        let inconclusive = self.rows.iter().filter(|row| row.is_inconclusive()).count();
+        match regressions.as_slice() {
+            [] => no_regression_message(inconclusive, self.rows.len()),
+            [first, more @ ..] => {
+                format!(
+                    "regression: {}{}",
+                    first.describe_change(),
+                    and_more(more.len())
+                )
+            }
+        }
+    }
+
+    /// Converts the comparison to a report for exporters.
+    pub fn report(&self, run_id: String, start: SystemTime) -> Report {
+        let answer = Answer::new(
+            self.outcome(),
+            result_message(&self.summary(), &self.findings),
+        );
+        let rows: Vec<&Row> = self.rows.iter().collect();
+        Report {
+            answer,
+            description: self.summary(),
+            ..report_from_rows(&rows, self.findings.clone(), run_id, start)
+        }
+    }
+}
+
+/// The summary, followed by the excluded runs and the reasons. These findings are repeated here because not every
+/// exporter writes findings.
+pub(super) fn result_message(summary: &str, findings: &[Finding]) -> String {
+    let exclusions = findings
+        .iter()
+        .filter(|finding| finding.code == EXCLUDED_RUNS);
+    let exclusions: Vec<&str> = exclusions.map(|finding| finding.message.as_str()).collect();
+    if exclusions.is_empty() {
+        return summary.to_owned();
+    }
+    let exclusions = kperf_text::one_line(&exclusions.join("; "), MAX_REASONS_LEN);
+    format!("{summary}. {exclusions}")
+}
+
+/// Builds a report without a result. Each row becomes metrics and a threshold, or metrics and a finding if it is
+/// inconclusive.
+pub(super) fn report_from_rows(
+    rows: &[&Row],
+    mut findings: Vec<Finding>,
+    run_id: String,
+    start: SystemTime,
+) -> Report {
+    let (inconclusive, conclusive): (Vec<&Row>, Vec<&Row>) =
+        rows.iter().partition(|row| row.is_inconclusive());
+    let thresholds = conclusive.iter().map(|row| Threshold {
+        expression: format!("{} {}", row.name, row.measure),
+        measured: Some(row.after).filter(|after| after.is_finite()),
+        limit: row.critical_value,
+        unit: row.measure.unit().to_owned(),
+        passed: !row.is_regression(),
+        reason: row.describe_regression().unwrap_or_default(),
+    });
+    findings.extend(inconclusive.iter().map(|row| {
+        let message = format!(
+            "{} {} is not evaluated ({})",
+            row.name, row.measure, row.verdict
+        );
+        Finding::info(NOT_MEASURED, message)
+    }));
+    let facts = RunMetadata {
+        run_id,
+        description: String::new(),
+        labels: Vec::new(),
+        server: String::new(),
+        environment: Vec::new(),
+        plugins: Vec::new(),
+        start,
+    };
+    let results = ExtraResults {
+        metrics: rows.iter().flat_map(|row| row.metrics()).collect(),
+        findings,
+        ..ExtraResults::default()
+    };
+    Report {
+        thresholds: thresholds.collect(),
+        ..report_builder::build(&facts, &[], results)
+    }
+}
+
+impl Row {
+    pub fn is_regression(&self) -> bool {
+        matches!(self.verdict, Verdict::Regression | Verdict::Missing)
+    }
+
+    /// Describes the change, for example `load p99 +12.0 %`.
+    pub(super) fn describe_change(&self) -> String {
+        let change = match self.verdict {
+            Verdict::Missing => "is missing".to_owned(),
+            _ => percent(self.change),
+        };
+        format!("{} {} {change}", self.name, self.measure)
+    }
+
+    pub fn is_inconclusive(&self) -> bool {
+        matches!(
+            self.verdict,
+            Verdict::Inconclusive(_) | Verdict::MaskedBySendLag
+        )
+    }
+
+    /// Describes a regression, for example `22.5ms before, 748ms after (+3224 %)`; `None` for other verdicts.
+    fn describe_regression(&self) -> Option<String> {
+        let value = |value| Amount::new(value, self.measure.unit()).to_string();
+        let before = value(self.before);
+        match self.verdict {
+            Verdict::Missing => Some(format!("{before} before, missing after")),
+            Verdict::Regression => Some(format!(
+                "{before} before, {} after ({})",
+                value(self.after),
+                percent(self.change)
+            )),
+            _ => None,
+        }
+    }
+
+    fn metrics(&self) -> Vec<Metric> {
+        let verdict = self.verdict.as_label().to_owned();
+        let metric = |name: &str, value, unit: &str| Metric {
+            labels: labels([
+                ("number", self.name.clone()),
+                ("measure", self.measure.to_string()),
+                ("verdict", verdict.clone()),
+            ]),
+            ..Metric::new(name, value, unit)
+        };
+        let unit = self.measure.unit();
+        let (low, high) = self.interval.unwrap_or((f64::NAN, f64::NAN));
+        // JSON cannot represent infinity.
+        let high = high.clamp(f64::MIN, f64::MAX);
+        let metrics = [
+            metric("change", self.change, "ratio"),
+            metric("change_low", low, "ratio"),
+            metric("change_high", high, "ratio"),
+            metric("before", self.before, unit),
+            metric("after", self.after, unit),
+        ];
+        // If the metric is missing after the change, omit the values that depend on it.
+        metrics
+            .into_iter()
+            .filter(|metric| metric.value.is_finite())
+            .collect()
+    }
+}
+
+pub(super) fn no_regression_message(inconclusive: usize, total: usize) -> String {
+    match inconclusive {
+        0 => "no regression".to_owned(),
+        inconclusive => {
+            format!("no significant regression; {inconclusive} of {total} metrics inconclusive")
+        }
+    }
+}
+
+pub(super) fn and_more(more: usize) -> String {
+    match more {
+        0 => String::new(),
+        more => format!(" and {more} more"),
+    }
+}
+
+/// Formats a relative change as a percentage. The exact value is omitted above +10000 %.
+pub fn percent(change: f64) -> String {
+    match change {
+        change if change.is_nan() => "-".to_owned(),
+        change if change >= 100.0 => "over +10000 %".to_owned(),
+        change if change >= 10.0 => format!("{:+.0} %", change * 100.0),
+        change => format!("{:+.1} %", change * 100.0),
+    }
+}
+
+impl Verdict {
+    /// The value of the `verdict` label in reports. These values are released and must not change.
+    pub(super) fn as_label(self) -> &'static str {
+        match self {
+            Self::Missing => "gone",
+            Self::Regression => "worse",
+            Self::MaskedBySendLag | Self::Inconclusive(_) => "cannot tell",
+            Self::Improvement => "better",
+            Self::Equivalent => "same",
+        }
+    }
+}
+
+impl fmt::Display for Verdict {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Missing => f.write_str("missing"),
+            Self::Regression => f.write_str("regression"),
+            Self::MaskedBySendLag => f.write_str("inconclusive: send lag too high"),
+            Self::Improvement => f.write_str("improvement"),
+            Self::Equivalent => f.write_str("equivalent"),
+            Self::Inconclusive(None) => f.write_str("inconclusive: variance too high"),
+            Self::Inconclusive(Some(runs)) => {
+                let runs = kperf_text::count(*runs, "more run");
+                write!(f, "inconclusive: needs about {runs} per side")
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,23 @@
+use super::*;
+use crate::compare::Measure;
+
+#[test]
+fn infinite_confidence_bound_is_clamped_for_json() {
+    let mut row = Row {
+        name: "load".to_owned(),
+        measure: Measure::P50,
+        before: 1.0,
+        after: 1.0,
+        change: 0.0,
+        interval: Some((0.0, f64::INFINITY)),
+        critical_value: 1.0,
+        verdict: Verdict::MaskedBySendLag,
+    };
+    let high = |row: &Row| {
+        let mut metrics = row.metrics().into_iter();
+        metrics.find(|metric| metric.name == "change_high")
+    };
+    assert_eq!(high(&row).unwrap().value, f64::MAX);
+    row.interval = None;
+    assert_eq!(high(&row), None);
+}

@@ -1,0 +1,241 @@
+//! Determines the overall result of a run. The exit code, the terminal summary and all exporters use this result.
+//!
+//! A threshold that cannot be evaluated never passes: it makes the result inconclusive.
+
+use kperf_load::result::counter;
+use kperf_report::{Answer, EndState, LoadGeneratorStatus, Outcome, Report, Threshold};
+
+use crate::{
+    report_builder::{HIGH_ERROR_RATIO, PLUGIN_FAILURE_PREFIX, TARGET_UNREACHABLE},
+    threshold::ThresholdSpec,
+};
+
+/// Facts that affect the result but are not in the report.
+#[derive(Clone, Debug, Default)]
+pub struct ConclusionInputs {
+    /// Set if data is missing because a server was unreachable: a message that names the server.
+    pub unreachable: Option<String>,
+    /// True if the report was merged from finished runs. The merged request counts do not show whether a single run had
+    /// no successful request, so `no_success` is used instead, which comes from the stored results of the runs.
+    pub is_merged: bool,
+    /// Set if one of the merged runs had no successful request: a message that names the run.
+    pub no_success: Option<String>,
+    /// Set if runners or other parts of the run are missing: a message that describes them.
+    pub missing: Option<String>,
+    /// True if objects of the run could not be deleted.
+    pub has_leftovers: bool,
+}
+
+/// Determines the result and writes it into the report. The thresholds must already be evaluated.
+pub fn conclude(report: &mut Report, inputs: &ConclusionInputs) -> Outcome {
+    if is_generator_bottleneck(report) {
+        let mut thresholds = std::mem::take(&mut report.thresholds);
+        for threshold in &mut thresholds {
+            if threshold.reason.is_empty() && depends_on_generator(threshold, report) {
+                threshold.passed = false;
+                threshold.reason = GENERATOR_SATURATED.to_owned();
+            }
+        }
+        report.thresholds = thresholds;
+    }
+    let (outcome, message) = determine_outcome(report, inputs);
+    report.answer = Answer::new(outcome, message);
+    outcome
+}
+
+const GENERATOR_SATURATED: &str = "the load generator was saturated";
+
+/// True if the load generator was the bottleneck, so that the metrics do not describe the server.
+fn is_generator_bottleneck(report: &Report) -> bool {
+    report.load_generator_status() == Some(LoadGeneratorStatus::Saturated)
+        && !report.is_server_behind()
+}
+
+/// True if a saturated load generator may have changed the result of the threshold.
+fn depends_on_generator(threshold: &Threshold, report: &Report) -> bool {
+    ThresholdSpec::parse(&threshold.expression)
+        .is_ok_and(|spec| spec.is_load_threshold() && !spec.fails_on_server_errors(report))
+}
+
+/// Message of the first finding with this code.
+fn finding_message(report: &Report, code: &str) -> Option<String> {
+    let mut findings = report.findings.iter();
+    let finding = findings.find(|finding| finding.code == code)?;
+    Some(finding.message.clone())
+}
+
+fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, String) {
+    let server_lost =
+        finding_message(report, TARGET_UNREACHABLE).filter(|_| !report.is_completed());
+    let has_failed_phase = report
+        .phases
+        .iter()
+        .any(|phase| phase.end_state() == Some(EndState::Failed));
+    // A benchmark also fails if the server becomes unreachable. Report the server as the cause.
+    if let Some(server_lost) = server_lost
+        .clone()
+        .filter(|_| report.end_state() == Some(EndState::Failed) && !has_failed_phase)
+    {
+        return (Outcome::Unreachable, server_lost);
+    }
+    if report.end_state() == Some(EndState::Failed) {
+        let mut findings = report.findings.iter();
+        let cause = findings
+            .find(|finding| finding.is_error() && finding.code.starts_with(PLUGIN_FAILURE_PREFIX));
+        let cause = cause.map_or_else(String::new, |cause| format!(": {}", cause.message));
+        return (
+            Outcome::Error,
+            format!("the run ended early with an error{cause}"),
+        );
+    }
+    if let Some(unreachable) = &inputs.unreachable {
+        return (Outcome::Unreachable, unreachable.clone());
+    }
+    if let Some(missing) = &inputs.missing {
+        return (Outcome::Incomplete, missing.clone());
+    }
+    if let Some(server_lost) = server_lost {
+        return (Outcome::Unreachable, server_lost);
+    }
+    if report.end_state() == Some(EndState::Interrupted) {
+        let cause = finding_message(report, TIMED_OUT);
+        return (
+            Outcome::Interrupted,
+            cause.unwrap_or_else(|| "the run was interrupted".to_owned()),
+        );
+    }
+    let no_success = if inputs.is_merged {
+        let message = inputs.no_success.clone();
+        message.map(|message| (Outcome::Inconclusive, message))
+    } else {
+        no_success_outcome(report)
+    };
+    if let Some((Outcome::Unreachable, message)) = no_success {
+        return (Outcome::Unreachable, message);
+    }
+    if inputs.has_leftovers {
+        return (
+            Outcome::Leftovers,
+            "cleanup failed: the run has leftover objects".to_owned(),
+        );
+    }
+    if let Some(message) = finding_message(report, "benchmark/failed") {
+        return (Outcome::Failed, message);
+    }
+    no_success
+        .or_else(|| threshold_failure(&report.thresholds))
+        .or_else(|| {
+            Some((
+                Outcome::Passed,
+                finding_message(report, "benchmark/passed")?,
+            ))
+        })
+        .or_else(|| threshold_success(&report.thresholds))
+        .unwrap_or_else(|| (Outcome::Completed, caveat(report)))
+}
+
+/// Finding code for a load that exceeded `--timeout`.
+pub const TIMED_OUT: &str = "run/timeout";
+
+/// The result of a run in which no request succeeded. `None` if any request succeeded, or if none was scheduled.
+pub(crate) fn no_success_outcome(report: &Report) -> Option<(Outcome, String)> {
+    let (mut scheduled, mut http_errors, mut unauthorized) = (0, 0, 0);
+    for phase in report.phases.iter().filter(|phase| !phase.is_bulk()) {
+        if phase.overall.succeeded > 0 {
+            return None;
+        }
+        scheduled += phase.overall.sent + phase.counter(counter::DROPPED);
+        let errors = phase.overall.errors.iter();
+        for (class, count) in errors.filter(|(class, _)| class.starts_with("http/")) {
+            http_errors += count;
+            unauthorized += if class == "http/401" { *count } else { 0 };
+        }
+    }
+    if scheduled == 0 {
+        return None;
+    }
+    if unauthorized > 0 && unauthorized == http_errors {
+        let message = "the server rejected the credentials: every response was HTTP 401";
+        return Some((Outcome::Unreachable, message.to_owned()));
+    }
+    let errors = report.overall.errors.iter();
+    let top_error = errors.max_by_key(|(_, count)| **count);
+    let top_error = top_error.map_or_else(String::new, |(class, count)| {
+        let class = class
+            .strip_prefix("http/")
+            .map_or_else(|| class.clone(), |status| format!("HTTP {status}"));
+        format!("; {count} failed with {class}")
+    });
+    Some((
+        Outcome::Inconclusive,
+        format!("no request succeeded ({scheduled} scheduled){top_error}"),
+    ))
+}
+
+/// The result if any threshold failed or was not evaluated; otherwise `None`.
+fn threshold_failure(thresholds: &[Threshold]) -> Option<(Outcome, String)> {
+    let is_unevaluated = |threshold: &&Threshold| {
+        threshold.measured.is_none() || threshold.reason == GENERATOR_SATURATED
+    };
+    let (unevaluated, failed): (Vec<_>, Vec<_>) = thresholds
+        .iter()
+        .filter(|threshold| !threshold.passed)
+        .partition(is_unevaluated);
+    let total = thresholds.len();
+    match (failed.as_slice(), unevaluated.as_slice()) {
+        ([], []) => None,
+        ([threshold], _) => Some((
+            Outcome::Failed,
+            format!("threshold `{}` failed", threshold.expression),
+        )),
+        ([], [threshold, ..]) => {
+            let reason = match &*threshold.reason {
+                "" => "no samples",
+                reason => reason,
+            };
+            Some((
+                Outcome::Inconclusive,
+                format!(
+                    "threshold `{}` not evaluated: {reason}",
+                    threshold.expression
+                ),
+            ))
+        }
+        (failed, _) => Some((
+            Outcome::Failed,
+            format!("{} of {total} thresholds failed", failed.len()),
+        )),
+    }
+}
+
+fn threshold_success(thresholds: &[Threshold]) -> Option<(Outcome, String)> {
+    let message = match thresholds {
+        [] => return None,
+        [threshold] => format!("threshold `{}` passed", threshold.expression),
+        all => format!("all {} thresholds passed", all.len()),
+    };
+    Some((Outcome::Passed, message))
+}
+
+/// A caveat for the result of a run without thresholds; empty if there is none.
+fn caveat(report: &Report) -> String {
+    let overall = &report.overall;
+    let error_ratio = overall.failed as f64 / overall.sent.max(1) as f64;
+    if is_generator_bottleneck(report) {
+        "the load generator was saturated, so the metrics do not describe the server".to_owned()
+    } else if let Some(message) = finding_message(report, "self-check/no-success") {
+        message
+    } else if report.load_generator_status() == Some(LoadGeneratorStatus::Saturated) {
+        let throughput = overall.succeeded as f64 / (report.length_ns as f64 / 1e9).max(1e-9);
+        format!(
+            "the server did not keep up with the target rate: throughput was {throughput:.0} req/s"
+        )
+    } else if error_ratio >= HIGH_ERROR_RATIO {
+        format!("{:.1} % of the requests failed", error_ratio * 100.0)
+    } else {
+        String::new()
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,304 @@
+//! Accumulates reports into the merged report.
+
+use std::collections::HashMap;
+
+use kperf_report::{
+    Distribution, EndState, Finding, Labels, LoadGeneratorStatus, Metric, Phase, Plugin, Report,
+    SCHEMA, Threshold,
+};
+
+use super::{
+    Merged,
+    intervals::Intervals,
+    metadata::{DistinctValues, Findings, MergedLabels, WorstStatus},
+    metrics::Metrics,
+    outcomes::Outcomes,
+    periods::ActivePeriods,
+    phase::PhaseAccumulator,
+    runners::RunnerSummary,
+};
+use crate::{
+    aggregate::{HistogramSum, SeriesSum, sum_by_name},
+    histogram::DecodeCache,
+    ordered_map::OrderedMap,
+    report_builder::{rates, rfc3339},
+};
+
+/// Maximum number of distinct phases, and likewise of distributions, plugins and thresholds. Further entries are
+/// dropped.
+const MAX_ENTRIES: usize = 10_000;
+
+#[derive(Debug, Default)]
+pub(super) struct Accumulator {
+    /// One summary per report.
+    pub(super) runners: Vec<RunnerSummary>,
+    descriptions: DistinctValues<4>,
+    labels: MergedLabels,
+    environment: MergedLabels,
+    servers: DistinctValues<4>,
+    versions: DistinctValues<4>,
+    plugins: Vec<Plugin>,
+    /// The thresholds of the reports, each with its first failure, or else with its first result.
+    thresholds: OrderedMap<String, Option<Threshold>>,
+    outcomes: Outcomes,
+    periods: ActivePeriods,
+    /// True if the length of a run differs from the total length of its phases.
+    has_time_outside_phases: bool,
+    /// Keyed by name, and by occurrence for phases with the same name.
+    phases: OrderedMap<(String, usize), PhaseAccumulator>,
+    metrics: Metrics,
+    /// Keyed by name and labels. The `u64` counts objects without a measured latency.
+    distributions: OrderedMap<(String, Labels), (HistogramSum, u64)>,
+    /// Number of tracked objects in the reports. Object tables are not merged.
+    objects: usize,
+    generator_status: WorstStatus<LoadGeneratorStatus>,
+    ended: WorstStatus<EndState>,
+    findings: Findings,
+    intervals: Intervals,
+    has_discarded_raw: bool,
+}
+
+impl Accumulator {
+    /// Adds a report, which must already be validated.
+    pub(super) fn add(
+        &mut self,
+        runner: &str,
+        report: Report,
+        decoded: &DecodeCache,
+        keeps_raw: bool,
+    ) {
+        let summary = RunnerSummary::new(runner, &report);
+        self.outcomes.add(runner, &report);
+        self.descriptions.add(runner, &report.description);
+        self.labels.add_all(runner, &report.labels);
+        self.environment.add_all(runner, &report.environment);
+        self.servers.add(runner, &report.server);
+        self.versions.add(runner, &report.host_version);
+        self.periods
+            .add(report.start_unix_us, report.length_ns, &report.metrics);
+        self.has_time_outside_phases |= report.length_ns != summary.length_ns;
+        self.generator_status
+            .add(runner, report.load_generator_status());
+        self.ended.add(runner, report.end_state());
+        self.metrics.add(runner, report.metrics);
+        self.intervals
+            .add(&report.intervals, self.runners.is_empty());
+        self.runners.push(summary);
+        for table in &report.objects {
+            self.objects += table.names.len();
+        }
+        for finding in report.findings {
+            self.findings.add(runner, finding);
+        }
+        for plugin in report.plugins {
+            push_unique(&mut self.plugins, plugin);
+        }
+        for threshold in report.thresholds {
+            if let Some(worst) = self
+                .thresholds
+                .entry(threshold.expression.clone(), MAX_ENTRIES)
+                && worst
+                    .as_ref()
+                    .is_none_or(|worst| worst.passed && !threshold.passed)
+            {
+                *worst = Some(threshold);
+            }
+        }
+        for distribution in report.distributions {
+            let key = (distribution.name, distribution.labels);
+            if let Some((times, missing)) = self.distributions.entry(key, MAX_ENTRIES) {
+                times.add(&distribution.times, decoded);
+                *missing = missing.saturating_add(distribution.missing);
+            }
+        }
+        let mut occurrences: HashMap<String, usize> = HashMap::new();
+        for mut phase in report.phases {
+            if !keeps_raw {
+                self.has_discarded_raw |= phase.raw.take().is_some();
+            }
+            let occurrence = occurrences.entry(phase.name.clone()).or_default();
+            let key = (phase.name.clone(), *occurrence);
+            *occurrence += 1;
+            if let Some(sum) = self.phases.entry(key, MAX_ENTRIES) {
+                sum.add(runner, phase, decoded);
+            }
+        }
+    }
+
+    /// Builds the merged report. `missing_reports` are the findings about missing reports.
+    pub(super) fn finish(self, run_id: Option<String>, missing_reports: Vec<Finding>) -> Merged {
+        let generator_status = match self.generator_status.status {
+            LoadGeneratorStatus::Ok if !missing_reports.is_empty() => LoadGeneratorStatus::Degraded,
+            status => status,
+        };
+        let mut findings = missing_reports;
+        findings.extend(self.merge_findings());
+        findings.extend(self.findings.finish(self.runners.len() as u64));
+
+        let first = self.phases.entries.first();
+        let start_skew = first.map(|(_, phase)| phase.periods.start_skew());
+        let phases = self.phases.entries.into_iter();
+        let phases = phases.map(|((name, _), phase)| phase.finish(name));
+        let phases: Vec<Phase> = phases.collect();
+        let names: Vec<&str> = phases.iter().map(|phase| phase.name.as_str()).collect();
+        let series = sum_by_name(phases.iter().flat_map(|phase| &phase.series));
+        let overall = SeriesSum::total("overall", &series);
+        let lengths = phases.iter().map(|phase| phase.length_ns);
+        let phases_length_ns = lengths.fold(0, u64::saturating_add);
+        let mut metrics = Vec::new();
+        if !phases.is_empty() {
+            metrics.extend(rates(
+                overall.sent,
+                overall.received_bytes,
+                phases_length_ns,
+            ));
+        }
+        let reports = self.runners.len();
+        metrics.push(Metric::new("runners", reports as f64, "count"));
+        metrics.extend(start_skew);
+        metrics.push(self.periods.longest_runner());
+        metrics.extend(self.metrics.finish(reports));
+
+        let distributions = self.distributions.entries.into_iter();
+        let distributions = distributions.map(|((name, labels), (times, missing))| Distribution {
+            name,
+            labels,
+            times: times.finish_exact(),
+            missing,
+        });
+        let thresholds = self.thresholds.entries.into_iter();
+        let start_unix_us = self.periods.start_unix_us();
+        let report = Report {
+            schema: SCHEMA.to_owned(),
+            run_id: run_id.unwrap_or_else(|| merged_run_id(start_unix_us, &self.runners)),
+            host_version: env!("CARGO_PKG_VERSION").to_owned(),
+            description: self.descriptions.joined(),
+            labels: self.labels.finish(),
+            start: rfc3339(start_unix_us),
+            start_unix_us,
+            length_ns: if self.has_time_outside_phases || phases.is_empty() {
+                self.periods.length_ns()
+            } else {
+                phases_length_ns
+            },
+            ended: self.ended.status.to_string(),
+            verdict: generator_status.to_string(),
+            findings,
+            server: self.servers.unanimous().unwrap_or_default().to_owned(),
+            environment: self.environment.finish(),
+            plugins: self.plugins,
+            metrics,
+            distributions: distributions.collect(),
+            thresholds: thresholds.filter_map(|(_, worst)| worst).collect(),
+            overall,
+            series,
+            intervals: self.intervals.finish(&names),
+            phases,
+            // Results, object tables and other tools' documents belong to a single run, so they are not merged.
+            ..Report::default()
+        };
+        let mut runners = self.runners;
+        let earliest = runners.iter().map(|runner| runner.start_unix_us).min();
+        for runner in &mut runners {
+            let offset_us = runner.start_unix_us - earliest.unwrap_or_default();
+            runner.start_offset_ns = offset_us.saturating_mul(1_000);
+        }
+        Merged {
+            report,
+            runners,
+            conclusion_inputs: self.outcomes.finish(),
+        }
+    }
+
+    /// Findings about the merge itself.
+    fn merge_findings(&self) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        if self.runners.len() > 1 {
+            let (status, runners) = (self.generator_status.status, &self.generator_status.runners);
+            if status != LoadGeneratorStatus::Ok {
+                let message = format!("the load generator verdict `{status}` comes from {runners}");
+                findings.push(Finding::info("merge/verdict", message));
+            }
+            let (ended, runners) = (self.ended.status, &self.ended.runners);
+            if ended != EndState::Completed {
+                let message = format!("{ended}: {runners}; the partial measurements are included");
+                findings.push(Finding::warning("merge/ended", message));
+            }
+            if self.servers.unanimous().is_none() {
+                let message = format!(
+                    "the reports come from different servers: {}",
+                    self.servers.joined()
+                );
+                findings.push(Finding::info("merge/servers", message));
+            }
+            if self.versions.unanimous().is_none() {
+                let message = format!(
+                    "the reports come from different kperf-host versions: {}",
+                    self.versions.joined()
+                );
+                findings.push(Finding::info("merge/host-versions", message));
+            }
+        }
+        let phases = || self.phases.entries.iter().map(|(_, phase)| phase);
+        if phases()
+            .next()
+            .is_some_and(|first| first.periods.has_gaps())
+        {
+            let message = "not all runs overlapped; durations and rates exclude the gaps between runs, and the target rate is the sum \
+                           of the runs' target rates";
+            findings.push(Finding::info("merge/apart", message));
+        }
+        if self.objects > 0 {
+            let message = format!(
+                "the details of {} are only in the individual reports; the latency distributions are merged",
+                kperf_text::count(self.objects, "tracked object")
+            );
+            findings.push(Finding::info("merge/objects", message));
+        }
+        if self.has_discarded_raw {
+            let message = "raw data was omitted; use --raw-data to merge it";
+            findings.push(Finding::info("merge/raw-data", message));
+        }
+        if phases().any(|phase| phase.is_raw_partial) {
+            let message = "raw data was omitted: some reports have none, and partial data would be misleading";
+            findings.push(Finding::warning("merge/raw-data", message));
+        }
+        if let Some(reason) = self.intervals.mismatch {
+            let message = format!("intervals were omitted: {reason}");
+            findings.push(Finding::info("merge/intervals", message));
+        }
+        if self.intervals.dropped > 0 {
+            let message = format!(
+                "omitted {} of individual reports: too many intervals",
+                kperf_text::count(self.intervals.dropped, "interval")
+            );
+            findings.push(Finding::info("merge/intervals", message));
+        }
+        let dropped_in_phases = phases().map(|phase| phase.metrics.dropped);
+        let dropped = self.metrics.dropped + dropped_in_phases.sum::<u64>();
+        if dropped > 0 {
+            let message = format!(
+                "omitted {}: too many distinct metrics",
+                kperf_text::count(dropped, "metric value")
+            );
+            findings.push(Finding::info("merge/metrics", message));
+        }
+        findings
+    }
+}
+
+/// Derives an ID that depends on the set of runs, but not on their order.
+fn merged_run_id(start_unix_us: u64, runners: &[RunnerSummary]) -> String {
+    // FNV-1a, because it gives the same hash in every process and version.
+    let step = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+    let hash = |runner: &RunnerSummary| runner.run_id.bytes().fold(0xcbf2_9ce4_8422_2325, step);
+    let sum = runners.iter().map(hash).fold(0, u64::wrapping_add);
+    let seconds = start_unix_us / 1_000_000;
+    format!("m{seconds:x}-{:012x}", sum & 0xffff_ffff_ffff)
+}
+
+fn push_unique<T: PartialEq>(items: &mut Vec<T>, item: T) {
+    if items.len() < MAX_ENTRIES && !items.contains(&item) {
+        items.push(item);
+    }
+}

@@ -1,0 +1,203 @@
+//! Merges the metadata of many runners (statuses, labels, findings), storing each distinct value once with the runners
+//! that reported it.
+
+use std::fmt;
+
+use kperf_report::{EndState, Finding, Labels, LoadGeneratorStatus};
+
+use crate::ordered_map::OrderedMap;
+
+/// Maximum number of runners that are listed by name.
+const MAX_LISTED_RUNNERS: usize = 3;
+/// Maximum number of distinct keys; further keys are ignored.
+const MAX_KEYS: usize = 1_000;
+
+/// A list of runners: the first few names and the total count.
+#[derive(Debug, Default)]
+pub(super) struct RunnerNames {
+    first: Vec<String>,
+    count: u64,
+}
+
+impl RunnerNames {
+    pub(super) fn add(&mut self, runner: &str) {
+        if self.first.len() < MAX_LISTED_RUNNERS {
+            self.first.push(runner.to_owned());
+        }
+        self.count += 1;
+    }
+}
+
+impl fmt::Display for RunnerNames {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.first.join(", "))?;
+        match self.count - self.first.len() as u64 {
+            0 => Ok(()),
+            more => write!(f, " and {more} more"),
+        }
+    }
+}
+
+/// The worst status that any runner reported, with the runners that reported it.
+#[derive(Debug)]
+pub(super) struct WorstStatus<T> {
+    pub(super) status: T,
+    pub(super) runners: RunnerNames,
+}
+
+impl<T: Ord> WorstStatus<T> {
+    fn new(status: T) -> Self {
+        Self {
+            status,
+            runners: RunnerNames::default(),
+        }
+    }
+
+    fn record(&mut self, runner: &str, status: T) {
+        if status < self.status {
+            return;
+        }
+        if status > self.status {
+            *self = Self::new(status);
+        }
+        self.runners.add(runner);
+    }
+}
+
+impl Default for WorstStatus<EndState> {
+    fn default() -> Self {
+        Self::new(EndState::Completed)
+    }
+}
+
+impl WorstStatus<EndState> {
+    /// An unknown state counts as interrupted.
+    pub(super) fn add(&mut self, runner: &str, state: Option<EndState>) {
+        self.record(runner, state.unwrap_or(EndState::Interrupted));
+    }
+}
+
+impl Default for WorstStatus<LoadGeneratorStatus> {
+    fn default() -> Self {
+        Self::new(LoadGeneratorStatus::Ok)
+    }
+}
+
+impl WorstStatus<LoadGeneratorStatus> {
+    /// An unknown status counts as degraded.
+    pub(super) fn add(&mut self, runner: &str, status: Option<LoadGeneratorStatus>) {
+        self.record(runner, status.unwrap_or(LoadGeneratorStatus::Degraded));
+    }
+}
+
+/// Up to `N` distinct values of one key, with the runners that reported them.
+#[derive(Debug, Default)]
+pub(super) struct DistinctValues<const N: usize> {
+    values: OrderedMap<String, RunnerNames>,
+    /// Runners that reported further values.
+    overflow: RunnerNames,
+}
+
+impl<const N: usize> DistinctValues<N> {
+    pub(super) fn add(&mut self, runner: &str, text: &str) {
+        let names = self.values.entry(text.to_owned(), N);
+        names.unwrap_or(&mut self.overflow).add(runner);
+    }
+
+    /// The value, if all runners reported the same one.
+    pub(super) fn unanimous(&self) -> Option<&str> {
+        match self.values.entries.as_slice() {
+            [(text, _)] => Some(text),
+            _ => None,
+        }
+    }
+
+    pub(super) fn joined(&self) -> String {
+        let texts: Vec<&str> = self
+            .values
+            .entries
+            .iter()
+            .map(|(text, _)| text.as_str())
+            .collect();
+        let ellipsis = if self.overflow.count > 0 { ", …" } else { "" };
+        format!("{}{ellipsis}", texts.join(", "))
+    }
+}
+
+/// Key-value pairs from all runners. Different values of a key are joined into a list.
+#[derive(Debug, Default)]
+pub(super) struct MergedLabels(OrderedMap<String, DistinctValues<4>>);
+
+impl MergedLabels {
+    pub(super) fn add_all(&mut self, runner: &str, labels: &Labels) {
+        for (name, value) in labels {
+            self.add(runner, name, value);
+        }
+    }
+
+    pub(super) fn add(&mut self, runner: &str, name: &str, value: &str) {
+        if let Some(texts) = self.0.entry(name.to_owned(), MAX_KEYS) {
+            texts.add(runner, value);
+        }
+    }
+
+    /// Sums the values of a key, as long as all of them are numeric.
+    pub(super) fn add_number(&mut self, runner: &str, name: &str, value: &str) {
+        let Some(texts) = self.0.entry(name.to_owned(), MAX_KEYS) else {
+            return;
+        };
+        let parse = |text: &str| text.parse::<f64>().ok();
+        match (texts.unanimous().and_then(parse), parse(value)) {
+            (Some(sum), Some(addend)) => {
+                *texts = DistinctValues::default();
+                texts.add(runner, &(sum + addend).to_string());
+            }
+            _ => texts.add(runner, value),
+        }
+    }
+
+    pub(super) fn finish(self) -> Labels {
+        let entries = self.0.entries.into_iter();
+        entries
+            .map(|(name, texts)| (name, texts.joined()))
+            .collect()
+    }
+}
+
+/// Findings grouped by severity and code. Findings with the same code differ only in their figures, so a few messages
+/// per group are enough.
+#[derive(Debug, Default)]
+pub(super) struct Findings(OrderedMap<(String, String), DistinctValues<3>>);
+
+impl Findings {
+    pub(super) fn add(&mut self, runner: &str, finding: Finding) {
+        let key = (finding.severity, finding.code);
+        if let Some(texts) = self.0.entry(key, MAX_KEYS) {
+            texts.add(runner, &finding.message);
+        }
+    }
+
+    /// Returns the merged findings. Each message names its runners, unless all `runners` reported it.
+    pub(super) fn finish(self, runners: u64) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        for ((severity, code), texts) in self.0.entries {
+            findings.extend(texts.values.entries.iter().map(|(text, names)| {
+                let is_unanimous = runners > 1 && names.count >= runners;
+                let message = if is_unanimous {
+                    format!("{text} (all {runners} runners)")
+                } else {
+                    format!("{names}: {text}")
+                };
+                Finding::new(&severity, &code, message)
+            }));
+            if let Some(last) = findings.last_mut().filter(|_| texts.overflow.count > 0) {
+                let suffix = format!(" (similar findings from {})", texts.overflow);
+                last.message.push_str(&suffix);
+            }
+        }
+        findings
+    }
+}
+
+#[cfg(test)]
+mod tests;

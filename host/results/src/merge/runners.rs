@@ -1,0 +1,109 @@
+//! Per-runner summaries. Each runner has one row in tables, and a few metrics in the merged report.
+
+use std::cmp::Reverse;
+
+use kperf_report::{EndState, Metric, Report, labels};
+
+use crate::report_builder::per_second;
+
+/// Names of the per-runner metrics. Each has the label `runner`.
+pub mod runner_metric {
+    /// Number of requests sent. The label `run` is the ID of the runner's run.
+    pub const SENT: &str = "runner_sent";
+    pub const FAILED: &str = "runner_failed";
+    /// Requests sent per second.
+    pub const ACHIEVED_RATE: &str = "runner_achieved_rate";
+    /// p99 of the response time; missing if no request succeeded.
+    pub const P99: &str = "runner_p99";
+    /// Delay between the start of the first runner and the start of this runner.
+    pub const START_OFFSET: &str = "runner_start_offset";
+}
+
+/// Default maximum number of runners with their own metrics in a report: enough for any realistic group, while the
+/// report stays small.
+pub const DEFAULT_MAX_RUNNERS: usize = 1_000;
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct RunnerSummary {
+    pub name: String,
+    pub run_id: String,
+    pub(super) start_unix_us: u64,
+    /// Delay between the start of the first runner and the start of this runner.
+    pub start_offset_ns: u64,
+    /// Total length of the runner's phases.
+    pub length_ns: u64,
+    pub sent: u64,
+    pub failed: u64,
+    /// p99 of the response time; `None` if no request succeeded.
+    pub p99_ns: Option<u64>,
+    pub ended: Option<EndState>,
+}
+
+impl RunnerSummary {
+    /// The start offset stays 0 until all reports have been read.
+    pub(super) fn new(name: &str, report: &Report) -> Self {
+        let first = report.phases.first();
+        let lengths = report.phases.iter().map(|phase| phase.length_ns);
+        Self {
+            name: name.to_owned(),
+            run_id: report.run_id.clone(),
+            start_unix_us: first.map_or(report.start_unix_us, |phase| phase.start_unix_us),
+            start_offset_ns: 0,
+            length_ns: lengths.fold(0, u64::saturating_add),
+            sent: report.overall.sent,
+            failed: report.overall.failed,
+            p99_ns: report.overall.response_time.quantile_ns(0.99),
+            ended: report.end_state(),
+        }
+    }
+
+    pub(super) fn metrics(&self) -> impl Iterator<Item = Metric> {
+        let seconds = |ns: u64| ns as f64 / 1e9;
+        let rate = per_second(self.sent, self.length_ns);
+        let values = [
+            (runner_metric::SENT, Some(self.sent as f64), "count"),
+            (runner_metric::FAILED, Some(self.failed as f64), "count"),
+            (
+                runner_metric::ACHIEVED_RATE,
+                Some(rate),
+                "requests-per-second",
+            ),
+            (
+                runner_metric::START_OFFSET,
+                Some(seconds(self.start_offset_ns)),
+                "seconds",
+            ),
+            (runner_metric::P99, self.p99_ns.map(seconds), "seconds"),
+        ];
+        values.into_iter().filter_map(move |(name, value, unit)| {
+            let mut metric = Metric::new(name, value?, unit);
+            metric.labels = labels([("runner", &self.name)]);
+            if name == runner_metric::SENT {
+                metric.labels.insert("run".to_owned(), self.run_id.clone());
+            }
+            Some(metric)
+        })
+    }
+}
+
+/// Selects at most `limit` runners, preferring those with the most severe problems. Preserves their order.
+pub(super) fn select_worst(runners: Vec<RunnerSummary>, limit: usize) -> Vec<RunnerSummary> {
+    if runners.len() <= limit {
+        return runners;
+    }
+    let severity = |runner: &RunnerSummary| {
+        (
+            runner.ended != Some(EndState::Completed),
+            runner.failed,
+            runner.p99_ns.unwrap_or(u64::MAX),
+        )
+    };
+    let mut runners: Vec<(usize, RunnerSummary)> = runners.into_iter().enumerate().collect();
+    runners.sort_by_key(|(_, runner)| Reverse(severity(runner)));
+    runners.truncate(limit);
+    runners.sort_by_key(|(index, _)| *index);
+    runners.into_iter().map(|(_, runner)| runner).collect()
+}
+
+#[cfg(test)]
+mod tests;

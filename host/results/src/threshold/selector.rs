@@ -1,0 +1,113 @@
+//! Selects the values in a report that a threshold refers to.
+
+use kperf_report::{Counts, Distribution, Labels, Metric, Report, Series};
+
+use super::Measurement;
+
+/// Selects series, distributions or metrics by name and labels; all labels must match. An empty selector selects the
+/// total of all requests.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct Selector {
+    pub(super) name: Option<String>,
+    pub(super) labels: Vec<(String, String)>,
+}
+
+impl Selector {
+    /// The series with exactly this name, or the overall series if the selector is empty.
+    pub(super) fn series<'a>(&self, report: &'a Report) -> Vec<&'a Series> {
+        if *self == Self::default() {
+            return vec![&report.overall];
+        }
+        report
+            .series
+            .iter()
+            .filter(|series| {
+                self.name.as_ref().is_none_or(|name| *name == series.name)
+                    && self.has_labels(&series.labels)
+            })
+            .collect()
+    }
+
+    pub(super) fn distributions<'a>(
+        &self,
+        report: &'a Report,
+    ) -> impl Iterator<Item = &'a Distribution> {
+        report.distributions.iter().filter(|distribution| {
+            self.matches_name(&distribution.name) && self.has_labels(&distribution.labels)
+        })
+    }
+
+    /// The matching metrics of the run or, if there are none, those of its phases.
+    pub(super) fn metrics(&self, report: &Report) -> Vec<Measurement> {
+        let matching = |metrics: &[Metric]| -> Vec<Measurement> {
+            metrics
+                .iter()
+                .filter(|metric| self.matches_name(&metric.name) && self.has_labels(&metric.labels))
+                .map(|metric| Measurement {
+                    value: metric.value,
+                    unit: metric.unit.clone(),
+                })
+                .collect()
+        };
+        let run_metrics = matching(&report.metrics);
+        if !run_metrics.is_empty() {
+            return run_metrics;
+        }
+        let phases = report.phases.iter();
+        phases.flat_map(|phase| matching(&phase.metrics)).collect()
+    }
+
+    /// A counter by name; `None` if the selector has labels, because counters have no labels.
+    pub(super) fn counter(&self, report: &Report) -> Option<Measurement> {
+        if !self.labels.is_empty() || report.phases.is_empty() {
+            return None;
+        }
+        let totals = [
+            ("sent", report.overall.sent),
+            ("succeeded", report.overall.succeeded),
+            ("failed", report.overall.failed),
+        ];
+        if let Some((_, value)) = totals.into_iter().find(|(name, _)| self.matches_name(name)) {
+            return Some(Measurement::count(value));
+        }
+        let sum = self
+            .sum(report.phases.iter().map(|phase| &phase.counters))
+            .or_else(|| self.sum([&report.overall.counters]));
+        // Reports may omit these two counters if they are 0.
+        let defaults_to_zero = ["late", "dropped"]
+            .iter()
+            .any(|name| self.matches_name(name));
+        sum.or(defaults_to_zero.then_some(0))
+            .map(Measurement::count)
+    }
+
+    fn sum<'a>(&self, counters: impl IntoIterator<Item = &'a Counts>) -> Option<u64> {
+        counters
+            .into_iter()
+            .flatten()
+            .filter(|(name, _)| self.matches_name(name))
+            .map(|(_, count)| *count)
+            .reduce(u64::saturating_add)
+    }
+
+    fn matches_name(&self, name: &str) -> bool {
+        self.name
+            .as_ref()
+            .is_some_and(|wanted| names_match(wanted, name))
+    }
+
+    /// A missing label matches the empty value.
+    fn has_labels(&self, labels: &Labels) -> bool {
+        let mut wanted = self.labels.iter();
+        wanted.all(|(name, expected)| {
+            let label = labels.iter().find(|(key, _)| names_match(key, name));
+            label.map_or("", |(_, value)| value) == expected
+        })
+    }
+}
+
+/// Compares names, treating `-` and `_` as equal, because formats differ in which they use.
+pub(super) fn names_match(a: &str, b: &str) -> bool {
+    let normalise = |c| if c == '_' { '-' } else { c };
+    a.chars().map(normalise).eq(b.chars().map(normalise))
+}

@@ -1,0 +1,449 @@
+//! `kperf:benchmark/load`: background loads that run while the benchmark continues. A load is sent either by a thread
+//! of this process or by a runner group.
+
+mod groups;
+mod handle;
+mod limits;
+
+use std::{
+    path::{Path, PathBuf},
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
+    thread::JoinHandle,
+    time::Instant,
+};
+
+use kperf_cluster::Session;
+use kperf_load::{
+    StopSignal,
+    config::{EngineConfig, Pacing, PhaseConfig, Target},
+    histogram::TimeHistogram,
+    result::{Interval, counter},
+};
+use kperf_runtime::{
+    Failure, async_trait,
+    benchmark::{LoadHandle, LoadHost, LoadOutcome, Second},
+    failure,
+};
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
+
+use self::{
+    groups::GroupCleanup,
+    handle::{RunningLoad, load_outcome},
+    limits::{LoadLimits, Senders},
+};
+use super::{
+    host::{Host, interrupted},
+    recorder::{LoadInfo, Recorder},
+};
+use crate::{
+    driver::{
+        phases::{PhaseListener, PhaseRunner, PreparedPhase},
+        prepare::prepare_phases,
+    },
+    input::profile::{self, PluginRef, Profile, ResolvedProfile},
+    output::{export::IntervalSender, live::LiveView},
+    plugins::Plugins,
+    process::{blocking_runtime::BlockingRuntime, exit::Exit},
+    run::Run,
+};
+
+/// Limited because the report stores every profile.
+const MAX_PROFILE_BYTES: usize = 1 << 20;
+
+pub(super) struct BackgroundLoads {
+    engine: EngineSettings,
+    plugins: Arc<Mutex<Plugins>>,
+    limits: LoadLimits,
+    /// The number of loads started so far.
+    started: AtomicU32,
+    threads: Mutex<Vec<(StopSignal, JoinHandle<()>)>>,
+    groups: Mutex<Vec<(StopSignal, tokio::task::JoinHandle<GroupCleanup>)>>,
+}
+
+/// The engine settings for loads that this process sends.
+#[derive(Clone)]
+struct EngineSettings {
+    target: Target,
+    /// Describes the origin of the target, for messages.
+    description: String,
+    in_process_server: bool,
+    config: EngineConfig,
+    seed: u64,
+    feed: IntervalSender,
+}
+
+/// A load that the plugin has requested.
+struct LoadRequest {
+    name: String,
+    /// The profile as the plugin wrote it.
+    text: String,
+    /// Paths in the profile are relative to this directory.
+    base_path: PathBuf,
+    profile: Profile,
+    resolved: ResolvedProfile,
+    runners: u32,
+}
+
+#[async_trait]
+impl LoadHost for Host {
+    async fn validate(&self, name: String, profile: String, runners: u32) -> Result<(), Failure> {
+        let request = self.parse_load_request(name, profile, runners.max(1))?;
+        let (specs, config) = self.loads.prepare(&request)?;
+        let senders = self.benchmark.runners.as_ref().map_or_else(
+            || Senders::in_process(&specs, &config),
+            Senders::for_placement,
+        );
+        // Use fresh limits, so that running loads are not counted and this load reserves nothing.
+        LoadLimits::default().acquire(&request.name, request.runners, senders)?;
+        self.declare_load(request.name, specs);
+        Ok(())
+    }
+
+    async fn load(
+        &self,
+        name: String,
+        profile: String,
+        runners: u32,
+    ) -> Result<Box<dyn LoadHandle>, Failure> {
+        self.check_can_modify()?;
+        let start = async {
+            let request = self.parse_load_request(name, profile, runners.max(1))?;
+            match &self.benchmark.runners {
+                Some(placement) => self.start_group(placement, request).await,
+                None => self.start_thread(&request).await,
+            }
+        };
+        self.unless_stopped(start).await
+    }
+}
+
+impl Host {
+    fn parse_load_request(
+        &self,
+        name: String,
+        text: String,
+        runners: u32,
+    ) -> Result<LoadRequest, Failure> {
+        let files = &self.benchmark.files;
+        let base_path = files.load_profile_path();
+        let (mut profile, resolved) = parse_profile(&name, &text, &base_path)?;
+        profile.files = Some(files.clone());
+        if profile.specs.iter().any(|spec| spec.user.is_some()) {
+            let checked = self.session.gate().check_impersonation();
+            checked.map_err(|denial| failure("denied", denial.to_string()))?;
+        }
+        for entry in profile.specs.iter().flat_map(|spec| &spec.entries) {
+            match &entry.plugin {
+                PluginRef::Path(path) => files.check_plugin(path)?,
+                PluginRef::Reference(name) => files.check_reference(name)?,
+                PluginRef::Builtin(name) => files.check_name(name)?,
+            }
+        }
+        Ok(LoadRequest {
+            name,
+            text,
+            base_path,
+            profile,
+            resolved,
+            runners,
+        })
+    }
+
+    /// Starts a load on a thread of this process. Returns once its first phase has started.
+    async fn start_thread(&self, request: &LoadRequest) -> Result<Box<dyn LoadHandle>, Failure> {
+        let loads = &self.loads;
+        let (specs, config) = loads.prepare(request)?;
+        let senders = Senders::in_process(&specs, &config);
+        let permit = loads
+            .limits
+            .acquire(&request.name, request.runners, senders)?;
+        self.recorder
+            .add_load(LoadInfo::new(&request.text, request.runners));
+        let stop = StopSignal::new();
+        let (started_tx, started_rx) = oneshot::channel();
+        let (outcome_tx, outcome_rx) = oneshot::channel();
+        let load = InProcessLoad {
+            specs,
+            engine: EngineSettings {
+                config,
+                seed: loads.next_seed().1,
+                ..loads.engine.clone()
+            },
+            stop: stop.clone(),
+            session: Arc::clone(&self.session),
+            recorder: Arc::clone(&self.recorder),
+            epoch: self.epoch,
+        };
+        let thread = std::thread::Builder::new()
+            .name("load".to_owned())
+            .spawn(move || {
+                // The receiver may have been dropped.
+                outcome_tx.send(load.run(started_tx)).ok();
+                drop(permit);
+            })
+            .map_err(|error| {
+                failure(
+                    "failed",
+                    format!("cannot spawn a thread for the load: {error}"),
+                )
+            })?;
+        loads.threads.lock().push((stop.clone(), thread));
+        RunningLoad::wait_for_start(
+            stop,
+            started_rx,
+            outcome_rx,
+            &self.session,
+            StopSignal::abort,
+        )
+        .await
+    }
+
+    /// Stops the loads that are still running, waits for them, and deletes their runners. Returns whether a runner
+    /// group has unintended leftovers.
+    pub(super) fn finish_loads(&self, waiter: &BlockingRuntime, live: &LiveView) -> bool {
+        let threads = std::mem::take(&mut *self.loads.threads.lock());
+        for (stop, _) in &threads {
+            stop.abort();
+        }
+        for (_, thread) in threads {
+            // If the thread panicked, the panic was already printed and its phase is lost.
+            thread.join().ok();
+        }
+        let placement = self.benchmark.runners.as_ref();
+        placement.is_some_and(|placement| waiter.block_on(self.finish_groups(placement, live)))
+    }
+}
+
+impl BackgroundLoads {
+    pub(super) fn new(run: &Run, plugins: Plugins) -> Self {
+        Self {
+            engine: EngineSettings {
+                target: run.target.server.clone(),
+                description: run.target.description.clone(),
+                in_process_server: run.target.in_process_server(),
+                config: run.job.load.clone(),
+                seed: run.seed,
+                feed: run.exporters.interval_sender(),
+            },
+            plugins: Arc::new(Mutex::new(plugins)),
+            limits: LoadLimits::default(),
+            started: AtomicU32::new(0),
+            threads: Mutex::default(),
+            groups: Mutex::default(),
+        }
+    }
+
+    /// Returns the index and seed of the run's next load. Each load has its own seed, so that it does not repeat the
+    /// object names of another load.
+    fn next_seed(&self) -> (u32, u64) {
+        let index = self.started.fetch_add(1, Ordering::Relaxed);
+        let seed = self.engine.seed.wrapping_add(index.into());
+        (index, seed & ((1 << 53) - 1))
+    }
+
+    fn prepare(
+        &self,
+        request: &LoadRequest,
+    ) -> Result<(Vec<PreparedPhase>, EngineConfig), Failure> {
+        let LoadRequest { name, runners, .. } = request;
+        let specs = prepare_phases(
+            &request.profile,
+            &request.resolved,
+            &mut self.plugins.lock(),
+        );
+        let mut specs = specs.map_err(|failed| invalid_load(name, failed))?;
+        let is_multi_phase = specs.len() > 1;
+        for (index, spec) in specs.iter_mut().enumerate() {
+            let declared = request.profile.specs.get(index);
+            let declared = declared.and_then(|declared| declared.name.as_deref());
+            spec.config.name = phase_name(name, declared, index, is_multi_phase);
+            scale_by_runners(&mut spec.config, *runners);
+        }
+        let mut config = self.engine.config.clone();
+        request.resolved.configure(&mut config);
+        config.conns = config.conns.saturating_mul(*runners);
+        Ok((specs, config))
+    }
+}
+
+fn invalid_load(load: &str, reason: impl std::fmt::Display) -> Failure {
+    failure(
+        "invalid",
+        format!("load `{load}`: {}", reason.to_string().trim_end()),
+    )
+}
+
+/// Parses a load's profile as if it were a file in `base_path`.
+fn parse_profile(
+    name: &str,
+    text: &str,
+    base_path: &Path,
+) -> Result<(Profile, ResolvedProfile), Failure> {
+    if text.len() > MAX_PROFILE_BYTES {
+        let mib = MAX_PROFILE_BYTES >> 20;
+        return Err(invalid_load(
+            name,
+            format!("the profile exceeds the limit of {mib} MiB"),
+        ));
+    }
+    let parsed =
+        profile::parse(text, base_path, false).map_err(|error| invalid_load(name, error))?;
+    let resolved = parsed
+        .profile
+        .resolve()
+        .map_err(|error| invalid_load(name, error))?;
+    if !parsed.profile.thresholds.is_empty() {
+        return Err(invalid_load(
+            name,
+            "thresholds apply to the whole run; set them in the benchmark's configuration",
+        ));
+    }
+    if !parsed.profile.grants.is_empty() {
+        return Err(invalid_load(
+            name,
+            "a plugin's profile cannot contain grants; only the user can grant access, with --grant",
+        ));
+    }
+    Ok((parsed.profile, resolved))
+}
+
+fn phase_name(load: &str, spec: Option<&str>, index: usize, is_multi_phase: bool) -> String {
+    match spec {
+        Some(spec) => format!("{load} {spec}"),
+        None if is_multi_phase => format!("{load}-{}", index + 1),
+        None => load.to_owned(),
+    }
+}
+
+/// Scales a phase so that this process alone sends the combined load of `runners` runners.
+fn scale_by_runners(plan: &mut PhaseConfig, runners: u32) {
+    plan.pacing = Pacing::new(plan.pacing.rate_per_sec() * f64::from(runners));
+    plan.total = plan.total.map(|total| total.saturating_mul(runners.into()));
+    plan.clients = plan.clients.saturating_mul(runners);
+}
+
+/// A load that this process sends.
+struct InProcessLoad {
+    specs: Vec<PreparedPhase>,
+    engine: EngineSettings,
+    stop: StopSignal,
+    session: Arc<Session>,
+    recorder: Arc<Recorder>,
+    /// The start of the run.
+    epoch: Instant,
+}
+
+impl InProcessLoad {
+    fn run(self, started_tx: oneshot::Sender<()>) -> Result<LoadOutcome, Failure> {
+        let Self {
+            specs,
+            engine,
+            stop,
+            session,
+            recorder: reported,
+            epoch,
+        } = self;
+        let connected = PhaseRunner::connect(
+            &engine.target,
+            &engine.description,
+            engine.in_process_server,
+            &specs,
+            engine.config,
+            session.run().as_str(),
+            engine.seed,
+            Arc::clone(session.gate()),
+            &stop,
+        );
+        let mut runner = connected.map_err(|failed| match failed.exit {
+            Exit::Interrupted => interrupted(),
+            _ => failure("unreachable", failed.to_string()),
+        })?;
+        runner.warm_up(&specs, &stop);
+        let mut listener = IntervalListener {
+            feed: engine.feed,
+            started_tx: Some(started_tx),
+            phase: Arc::default(),
+            epoch,
+            recorder: Arc::clone(&reported),
+        };
+        let phases = runner.run(&specs, &stop, &mut listener);
+        let outcome = load_outcome(&phases);
+        for phase in phases {
+            reported.add_phase(phase);
+        }
+        Ok(outcome)
+    }
+}
+
+struct IntervalListener {
+    feed: IntervalSender,
+    started_tx: Option<oneshot::Sender<()>>,
+    phase: Arc<str>,
+    /// The start of the run.
+    epoch: Instant,
+    recorder: Arc<Recorder>,
+}
+
+impl PhaseListener for IntervalListener {
+    fn on_start(&mut self, plan: &PhaseConfig) {
+        self.phase = Arc::from(&*plan.name);
+        if let Some(started_tx) = self.started_tx.take() {
+            started_tx.send(()).ok();
+        }
+    }
+
+    fn on_interval(&mut self, _: &PhaseConfig, interval: Interval) {
+        self.feed.send(&interval);
+        self.recorder
+            .add_second(&self.phase, to_second(&interval, self.epoch));
+    }
+
+    fn on_end(&mut self) {}
+}
+
+/// Converts an interval to the record that the plugin sees.
+fn to_second(interval: &Interval, epoch: Instant) -> Second {
+    let mut response_time = TimeHistogram::default();
+    let (mut succeeded, mut failed) = (0, 0);
+    for series in &interval.series {
+        response_time.add(&series.response_time);
+        succeeded += series.succeeded;
+        failed += series.failed;
+    }
+    let age = interval.start.elapsed().unwrap_or_default();
+    let start = epoch.elapsed().saturating_sub(age);
+    let sent = interval.counters.get(counter::SENT);
+    Second {
+        begin_ns: u64::try_from(start.as_nanos()).unwrap_or(u64::MAX),
+        sent: sent.copied().unwrap_or(0),
+        succeeded,
+        failed,
+        response_p50_ns: response_time.quantile(0.5).unwrap_or(0),
+        response_p99_ns: response_time.quantile(0.99).unwrap_or(0),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn in_process_load_scales_with_runner_count() {
+        let mut plan = PhaseConfig {
+            name: "load".to_owned(),
+            pacing: Pacing::new(2.5),
+            total: Some(1000),
+            duration: None,
+            clients: 4,
+            max_retries: 1,
+        };
+        scale_by_runners(&mut plan, 10);
+        assert_eq!(plan.pacing, Pacing::new(25.0));
+        assert_eq!((plan.total, plan.clients), (Some(10_000), 40));
+        assert_eq!(plan.max_retries, 1);
+    }
+}

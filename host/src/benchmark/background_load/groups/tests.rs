@@ -1,0 +1,36 @@
+use std::path::Path;
+
+use super::*;
+
+#[test]
+fn group_name_includes_load_run_and_index() {
+    for (load, index, expected) in [
+        ("load", 0, "load-0f00ba"),
+        (
+            "1_Long name of a load, longer than any",
+            2,
+            "long-name-of-a-load--longe-0f00ba-2",
+        ),
+        ("", 0, "load-0f00ba"),
+    ] {
+        let name = group_name(load, "r66aabbcc-0f00ba", index);
+        assert_eq!(name, expected);
+        assert!(name.len() <= 40);
+    }
+}
+
+#[test]
+fn records_raw_exchanges_only_within_limits() {
+    let parts_for = |spec: &str, runners| {
+        let text = format!(
+            "version: 1\nspecs: [{{{spec}, requests: [{{shares: 1, staleList: {{version: v1, resource: pods}}}}]}}]"
+        );
+        let (_, resolved) = super::super::parse_profile("x", &text, Path::new("profile")).unwrap();
+        report_parts(&resolved, runners)
+    };
+    assert_eq!(parts_for("total: 1000", 10), Some(1));
+    assert_eq!(parts_for("total: 100000", 10), Some(6));
+    assert_eq!(parts_for("total: 100000", 11), None);
+    assert_eq!(parts_for("total: 100001", 1), None);
+    assert_eq!(parts_for("duration: 5", 1), None);
+}

@@ -1,0 +1,383 @@
+//! Records the results that a benchmark reports while it runs. The host stores them, so none are lost if the benchmark
+//! fails later.
+
+mod thresholds;
+
+use std::{sync::Arc, time::Duration};
+
+use kperf_load::result::EndReason;
+use kperf_report::{self as report, Severity};
+use kperf_results::report_builder::{self, ExtraResults, MeasuredPhase};
+use kperf_runtime::benchmark::Second;
+use parking_lot::Mutex;
+use serde_json::Value;
+
+/// Applies separately to metrics, distributions, findings and phases.
+const MAX_ENTRIES: usize = 10_000;
+/// Longer texts are truncated.
+const MAX_TEXT_BYTES: usize = 16 << 10;
+/// Longer names and labels are truncated.
+const MAX_NAME_BYTES: usize = 256;
+/// Per entry.
+const MAX_LABELS: usize = 32;
+/// Across all distributions.
+const MAX_VALUES: usize = 20_000_000;
+/// Across all object tables.
+const MAX_ROWS: usize = 1_000_000;
+const MAX_DOCUMENT_BYTES: usize = 4 << 20;
+/// Below the 1000 files that an exporter may write.
+const MAX_DOCUMENTS: usize = 900;
+const MAX_TOTAL_DOCUMENT_BYTES: usize = 256 << 20;
+/// Maximum number of per-second records, across all loads.
+const MAX_SECONDS: usize = 1_000_000;
+
+fn truncate(mut text: String, max_bytes: usize) -> String {
+    text.truncate(text.floor_char_boundary(max_bytes));
+    text
+}
+
+fn truncate_labels(labels: impl IntoIterator<Item = (String, String)>) -> report::Labels {
+    let labels = labels.into_iter().take(MAX_LABELS);
+    report::labels(labels.map(|(name, text)| {
+        (
+            truncate(name, MAX_NAME_BYTES),
+            truncate(text, MAX_NAME_BYTES),
+        )
+    }))
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct LoadInfo {
+    pub(crate) profile: Value,
+    pub(crate) runners: u32,
+}
+
+impl LoadInfo {
+    /// Stores a JSON profile as an object and a YAML profile as text.
+    pub(crate) fn new(profile: &str, runners: u32) -> Self {
+        Self {
+            profile: serde_json::from_str(profile).unwrap_or_else(|_| profile.into()),
+            runners,
+        }
+    }
+}
+
+/// The runner group of a load.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct RunnerGroupInfo {
+    pub(crate) load: String,
+    /// `cluster` or `local`.
+    pub(crate) placement: &'static str,
+    pub(crate) count: u32,
+    /// The number of runners that delivered a report.
+    pub(crate) reported: usize,
+    /// The time between the first and the last runner's start.
+    pub(crate) start_skew_seconds: Option<f64>,
+}
+
+/// Information about the run in the report, other than measurements.
+#[derive(Debug, Default)]
+pub(crate) struct RunInfo {
+    pub(crate) description: String,
+    pub(crate) facts: Vec<(String, Value)>,
+    /// Ordered by start time.
+    pub(crate) loads: Vec<LoadInfo>,
+    /// Ordered by end time.
+    pub(crate) runners: Vec<RunnerGroupInfo>,
+}
+
+impl RunInfo {
+    /// Appends the facts as strings. The host's facts are not replaced: a benchmark's fact with the same name is
+    /// renamed to `benchmark/<name>`.
+    pub(crate) fn add_to(&self, environment: &mut Vec<(String, String)>) {
+        let host_fact_count = environment.len();
+        for (name, value) in &self.facts {
+            let text = match value {
+                Value::String(text) => text.clone(),
+                other => other.to_string(),
+            };
+            let is_taken = environment
+                .iter()
+                .take(host_fact_count)
+                .any(|(key, _)| key == name);
+            environment.push((fact_name(name, is_taken), text));
+        }
+    }
+}
+
+pub(super) fn fact_name(name: &str, is_taken: bool) -> String {
+    if is_taken {
+        format!("benchmark/{name}")
+    } else {
+        name.to_owned()
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Recorder(Mutex<RecorderState>);
+
+#[derive(Default)]
+struct RecorderState {
+    results: ExtraResults,
+    phases: Vec<MeasuredPhase>,
+    run_info: RunInfo,
+    values: usize,
+    rows: usize,
+    /// Per-second records, each with the name of its phase.
+    seconds: Vec<(Arc<str>, Second)>,
+    dropped: u64,
+    /// The name of the loads whose load generator self-check counts for the result. `None` means all loads.
+    deciding_part: Option<String>,
+}
+
+impl RecorderState {
+    fn admit(&mut self, fits: bool) -> bool {
+        if !fits {
+            self.dropped += 1;
+        }
+        fits
+    }
+
+    fn admit_entry(&mut self, length: impl Fn(&ExtraResults) -> usize) -> bool {
+        let fits = length(&self.results) < MAX_ENTRIES;
+        self.admit(fits)
+    }
+}
+
+impl Recorder {
+    pub(crate) fn add_metric(
+        &self,
+        name: String,
+        value: f64,
+        unit: String,
+        labels: impl IntoIterator<Item = (String, String)>,
+    ) {
+        let mut state = self.0.lock();
+        if state.admit_entry(|results| results.metrics.len()) {
+            state.results.metrics.push(report::Metric {
+                name: truncate(name, MAX_NAME_BYTES).replace('-', "_"),
+                value,
+                unit: truncate(unit, MAX_NAME_BYTES),
+                labels: truncate_labels(labels),
+            });
+        }
+    }
+
+    /// Returns the number of objects that have no latency in a distribution. The benchmark reports this number
+    /// beforehand, as a metric such as `pods_without_times` with the same labels and with the distribution's name as
+    /// `transition`.
+    pub(crate) fn missing_samples(&self, distribution: &str, labels: &[(String, String)]) -> u64 {
+        let transition = ("transition".to_owned(), distribution.to_owned());
+        let labels = truncate_labels(labels.iter().cloned().chain([transition]));
+        let state = self.0.lock();
+        let mut metrics = state.results.metrics.iter().rev();
+        let latest = metrics
+            .find(|metric| metric.name.ends_with("_without_times") && metric.labels == labels);
+        latest.map_or(0, |metric| metric.value as u64)
+    }
+
+    pub(crate) fn add_distribution(
+        &self,
+        name: String,
+        labels: impl IntoIterator<Item = (String, String)>,
+        values_ns: Vec<u64>,
+        missing: u64,
+    ) -> report::Distribution {
+        let count = values_ns.len();
+        let (name, labels) = (truncate(name, MAX_NAME_BYTES), truncate_labels(labels));
+        let distribution = report_builder::distribution(name, labels, values_ns, missing);
+        let mut state = self.0.lock();
+        let fits =
+            state.values + count <= MAX_VALUES && state.results.distributions.len() < MAX_ENTRIES;
+        if state.admit(fits) {
+            state.values += count;
+            state.results.distributions.push(distribution.clone());
+        }
+        distribution
+    }
+
+    pub(crate) fn add_object_table(&self, table: report::ObjectTable) {
+        let mut state = self.0.lock();
+        let rows = state.rows + table.names.len();
+        if state.admit(rows <= MAX_ROWS) {
+            state.rows = rows;
+            state.results.objects.push(table);
+        }
+    }
+
+    /// An oversized document is dropped instead of being truncated.
+    pub(crate) fn add_document(
+        &self,
+        name: String,
+        labels: impl IntoIterator<Item = (String, String)>,
+        text: String,
+    ) {
+        let mut state = self.0.lock();
+        let documents = &state.results.documents;
+        let bytes: usize = documents.iter().map(|document| document.text.len()).sum();
+        let fits = text.len() <= MAX_DOCUMENT_BYTES.min(MAX_TOTAL_DOCUMENT_BYTES - bytes)
+            && documents.len() < MAX_DOCUMENTS;
+        if state.admit(fits) {
+            state.results.documents.push(report::Document {
+                name: truncate(name, MAX_NAME_BYTES),
+                labels: truncate_labels(labels),
+                text,
+            });
+        }
+    }
+
+    pub(crate) fn add_finding(&self, severity: Severity, code: &str, message: String) {
+        let mut state = self.0.lock();
+        if state.admit_entry(|results| results.findings.len()) {
+            state
+                .results
+                .findings
+                .push(truncated_finding(severity, code, message));
+        }
+    }
+
+    /// Adds a host finding about the end of the run. It is never dropped because of a limit.
+    pub(crate) fn add_final_finding(&self, severity: Severity, code: &str, message: String) {
+        let finding = truncated_finding(severity, code, message);
+        self.0.lock().results.findings.push(finding);
+    }
+
+    /// The findings that were added after [`Self::take`].
+    pub(crate) fn take_findings(&self) -> Vec<report::Finding> {
+        std::mem::take(&mut self.0.lock().results.findings)
+    }
+
+    pub(crate) fn add_phase(&self, mut add_phase: MeasuredPhase) {
+        add_phase.report.name = truncate(add_phase.report.name, MAX_NAME_BYTES);
+        let mut state = self.0.lock();
+        let fits = state.phases.len() < MAX_ENTRIES;
+        if state.admit(fits) {
+            state.phases.push(add_phase);
+        }
+    }
+
+    pub(crate) fn set_description(&self, text: String) {
+        self.0.lock().run_info.description = truncate(text, MAX_TEXT_BYTES);
+    }
+
+    /// Adds a fact, or replaces the fact with the same name. A value that is not valid JSON is stored as a string.
+    pub(crate) fn set_fact(&self, name: String, value: String) {
+        let (name, value) = (
+            truncate(name, MAX_NAME_BYTES),
+            truncate(value, MAX_TEXT_BYTES),
+        );
+        let value = serde_json::from_str(&value).unwrap_or(Value::String(value));
+        let mut state = self.0.lock();
+        let existing = state
+            .run_info
+            .facts
+            .iter()
+            .position(|(existing, _)| *existing == name);
+        match existing.and_then(|index| state.run_info.facts.get_mut(index)) {
+            Some((_, existing)) => *existing = value,
+            None => {
+                let fits = state.run_info.facts.len() < MAX_LABELS;
+                if state.admit(fits) {
+                    state.run_info.facts.push((name, value));
+                }
+            }
+        }
+    }
+
+    pub(crate) fn add_load(&self, add_load: LoadInfo) {
+        let mut state = self.0.lock();
+        let fits = state.run_info.loads.len() < MAX_ENTRIES;
+        if state.admit(fits) {
+            state.run_info.loads.push(add_load);
+        }
+    }
+
+    pub(crate) fn add_runner_group(&self, add_runner_group: RunnerGroupInfo) {
+        let mut state = self.0.lock();
+        let fits = state.run_info.runners.len() < MAX_ENTRIES;
+        if state.admit(fits) {
+            state.run_info.runners.push(add_runner_group);
+        }
+    }
+
+    pub(crate) fn add_second(&self, phase: &Arc<str>, add_second: Second) {
+        let mut state = self.0.lock();
+        if state.seconds.len() < MAX_SECONDS {
+            state.seconds.push((Arc::clone(phase), add_second));
+        }
+    }
+
+    pub(crate) fn seconds(&self, part: &str) -> Vec<Second> {
+        let state = self.0.lock();
+        let matching = state.seconds.iter().filter(|(phase, _)| **phase == *part);
+        matching.map(|(_, second)| *second).collect()
+    }
+
+    pub(crate) fn set_deciding_part(&self, part: String) {
+        self.0.lock().deciding_part = Some(part);
+    }
+
+    /// Returns one part of the run: the phases with that name, and the results whose `part` label has that value.
+    pub(crate) fn part(&self, part: &str) -> (Vec<MeasuredPhase>, ExtraResults) {
+        let state = self.0.lock();
+        let phases = state
+            .phases
+            .iter()
+            .filter(|phase| phase.report.name == part);
+        let belongs_to_part =
+            |labels: &report::Labels| labels.get("part").is_some_and(|label| label == part);
+        let metrics = state.results.metrics.iter();
+        let distributions = state.results.distributions.iter();
+        let results = ExtraResults {
+            metrics: metrics
+                .filter(|metric| belongs_to_part(&metric.labels))
+                .cloned()
+                .collect(),
+            distributions: distributions
+                .filter(|distribution| belongs_to_part(&distribution.labels))
+                .cloned()
+                .collect(),
+            ..ExtraResults::default()
+        };
+        (phases.cloned().collect(), results)
+    }
+
+    pub(crate) fn take(
+        &self,
+        length: Duration,
+        ended: EndReason,
+    ) -> (Vec<MeasuredPhase>, ExtraResults, RunInfo) {
+        let mut state = std::mem::take(&mut *self.0.lock());
+        if state.dropped > 0 {
+            state.results.findings.push(report::Finding::warning(
+                "report/left-out",
+                format!(
+                    "the benchmark exceeded the size limits of the report; dropped {}",
+                    kperf_text::count_as(state.dropped, "entry", "entries")
+                ),
+            ));
+        }
+        if let Some(part) = &state.deciding_part {
+            let others = state
+                .phases
+                .iter_mut()
+                .filter(|phase| phase.report.name != *part);
+            others.for_each(MeasuredPhase::discard_self_check);
+        }
+        state.results.length = Some(length);
+        state.results.ended = Some(ended);
+        state.phases.sort_by_key(|phase| phase.report.start_unix_us);
+        (state.phases, state.results, state.run_info)
+    }
+}
+
+fn truncated_finding(severity: Severity, code: &str, message: String) -> report::Finding {
+    report::Finding::with_severity(
+        severity,
+        &truncate(code.to_owned(), MAX_NAME_BYTES),
+        truncate(message, MAX_TEXT_BYTES),
+    )
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,71 @@
+//! Benchmark flags shared by `run` and `bench`.
+
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
+
+use clap::Args;
+use kperf_runtime::Plugin;
+use serde_json::Value;
+
+use crate::{benchmark::Benchmark, plugins::files::FileAccess};
+
+/// Benchmark flags.
+#[derive(Clone, Debug, Args)]
+#[command(next_help_heading = "Benchmark")]
+pub struct BenchmarkArgs {
+    /// Directory from which the plugin may read files, using relative paths [default: for built-in plugins, the
+    /// directory of --config or else the working directory; for other plugins, none].
+    #[arg(long, value_name = "DIR")]
+    pub files: Option<PathBuf>,
+    /// A second directory that a built-in plugin may read.
+    #[arg(skip)]
+    pub working_directory: Option<PathBuf>,
+    /// Local program that the benchmark may run (kube-burner hooks), named as in the benchmark's files. Repeatable.
+    #[arg(long, value_name = "PROGRAM")]
+    pub allow: Vec<String>,
+    /// Keep the objects that the run created; delete them later with `cleanup --run ID`.
+    #[arg(long)]
+    pub keep: bool,
+    /// Print the plan, the existing objects that would be modified or deleted, and missing permissions. Changes nothing.
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Maximum duration of the benchmark or load test. After a timeout, partial results are reported and the
+    /// benchmark's objects are still deleted.
+    #[arg(long, value_name = "TIME", value_parser = super::parse_seconds_or_duration)]
+    pub timeout: Option<Duration>,
+    /// Maximum time for deleting the objects that the run created.
+    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = super::parse_seconds_or_duration)]
+    pub cleanup_timeout: Duration,
+}
+
+impl BenchmarkArgs {
+    /// Returns a flag that is set but does not apply to a load test, for error messages.
+    pub(super) fn benchmark_only_flag(&self) -> Option<&'static str> {
+        [(self.keep, "--keep"), (!self.allow.is_empty(), "--allow")]
+            .into_iter()
+            .find_map(|(is_set, flag)| is_set.then_some(flag))
+    }
+
+    /// Builds the [`Benchmark`]. Without `--files`, a built-in plugin may read the directory of its configuration file,
+    /// `file`.
+    pub(super) fn to_benchmark(
+        &self,
+        plugin: Arc<Plugin>,
+        config: Value,
+        file: Option<&Path>,
+        is_builtin: bool,
+    ) -> Benchmark {
+        let files = FileAccess::new(self.files.as_deref(), file, is_builtin)
+            .with_working_directory(self.working_directory.clone());
+        Benchmark {
+            keep: self.keep,
+            allowed_programs: self.allow.clone(),
+            dry_run: self.dry_run,
+            cleanup_timeout: self.cleanup_timeout,
+            ..Benchmark::new(plugin, config, files, is_builtin)
+        }
+    }
+}

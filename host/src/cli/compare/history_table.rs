@@ -1,0 +1,148 @@
+//! Renders the result of `kperf-host compare --history` as a table with a sparkline for each metric.
+
+use kperf_results::compare::{History, Trend, percent};
+use kperf_text::TextBuilder;
+
+use super::comparison_table::format_cell;
+use crate::cli::table::table;
+
+const COLUMNS: [&str; 7] = [
+    "metric", "trend", "since", "before", "after", "change", "result",
+];
+/// Maximum number of metrics in the table.
+const MAX_ROWS: usize = 12;
+/// Maximum width of a sparkline, excluding change point markers.
+const MAX_SPARKLINE_WIDTH: usize = 40;
+const LEVELS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
+/// Minimum vertical range of a sparkline, as a fraction of its highest value, so that a stable metric looks flat.
+const MIN_RELATIVE_SPAN: f64 = 0.2;
+
+pub(super) fn render_plain(history: &History) -> String {
+    let mut text = TextBuilder::default();
+    writeln!(text, "{}", history.summary());
+    writeln!(text);
+    let rows: Vec<Vec<String>> = visible_trends(history)
+        .map(|trend| cells(history, trend).into())
+        .collect();
+    if !rows.is_empty() {
+        for line in table(&COLUMNS, &rows).lines() {
+            writeln!(text, "  {}", line.trim_end());
+        }
+    }
+    for line in omitted_summary(history) {
+        writeln!(text, "  {line}");
+    }
+    text.into_text()
+}
+
+pub(super) fn render_markdown(history: &History) -> String {
+    let mut text = TextBuilder::default();
+    writeln!(text, "**{}**", kperf_text::markdown(&history.summary()));
+    writeln!(text);
+    writeln!(text, "| {} |", COLUMNS.join(" | "));
+    writeln!(text, "| --- | --- | --- | ---: | ---: | ---: | --- |");
+    for trend in visible_trends(history) {
+        let [name, chart, since, values @ ..] = cells(history, trend);
+        let [name, since] = [name, since].map(|text| kperf_text::markdown(&text));
+        writeln!(
+            text,
+            "| {name} | {chart} | {since} | {} |",
+            values.join(" | ")
+        );
+    }
+    writeln!(text);
+    let findings = history.findings.iter();
+    let findings = findings.map(|finding| format!("{}: {}", finding.severity, finding.message));
+    for line in omitted_summary(history).into_iter().chain(findings) {
+        writeln!(text, "- {}", kperf_text::markdown(&line));
+    }
+    text.into_text()
+}
+
+/// Returns the trends in the table: the metrics that changed, and the overall latency.
+fn visible_trends(history: &History) -> impl Iterator<Item = &Trend> {
+    let trends = history.trends.iter();
+    trends.filter(|trend| trend.is_notable()).take(MAX_ROWS)
+}
+
+/// Returns the lines that summarise the metrics omitted from the table.
+fn omitted_summary(history: &History) -> Vec<String> {
+    let (changed, unchanged): (Vec<&Trend>, Vec<&Trend>) =
+        history.trends.iter().partition(|trend| trend.is_notable());
+    let inconclusive = unchanged
+        .iter()
+        .filter(|trend| trend.last.is_inconclusive())
+        .count();
+    let mut lines = Vec::new();
+    if let Some(more @ 1..) = changed.len().checked_sub(MAX_ROWS) {
+        lines.push(format!(
+            "{} changed; use --output json=FILE for the full list",
+            kperf_text::count(more, "more metric")
+        ));
+    }
+    match (unchanged.len(), inconclusive) {
+        (0, _) => {}
+        (total, 0) => lines.push(format!(
+            "no change in {}",
+            kperf_text::count(total, "more metric")
+        )),
+        (total, inconclusive) => lines.push(format!(
+            "no change in {} ({inconclusive} inconclusive because of high variance)",
+            kperf_text::count(total, "more metric")
+        )),
+    }
+    lines
+}
+
+/// Returns the table row of a metric. The columns describe the last change point; the sparkline shows all of them.
+fn cells(history: &History, trend: &Trend) -> [String; 7] {
+    let row = &trend.last;
+    let since = trend.changes.last();
+    let since = since.and_then(|change| history.runs.get(change.run));
+    [
+        format!("{} {}", row.name, row.measure),
+        sparkline(trend),
+        since.map_or_else(
+            || "-".to_owned(),
+            |run| kperf_text::line(&run.name_with_date()),
+        ),
+        format_cell(row.before, row.measure),
+        format_cell(row.after, row.measure),
+        percent(row.change),
+        row.verdict.to_string(),
+    ]
+}
+
+/// Renders a sparkline such as `▁▂▁▁│▇▇▆▇`, with a vertical bar at each change point.
+fn sparkline(trend: &Trend) -> String {
+    let runs = trend.values.iter().flatten().count();
+    let runs_per_point = runs.div_ceil(MAX_SPARKLINE_WIDTH);
+    let mut points: Vec<(bool, Vec<f64>)> = Vec::new();
+    for (run, value) in trend.values.iter().enumerate() {
+        let Some(value) = value else { continue };
+        let is_change = trend.changes.iter().any(|change| change.run == run);
+        match points.last_mut() {
+            Some((_, point)) if !is_change && point.len() < runs_per_point => point.push(*value),
+            _ => points.push((is_change, vec![*value])),
+        }
+    }
+    let mean = |point: &[f64]| point.iter().sum::<f64>() / point.len() as f64;
+    let means = || points.iter().map(|(_, point)| mean(point));
+    let (lowest, highest) = (
+        means().fold(f64::INFINITY, f64::min),
+        means().fold(f64::NEG_INFINITY, f64::max),
+    );
+    let span = (highest - lowest).max(highest.abs() * MIN_RELATIVE_SPAN);
+    let mut chart = String::new();
+    for (is_change, point) in &points {
+        if *is_change {
+            chart.push('│');
+        }
+        let height = (mean(point) - lowest) / span * (LEVELS.len() - 1) as f64;
+        chart.extend(LEVELS.get(height.round() as usize).or(LEVELS.first()));
+    }
+    chart
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,113 @@
+//! Reads the reports to compare.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, bail};
+use kperf_report::{Report, SCHEMA};
+use kperf_text::file::{self, Kind};
+
+use crate::{
+    cli::report_files::expand_paths,
+    process::exit::{Exit, ExitError, OrExit as _, bail_usage},
+};
+
+/// Reads the reports of both sides. Rejects a run that appears twice, on the same side or on both.
+pub(super) fn read_sides(
+    before: &[PathBuf],
+    after: &[PathBuf],
+) -> Result<(Vec<Report>, Vec<Report>), ExitError> {
+    let (before, after) = (expand_paths(before)?, expand_paths(after)?);
+    let directory = common_directory(before.iter().chain(&after));
+    let mut before = read_reports(&before, &directory, |_| ())?;
+    let mut after = read_reports(&after, &directory, |_| ())?;
+    for (side, runs) in [("before", &mut before), ("after", &mut after)] {
+        for run in runs {
+            run.labels.insert("side".to_owned(), side.to_owned());
+        }
+    }
+    let is_before = |run: &&Report| before.iter().any(|other| other.run_id == run.run_id);
+    if let Some(duplicate) = after.iter().find(is_before) {
+        let name = duplicate.label("file").unwrap_or_default();
+        bail_usage!("{name}: the same run is listed both before and after the change");
+    }
+    Ok((before, after))
+}
+
+/// Reads the runs of a history. There may be hundreds, so unneeded data is dropped.
+pub(super) fn read_history(files: &[PathBuf]) -> Result<Vec<Report>, ExitError> {
+    let files = expand_paths(files)?;
+    let directory = common_directory(files.iter());
+    read_reports(&files, &directory, |report| {
+        report.intervals = Vec::new();
+        report.objects = Vec::new();
+        report.documents = Vec::new();
+        for phase in &mut report.phases {
+            phase.raw = None;
+        }
+    })
+}
+
+/// Reads the reports and adds each run's display name as the label `file`. `trim` drops unneeded data.
+fn read_reports(
+    files: &[PathBuf],
+    directory: &Path,
+    trim: fn(&mut Report),
+) -> Result<Vec<Report>, ExitError> {
+    let mut reports: Vec<Report> = Vec::new();
+    for path in files {
+        let mut report = read_report(path)
+            .with_context(|| format!("cannot read a report from {}", path.display()))
+            .or_exit(Exit::Usage)?;
+        if reports.iter().any(|other| other.run_id == report.run_id) {
+            bail_usage!(
+                "{}: duplicate report for run {}; pass each run only once",
+                path.display(),
+                report.run_id
+            );
+        }
+        report
+            .labels
+            .insert("file".to_owned(), display_name(path, directory));
+        trim(&mut report);
+        reports.push(report);
+    }
+    Ok(reports)
+}
+
+fn read_report(path: &Path) -> anyhow::Result<Report> {
+    let text = file::read(path, Kind::REPORT).map_err(|error| error.problem)?;
+    let report: Report = serde_json::from_str(&text)?;
+    if report.schema != SCHEMA {
+        bail!(
+            "unsupported report schema `{}`; expected `{SCHEMA}`",
+            report.schema
+        );
+    }
+    if report.phases.is_empty() && report.distributions.is_empty() {
+        bail!("the report contains no measurements");
+    }
+    Ok(report)
+}
+
+/// Returns the deepest directory that contains all the files.
+fn common_directory<'f>(files: impl Iterator<Item = &'f PathBuf>) -> PathBuf {
+    let mut directories = files.filter_map(|file| file.parent());
+    let mut common = directories.next().unwrap_or(Path::new("")).to_owned();
+    for directory in directories {
+        while !directory.starts_with(&common) && common.pop() {}
+    }
+    common
+}
+
+/// Returns a run's name for messages: `after/1` for `/tmp/after/1.json`.
+fn display_name(file: &Path, directory: &Path) -> String {
+    let name = file
+        .strip_prefix(directory)
+        .unwrap_or(file)
+        .to_string_lossy();
+    let name = name.strip_suffix(".gz").unwrap_or(&name);
+    name.strip_suffix(".json").unwrap_or(name).to_owned()
+}
+
+#[cfg(test)]
+mod tests;

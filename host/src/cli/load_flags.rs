@@ -1,0 +1,215 @@
+//! Flags for the load and the load engine.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, anyhow};
+use clap::{Args, ValueEnum, builder::PossibleValue};
+use http::HeaderValue;
+use jiff::SignedDuration;
+use kperf_load::{
+    SUPPORTS_KERNEL_TIMESTAMPS,
+    config::{EngineConfig, Protocol},
+};
+
+use crate::{
+    input::{
+        duration::{parse_duration, parse_seconds_or_duration},
+        profile::{ContentType, LoadSpec},
+    },
+    output::live::LiveView,
+    process::exit::{Exit, ExitError, OrExit as _},
+    servers::ServerMetrics,
+};
+
+/// kperf's load flags. Each overrides the value in the profile.
+#[derive(Clone, Debug, Default, Args)]
+#[command(next_help_heading = "Load")]
+pub struct LoadArgs {
+    /// Requests per second, 0 = closed loop: each client sends as fast as it can.
+    #[arg(long, value_name = "PER_SECOND", allow_negative_numbers = true)]
+    pub rate: Option<f64>,
+    /// Total number of requests [default: from the profile; 1000 if no duration is set either].
+    #[arg(long, value_name = "N")]
+    pub total: Option<u64>,
+    /// Duration of the load, in seconds or with a unit (90s, 5m). Ignored if a total is set.
+    #[arg(long, value_name = "TIME", value_parser = parse_seconds_or_duration)]
+    pub duration: Option<Duration>,
+    /// Number of connections, all opened before the first request [default: from the profile, or 1].
+    #[arg(long, value_name = "N")]
+    pub conns: Option<u32>,
+    /// Number of concurrent clients; client i uses connection i mod conns [default: from the profile, or 1].
+    #[arg(long, value_name = "N")]
+    pub client: Option<u32>,
+    /// Response content type to request in the Accept header.
+    #[arg(long, value_name = "TYPE")]
+    pub content_type: Option<ContentType>,
+    /// Use HTTP/1.1, with one socket per client.
+    #[arg(long, num_args = 0..=1, default_missing_value = "true", value_name = "BOOL", require_equals = true)]
+    pub disable_http2: Option<bool>,
+    /// Maximum number of retries after a 429 or 5xx response with Retry-After.
+    #[arg(long, value_name = "N")]
+    pub max_retries: Option<u32>,
+    /// User-Agent header of the requests.
+    #[arg(long, value_name = "TEXT")]
+    pub user_agent: Option<String>,
+    /// Show a full-screen live dashboard, and scrape server metrics every second. Without a terminal, the usual
+    /// progress lines are printed.
+    #[arg(long, conflicts_with = "plain")]
+    pub live: bool,
+}
+
+impl LoadArgs {
+    /// Converts the flags to overrides for [`crate::input::profile::Profile::flags`].
+    pub fn to_spec(&self) -> LoadSpec {
+        let duration = |duration| SignedDuration::try_from(duration).unwrap_or(SignedDuration::MAX);
+        LoadSpec {
+            rate: self.rate,
+            total: self
+                .total
+                .map(|total| i64::try_from(total).unwrap_or(i64::MAX)),
+            duration: self.duration.map(duration),
+            conns: self.conns.map(i64::from),
+            client: self.client.map(i64::from),
+            content_type: self.content_type,
+            disable_http2: self.disable_http2,
+            max_retries: self.max_retries.map(i64::from),
+            ..LoadSpec::default()
+        }
+    }
+
+    /// Enables the dashboard if `--live` is set. Server metrics are then scraped every second, unless the user
+    /// configured scraping.
+    pub fn configure_dashboard(&self, live: &mut LiveView, server: &mut ServerMetrics) {
+        if self.live {
+            live.enable_dashboard();
+            if matches!(server, ServerMetrics::BeforeAndAfter { explicit: false }) {
+                *server = ServerMetrics::Periodic(Duration::from_secs(1));
+            }
+        }
+    }
+
+    /// Returns the first load flag that is set, for error messages.
+    pub fn first_set_flag(&self) -> Option<&'static str> {
+        [
+            (self.rate.is_some(), "--rate"),
+            (self.total.is_some(), "--total"),
+            (self.duration.is_some(), "--duration"),
+            (self.conns.is_some(), "--conns"),
+            (self.client.is_some(), "--client"),
+            (self.content_type.is_some(), "--content-type"),
+            (self.disable_http2.is_some(), "--disable-http2"),
+            (self.max_retries.is_some(), "--max-retries"),
+            (self.live, "--live"),
+        ]
+        .into_iter()
+        .find_map(|(is_set, flag)| is_set.then_some(flag))
+    }
+}
+
+/// Engine flags, which kperf does not have.
+#[derive(Clone, Debug, Args)]
+#[command(next_help_heading = "Engine")]
+pub struct EngineArgs {
+    /// Random seed [default: random, printed in the summary].
+    #[arg(long, value_name = "N")]
+    pub seed: Option<u64>,
+    /// Number of load generator threads, each with its own connections [default: based on CPUs and connections].
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1024))]
+    pub shards: Option<u32>,
+    /// Request timeout, 0 = none. Plugins also send it as the `timeout=` query parameter.
+    #[arg(long, value_name = "TIME", default_value = "60s", value_parser = parse_seconds_or_duration)]
+    pub deadline: Duration,
+    /// Maximum time to wait for in-flight requests after the last send; requests without a response by then fail
+    /// [default: each request has until its --deadline].
+    #[arg(long, value_name = "TIME", value_parser = parse_seconds_or_duration)]
+    pub drain: Option<Duration>,
+    /// Stop a load that has no duration after the server has been unreachable for this long, 0 = never. The default
+    /// allows for a server restart.
+    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = parse_seconds_or_duration)]
+    pub max_outage: Duration,
+    /// Pacing granularity: arrivals within one tick are released together.
+    #[arg(long, value_name = "TIME", default_value = "100us", value_parser = parse_duration)]
+    pub tick: Duration,
+    /// Maximum time to coalesce responses before reading them, 0 = off. Requires kernel timestamps. The wait is at most
+    /// an eighth of the latency of fast responses, and never delays a scheduled send. Unless this is 0, the only
+    /// outstanding response on a connection may be read up to 5 ms after it arrives; its latency is still taken from
+    /// the kernel timestamp.
+    #[arg(long, value_name = "TIME", default_value = "200us", value_parser = parse_duration)]
+    pub pile_up: Duration,
+    /// Timestamp responses when they are read instead of when the kernel receives them. Always the case on macOS.
+    #[arg(long)]
+    pub no_kernel_timestamps: bool,
+    /// Request uncompressed responses. By default the server may compress them, as it does with large lists for all
+    /// client-go clients.
+    #[arg(long)]
+    pub disable_compression: bool,
+    /// Maximum number of arrivals waiting for a free client; further arrivals are dropped [default: ten seconds of
+    /// arrivals, at least 10000].
+    #[arg(long, value_name = "N")]
+    pub max_backlog: Option<u64>,
+    /// Length of each reporting interval.
+    #[arg(long, value_name = "TIME", default_value = "1s", value_parser = parse_seconds_or_duration)]
+    pub interval: Duration,
+}
+
+impl EngineArgs {
+    /// Returns the validated seed. Plugins can only represent seeds below 2^53.
+    pub fn seed(&self) -> Result<Option<u64>, ExitError> {
+        self.seed
+            .map(|seed| {
+                (seed < 1 << 53)
+                    .then_some(seed)
+                    .ok_or_else(|| anyhow!("--seed {seed}: must be below 2^53"))
+            })
+            .transpose()
+            .or_exit(Exit::Usage)
+    }
+
+    /// Builds the engine configuration from the flags. The profile supplies the remaining settings.
+    pub fn to_engine_config(&self, user_agent: Option<&str>) -> Result<EngineConfig, ExitError> {
+        let user_agent = user_agent.map_or_else(
+            || {
+                format!(
+                    "kperf-host/{} ({}/{})",
+                    env!("CARGO_PKG_VERSION"),
+                    std::env::consts::OS,
+                    std::env::consts::ARCH
+                )
+            },
+            str::to_owned,
+        );
+        Ok(EngineConfig {
+            conns: 1,
+            protocol: Protocol::Http2,
+            connect_timeout: Duration::from_secs(30),
+            accept: ContentType::Json.accept(),
+            user_agent: HeaderValue::from_str(&user_agent)
+                .with_context(|| kperf_text::flag("--user-agent", &user_agent))
+                .or_exit(Exit::Usage)?,
+            shards: self.shards,
+            deadline: (!self.deadline.is_zero()).then_some(self.deadline),
+            drain: self.drain,
+            max_outage: (!self.max_outage.is_zero()).then_some(self.max_outage),
+            tick: self.tick,
+            coalescing_window: self.pile_up,
+            kernel_timestamps: SUPPORTS_KERNEL_TIMESTAMPS && !self.no_kernel_timestamps,
+            gzip: !self.disable_compression,
+            max_backlog: self.max_backlog,
+            interval: self.interval,
+            raw: false,
+            failures: false,
+        })
+    }
+}
+
+impl ValueEnum for ContentType {
+    fn value_variants<'a>() -> &'a [Self] {
+        &Self::ALL
+    }
+
+    fn to_possible_value(&self) -> Option<PossibleValue> {
+        let accept = self.accept();
+        let help = accept.to_str().unwrap_or_default().to_owned();
+        Some(PossibleValue::new(self.as_str()).help(help))
+    }
+}

@@ -1,0 +1,121 @@
+//! `--results-to`: publishes progress and results to ConfigMaps in the orchestrator's cluster.
+
+use kperf_load::StopSignal;
+use kperf_network::{NetworkRun, ResultsFile, RunEnd, TaskState};
+use kperf_pods::{ClusterStore, DeliverError, PodState, Store, StoreLocation};
+use kperf_text::flag;
+
+use crate::{
+    cli::TargetArgs,
+    driver::target,
+    network::ProgressPublisher,
+    process::{
+        blocking_runtime::BlockingRuntime,
+        exit::{Exit, ExitError, OrExit as _, bail_usage},
+    },
+};
+
+/// Starts publishing progress.
+pub(super) fn start(
+    destination: &StoreLocation,
+    allow_protected_context: bool,
+    waiter: &BlockingRuntime,
+) -> Result<ProgressPublisher, ExitError> {
+    let StoreLocation::Cluster { namespace, group } = destination else {
+        bail_usage!(
+            "{}: expected kube:NAMESPACE/NAME; use --results FILE to write the results to a file",
+            flag("--results-to", destination)
+        );
+    };
+    // Uses the pod's service account or $KUBECONFIG.
+    let flags = TargetArgs {
+        allow_protected_context,
+        ..TargetArgs::default()
+    };
+    let resolved = target::resolve(&flags.choice().or_exit(Exit::Target)?)?;
+    let cluster = resolved.cluster(waiter).or_exit(Exit::Target)?;
+    // Use a separate stop signal, so that an interrupted run still publishes its partial results.
+    let store = ClusterStore::new(cluster, namespace, group, StopSignal::new());
+    let _runtime_guard = waiter.enter();
+    Ok(ProgressPublisher::start(Store::Cluster(store)))
+}
+
+/// The final status of a run, which `net launch` reads from the ConfigMap.
+pub(super) struct FinalStatus {
+    state: PodState,
+    pub(super) message: String,
+    results: Option<ResultsFile>,
+}
+
+impl FinalStatus {
+    pub(super) fn from_result(run: Result<NetworkRun, ExitError>) -> Self {
+        match run {
+            Ok(run) => Self {
+                state: final_state(&run),
+                message: summarise(&run),
+                results: Some(ResultsFile::from_run(&run)),
+            },
+            Err(failure) => Self {
+                state: PodState::Failed,
+                message: format!("{:#}", failure.error),
+                results: None,
+            },
+        }
+    }
+
+    /// Publishes the status. If the results are too large, retries without the raw output of tasks that were parsed
+    /// successfully.
+    pub(super) async fn publish(self, publisher: ProgressPublisher) -> Result<(), DeliverError> {
+        let Self {
+            state,
+            message,
+            results,
+        } = self;
+        let full = results.as_ref().map(ResultsFile::to_bytes);
+        let store = publisher.stop().await;
+        let delivered = store.finish(state, &message, full.as_deref()).await;
+        let (Err(DeliverError::TooLarge { .. }), Some(results)) = (&delivered, results) else {
+            return delivered;
+        };
+        let message = format!(
+            "{message}; the tool output is too large to publish, so it is omitted for tasks that were parsed successfully"
+        );
+        let reduced = results.without_parsed_outputs().to_bytes();
+        match store.finish(state, &message, Some(&reduced)).await {
+            Err(error @ DeliverError::TooLarge { .. }) => {
+                let message = format!("cannot publish the results: {error}; measure fewer pairs");
+                store.finish(PodState::Failed, &message, None).await?;
+                Err(error)
+            }
+            delivered => delivered,
+        }
+    }
+}
+
+fn final_state(run: &NetworkRun) -> PodState {
+    match run.end {
+        RunEnd::Complete => PodState::Done,
+        RunEnd::Deadline | RunEnd::Stopped => PodState::Failed,
+    }
+}
+
+fn summarise(run: &NetworkRun) -> String {
+    let done = run
+        .tasks
+        .iter()
+        .filter(|task| task.state == TaskState::Done && task.error.is_none())
+        .count();
+    let prefix = match run.end {
+        RunEnd::Complete => "",
+        RunEnd::Deadline => "deadline exceeded: ",
+        RunEnd::Stopped => "stopped: ",
+    };
+    let mut text = format!("{prefix}{done} of {} tasks done", run.tasks.len());
+    if !run.lost.is_empty() {
+        text.push_str(&format!("; lost workers: {}", run.lost.join(", ")));
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,113 @@
+//! Reporting for a network run: exporters, the results file, tables and the exit code.
+
+use std::{path::Path, sync::Arc, time::SystemTime};
+
+use anyhow::{Context as _, anyhow};
+use kperf_load::StopSignal;
+use kperf_network::{NetworkError, NetworkRun, ResultsFile, RunEnd, orchestrator::Abort};
+use kperf_results::report_builder::RunMetadata;
+use kperf_runtime::Plugin;
+
+use crate::{
+    network::{self, PassCriteria},
+    output::{
+        export::{ExportTarget, Exporters},
+        live::LiveView,
+    },
+    process::exit::{Exit, ExitError},
+    terminal,
+};
+
+/// Reports the results of a run whose exporters have been started.
+pub struct RunReporter {
+    facts: RunMetadata,
+    exports: Exporters,
+}
+
+impl RunReporter {
+    /// Starts the exporters. `location` describes where the benchmark runs. `tool` is `None` if only stored results are
+    /// available.
+    pub fn new(
+        outputs: Vec<ExportTarget>,
+        run_id: String,
+        start: SystemTime,
+        tool: Option<&Plugin>,
+        location: &str,
+    ) -> Result<Self, ExitError> {
+        let exports = Exporters::start(outputs, &run_id)?;
+        let facts = network::run_facts(run_id, start, tool, location);
+        Ok(Self { facts, exports })
+    }
+
+    /// Prints the tables, passes the report to the exporters, and returns the exit code.
+    #[must_use]
+    pub fn finish(self, run: &NetworkRun, thresholds: &PassCriteria) -> Exit {
+        let conclusion = network::conclude(&self.facts, run, thresholds);
+        let is_printed = terminal::print_report(&conclusion.text, self.exports.uses_stdout());
+        let is_delivered = self.exports.finish(conclusion.summary).print_failures();
+        Exit::for_measurement(conclusion.exit, is_printed && is_delivered, false)
+    }
+}
+
+/// Checks before the run that the results file is writable.
+pub fn check_results_writable(file: Option<&Path>) -> anyhow::Result<()> {
+    let Some(file) = file else { return Ok(()) };
+    let context = || format!("--results: cannot write {}", file.display());
+    if file.is_dir() || file.file_name().is_none() {
+        return Err(anyhow!("it is a directory")).with_context(context);
+    }
+    let directory = match file.parent() {
+        Some(parent) if parent != Path::new("") => parent,
+        _ => Path::new("."),
+    };
+    tempfile::tempfile_in(directory).with_context(context)?;
+    Ok(())
+}
+
+/// Writes the results file. On failure, prints the error and returns `false`, so that the results are still printed and
+/// exported.
+pub fn write_results(run: &NetworkRun, file: Option<&Path>, live: &LiveView) -> bool {
+    let Some(file) = file else { return true };
+    match ResultsFile::from_run(run).write(file) {
+        Ok(()) => true,
+        Err(error) => {
+            live.print_message(&format!("--results: {error}"));
+            false
+        }
+    }
+}
+
+/// Returns a signal that cancels all waits when a stopping run is interrupted again.
+pub fn abort_signal(stop: &StopSignal) -> Abort {
+    let stop = stop.clone();
+    Arc::new(move || {
+        let stop = stop.clone();
+        Box::pin(async move { stop.aborted().await })
+    })
+}
+
+/// Converts the orchestrator's result. A run that was stopped before any measurement becomes a run without tasks, so
+/// that the started exporters are finished properly.
+pub fn run_or_failure(
+    result: Result<NetworkRun, NetworkError>,
+    benchmark: &str,
+    main_metric: &str,
+) -> Result<NetworkRun, ExitError> {
+    result.or_else(|error| match error {
+        NetworkError::Stopped => Ok(NetworkRun {
+            benchmark: benchmark.to_owned(),
+            main_metric: main_metric.to_owned(),
+            workers: Vec::new(),
+            lost: Vec::new(),
+            tasks: Vec::new(),
+            end: RunEnd::Stopped,
+        }),
+        error => Err(ExitError {
+            exit: match error {
+                NetworkError::NothingToMeasure(_) => Exit::Usage,
+                _ => Exit::Failure,
+            },
+            error: error.into(),
+        }),
+    })
+}

@@ -1,0 +1,159 @@
+//! `plugin pull`, `plugin push` and `plugin lock`: distributes plugins through OCI registries and pins them by digest.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use anyhow::{Context as _, anyhow};
+use clap::Args;
+use kperf_cluster::api::chunked_payload::sha256;
+
+use crate::{
+    input::{
+        file_kind::{FileKind, detect_file_kind},
+        profile,
+    },
+    plugins::{
+        self, Plugins,
+        lock::{self, Lock},
+        registry::{self, Reference},
+    },
+    process::exit::{Exit, ExitError, OrExit as _},
+    terminal,
+};
+
+#[derive(Debug, Args)]
+pub struct PullArgs {
+    /// Plugin to download: `oci://HOST/NAME:TAG` or `oci://HOST/NAME@sha256:DIGEST`.
+    #[arg(value_name = "REFERENCE")]
+    pub reference: Reference,
+    /// Also write the component to this file.
+    #[arg(long, value_name = "FILE")]
+    pub output: Option<PathBuf>,
+}
+
+#[derive(Debug, Args)]
+pub struct PushArgs {
+    /// Component to publish: a path or the name of a built-in plugin.
+    pub plugin: String,
+    /// Destination, `oci://HOST/NAME:TAG`. Uses the credentials from `docker login` or `podman login`.
+    #[arg(value_name = "REFERENCE")]
+    pub reference: Reference,
+}
+
+#[derive(Debug, Args)]
+pub struct LockArgs {
+    /// Load profiles or runner group files; the lock file is written to the directory of each.
+    #[arg(required_unless_present = "plugins", value_name = "FILE")]
+    pub files: Vec<PathBuf>,
+    /// Pin a plugin that you pass on the command line, such as a benchmark or an exporter, in the lock file of the
+    /// working directory. Repeatable.
+    #[arg(long = "plugin", value_name = "PLUGIN")]
+    pub plugins: Vec<String>,
+}
+
+pub(super) fn pull(args: &PullArgs) -> Result<Exit, ExitError> {
+    let component = plugins::resolve(&args.reference.to_string()).or_exit(Exit::Plugin)?;
+    lock::check_argument(&component.label, &sha256(&component.bytes)).or_exit(Exit::Plugin)?;
+    if let Some(path) = &args.output {
+        fs::write(path, &component.bytes)
+            .with_context(|| format!("cannot write {}", path.display()))
+            .or_exit(Exit::Failure)?;
+    }
+    terminal::print_message(format_args!(
+        "{}: {}",
+        component.label,
+        kperf_text::bytes(component.bytes.len() as u64)
+    ));
+    print_reference(component.reference.as_deref().unwrap_or_default())
+}
+
+pub(super) fn push(args: &PushArgs) -> Result<Exit, ExitError> {
+    if args.reference.tag.is_none() {
+        return Err(anyhow!(
+            "{}: a tag is required; the digest is computed from the content",
+            args.reference
+        ))
+        .or_exit(Exit::Usage);
+    }
+    let mut loader = Plugins::new().or_exit(Exit::Failure)?;
+    // Push only plugins that load successfully.
+    let plugin = loader.load_argument(&args.plugin).or_exit(Exit::Plugin)?;
+    let component = plugins::resolve(&args.plugin).or_exit(Exit::Plugin)?;
+    let pushed = registry::push(&args.reference, &plugin, component.bytes)
+        .with_context(|| format!("cannot push {} to {}", component.label, args.reference))
+        .or_exit(Exit::Output)?;
+    terminal::print_message(format_args!("{}: pushed", args.reference));
+    print_reference(&pushed.to_string())
+}
+
+/// Prints the immutable digest reference on stdout, for scripts.
+fn print_reference(reference: &str) -> Result<Exit, ExitError> {
+    terminal::write_data(format!("{reference}\n"))?;
+    Ok(Exit::Success)
+}
+
+pub(super) fn lock(args: &LockArgs) -> Result<Exit, ExitError> {
+    let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
+    for file in &args.files {
+        let count = lock_file_plugins(file, &mut plugins)?;
+        let path = file.with_file_name(lock::FILE_NAME);
+        terminal::print_message(format_args!(
+            "{}: pinned {}",
+            path.display(),
+            kperf_text::count(count, "third-party plugin"),
+        ));
+    }
+    for name in &args.plugins {
+        lock_argument(name, &mut plugins)?;
+    }
+    Ok(Exit::Success)
+}
+
+fn lock_argument(name: &str, plugins: &mut Plugins) -> Result<(), ExitError> {
+    let component = plugins::resolve(name).or_exit(Exit::Plugin)?;
+    if component.is_builtin {
+        terminal::print_message(format_args!("plugin {name} is built in and needs no lock"));
+        return Ok(());
+    }
+    let plugin = plugins.load(name).or_exit(Exit::Plugin)?;
+    let mut lock = Lock::in_working_directory().or_exit(Exit::Usage)?;
+    lock.pin(name, &plugin, &component);
+    lock.write().or_exit(Exit::Failure)?;
+    terminal::print_message(format_args!("{}: pinned {name}", lock::FILE_NAME));
+    Ok(())
+}
+
+/// Pins the third-party plugins of a file and returns their number.
+fn lock_file_plugins(file: &Path, plugins: &mut Plugins) -> Result<usize, ExitError> {
+    let profile = match detect_file_kind(file, plugins).or_exit(Exit::Usage)? {
+        FileKind::RunnerGroup => {
+            let group = profile::read_group(file, true).or_exit(Exit::Usage)?;
+            group.profile
+        }
+        FileKind::Profile => profile::read(file, true).or_exit(Exit::Usage)?.profile,
+        _ => {
+            let file = file.display();
+            return Err(anyhow!(
+                "{file}: expected a load profile or a runner group; other files do not reference plugins"
+            ))
+            .or_exit(Exit::Usage);
+        }
+    };
+    let mut lock = Lock::next_to(file).or_exit(Exit::Usage)?;
+    let mut count = 0;
+    let entries = profile.specs.iter().flat_map(|spec| &spec.entries);
+    for entry in entries.filter(|entry| entry.is_lockable()) {
+        let name = entry.plugin.name();
+        let plugin = plugins
+            .load(&name)
+            .with_context(|| profile.location(&entry.path))
+            .or_exit(Exit::Plugin)?;
+        let component = plugins::resolve(&name).or_exit(Exit::Plugin)?;
+        lock.pin(entry.written_name(), &plugin, &component);
+        count += 1;
+    }
+    lock.write().or_exit(Exit::Failure)?;
+    Ok(count)
+}

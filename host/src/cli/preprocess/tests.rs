@@ -1,0 +1,52 @@
+use super::*;
+
+fn rewritten(line: &str) -> String {
+    normalise_args(line.split(' ').map(OsString::from))
+        .iter()
+        .map(|argument| argument.to_str().unwrap())
+        .collect::<Vec<_>>()
+        .join(" ")
+}
+
+#[test]
+fn rewrites_kperf_log_levels_and_sim_objects() {
+    for (typed, expected) in [
+        ("k -v=2 runner run --flat", "k -v runner run --flat"),
+        ("k -v 5 runner run", "k -vv runner run"),
+        ("k runner run -v 10 --flat", "k runner run -vvv --flat"),
+        ("k runner run -v0", "k runner run"),
+        ("k run -v=0 --sim", "k run --sim"),
+        ("k -v 2 rg status", "k -v rg status"),
+        ("k -v 3 bench x --total 5", "k -v bench x --total 5"),
+        (
+            "k run --sim nodes=5,pods=2 a.yaml",
+            "k run --sim=nodes=5,pods=2 a.yaml",
+        ),
+    ] {
+        assert_eq!(rewritten(typed), expected);
+    }
+}
+
+#[test]
+fn empty_sim_value_is_not_treated_as_file() {
+    assert_eq!(rewritten("k run --sim  a.yaml"), "k run --sim= a.yaml");
+}
+
+#[test]
+fn leaves_other_arguments_unchanged() {
+    for typed in [
+        "k -v run --sim",
+        "k -vv runner run",
+        "k run -v --sim",
+        "k run --sim -v",
+        "k -v validate 5",
+        "k run --sim a.yaml",
+        "k run --sim --total 5",
+        "k validate -v 5",
+        "k run -v=x",
+        "k run --rate 5 --total 10",
+        "k",
+    ] {
+        assert_eq!(rewritten(typed), typed);
+    }
+}

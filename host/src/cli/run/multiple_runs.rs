@@ -1,0 +1,103 @@
+//! Several runs from one command: one per file, or one per test of a suite.
+
+use std::{
+    ffi::OsStr,
+    path::{Path, PathBuf},
+};
+
+use clap::{Arg, ArgAction, Args as _, Command, FromArgMatches as _};
+
+use super::RunArgs;
+use crate::{
+    input::file_kind::{FileKind, detect_file_kind},
+    output::live::LiveView,
+    plugins::Plugins,
+    process::{
+        exit::{Exit, ExitError, OrExit as _},
+        shutdown,
+    },
+};
+
+/// Executes the runs in order, each with its own result files. A failed threshold does not stop later runs. Returns the
+/// highest exit code.
+pub(super) fn run(runs: Vec<(String, RunArgs)>, live: &LiveView) -> Result<Exit, ExitError> {
+    let mut worst = Exit::Success;
+    let has_siblings = runs.len() > 1;
+    for (number, (name, mut args)) in (1..).zip(runs) {
+        if has_siblings {
+            args.output = args.output.for_run(number, &name);
+        }
+        live.print_message(&format!("{name}:"));
+        let exit = super::run(args, LiveView::new(live.is_plain()))?;
+        worst = worst.max(exit);
+        if shutdown::is_requested()
+            || !matches!(exit, Exit::Success | Exit::NotPassed | Exit::Output)
+        {
+            break;
+        }
+    }
+    Ok(worst)
+}
+
+impl RunArgs {
+    /// Splits the command into one run per file or per test of a suite. Returns `None` for a single run.
+    pub(super) fn split_runs(
+        &self,
+        plugins: &mut Plugins,
+    ) -> Result<Option<Vec<(String, Self)>>, ExitError> {
+        let [file] = self.inputs.as_slice() else {
+            let runs = self.inputs.iter().map(|file| {
+                let args = Self {
+                    inputs: vec![file.clone()],
+                    ..self.clone()
+                };
+                (file.display().to_string(), args)
+            });
+            return Ok((!self.inputs.is_empty()).then(|| runs.collect()));
+        };
+        let FileKind::Suite(tests) = detect_file_kind(file, plugins).or_exit(Exit::Usage)? else {
+            return Ok(None);
+        };
+        let runs = tests.into_iter().map(|test| {
+            // The label becomes the test's name in the JUnit report, unless the user overrides it.
+            let label = (!test.identifier.is_empty()).then(|| format!("test={}", test.identifier));
+            let name = match test.identifier {
+                empty if empty.is_empty() => test.config_path.display().to_string(),
+                identifier => identifier,
+            };
+            let args = Self {
+                inputs: vec![test.config_path],
+                // The tests of a suite differ in their overrides, so these take precedence over the user's variables.
+                variables: [self.variables.clone(), test.override_paths].concat(),
+                labels: label.into_iter().chain(self.labels.clone()).collect(),
+                ..self.clone()
+            };
+            (name, args)
+        });
+        Ok(Some(runs.collect()))
+    }
+}
+
+/// Prints the plan of a workload file, using the simulator. `variables` and `sets` have the same meaning as for `run`.
+pub fn dry_run(
+    file: &Path,
+    variables: &[PathBuf],
+    sets: &[String],
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
+    // `--live` conflicts with the global flag `--plain`, so that flag must be defined.
+    let plain = Arg::new("plain").long("plain").action(ArgAction::SetTrue);
+    let command = RunArgs::augment_args(Command::new("run").arg(plain));
+    let variables = variables.iter().map(|path| path.as_os_str());
+    let variables = variables.flat_map(|path| [OsStr::new("--variables"), path]);
+    let sets = sets
+        .iter()
+        .flat_map(|set| ["--set", set.as_str()].map(OsStr::new));
+    let argv = ["run", "--dry-run"].map(OsStr::new).into_iter();
+    let argv = argv.chain(variables).chain(sets);
+    let argv = argv.chain([OsStr::new("--"), file.as_os_str()]);
+    let matches = command.try_get_matches_from(argv).or_exit(Exit::Usage)?;
+    let mut args = RunArgs::from_arg_matches(&matches).or_exit(Exit::Usage)?;
+    args.target.is_offline = true;
+    super::run(args, LiveView::new(live.is_plain()))
+}

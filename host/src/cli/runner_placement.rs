@@ -1,0 +1,81 @@
+//! Flags for commands that can distribute their load across runners: pods in the cluster or local processes.
+
+use std::sync::Arc;
+
+use clap::{Args, builder::NonEmptyStringValueParser};
+use kperf_pods::group::{FlowControl, NAMESPACE};
+
+use super::{TargetArgs, affinity};
+use crate::{
+    driver::target::TargetChoice,
+    process::exit::{ExitError, bail_usage},
+    runner_group::Placement,
+};
+
+/// Runner placement. Without these flags, this process generates all the load.
+#[derive(Clone, Debug, Default, Args)]
+#[command(next_help_heading = "Runners")]
+pub struct RunnersArgs {
+    /// Generate the load from a runner group in the cluster, using this image, which must contain kperf-host. The group
+    /// is deleted afterwards. Without this flag, this process generates the combined load of all runners.
+    #[arg(long, value_name = "IMAGE", value_parser = NonEmptyStringValueParser::new())]
+    pub runner_image: Option<String>,
+    /// API Priority and Fairness (APF) settings for the runners' requests: PRIORITY-LEVEL:MATCHING-PRECEDENCE [default:
+    /// workload-low:1000]. Requires --runner-image.
+    #[arg(long, value_name = "FLOW")]
+    pub runner_flowcontrol: Option<FlowControl>,
+    /// Node affinity of the runners: run them on nodes with one of these labels. Repeatable.
+    #[arg(long, value_name = "KEY=VALUE[,VALUE]", value_parser = affinity::parse_key_values)]
+    pub rg_affinity: Vec<(String, Vec<String>)>,
+    /// Generate the load from local processes, one per runner.
+    #[arg(long)]
+    pub local: bool,
+}
+
+impl RunnersArgs {
+    /// Returns where the runners run. `None` means that this process generates the load.
+    pub fn placement(&self, target: &TargetArgs) -> Result<Option<Placement>, ExitError> {
+        if let Some(problem) = self.flag_conflict(target) {
+            bail_usage!(problem);
+        }
+        if self.local {
+            let target = Arc::new(target.for_local_runners()?);
+            return Ok(Some(Placement::Local(target)));
+        }
+        let image = self.runner_image.clone();
+        Ok(image.map(|image| Placement::Cluster {
+            image,
+            flow: self.runner_flowcontrol.clone().unwrap_or_default(),
+            affinity: affinity::to_map(&self.rg_affinity).into_iter().collect(),
+            namespace: NAMESPACE.to_owned(),
+        }))
+    }
+
+    fn flag_conflict(&self, target: &TargetArgs) -> Option<&'static str> {
+        match self.runner_image {
+            None if self.runner_flowcontrol.is_some() => Some(
+                "--runner-flowcontrol requires --runner-image: it applies only to runners in the cluster",
+            ),
+            Some(_) if self.local => Some(
+                "--local and --runner-image cannot be used together: runners run either locally or in the cluster",
+            ),
+            Some(_) if target.sim.is_some() => Some(
+                "--runner-image cannot be used with --sim: the simulator does not run pods; use --local instead",
+            ),
+            _ => None,
+        }
+    }
+}
+
+/// Returns the target of the load. Local runners may share a running simulator, whereas the flags alone would start a
+/// new one.
+pub fn target(
+    runners: Option<&Placement>,
+    args: &TargetArgs,
+    is_dry_run: bool,
+) -> Result<TargetChoice, ExitError> {
+    match runners {
+        Some(Placement::Local(local)) => Ok(local.choice().clone()),
+        _ => args.choice_for(is_dry_run),
+    }
+}

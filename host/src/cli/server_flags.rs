@@ -1,0 +1,66 @@
+//! Flags that control scraping of API server metrics.
+
+use std::time::Duration;
+
+use clap::{Args, ValueEnum};
+
+use crate::{
+    process::exit::{ExitError, bail_usage},
+    servers::ServerMetrics,
+};
+
+/// Maximum scrape interval. A longer interval would only scrape at the start and end of a run.
+const MAX_INTERVAL: Duration = Duration::from_secs(24 * 3600);
+
+/// Flags for API server metrics.
+#[derive(Clone, Debug, Default, Args)]
+#[command(next_help_heading = "Server")]
+pub struct ServerArgs {
+    /// When to scrape /metrics from each API server instance (cores, CPU, memory, request counts and latency,
+    /// rejections, etcd). `ends` scrapes before the first phase and after the last [default: ends, without a warning if
+    /// the server does not expose its metrics].
+    #[arg(long, value_name = "WHEN")]
+    pub server_metrics: Option<ScrapeMode>,
+    /// Also scrape at this interval during the run, at most ten times per second. Each scrape prints a line on stderr.
+    #[arg(long, value_name = "TIME", value_parser = parse_interval)]
+    pub server_metrics_interval: Option<Duration>,
+}
+
+/// When to scrape server metrics.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum ScrapeMode {
+    /// Never scrape.
+    Off,
+    /// Scrape before and after the run.
+    Ends,
+    /// Also scrape every second during the run.
+    Intervals,
+}
+
+impl ServerArgs {
+    pub fn scrape_schedule(&self) -> Result<ServerMetrics, ExitError> {
+        Ok(match (self.server_metrics, self.server_metrics_interval) {
+            (Some(ScrapeMode::Off), Some(_)) => {
+                bail_usage!(
+                    "--server-metrics=off and --server-metrics-interval cannot be used together; remove one of them"
+                );
+            }
+            (Some(ScrapeMode::Off), None) => ServerMetrics::Off,
+            (_, Some(period)) if !period.is_zero() => ServerMetrics::Periodic(period),
+            (Some(ScrapeMode::Intervals), _) => ServerMetrics::Periodic(Duration::from_secs(1)),
+            (Some(ScrapeMode::Ends), _) => ServerMetrics::BeforeAndAfter { explicit: true },
+            (None, _) => ServerMetrics::BeforeAndAfter { explicit: false },
+        })
+    }
+}
+
+fn parse_interval(text: &str) -> Result<Duration, String> {
+    let interval = super::parse_seconds_or_duration(text)?;
+    if interval > MAX_INTERVAL {
+        return Err("must be at most 24h".to_owned());
+    }
+    Ok(interval)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,114 @@
+//! Creates, deletes and lists pools of virtual nodes.
+
+use kperf_cluster::virtual_nodes::nodepool::{self, PoolEvent, PoolOptions, PoolSpec};
+use serde_json::json;
+
+use super::{DeleteArgs, ListArgs, PoolArgs};
+use crate::{
+    cli::{
+        TargetArgs,
+        cluster::{ClusterConnection, connect_interruptible},
+        node_pool, table,
+    },
+    output::live::LiveView,
+    process::exit::{Exit, ExitError, OrExit as _},
+};
+
+pub(super) fn add(
+    specs: &[PoolSpec],
+    pool_args: &PoolArgs,
+    target: &TargetArgs,
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
+    for spec in specs {
+        spec.validate().or_exit(Exit::Usage)?;
+    }
+    let (connection, stop) = connect_interruptible(target)?;
+    let ClusterConnection {
+        cluster, waiter, ..
+    } = &connection;
+    if !connection.resolved.in_process_server() {
+        let nodes = specs.iter().map(|spec| u64::from(spec.nodes)).sum();
+        let warning = nodepool::side_effects_warning(nodes);
+        live.warn(warning);
+    }
+    let options = PoolOptions {
+        rate_per_sec: pool_args.qps,
+        timeout: pool_args.timeout,
+        ..PoolOptions::default()
+    };
+    for spec in specs {
+        let steps = live.step_progress();
+        let on_event =
+            |event: &PoolEvent| steps.set_status(node_pool::format_event(&spec.name, event));
+        let added = waiter
+            .block_on(nodepool::add(cluster, spec, &options, &stop, &on_event))
+            .map_err(node_pool::with_exit_code)?;
+        let (name, nodes) = (&spec.name, spec.nodes);
+        steps.print_message(&match (added.existed, added.created) {
+            (true, 0) => format!(
+                "nodepool {name}: already exists, {} ready",
+                kperf_text::count(nodes, "node")
+            ),
+            (_, created) => {
+                format!(
+                    "nodepool {name}: {} created, {nodes} ready",
+                    kperf_text::count(created, "node")
+                )
+            }
+        });
+    }
+    Ok(Exit::Success)
+}
+
+pub(super) fn delete(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitError> {
+    let (connection, stop) = connect_interruptible(&args.target)?;
+    let ClusterConnection {
+        cluster, waiter, ..
+    } = &connection;
+    let options = PoolOptions {
+        timeout: args.timeout,
+        ..PoolOptions::default()
+    };
+    for name in &args.names {
+        let steps = live.step_progress();
+        let on_event = |event: &PoolEvent| steps.set_status(node_pool::format_event(name, event));
+        let deleted = waiter
+            .block_on(nodepool::delete(cluster, name, &options, &stop, &on_event))
+            .map_err(node_pool::with_exit_code)?;
+        steps.print_message(&if deleted.existed {
+            format!(
+                "nodepool {name}: deleted {} and {}",
+                kperf_text::count(deleted.nodes, "node"),
+                kperf_text::count(deleted.pods, "pod")
+            )
+        } else {
+            format!("nodepool {name}: not found")
+        });
+    }
+    Ok(Exit::Success)
+}
+
+pub(super) fn list(args: &ListArgs) -> Result<Exit, ExitError> {
+    let (connection, stop) = connect_interruptible(&args.target)?;
+    let pools = connection
+        .waiter
+        .block_on(nodepool::list(&connection.cluster, &stop))
+        .map_err(node_pool::with_exit_code)?;
+    let rows: Vec<Vec<String>> = pools
+        .iter()
+        .map(|pool| {
+            vec![
+                pool.name.clone(),
+                format!("{} / {}", pool.ready, pool.nodes),
+                pool.cpu.to_string(),
+                pool.memory_gib.to_string(),
+                pool.max_pods.to_string(),
+                pool.status.as_str().to_owned(),
+            ]
+        })
+        .collect();
+    let columns = ["NAME", "NODES", "CPU", "MEMORY (GiB)", "MAX PODS", "STATUS"];
+    table::print(args.output, &json!(pools), &table::table(&columns, &rows))?;
+    Ok(Exit::Success)
+}

@@ -1,0 +1,264 @@
+//! Generator plugins as request sources. Sources are opened per shard and mixed; untrusted plugins are checked by the
+//! gate.
+
+use std::{sync::Arc, time::Duration};
+
+use http::HeaderValue;
+use kperf_cluster::access::gate::{Gate, LoadRequest, LoadRequestDenied};
+use kperf_load::{
+    mix::Mix,
+    request::{Batch, Outcomes, ShardContext, Source, SourceError, SourceFactory, Template},
+};
+use kperf_runtime::{DataFiles, Generator, OpenContext, Plugin, PluginError, SharedInstances};
+
+/// One entry of a request mix: a plugin, its configuration and its weight.
+#[derive(Clone)]
+pub struct WeightedGenerator {
+    /// Relative weight, greater than 0.
+    pub shares: u32,
+    pub plugin: Arc<Plugin>,
+    /// Validated configuration.
+    pub config: serde_json::Value,
+    /// Whether the plugin is built in.
+    pub is_builtin: bool,
+    /// The files that the plugin may read.
+    pub files: Arc<dyn DataFiles>,
+    /// The location of the entry in the profile, for messages.
+    pub location: String,
+    /// Whether the entry comes from a profile rather than from flags.
+    pub is_from_file: bool,
+    /// Whether the generator impersonates other users.
+    pub impersonates: bool,
+    /// The user to impersonate in all requests.
+    pub user: Option<HeaderValue>,
+}
+
+impl WeightedGenerator {
+    /// Opens a source. Only built-in plugins share an instance, because other plugins may keep state outside of their
+    /// sources.
+    pub(crate) fn open(
+        &self,
+        context: OpenContext,
+        instances: &mut SharedInstances,
+    ) -> Result<Generator, PluginError> {
+        if self.is_builtin {
+            instances.open(&self.plugin, context, &self.config)
+        } else {
+            self.plugin.open_generator(context, &self.config)
+        }
+    }
+}
+
+/// The context that every generator instance of a phase receives.
+#[derive(Clone, Debug)]
+pub struct PhaseContext {
+    /// Unique ID of the run.
+    pub run_id: String,
+    /// Name of the phase.
+    pub phase: String,
+    /// 0-based index of the phase within the run.
+    pub number: u32,
+    /// Seed of the run, below 2^53.
+    pub seed: u64,
+    /// How long the client waits for a response. `None` means no timeout.
+    pub deadline: Option<Duration>,
+    /// Checks the requests of untrusted plugins.
+    pub gate: Arc<Gate>,
+}
+
+/// Returns a factory that opens one source per shard.
+#[must_use]
+pub fn factory(entries: Vec<WeightedGenerator>, context: PhaseContext) -> SourceFactory {
+    Arc::new(move |shard| open(&entries, &context, shard))
+}
+
+/// Opens the source of one shard.
+///
+/// # Errors
+/// Fails if a plugin rejects its configuration or returns an error.
+pub fn open(
+    entries: &[WeightedGenerator],
+    context: &PhaseContext,
+    shard: ShardContext,
+) -> Result<Box<dyn Source>, SourceError> {
+    let mut sources = Vec::with_capacity(entries.len());
+    let mut instances = SharedInstances::default();
+    for (number, entry) in entries.iter().enumerate() {
+        let source = open_entry(number, entry, context, shard, &mut instances)?;
+        sources.push((entry.shares, source));
+    }
+    match sources.len() {
+        1 => sources
+            .pop()
+            .map(|(_, source)| source)
+            .ok_or_else(no_entries),
+        0 => Err(no_entries()),
+        _ => Ok(Box::new(Mix::new(sources, context.seed, shard.shard)?)),
+    }
+}
+
+fn no_entries() -> SourceError {
+    SourceError {
+        code: "invalid-config".to_owned(),
+        message: "nothing to send: every entry has zero shares".to_owned(),
+    }
+}
+
+fn open_entry(
+    number: usize,
+    entry: &WeightedGenerator,
+    context: &PhaseContext,
+    shard: ShardContext,
+    instances: &mut SharedInstances,
+) -> Result<Box<dyn Source>, SourceError> {
+    // Each entry of a mix and each phase of a run needs its own random sequence. The host guarantees seeds below 2^53.
+    let salt = (number as u64) << 32 ^ u64::from(context.number) << 42;
+    let seed = (context.seed ^ salt) & ((1 << 53) - 1);
+    let open_context = OpenContext {
+        seed,
+        phase: context.number,
+        shard: shard.shard,
+        shards: shard.shards,
+        deadline: context.deadline.unwrap_or(Duration::ZERO),
+        labels: vec![
+            ("run-id", context.run_id.clone()).into(),
+            ("phase", context.phase.clone()).into(),
+            ("entry", number.to_string()).into(),
+        ],
+        files: Some(Arc::clone(&entry.files)),
+    };
+    let mut generator = entry.open(open_context, instances)?;
+    if generator.impersonates() {
+        context.gate.check_impersonation().map_err(denied)?;
+    }
+    if let Some(user) = &entry.user {
+        generator.impersonate(user);
+    }
+    Ok(if entry.is_builtin && context.gate.trusts_builtin() {
+        Box::new(generator)
+    } else {
+        Box::new(GatedSource::new(generator, Arc::clone(&context.gate)))
+    })
+}
+
+fn denied(denial: LoadRequestDenied) -> SourceError {
+    SourceError {
+        code: "denied".to_owned(),
+        message: denial.to_string(),
+    }
+}
+
+/// A source whose requests are checked by the gate before they reach the engine. A denied request ends the phase.
+struct GatedSource {
+    source: Generator,
+    gate: Arc<Gate>,
+    gated_templates: Vec<GatedTemplate>,
+}
+
+/// The parts of a request template that the gate checks.
+struct GatedTemplate {
+    method: http::Method,
+    path: String,
+    content_type: String,
+    body: Vec<u8>,
+    /// The gate's decision for the unmodified template, cached on first use.
+    decision: Option<Result<(), SourceError>>,
+}
+
+impl GatedTemplate {
+    fn from_template(template: &Template) -> Self {
+        let content_type = template.headers.get(http::header::CONTENT_TYPE);
+        Self {
+            method: template.method.clone(),
+            path: template.path.as_str().to_owned(),
+            content_type: content_type
+                .map(|value| String::from_utf8_lossy(value.as_bytes()).to_lowercase())
+                .unwrap_or_default(),
+            body: template.body.to_vec(),
+            decision: None,
+        }
+    }
+
+    fn check(&self, gate: &Gate, path: &str, body: &[u8]) -> Result<(), SourceError> {
+        let request = LoadRequest {
+            method: self.method.as_str(),
+            path,
+            content_type: &self.content_type,
+            body,
+        };
+        gate.check(&request).map_err(denied)
+    }
+}
+
+impl GatedSource {
+    fn new(source: Generator, gate: Arc<Gate>) -> Self {
+        Self {
+            gated_templates: source
+                .templates()
+                .iter()
+                .map(GatedTemplate::from_template)
+                .collect(),
+            source,
+            gate,
+        }
+    }
+
+    fn check(&mut self, batch: &Batch) -> Result<(), SourceError> {
+        for row in batch.rows() {
+            let Some(template) = self.gated_templates.get_mut(row.template as usize) else {
+                continue;
+            };
+            // A request without its own path or body uses the template's.
+            let (path, body) = (batch.bytes(&row.path), batch.bytes(&row.body));
+            if path.is_empty() && body.is_empty() {
+                if template.decision.is_none() {
+                    template.decision =
+                        Some(template.check(&self.gate, &template.path, &template.body));
+                }
+                template.decision.clone().unwrap_or(Ok(()))?;
+                continue;
+            }
+            let path = String::from_utf8_lossy(path);
+            let path = if path.is_empty() {
+                &template.path
+            } else {
+                &*path
+            };
+            let body = if body.is_empty() {
+                &template.body
+            } else {
+                body
+            };
+            template.check(&self.gate, path, body)?;
+        }
+        Ok(())
+    }
+}
+
+impl Source for GatedSource {
+    fn templates(&self) -> &[Template] {
+        self.source.templates()
+    }
+
+    fn next(&mut self, limit: u32) -> Result<Batch, SourceError> {
+        let batch = self.source.next(limit)?;
+        self.check(&batch)?;
+        Ok(batch)
+    }
+
+    fn wants_outcomes(&self) -> bool {
+        self.source.wants_outcomes()
+    }
+
+    fn observe(&mut self, outcomes: Outcomes) -> Result<(), SourceError> {
+        Ok(self.source.observe(outcomes)?)
+    }
+
+    fn owns_arrivals(&self) -> bool {
+        self.source.owns_arrivals()
+    }
+
+    fn schedule(&mut self, limit: u32) -> Result<Vec<u64>, SourceError> {
+        Ok(self.source.schedule(limit)?)
+    }
+}

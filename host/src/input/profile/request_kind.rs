@@ -1,0 +1,116 @@
+//! kperf's request kinds. Each kind is an alias for a built-in plugin, and its keys are that plugin's configuration.
+//!
+//! Only key names are listed here, for line numbers and suggestions. The plugin validates the values.
+
+#[derive(Debug)]
+pub(super) struct RequestKind {
+    /// kperf's name for the kind.
+    pub(super) key: &'static str,
+    pub(super) plugin: &'static str,
+    /// Keys with string values.
+    pub(super) string_keys: &'static [&'static str],
+    /// Keys with numeric or boolean values.
+    pub(super) other_keys: &'static [&'static str],
+    /// Pairs of legacy name and current name.
+    pub(super) legacy_keys: &'static [(&'static str, &'static str)],
+}
+
+const LIST_KEYS: &[&str] = &[
+    "group",
+    "version",
+    "resource",
+    "namespace",
+    "selector",
+    "fieldSelector",
+];
+const OBJECT_KEYS: &[&str] = &["group", "version", "resource", "namespace", "name"];
+const LEGACY_SELECTOR: &[(&str, &str)] = &[("seletor", "selector")];
+
+/// All request kinds, in the order in which kperf checks for them.
+pub(super) const REQUEST_KINDS: &[RequestKind] = &[
+    RequestKind {
+        key: "staleList",
+        plugin: "stale_list",
+        string_keys: LIST_KEYS,
+        other_keys: &["limit"],
+        legacy_keys: LEGACY_SELECTOR,
+    },
+    RequestKind {
+        key: "quorumList",
+        plugin: "quorum_list",
+        string_keys: LIST_KEYS,
+        other_keys: &["limit", "allPages"],
+        legacy_keys: LEGACY_SELECTOR,
+    },
+    RequestKind {
+        key: "watchList",
+        plugin: "watch_list",
+        string_keys: LIST_KEYS,
+        other_keys: &["bytesPerSecond"],
+        legacy_keys: LEGACY_SELECTOR,
+    },
+    RequestKind {
+        key: "staleGet",
+        plugin: "stale_get",
+        string_keys: OBJECT_KEYS,
+        other_keys: &[],
+        legacy_keys: &[],
+    },
+    RequestKind {
+        key: "quorumGet",
+        plugin: "quorum_get",
+        string_keys: OBJECT_KEYS,
+        other_keys: &[],
+        legacy_keys: &[],
+    },
+    RequestKind {
+        key: "put",
+        plugin: "put",
+        string_keys: OBJECT_KEYS,
+        other_keys: &["keySpaceSize", "payloadSize"],
+        legacy_keys: &[("valueSize", "payloadSize")],
+    },
+    RequestKind {
+        key: "patch",
+        plugin: "patch",
+        string_keys: &[
+            "group",
+            "version",
+            "resource",
+            "namespace",
+            "name",
+            "patchType",
+            "body",
+            "placeholder",
+        ],
+        other_keys: &["keySpaceSize"],
+        legacy_keys: &[],
+    },
+    RequestKind {
+        key: "getPodLog",
+        plugin: "get_pod_log",
+        string_keys: &["namespace", "name", "container"],
+        other_keys: &["tailLines", "limitBytes"],
+        legacy_keys: &[],
+    },
+    RequestKind {
+        key: "postDel",
+        plugin: "post_del",
+        string_keys: &["group", "version", "resource", "namespace"],
+        other_keys: &["deleteRatio", "payloadSize"],
+        legacy_keys: &[],
+    },
+];
+
+impl RequestKind {
+    /// All accepted keys, including legacy names.
+    pub(super) fn keys(&self) -> Vec<&'static str> {
+        let legacy_names = self.legacy_keys.iter().map(|(legacy, _)| legacy);
+        self.string_keys
+            .iter()
+            .chain(self.other_keys)
+            .chain(legacy_names)
+            .copied()
+            .collect()
+    }
+}

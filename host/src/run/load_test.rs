@@ -1,0 +1,271 @@
+//! Runs a load test: opens the connections, then runs the phases sequentially.
+
+use std::{
+    sync::{
+        Arc,
+        mpsc::{self, RecvTimeoutError},
+    },
+    time::{Duration, Instant, SystemTime},
+};
+
+use kperf_cluster::access::gate::Gate;
+use kperf_load::{StopSignal, config::PhaseConfig, result::Interval};
+use kperf_report as report;
+use kperf_results::{
+    conclusion::{ConclusionInputs, TIMED_OUT},
+    report_builder::{self, ExtraResults, MeasuredPhase, RunMetadata},
+};
+
+use super::Run;
+use crate::{
+    driver::{
+        access,
+        phases::{PhaseListener, PhaseRunner, PreparedPhase},
+        preflight,
+        preview::countdown,
+        target::{self, TargetChoice},
+    },
+    output::{export::IntervalSender, live::LiveView},
+    process::exit::{Exit, ExitError},
+    run::{job::Job, signals},
+    servers::{self, ClientRequests, Observer, ServerResults, classify::SeriesClasses},
+};
+
+/// Returns an error only if nothing was measured.
+pub fn run_load(job: Job, phases: &[PreparedPhase], live: LiveView) -> Result<Exit, ExitError> {
+    let stop = signals::new_stop();
+    run_load_with(job, phases, live, &stop, None)
+}
+
+/// A server may close connections that have been idle for this long, so they are reopened before the start.
+const MAX_IDLE_TIME: Duration = Duration::from_secs(45);
+
+/// Grace period for in-flight requests after the load has timed out.
+const TIMEOUT_GRACE: Duration = Duration::from_secs(5);
+
+/// The settings of a run that is a member of a runner group.
+pub struct GroupMember<'a> {
+    /// The unique ID of the run.
+    pub run_id: String,
+    /// Additional facts for the report.
+    pub environment: Vec<(String, String)>,
+    /// Called once all connections are open. Waits for the other runners, and returns the common start time.
+    pub ready: &'a mut dyn FnMut() -> Result<SystemTime, ExitError>,
+}
+
+/// Like [`run_load`], with a given `stop` and optional membership in a runner group.
+pub fn run_load_with(
+    job: Job,
+    phases: &[PreparedPhase],
+    mut live: LiveView,
+    stop: &StopSignal,
+    member: Option<GroupMember<'_>>,
+) -> Result<Exit, ExitError> {
+    let (mut ready, mut environment, mut run_id) = (None, Vec::new(), None);
+    if let Some(member) = member {
+        ready = Some(member.ready);
+        environment = member.environment;
+        run_id = Some(member.run_id);
+    }
+    let setup = signals::SetupGuard::start();
+    let gate = build_gate(&job, phases, ready.is_some())?;
+    let target = target::resolve(&job.target)?;
+    if ready.is_none() && countdown::is_required(&job.target) {
+        countdown::confirm_load(&target, phases, stop)?;
+    }
+    let mut run = Run::start(job, target, run_id, &live)?;
+    // Skip the preflight in runner groups: every runner would repeat the same requests.
+    if ready.is_none() {
+        preflight::check(phases, &run.target, stop, &live)?;
+    }
+    if let Some(granted) = &run.granted {
+        live.print_message(&format!("granted to plugins: {granted}"));
+    }
+    let target = &run.target;
+    // The first scrape runs concurrently with connecting, and completes before the first phase.
+    let mut observer = Observer::start(&target.server, target.in_process_server(), run.job.server);
+    let mut runner = connect(&run, phases, &gate, stop)?;
+    if let Some(observer) = &mut observer {
+        observer.wait_until_ready();
+    }
+    drop(setup);
+    if let Some(warm_up) = phases.first().and_then(|phase| phase.warm_up) {
+        live.print_message(&format!("warming up for {} s", warm_up.as_secs()));
+        runner.warm_up(phases, stop);
+    }
+    let connected = Instant::now();
+    let common_start = ready.as_mut().map(|ready| ready()).transpose()?;
+    if common_start.is_some() && connected.elapsed() > MAX_IDLE_TIME {
+        runner = connect(&run, phases, &gate, stop)?;
+    }
+    let classes = Arc::new(SeriesClasses::default());
+    if observer.is_some() {
+        runner = runner.with_classes(Arc::clone(&classes));
+    }
+    let mut runner = runner.starting_at(common_start);
+    let mut listener = ProgressListener {
+        live: &mut live,
+        intervals: run.exporters.interval_sender(),
+        observer: observer.as_ref(),
+    };
+    let start = SystemTime::now();
+    let (measured_phases, timed_out_after) = run_with_timeout(run.job.timeout, stop, || {
+        runner.run(phases, stop, &mut listener)
+    });
+    let end = SystemTime::now();
+    // The timeout applies only to the load. The final scrape and the Prometheus queries run in full, as after any other
+    // load.
+    let fresh_stop = StopSignal::new();
+    let stop = if timed_out_after.is_some() {
+        signals::install(&fresh_stop);
+        &fresh_stop
+    } else {
+        stop
+    };
+    let server = observer.map_or_else(Default::default, |observer| {
+        let mut sent = ClientRequests::default();
+        sent.add_phases(&measured_phases, &classes);
+        servers::results(&observer.finish(stop), &sent)
+    });
+
+    run.start = common_start.unwrap_or(run.start);
+    let plugins = phases.iter().flat_map(|spec| &spec.generators);
+    let facts = run.facts(plugins.map(|entry| &*entry.plugin), environment);
+    let access_finding = access::simulator_access_finding(&gate.missing_grants());
+    let report = build_report(
+        &facts,
+        &measured_phases,
+        server,
+        access_finding,
+        timed_out_after,
+    );
+    let finished = run.finish(
+        report,
+        (start, end),
+        &ConclusionInputs::default(),
+        stop,
+        &live,
+    );
+    Ok(finished.exit)
+}
+
+fn build_gate(
+    job: &Job,
+    phases: &[PreparedPhase],
+    is_member: bool,
+) -> Result<Arc<Gate>, ExitError> {
+    let mut access = job.access.clone();
+    access.targets_simulator |= matches!(job.target, TargetChoice::Sim(_));
+    // The grants of a runner group are checked before its runners start.
+    if !is_member && !access.targets_simulator {
+        access::check_grants(phases, &access)?;
+    }
+    Ok(Arc::new(Gate::new(access)))
+}
+
+fn connect(
+    run: &Run,
+    phases: &[PreparedPhase],
+    gate: &Arc<Gate>,
+    stop: &StopSignal,
+) -> Result<PhaseRunner, ExitError> {
+    PhaseRunner::connect(
+        &run.target.server,
+        &run.target.description,
+        run.target.in_process_server(),
+        phases,
+        run.job.load.clone(),
+        &run.id,
+        run.seed,
+        Arc::clone(gate),
+        stop,
+    )
+}
+
+fn build_report(
+    facts: &RunMetadata,
+    phases: &[MeasuredPhase],
+    server: ServerResults,
+    access_finding: Option<report::Finding>,
+    timed_out_after: Option<Duration>,
+) -> report::Report {
+    let results = ExtraResults {
+        metrics: server.metrics,
+        ..ExtraResults::default()
+    };
+    let mut report = report_builder::build(facts, phases, results);
+    // The client's findings come first: if all requests were rejected, that also explains a rejected metrics scrape.
+    report.findings.extend(server.findings);
+    report.findings.extend(access_finding);
+    // The load may have completed just as the timeout expired.
+    let timed_out_after = timed_out_after.filter(|_| !report.is_completed());
+    report.findings.extend(timed_out_after.map(timeout_finding));
+    report
+}
+
+fn timeout_finding(timeout: Duration) -> report::Finding {
+    report::Finding::error(
+        TIMED_OUT,
+        format!(
+            "the load timed out after {:.0} s (--timeout)",
+            timeout.as_secs_f64()
+        ),
+    )
+}
+
+/// Stops a load that takes longer than `timeout`, as a signal would. In-flight requests get [`TIMEOUT_GRACE`] to
+/// complete. Returns the timeout if it expired.
+fn run_with_timeout<T>(
+    timeout: Option<Duration>,
+    stop: &StopSignal,
+    load: impl FnOnce() -> T,
+) -> (T, Option<Duration>) {
+    let Some(timeout) = timeout else {
+        return (load(), None);
+    };
+    std::thread::scope(|scope| {
+        let (running, ended) = mpsc::channel::<()>();
+        let watchdog = scope.spawn(move || {
+            let has_expired = ended.recv_timeout(timeout) == Err(RecvTimeoutError::Timeout);
+            if has_expired {
+                stop.stop();
+                if ended.recv_timeout(TIMEOUT_GRACE) == Err(RecvTimeoutError::Timeout) {
+                    stop.abort();
+                }
+            }
+            has_expired
+        });
+        let measured = load();
+        drop(running);
+        let has_expired = watchdog.join().unwrap_or(false);
+        (measured, has_expired.then_some(timeout))
+    })
+}
+
+struct ProgressListener<'a> {
+    live: &'a mut LiveView,
+    intervals: IntervalSender,
+    observer: Option<&'a Observer>,
+}
+
+impl PhaseListener for ProgressListener<'_> {
+    fn on_start(&mut self, phase: &PhaseConfig) {
+        self.live.start_phase(phase);
+    }
+
+    fn on_interval(&mut self, phase: &PhaseConfig, interval: Interval) {
+        self.live.show_interval(phase, &interval);
+        for point in self
+            .observer
+            .iter()
+            .flat_map(|observer| observer.take_intervals())
+        {
+            self.live.show_server_metrics(&point);
+        }
+        self.intervals.send(&interval);
+    }
+
+    fn on_end(&mut self) {
+        self.live.end_phase();
+    }
+}

@@ -1,0 +1,124 @@
+//! Starts a run: assigns its ID, and sets up its target and outputs. No request of the run is sent yet.
+
+use std::{num::NonZero, time::SystemTime};
+
+use kperf_report as report;
+use kperf_results::report_builder::RunMetadata;
+use kperf_runtime::Plugin;
+
+use crate::{
+    driver::{access, run_id, target::RunTarget},
+    output::{export::Exporters, live::LiveView},
+    process::exit::ExitError,
+    run::job::Job,
+};
+
+pub struct Run {
+    /// The unique ID of the run.
+    pub id: String,
+    pub seed: u64,
+    pub start: SystemTime,
+    pub target: RunTarget,
+    /// The settings of the run, without the outputs, which have moved to `exporters`.
+    pub job: Job,
+    pub exporters: Exporters,
+    /// The user's grants to plugins, formatted for display.
+    pub granted: Option<String>,
+}
+
+impl Run {
+    /// Opens the outputs. Generates a run ID if `id` is `None`.
+    pub fn start(
+        mut job: Job,
+        target: RunTarget,
+        id: Option<String>,
+        live: &LiveView,
+    ) -> Result<Self, ExitError> {
+        let start = SystemTime::now();
+        let seed = job.seed.unwrap_or_else(run_id::random_seed);
+        let id = id.unwrap_or_else(|| run_id::new(start, seed));
+        let granted = access::format_grants(&job.access.policy.grants);
+        // Respect `disable-compression` in the kubeconfig.
+        job.load.gzip &= !target.config.disable_compression;
+        live.warn_all(&target.warnings);
+        if let Some(source) = &job.prometheus {
+            source.check()?;
+        }
+        let outputs = std::mem::take(&mut job.outputs);
+        job.summary_on_stderr |= outputs.iter().any(|output| output.destination.is_stdout());
+        Ok(Self {
+            exporters: Exporters::start_with_labels(outputs, &id, &job.labels)?,
+            id,
+            seed,
+            start,
+            target,
+            job,
+            granted,
+        })
+    }
+
+    /// Collects the run's metadata for the report. `environment` is added to the facts about the machine and the
+    /// target.
+    pub fn facts<'a>(
+        &self,
+        plugins: impl Iterator<Item = &'a Plugin>,
+        environment: impl IntoIterator<Item = (String, String)>,
+    ) -> RunMetadata {
+        let granted = self.granted.clone();
+        let granted = granted.map(|granted| ("grants".to_owned(), granted));
+        let simulator = self
+            .target
+            .is_simulator
+            .then(|| (report::SIMULATOR_KEY.to_owned(), true.to_string()));
+        RunMetadata {
+            run_id: self.id.clone(),
+            description: self.job.description.clone(),
+            labels: self.job.labels.clone(),
+            server: self.target.server.url(),
+            environment: self::environment(&self.target.description)
+                .into_iter()
+                .chain(simulator)
+                .chain(granted)
+                .chain(environment)
+                .collect(),
+            plugins: describe_plugins(plugins),
+            start: self.start,
+        }
+    }
+}
+
+pub fn environment(target: &str) -> Vec<(String, String)> {
+    let mut facts = vec![
+        ("target".to_owned(), target.to_owned()),
+        ("os".to_owned(), std::env::consts::OS.to_owned()),
+        ("arch".to_owned(), std::env::consts::ARCH.to_owned()),
+        (
+            "cores".to_owned(),
+            std::thread::available_parallelism()
+                .map_or(0, NonZero::get)
+                .to_string(),
+        ),
+    ];
+    if let Ok(system) = nix::sys::utsname::uname() {
+        let release = system.release().to_string_lossy();
+        facts.push(("kernel".to_owned(), release.into_owned()));
+    }
+    facts
+}
+
+/// Describes the plugins for the report, without duplicates.
+pub fn describe_plugins<'a>(plugins: impl Iterator<Item = &'a Plugin>) -> Vec<report::Plugin> {
+    let mut described: Vec<report::Plugin> = Vec::new();
+    for plugin in plugins {
+        let sha256 = plugin.sha256();
+        if described.iter().all(|earlier| earlier.sha256 != sha256) {
+            described.push(report::Plugin {
+                name: plugin.info().name.clone(),
+                version: plugin.info().version.clone(),
+                sha256: sha256.to_owned(),
+                world: plugin.world().to_string(),
+            });
+        }
+    }
+    described
+}

@@ -1,0 +1,217 @@
+//! The result of a group: one merged report, and the runners that are missing from it.
+
+use anyhow::{Context as _, anyhow};
+use kperf_pods::{
+    AgreedStart,
+    group::{CollectedRunner, Plan, RunnerOutcome},
+};
+use kperf_report::Finding;
+use kperf_results::merge::{DEFAULT_MAX_RUNNERS, EvaluatedReport, Merger, Options};
+use kperf_results::threshold::ThresholdSpec;
+use kperf_text as text;
+
+pub(super) use kperf_pods::group::MissingRunner;
+
+use crate::process::exit::{Exit, ExitError, OrExit as _};
+
+/// Clock offsets are measured to half a second, so a larger difference than this is real skew.
+const MAX_CLOCK_SKEW_MS: u64 = 2_000;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RunnerStatus {
+    /// 0-based index of the runner.
+    pub index: u32,
+    /// The name of the pod or process, or the group name and index if the runner never sent a message.
+    pub name: String,
+    pub node: String,
+    /// The reason why the runner has no report. `None` if it has a report.
+    pub missing: Option<String>,
+}
+
+#[derive(Debug)]
+pub struct GroupResult {
+    pub plan: Plan,
+    /// `None` if the runners never agreed on a start time.
+    pub start: Option<AgreedStart>,
+    /// The merged report. `None` if no runner reported.
+    pub report: Option<EvaluatedReport>,
+    /// Ordered by runner index.
+    pub runners: Vec<RunnerStatus>,
+    /// A warning about clock skew between the runners. The report contains it too.
+    pub clock_skew_warning: Option<String>,
+}
+
+impl GroupResult {
+    pub fn missing(&self) -> impl Iterator<Item = &RunnerStatus> {
+        self.runners
+            .iter()
+            .filter(|runner| runner.missing.is_some())
+    }
+
+    /// Returns the merged report. If there is none, the error lists the reasons of the first five runners.
+    pub fn into_report(self) -> Result<EvaluatedReport, ExitError> {
+        if let Some(report) = self.report {
+            return Ok(report);
+        }
+        let reasons: Vec<String> = self
+            .runners
+            .iter()
+            .take(5)
+            .map(|runner| {
+                let missing = runner.missing.as_deref().unwrap_or_default();
+                format!("{}: {missing}", runner.name)
+            })
+            .collect();
+        let clocks = self.clock_skew_warning.map(|text| format!("; {text}"));
+        Err(anyhow!(
+            "no runner of group {} delivered a report: {}{}",
+            self.plan.name,
+            reasons.join("; "),
+            clocks.unwrap_or_default()
+        ))
+        .or_exit(Exit::Failure)
+    }
+}
+
+/// Merges reports as they arrive.
+pub(super) struct ReportCollector {
+    group: String,
+    merger: Merger,
+    runners: Vec<RunnerStatus>,
+    clock_offsets: Vec<(String, i64)>,
+}
+
+impl ReportCollector {
+    pub(super) fn new(plan: &Plan) -> Self {
+        Self {
+            group: plan.name.clone(),
+            merger: Merger::new(Options {
+                run_id: Some(plan.run.clone()),
+                raw_data: plan.raw_data,
+                ..Options::default()
+            }),
+            runners: Vec::new(),
+            clock_offsets: Vec::new(),
+        }
+    }
+
+    fn record_clock_offset(&mut self, runner: &CollectedRunner) {
+        let ahead = runner.clock_ahead_ms;
+        self.clock_offsets
+            .extend(ahead.map(|ahead| (runner.name.clone(), ahead)));
+    }
+
+    pub(super) fn add(&mut self, runner: CollectedRunner) {
+        let missing = match &runner.outcome {
+            RunnerOutcome::Reported(report) => match self.merger.add(&runner.name, report) {
+                Ok(()) => None,
+                Err(rejected) => {
+                    self.merger.skip(&rejected);
+                    Some(rejected.error.to_string())
+                }
+            },
+            RunnerOutcome::Failed(message) => {
+                let reason = text::line(message);
+                self.merger.add_missing(&runner.name, &reason);
+                Some(reason)
+            }
+            RunnerOutcome::NoReport { .. } => return self.add_missing(runner, None, true),
+        };
+        self.record_clock_offset(&runner);
+        self.runners.push(RunnerStatus {
+            index: runner.index,
+            name: runner.name,
+            node: runner.node,
+            missing,
+        });
+    }
+
+    /// Records a runner that sent neither a report nor an error. `details` is what the cluster or the process reveals
+    /// about it.
+    pub(super) fn add_missing(
+        &mut self,
+        runner: CollectedRunner,
+        details: Option<&MissingRunner>,
+        is_finished: bool,
+    ) {
+        self.record_clock_offset(&runner);
+        let was_ready = matches!(runner.outcome, RunnerOutcome::NoReport { was_ready: true });
+        let summary = match (was_ready, is_finished || details.is_some()) {
+            (true, true) => "exited without a report",
+            (false, true) => "never became ready",
+            (_, false) => "has no report yet",
+        };
+        let (name, node, reason) = match details {
+            Some(MissingRunner { name, node, reason }) => (
+                name.clone(),
+                node.clone(),
+                format!("{summary}: {}", text::line(reason)),
+            ),
+            None => (runner.name, runner.node, summary.to_owned()),
+        };
+        let name = if name.is_empty() {
+            format!("{}-{}", self.group, runner.index)
+        } else {
+            name
+        };
+        self.merger.add_missing(&name, &reason);
+        self.runners.push(RunnerStatus {
+            index: runner.index,
+            name,
+            node,
+            missing: Some(reason),
+        });
+    }
+
+    pub(super) fn finish(mut self, plan: Plan, start: Option<AgreedStart>) -> GroupResult {
+        self.runners.sort_by_key(|runner| runner.index);
+        // The thresholds were validated before the group was created, but another version may have written this plan.
+        let thresholds: Vec<ThresholdSpec> = plan
+            .thresholds
+            .iter()
+            .filter_map(|text| {
+                ThresholdSpec::parse(text)
+                    .with_context(|| text.clone())
+                    .inspect_err(|error| tracing::warn!("threshold not evaluated: {error:#}"))
+                    .ok()
+            })
+            .collect();
+        let clock_skew_warning = describe_clock_skew(&self.clock_offsets);
+        let report = self.merger.finish().map(|merged| {
+            let mut report = merged.evaluate(&thresholds, DEFAULT_MAX_RUNNERS);
+            report.report.findings.extend(
+                clock_skew_warning
+                    .iter()
+                    .map(|text| Finding::warning("runner-group/clocks", text.clone())),
+            );
+            report
+        });
+        GroupResult {
+            plan,
+            start,
+            report,
+            runners: self.runners,
+            clock_skew_warning,
+        }
+    }
+}
+
+/// Returns a warning if the clocks differ by more than the measurement precision.
+fn describe_clock_skew(clocks: &[(String, i64)]) -> Option<String> {
+    let (behind, min_offset) = clocks.iter().min_by_key(|(_, ahead)| *ahead)?;
+    let (leading, max_offset) = clocks.iter().max_by_key(|(_, ahead)| *ahead)?;
+    let skew = max_offset.abs_diff(*min_offset);
+    (skew > MAX_CLOCK_SKEW_MS).then(|| {
+        let seconds = |ms: i64| ms as f64 / 1000.0;
+        format!(
+            "the clocks of the runners differ by about {:.1} s, and so do their start times: relative to the API server, \
+             {leading} is {:+.1} s and {behind} is {:+.1} s; synchronise the clocks of their nodes",
+            skew as f64 / 1000.0,
+            seconds(*max_offset),
+            seconds(*min_offset)
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,38 @@
+use super::*;
+
+#[test]
+fn clock_skew_warning_names_runners_and_offsets() {
+    let clocks = |offsets: &[(&str, i64)]| {
+        let offsets: Vec<_> = offsets
+            .iter()
+            .map(|(name, ms)| ((*name).to_owned(), *ms))
+            .collect();
+        describe_clock_skew(&offsets)
+    };
+    assert_eq!(clocks(&[]), None);
+    assert_eq!(clocks(&[("a", 3_600_000), ("b", 3_599_000)]), None);
+    let text = clocks(&[("a", -400), ("b", 9_000), ("c", 100)]).unwrap();
+    for part in ["9.4 s", "b is +9.0 s", "a is -0.4 s"] {
+        assert!(text.contains(part), "{text}");
+    }
+}
+
+#[test]
+fn reports_clock_skew_of_failed_runners() {
+    let plan = Plan::new("g", "r", 2, 1);
+    let mut collector = ReportCollector::new(&plan);
+    for (index, clock_ahead_ms) in [(0, Some(0)), (1, Some(60_000))] {
+        collector.add(CollectedRunner {
+            index,
+            name: format!("g-{index}"),
+            node: String::new(),
+            clock_ahead_ms,
+            outcome: RunnerOutcome::Failed("the others started 60000 ms ago".to_owned()),
+        });
+    }
+    let error = collector.finish(plan, None).into_report().unwrap_err();
+    assert!(
+        error.to_string().contains("clocks of the runners differ"),
+        "{error}"
+    );
+}

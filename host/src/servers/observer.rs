@@ -1,0 +1,327 @@
+//! Scrapes the API servers' metrics from a dedicated thread, off the measured path.
+
+use std::{
+    sync::mpsc::{Receiver, Sender, channel},
+    thread::JoinHandle,
+    time::{Duration, Instant},
+};
+
+use kperf_cluster::server_metrics::{Buckets, InstanceDelta, Scrape, ScrapeDelta, Scraper};
+use kperf_load::{StopSignal, config::Target};
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+
+use super::ServerMetrics;
+use crate::process::{blocking_runtime::BlockingRuntime, shutdown};
+
+/// Delay before the last scrape. Servers count a request when its handler returns, which may be after the client has
+/// received the response.
+const SETTLE_DELAY: Duration = Duration::from_millis(100);
+/// Timeout of the last scrape after a signal.
+const SHUTDOWN_SCRAPE_TIMEOUT: Duration = Duration::from_secs(3);
+/// Beyond this number, adjacent intervals are merged in pairs.
+const MAX_POINTS: usize = 240;
+
+/// The metrics of one instance in one interval.
+#[derive(Clone, Debug)]
+pub struct Point {
+    /// Address and port.
+    pub instance: String,
+    /// The time from the first scrape to the end of the interval.
+    pub offset: Duration,
+    pub elapsed: Duration,
+    pub cpu_seconds: Option<f64>,
+    /// The maximum in the interval.
+    pub resident_bytes: Option<f64>,
+    /// Resource requests, excluding watches.
+    pub requests: f64,
+    pub latency: Buckets,
+}
+
+impl Point {
+    fn from_change(change: &InstanceDelta, offset: Duration) -> Self {
+        Self {
+            instance: change.instance.clone(),
+            offset,
+            elapsed: change.elapsed,
+            cpu_seconds: change.counters.cpu_seconds,
+            resident_bytes: change.resident_after,
+            requests: change.counters.completed_requests(),
+            latency: change.counters.latency(),
+        }
+    }
+
+    fn merge(&mut self, next: &Self) {
+        self.offset = next.offset;
+        self.elapsed += next.elapsed;
+        self.requests += next.requests;
+        self.latency.add(&next.latency);
+        self.cpu_seconds = match (self.cpu_seconds, next.cpu_seconds) {
+            (Some(a), Some(b)) => Some(a + b),
+            (a, b) => a.or(b),
+        };
+        self.resident_bytes = match (self.resident_bytes, next.resident_bytes) {
+            (Some(a), Some(b)) => Some(a.max(b)),
+            (a, b) => a.or(b),
+        };
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct Observations {
+    pub before: Scrape,
+    pub after: Scrape,
+    /// The changes between `before` and `after`, accumulated over the scrapes in between.
+    pub changes: ScrapeDelta,
+    /// One point per instance for each interval. Adjacent intervals are merged if there are too many.
+    pub points: Vec<Vec<Point>>,
+    /// Whether the server is an in-process simulator, which shares the memory of this process.
+    pub in_process: bool,
+    /// Whether the user requested server metrics.
+    pub explicit: bool,
+    /// Whether [`Observer::reset_baseline`] failed, so that the metrics include the setup of the runners.
+    pub includes_setup: bool,
+}
+
+impl Observations {
+    /// Replaces the first scrape. Returns `false`, and keeps the first scrape, if the new one is late or covers fewer
+    /// instances.
+    fn replace_baseline(&mut self, scrape: &Scrape, deadline: Instant) -> bool {
+        let before = &self.before;
+        let has_fewer_instances = scrape.failures.len() > before.failures.len()
+            || scrape.samples.len() < before.samples.len();
+        // Compare the timestamps of the samples, because unresponsive instances delay the scrape as a whole.
+        let is_late = scrape
+            .samples
+            .iter()
+            .any(|sample| sample.scraped_at > deadline);
+        self.includes_setup = has_fewer_instances || is_late;
+        if !self.includes_setup {
+            self.before = scrape.clone();
+            self.changes = ScrapeDelta::default();
+            self.points.clear();
+        }
+        !self.includes_setup
+    }
+}
+
+#[derive(Debug)]
+pub struct Observer {
+    ready: Option<Receiver<()>>,
+    points: Receiver<Vec<Point>>,
+    commands: UnboundedSender<ObserverCommand>,
+    thread: JoinHandle<Observations>,
+}
+
+#[derive(Debug)]
+enum ObserverCommand {
+    /// Replace the first scrape, if the new one completes in time.
+    ResetBaseline { deadline: Instant },
+    /// Take the last scrape, with an optional timeout.
+    Finish(Option<Duration>),
+}
+
+impl Observer {
+    /// Starts the first scrape in the background and returns immediately. Returns `None` for [`ServerMetrics::Off`].
+    pub fn start(target: &Target, in_process: bool, mode: ServerMetrics) -> Option<Self> {
+        let interval = match mode {
+            ServerMetrics::Off => return None,
+            ServerMetrics::BeforeAndAfter { .. } => None,
+            ServerMetrics::Periodic(interval) => Some(interval.max(Duration::from_millis(100))),
+        };
+        let (ready_tx, ready) = channel();
+        let (points_tx, points) = channel();
+        let (commands, commands_rx) = unbounded_channel();
+        let target = target.clone();
+        let explicit = mode.is_explicit();
+        let run = move || {
+            let mut observations = Observations {
+                in_process,
+                explicit,
+                ..Observations::default()
+            };
+            match BlockingRuntime::new() {
+                Ok(waiter) => {
+                    waiter.block_on(scrape_loop(
+                        &target,
+                        interval,
+                        &ready_tx,
+                        &points_tx,
+                        commands_rx,
+                        &mut observations,
+                    ));
+                }
+                Err(error) => tracing::warn!("cannot scrape server metrics: {error}"),
+            }
+            observations
+        };
+        let thread = std::thread::Builder::new()
+            .name("server-metrics".to_owned())
+            .spawn(run);
+        match thread {
+            Ok(thread) => Some(Self {
+                ready: Some(ready),
+                points,
+                commands,
+                thread,
+            }),
+            Err(error) => {
+                tracing::warn!("cannot scrape server metrics: {error}");
+                None
+            }
+        }
+    }
+
+    /// Waits for the first scrape, which has a timeout. After that, the observer sends only the periodic scrapes, if
+    /// any, and the scrapes that the caller triggers.
+    pub fn wait_until_ready(&mut self) {
+        if let Some(ready) = self.ready.take() {
+            // An error means that the thread has exited, which `finish` handles.
+            ready.recv().ok();
+        }
+    }
+
+    /// Replaces the first scrape once all runners are ready, so that their setup is not counted. If the new scrape
+    /// misses the `deadline` or covers fewer instances, the first scrape remains and the report has a finding.
+    pub fn reset_baseline(&self, deadline: Instant) {
+        self.commands
+            .send(ObserverCommand::ResetBaseline { deadline })
+            .ok();
+    }
+
+    /// Returns the intervals that have ended since the last call.
+    pub fn take_intervals(&self) -> Vec<Vec<Point>> {
+        self.points.try_iter().collect()
+    }
+
+    /// Takes the last scrape, with a short timeout if the run is being stopped.
+    pub fn finish(mut self, stop: &StopSignal) -> Observations {
+        self.wait_until_ready();
+        let timeout = stop.is_stopped().then_some(SHUTDOWN_SCRAPE_TIMEOUT);
+        self.commands.send(ObserverCommand::Finish(timeout)).ok();
+        // If the thread panicked, the panic was already printed. The run continues without server metrics.
+        self.thread.join().unwrap_or_default()
+    }
+}
+
+async fn scrape_loop(
+    target: &Target,
+    interval: Option<Duration>,
+    ready_tx: &Sender<()>,
+    points_tx: &Sender<Vec<Point>>,
+    mut commands: UnboundedReceiver<ObserverCommand>,
+    observations: &mut Observations,
+) {
+    let scraper = Scraper::discover(target).await;
+    observations.before = scraper.scrape().await;
+    ready_tx.send(()).ok();
+    let mut started = Instant::now();
+    let mut last = observations.before.clone();
+    let mut scheduled = tokio::time::Instant::now();
+    let timeout = loop {
+        // `None` if adding the interval overflows.
+        let next = interval
+            .and_then(|interval| scheduled.checked_add(interval))
+            // If a scrape took longer than the interval, skip the missed scrapes.
+            .map(|next| next.max(tokio::time::Instant::now()));
+        let tick = async {
+            match next {
+                None => std::future::pending().await,
+                Some(next) => tokio::time::sleep_until(next).await,
+            }
+        };
+        tokio::select! {
+            biased;
+            command = commands.recv() => match command {
+                Some(ObserverCommand::Finish(timeout)) => break timeout,
+                Some(ObserverCommand::ResetBaseline { deadline: by }) => {
+                    let scrape = scraper.scrape().await;
+                    if observations.replace_baseline(&scrape, by) {
+                        started = Instant::now();
+                        scheduled = tokio::time::Instant::now();
+                        last = scrape;
+                    }
+                }
+                // The observer was dropped.
+                None => return,
+            },
+            () = tick => {
+                scheduled = next.unwrap_or(scheduled);
+                let Some(scrape) = shutdown::with_grace(Duration::ZERO, scraper.scrape()).await else {
+                    continue;
+                };
+                let changes = ScrapeDelta::advance(&mut last, scrape);
+                if changes.instances.is_empty() {
+                    // No instance responded, so the interval is extended.
+                    observations.changes.add(&changes);
+                    continue;
+                }
+                let offset = started.elapsed();
+                let points: Vec<Point> = changes
+                    .instances
+                    .iter()
+                    .map(|change| Point::from_change(change, offset))
+                    .collect();
+                points_tx.send(points.clone()).ok();
+                observations.changes.add(&changes);
+                push_interval(&mut observations.points, points);
+            }
+        }
+    };
+    if interval.is_none() && observations.before.samples.is_empty() {
+        // Without a first scrape, there is no baseline for the last scrape.
+        return;
+    }
+    tokio::time::sleep(SETTLE_DELAY).await;
+    let scraper = match timeout {
+        Some(timeout) => scraper.with_timeout(timeout),
+        None => scraper,
+    };
+    // Allow more than the scraper's own deadline, which preserves the samples of the instances that have responded.
+    let scrape = shutdown::with_grace(
+        SHUTDOWN_SCRAPE_TIMEOUT + Duration::from_secs(1),
+        scraper.scrape(),
+    );
+    let Some(after) = scrape.await else {
+        return;
+    };
+    observations.after = after;
+    let final_changes = ScrapeDelta::between(&last, &observations.after);
+    if interval.is_some() && !observations.points.is_empty() {
+        let offset = started.elapsed();
+        let points = final_changes
+            .instances
+            .iter()
+            .map(|change| Point::from_change(change, offset));
+        push_interval(&mut observations.points, points.collect());
+    }
+    observations.changes.add(&final_changes);
+}
+
+/// Appends an interval. If there are too many, adjacent intervals are merged, so that the whole run stays covered.
+fn push_interval(points: &mut Vec<Vec<Point>>, next: Vec<Point>) {
+    points.push(next);
+    if points.len() <= MAX_POINTS {
+        return;
+    }
+    let mut merged: Vec<Vec<Point>> = Vec::with_capacity(MAX_POINTS);
+    for (index, interval) in points.drain(..).enumerate() {
+        match merged.last_mut().filter(|_| index % 2 == 1) {
+            None => merged.push(interval),
+            Some(previous) => {
+                for point in interval {
+                    match previous
+                        .iter_mut()
+                        .find(|existing| existing.instance == point.instance)
+                    {
+                        Some(existing) => existing.merge(&point),
+                        None => previous.push(point),
+                    }
+                }
+            }
+        }
+    }
+    *points = merged;
+}
+
+#[cfg(test)]
+mod tests;

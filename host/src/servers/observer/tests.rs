@@ -1,0 +1,172 @@
+use std::{
+    io::{Read as _, Write as _},
+    net::{SocketAddr, TcpListener},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+};
+
+use super::*;
+
+fn target(addresses: Vec<SocketAddr>) -> Target {
+    Target {
+        host: "api.example".to_owned(),
+        port: 80,
+        addresses,
+        path_prefix: String::new(),
+        tls: None,
+        headers: Arc::new(http::HeaderMap::new()),
+        proxy: None,
+    }
+}
+
+/// Starts a fake API server that reports its scrapes as requests, and fails scrape number `failing`.
+fn fake_instance(start: u32, failing: u64) -> (SocketAddr, Arc<AtomicU64>) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    let scrapes = Arc::new(AtomicU64::new(0));
+    let counted = Arc::clone(&scrapes);
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().map_while(Result::ok) {
+            let mut head = Vec::new();
+            while !head.ends_with(b"\r\n\r\n") {
+                let mut byte = [0];
+                stream.read_exact(&mut byte).unwrap();
+                head.push(byte[0]);
+            }
+            let number = counted.fetch_add(1, Ordering::SeqCst) + 1;
+            let status = if number == failing {
+                "500 Internal Server Error"
+            } else {
+                "200 OK"
+            };
+            let body = format!(
+                "process_start_time_seconds {start}\n\
+                 apiserver_request_total{{verb=\"GET\",resource=\"pods\",code=\"200\"}} {number}\n"
+            );
+            let length = body.len();
+            let response = format!("HTTP/1.1 {status}\r\nContent-Length: {length}\r\n\r\n{body}");
+            stream.write_all(response.as_bytes()).unwrap();
+        }
+    });
+    (address, scrapes)
+}
+
+#[test]
+fn failed_scrape_keeps_instance_counters() {
+    let (steady, _) = fake_instance(10, 0);
+    let (failing, scrapes) = fake_instance(20, 3);
+    let target = target(vec![steady, failing]);
+    let mode = ServerMetrics::Periodic(Duration::from_millis(100));
+    let observer = Observer::start(&target, false, mode).unwrap();
+    let deadline = Instant::now() + Duration::from_secs(30);
+    while scrapes.load(Ordering::SeqCst) < 6 {
+        assert!(Instant::now() < deadline, "{scrapes:?}");
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    let observations = observer.finish(&StopSignal::new());
+    assert!(
+        observations.changes.is_complete(),
+        "{:?}",
+        observations.changes
+    );
+    // The requests between the first and the last scrape, including the failed scrape.
+    let expected = scrapes.load(Ordering::SeqCst) - 1;
+    let change = &observations.changes.instances;
+    let change = change
+        .iter()
+        .find(|change| change.instance == failing.to_string());
+    assert_eq!(
+        change.unwrap().counters.completed_requests(),
+        expected as f64
+    );
+    let sum_of_points: f64 = observations
+        .points
+        .iter()
+        .flatten()
+        .filter(|point| point.instance == failing.to_string())
+        .map(|point| point.requests)
+        .sum();
+    assert_eq!(sum_of_points, expected as f64);
+}
+
+#[test]
+fn overflowing_interval_disables_periodic_scrapes() {
+    let (address, scrapes) = fake_instance(10, 0);
+    let target = target(vec![address]);
+    let mode = ServerMetrics::Periodic(Duration::MAX);
+    let mut observer = Observer::start(&target, false, mode).unwrap();
+    observer.wait_until_ready();
+    let observations = observer.finish(&StopSignal::new());
+    assert!(
+        observations.changes.is_complete(),
+        "{:?}",
+        observations.changes
+    );
+    assert_eq!(scrapes.load(Ordering::SeqCst), 2);
+}
+
+#[test]
+fn timely_baseline_reset_discards_earlier_requests() {
+    for (in_time, counted) in [(true, 1.0), (false, 2.0)] {
+        let (address, scrapes) = fake_instance(10, 0);
+        let target = target(vec![address]);
+        let mode = ServerMetrics::BeforeAndAfter { explicit: true };
+        let mut observer = Observer::start(&target, false, mode).unwrap();
+        observer.wait_until_ready();
+        let now = Instant::now();
+        observer.reset_baseline(if in_time {
+            now + Duration::from_secs(60)
+        } else {
+            now
+        });
+        let observations = observer.finish(&StopSignal::new());
+        assert_eq!(scrapes.load(Ordering::SeqCst), 3);
+        assert!(
+            observations.changes.is_complete(),
+            "{:?}",
+            observations.changes
+        );
+        let change = &observations.changes.instances[0];
+        assert_eq!(change.counters.completed_requests(), counted, "{in_time}");
+        assert_eq!(observations.includes_setup, !in_time);
+    }
+}
+
+#[test]
+fn skips_last_scrape_if_first_scrape_failed() {
+    let (address, scrapes) = fake_instance(10, 1);
+    let mode = ServerMetrics::BeforeAndAfter { explicit: false };
+    let mut observer = Observer::start(&target(vec![address]), false, mode).unwrap();
+    observer.wait_until_ready();
+    let observations = observer.finish(&StopSignal::new());
+    assert_eq!(scrapes.load(Ordering::SeqCst), 1);
+    assert_eq!(observations.before.failures.len(), 1);
+    assert!(observations.after.failures.is_empty());
+}
+
+#[test]
+fn merging_intervals_preserves_totals() {
+    let mut points = Vec::new();
+    for second in 1..=1000_u64 {
+        let point = Point {
+            instance: "a".to_owned(),
+            offset: Duration::from_secs(second),
+            elapsed: Duration::from_secs(1),
+            cpu_seconds: Some(0.5),
+            resident_bytes: Some(second as f64),
+            requests: 3.0,
+            latency: Buckets::default(),
+        };
+        push_interval(&mut points, vec![point]);
+    }
+    assert!(points.len() <= MAX_POINTS, "{}", points.len());
+    let all: Vec<&Point> = points.iter().flatten().collect();
+    let sum = |field: fn(&Point) -> f64| all.iter().map(|point| field(point)).sum::<f64>();
+    assert_eq!(sum(|point| point.requests), 3000.0);
+    assert_eq!(sum(|point| point.cpu_seconds.unwrap()), 500.0);
+    assert_eq!(sum(|point| point.elapsed.as_secs_f64()), 1000.0);
+    assert!(all.is_sorted_by_key(|point| point.offset));
+    assert_eq!(all.last().unwrap().offset, Duration::from_secs(1000));
+}

@@ -1,0 +1,91 @@
+//! Thresholds on latency percentiles.
+
+use kperf_formats::go_duration;
+use kperf_sdk::Failure;
+
+use super::pod_startup::timestamps::Latencies;
+use crate::cl2::decode::Fields;
+
+/// Thresholds as written in the test config, in nanoseconds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Thresholds {
+    /// Threshold for percentiles that have no specific threshold.
+    pub default_ns: Option<u64>,
+    pub perc50_ns: Option<u64>,
+    pub perc90_ns: Option<u64>,
+    pub perc99_ns: Option<u64>,
+}
+
+/// Thresholds with all defaults applied, in nanoseconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ResolvedThresholds {
+    pub perc50_ns: u64,
+    pub perc90_ns: u64,
+    pub perc99_ns: u64,
+}
+
+impl Thresholds {
+    pub(super) fn read(fields: &mut Fields<'_>) -> Result<Self, Failure> {
+        Ok(Self {
+            default_ns: fields.duration_ns("threshold")?,
+            perc50_ns: fields.duration_ns("perc50Threshold")?,
+            perc90_ns: fields.duration_ns("perc90Threshold")?,
+            perc99_ns: fields.duration_ns("perc99Threshold")?,
+        })
+    }
+
+    /// Applies `fallback_ns` to every percentile for which the test config sets no threshold.
+    pub fn resolve(&self, fallback_ns: u64) -> ResolvedThresholds {
+        let default_ns = self.default_ns.unwrap_or(fallback_ns);
+        ResolvedThresholds {
+            perc50_ns: self.perc50_ns.unwrap_or(default_ns),
+            perc90_ns: self.perc90_ns.unwrap_or(default_ns),
+            perc99_ns: self.perc99_ns.unwrap_or(default_ns),
+        }
+    }
+}
+
+impl ResolvedThresholds {
+    pub(super) fn by_percentile(&self) -> [(usize, u64); 3] {
+        [
+            (50, self.perc50_ns),
+            (90, self.perc90_ns),
+            (99, self.perc99_ns),
+        ]
+    }
+
+    /// Returns a message for each failed percentile threshold. If some objects have no measured latency, a threshold
+    /// passes only if it would pass however long those objects took.
+    pub(super) fn violations(&self, latencies: &Latencies) -> Vec<String> {
+        let violation = |(percent, threshold_ns): (usize, u64)| {
+            let (ns, threshold) = (
+                latencies.percentile_ns(percent),
+                go_duration::format(threshold_ns),
+            );
+            let transition = latencies.transition;
+            if ns > threshold_ns {
+                let ns = go_duration::format(ns);
+                return Some(format!(
+                    "p{percent} of {transition} is {ns}, which exceeds the threshold of {threshold}"
+                ));
+            }
+            let upper_bounds = latencies.missing_upper_bounds_ns.iter();
+            let within = latencies
+                .sorted
+                .partition_point(|(ns, _)| *ns <= threshold_ns)
+                + upper_bounds.filter(|ns| **ns <= threshold_ns).count();
+            let total = latencies.sorted.len() + latencies.missing;
+            (within < (total * percent).div_ceil(100)).then(|| {
+                format!(
+                    "cannot confirm that p{percent} of {transition} meets the threshold of {threshold}: the latency is unknown \
+                     for {} of {total} objects",
+                    latencies.missing
+                )
+            })
+        };
+        self.by_percentile()
+            .into_iter()
+            .filter_map(violation)
+            .collect()
+    }
+}

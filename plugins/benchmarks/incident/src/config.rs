@@ -1,0 +1,395 @@
+//! Parses and validates the incident file.
+
+use kperf_formats::go_duration::parse;
+use kperf_sdk::benchmark::prelude::*;
+use serde_json::Map;
+
+use crate::{
+    objects::Objects,
+    variables::{self, Variables},
+    webhook::WebhookConfig,
+};
+
+/// Shorter periods have too few samples to distinguish a change from noise.
+const MIN_SECONDS: u64 = 8;
+/// Keeps the sum of all periods, in nanoseconds, within a `u64`.
+const MAX_SECONDS: u64 = 365 * 24 * 3600;
+/// More data may fill the server's database, whose default quota is 2 GiB.
+const MAX_SAFE_BYTES: u64 = 256 << 20;
+
+/// An incident, and the loads on which its impact is measured. `$name` is replaced by the value of a variable anywhere
+/// in the file.
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(extend("recognises" = [
+    {"name": "incident", "keys": ["incident", "quiet"], "variables": "variables"},
+]))]
+pub(crate) struct Config {
+    /// A short description of the incident.
+    incident: String,
+    /// Variables and their values. Override a value with `--set NAME=VALUE`.
+    #[serde(default)]
+    variables: Map<String, Value>,
+    /// How long to measure before, during and after the incident, such as `{before: 15s, during: 20s, after: 30s}`.
+    #[serde(default)]
+    times: Option<Value>,
+    /// Objects to create before the measurement starts. Each entry has a `manifest` and a `count`.
+    #[serde(default)]
+    objects: Vec<Value>,
+    /// Loads that run before, during and after the incident to measure its impact. Each has a `name`, thresholds
+    /// (`limits`), and the keys of a load profile's spec.
+    quiet: Vec<Value>,
+    /// The parts of the incident. Each is a load, objects that are created at a `rate`, a `webhook` that becomes slow,
+    /// or a `command`.
+    #[serde(default)]
+    happens: Vec<Value>,
+    /// Confirms that the cluster is not needed after the run. Required if the objects may fill its database.
+    #[serde(default)]
+    disposable: Value,
+}
+
+impl Config {
+    /// Rejects unused variables, because a misspelt name in `--set` defines a new variable.
+    fn check_variables(&self) -> Result<(), Failure> {
+        let contents = json!([
+            self.incident,
+            self.times,
+            self.objects,
+            self.quiet,
+            self.happens,
+            self.disposable
+        ]);
+        let contents = contents.to_string();
+        let used = variables::used_in(&contents);
+        let Some(name) = self
+            .variables
+            .keys()
+            .find(|name| !used.contains(name.as_str()))
+        else {
+            return Ok(());
+        };
+        let used: Vec<&str> = used.into_iter().collect();
+        let message = format!(
+            "unknown variable `{name}`; this file uses: {}",
+            used.join(", ")
+        );
+        Err(Failure::invalid_config(
+            format!("variables.{name}"),
+            message,
+        ))
+    }
+}
+
+/// A validated incident file with its variables substituted.
+#[derive(Clone, Debug)]
+pub(crate) struct Incident {
+    pub(crate) title: String,
+    pub(crate) periods: Periods,
+    /// The namespace that is created for the run.
+    pub(crate) namespace: String,
+    pub(crate) objects: Vec<Objects>,
+    pub(crate) quiet: Vec<QuietLoad>,
+    pub(crate) disruptions: Vec<Disruption>,
+    /// `None` if the file does not set `disposable`.
+    pub(crate) disposable: Option<bool>,
+}
+
+/// The durations of the periods before, during and after the incident, in seconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Periods {
+    pub(crate) before: u64,
+    pub(crate) during: u64,
+    pub(crate) after: u64,
+}
+
+/// A load that runs throughout, on which the impact of the incident is measured.
+#[derive(Clone, Debug)]
+pub(crate) struct QuietLoad {
+    pub(crate) name: String,
+    pub(crate) thresholds: Vec<String>,
+    pub(crate) spec: Map<String, Value>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Disruption {
+    pub(crate) name: String,
+    pub(crate) kind: DisruptionKind,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum DisruptionKind {
+    Load(Map<String, Value>),
+    Objects(Objects),
+    Webhook(WebhookConfig),
+    /// A program to run on the user's machine, followed by its arguments.
+    Command(Vec<String>),
+}
+
+impl Incident {
+    pub(crate) fn from_config(config: &Config, context: &RunContext) -> Result<Self, Failure> {
+        config.check_variables()?;
+        let variables = Variables::new(
+            config.variables.clone(),
+            &namespace(context),
+            &context.run_id,
+        );
+        let substitute = |key: &str, value: &Value| {
+            let substituted = variables.substitute(value, None);
+            substituted.map_err(|message| Failure::invalid_config(key, message))
+        };
+        let substitute_all = |key: &str, values: &[Value]| {
+            let values = values.iter().enumerate();
+            let values = values.map(|(index, value)| {
+                let key = format!("{key}[{index}]");
+                substitute(&key, value).map(|value| (key, value))
+            });
+            values.collect::<Result<Vec<_>, _>>()
+        };
+        let periods = match &config.times {
+            Some(periods) => Periods::from_value(&substitute("times", periods)?)?,
+            None => Periods::DEFAULT,
+        };
+        let objects = substitute_all("objects", &config.objects)?;
+        let quiet = substitute_all("quiet", &config.quiet)?;
+        let disruptions = substitute_all("happens", &config.happens)?;
+        let incident = Self {
+            title: variables::to_text(substitute("incident", &config.incident.clone().into())?),
+            periods,
+            namespace: namespace(context),
+            objects: objects
+                .into_iter()
+                .zip(&config.objects)
+                .map(|((key, value), template)| Objects::new(&key, value, template, &variables))
+                .collect::<Result<_, _>>()?,
+            quiet: quiet
+                .into_iter()
+                .map(|(key, value)| QuietLoad::from_value(&key, value))
+                .collect::<Result<_, _>>()?,
+            disruptions: disruptions
+                .into_iter()
+                .zip(&config.happens)
+                .map(|((key, value), template)| {
+                    Disruption::from_value(&key, value, template, &variables)
+                })
+                .collect::<Result<_, _>>()?,
+            disposable: match substitute("disposable", &config.disposable)? {
+                Value::Null => None,
+                value => Some(value == true || value == "true"),
+            },
+        };
+        incident.validate()?;
+        Ok(incident)
+    }
+
+    /// Rejects objects that may fill the database, unless the cluster is disposable.
+    pub(crate) fn check_size(&self) -> Result<(), Failure> {
+        let before = self.objects.iter().map(|objects| objects.bytes(0));
+        let during = self
+            .disruptions
+            .iter()
+            .map(|disruption| match &disruption.kind {
+                DisruptionKind::Objects(objects) => objects.bytes(self.periods.during),
+                _ => 0,
+            });
+        let bytes = before.chain(during).fold(0, u64::saturating_add);
+        if self.disposable == Some(true) || bytes <= MAX_SAFE_BYTES {
+            return Ok(());
+        }
+        let message = format!(
+            "{} of objects may fill the server's database, which then rejects writes: lower `count`, or pass \
+             `--set disposable=true` to confirm that the cluster is not needed after the run",
+            kperf_text::bytes(bytes)
+        );
+        Err(Failure::invalid_config("disposable", message))
+    }
+
+    fn validate(&self) -> Result<(), Failure> {
+        if self.quiet.is_empty() {
+            let message = "must contain at least one load on which to measure the impact";
+            return Err(Failure::invalid_config("quiet", message));
+        }
+        let names = self.quiet.iter().map(|load| &load.name);
+        let names: Vec<&String> = names
+            .chain(self.disruptions.iter().map(|disruption| &disruption.name))
+            .collect();
+        for (index, name) in names.iter().enumerate() {
+            if names.iter().take(index).any(|other| other == name) {
+                let message = format!(
+                    "duplicate name `{name}`: names in `quiet` and `happens` must be unique"
+                );
+                return Err(Failure::invalid_config("quiet", message));
+            }
+        }
+        let creates_crd = |crd_name: &str| {
+            self.objects.iter().any(|objects| {
+                let manifest = &objects.manifest;
+                manifest["kind"] == "CustomResourceDefinition"
+                    && manifest["metadata"]["name"] == crd_name
+            })
+        };
+        for disruption in &self.disruptions {
+            if let DisruptionKind::Webhook(webhook) = &disruption.kind
+                && let Some(name) = &webhook.converts
+                && !creates_crd(name)
+            {
+                let message = format!(
+                    "{}: `converts` must name a CRD that `objects` creates, because {name} would be unusable after the run",
+                    disruption.name
+                );
+                return Err(Failure::invalid_config("happens", message));
+            }
+        }
+        let create_seconds =
+            self.disruptions
+                .iter()
+                .filter_map(|disruption| match &disruption.kind {
+                    DisruptionKind::Objects(objects) => {
+                        let rate = objects.rate.filter(|rate| *rate > 0.0)?;
+                        Some(objects.count(self.periods.during).saturating_sub(1) as f64 / rate)
+                    }
+                    _ => None,
+                });
+        let create_seconds: f64 = create_seconds.sum();
+        if create_seconds > self.periods.during as f64 {
+            let message = format!(
+                "creating the objects, one entry at a time, takes {create_seconds:.0} s, which is longer than the incident: \
+                 raise `times.during` or the rates"
+            );
+            return Err(Failure::invalid_config("happens", message));
+        }
+        Ok(())
+    }
+}
+
+fn namespace(context: &RunContext) -> String {
+    context.name("incident")
+}
+
+impl Periods {
+    const DEFAULT: Self = Self {
+        before: 15,
+        during: 20,
+        after: 30,
+    };
+
+    fn from_value(times: &Value) -> Result<Self, Failure> {
+        let Value::Object(times) = times else {
+            let message = "expected a map such as {before: 15s, during: 20s, after: 30s}";
+            return Err(Failure::invalid_config("times", message));
+        };
+        let mut periods = Self::DEFAULT;
+        for (key, value) in times {
+            let period = match key.as_str() {
+                "before" => &mut periods.before,
+                "during" => &mut periods.during,
+                "after" => &mut periods.after,
+                _ => {
+                    let message = "unknown key; expected `before`, `during` or `after`";
+                    return Err(Failure::invalid_config(format!("times.{key}"), message));
+                }
+            };
+            let seconds = match value {
+                Value::Number(seconds) => seconds.as_u64(),
+                Value::String(text) => parse(text).ok().and_then(|ns| {
+                    // Round up to whole seconds.
+                    Some(u64::try_from(ns).ok()?.div_ceil(1_000_000_000))
+                }),
+                _ => None,
+            };
+            if seconds > Some(MAX_SECONDS) {
+                let message = "must be at most 8760h (one year)";
+                return Err(Failure::invalid_config(format!("times.{key}"), message));
+            }
+            *period = seconds.filter(|seconds| *seconds >= MIN_SECONDS).ok_or_else(|| {
+                let message = format!(
+                    "must be a duration of at least {MIN_SECONDS}s, such as 20s; shorter periods cannot distinguish a change from noise"
+                );
+                Failure::invalid_config(format!("times.{key}"), message)
+            })?;
+        }
+        Ok(periods)
+    }
+}
+
+impl QuietLoad {
+    fn from_value(key: &str, value: Value) -> Result<Self, Failure> {
+        let (name, mut spec) = take_name(key, value)?;
+        let thresholds = spec.remove("limits").unwrap_or_else(|| json!([]));
+        reject_length_keys(key, &spec)?;
+        Ok(Self {
+            name,
+            thresholds: deserialize_at(&format!("{key}.limits"), thresholds)?,
+            spec,
+        })
+    }
+}
+
+impl Disruption {
+    /// `value` is `template` with its variables substituted.
+    fn from_value(
+        key: &str,
+        value: Value,
+        template: &Value,
+        variables: &Variables,
+    ) -> Result<Self, Failure> {
+        let (name, mut fields) = take_name(key, value)?;
+        let kind = if fields.contains_key("requests") {
+            reject_length_keys(key, &fields)?;
+            DisruptionKind::Load(fields)
+        } else if fields.contains_key("manifest") {
+            DisruptionKind::Objects(Objects::new(key, fields.into(), template, variables)?)
+        } else if let Some(webhook) = fields.remove("webhook")
+            && fields.is_empty()
+        {
+            let key = format!("{key}.webhook");
+            let config: WebhookConfig = deserialize_at(&key, webhook)?;
+            if config.resources.is_empty() && config.converts.is_none() {
+                let message = "requires `resources` (the resources whose changes call the webhook) or `converts`";
+                return Err(Failure::invalid_config(key, message));
+            }
+            DisruptionKind::Webhook(config)
+        } else if let Some(command) = fields.remove("command")
+            && fields.is_empty()
+        {
+            DisruptionKind::Command(deserialize_at(&format!("{key}.command"), command)?)
+        } else {
+            let message = "expected `requests` (a load), `manifest` (objects to create), or only `webhook` or `command`";
+            return Err(Failure::invalid_config(key, message));
+        };
+        Ok(Self { name, kind })
+    }
+}
+
+fn take_name(key: &str, value: Value) -> Result<(String, Map<String, Value>), Failure> {
+    if let Value::Object(mut map) = value
+        && let Some(Value::String(name)) = map.remove("name")
+        && !name.is_empty()
+    {
+        return Ok((name, map));
+    }
+    Err(Failure::invalid_config(key, "missing `name`"))
+}
+
+/// Rejects `duration` and `total`. The host's load profile parser validates all other keys.
+fn reject_length_keys(key: &str, spec: &Map<String, Value>) -> Result<(), Failure> {
+    match ["duration", "total"]
+        .iter()
+        .find(|key| spec.contains_key(**key))
+    {
+        Some(length_key) => Err(Failure::invalid_config(
+            format!("{key}.{length_key}"),
+            "not allowed here: `times` sets the duration of all loads",
+        )),
+        None => Ok(()),
+    }
+}
+
+pub(crate) fn deserialize_at<T: serde::de::DeserializeOwned>(
+    key: &str,
+    value: Value,
+) -> Result<T, Failure> {
+    serde_json::from_value(value).map_err(|error| Failure::invalid_config(key, error.to_string()))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,105 @@
+use super::*;
+
+fn parse_incident(config: Value) -> Result<Incident, Failure> {
+    let context = RunContext {
+        run_id: "r1".to_owned(),
+        seed: 1,
+        start_unix_us: 0,
+        dry_run: false,
+        labels: Vec::new(),
+    };
+    Incident::from_config(&serde_json::from_value(config).unwrap(), &context)
+}
+
+#[test]
+fn substitution_preserves_variable_types() {
+    let incident = parse_incident(json!({
+        "incident": "i",
+        "variables": {"clients": 50, "kind": "pods"},
+        "times": {"before": "10s", "after": 40},
+        "objects": [{"manifest": {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a-$index", "namespace": "$namespace"}}, "count": "$clients"}],
+        "quiet": [{"name": "reads", "client": "$clients", "requests": [{"staleList": {"resource": "$kind"}}]}],
+        "happens": [{"name": "storm of $kind: $$5", "requests": []}],
+    }))
+    .unwrap();
+    assert_eq!(incident.quiet[0].spec["client"], 50);
+    assert_eq!(incident.disruptions[0].name, "storm of pods: $5");
+    assert_eq!(incident.objects[0].count(1), 50);
+    let manifest = incident.objects[0].render(7);
+    assert_eq!(
+        manifest["metadata"],
+        json!({"name": "a-7", "namespace": "incident-r1"})
+    );
+    assert_eq!(
+        (
+            incident.periods.before,
+            incident.periods.during,
+            incident.periods.after
+        ),
+        (10, 20, 40)
+    );
+}
+
+#[test]
+fn large_payloads_require_disposable_cluster() {
+    let file = |disposable: Value| {
+        let large = json!({"name": "b", "count": 3000, "payload": 900_000, "manifest": {
+            "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "c-$index"}, "data": "$payload",
+        }});
+        let quiet = json!([{"name": "a", "requests": []}]);
+        parse_incident(
+            json!({"incident": "i", "quiet": quiet, "happens": [large], "disposable": disposable}),
+        )
+    };
+    let failure = file(Value::Null).unwrap().check_size().unwrap_err();
+    assert!(failure.message.contains("2.51GiB"), "{}", failure.message);
+    file(json!("true")).unwrap().check_size().unwrap();
+}
+
+#[test]
+fn config_errors_name_the_invalid_key() {
+    let quiet = json!([{"name": "a", "requests": []}]);
+    for (config, key) in [
+        (json!({"incident": "i", "quiet": []}), "quiet"),
+        (
+            json!({"incident": "i", "quiet": [{"requests": []}]}),
+            "quiet[0]",
+        ),
+        (
+            json!({"incident": "i", "variables": {"client": 9}, "quiet": quiet}),
+            "variables.client",
+        ),
+        (
+            json!({"incident": "i", "quiet": [{"name": "$no"}]}),
+            "quiet[0]",
+        ),
+        (
+            json!({"incident": "i", "quiet": [{"name": "a", "total": 5}]}),
+            "quiet[0].total",
+        ),
+        (
+            json!({"incident": "i", "quiet": quiet, "times": {"before": "1s"}}),
+            "times.before",
+        ),
+        (
+            json!({"incident": "i", "quiet": quiet, "happens": [{"name": "b"}]}),
+            "happens[0]",
+        ),
+        (
+            json!({"incident": "i", "quiet": quiet, "happens": [{"name": "b", "webhook": {"delay": "50ms"}}]}),
+            "happens[0].webhook",
+        ),
+        (
+            json!({"incident": "i", "quiet": quiet,
+                "happens": [{"name": "b", "webhook": {"delay": "1m", "resources": ["pods"]}}]}),
+            "happens[0].webhook",
+        ),
+        (
+            json!({"incident": "i", "quiet": quiet, "happens": [{"name": "a", "command": ["x"]}]}),
+            "quiet",
+        ),
+    ] {
+        let failure = parse_incident(config).unwrap_err();
+        assert_eq!(failure.find_hint("key"), Some(key), "{}", failure.message);
+    }
+}

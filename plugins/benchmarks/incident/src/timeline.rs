@@ -1,0 +1,287 @@
+//! Runs the timeline: the quiet loads run throughout, and the incident happens in the middle.
+
+use causes::{
+    METRIC_EXPRESSIONS,
+    thresholds::{evaluate, server_measures},
+};
+use kperf_sdk::benchmark::prelude::*;
+use kperf_sdk::report::EndState;
+use serde_json::Map;
+
+use crate::{
+    config::{Disruption, DisruptionKind, Incident, Periods, QuietLoad},
+    provision,
+    webhook::ActiveWebhook,
+};
+
+const SECOND_NS: u64 = 1_000_000_000;
+
+/// The phase names of a quiet load, as they appear in the report.
+pub(crate) const PERIOD_NAMES: [&str; 3] = ["before", "during", "after"];
+
+/// The timestamps and server metrics of a finished run.
+pub(crate) struct Timeline {
+    /// When the incident started. All timestamps are in nanoseconds since the start of the run.
+    pub(crate) start_ns: u64,
+    /// When the loads and webhook delays of the incident were signalled to stop.
+    pub(crate) stop_ns: u64,
+    /// When the incident was over, including the deletion of its objects.
+    pub(crate) end_ns: u64,
+    pub(crate) before: ServerMetrics,
+    pub(crate) during: ServerMetrics,
+    /// A message for each part of the incident that failed or had no effect.
+    pub(crate) incomplete: Vec<String>,
+}
+
+/// The metrics of the API servers for one period.
+pub(crate) struct ServerMetrics {
+    pub(crate) values: Vec<Option<f64>>,
+    /// All server metrics, with labels such as the priority level or the webhook. `values` has only those in
+    /// [`METRIC_EXPRESSIONS`], in that order.
+    pub(crate) measures: Vec<servers::Measure>,
+    /// The reason why the metrics could not be scraped.
+    pub(crate) scrape_error: Option<String>,
+}
+
+impl ServerMetrics {
+    fn since(reading: &Result<servers::Reading, Failure>) -> Result<Self, Failure> {
+        let evaluation = evaluate("", &[], &METRIC_EXPRESSIONS, reading)?;
+        Ok(Self {
+            values: evaluation.values,
+            measures: server_measures(reading),
+            scrape_error: evaluation.scrape_error,
+        })
+    }
+}
+
+/// An active part of the incident, which must be stopped or deleted at the end.
+enum ActiveDisruption<'a> {
+    Load(&'a str, load::Phase),
+    Command(run::Program),
+    /// Created objects and their count.
+    Objects(&'a Disruption, u64),
+}
+
+pub(crate) fn run(
+    incident: &Incident,
+    webhooks: &[ActiveWebhook<'_>],
+) -> Result<Timeline, Failure> {
+    let periods = incident.periods;
+    let start = |load: &QuietLoad| {
+        load::Phase::start(&load.name, &quiet_profile(load, periods).to_string(), 1)
+    };
+    let quiet = incident.quiet.iter().map(start);
+    let quiet: Vec<load::Phase> = quiet.collect::<Result<_, _>>()?;
+    let run_start_ns = run::now_ns();
+    let reading = servers::Reading::start();
+    wait_until("before the incident", run_start_ns, periods.before - 1)?;
+    // Creating the objects of an incident may take as long as the incident itself, so scrape the baseline metrics
+    // first.
+    let before = ServerMetrics::since(&reading)?;
+    let reading = servers::Reading::start();
+    wait_until("before the incident", run_start_ns, periods.before)?;
+    incident.quiet.iter().try_for_each(check_baseline)?;
+
+    let incident_start_ns = run::now_ns();
+    let calls: Vec<u64> = webhooks.iter().map(ActiveWebhook::enable_delay).collect();
+    let mut incomplete = Vec::new();
+    let running = start_incident(incident, &mut incomplete)?;
+    wait_until(&incident.title, incident_start_ns, periods.during)?;
+    let stop_ns = run::now_ns();
+    // Remove the webhook delays first, so that the loads stop sooner.
+    let call_counts = webhooks.iter().zip(calls);
+    incomplete
+        .extend(call_counts.filter_map(|(webhook, calls)| webhook.disable_delay(calls).err()));
+    stop_incident(running, &mut incomplete)?;
+    // A busy server may take seconds to serve its metrics, so scrape them only after the incident has ended.
+    let end_ns = run::now_ns();
+    let during = ServerMetrics::since(&reading)?;
+    let total_seconds = periods.before + periods.during + periods.after;
+    if end_ns > run_start_ns + total_seconds * SECOND_NS {
+        let message = "the incident outlasted the quiet loads, so the recovery time is unknown: lower the counts and rates of \
+                       the incident, or raise `times.after`";
+        findings::warning("late-end", message);
+    }
+
+    wait_until("after the incident", end_ns, periods.after)?;
+    for load in quiet {
+        let outcome = load.wait()?;
+        if !outcome.is_completed() {
+            let message = format!("a quiet load {}: {}", outcome.ended, outcome.reason);
+            return Err(Failure::new("load", message));
+        }
+    }
+    Ok(Timeline {
+        start_ns: incident_start_ns,
+        stop_ns,
+        end_ns,
+        before,
+        during,
+        incomplete,
+    })
+}
+
+/// Fails if a quiet load has no usable baseline, because the impact of the incident could not be measured.
+fn check_baseline(load: &QuietLoad) -> Result<(), Failure> {
+    let name = &load.name;
+    let [before, ..] = PERIOD_NAMES;
+    let intervals = run::seconds(&format!("{name} {before}"));
+    if let [first, .., last] = &*intervals {
+        let length_ns = (last.begin_ns - first.begin_ns) / (intervals.len() as u64 - 1);
+        if length_ns.abs_diff(SECOND_NS) > SECOND_NS / 2 {
+            let message = "an incident needs measurements at 1 s intervals: remove --interval";
+            return Err(Failure::new("load", message));
+        }
+    }
+    if intervals.iter().any(|interval| interval.succeeded > 0) {
+        return Ok(());
+    }
+    let reason = if intervals.is_empty() {
+        "an incident can only measure loads that this process sends: remove --local and --runner-image"
+    } else {
+        "no baseline: no request succeeded before the incident; see the errors of this load"
+    };
+    let message = format!("{name}: {reason}");
+    Err(Failure::new("load", message))
+}
+
+/// Starts the incident. Adds a message to `incomplete` for each part that fails.
+fn start_incident<'a>(
+    incident: &'a Incident,
+    incomplete: &mut Vec<String>,
+) -> Result<Vec<ActiveDisruption<'a>>, Failure> {
+    let seconds = incident.periods.during;
+    let mut disruptions: Vec<&Disruption> = incident.disruptions.iter().collect();
+    // Loads must connect before a command can stop the server. Objects come last, because creating them at their rate
+    // blocks.
+    disruptions.sort_by_key(|disruption| match disruption.kind {
+        DisruptionKind::Webhook(_) | DisruptionKind::Load(_) => 0,
+        DisruptionKind::Command(_) => 1,
+        DisruptionKind::Objects(_) => 2,
+    });
+    let mut running = Vec::new();
+    for disruption in disruptions {
+        let name = &disruption.name;
+        match &disruption.kind {
+            DisruptionKind::Load(spec) => {
+                let profile = incident_profile(spec, incident.periods);
+                let load = load::Phase::start(name, &profile.to_string(), 1)?;
+                running.push(ActiveDisruption::Load(name, load));
+            }
+            // Webhooks are registered before the quiet loads start.
+            DisruptionKind::Webhook(_) => {}
+            DisruptionKind::Command(command) => {
+                running.push(ActiveDisruption::Command(run::Program::start(
+                    command, false,
+                )?));
+            }
+            DisruptionKind::Objects(objects) => {
+                let count = objects.count(seconds);
+                let created = provision::create(name, objects, count)?;
+                // Outside the incident's namespace, a failed create may mean that the user owns an object of that name,
+                // so do not delete by name. The final cleanup deletes the objects of the run.
+                let is_in_own_namespace =
+                    objects.manifest["metadata"]["namespace"] == *incident.namespace;
+                if created.failed == 0 || is_in_own_namespace {
+                    running.push(ActiveDisruption::Objects(disruption, count));
+                }
+                if created.failed > 0 {
+                    let reason = created.messages.first().map_or("", String::as_str);
+                    let failed = created.failed;
+                    incomplete.push(format!(
+                        "{name}: cannot create {failed} of {count} objects: {reason}"
+                    ));
+                }
+            }
+        }
+    }
+    Ok(running)
+}
+
+fn stop_incident(
+    running: Vec<ActiveDisruption<'_>>,
+    incomplete: &mut Vec<String>,
+) -> Result<(), Failure> {
+    for active in running {
+        match active {
+            ActiveDisruption::Load(name, load) => {
+                let outcome = load.stop()?;
+                if outcome.succeeded == 0 || outcome.end_state() == Some(EndState::Failed) {
+                    incomplete.push(format!(
+                        "{name}: {} of {} requests succeeded. {}",
+                        outcome.succeeded, outcome.sent, outcome.reason
+                    ));
+                }
+            }
+            ActiveDisruption::Command(program) => {
+                let exit = program.wait(SECOND_NS / 1_000_000)?;
+                let last_line = exit.output.trim().lines().last().unwrap_or_default();
+                if exit.exit_code > 0 {
+                    let code = exit.exit_code;
+                    incomplete.push(format!("a command exited with code {code}: {last_line}"));
+                } else if exit.exit_code < 0 {
+                    let message = format!(
+                        "a command was still running at the end of the incident and was terminated: {last_line}"
+                    );
+                    findings::warning("command-ended", &message);
+                }
+            }
+            ActiveDisruption::Objects(disruption, count) => {
+                if let DisruptionKind::Objects(objects) = &disruption.kind {
+                    provision::delete(&disruption.name, objects, count)?;
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Builds the profile of a quiet load. Its three phases share the same connections.
+pub(crate) fn quiet_profile(load: &QuietLoad, periods: Periods) -> Value {
+    let seconds = [periods.before, periods.during, periods.after];
+    let specs = PERIOD_NAMES.iter().zip(seconds);
+    let specs = specs.map(|(name, seconds)| phase_spec(&load.spec, Some(name), seconds));
+    json!({"version": 1, "specs": specs.collect::<Vec<_>>()})
+}
+
+/// Builds the profile of a load that is part of the incident.
+pub(crate) fn incident_profile(spec: &Map<String, Value>, periods: Periods) -> Value {
+    json!({"version": 1, "specs": [phase_spec(spec, None, periods.during)]})
+}
+
+fn phase_spec(spec: &Map<String, Value>, name: Option<&str>, seconds: u64) -> Value {
+    let mut spec = spec.clone();
+    // Only the first spec of a profile has defaults.
+    for (key, default) in [
+        ("client", json!(1)),
+        ("conns", json!(1)),
+        ("contentType", json!("json")),
+    ] {
+        spec.entry(key).or_insert(default);
+    }
+    if let Some(name) = name {
+        spec.insert("name".to_owned(), name.into());
+    }
+    spec.insert("duration".to_owned(), seconds.into());
+    spec.into()
+}
+
+/// Waits until `seconds` after `start_ns`, and reports progress under `label`.
+fn wait_until(label: &str, start_ns: u64, seconds: u64) -> Result<(), Failure> {
+    let end_ns = start_ns + seconds * SECOND_NS;
+    loop {
+        let remaining_ns = end_ns.saturating_sub(run::now_ns());
+        run::progress(
+            label,
+            seconds - (remaining_ns / SECOND_NS).min(seconds),
+            seconds,
+        );
+        if remaining_ns == 0 {
+            return Ok(());
+        }
+        run::sleep(remaining_ns.min(SECOND_NS).div_ceil(1_000_000))?;
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,24 @@
+use super::*;
+
+#[test]
+fn quiet_profile_has_one_phase_per_period() {
+    let load = QuietLoad {
+        name: "reads".to_owned(),
+        thresholds: Vec::new(),
+        spec: Map::from_iter([
+            ("rate".to_owned(), json!(20)),
+            ("client".to_owned(), json!(5)),
+        ]),
+    };
+    let periods = Periods {
+        before: 10,
+        during: 20,
+        after: 30,
+    };
+    let profile = quiet_profile(&load, periods);
+    assert_eq!(
+        profile["specs"][1],
+        json!({"name": "during", "duration": 20, "rate": 20, "client": 5, "conns": 1, "contentType": "json"})
+    );
+    assert_eq!(profile["specs"].as_array().map(Vec::len), Some(3));
+}

@@ -1,0 +1,134 @@
+//! PVC resize latency: the time from a new size in the spec until the status shows the same capacity.
+
+use std::collections::BTreeSet;
+
+use kperf_sdk::benchmark::prelude::*;
+use workload::label;
+
+use super::threshold;
+use crate::{
+    config_file::{Job, Threshold},
+    execute::Execution,
+};
+
+pub(super) const NAME: &str = "pvcLatency";
+/// The condition name in thresholds. Documents use `Resize`.
+pub(super) const CONDITION: &str = "Resized";
+/// The name in messages. It differs from `NAME` because PVCs may be measured although none was resized.
+pub(super) const DISPLAY_NAME: &str = "Resized condition of pvcLatency";
+
+const REQUESTED_SIZE_PATH: &str = "/spec/resources/requests/storage";
+const CAPACITY_PATH: &str = "/status/capacity/storage";
+/// Maximum number of distinct sizes in one job. A tracker supports 32 milestones.
+const MAX_SIZES: usize = 15;
+
+/// Tracks the PVCs that a job's patches resize.
+pub(super) struct PvcResize {
+    claims: Vec<Tracker>,
+    thresholds: Vec<Threshold>,
+}
+
+impl PvcResize {
+    pub(super) fn start(
+        execution: &Execution<'_>,
+        job: &Job,
+        thresholds: &[Threshold],
+    ) -> Result<Self, Failure> {
+        let source = execution.source;
+        let job_index = source
+            .file
+            .jobs
+            .iter()
+            .position(|other| other.name == job.name);
+        let templates = job_index.and_then(|index| source.templates.get(index));
+        let mut claims = Vec::new();
+        for (object, template) in job.objects.iter().zip(templates.into_iter().flatten()) {
+            let Some(template) = template.as_ref().filter(|_| job.job_type == "patch") else {
+                continue;
+            };
+            let mut sizes = BTreeSet::new();
+            for iteration in 0..job.job_iterations {
+                let patches = template.documents(execution.run_id, iteration, 0)?;
+                sizes.extend(patches.first().and_then(requested_size));
+            }
+            if object.kind != "PersistentVolumeClaim" || sizes.is_empty() {
+                continue;
+            }
+            let scope = Scope::everywhere().labels(object.selector());
+            let name = format!("growth of claims of {}", job.name);
+            let options = TrackerOptions::new(name, Kind::new("v1", &*object.kind), scope);
+            let sizes = sizes.into_iter().take(MAX_SIZES);
+            let options = sizes.fold(options, |options, size| {
+                let reached = |name: &str, path: &str| {
+                    Milestone::new(format!("{name} {size}")).when(Check::equals(path, &*size))
+                };
+                let options = options.milestone(reached("asked for", REQUESTED_SIZE_PATH));
+                options.milestone(reached("has", CAPACITY_PATH))
+            });
+            claims.push(Tracker::start(&options)?);
+        }
+        let applicable = thresholds
+            .iter()
+            .filter(|threshold| threshold.condition_type == CONDITION);
+        Ok(Self {
+            claims,
+            thresholds: applicable.cloned().collect(),
+        })
+    }
+
+    /// Reports the latencies. Returns a message for each failed threshold, or `None` if no resize was requested.
+    pub(super) fn report(&self, job: &str) -> Option<Vec<String>> {
+        let (mut samples_ns, mut total) = (Vec::new(), 0);
+        for tracker in &self.claims {
+            tracker.stop();
+            for claim in workload::tracked::objects(tracker) {
+                let pairs = claim.stamps.chunks_exact(2);
+                let requested = pairs.clone().filter_map(<[Stamp]>::first);
+                total += requested.filter(|requested| requested.exact).count() as u64;
+                samples_ns.extend(pairs.filter_map(|pair| match pair {
+                    [requested, resized] if requested.exact && resized.exact => {
+                        resized.received_ns.checked_sub(requested.received_ns)
+                    }
+                    _ => None,
+                }));
+            }
+        }
+        if !samples_ns.is_empty() {
+            let labels = [label("job", job), label("condition", "Resize")];
+            run::report_distribution("pvc_latency", &labels, &samples_ns);
+        }
+        let latency = threshold::summarise(&samples_ns, total);
+        let thresholds = self.thresholds.iter();
+        let violations = thresholds
+            .filter_map(|threshold| threshold::evaluate(NAME, threshold, &latency, &samples_ns));
+        (total > 0).then(|| violations.collect())
+    }
+}
+
+/// Returns the size that a merge patch or a JSON patch requests.
+fn requested_size(patch: &Value) -> Option<String> {
+    let mut operations = patch.as_array().into_iter().flatten();
+    let operation = operations.find(|operation| operation["path"] == REQUESTED_SIZE_PATH);
+    let size = operation.map_or_else(
+        || patch.pointer(REQUESTED_SIZE_PATH),
+        |operation| operation.get("value"),
+    );
+    size?.as_str().map(str::to_owned)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reads_size_from_merge_patch_and_json_patch() {
+        let merge = json!({"spec": {"resources": {"requests": {"storage": "2Gi"}}}});
+        let json_patch = json!([{"op": "replace", "path": REQUESTED_SIZE_PATH, "value": "2Gi"}]);
+        assert_eq!(requested_size(&merge).as_deref(), Some("2Gi"));
+        assert_eq!(requested_size(&json_patch).as_deref(), Some("2Gi"));
+        assert_eq!(
+            requested_size(&json!([{"op": "add", "path": "/metadata/labels/a", "value": "b"}])),
+            None
+        );
+    }
+}

@@ -1,0 +1,114 @@
+//! Computes latencies and evaluates thresholds on them.
+
+use kperf_formats::go_duration;
+use kperf_sdk::benchmark::prelude::*;
+
+use super::{MeasurementTracker, vm_creation::VmCreationTimes};
+use crate::config_file::Threshold;
+
+/// Returns the time that each object took to reach a condition, omitting objects for which it is unknown.
+pub(super) fn latencies_ns(
+    tracked: &MeasurementTracker,
+    condition: &str,
+    vms: &VmCreationTimes,
+) -> Vec<u64> {
+    let (definition, tracker) = (tracked.definition, &tracked.tracker);
+    let milestones = tracker.counts().milestones;
+    let index = milestones
+        .iter()
+        .position(|milestone| milestone.name == condition);
+    let mut latencies = Vec::new();
+    tracked.for_each(|object, is_preexisting| {
+        let latency_ns = || {
+            let reached = object.stamps.get(index?)?;
+            let start = vms.start_time(object, definition.vm_name(object))?;
+            elapsed_ns(&start, reached, is_preexisting)
+        };
+        latencies.extend(latency_ns());
+    });
+    latencies
+}
+
+/// Returns the time from creation to a condition. If both arrived in the same event, or the object is older than the
+/// job, the object's own timestamps are used. kube-burner always uses these timestamps.
+pub(super) fn elapsed_ns(created: &Stamp, reached: &Stamp, is_preexisting: bool) -> Option<u64> {
+    if !is_preexisting {
+        if !created.exact || !reached.exact {
+            return None;
+        }
+        if created.received_ns != reached.received_ns {
+            return Some(reached.received_ns.saturating_sub(created.received_ns));
+        }
+    }
+    let is_known = created.api_unix_us > 0 && reached.api_unix_us > 0;
+    is_known.then(|| reached.api_unix_us.saturating_sub(created.api_unix_us) * 1_000)
+}
+
+/// Computes the statistics of `total` objects, of which only those in `samples_ns` have a known latency.
+pub(super) fn summarise(samples_ns: &[u64], total: u64) -> Latency {
+    let mut sorted = samples_ns.to_vec();
+    sorted.sort_unstable();
+    let count = sorted.len();
+    // Nearest-rank percentile.
+    let percentile = |percent: usize| {
+        let rank = (count * percent).div_ceil(100).max(1);
+        sorted.get(rank - 1).copied().unwrap_or(0)
+    };
+    Latency {
+        count: count as u64,
+        missing: total.saturating_sub(count as u64),
+        min_ns: percentile(0),
+        p50_ns: percentile(50),
+        p90_ns: percentile(90),
+        p95_ns: percentile(95),
+        p99_ns: percentile(99),
+        max_ns: percentile(100),
+        mean_ns: sorted.iter().sum::<u64>() as f64 / count.max(1) as f64,
+    }
+}
+
+/// Returns a message if the threshold failed. `samples_ns` may include objects that `latency` lacks.
+pub(super) fn evaluate(
+    name: &str,
+    threshold: &Threshold,
+    latency: &Latency,
+    samples_ns: &[u64],
+) -> Option<String> {
+    let limit_ns = u64::try_from(threshold.threshold.ns).unwrap_or(0);
+    let (value_ns, percent) = match threshold.metric.as_str() {
+        "P99" => (latency.p99_ns, 99),
+        "P95" => (latency.p95_ns, 95),
+        "P50" => (latency.p50_ns, 50),
+        "Min" => (latency.min_ns, 0),
+        "Max" => (latency.max_ns, 100),
+        _ => (latency.mean_ns as u64, 100),
+    };
+    let (metric, condition) = (&threshold.metric, &threshold.condition_type);
+    let limit = go_duration::format(limit_ns);
+    // An object without a sample may have had any latency. The threshold passes if enough other objects are within it.
+    let within = samples_ns.iter().filter(|ns| **ns <= limit_ns).count() as u64;
+    let (missing, total) = (latency.missing, latency.count + latency.missing);
+    if within >= (total * percent).div_ceil(100).max(1) {
+        return None;
+    }
+    if value_ns > limit_ns {
+        let value = go_duration::format(value_ns);
+        return Some(format!(
+            "{name}: {metric} of {condition} is {value}, above its threshold of {limit}"
+        ));
+    }
+    if total == 0 {
+        return Some(format!(
+            "{name}: {condition} has no latency samples, so its threshold of {limit} failed"
+        ));
+    }
+    (missing > 0).then(|| {
+        format!(
+            "{name}: cannot confirm that {metric} of {condition} is within its threshold of {limit}: \
+             no latency sample for {missing} of {total} objects"
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests;

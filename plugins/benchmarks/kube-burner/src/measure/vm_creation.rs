@@ -1,0 +1,53 @@
+//! VM creation times: kube-burner measures the latencies of a VMI and its pod from the creation of the VirtualMachine.
+
+use std::collections::BTreeMap;
+
+use kperf_sdk::benchmark::prelude::*;
+
+/// Creation times of a job's VMs by namespace and name. A VMI has the same name as its VM.
+#[derive(Debug, Default)]
+pub(super) struct VmCreationTimes(BTreeMap<(String, String), Vec<Stamp>>);
+
+impl VmCreationTimes {
+    /// Omits VMs that existed before the job, because the job only started them. If several trackers have the same
+    /// name, the first tracker takes precedence.
+    pub(super) fn from_trackers(trackers: &[Tracker]) -> Self {
+        let mut times = Self::default();
+        for tracker in trackers {
+            let mut tracked = Self::default();
+            workload::tracked::objects(tracker).for_each(|vm| tracked.add(vm));
+            for (key, created) in tracked.0 {
+                times.0.entry(key).or_insert(created);
+            }
+        }
+        times
+    }
+
+    fn add(&mut self, vm: Tracked) {
+        let created = vm.stamps.first().filter(|created| created.exact);
+        if let Some(created) = created.copied() {
+            let key = (vm.namespace, vm.name);
+            self.0.entry(key).or_default().push(created);
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Returns the time from which an object's latencies are measured: the creation of its VM, or else its own
+    /// creation.
+    pub(super) fn start_time(&self, object: &Tracked, vm_name: String) -> Option<Stamp> {
+        let object_created = *object.stamps.first()?;
+        let key = (object.namespace.clone(), vm_name);
+        let creations = self.0.get(&key).into_iter().flatten();
+        // Churn recreates VMs with the same names.
+        let mut latest_first = creations.rev();
+        let vm_created =
+            latest_first.find(|vm_created| vm_created.received_ns <= object_created.received_ns);
+        Some(vm_created.copied().unwrap_or(object_created))
+    }
+}
+
+#[cfg(test)]
+mod tests;

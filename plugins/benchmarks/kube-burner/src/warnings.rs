@@ -1,0 +1,161 @@
+//! Warnings, reported before the run, about settings in the file that kperf-host does not support.
+
+use std::collections::BTreeSet;
+
+use kperf_sdk::Failure;
+use serde_json::{Map, Value};
+use workload::invalid;
+
+use crate::{
+    config_file::{ConfigFile, PprofTarget},
+    measure,
+};
+
+/// Keys that have no effect: `--output` determines where the results are written, and the host cleans up.
+const IGNORED_KEYS: &[&str] = &[
+    "indexerConfig",
+    "gc",
+    "gcMetrics",
+    "timeout",
+    "requestTimeout",
+    "cleanup",
+    "uuid",
+    "runid",
+    // Keys of `metricsEndpoints`. `--prometheus` configures the connection to Prometheus.
+    "indexer",
+    "skipTLSVerify",
+    "token",
+    "username",
+    "password",
+    "alias",
+    // Keys of earlier versions of kube-burner.
+    "indexers",
+    "writeToFile",
+    "metricsDirectory",
+    "gcTimeout",
+    "namespaced",
+    // Keys of measurements.
+    "pprofDirectory",
+    "quantilesIndexer",
+    "timeseriesIndexer",
+];
+
+/// Keys of earlier kube-burner versions, each with its replacement.
+const REMOVED_KEYS: &[(&str, &str)] = &[
+    ("churn", "churnConfig"),
+    ("churnCycles", "churnConfig.cycles"),
+    ("churnDuration", "churnConfig.duration"),
+    ("churnPercent", "churnConfig.percent"),
+    ("churnDelay", "churnConfig.delay"),
+    ("churnDeletionStrategy", "global.deletionStrategy"),
+    ("beforeCleanup", "a hook with `when: beforeCleanup`"),
+];
+
+impl ConfigFile {
+    /// Returns a warning for each unsupported measurement. Each warning starts with the measurement's name.
+    pub fn unsupported_measurements(&self) -> BTreeSet<String> {
+        let job_measurements = self.jobs.iter().flat_map(|job| &job.measurements);
+        let measurements = self.global.measurements.iter().chain(job_measurements);
+        measurements.filter_map(|measurement| {
+            let consequence = match measurement.thresholds.len() {
+                0 => "",
+                _ => ", so its thresholds will fail",
+            };
+            let name = &measurement.name;
+            match measure::conditions(name) {
+                None if name == "pprof" => {
+                    let mut targets = measurement.pprof_targets.iter();
+                    targets.any(PprofTarget::has_certificate).then(|| {
+                        format!("{name} skips targets that need a client certificate: private keys are not copied into pods")
+                    })
+                }
+                None => Some(format!("{name} is not supported{consequence}")),
+                Some(_) => None,
+            }
+        })
+        .collect()
+    }
+
+    /// Returns warnings about all other differences from kube-burner's behaviour.
+    pub fn compatibility_warnings(&self) -> Vec<String> {
+        let is_enabled = |key: &str| self.global.other_keys.get(key) == Some(&Value::Bool(true));
+        // kube-burner runs these hooks after its own cleanup. Here, the host cleans up after the benchmark has ended.
+        let without_gc = self
+            .jobs
+            .iter()
+            .filter(|job| !job.gc && is_enabled("gcMetrics"));
+        let hooks = without_gc.flat_map(|job| &job.hooks);
+        let hooks = hooks.filter(|hook| hook.when == "afterCleanup");
+        let hooks = hooks.map(|hook| {
+            let command = hook.cmd.join(" ");
+            format!("hook `{command}` will not run: afterCleanup requires a job with gc")
+        });
+        // Without a propagation policy, API servers orphan the pods of these two kinds.
+        let delete_jobs = self.jobs.iter().filter(|job| job.job_type == "delete");
+        let kinds = delete_jobs
+            .flat_map(|job| &job.objects)
+            .map(|object| &*object.kind);
+        let owners = kinds.filter(|kind| matches!(*kind, "Job" | "ReplicationController"));
+        let owners = BTreeSet::from_iter(owners).into_iter().map(|kind| {
+            format!("deleting a {kind} also deletes its pods, whereas kube-burner orphans them")
+        });
+        hooks.chain(owners).collect()
+    }
+
+    /// Returns the keys that this crate's types do not declare, grouped by path prefix, such as `jobs[0].`.
+    fn undeclared_keys(&self) -> Vec<(String, &Map<String, Value>)> {
+        let mut keys = vec![
+            (String::new(), &self.other_keys),
+            ("global.".to_owned(), &self.global.other_keys),
+        ];
+        let mut measurement_lists = vec![("global.".to_owned(), &self.global.measurements)];
+        for (index, job) in self.jobs.iter().enumerate() {
+            let prefix = format!("jobs[{index}].");
+            let objects = job.objects.iter().enumerate();
+            keys.extend(
+                objects.map(|(index, object)| {
+                    (format!("{prefix}objects[{index}]."), &object.other_keys)
+                }),
+            );
+            keys.push((prefix.clone(), &job.other_keys));
+            measurement_lists.push((prefix, &job.measurements));
+        }
+        for (prefix, measurements) in measurement_lists {
+            let indexed = measurements.iter().enumerate();
+            keys.extend(indexed.map(|(index, measurement)| {
+                (
+                    format!("{prefix}measurements[{index}]."),
+                    &measurement.other_keys,
+                )
+            }));
+        }
+        let endpoints = self.metrics_endpoints.iter().flatten().enumerate();
+        keys.extend(endpoints.map(|(index, endpoint)| {
+            (format!("metricsEndpoints[{index}]."), &endpoint.other_keys)
+        }));
+        keys
+    }
+
+    /// Rejects keys that kube-burner does not have, because a misspelt key would be silently ignored.
+    pub(crate) fn check_keys(&self) -> Result<(), Failure> {
+        for (prefix, keys) in self.undeclared_keys() {
+            // Earlier kube-burner versions read the other churn keys only if `churn` was true.
+            let has_no_churn = keys.get("churn") == Some(&Value::Bool(false));
+            for key in keys.keys() {
+                let is_known =
+                    IGNORED_KEYS.contains(&&**key) || has_no_churn && key.starts_with("churn");
+                if is_known {
+                    continue;
+                }
+                let message = match REMOVED_KEYS.iter().find(|(removed, _)| removed == key) {
+                    Some((_, replacement)) => {
+                        format!("this key was removed from kube-burner; use {replacement} instead")
+                    }
+                    None => "unknown key".to_owned(),
+                };
+                return Err(invalid(format!("{prefix}{key}"), message));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,118 @@
+use super::*;
+
+/// Returns the highest passing rate and the number of steps. `passes` is called with the rate and the index of the
+/// step.
+fn search(from: f64, to: f64, passes: impl Fn(f64, u32) -> bool) -> (Option<f64>, u32) {
+    let mut rates = RateSearch::new(from, to, 0.03);
+    while let Some(rate) = rates.next() {
+        let outcome = if passes(rate, rates.step_count) {
+            StepOutcome::Passed
+        } else {
+            StepOutcome::Failed
+        };
+        rates.record(rate, outcome);
+        assert!(rates.step_count <= MAX_STEPS, "{rates:?}");
+    }
+    (rates.highest_passed(), rates.step_count)
+}
+
+#[test]
+fn finds_capacity_within_precision() {
+    for capacity in [1.7, 3.3, 99.0, 100.0, 101.0, 2000.0, 54_321.0] {
+        let (highest, steps) = search(100.0, 100_000.0, |rate, _| rate <= capacity);
+        let highest = highest.unwrap();
+        assert!(
+            highest <= capacity && capacity <= highest * 1.035,
+            "{capacity}: {highest}"
+        );
+        assert!(steps <= 24, "{capacity}: {steps}");
+    }
+}
+
+/// Simulates interference that fails two of every seven steps, regardless of the rate.
+#[test]
+fn transient_failures_do_not_lower_the_result() {
+    for offset in 0..7 {
+        let passes = |rate, step| rate <= 2000.0 && (step + offset) % 7 >= 2;
+        let (highest, steps) = search(100.0, 100_000.0, passes);
+        let highest = highest.unwrap();
+        assert!((1930.0..=2000.0).contains(&highest), "{offset}: {highest}");
+        assert!(steps < MAX_STEPS, "{offset}: {steps}");
+    }
+}
+
+#[test]
+fn search_adapts_when_capacity_drops() {
+    let passes = |rate, step| rate <= if step < 12 { 2000.0 } else { 500.0 };
+    let (highest, _) = search(100.0, 100_000.0, passes);
+    let highest = highest.unwrap();
+    assert!((480.0..=500.0).contains(&highest), "{highest}");
+}
+
+#[test]
+fn permanent_failure_is_not_retried() {
+    let mut rates = RateSearch::new(100.0, 1000.0, 1.0);
+    rates.record(100.0, StepOutcome::Passed);
+    rates.record(200.0, StepOutcome::FailedPermanently);
+    assert_eq!(rates.next(), None);
+    assert_eq!(rates.lowest_failed(), Some(200.0));
+}
+
+#[test]
+fn early_stop_requires_confirmed_bounds() {
+    let mut rates = RateSearch::new(1000.0, 2000.0, 0.03);
+    rates.record(1000.0, StepOutcome::Passed);
+    rates.record(1030.0, StepOutcome::Failed);
+    assert!(!rates.is_close());
+    rates.record(1030.0, StepOutcome::Failed);
+    assert!(rates.is_close());
+    rates.record(1000.0, StepOutcome::Failed);
+    assert!(!rates.is_close());
+    rates.record(1000.0, StepOutcome::Passed);
+    assert!(rates.is_close());
+}
+
+#[test]
+fn count_search_uses_only_integers() {
+    let mut sizes = RateSearch::new(2.5, 1000.0, 0.03).integers_only();
+    while let Some(size) = sizes.next() {
+        assert_eq!(size.fract(), 0.0);
+        let outcome = if size <= 14.0 {
+            StepOutcome::Passed
+        } else {
+            StepOutcome::FailedPermanently
+        };
+        sizes.record(size, outcome);
+    }
+    assert_eq!(
+        (sizes.highest_passed(), sizes.lowest_failed()),
+        (Some(14.0), Some(15.0))
+    );
+}
+
+#[test]
+fn search_descends_to_minimum_rate() {
+    assert_eq!(search(10.0, 1000.0, |rate, _| rate <= 1.0).0, Some(1.0));
+}
+
+#[test]
+fn search_terminates_when_all_rates_pass_or_fail() {
+    assert_eq!(search(100.0, 1000.0, |_, _| true).0, Some(1000.0));
+    assert_eq!(search(100.0, 1000.0, |_, _| false).0, None);
+    // `from` is clamped to `to`, so there is only one step.
+    assert_eq!(search(500.0, 10.0, |_, _| true), (Some(10.0), 1));
+}
+
+#[test]
+fn rounds_rates_to_significant_digits() {
+    for (rate, expected) in [
+        (2262.74, "2260"),
+        (0.141_42, "0.141"),
+        (99.96, "100"),
+        (7.0, "7"),
+    ] {
+        assert_eq!(round_rate(rate, 0.03).to_string(), expected);
+    }
+    assert_eq!(round_rate(1000.7, 0.001).to_string(), "1001");
+    assert_eq!(round_rate(54_321.0, 0.001).to_string(), "54320");
+}

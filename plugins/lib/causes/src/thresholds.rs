@@ -1,0 +1,144 @@
+//! Evaluates thresholds and metric expressions for one phase of a run.
+
+use kperf_formats::go_duration;
+use kperf_sdk::benchmark::prelude::*;
+use kperf_text::Amount;
+
+pub struct Evaluation {
+    /// A message for each threshold that failed.
+    pub failures: Vec<String>,
+    /// The values of the additional expressions.
+    pub values: Vec<Option<f64>>,
+    /// The first threshold whose metric has no samples.
+    pub not_measured: Option<String>,
+    /// The reason why the server metrics could not be scraped, if they are missing.
+    pub scrape_error: Option<String>,
+}
+
+impl Evaluation {
+    /// Fails if the metric of a threshold has no samples although the step produced some, because no other rate would
+    /// change that.
+    pub fn ensure_measured(&self, has_samples: bool) -> Result<(), Failure> {
+        match &self.not_measured {
+            Some(threshold) if has_samples => {
+                let message = format!(
+                    "threshold `{threshold}` uses a metric that this search does not measure"
+                );
+                Err(Failure::invalid_config("limits", message))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Evaluates `thresholds` and the additional metric `expressions` for the phase named `phase`.
+pub fn evaluate(
+    phase: &str,
+    thresholds: &[String],
+    expressions: &[&str],
+    reading: &Result<servers::Reading, Failure>,
+) -> Result<Evaluation, Failure> {
+    let expressions = [&[ERROR_RATIO_EXPRESSION], expressions].concat();
+    let expressions = expressions
+        .iter()
+        .map(|expression| (*expression).to_owned());
+    let queries: Vec<String> = thresholds.iter().cloned().chain(expressions).collect();
+    let with_servers = match reading {
+        Ok(reading) => run::judge(phase, &queries, Some(reading)),
+        Err(failure) => Err(failure.clone()),
+    };
+    let (results, scrape_error) = match with_servers {
+        // The user may lack permission to read the server metrics, or the server may be too busy to serve them.
+        Err(failure) if failure.code != "interrupted" => {
+            (run::judge(phase, &queries, None)?, Some(failure.message))
+        }
+        results => (results?, None),
+    };
+    let (threshold_results, expression_results) =
+        results.split_at(thresholds.len().min(results.len()));
+    let (error_result, expression_results) =
+        expression_results.split_at(expression_results.len().min(1));
+    let error_ratio = error_result
+        .first()
+        .and_then(|result| result.measured)
+        .unwrap_or(0.0);
+    let pairs = thresholds.iter().zip(threshold_results);
+    let failures = pairs.filter(|(_, result)| !result.passed);
+    let mut unmeasured = failures
+        .clone()
+        .filter(|(_, result)| result.measured.is_none());
+    Ok(Evaluation {
+        scrape_error,
+        not_measured: unmeasured.next().map(|(threshold, _)| threshold.clone()),
+        failures: failures
+            .map(|(threshold, result)| describe_failure(threshold, result, error_ratio))
+            .collect(),
+        values: expression_results
+            .iter()
+            .map(|result| result.measured)
+            .collect(),
+    })
+}
+
+/// Returns all server metrics since the start of `reading`, or an empty list if they cannot be scraped.
+pub fn server_measures(reading: &Result<servers::Reading, Failure>) -> Vec<servers::Measure> {
+    let measures = reading.as_ref().ok().map(servers::Reading::measures);
+    measures.and_then(Result::ok).unwrap_or_default()
+}
+
+/// The expression for the ratio of failed requests.
+const ERROR_RATIO_EXPRESSION: &str = "errors ratio";
+
+/// Describes a failed threshold, for example: threshold `response p99 < 1s` failed (measured 1.27s).
+fn describe_failure(threshold: &str, result: &run::Judged, error_ratio: f64) -> String {
+    match (result.measured, &*result.unit) {
+        // Only successful requests have a latency, and few succeeded.
+        (Some(_), "seconds") if error_ratio > 0.5 => format!(
+            "threshold `{threshold}` failed ({:.0}% of requests returned errors)",
+            error_ratio * 100.0
+        ),
+        (None, _) => format!("threshold `{threshold}` failed (no samples)"),
+        (Some(value), unit) => format!(
+            "threshold `{threshold}` failed (measured {})",
+            Amount::distinct_from(value, parse_bound(threshold), unit)
+        ),
+    }
+}
+
+/// Returns the bound of a threshold in its base unit, or NaN if it cannot be parsed.
+fn parse_bound(threshold: &str) -> f64 {
+    let bound = threshold.rsplit(['<', '>', '=']).next().unwrap_or_default();
+    let bound = bound.replace(' ', "");
+    let percent = bound
+        .strip_suffix('%')
+        .and_then(|digits| digits.parse().ok());
+    let duration = || go_duration::parse(&bound).ok();
+    percent
+        .map(|percent: f64| percent / 100.0)
+        .or_else(|| bound.parse().ok())
+        .or_else(|| duration().map(|ns| ns as f64 / 1e9))
+        .unwrap_or(f64::NAN)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn failure_message_has_enough_digits_to_differ_from_bound() {
+        for (threshold, value, unit, formatted) in [
+            ("response p99 < 1s", 1.004, "seconds", "1.004s"),
+            ("response p99 <= 20 ms", 0.5, "seconds", "500ms"),
+            ("errors ratio <= 0.1%", 0.001_002, "ratio", "0.1002%"),
+            ("achieved_rate >= 950", 949.99, "", "949.99"),
+        ] {
+            let result = run::Judged {
+                measured: Some(value),
+                unit: unit.to_owned(),
+                passed: false,
+            };
+            let expected = format!("threshold `{threshold}` failed (measured {formatted})");
+            assert_eq!(describe_failure(threshold, &result, 0.0), expected);
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! Dynamic resource allocation: the real scheduler allocates devices to the pods' claims.
+
+use kperf_tests::{kperf, repo_root, report::distribution};
+use serde_json::json;
+
+use crate::{admin_kubeconfig, kwok_cluster};
+
+const API: &str = "/apis/resource.k8s.io/v1";
+
+#[test]
+fn measures_resource_claim_allocation_latency() {
+    let Some(plane) = kwok_cluster::lock_exclusive() else {
+        return;
+    };
+    let client = plane.client().unwrap();
+    // The objects that a DRA driver would publish for its nodes.
+    let expression = "device.driver == \"gpus.example.org\"";
+    let class = json!({
+        "apiVersion": "resource.k8s.io/v1", "kind": "DeviceClass", "metadata": {"name": "gpus"},
+        "spec": {"selectors": [{"cel": {"expression": expression}}]},
+    });
+    let devices = ["gpu-0", "gpu-1", "gpu-2"].map(|name| json!({ "name": name }));
+    let slice = json!({
+        "apiVersion": "resource.k8s.io/v1", "kind": "ResourceSlice", "metadata": {"name": "gpus"},
+        "spec": {
+            "driver": "gpus.example.org", "allNodes": true, "devices": devices,
+            "pool": {"name": "all", "generation": 1, "resourceSliceCount": 1},
+        },
+    });
+    let create = |resource: &str, object| {
+        let response = client.post(&format!("{API}/{resource}"), object).unwrap();
+        response.error_for_status().unwrap();
+    };
+    create("deviceclasses", &class);
+    let kperf = kperf!();
+    let config = repo_root().join("tests/data/claims/config.yaml");
+    let kubeconfig = admin_kubeconfig(&plane);
+    let args = ["run", config.to_str().unwrap(), "--kubeconfig", &kubeconfig];
+    let mut running = kperf.start(&[&args[..], &["--output", "json=r.json"]].concat());
+    // Publish the devices later. Otherwise, on a busy machine, the events for a claim's creation and allocation arrive
+    // together, and the claim has no latency sample.
+    running.wait_until("the scheduler has tried to schedule all three pods", || {
+        let pods = client
+            .get("/api/v1/pods?labelSelector=app%3Dclaims")
+            .unwrap();
+        let is_waiting = pods.text.matches("cannot allocate all claims").count() >= 3;
+        is_waiting.then_some(()).ok_or(pods.text)
+    });
+    create("resourceslices", &slice);
+    let output = running.wait();
+    for resource in ["deviceclasses", "resourceslices"] {
+        let response = client.delete(&format!("{API}/{resource}/gpus")).unwrap();
+        response.error_for_status().unwrap();
+    }
+    let output = output.assert_exit_code(0);
+    kperf.assert_no_leftovers(&kubeconfig, Some(&output.run_id()));
+    let report = kperf.json("r.json");
+    for name in ["claim_allocation", "pod_create_to_claim_create"] {
+        let latency = &distribution(&report, name)["times"];
+        assert_eq!(latency["count"], 3, "{name}: {latency:#}");
+    }
+    let latency = &distribution(&report, "claim_allocation")["times"];
+    assert!(latency["min_ns"].as_u64().unwrap() > 0, "{latency:#}");
+}

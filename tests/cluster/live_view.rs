@@ -1,0 +1,108 @@
+//! `run --live` on a real terminal.
+
+use std::process::Command;
+
+use kperf_host::terminal::full_screen::FullScreen;
+use kperf_tests::{Kperf, kperf, skip_without};
+
+/// `script` from util-linux runs a program in a pseudo-terminal and records its output.
+const SCRIPT_PROGRAM: &str = "script";
+
+const ENTER_ALTERNATE_SCREEN: &str = "\x1b[?1049h";
+const LEAVE_ALTERNATE_SCREEN: &str = "\x1b[?1049l";
+
+/// Runs a command in a terminal of the given size and returns the recorded output. Asserts that the terminal settings
+/// are restored.
+#[track_caller]
+fn run_in_terminal(
+    kperf: &Kperf,
+    (columns, rows): (u16, u16),
+    command: &Command,
+    exit_code: i32,
+) -> String {
+    let args: Vec<&str> = [command.get_program()]
+        .into_iter()
+        .chain(command.get_args())
+        .map(|arg| arg.to_str().unwrap())
+        .collect();
+    // A pseudo-terminal without a parent terminal has no size, so set one.
+    let commands = format!(
+        "stty rows {rows} cols {columns}; stty -g > before; {}; ended=$?; stty -g > after; exit $ended",
+        args.join(" ")
+    );
+    let envs = command.get_envs();
+    let output = Command::new(SCRIPT_PROGRAM)
+        .args(["--quiet", "--return", "--command", &commands, "transcript"])
+        .current_dir(kperf.path(""))
+        .env_remove("NO_COLOR")
+        .envs(envs.filter_map(|(name, value)| Some((name, value?))))
+        .output()
+        .unwrap();
+    assert_eq!(output.status.code(), Some(exit_code), "{output:?}");
+    let settings = |file| std::fs::read_to_string(kperf.path(file)).unwrap();
+    assert_eq!(settings("before"), settings("after"));
+    String::from_utf8_lossy(&std::fs::read(kperf.path("transcript")).unwrap()).into_owned()
+}
+
+#[test]
+fn live_view_uses_alternate_screen_and_restores_terminal() {
+    if skip_without(&[SCRIPT_PROGRAM]) {
+        return;
+    }
+    let kperf = kperf!();
+    let load_args = [
+        "run",
+        "--plugin",
+        "stale_get",
+        "--set",
+        "name=node-1",
+        "--sim",
+        "--rate",
+        "100",
+    ];
+    let command = kperf.command(&[&load_args[..], &["--duration", "3s", "--live"]].concat());
+    for size in [(80, 24), (200, 50)] {
+        let transcript = run_in_terminal(&kperf, size, &command, 0);
+        let (before, live_view) = transcript
+            .split_once(ENTER_ALTERNATE_SCREEN)
+            .expect("the alternate screen is entered");
+        let (live_view, after) = live_view
+            .split_once(LEAVE_ALTERNATE_SCREEN)
+            .expect("the alternate screen is left");
+        for fragment in ["Response", "Messages", "p99"] {
+            assert!(live_view.contains(fragment), "{fragment}: {live_view}");
+        }
+        // The live view is followed by the messages logged during the run, then the summary, and the result last.
+        assert!(!before.contains("load generator") && !live_view.contains("load generator"));
+        let summary_offset = after.find("300 sent").expect("the summary is printed");
+        let status_offset = after
+            .find("load generator ")
+            .expect("the load generator status is printed");
+        assert!(summary_offset < status_offset, "{after}");
+    }
+}
+
+#[test]
+#[ignore = "helper that `panic_restores_terminal` runs in a terminal"]
+fn panics_in_full_screen_mode() {
+    let _screen = FullScreen::open().unwrap();
+    panic!("deliberate test panic");
+}
+
+#[test]
+fn panic_restores_terminal() {
+    if skip_without(&[SCRIPT_PROGRAM]) {
+        return;
+    }
+    let kperf = kperf!();
+    let mut command = Command::new(std::env::current_exe().unwrap());
+    command.args(["--ignored", "--exact", "--nocapture"]);
+    // Test names do not include the crate name.
+    let (_, module) = module_path!().split_once("::").unwrap();
+    command.arg(format!("{module}::panics_in_full_screen_mode"));
+    let transcript = run_in_terminal(&kperf, (120, 40), &command, 101);
+    let (_, after) = transcript
+        .split_once(LEAVE_ALTERNATE_SCREEN)
+        .expect("the alternate screen is left");
+    assert!(after.contains("deliberate test panic"), "{after}");
+}

@@ -1,0 +1,108 @@
+//! The CA of a control plane, and the certificates that it issues.
+
+use std::net::IpAddr;
+
+use anyhow::ensure;
+use rcgen::{
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
+    Issuer, KeyPair, KeyUsagePurpose, SanType,
+};
+
+/// A certificate with its key.
+#[derive(Clone)]
+pub(crate) struct Identity {
+    pub(crate) certificate_pem: String,
+    pub(crate) key_pem: String,
+}
+
+/// Signs server and client certificates.
+pub(crate) struct CertificateAuthority {
+    certificate_pem: String,
+    issuer: Issuer<'static, KeyPair>,
+}
+
+impl CertificateAuthority {
+    pub(crate) fn new() -> anyhow::Result<Self> {
+        let key = KeyPair::generate()?;
+        let mut params = CertificateParams::default();
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.distinguished_name = common_name("kperf-control-plane");
+        params.key_usages = vec![
+            KeyUsagePurpose::KeyCertSign,
+            KeyUsagePurpose::CrlSign,
+            KeyUsagePurpose::DigitalSignature,
+        ];
+        let certificate_pem = params.self_signed(&key)?.pem();
+        Ok(Self {
+            certificate_pem,
+            issuer: Issuer::new(params, key),
+        })
+    }
+
+    pub(crate) fn certificate_pem(&self) -> &str {
+        &self.certificate_pem
+    }
+
+    /// Issues a certificate for a server on loopback that is also the cluster's `kubernetes` service.
+    pub(crate) fn issue_server(&self) -> anyhow::Result<Identity> {
+        let mut params = CertificateParams::new(
+            [
+                "localhost",
+                "kubernetes",
+                "kubernetes.default",
+                "kubernetes.default.svc",
+                "kubernetes.default.svc.cluster.local",
+            ]
+            .map(str::to_owned),
+        )?;
+        params.distinguished_name = common_name("kube-apiserver");
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+        for address in ["127.0.0.1", "::1", "10.96.0.1"] {
+            let address: IpAddr = address.parse()?;
+            params.subject_alt_names.push(SanType::IpAddress(address));
+        }
+        self.issue(&params)
+    }
+
+    /// Issues a client certificate. Kubernetes reads the common name as the user and the organisations as groups.
+    pub(crate) fn issue_client(&self, user: &str, groups: &[&str]) -> anyhow::Result<Identity> {
+        let mut name = common_name(user);
+        // rcgen stores one value per attribute type; a custom attribute with the same OID adds a second.
+        ensure!(
+            groups.len() <= 2,
+            "client certificates support at most 2 groups"
+        );
+        let organisations = [
+            DnType::OrganizationName,
+            DnType::CustomDnType(vec![2, 5, 4, 10]),
+        ];
+        for (organisation, group) in organisations.into_iter().zip(groups) {
+            name.push(organisation, *group);
+        }
+        let mut params = CertificateParams::default();
+        params.distinguished_name = name;
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+        self.issue(&params)
+    }
+
+    fn issue(&self, params: &CertificateParams) -> anyhow::Result<Identity> {
+        let key = KeyPair::generate()?;
+        let certificate = params.signed_by(&key, &self.issuer)?;
+        Ok(Identity {
+            certificate_pem: certificate.pem(),
+            key_pem: key.serialize_pem(),
+        })
+    }
+}
+
+/// Generates the key that signs service account tokens. Returns the private and the public key.
+pub(crate) fn signing_key_pem() -> anyhow::Result<(String, String)> {
+    let key = KeyPair::generate()?;
+    Ok((key.serialize_pem(), key.public_key_pem()))
+}
+
+fn common_name(name: &str) -> DistinguishedName {
+    let mut distinguished = DistinguishedName::new();
+    distinguished.push(DnType::CommonName, name);
+    distinguished
+}

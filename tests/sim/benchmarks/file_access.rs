@@ -1,0 +1,41 @@
+//! A benchmark can read only the files that the user allows, and never credentials.
+
+use kperf_tests::{kperf, plugin::scripted};
+
+#[test]
+fn untrusted_benchmark_reads_only_allowed_files() {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&[]);
+    let component = scripted("benchmark");
+    let component = component.to_str().unwrap();
+    let steps = ["templates/pod.yaml", "kubeconfig", "../sim.kubeconfig"]
+        .map(|path| format!("  - {{op: file, path: {path}}}\n"))
+        .concat();
+    kperf.write("work/config.yaml", &format!("steps:\n{steps}"));
+    kperf.write("work/templates/pod.yaml", "kind: Pod");
+    std::fs::copy(server.kubeconfig(), kperf.path("work/kubeconfig")).unwrap();
+    let run = |extra_args: &[&str]| {
+        let target = ["--config", "work/config.yaml", "--kubeconfig"];
+        let arguments = [target.as_slice(), &[server.kubeconfig()], extra_args].concat();
+        let commands = [&["run", "--plugin", component][..], &["bench", component]];
+        commands.map(|command| {
+            kperf
+                .run(&[command, &arguments].concat())
+                .assert_exit_code(0)
+        })
+    };
+    for output in run(&[]) {
+        output.assert_stderr_contains(&[
+            "`templates/pod.yaml` may not be read",
+            "`kubeconfig` may not be read",
+            "--files DIR",
+        ]);
+    }
+    for output in run(&["--files", "work"]) {
+        output.assert_stderr_contains(&[
+            "[file] OK kind: Pod",
+            "`kubeconfig` contains credentials",
+            "`../sim.kubeconfig` is not a relative path",
+        ]);
+    }
+}

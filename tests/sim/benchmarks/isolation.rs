@@ -1,0 +1,17 @@
+//! Benchmarks that attack other users' objects or the nodes.
+
+use kperf_tests::{attack_checks, kperf};
+
+#[test]
+fn grant_to_modify_objects_cannot_delete_them() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&[]);
+    attack_checks::assert_patches_cannot_cause_deletion(&kperf, sim.kubeconfig());
+}
+
+#[test]
+fn pods_of_untrusted_benchmark_cannot_access_nodes() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&[]);
+    attack_checks::assert_pods_cannot_access_nodes(&kperf, sim.kubeconfig());
+}

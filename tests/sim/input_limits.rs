@@ -1,0 +1,109 @@
+//! Untrusted input that would exhaust time or memory is rejected quickly, with an error that names the input.
+
+use kperf_tests::{kperf, plugin::endless_schema};
+
+#[test]
+fn rejects_schema_that_exceeds_validation_limit() {
+    let kperf = kperf!();
+    let component = endless_schema();
+    kperf
+        .run(&["plugin", "inspect", component.to_str().unwrap()])
+        .assert_exit_code(5)
+        .assert_stderr_contains(&[
+            "endless",
+            "validation against the plugin's schema exceeded its limit",
+            "it used more than",
+        ]);
+}
+
+#[test]
+fn rejects_deeply_nested_yaml_and_alias_bombs() {
+    let kperf = kperf!();
+    // The `version` key makes `validate` treat these files as profiles.
+    let deep = format!("version: 1\na: {}", "[".repeat(400_000));
+    let mut growing = String::from("version: 1\na0: &a0 [x, x, x, x, x, x, x, x, x]\n");
+    for level in 1..20 {
+        let copies = vec![format!("*a{}", level - 1); 9].join(", ");
+        growing += &format!("a{level}: &a{level} [{copies}]\n");
+    }
+    for (name, text, expected) in [
+        ("deep.yaml", &deep, "nested more than 100 levels deep"),
+        ("growing.yaml", &growing, "larger than 64 MiB"),
+    ] {
+        kperf.write(name, text);
+        for command in [
+            &["validate", name][..],
+            &["run", "--profile", name, "--sim"],
+            &["run", "--plugin", "quorum_list", "--config", name, "--sim"],
+            &["rg", "run", "--local=2", "--sim", "--runnergroup", name],
+            &[
+                "audit",
+                "--last=1m",
+                "--prometheus=http://127.0.0.1:1",
+                "--queries",
+                name,
+            ],
+        ] {
+            let output = kperf.run(command).assert_exit_code(2);
+            output.assert_stderr_contains(&[name, expected]);
+        }
+        // A kubeconfig is read by a different parser, which has its own limits.
+        let output = kperf.run(&["cleanup", "--kubeconfig", name, "--list"]);
+        output.assert_exit_code(4).assert_stderr_contains(&[name]);
+    }
+}
+
+/// These files are rendered as templates before they are parsed as YAML, so plugins parse them.
+#[test]
+fn rejects_deeply_nested_workload_files() {
+    let kperf = kperf!();
+    let deep = "[".repeat(100_000);
+    kperf.write("deep.yml", &format!("kind: ConfigMap\ndata: {deep}\n"));
+    for (name, text, reported_file) in [
+        (
+            "kube-burner.yml",
+            format!("jobs:\n- name: a\n  objects: {deep}\n"),
+            "kube-burner.yml",
+        ),
+        (
+            "clusterloader2.yaml",
+            format!("name: a\nsteps: {deep}\n"),
+            "clusterloader2.yaml",
+        ),
+        (
+            "template.yml",
+            "jobs:\n- name: a\n  jobIterations: 1\n  namespace: a\n  objects: [{objectTemplate: deep.yml, replicas: 1}]\n"
+                .to_owned(),
+            "deep.yml",
+        ),
+    ] {
+        kperf.write(name, &text);
+        let output = kperf.run(&["run", "--dry-run", name]).assert_exit_code(2);
+        let messages = output.stdout + &output.stderr;
+        assert!(
+            messages.contains(reported_file) && messages.contains("nested more than 128 deep"),
+            "{messages}"
+        );
+    }
+}
+
+#[test]
+fn rejects_oversized_group_profile_before_opening_plugins() {
+    let kperf = kperf!();
+    let entry = "    - {shares: 1, plugin: stale_get, config: {name: node-1, nonsense: 1}}\n";
+    let text = format!(
+        "count: 1\nloadProfile:\n  version: 1\n  specs:\n  - total: 1\n    conns: 1\n    client: 1\n    requests:\n{}",
+        entry.repeat(12_000)
+    );
+    kperf.write("group.yaml", &text);
+    kperf
+        .run(&[
+            "rg",
+            "run",
+            "--local=1",
+            "--sim",
+            "--runnergroup=group.yaml",
+        ])
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["the load profile is", "bytes for a ConfigMap"]);
+}

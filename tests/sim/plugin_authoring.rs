@@ -1,0 +1,186 @@
+//! Diagnostics for plugin authors, and generators that schedule their own requests.
+
+use std::fs;
+
+use kperf_tests::{Kperf, ProcessOutput, kperf, plugin, repo_root};
+use serde_json::Value;
+
+fn run(kperf: &Kperf, args: &str) -> ProcessOutput {
+    kperf.run(&args.split(' ').collect::<Vec<_>>())
+}
+
+/// Creates a test directory with the plugins `bursts.wasm` and `bursts_shared.wasm`.
+fn with_bursts() -> Kperf {
+    let kperf = kperf!();
+    for name in ["bursts", "bursts_shared"] {
+        let built = plugin::build(&repo_root().join("tests/components"), name);
+        fs::copy(built, kperf.path(&format!("{name}.wasm"))).unwrap();
+    }
+    kperf
+}
+
+#[test]
+fn generator_schedule_is_sent_once_across_shards() {
+    let kperf = with_bursts();
+    for (plugin, shards) in [
+        ("bursts.wasm", "1"),
+        ("bursts_shared.wasm --set divide=true", "2"),
+    ] {
+        let args = format!("run --sim --shards 2 --output json=r.json --plugin {plugin}");
+        run(&kperf, &args).assert_exit_code(0);
+        let report = kperf.json("r.json");
+        assert_eq!(report["overall"]["succeeded"], 1000, "{plugin}");
+        let phase = &report["phases"][0];
+        assert_eq!(phase["settings"]["shards"], shards, "{plugin}");
+        // The bursts take 62 generator calls. Only slow calls are counted, and a few are slow on a busy machine.
+        let starved = phase["counters"]["feed_starved"].as_u64();
+        assert!(starved.unwrap_or(0) < 30, "{plugin}: {starved:?}");
+    }
+}
+
+#[test]
+fn plugin_test_detects_schedule_duplicated_across_shards() {
+    let kperf = with_bursts();
+    let output = run(&kperf, "plugin test bursts_shared.wasm").assert_exit_code(5);
+    let expected = "two threads send 2000 requests while one thread sends 1000; make each";
+    assert!(output.stdout.contains(expected), "{}", output.stdout);
+    run(&kperf, "plugin test bursts_shared.wasm --set divide=true").assert_exit_code(0);
+}
+
+#[test]
+fn suggests_speed_flag_only_if_plugin_supports_it() {
+    let kperf = with_bursts();
+    let rejected = run(&kperf, "run --sim --rate 5 --plugin bursts.wasm").assert_exit_code(2);
+    rejected.assert_stderr_contains(&["bursts.wasm schedules its own requests", "plugin inspect"]);
+    assert!(!rejected.stderr.contains("--speed"), "{}", rejected.stderr);
+    run(
+        &kperf,
+        "run --sim --rate 5 --plugin replay --set log=audit.log",
+    )
+    .assert_exit_code(2)
+    .assert_stderr_contains(&["--speed 0.1"]);
+}
+
+#[test]
+fn validate_and_run_reject_the_same_profiles() {
+    let kperf = with_bursts();
+    fs::copy(plugin::hostile("generator"), kperf.path("hostile.wasm")).unwrap();
+    let self_scheduling = "{shares: 1, plugin: ./bursts.wasm}";
+    let list = "{shares: 1, staleList: {version: v1, resource: nodes}}";
+    let panics = "{shares: 1, plugin: ./hostile.wasm, config: {misbehave: panic}}";
+    let mixed = format!("{list}, {self_scheduling}");
+    for (thresholds, requests, code, expected) in [
+        ("", &*mixed, 2, "move it to a separate spec"),
+        ("", panics, 5, "the moon is not full"),
+        ("'response p99 <='", list, 2, "response p99 <="),
+    ] {
+        let profile = format!(
+            "version: 1\nthresholds: [{thresholds}]\nspecs:\n- {{total: 2000, requests: [{requests}]}}\n"
+        );
+        kperf.write("load.yaml", &profile);
+        for command in ["run load.yaml --sim", "validate load.yaml"] {
+            let output = run(&kperf, command).assert_exit_code(code);
+            let text = output.stderr + &output.stdout;
+            assert!(text.contains(expected), "{command}: {text}");
+        }
+    }
+
+    // `validate` only warns, because a run may have queries that provide the metric.
+    let profile = format!(
+        "version: 1\nthresholds: ['respnse p99 <= 1s']\nspecs:\n- {{requests: [{list}]}}\n"
+    );
+    kperf.write("load.yaml", &profile);
+    for (command, code) in [
+        ("run --sim", 2),
+        ("run --sim --dry-run", 2),
+        ("validate", 0),
+    ] {
+        let output = run(&kperf, &format!("{command} load.yaml")).assert_exit_code(code);
+        output.assert_stderr_contains(&["can never pass"]);
+    }
+
+    let profile = format!("version: 1\nspecs:\n- {{requests: [{self_scheduling}]}}\n");
+    kperf.write("load.yaml", &profile);
+    run(&kperf, "validate load.yaml")
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["warning: ", "--grant 'get:pods"]);
+}
+
+#[test]
+fn missing_plugin_file_suggests_built_component() {
+    let kperf = kperf!();
+    let cargo_artifact = "hot-pods/target/wasm32-wasip2/release/hot_pods.wasm";
+    for built in [cargo_artifact, "in-go/in-go.wasm", "mine.wasm"] {
+        fs::create_dir_all(kperf.path(built).parent().unwrap()).unwrap();
+        kperf.write(built, "");
+    }
+    for (requested, suggestion) in [
+        ("hot-pods/hot-pods.wasm", cargo_artifact),
+        (
+            "hot-pods/target/wasm32-wasip2/release/hot-pods.wasm",
+            cargo_artifact,
+        ),
+        ("hot-pods", cargo_artifact),
+        ("in-go/in_go.wasm", "in-go/in-go.wasm"),
+        ("./in-go", "in-go/in-go.wasm"),
+        ("mien.wasm", "mine.wasm"),
+    ] {
+        kperf
+            .run(&["plugin", "inspect", requested])
+            .assert_exit_code(5)
+            .assert_stderr_contains(&[&format!("did you mean ./{suggestion}?")]);
+    }
+    let other = run(&kperf, "plugin inspect ./other.wasm").assert_exit_code(5);
+    assert!(!other.stderr.contains("mean"), "{}", other.stderr);
+}
+
+#[test]
+fn large_plugin_is_compiled_once_with_notice() {
+    let kperf = with_bursts();
+    // A custom section of 2 MiB, with the name `x`.
+    let mut large = fs::read(kperf.path("bursts.wasm")).unwrap();
+    large.extend([0, 0x80, 0x80, 0x80, 0x01, 1, b'x']);
+    large.resize(large.len() + (2 << 20) - 2, 0);
+    fs::write(kperf.path("large.wasm"), large).unwrap();
+    for is_first in [true, false] {
+        let mut command = kperf.command(&["plugin", "test", "large.wasm"]);
+        command.env("KPERF_CACHE_DIR", kperf.path("cache"));
+        let output = kperf_tests::ChildProcess::start(command)
+            .wait()
+            .assert_exit_code(0);
+        let has_notice = output.stderr.contains("compiling plugin large.wasm");
+        assert_eq!(has_notice, is_first, "{}", output.stderr);
+    }
+}
+
+#[test]
+fn plugin_search_finds_published_and_built_in_plugins() {
+    let kperf = kperf!();
+    let digest = "0".repeat(64);
+    let list = format!(
+        "- {{name: hot-pods, version: 1.0.0, world: generator, summary: \"Gets \\e[2J hot\\nPODS\", sha256: '{digest}',\n   \
+         reference: 'oci://127.0.0.1:1/hot-pods@sha256:{digest}', grants: ['get:pods']}}\n"
+    );
+    kperf.write("list.yaml", &list);
+    let output = run(&kperf, "plugin search pods hot_ --list list.yaml").assert_exit_code(0);
+    for part in [
+        "published  hot-pods 1.0.0, generator\n",
+        " hot PODS\n",
+        "requires   get:pods",
+    ] {
+        assert!(output.stdout.contains(part), "{}", output.stdout);
+    }
+    assert!(!output.stdout.contains(['\x1b']) && !output.stdout.contains("built-in"));
+
+    let output = run(&kperf, "plugin search spreadsheets --output json").assert_exit_code(0);
+    let results: Value = serde_json::from_str(&output.stdout).unwrap();
+    assert_eq!(results["bundled"][0]["name"], "csv");
+
+    kperf.write(
+        "list.yaml",
+        &list.replace(&format!("@sha256:{digest}"), ":1.0"),
+    );
+    run(&kperf, "plugin search --list list.yaml")
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["list.yaml", "hot-pods: the reference has no digest"]);
+}
