@@ -30,7 +30,7 @@ use std::{
 };
 
 use kperf_cluster::server_metrics::Scraper;
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use kperf_results::{
     conclusion::ConclusionInputs,
     report_builder::{self, ExtraResults, MeasuredPhase, RunMetadata},

@@ -15,10 +15,10 @@ use std::{
 };
 
 use jiff::SignedDuration;
+use kperf_engine::config::Pacing;
 use kperf_host::input::profile::{
     self, ContentType, KeyError, LoadSpec, PluginRef, Profile, ProfileError, ResolvedProfile,
 };
-use kperf_load::config::Pacing;
 use serde_json::json;
 
 fn directory() -> PathBuf {

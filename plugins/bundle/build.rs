@@ -3,7 +3,7 @@
 //!
 //! A plugin is any package in `plugins/` with a `cdylib` target. It is bundled under `[package.metadata.kperf] name`,
 //! or else under its package name, and can also be found by its `aliases`. A package with a `plugins` key there
-//! contains several plugins; see `plugins/lib/family`. One cargo invocation builds all of them, so they share their
+//! contains several plugins; see `plugins/lib/multi-plugin`. One cargo invocation builds all of them, so they share their
 //! dependencies. It uses a separate target directory to avoid the lock of the outer cargo.
 //!
 //! The package on crates.io ships the output in `compiled` and builds nothing. In the repository, `compiled` is a

@@ -3,4 +3,4 @@
 
 use libfuzzer_sys::fuzz_target;
 
-fuzz_target!(|bytes: &[u8]| kperf_load::fuzz_http2(bytes));
+fuzz_target!(|bytes: &[u8]| kperf_engine::fuzz_http2(bytes));

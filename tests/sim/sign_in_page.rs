@@ -7,7 +7,7 @@ use std::{
 };
 
 use kperf_cluster::api::{Cluster, DeleteOptions, Resource};
-use kperf_load::config::Target;
+use kperf_engine::config::Target;
 use kperf_tests::{
     Kperf, kperf,
     report::{assert_matches_schema, finding},

@@ -21,7 +21,7 @@ pub(crate) mod transport;
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use kperf_load::{StopSignal, config::Target};
+use kperf_engine::{StopSignal, config::Target};
 use serde_json::Value;
 
 pub use delete_options::{DeleteOptions, Propagation};

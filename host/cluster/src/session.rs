@@ -17,7 +17,7 @@ mod verbs;
 
 use std::{collections::BTreeSet, sync::Arc, time::Instant};
 
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::sync::{OnceCell, Semaphore};

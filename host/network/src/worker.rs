@@ -285,7 +285,9 @@ async fn handle_orders(
         let order = match orders.message().await {
             Ok(Some(order)) => order.order,
             Ok(None) => {
-                return SessionEnd::Disconnected("connection closed by the orchestrator".to_owned());
+                return SessionEnd::Disconnected(
+                    "connection closed by the orchestrator".to_owned(),
+                );
             }
             Err(status) => return SessionEnd::Disconnected(status_message(&status)),
         };

@@ -2,7 +2,7 @@
 
 use std::mem;
 
-use kperf_load::histogram::TimeHistogram;
+use kperf_engine::histogram::TimeHistogram;
 use kperf_report::{Counts, Histogram, Labels, Series};
 
 use crate::{

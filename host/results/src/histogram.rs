@@ -4,7 +4,7 @@
 use std::{borrow::Cow, collections::HashMap};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kperf_load::histogram::{self, TimeHistogram};
+use kperf_engine::histogram::{self, TimeHistogram};
 use kperf_report as report;
 
 /// The percentiles of each histogram in a report, as defined by the report's schema.

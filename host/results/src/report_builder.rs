@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use kperf_load::{
+use kperf_engine::{
     content_type,
     histogram::TimeHistogram,
     measure::{self, SelfCheckResult, SelfCheckStatus},

@@ -16,7 +16,7 @@ use std::{
 };
 
 use kperf_cluster::Session;
-use kperf_load::{
+use kperf_engine::{
     StopSignal,
     config::{EngineConfig, Pacing, PhaseConfig, Target},
     histogram::TimeHistogram,

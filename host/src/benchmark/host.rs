@@ -15,7 +15,7 @@ use kperf_cluster::{
     access::gate::Access,
     api::{ApiFailure, Cluster, RetryPolicy},
 };
-use kperf_load::{StopSignal, config::Target};
+use kperf_engine::{StopSignal, config::Target};
 use kperf_runtime::{Failure, benchmark::UnsupportedCalls, failure};
 use parking_lot::Mutex;
 

@@ -12,7 +12,7 @@ use kperf_cluster::{
     access::grant::{Request, Verb},
     virtual_nodes::nodepool::{self, KWOK_IMAGE, PoolError, PoolEvent, PoolOptions, PoolSpec},
 };
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use kperf_report::Severity;
 use kperf_runtime::{
     Failure, async_trait,

@@ -13,7 +13,7 @@ use kperf_cluster::{
     access::grant::{Grant, Verb},
     preview::Intents,
 };
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use kperf_runtime::{
     Failure,
     benchmark::{BenchmarkHost, Kind},

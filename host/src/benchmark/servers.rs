@@ -5,7 +5,7 @@ pub(super) mod probe;
 use std::sync::Arc;
 
 use kperf_cluster::server_metrics::{Scrape, ScrapeDelta, ScrapeError, Scraper};
-use kperf_load::{StopSignal, config::Target};
+use kperf_engine::{StopSignal, config::Target};
 use kperf_report::Severity;
 use kperf_runtime::{
     Failure, async_trait,

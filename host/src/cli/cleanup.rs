@@ -9,7 +9,7 @@ use kperf_cluster::{
     session::cleanup,
     virtual_nodes::nodepool::{self, ClaimedPool, PoolEvent, PoolOptions},
 };
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use kperf_pods::group::delete_namespace;
 
 use crate::{

@@ -1,7 +1,7 @@
 //! Cluster access for commands that manage objects and generate no load.
 
 use kperf_cluster::api::Cluster;
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 
 use crate::{
     cli::TargetArgs,

@@ -6,7 +6,7 @@ use anyhow::{Context as _, anyhow};
 use clap::{Args, ValueEnum, builder::PossibleValue};
 use http::HeaderValue;
 use jiff::SignedDuration;
-use kperf_load::{
+use kperf_engine::{
     SUPPORTS_KERNEL_TIMESTAMPS,
     config::{EngineConfig, Protocol},
 };

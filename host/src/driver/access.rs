@@ -12,7 +12,7 @@ use kperf_cluster::access::{
     gate::{Access, Gate, MissingGrants},
     grant::{Grant, merge_grants},
 };
-use kperf_load::request::{ShardContext, SourceError};
+use kperf_engine::request::{ShardContext, SourceError};
 use kperf_report as report;
 
 use crate::{

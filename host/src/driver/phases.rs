@@ -10,7 +10,7 @@ use std::{
 
 use anyhow::{Context as _, anyhow};
 use kperf_cluster::access::gate::Gate;
-use kperf_load::{
+use kperf_engine::{
     ConnectError, Engine, StopSignal,
     config::{EngineConfig, PhaseConfig, Protocol, Target},
     measure::self_check,

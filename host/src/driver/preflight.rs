@@ -11,7 +11,7 @@ use kperf_cluster::{
     access::grant::{RequestClass, Verb},
     api::{Cluster, Code, Resource, Scope},
 };
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use kperf_runtime::{OpenContext, SharedInstances};
 
 use crate::{

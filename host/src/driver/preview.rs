@@ -26,7 +26,7 @@ use kperf_cluster::{
     api::{Code, json::full_name},
     preview::{AffectedObject, Effect, Evidence, Inspector, Intents},
 };
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 pub use sample::Coverage;
 
 use crate::{

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 
 use http::HeaderValue;
 use kperf_cluster::access::gate::{Gate, LoadRequest, LoadRequestDenied};
-use kperf_load::{
+use kperf_engine::{
     mix::Mix,
     request::{Batch, Outcomes, ShardContext, Source, SourceError, SourceFactory, Template},
 };

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow};
 use kperf_cluster::{LoadedTarget, TargetSource, api::Cluster};
-use kperf_load::config::Target;
+use kperf_engine::config::Target;
 use kperf_sim::{Sim, SimConfig};
 use parking_lot::Mutex;
 

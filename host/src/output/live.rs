@@ -4,7 +4,7 @@
 use std::{fmt::Display, time::Duration};
 
 use kperf_cluster::server_metrics::BoundSide;
-use kperf_load::{
+use kperf_engine::{
     config::PhaseConfig,
     histogram::TimeHistogram,
     result::{Interval, counter},

@@ -5,7 +5,7 @@
 
 use std::{sync::LazyLock, time::Duration};
 
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 
 static SHUTDOWN: LazyLock<StopSignal> = LazyLock::new(StopSignal::new);
 

@@ -1,6 +1,6 @@
 //! The dry run of a load: all checks that precede the first connection, then the plan and the preview.
 
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 
 use super::job::Job;
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::time::SystemTime;
 
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use kperf_report::{Metric, Report};
 use kperf_results::conclusion::{self, ConclusionInputs};
 

@@ -9,7 +9,7 @@ use std::{
 };
 
 use kperf_cluster::access::gate::Gate;
-use kperf_load::{StopSignal, config::PhaseConfig, result::Interval};
+use kperf_engine::{StopSignal, config::PhaseConfig, result::Interval};
 use kperf_report as report;
 use kperf_results::{
     conclusion::{ConclusionInputs, TIMED_OUT},

@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use nix::libc;
 use parking_lot::Mutex;
 use tokio::signal::unix::{Signal, SignalKind, signal};

@@ -13,7 +13,7 @@ use std::{
 
 use anyhow::{Context as _, anyhow};
 use kperf_cluster::TargetSource;
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use kperf_pods::{DirectoryStore, PodState, Store, group::Plan};
 use kperf_sim::Sim;
 use nix::{

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use kperf_cluster::api::Cluster;
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use kperf_pods::group::{FlowControl, check_permissions};
 
 use super::{Group, GroupOptions, LocalTarget, RunningGroup, start_in_cluster, start_locally};

@@ -11,7 +11,7 @@ use std::{
 
 use anyhow::Context as _;
 use http::HeaderValue;
-use kperf_load::{StopSignal, config::EngineConfig};
+use kperf_engine::{StopSignal, config::EngineConfig};
 use kperf_pods::{
     ClusterStore, DeliverError, DirectoryStore, PodState, StatusMessage, Store, StoreLocation,
     group::{BarrierError, PROFILE_FILE, Plan, agree_on_start, unpack},

@@ -10,7 +10,7 @@ use kperf_cluster::{
     api::{Cluster, DeleteOptions, Scope},
     session::cleanup::CleanupReport,
 };
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use kperf_pods::{
     ClusterStore, LaunchError, Store,
     group::{

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use http::Method;
 use kperf_cluster::server_metrics::RequestKey;
-use kperf_load::request::{Batch, Outcomes, Source, SourceError, SourceFactory, Template};
+use kperf_engine::request::{Batch, Outcomes, Source, SourceError, SourceFactory, Template};
 use parking_lot::Mutex;
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kperf_cluster::server_metrics::RequestKey;
-use kperf_load::histogram::TimeHistogram;
+use kperf_engine::histogram::TimeHistogram;
 use kperf_report as report;
 
 use super::classify::{SeriesClass, SeriesClasses, classify_by_name};

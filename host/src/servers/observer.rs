@@ -7,7 +7,7 @@ use std::{
 };
 
 use kperf_cluster::server_metrics::{Buckets, InstanceDelta, Scrape, ScrapeDelta, Scraper};
-use kperf_load::{StopSignal, config::Target};
+use kperf_engine::{StopSignal, config::Target};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::ServerMetrics;

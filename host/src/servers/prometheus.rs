@@ -25,7 +25,7 @@ pub use client::{Client, ClientError};
 pub use evaluate::{QueryResults, Window};
 pub use queries::{Aggregate, OnEmpty, Queries, QueriesError, Query};
 
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use kperf_report::{EndState, Metric, Report};
 use kperf_results::threshold::ThresholdSpec;
 

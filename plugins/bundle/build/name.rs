@@ -1,1 +1,1 @@
-../../lib/family/src/name.rs
+../../lib/multi-plugin/src/name.rs

@@ -33,7 +33,7 @@ fn measures_resource_claim_allocation_latency() {
     };
     create("deviceclasses", &class);
     let kperf = kperf!();
-    let config = repo_root().join("tests/data/claims/config.yaml");
+    let config = repo_root().join("tests/data/resource-claims/config.yaml");
     let kubeconfig = admin_kubeconfig(&plane);
     let args = ["run", config.to_str().unwrap(), "--kubeconfig", &kubeconfig];
     let mut running = kperf.start(&[&args[..], &["--output", "json=r.json"]].concat());

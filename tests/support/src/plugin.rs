@@ -84,7 +84,7 @@ pub fn build(project: &Path, name: &str) -> PathBuf {
 
 #[track_caller]
 fn cargo_build(project: &Path) -> PathBuf {
-    let target = target_dir().join("plugins-of-strangers");
+    let target = target_dir().join("third-party-plugins");
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command
         .args(["build", "--release", "--target", "wasm32-wasip2"])

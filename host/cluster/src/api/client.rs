@@ -9,7 +9,7 @@ use hyper_util::{
     client::legacy::{Client as HttpClient, connect::Connect},
     rt::{TokioExecutor, TokioTimer},
 };
-use kperf_load::config::{HeaderProvider, Target};
+use kperf_engine::config::{HeaderProvider, Target};
 use kube::client::{Body, middleware::BaseUriLayer};
 use rustls::{ClientConfig, RootCertStore};
 use tower::{BoxError, Layer as _};

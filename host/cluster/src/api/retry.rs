@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 
 use super::failure::{ApiFailure, Code};
 

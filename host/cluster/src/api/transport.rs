@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{HeaderMap, header::CONTENT_TYPE};
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
-use kperf_load::{
+use kperf_engine::{
     config::Target,
     content_type::{self, UnexpectedType},
 };

@@ -12,7 +12,7 @@ use http::{Request, Response, StatusCode, header, uri::Authority};
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::{body::Incoming, client::conn::http1};
 use hyper_util::rt::TokioIo;
-use kperf_load::config::Target;
+use kperf_engine::config::Target;
 use kperf_text::with_causes;
 use serde_json::Value;
 use tokio::{

@@ -3,7 +3,7 @@
 
 use std::{future::Future, io, net::SocketAddr, pin::Pin};
 
-use kperf_load::config::Target;
+use kperf_engine::config::Target;
 use serde_json::Value;
 
 use crate::{api::json::array_items, target::proxy::authority};

@@ -9,7 +9,7 @@ use std::{
 
 use http::{StatusCode, header};
 use http_body_util::BodyExt as _;
-use kperf_load::config::Target;
+use kperf_engine::config::Target;
 use tokio::task::JoinSet;
 
 use super::{
@@ -70,7 +70,7 @@ impl Scrape {
 /// Scrapes the instances of an API server.
 ///
 /// ```no_run
-/// # async fn example(target: &kperf_load::plan::Target) {
+/// # async fn example(target: &kperf_engine::plan::Target) {
 /// use kperf_cluster::server_metrics::{ScrapeDelta, Scraper};
 /// let scraper = Scraper::discover(target).await;
 /// let before = scraper.scrape().await;

@@ -6,7 +6,7 @@ use std::{
 };
 
 use http::{HeaderMap, HeaderValue, header::AUTHORIZATION};
-use kperf_load::config::{Proxy, ProxyKind, Target, TlsConfig};
+use kperf_engine::config::{Proxy, ProxyKind, Target, TlsConfig};
 use kperf_sim::{Seed, Sim, SimConfig};
 use rustls::{ClientConfig, RootCertStore, ServerConfig, crypto::ring};
 use rustls_pki_types::{PrivateKeyDer, ServerName};

@@ -21,7 +21,7 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use kperf_load::{StopSignal, Timer, result::PhaseResult};
+use kperf_engine::{StopSignal, Timer, result::PhaseResult};
 use parking_lot::Mutex;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, mpsc},

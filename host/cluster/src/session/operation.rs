@@ -10,7 +10,7 @@ mod prepare;
 use std::{borrow::Cow, sync::Arc, time::Instant};
 
 use bytes::Bytes;
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use serde::Deserialize;
 
 use crate::{

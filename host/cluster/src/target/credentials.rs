@@ -10,7 +10,7 @@ mod refresh;
 use std::{path::PathBuf, sync::Arc};
 
 use http::{HeaderMap, HeaderValue, Request, Response, header::AUTHORIZATION};
-use kperf_load::config::HeaderProvider;
+use kperf_engine::config::HeaderProvider;
 use kube::{
     client::{AuthError, Body, ConfigExt},
     config::AuthInfo,

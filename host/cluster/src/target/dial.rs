@@ -11,7 +11,7 @@ use std::{
 
 use http::Uri;
 use hyper_util::{client::legacy::connect::HttpConnector, rt::TokioIo};
-use kperf_load::config::Proxy;
+use kperf_engine::config::Proxy;
 use kperf_text::with_causes;
 use tokio::{net::TcpStream, time::timeout};
 use tower::{BoxError, Service};

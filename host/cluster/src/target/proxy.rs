@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use http::Uri;
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 use ipnet::IpNet;
-use kperf_load::config::{Proxy, ProxyKind};
+use kperf_engine::config::{Proxy, ProxyKind};
 
 use crate::target::{
     environment::Environment, error::TargetError, secrets, server_flags::with_default_scheme,

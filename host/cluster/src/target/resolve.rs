@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc};
 
-use kperf_load::config::{HeaderProvider, Target};
+use kperf_engine::config::{HeaderProvider, Target};
 
 use crate::target::{
     credentials, environment::Environment, error::TargetError, in_cluster, kubeconfig,
@@ -224,7 +224,7 @@ fn load(environment: &Environment, source: &TargetSource) -> Result<LoadedConfig
 fn config_with_proxy(
     environment: &Environment,
     loaded: &LoadedConfig,
-) -> Result<(kube::Config, Option<kperf_load::config::Proxy>), TargetError> {
+) -> Result<(kube::Config, Option<kperf_engine::config::Proxy>), TargetError> {
     tls::install_ring_provider();
     let mut config = loaded.config.clone();
     let selected = proxy::select_proxy(

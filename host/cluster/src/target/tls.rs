@@ -7,7 +7,7 @@ use std::{path::PathBuf, sync::Arc};
 
 use self::self_signed::SelfSignedVerifier;
 use base64::Engine;
-use kperf_load::config::TlsConfig;
+use kperf_engine::config::TlsConfig;
 use kube::{client::ConfigExt, config::AuthInfo};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject};
 use secrecy::ExposeSecret as _;

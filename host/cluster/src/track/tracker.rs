@@ -2,7 +2,7 @@
 
 use std::{ops::Range, sync::Arc, time::Instant};
 
-use kperf_load::config::Target;
+use kperf_engine::config::Target;
 use parking_lot::Mutex;
 use tokio::{
     sync::watch,

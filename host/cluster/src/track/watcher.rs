@@ -20,7 +20,7 @@ use http::{
     header::{CONTENT_TYPE, RETRY_AFTER},
 };
 use http_body_util::{BodyExt, LengthLimitError, Limited};
-use kperf_load::content_type::ExpectedContent;
+use kperf_engine::content_type::ExpectedContent;
 use kperf_text::with_causes;
 use kube::client::Body;
 use tokio::time::timeout;

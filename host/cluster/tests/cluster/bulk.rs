@@ -8,7 +8,7 @@ use kperf_cluster::{
     api::{Code, PatchType, Scope},
     session::bulk::{Action, Bulk, BulkOptions},
 };
-use kperf_load::{
+use kperf_engine::{
     StopSignal,
     result::{EndReason, counter},
 };

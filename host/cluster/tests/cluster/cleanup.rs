@@ -5,7 +5,7 @@ use kperf_cluster::{
     api::{Cluster, Code},
     session::cleanup::{CleanupReport, clean_up, find_runs, started_groups},
 };
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use serde_json::{Value, json};
 use tokio::sync::mpsc;
 

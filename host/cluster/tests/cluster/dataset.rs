@@ -2,7 +2,7 @@ use kperf_cluster::{
     api::{Cluster, Code},
     virtual_nodes::dataset::{self, DataError, DataKind, DataSet, DataSpec},
 };
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use parking_lot::Mutex;
 use serde_json::json;
 use tokio::sync::mpsc;

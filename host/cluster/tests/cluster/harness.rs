@@ -8,7 +8,7 @@ use kperf_cluster::{
     api::{Cluster, RetryPolicy},
     resolve,
 };
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use kperf_sim::{Lifecycle, Sim, SimConfig};
 use serde_json::{Value, json};
 

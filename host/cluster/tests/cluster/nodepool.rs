@@ -9,7 +9,7 @@ use kperf_cluster::{
         TYPE_VALUE,
     },
 };
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 

@@ -4,7 +4,7 @@ use kperf_cluster::{
     RUN_LABEL, Session,
     api::{ApiFailure, Code, PatchType},
 };
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use serde_json::{Value, json};
 use tokio::sync::mpsc;
 

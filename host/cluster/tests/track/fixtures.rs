@@ -4,7 +4,7 @@ use std::{
 };
 
 use kperf_cluster::track::{Check, Milestone, Op, TrackError, TrackOptions, TrackSpec, Tracker};
-use kperf_load::config::Target;
+use kperf_engine::config::Target;
 use kube::core::{ApiResource, GroupVersionKind};
 use serde_json::{Value, json};
 

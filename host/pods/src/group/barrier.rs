@@ -13,7 +13,7 @@ use std::{
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use tokio::time::{Instant, sleep};
 
 use super::plan::Plan;

@@ -13,7 +13,7 @@ use kperf_cluster::{
     check_not_owned_by_run,
     session::cleanup::{self, CleanupReport, RunObjects},
 };
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 
 use super::{
     bundle::PLAN_FILE,

@@ -6,7 +6,7 @@ use kperf_cluster::{
     api::{Cluster, Scope, json::string_or_empty, retry_idempotent},
     track::diagnostics::diagnose_pod,
 };
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use serde_json::Value;
 use tokio::time::Instant;
 

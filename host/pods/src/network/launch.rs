@@ -12,7 +12,7 @@ use kperf_cluster::{
     session::cleanup::{self, CleanupReport},
     track::diagnostics::{PodProblem, diagnose_pod},
 };
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use tokio::time::{Instant, sleep};
 
 use super::{

@@ -15,7 +15,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kperf_cluster::api::{
     ApiFailure, Cluster, Code, PatchType, Resource, retry_idempotent, try_once,
 };
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use serde_json::{Value, json};
 
 use super::{ProposalOutcome, StoreError, to_json};

@@ -5,7 +5,7 @@ use hdrhistogram::{
     Histogram,
     serialization::{Serializer as _, V2DeflateSerializer},
 };
-use kperf_load::histogram::{BUCKET_COUNT, DIGITS, HIGHEST_NS, LOWEST_NS};
+use kperf_engine::histogram::{BUCKET_COUNT, DIGITS, HIGHEST_NS, LOWEST_NS};
 
 use super::*;
 

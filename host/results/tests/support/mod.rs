@@ -8,7 +8,7 @@
 )]
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kperf_load::histogram::{TimeHistogram, encode};
+use kperf_engine::histogram::{TimeHistogram, encode};
 use serde_json::{Value, json};
 
 /// A simple deterministic random number generator.

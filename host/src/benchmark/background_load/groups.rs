@@ -10,7 +10,7 @@
 use std::{sync::Arc, time::Duration};
 
 use kperf_cluster::{OUTER_RUN_LABEL, RunId, Session, session::cleanup::CleanupReport};
-use kperf_load::{StopSignal, histogram::TimeHistogram};
+use kperf_engine::{StopSignal, histogram::TimeHistogram};
 use kperf_pods::group::delete_namespace;
 use kperf_report::{self as report, EndState, LoadGeneratorStatus, Severity};
 use kperf_results::report_builder::{MeasuredPhase, PLUGIN_FAILURE_PREFIX};

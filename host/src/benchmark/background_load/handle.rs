@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use kperf_cluster::Session;
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use kperf_report::EndState;
 use kperf_results::{aggregate::SeriesSum, report_builder::MeasuredPhase};
 use kperf_runtime::{

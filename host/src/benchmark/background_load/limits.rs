@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use kperf_load::config::EngineConfig;
+use kperf_engine::config::EngineConfig;
 use kperf_runtime::{Failure, failure};
 use parking_lot::Mutex;
 

@@ -7,7 +7,7 @@ use kperf_cluster::{
     api::Code,
     session::bulk::{self, Bulk},
 };
-use kperf_load::measure::{Finding, SelfCheckResult, SelfCheckStatus, Severity};
+use kperf_engine::measure::{Finding, SelfCheckResult, SelfCheckStatus, Severity};
 use kperf_results::report_builder::MeasuredPhase;
 use kperf_runtime::{
     Failure, async_trait,

@@ -6,7 +6,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use kperf_load::request::{Batch, Outcomes, parse_path};
+use kperf_engine::request::{Batch, Outcomes, parse_path};
 use kperf_runtime::{DataFiles, Generator, Limits, OpenContext, Plugin, PluginError};
 use serde_json::Value;
 

@@ -12,7 +12,7 @@ use std::{
 };
 
 use kperf_cluster::to_kubeconfig;
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use kperf_runtime::{
     Failure, async_trait,
     benchmark::{ProgramEnd, ProgramHandle},

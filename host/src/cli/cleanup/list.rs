@@ -9,7 +9,7 @@ use kperf_cluster::{
     session::cleanup::{self, FoundRun, FoundRuns},
     virtual_nodes::nodepool::{self, ClaimedPool},
 };
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use kperf_text as text;
 
 use crate::{

@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Args;
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use kperf_network::{NetworkRun, local, orchestrator::OrchestratorOptions};
 
 use crate::{

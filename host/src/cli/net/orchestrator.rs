@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Args;
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use kperf_network::{NetworkRun, RunCertificates, orchestrator::Orchestrator};
 use kperf_pods::StoreLocation;
 use kperf_text::flag;

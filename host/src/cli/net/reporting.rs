@@ -3,7 +3,7 @@
 use std::{path::Path, sync::Arc, time::SystemTime};
 
 use anyhow::{Context as _, anyhow};
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use kperf_network::{NetworkError, NetworkRun, ResultsFile, RunEnd, orchestrator::Abort};
 use kperf_results::report_builder::RunMetadata;
 use kperf_runtime::Plugin;

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::anyhow;
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use kperf_report as report;
 use kperf_results::conclusion::ConclusionInputs;
 use tokio::task::JoinSet;

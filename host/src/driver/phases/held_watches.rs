@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kperf_load::{
+use kperf_engine::{
     config::{Pacing, PhaseConfig},
     mix::Mix,
     request::{ExchangeKind, Source},

@@ -4,7 +4,7 @@
 use std::{fs, num::NonZero};
 
 use anyhow::anyhow;
-use kperf_load::config::Pacing;
+use kperf_engine::config::Pacing;
 use kperf_runtime::Plugin;
 
 use super::PreparedPhase;

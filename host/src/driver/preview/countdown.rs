@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use kperf_cluster::preview::Intents;
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 
 use super::{Coverage, UNKNOWN_OBJECTS, inspect, print_caveats, print_objects, sample};
 use crate::{

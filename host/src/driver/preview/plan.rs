@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use kperf_cluster::preview::Intents;
-use kperf_load::config::Pacing;
+use kperf_engine::config::Pacing;
 
 use super::{sample::Sample, truncated};
 use crate::driver::phases::PreparedPhase;

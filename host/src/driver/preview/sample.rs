@@ -10,7 +10,7 @@ use kperf_cluster::{
     access::gate::{Access, Gate},
     preview::Intents,
 };
-use kperf_load::request::{Batch, ExchangeKind, Outcomes, ShardContext, Source, SourceError};
+use kperf_engine::request::{Batch, ExchangeKind, Outcomes, ShardContext, Source, SourceError};
 use tracing::subscriber::NoSubscriber;
 
 use crate::driver::{

@@ -6,7 +6,7 @@
 
 use std::{ops::RangeInclusive, time::Duration};
 
-use kperf_load::config::{EngineConfig, Pacing, PhaseConfig, Protocol};
+use kperf_engine::config::{EngineConfig, Pacing, PhaseConfig, Protocol};
 
 use super::{
     ContentType, LoadSpec, Profile,

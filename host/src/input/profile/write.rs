@@ -1,6 +1,6 @@
 //! Writes a profile in normal form: with current key names and all defaults.
 
-use kperf_load::config::PhaseConfig;
+use kperf_engine::config::PhaseConfig;
 use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{LoadSpec, Profile, RequestSpec, ResolvedProfile};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kperf_load::{
+use kperf_engine::{
     config::PhaseConfig,
     result::{Interval, counter},
 };

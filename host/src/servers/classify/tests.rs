@@ -1,6 +1,6 @@
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, header::CONTENT_TYPE};
-use kperf_load::request::{ExchangeKind, ShardContext};
+use kperf_engine::request::{ExchangeKind, ShardContext};
 
 use super::*;
 

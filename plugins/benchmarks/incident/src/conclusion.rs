@@ -1,6 +1,6 @@
 //! Draws the conclusion of a run: which loads were degraded, how much, for how long, and why.
 
-use causes::{Cause, METRIC_EXPRESSIONS, Metrics, thresholds::evaluate};
+use diagnosis::{Cause, METRIC_EXPRESSIONS, Metrics, thresholds::evaluate};
 use kperf_sdk::benchmark::prelude::*;
 use kperf_text::{line, seconds};
 

@@ -1,6 +1,6 @@
 //! Runs the timeline: the quiet loads run throughout, and the incident happens in the middle.
 
-use causes::{
+use diagnosis::{
     METRIC_EXPRESSIONS,
     thresholds::{evaluate, server_measures},
 };

@@ -19,7 +19,7 @@ use std::marker::PhantomData;
 
 use kperf_sdk::benchmark::prelude::*;
 use kperf_sdk::serde::de::DeserializeOwned;
-use plugin_family::benchmark::{self, Benchmarks};
+use multi_plugin::benchmark::{self, Benchmarks};
 
 /// The size and duration of the load.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
@@ -127,4 +127,4 @@ impl Benchmarks for Scenarios {
     ];
 }
 
-plugin_family::export_benchmarks!(Scenarios);
+multi_plugin::export_benchmarks!(Scenarios);

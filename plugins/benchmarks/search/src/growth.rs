@@ -2,7 +2,7 @@
 
 use std::cell::{Cell, RefCell};
 
-use causes::{
+use diagnosis::{
     METRIC_EXPRESSIONS, Metrics, STREAM_WAIT,
     thresholds::{evaluate, server_measures},
 };

@@ -93,7 +93,7 @@ pub(crate) struct StepResult {
     /// Whether a retry would give the same result.
     is_final: bool,
     /// The metrics of the API servers and of the load generator.
-    metrics: causes::Metrics,
+    metrics: diagnosis::Metrics,
 }
 
 /// The quantity that a search increases, with its names for messages and metrics.
@@ -386,7 +386,7 @@ fn search(
         .as_ref()
         .map(|(_, step)| step.metrics.clone());
     let representative =
-        causes::most_representative(&failed_metrics, &baseline.unwrap_or_default());
+        diagnosis::most_representative(&failed_metrics, &baseline.unwrap_or_default());
     let lowest_failed = representative.and_then(|index| failed_steps.get(index).copied().cloned());
     for (name, bound) in dimension
         .metric_names
@@ -431,8 +431,8 @@ fn conclude(
     let Some((passed_rate, baseline)) = highest_passed else {
         return Verdict::failed(match lowest_failed {
             Some((rate, step)) => {
-                let stream_hint = match step.metrics.cause(&causes::Metrics::default()) {
-                    cause @ causes::Cause::Streams(_) => format!("; {}", cause.describe()),
+                let stream_hint = match step.metrics.cause(&diagnosis::Metrics::default()) {
+                    cause @ diagnosis::Cause::Streams(_) => format!("; {}", cause.describe()),
                     _ => String::new(),
                 };
                 format!(
@@ -463,7 +463,7 @@ fn conclude(
     let bottleneck = cause.describe();
     if matches!(
         cause,
-        causes::Cause::LoadGenerator(_) | causes::Cause::Streams(_)
+        diagnosis::Cause::LoadGenerator(_) | diagnosis::Cause::Streams(_)
     ) {
         // Pods are always created from this machine, so more runners would not help.
         let bottleneck = match unit {

@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 
-use causes::{
+use diagnosis::{
     METRIC_EXPRESSIONS, Metrics,
     thresholds::{evaluate, server_measures},
 };

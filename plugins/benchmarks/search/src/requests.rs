@@ -1,6 +1,6 @@
 //! A search step that sends requests at a fixed rate.
 
-use causes::{
+use diagnosis::{
     METRIC_EXPRESSIONS, Metrics, STREAM_WAIT,
     thresholds::{evaluate, server_measures},
 };

@@ -16,8 +16,8 @@ mod text;
 pub use http::{FortioHttp, HttpParams};
 pub use tcp::{FortioTcp, TcpParams};
 
+use multi_plugin::tool::{Tool, Tools};
 use net_tool::{Component, Metric, Output, ToolError, json::scan};
-use plugin_family::tool::{Tool, Tools};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Protocol {
@@ -75,4 +75,4 @@ impl Tools for Fortio {
     ];
 }
 
-plugin_family::export_tools!(Fortio);
+multi_plugin::export_tools!(Fortio);

@@ -16,8 +16,8 @@ mod tabular;
 pub use rr::{RrParams, TcpRr};
 pub use stream::{Direction, StreamParams, TcpStream};
 
+use multi_plugin::tool::{Tool, Tools};
 use net_tool::Component;
-use plugin_family::tool::{Tool, Tools};
 
 struct Netperf;
 
@@ -28,4 +28,4 @@ impl Tools for Netperf {
     ];
 }
 
-plugin_family::export_tools!(Netperf);
+multi_plugin::export_tools!(Netperf);

@@ -12,7 +12,7 @@ use crate::{
 
 /// Subsystems, identified by the crate name at the start of a symbol's path.
 const SUBSYSTEMS: [(&str, &[&str]); 6] = [
-    ("load engine", &["kperf_load"]),
+    ("load engine", &["kperf_engine"]),
     ("histograms", &["hdrhistogram"]),
     ("TLS", &["tokio_rustls", "rustls", "ring"]),
     ("tokio", &["tokio", "mio"]),

@@ -13,7 +13,7 @@ use std::{
 use anyhow::{Context as _, anyhow};
 use kperf_cluster::{TargetSource, api::Cluster, resolve};
 use kperf_control_plane::{ControlPlane, Options};
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use kperf_pods::{
     ClusterStore, PodState, StatusMessage, Store,
     group::{NAMESPACE, Plan, agree_on_start, list_groups},

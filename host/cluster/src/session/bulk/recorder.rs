@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use kperf_load::{
+use kperf_engine::{
     histogram::TimeHistogram,
     request::SourceError,
     result::{Counters, EndReason, PhaseResult, Series, counter},

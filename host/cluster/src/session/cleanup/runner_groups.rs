@@ -5,7 +5,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use serde_json::Value;
 
 use crate::{

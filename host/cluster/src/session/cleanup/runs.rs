@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use serde_json::Value;
 use tokio::{task::JoinSet, time::Instant};
 

@@ -15,7 +15,7 @@ use http::{
     HeaderMap, HeaderValue,
     header::{AUTHORIZATION, InvalidHeaderValue},
 };
-use kperf_load::config::HeaderProvider;
+use kperf_engine::config::HeaderProvider;
 use kperf_text::file::{self, FileErrorKind, Kind};
 use parking_lot::RwLock;
 

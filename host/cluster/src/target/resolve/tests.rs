@@ -7,7 +7,7 @@ use std::{
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use http::header::AUTHORIZATION;
-use kperf_load::config::ProxyKind;
+use kperf_engine::config::ProxyKind;
 use rcgen::{CertifiedKey, generate_simple_self_signed};
 use tempfile::TempDir;
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use serde::Serialize;
 
 use super::{

@@ -13,7 +13,7 @@ use crate::{
         operation::{Operation, OperationType},
     },
 };
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 
 /// The number of attempts to create the first pod in a new namespace, and the delay between attempts.
 const SERVICE_ACCOUNT_ATTEMPTS: u32 = 100;

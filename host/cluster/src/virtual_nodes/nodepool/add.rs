@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::time::Instant;

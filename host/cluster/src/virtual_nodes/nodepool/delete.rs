@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use serde_json::Value;
 use tokio::{task::JoinSet, time::Instant};
 

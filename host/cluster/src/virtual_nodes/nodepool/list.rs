@@ -5,8 +5,8 @@ use std::{
     time::Duration,
 };
 
+use kperf_engine::StopSignal;
 use kperf_formats::quantity;
-use kperf_load::StopSignal;
 use serde::Serialize;
 use serde_json::Value;
 

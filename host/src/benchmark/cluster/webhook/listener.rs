@@ -7,7 +7,7 @@ use std::{
 };
 
 use http::uri::Authority;
-use kperf_load::config::Target;
+use kperf_engine::config::Target;
 use kperf_runtime::{Failure, failure};
 use tokio::net::{TcpListener, lookup_host};
 

@@ -1,6 +1,6 @@
 //! `--results-to`: publishes progress and results to ConfigMaps in the orchestrator's cluster.
 
-use kperf_load::StopSignal;
+use kperf_engine::StopSignal;
 use kperf_network::{NetworkRun, ResultsFile, RunEnd, TaskState};
 use kperf_pods::{ClusterStore, DeliverError, PodState, Store, StoreLocation};
 use kperf_text::flag;

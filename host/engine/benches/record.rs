@@ -4,14 +4,14 @@
 //! stay in the nanosecond range. Samples are added to histograms, merged and encoded only once per interval and once
 //! per report.
 //!
-//! Run: `cargo bench -p kperf-load --features criterion --bench record`.
+//! Run: `cargo bench -p kperf-engine --features criterion --bench record`.
 #![allow(
     missing_docs,
     reason = "Criterion's macros generate undocumented items"
 )]
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use kperf_load::histogram::{SampleBuffer, TimeHistogram, decode, encode};
+use kperf_engine::histogram::{SampleBuffer, TimeHistogram, decode, encode};
 use std::hint::black_box;
 
 /// Values from 50 µs to 100 ms, most of them small.

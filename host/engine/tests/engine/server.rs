@@ -15,7 +15,7 @@ use bytes::Bytes;
 use flate2::{Compression, write::GzEncoder};
 use h2::{Reason, server::SendResponse};
 use http::{Request, Response};
-use kperf_load::config::{Target, TlsConfig};
+use kperf_engine::config::{Target, TlsConfig};
 use rustls_pki_types::{PrivateKeyDer, ServerName};
 use tokio::{
     io::{AsyncRead, AsyncWrite},

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use kperf_load::{
+use kperf_engine::{
     config::EngineConfig,
     request::{ExchangeKind, Outcomes, Source, SourceFactory, Template},
     result::counter,

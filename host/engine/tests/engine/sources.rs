@@ -7,7 +7,7 @@ use std::{
 };
 
 use http::{HeaderName, HeaderValue};
-use kperf_load::{
+use kperf_engine::{
     config::{EngineConfig, Pacing, PhaseConfig},
     request::{Batch, HeaderColumn, Outcomes, Source, SourceError, SourceFactory, Template},
     result::{EndReason, PhaseResult, counter},

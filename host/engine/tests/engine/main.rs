@@ -22,7 +22,7 @@ use std::{
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method};
-use kperf_load::{
+use kperf_engine::{
     ConnectStage, Engine, StopSignal,
     config::{EngineConfig, Pacing, PhaseConfig, Protocol, Target},
     measure::self_check,

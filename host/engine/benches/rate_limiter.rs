@@ -6,7 +6,7 @@
 //! load. `KPERF_BENCH_TICK_US=500` enables ticks of 500 µs. A second, closed-loop phase on 10 connections with 10
 //! streams each shows the cost at full load.
 //!
-//! Run: `cargo bench -p kperf-load --bench pace`.
+//! Run: `cargo bench -p kperf-engine --bench rate_limiter`.
 #![allow(
     clippy::expect_used,
     clippy::print_stdout,
@@ -17,7 +17,7 @@ use std::{net::SocketAddr, sync::Arc, thread, time::Duration};
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, Response};
-use kperf_load::{
+use kperf_engine::{
     Engine, StopSignal,
     config::{EngineConfig, Pacing, PhaseConfig, Protocol, Target},
     histogram::TimeHistogram,

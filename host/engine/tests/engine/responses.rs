@@ -4,7 +4,7 @@ use std::{io::Write as _, time::Duration};
 
 use flate2::{Compression, write::GzEncoder};
 use http::Method;
-use kperf_load::{
+use kperf_engine::{
     Engine, StopSignal,
     config::{Protocol, Target},
     request::{ExchangeKind, Template},

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use kperf_load::{
+use kperf_engine::{
     config::PhaseConfig,
     request::{ExchangeKind, Template},
     result::counter,
