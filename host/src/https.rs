@@ -70,8 +70,11 @@ fn system_roots(extra: Vec<CertificateDer<'static>>) -> Result<RootCertStore, St
     // Some systems have certificates that cannot be parsed; ignore them.
     roots.add_parsable_certificates(native.certs.into_iter().chain(extra));
     if roots.is_empty() {
-        let reason = native.errors.first().map(ToString::to_string);
-        let reason = reason.unwrap_or_else(|| "no certificates found".to_owned());
+        let reason = native
+            .errors
+            .first()
+            .map(ToString::to_string)
+            .unwrap_or_else(|| "no certificates found".to_owned());
         return Err(format!(
             "cannot load the system's CA certificates: {reason}"
         ));

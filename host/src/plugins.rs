@@ -180,8 +180,10 @@ pub fn strip_digest(name: &str) -> &str {
 
 /// The interfaces that a plugin exports or imports, such as `kperf:workload/generator@0.1.0`.
 pub fn interfaces(plugin: &Plugin, exported: bool) -> Vec<String> {
-    let interfaces = plugin.inspection().interfaces.iter();
-    interfaces
+    plugin
+        .inspection()
+        .interfaces
+        .iter()
         .filter(|interface| interface.exported == exported)
         .map(|interface| format!("{}@{}", interface.name, interface.version))
         .collect()

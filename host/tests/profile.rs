@@ -31,8 +31,10 @@ fn render_case(path: &Path) -> (&'static str, String) {
     let lenient = name.ends_with(".lenient.yaml");
     let result = profile::read(path, lenient).and_then(|parsed| {
         let resolved = parsed.profile.resolve()?;
-        let warnings = parsed.warnings.iter().chain(&resolved.warnings);
-        let warnings: String = warnings
+        let warnings: String = parsed
+            .warnings
+            .iter()
+            .chain(&resolved.warnings)
             .map(|warning| format!("# warning: {warning}\n"))
             .collect();
         let yaml = parsed.profile.to_yaml(&resolved).unwrap();

@@ -159,8 +159,7 @@ impl Batch {
         }
         let deadlines = (String::from("deadline-ms"), self.deadline_ms, Vec::new());
         let holds = (String::from("hold-ms"), self.hold_ms, Vec::new());
-        let headers = self.headers.into_iter();
-        let headers = headers.map(|header| {
+        let headers = self.headers.into_iter().map(|header| {
             (
                 format!("header:{}", header.name),
                 header.lengths,
@@ -169,12 +168,12 @@ impl Batch {
         });
         let extra = headers
             .chain([deadlines, holds])
-            .filter(|column| !column.1.0.is_empty());
-        let extra = extra.map(|(name, numbers, text)| wit::Column {
-            name,
-            numbers: numbers.finish(self.count),
-            text,
-        });
+            .filter(|column| !column.1.0.is_empty())
+            .map(|(name, numbers, text)| wit::Column {
+                name,
+                numbers: numbers.finish(self.count),
+                text,
+            });
         Ok(wit::Batch {
             count: as_u32(self.count),
             template: self.template.finish(self.count),

@@ -50,11 +50,12 @@ fn count(exchanges: Option<&Exchanges>) -> u64 {
 }
 
 fn failures(report: u32, phase: u32) -> Vec<FailedExchange> {
-    let failures = host::failures(report, phase).into_iter();
-    let failures = failures.map(|failure| FailedExchange {
-        class: failure.class,
-        status: failure.status,
-        message: failure.message,
-    });
+    let failures = host::failures(report, phase)
+        .into_iter()
+        .map(|failure| FailedExchange {
+            class: failure.class,
+            status: failure.status,
+            message: failure.message,
+        });
     failures.collect()
 }

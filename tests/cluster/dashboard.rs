@@ -59,8 +59,10 @@ impl Prometheus {
             let output = curl.arg(format!("{}/api/v1/query", self.url)).output();
             let response: Value = serde_json::from_slice(&output.unwrap().stdout).unwrap();
             assert_eq!(response["status"], "success", "{query}: {response}");
-            let mut series = response["data"]["result"].as_array().unwrap().iter();
-            let has_match = series
+            let has_match = response["data"]["result"]
+                .as_array()
+                .unwrap()
+                .iter()
                 .any(|sample| predicate(sample["value"][1].as_str().unwrap().parse().unwrap()));
             has_match.then_some(()).ok_or_else(|| response.to_string())
         });
@@ -157,14 +159,15 @@ fn dashboard_quantiles_merge_equivalent_le_labels() {
     }
     let dashboard = repo_root().join("examples/dashboard/kperf-host.json");
     let dashboard: Value = serde_json::from_str(&fs::read_to_string(dashboard).unwrap()).unwrap();
-    let panels = dashboard["panels"].as_array().unwrap().iter();
-    let targets = panels
+    let targets = dashboard["panels"]
+        .as_array()
+        .unwrap()
+        .iter()
         .filter_map(|panel| panel["targets"].as_array())
         .flatten();
     let mut queries = targets.filter_map(|target| target["expr"].as_str());
     let median = queries
-        .find(|query| query.starts_with("histogram_quantile(0.5") && query.contains("$__range"));
-    let median = median
+        .find(|query| query.starts_with("histogram_quantile(0.5") && query.contains("$__range"))
         .unwrap()
         .replace("$job", "j")
         .replace("$run", ".*")

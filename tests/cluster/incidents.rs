@@ -48,9 +48,12 @@ fn slow_webhook_impacts_only_dependent_loads() {
         let report = kperf.json(&format!("{name}.json"));
         let context = format!("{name}: {}{}", run_output.stdout, run_output.stderr);
         let mean = |name: &str| {
-            let mut phases = report["phases"].as_array().unwrap().iter();
-            let phase = phases.find(|phase| phase["name"] == name);
-            let phase = phase.unwrap_or_else(|| panic!("{context}"));
+            let phase = report["phases"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .find(|phase| phase["name"] == name)
+                .unwrap_or_else(|| panic!("{context}"));
             phase["overall"]["response_time"]["mean_ns"].as_f64()
         };
         assert!(mean(unaffected) > Some(0.0), "{context}");

@@ -18,8 +18,10 @@ const DELETE_JOB: &str = "jobs:
 ";
 
 fn missing_permissions(output: &ProcessOutput) -> Vec<&str> {
-    let lines = output.stderr.lines();
-    let list = lines.skip_while(|line| !line.contains("missing RBAC permissions:"));
+    let list = output
+        .stderr
+        .lines()
+        .skip_while(|line| !line.contains("missing RBAC permissions:"));
     list.skip(1)
         .map_while(|line| line.strip_prefix("  "))
         .collect()

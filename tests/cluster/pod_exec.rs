@@ -102,9 +102,12 @@ fn kube_burner_collects_pprof_and_measures_service_latency() {
     assign_ingress_ip(&mut running, "called", "open");
     let output = running.wait().assert_exit_code(0);
 
-    let files = fs::read_dir(kperf.path("out")).unwrap().flatten();
-    let files = files.filter(|file| file.path().extension().unwrap() == "pprof");
-    let files: Vec<_> = files.map(|file| file.path()).collect();
+    let files: Vec<_> = fs::read_dir(kperf.path("out"))
+        .unwrap()
+        .flatten()
+        .filter(|file| file.path().extension().unwrap() == "pprof")
+        .map(|file| file.path())
+        .collect();
     assert!(
         files
             .iter()
@@ -121,8 +124,10 @@ fn kube_burner_collects_pprof_and_measures_service_latency() {
     let not_measured = finding(&report, "not-measured").unwrap();
     assert!(not_measured.contains("curl: (22)"), "{not_measured}");
     assert!(!format!("{output:?}{report}").contains("not-for-logs"));
-    let mut distributions = report["distributions"].as_array().unwrap().iter();
-    let ready = distributions
+    let ready = report["distributions"]
+        .as_array()
+        .unwrap()
+        .iter()
         .find(|entry| entry["name"] == "svc_latency" && entry["labels"]["condition"] == "Ready");
     assert_eq!(ready.unwrap()["times"]["count"], 1);
 }
@@ -196,8 +201,11 @@ fn serve_proxy(opened_at: Arc<Mutex<SystemTime>>) -> mpsc::Receiver<Value> {
                 let timestamp = humantime::format_rfc3339(*opened_at.lock().unwrap()).to_string();
                 results = json!({});
                 for (client, entries) in plan.as_object().unwrap() {
-                    let entries = entries.as_array().unwrap().iter();
-                    let open = entries.filter(|entry| entry["netpol"] != "stuck");
+                    let open = entries
+                        .as_array()
+                        .unwrap()
+                        .iter()
+                        .filter(|entry| entry["netpol"] != "stuck");
                     let servers = open.flat_map(|entry| entry["addresses"].as_array().unwrap());
                     let result = |server| json!({"address": server, "timestamp": timestamp});
                     results[client] = servers.map(result).collect();
@@ -262,8 +270,10 @@ fn kube_burner_measures_network_policy_latency() {
     // connections.
     let plan = plans.try_recv().unwrap();
     assert!(plan.to_string().len() > 8 << 10);
-    let entries = plan.as_object().unwrap().values();
-    let entries: Vec<_> = entries
+    let entries: Vec<_> = plan
+        .as_object()
+        .unwrap()
+        .values()
         .flat_map(|client_entries| client_entries.as_array().unwrap())
         .collect();
     assert_eq!(entries.len(), 16 * 4 - 4);

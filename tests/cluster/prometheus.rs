@@ -143,10 +143,11 @@ fn clusterloader2_measurements_query_prometheus() {
     assert_matches_schema(&report);
     // The verbs that occur between two scrapes vary, but there is always at least one.
     let metrics = report["metrics"].as_array().unwrap();
-    let medians = metrics.iter().filter(|metric| {
-        metric["name"] == "prometheus_query" && metric["labels"]["query"] == "Perc50"
-    });
-    let medians: Vec<f64> = medians
+    let medians: Vec<f64> = metrics
+        .iter()
+        .filter(|metric| {
+            metric["name"] == "prometheus_query" && metric["labels"]["query"] == "Perc50"
+        })
         .map(|metric| metric["value"].as_f64().unwrap())
         .collect();
     assert!(!medians.is_empty(), "{metrics:#?}");

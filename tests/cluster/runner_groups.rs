@@ -377,8 +377,10 @@ fn assert_wait_scrapes_server_metrics(kperf: &Kperf, cluster: &TestCluster) {
     // No other client lists service accounts: the controllers listed them at startup and only watch them afterwards.
     assert_eq!(list_requests, 120.0, "{:#}", report["metrics"]);
     // The requests that create the group are outside the measurement window, unless a finding reports otherwise.
-    let metrics = report["metrics"].as_array().unwrap().iter();
-    let includes_job_creation = metrics
+    let includes_job_creation = report["metrics"]
+        .as_array()
+        .unwrap()
+        .iter()
         .filter(|metric| {
             metric["name"] == "server_requests" && metric["labels"]["resource"] == "jobs"
         })
@@ -395,8 +397,10 @@ fn assert_wait_scrapes_server_metrics(kperf: &Kperf, cluster: &TestCluster) {
 fn group_names(kperf: &Kperf, cluster: &TestCluster) -> Vec<String> {
     let output = run_rg(kperf, cluster, &["status", "-o", "json"]).assert_exit_code(0);
     let statuses: Value = serde_json::from_str(&output.stdout).unwrap();
-    let names = statuses.as_array().unwrap().iter();
-    names
+    statuses
+        .as_array()
+        .unwrap()
+        .iter()
         .map(|status| status["name"].as_str().unwrap().to_owned())
         .collect()
 }

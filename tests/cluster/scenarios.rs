@@ -24,8 +24,11 @@ fn wait_for_runner_job(cluster: &TestCluster, scenario: &mut ChildProcess) -> Va
                 .unwrap()
                 .starts_with("load-")
         };
-        let mut jobs = cluster.items(JOBS).into_iter();
-        jobs.find(is_runner_job).ok_or_else(|| "no Job".to_owned())
+        cluster
+            .items(JOBS)
+            .into_iter()
+            .find(is_runner_job)
+            .ok_or_else(|| "no Job".to_owned())
     })
 }
 

@@ -34,8 +34,8 @@ fn read_sources(root: &Path) -> Vec<(PathBuf, String)> {
 /// Returns the files outside the `allowed` paths whose code contains `word`.
 fn find_violations(word: &str, allowed: &[&str]) -> Vec<PathBuf> {
     let host = host_directory();
-    let files = read_sources(&host).into_iter();
-    files
+    read_sources(&host)
+        .into_iter()
         .filter(|(path, text)| {
             let relative = path.strip_prefix(&host).unwrap();
             let is_allowed = allowed.iter().any(|prefix| relative.starts_with(prefix));
@@ -227,8 +227,10 @@ fn modules_depend_only_on_lower_layers() {
             if is_test || matches!(module, "lib" | "main") {
                 continue;
             }
-            let layer = order.iter().position(|name| *name == module);
-            let layer = layer.unwrap_or_else(|| panic!("module {module} is missing from LAYERS"));
+            let layer = order
+                .iter()
+                .position(|name| *name == module)
+                .unwrap_or_else(|| panic!("module {module} is missing from LAYERS"));
             seen.insert(module.to_owned());
             let code = text.split("#[cfg(test)]").next().unwrap();
             let is_code = |line: &&str| !line.trim_start().starts_with("//");

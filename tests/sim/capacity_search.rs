@@ -478,8 +478,11 @@ fn grows_watchers_and_nodes_under_constant_load() {
         );
         kperf.assert_no_leftovers(sim.kubeconfig(), Some(&run.run_id()));
         let phases = kperf.json("r.json")["phases"].clone();
-        let phases = phases.as_array().unwrap().iter();
-        let mut rates = phases.map(|phase| &phase["settings"]["rate"]);
+        let mut rates = phases
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|phase| &phase["settings"]["rate"]);
         assert!(rates.any(|rate| rate == "20"));
     }
 }

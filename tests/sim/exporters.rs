@@ -391,14 +391,19 @@ fn third_party_exporter_sends_otlp_metrics() {
     let last: Value = serde_json::from_str(bodies.last().unwrap()).unwrap();
     let metrics = &last["resourceMetrics"][0]["scopeMetrics"][0]["metrics"];
     let point = |name: &str, kind: &str| {
-        let mut metrics = metrics.as_array().unwrap().iter();
-        let metric = metrics.find(|metric| metric["name"] == name);
+        let metric = metrics
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|metric| metric["name"] == name);
         metric.unwrap_or_else(|| panic!("no {name}: {last:#}"))[kind]["dataPoints"][0].clone()
     };
     assert_eq!(point("kperf.requests", "sum")["asInt"], "50");
     let histogram = point("kperf.response_time", "histogram");
-    let buckets = histogram["bucketCounts"].as_array().unwrap().iter();
-    let counted: u64 = buckets
+    let counted: u64 = histogram["bucketCounts"]
+        .as_array()
+        .unwrap()
+        .iter()
         .map(|count| count.as_str().unwrap().parse::<u64>().unwrap())
         .sum();
     assert_eq!((&histogram["count"], counted), (&json!("50"), 50));
@@ -416,8 +421,11 @@ fn csv_escapes_spreadsheet_formulas() {
     let table = std::fs::read_to_string(kperf.path("r.csv")).unwrap();
     let (header, row) = (table.lines().next().unwrap(), table.lines().last().unwrap());
     let numbers = row.strip_prefix(r#""load","' =SUM(A1),""x"";'=1","#);
-    let numbers = numbers.unwrap_or_else(|| panic!("{row}")).split(',');
-    let numbers: Vec<f64> = numbers.map(|cell| cell.parse().unwrap()).collect();
+    let numbers: Vec<f64> = numbers
+        .unwrap_or_else(|| panic!("{row}"))
+        .split(',')
+        .map(|cell| cell.parse().unwrap())
+        .collect();
     let columns: Vec<&str> = header.split(',').skip(2).collect();
     assert_eq!(columns.len(), numbers.len(), "{table}");
     let cell = |name| numbers[columns.iter().position(|column| *column == name).unwrap()];

@@ -43,8 +43,9 @@ fn normalise(value: &Value) -> Value {
             Value::from(shapes)
         }
         Value::Object(fields) => {
-            let fields = fields.iter();
-            let normalised = fields.map(|(key, value)| (normalise_digits(key), normalise(value)));
+            let normalised = fields
+                .iter()
+                .map(|(key, value)| (normalise_digits(key), normalise(value)));
             Value::Object(normalised.collect::<Map<_, _>>())
         }
         other => other.clone(),

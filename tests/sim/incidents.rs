@@ -53,8 +53,12 @@ fn result_reports_degraded_load_and_slowdown() {
         "{}",
         output.stdout
     );
-    let phases = report["phases"].as_array().unwrap().iter();
-    let names: Vec<_> = phases.filter_map(|phase| phase["name"].as_str()).collect();
+    let names: Vec<_> = report["phases"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter_map(|phase| phase["name"].as_str())
+        .collect();
     for name in ["reads before", "reads during", "reads after", "storm"] {
         assert!(names.contains(&name), "{names:?}");
     }
@@ -64,10 +68,11 @@ fn result_reports_degraded_load_and_slowdown() {
 fn example_incidents_pass_validation_and_dry_run() {
     let kperf = kperf!();
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/incidents");
-    let files = fs::read_dir(directory)
+    let files: Vec<String> = fs::read_dir(directory)
         .unwrap()
-        .map(|file| file.unwrap().path());
-    let files: Vec<String> = files.map(|file| file.display().to_string()).collect();
+        .map(|file| file.unwrap().path())
+        .map(|file| file.display().to_string())
+        .collect();
     let files: Vec<&str> = files.iter().map(String::as_str).collect();
     assert!(files.len() > 4);
     kperf

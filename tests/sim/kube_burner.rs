@@ -65,9 +65,11 @@ impl Fixture {
             .error_for_status()
             .unwrap()
             .json();
-        let items = list["items"].as_array().unwrap().iter();
-        let created =
-            items.filter(|item| item["metadata"]["labels"]["kube-burner.io/job"].is_string());
+        let created = list["items"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter(|item| item["metadata"]["labels"]["kube-burner.io/job"].is_string());
         created
             .map(|item| item["metadata"]["name"].as_str().unwrap().to_owned())
             .collect()
@@ -84,8 +86,11 @@ fn elapsed(report: &Value, job: &str) -> f64 {
 
 /// Returns the total number of successful requests in all phases with this name.
 fn succeeded(report: &Value, name: &str) -> u64 {
-    let phases = report["phases"].as_array().unwrap().iter();
-    let matching = phases.filter(|phase| phase["name"] == name);
+    let matching = report["phases"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|phase| phase["name"] == name);
     matching
         .map(|phase| phase["overall"]["succeeded"].as_u64().unwrap())
         .sum()
@@ -294,10 +299,13 @@ fn job_measurements_extend_global_and_exclude_job_pods() {
     let output = fixture.run(json!({"global": global, "jobs": [create]}), &[]);
     output.assert_exit_code(3);
     let report = fixture.report();
-    let distributions = report["distributions"].as_array().unwrap().iter();
-    let ready = distributions.filter(|distribution| {
-        distribution["name"] == "pod_latency" && distribution["labels"]["condition"] == "Ready"
-    });
+    let ready = report["distributions"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|distribution| {
+            distribution["name"] == "pod_latency" && distribution["labels"]["condition"] == "Ready"
+        });
     let counts: Vec<&Value> = ready
         .map(|distribution| &distribution["times"]["count"])
         .collect();
@@ -385,8 +393,11 @@ fn groups_run_sequentially_and_incremental_steps_restart() {
     // The first job has one summary. The second job has one for each step, in addition to those before and after the
     // steps.
     let summaries = fixture.kperf.json("out/jobSummary.json");
-    let summaries = summaries.as_array().unwrap().iter();
-    let step_summaries = summaries.filter(|summary| summary["incrementalLoadUUID"].is_string());
+    let step_summaries = summaries
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|summary| summary["incrementalLoadUUID"].is_string());
     let iterations = step_summaries.map(|summary| &summary["jobConfig"]["jobIterations"]);
     assert_eq!(iterations.collect::<Vec<_>>(), [2, 4, 5]);
 }
@@ -419,10 +430,13 @@ fn delete_job_finishes_each_kind_before_next() {
     };
     assert!(phase_index("delete Pod of remove") < phase_index("delete ConfigMap of remove"));
     // The job that deletes the pods measures them again.
-    let distributions = report["distributions"].as_array().unwrap().iter();
-    let ready = distributions.filter(|distribution| {
-        distribution["name"] == "pod_latency" && distribution["labels"]["condition"] == "Ready"
-    });
+    let ready = report["distributions"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|distribution| {
+            distribution["name"] == "pod_latency" && distribution["labels"]["condition"] == "Ready"
+        });
     let jobs: Vec<&Value> = ready
         .map(|distribution| &distribution["labels"]["job"])
         .collect();
@@ -493,9 +507,11 @@ fn stops_starts_and_restarts_vms() {
     let config = json!({"global": global, "jobs": [create, stop, start, restart]});
     fixture.run(config, &[]).assert_exit_code(0);
     let report = fixture.report();
-    let distributions = report["distributions"].as_array().unwrap().iter();
-    let ready =
-        distributions.filter(|distribution| distribution["labels"]["condition"] == "VMReady");
+    let ready = report["distributions"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|distribution| distribution["labels"]["condition"] == "VMReady");
     let counts: Vec<(&str, u64)> = ready
         .map(|distribution| {
             let job = distribution["labels"]["job"].as_str().unwrap();
@@ -542,11 +558,14 @@ fn vm_operations_use_kubevirt_subresource_api() {
         .run(json!({"global": global, "jobs": [create, operate]}), &[])
         .assert_exit_code(0);
     let report = fixture.report();
-    let distributions = report["distributions"].as_array().unwrap().iter();
-    let mut ready = distributions.filter(|distribution| {
-        distribution["labels"]["condition"] == "VMReady"
-            && distribution["labels"]["job"] == "operate"
-    });
+    let mut ready = report["distributions"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|distribution| {
+            distribution["labels"]["condition"] == "VMReady"
+                && distribution["labels"]["job"] == "operate"
+        });
     assert_eq!(ready.next().unwrap()["times"]["count"], 3, "{report:#}");
     assert_eq!(succeeded(&report, "unpause machines of operate"), 2);
     let series = report["series"].as_array().unwrap().iter();
@@ -662,9 +681,11 @@ fn config_without_jobs_only_measures_and_checks_health() {
     program.interrupt();
     program.wait().assert_exit_code(130);
     let report = fixture.kperf.json("m.json");
-    let distributions = report["distributions"].as_array().unwrap().iter();
-    let mut ready =
-        distributions.filter(|distribution| distribution["labels"]["condition"] == "Ready");
+    let mut ready = report["distributions"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|distribution| distribution["labels"]["condition"] == "Ready");
     assert_eq!(ready.next().unwrap()["times"]["count"], 1, "{report:#}");
 
     fixture
@@ -818,16 +839,21 @@ fn alerts_are_evaluated_or_reported_as_skipped() {
         output.stdout
     );
     let report = fixture.report();
-    let findings = report["findings"].as_array().unwrap().iter();
-    let notices = findings.filter(|finding| finding["message"] == "alert in job j: notice");
+    let notices = report["findings"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|finding| finding["message"] == "alert in job j: notice");
     assert_eq!(
         notices
             .map(|finding| &finding["severity"])
             .collect::<Vec<_>>(),
         ["info"]
     );
-    let mut documents = report["documents"].as_array().unwrap().iter();
-    let alerts = documents
+    let alerts = report["documents"]
+        .as_array()
+        .unwrap()
+        .iter()
         .find(|document| document["name"] == "alerts")
         .unwrap();
     assert_eq!(alerts["labels"]["job"], "j");

@@ -41,8 +41,10 @@ fn adds_lists_and_deletes_node_pools() {
     user.run("vc nodepool batch-add batch --nodes=5 --batch-size=2")
         .assert_exit_code(0);
     let names = |pools: serde_json::Value| -> Vec<String> {
-        let pools = pools.as_array().unwrap().iter();
         pools
+            .as_array()
+            .unwrap()
+            .iter()
             .map(|pool| format!("{} {}", pool["name"].as_str().unwrap(), pool["ready"]))
             .collect()
     };

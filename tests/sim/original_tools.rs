@@ -14,8 +14,10 @@ fn workloads_match_recorded_traces_of_original_tools() {
     assert!(files.len() >= 20, "{files:?}");
     let accepted = AcceptedDifferences::read().unwrap();
     let all_differences: Vec<String> = thread::scope(|scope| {
-        let handles = files.iter().map(|file| scope.spawn(|| compare(file)));
-        let handles: Vec<_> = handles.collect();
+        let handles: Vec<_> = files
+            .iter()
+            .map(|file| scope.spawn(|| compare(file)))
+            .collect();
         let per_file = handles
             .into_iter()
             .flat_map(|handle| handle.join().unwrap());

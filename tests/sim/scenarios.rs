@@ -30,8 +30,11 @@ impl ScenarioRun {
 
     /// The number of requests that the report lists for the phases whose name starts with `name`.
     fn sent(&self, name: &str) -> u64 {
-        let phases = self.report["phases"].as_array().unwrap().iter();
-        let matching = phases.filter(|phase| phase["name"].as_str().unwrap().starts_with(name));
+        let matching = self.report["phases"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter(|phase| phase["name"].as_str().unwrap().starts_with(name));
         matching
             .map(|phase| phase["overall"]["sent"].as_u64().unwrap())
             .sum()

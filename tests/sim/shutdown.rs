@@ -29,8 +29,10 @@ impl HangingServer {
         thread::spawn(move || {
             let mut held = Vec::new();
             // A connection without data only checks that the server is reachable.
-            let requests = listener.incoming().map_while(Result::ok);
-            let requests = requests.filter(|stream| stream.peek(&mut [0]).is_ok_and(|n| n > 0));
+            let requests = listener
+                .incoming()
+                .map_while(Result::ok)
+                .filter(|stream| stream.peek(&mut [0]).is_ok_and(|n| n > 0));
             for (number, stream) in requests.enumerate() {
                 if number < responses {
                     respond(stream);

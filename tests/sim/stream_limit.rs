@@ -105,8 +105,10 @@ fn warning_depends_on_the_watches_held_at_once() {
         ("--plugin=kubelets --set=nodes=5 --set=startSeconds=1", true),
         ("--plugin=stale_get --rate=100", false),
     ] {
-        let arguments = ["run", "--conns=1", "--client=30", "--duration=2s"].into_iter();
-        let arguments: Vec<&str> = arguments.chain(flags.split(' ')).collect();
+        let arguments: Vec<&str> = ["run", "--conns=1", "--client=30", "--duration=2s"]
+            .into_iter()
+            .chain(flags.split(' '))
+            .collect();
         let output = run(&kperf, &arguments).assert_exit_code(0);
         assert_eq!(
             output.stderr.contains(WARNING),

@@ -80,11 +80,13 @@ fn assert_expected(sample: &Sample, document: &Value) {
                 let labels = |value: &Value| -> BTreeMap<String, String> {
                     serde_json::from_value(value.clone()).unwrap()
                 };
-                let actual = parsed.iter().find(|candidate| {
-                    candidate["name"] == metric.name.as_str()
-                        && labels(&candidate["labels"]) == metric.labels
-                });
-                let actual = actual.unwrap_or_else(|| panic!("{case}: no {}", metric.name));
+                let actual = parsed
+                    .iter()
+                    .find(|candidate| {
+                        candidate["name"] == metric.name.as_str()
+                            && labels(&candidate["labels"]) == metric.labels
+                    })
+                    .unwrap_or_else(|| panic!("{case}: no {}", metric.name));
                 assert_eq!(actual["unit"], metric.unit.as_str(), "{case}");
                 let value = actual["value"].as_f64().unwrap();
                 let is_close = (value - metric.value).abs() <= metric.value.abs() * 1e-9;

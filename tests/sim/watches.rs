@@ -22,8 +22,10 @@ specs:
 /// Returns the first series whose name starts with `name`.
 #[track_caller]
 fn series<'a>(report: &'a Value, name: &str) -> &'a Value {
-    let mut all_series = report["series"].as_array().unwrap().iter();
-    all_series
+    report["series"]
+        .as_array()
+        .unwrap()
+        .iter()
         .find(|series| series["name"].as_str().unwrap().starts_with(name))
         .unwrap_or_else(|| panic!("no {name}"))
 }

@@ -225,8 +225,11 @@ impl Engine {
         let phase = Arc::new(phase.clone());
         // `max_outage` applies only to phases without a duration. Other phases end on their own, and count the arrivals
         // that were scheduled during an outage.
-        let outage = self.config.max_outage.filter(|_| phase.duration.is_none());
-        let outage = outage.map(OutageDetector::new);
+        let outage = self
+            .config
+            .max_outage
+            .filter(|_| phase.duration.is_none())
+            .map(OutageDetector::new);
         let mut start_senders = Vec::new();
         for (index, shard) in (0..shards).zip(&self.shards) {
             let (start_sender, start_receiver) = oneshot::channel();

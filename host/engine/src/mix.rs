@@ -117,8 +117,9 @@ impl Mix {
     fn exclude(&mut self, index: usize) -> bool {
         let previous = index
             .checked_sub(1)
-            .and_then(|previous| self.cumulative_shares.get(previous));
-        let previous = previous.copied().unwrap_or_default();
+            .and_then(|previous| self.cumulative_shares.get(previous))
+            .copied()
+            .unwrap_or_default();
         let share = self
             .cumulative_shares
             .get(index)

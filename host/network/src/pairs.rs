@@ -75,8 +75,8 @@ impl FromStr for Placement {
     type Err = String;
 
     fn from_str(name: &str) -> Result<Self, String> {
-        let mut placements = Self::ALL.into_iter();
-        placements
+        Self::ALL
+            .into_iter()
             .find(|placement| placement.as_str() == name)
             .ok_or_else(|| {
                 let expected = Self::ALL.map(Self::as_str).join(", ");

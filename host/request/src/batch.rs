@@ -154,8 +154,10 @@ impl Batch {
             ("deadline-ms", self.deadline_ms.len()),
             ("hold-ms", self.hold_ms.len()),
         ];
-        let headers = self.headers.iter();
-        let headers = headers.map(|column| (column.name.as_str(), column.values.len()));
+        let headers = self
+            .headers
+            .iter()
+            .map(|column| (column.name.as_str(), column.values.len()));
         for (name, length) in columns.into_iter().chain(headers) {
             if length != 0 && length != count {
                 return Err(MalformedBatch(format!(

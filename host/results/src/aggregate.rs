@@ -195,13 +195,15 @@ impl SumsByName {
     }
 
     pub(crate) fn finish(self) -> Vec<Series> {
-        let sums = self.0.entries.into_iter();
-        sums.map(|((name, labels), sum)| Series {
-            name,
-            labels,
-            ..sum.finish()
-        })
-        .collect()
+        self.0
+            .entries
+            .into_iter()
+            .map(|((name, labels), sum)| Series {
+                name,
+                labels,
+                ..sum.finish()
+            })
+            .collect()
     }
 }
 

@@ -59,8 +59,10 @@ fn depends_on_generator(threshold: &Threshold, report: &Report) -> bool {
 
 /// Message of the first finding with this code.
 fn finding_message(report: &Report, code: &str) -> Option<String> {
-    let mut findings = report.findings.iter();
-    let finding = findings.find(|finding| finding.code == code)?;
+    let finding = report
+        .findings
+        .iter()
+        .find(|finding| finding.code == code)?;
     Some(finding.message.clone())
 }
 
@@ -79,8 +81,9 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
         return (Outcome::Unreachable, server_lost);
     }
     if report.end_state() == Some(EndState::Failed) {
-        let mut findings = report.findings.iter();
-        let cause = findings
+        let cause = report
+            .findings
+            .iter()
             .find(|finding| finding.is_error() && finding.code.starts_with(PLUGIN_FAILURE_PREFIX));
         let cause = cause.map_or_else(String::new, |cause| format!(": {}", cause.message));
         return (
@@ -158,14 +161,17 @@ pub(crate) fn no_success_outcome(report: &Report) -> Option<(Outcome, String)> {
         let message = "the server rejected the credentials: every response was HTTP 401";
         return Some((Outcome::Unreachable, message.to_owned()));
     }
-    let errors = report.overall.errors.iter();
-    let top_error = errors.max_by_key(|(_, count)| **count);
-    let top_error = top_error.map_or_else(String::new, |(class, count)| {
-        let class = class
-            .strip_prefix("http/")
-            .map_or_else(|| class.clone(), |status| format!("HTTP {status}"));
-        format!("; {count} failed with {class}")
-    });
+    let top_error = report
+        .overall
+        .errors
+        .iter()
+        .max_by_key(|(_, count)| **count)
+        .map_or_else(String::new, |(class, count)| {
+            let class = class
+                .strip_prefix("http/")
+                .map_or_else(|| class.clone(), |status| format!("HTTP {status}"));
+            format!("; {count} failed with {class}")
+        });
     Some((
         Outcome::Inconclusive,
         format!("no request succeeded ({scheduled} scheduled){top_error}"),

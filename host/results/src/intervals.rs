@@ -53,8 +53,11 @@ impl Intervals {
 
     /// Returns all intervals, sorted by start time.
     pub fn into_sorted(self) -> Vec<Interval> {
-        let phases = self.phases.into_iter();
-        let mut intervals: Vec<Interval> = phases.flat_map(|phase| phase.stored).collect();
+        let mut intervals: Vec<Interval> = self
+            .phases
+            .into_iter()
+            .flat_map(|phase| phase.stored)
+            .collect();
         intervals.sort_by_key(|interval| interval.start_unix_us);
         for (index, interval) in (0..).zip(&mut intervals) {
             interval.index = index;

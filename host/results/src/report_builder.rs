@@ -35,8 +35,10 @@ impl MeasuredPhase {
         self_check: &SelfCheckResult,
     ) -> Self {
         // A failed source is reported below, with the code of its error.
-        let checks = self_check.findings.iter();
-        let checks = checks.filter(|finding| finding.code != "source-failed");
+        let checks = self_check
+            .findings
+            .iter()
+            .filter(|finding| finding.code != "source-failed");
         let mut findings: Vec<report::Finding> = checks
             .map(|finding| {
                 let severity = match finding.severity {
@@ -220,8 +222,9 @@ fn watch_delivery(phases: &[MeasuredPhase]) -> Option<report::Distribution> {
 /// Returns a finding if the server closed watches early.
 fn ended_watches(result: &PhaseResult) -> Option<report::Finding> {
     let series = result.series.iter();
-    let ended = series.filter_map(|series| series.counters.get(counter::WATCHES_ENDED));
-    let ended: u64 = ended.sum();
+    let ended: u64 = series
+        .filter_map(|series| series.counters.get(counter::WATCHES_ENDED))
+        .sum();
     (ended > 0).then(|| {
 let message = format!(
 "the server closed {} early: it closes a watch if the client reads too slowly, and any watch after 30 minutes or more",

@@ -187,12 +187,15 @@ fn write_metrics(report: &report::Report, out: &mut TextBuilder) {
         })
         .collect();
     let mut count_by_name: BTreeMap<&str, usize> = BTreeMap::new();
-    let shown = metrics.iter().filter(|metric| {
-        let count = count_by_name.entry(&metric.name).or_default();
-        *count += 1;
-        *count <= MAX_METRICS_PER_NAME
-    });
-    let shown: Vec<&&report::Metric> = shown.take(MAX_METRICS).collect();
+    let shown: Vec<&&report::Metric> = metrics
+        .iter()
+        .filter(|metric| {
+            let count = count_by_name.entry(&metric.name).or_default();
+            *count += 1;
+            *count <= MAX_METRICS_PER_NAME
+        })
+        .take(MAX_METRICS)
+        .collect();
     if shown.is_empty() {
         return;
     }

@@ -385,8 +385,9 @@ fn never_sent_ratio(report: &Report, series: &[&Series]) -> f64 {
             || phase_series
                 .any(|candidate| candidate.name == wanted.name && candidate.labels == wanted.labels)
     };
-    let phases = report.phases.iter();
-    let (dropped, sent) = phases
+    let (dropped, sent) = report
+        .phases
+        .iter()
         .filter(|phase| series.iter().any(|wanted| phase_has_series(phase, wanted)))
         .fold((0, 0), |(dropped, sent), phase| {
             let never_sent = phase.counter(counter::DROPPED);

@@ -348,8 +348,10 @@ impl Schema {
 }
 
 fn instance_pointer(error: &ValidationError<'_, '_>) -> String {
-    let tokens = error.instance_location.tokens.iter();
-    tokens
+    error
+        .instance_location
+        .tokens
+        .iter()
         .map(|token| match token {
             InstanceToken::Prop(key) => format!("/{}", escape(key)),
             InstanceToken::Item(index) => format!("/{index}"),

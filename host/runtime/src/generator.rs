@@ -294,10 +294,10 @@ impl Generator {
     /// True if any of the generator's templates impersonates another user.
     #[must_use]
     pub fn impersonates(&self) -> bool {
-        let mut templates = self.templates().iter();
-        templates.any(|template| {
-            let mut names = template::ALLOWED_IMPERSONATION_HEADERS.iter();
-            names.any(|name| template.headers.contains_key(*name))
+        self.templates().iter().any(|template| {
+            template::ALLOWED_IMPERSONATION_HEADERS
+                .iter()
+                .any(|name| template.headers.contains_key(*name))
         })
     }
 

@@ -68,12 +68,12 @@ impl samples::Host for Guest {
         let exchanges = reports.and_then(|reports| reports.exchanges(report, phase));
         let failures = exchanges
             .into_iter()
-            .flat_map(|exchanges| &exchanges.failures);
-        let failures = failures.map(|failure| FailedExchange {
-            class: failure.class.clone(),
-            status: failure.status,
-            message: failure.message.clone(),
-        });
+            .flat_map(|exchanges| &exchanges.failures)
+            .map(|failure| FailedExchange {
+                class: failure.class.clone(),
+                status: failure.status,
+                message: failure.message.clone(),
+            });
         Ok(failures.collect())
     }
 }

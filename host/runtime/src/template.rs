@@ -81,8 +81,10 @@ fn validate(template: wit::Template) -> Result<Template, String> {
             )
         })?;
     let kind = parse_kind(&template)?;
-    let mut hints = template.hints.iter();
-    let bytes_per_second = hints.find(|hint| hint.key == "bytes-per-second");
+    let bytes_per_second = template
+        .hints
+        .iter()
+        .find(|hint| hint.key == "bytes-per-second");
     Ok(Template {
         needs_path: template.path.is_empty(),
         path: match &*template.path {

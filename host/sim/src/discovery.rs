@@ -90,8 +90,10 @@ pub(crate) fn not_found(shared: &SharedState, path: &str) -> Result<ApiResponse,
         (Some("api"), Some(_)) => true,
         (Some("apis"), Some(group)) => {
             let registry = shared.store.registry();
-            let mut resources = registry.resources().iter();
-            resources.any(|r| !r.custom && r.group == group)
+            registry
+                .resources()
+                .iter()
+                .any(|r| !r.custom && r.group == group)
         }
         _ => false,
     };

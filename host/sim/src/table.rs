@@ -52,8 +52,10 @@ pub(crate) fn render<'a>(
     };
     let rows: Vec<Value> = objects
         .map(|object| {
-            let columns = columns_for(resource, &object.value).into_iter();
-            let cells: Vec<Value> = columns.map(|column| column.cell).collect();
+            let cells: Vec<Value> = columns_for(resource, &object.value)
+                .into_iter()
+                .map(|column| column.cell)
+                .collect();
             let object = match include_object {
                 "None" => Value::Null,
                 "Object" => object.value.clone(),

@@ -57,8 +57,9 @@ impl Host {
 
 pub fn print_cleanup_report(report: &CleanupReport, run: &RunId, live: &LiveView) {
     let print = |text: String| live.print_message(&format!("run {run}: {text}"));
-    let deleted = report.deleted.iter();
-    let deleted: Vec<String> = deleted
+    let deleted: Vec<String> = report
+        .deleted
+        .iter()
         .map(|(resource, count)| format!("{count} {resource}"))
         .collect();
     if !deleted.is_empty() {

@@ -132,8 +132,9 @@ impl PluginOutcome {
                 let details = error.details();
                 let code = format!("plugin/{}", details.code);
                 add_finding(Severity::Error, &code, message.clone());
-                let requested_grants = info.wanted_grants.iter();
-                let requested_grants: Vec<Grant> = requested_grants
+                let requested_grants: Vec<Grant> = info
+                    .wanted_grants
+                    .iter()
                     .filter_map(|text| text.parse().ok())
                     .collect();
                 if details.plugin_code.as_deref() == Some("denied") && !requested_grants.is_empty()

@@ -80,8 +80,10 @@ impl Host {
         (epoch, stop): (Instant, &StopSignal),
         live: &LiveView,
     ) -> Result<Self, ExitError> {
-        let prometheus = run.job.prometheus.as_ref();
-        let prometheus = prometheus
+        let prometheus = run
+            .job
+            .prometheus
+            .as_ref()
             .map(|source| Client::new(&source.client_config))
             .transpose()
             .map_err(ClientError::into_failed)?;

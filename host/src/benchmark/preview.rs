@@ -188,8 +188,10 @@ impl DryRun {
         if intents.is_empty() && self.cluster.is_some() {
             add_grants(&mut intents, &self.grants);
         }
-        let preview = self.cluster.as_ref();
-        let preview = preview.map(|cluster| Preview::query(cluster, &intents, stop));
+        let preview = self
+            .cluster
+            .as_ref()
+            .map(|cluster| Preview::query(cluster, &intents, stop));
         preview::print_dry_run(preview.transpose()?.as_ref(), &intents);
         Ok(())
     }

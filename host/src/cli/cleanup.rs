@@ -29,8 +29,12 @@ use crate::{
 mod list;
 
 pub fn run(args: &CleanupArgs, live: &LiveView) -> Result<Exit, ExitError> {
-    let id = args.run.as_deref().map(str::parse::<RunId>);
-    let id = id.transpose().or_exit(Exit::Usage)?;
+    let id = args
+        .run
+        .as_deref()
+        .map(str::parse::<RunId>)
+        .transpose()
+        .or_exit(Exit::Usage)?;
     let ClusterConnection {
         cluster, waiter, ..
     } = &connect(&args.target, BlockingRuntime::new().or_exit(Exit::Failure)?)?;

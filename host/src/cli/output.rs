@@ -69,8 +69,9 @@ impl OutputArgs {
 
 /// Loads the exporters and validates their configurations and destinations.
 pub fn prepare(args: &OutputArgs, plugins: &mut Plugins) -> Result<Vec<ExportTarget>, ExitError> {
-    let settings = args.output_sets.iter();
-    let mut settings: Vec<Setting<'_>> = settings
+    let mut settings: Vec<Setting<'_>> = args
+        .output_sets
+        .iter()
         .map(|text| Setting {
             text,
             is_used: false,
@@ -123,8 +124,9 @@ fn load_exporter(
     // Settings for a plugin that is loaded from a file may also use the plugin's own name.
     let names = [name, plugin.info().name.as_str()];
     for setting in settings {
-        let mut names = names.iter();
-        let key = names.find_map(|name| setting.text.strip_prefix(name)?.strip_prefix('.'));
+        let key = names
+            .iter()
+            .find_map(|name| setting.text.strip_prefix(name)?.strip_prefix('.'));
         let Some(key) = key else { continue };
         let config = config.get_or_insert_with(|| match plugin.default_config() {
             Value::Object(config) => config,
@@ -159,10 +161,10 @@ fn check_settings(settings: &[Setting<'_>], outputs: &[ExportTarget]) -> anyhow:
     let Some(unused) = settings.iter().find(|setting| !setting.is_used) else {
         return Ok(());
     };
-    let names = outputs
+    let mut names: Vec<&str> = outputs
         .iter()
-        .map(|output| output.plugin.info().name.as_str());
-    let mut names: Vec<&str> = names.collect();
+        .map(|output| output.plugin.info().name.as_str())
+        .collect();
     if names.is_empty() {
         names.push("the name of an --output");
     }

@@ -143,8 +143,11 @@ pub fn missing_grants(
 pub fn format_flags<'a>(grants: impl IntoIterator<Item = &'a Grant>) -> String {
     let grants = merge_grants(grants, MAX_NAMESPACES);
     let mut grants = grants.iter();
-    let flags = grants.by_ref().take(MAX_FLAGS);
-    let flags: Vec<String> = flags.map(|grant| format!("--grant '{grant}'")).collect();
+    let flags: Vec<String> = grants
+        .by_ref()
+        .take(MAX_FLAGS)
+        .map(|grant| format!("--grant '{grant}'"))
+        .collect();
     let text = flags.join(" ");
     match grants.count() {
         0 => text,

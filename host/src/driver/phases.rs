@@ -229,8 +229,9 @@ impl PhaseRunner {
         let format_time = |duration: Duration| {
             kperf_text::time(u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX))
         };
-        let mut content_types = ContentType::ALL.into_iter();
-        let content_type = content_types.find(|candidate| candidate.accept() == config.accept);
+        let content_type = ContentType::ALL
+            .into_iter()
+            .find(|candidate| candidate.accept() == config.accept);
         let mut settings = vec![
             (
                 "rate",

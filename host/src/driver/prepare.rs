@@ -120,8 +120,9 @@ fn load_generator(
 /// Converts a key path from a plugin, such as `shares.create` or `steps[2].name`, to a JSON pointer.
 fn to_json_pointer(key: &str) -> String {
     let key = key.replace('~', "~0").replace('/', "~1");
-    let segments = key.split(['.', '[']);
-    let segments = segments.map(|segment| segment.strip_suffix(']').unwrap_or(segment));
+    let segments = key
+        .split(['.', '['])
+        .map(|segment| segment.strip_suffix(']').unwrap_or(segment));
     segments.map(|segment| format!("/{segment}")).collect()
 }
 

@@ -236,8 +236,11 @@ fn detect_workload(
                 }));
             }
             if matched > nearest.as_ref().map_or(0, |(best, _)| *best) {
-                let missing = format.keys.iter().find(|key| !keys.contains(key));
-                let missing = missing.map_or("", String::as_str);
+                let missing = format
+                    .keys
+                    .iter()
+                    .find(|key| !keys.contains(key))
+                    .map_or("", String::as_str);
                 nearest = Some((matched, format!("a {} also needs `{missing}`", format.name)));
             }
         }
@@ -341,8 +344,9 @@ fn is_aks_header(line: &str) -> bool {
 
 /// Returns whether the plugin's configuration is also the input file of a tool that parses YAML by Kubernetes' rules.
 pub fn uses_kubernetes_yaml_rules(plugin: &Plugin) -> bool {
-    let mut formats = declared_formats(plugin).into_iter();
-    formats.any(|format| format.file.is_none() && format.yes_is_true)
+    declared_formats(plugin)
+        .into_iter()
+        .any(|format| format.file.is_none() && format.yes_is_true)
 }
 
 fn declared_formats(plugin: &Plugin) -> Vec<FormatDeclaration> {
@@ -399,8 +403,9 @@ fn first_lines(text: &str) -> impl Iterator<Item = &str> {
 /// The top-level keys of a file, as far as single lines reveal them. For a JSON log, the keys of its first complete
 /// line.
 fn top_level_keys(text: &str) -> Vec<String> {
-    let objects = std::iter::once(text).chain(first_lines(text));
-    let mut objects = objects.map(serde_json::from_str);
+    let mut objects = std::iter::once(text)
+        .chain(first_lines(text))
+        .map(serde_json::from_str);
     if let Some(Ok(Value::Object(map))) =
         objects.find(|parsed| matches!(parsed, Ok(Value::Object(_))))
     {

@@ -135,8 +135,9 @@ fn write_matrix(
     let rows: Vec<(String, Vec<String>)> = clients
         .iter()
         .map(|client| {
-            let row = servers.iter();
-            let row = row.map(|server| cells.text(&(client, server, path, variant)));
+            let row = servers
+                .iter()
+                .map(|server| cells.text(&(client, server, path, variant)));
             (format!("  {client}"), row.collect())
         })
         .collect();

@@ -71,8 +71,9 @@ impl ModuleInfo {
     }
 
     fn exports(&self, interface: &str) -> bool {
-        let mut names = self.exports.iter();
-        names.any(|name| name.starts_with(interface) && name[interface.len()..].starts_with('@'))
+        self.exports
+            .iter()
+            .any(|name| name.starts_with(interface) && name[interface.len()..].starts_with('@'))
     }
 
     fn world(&self) -> anyhow::Result<&'static str> {

@@ -166,8 +166,9 @@ impl FileAccess {
         let absolute_root = std::path::absolute(root).unwrap_or_default();
         let canonical_root = canonicalize(root, &label)?;
         let path = Path::new(path);
-        let mut roots = [root, &absolute_root, &canonical_root].into_iter();
-        let relative = roots.find_map(|root| path.strip_prefix(root).ok());
+        let relative = [root, &absolute_root, &canonical_root]
+            .into_iter()
+            .find_map(|root| path.strip_prefix(root).ok());
         self.resolve(relative.unwrap_or(path), &label)?;
         Ok(())
     }

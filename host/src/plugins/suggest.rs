@@ -19,11 +19,12 @@ pub(super) fn similar_component(missing: &Path) -> Option<PathBuf> {
     let parent = missing.parent().unwrap_or(Path::new(""));
     let projects = [parent, &missing.with_extension(""), Path::new("")];
     let directories = projects.map(|project| BUILD_DIRS.map(|build_dir| project.join(build_dir)));
-    let files = directories
+    let files: Vec<(String, PathBuf)> = directories
         .iter()
         .flatten()
-        .flat_map(|directory| components(directory));
-    let files: Vec<(String, PathBuf)> = files.map(|file| (normalised_stem(&file), file)).collect();
+        .flat_map(|directory| components(directory))
+        .map(|file| (normalised_stem(&file), file))
+        .collect();
     let suggestion = closest_match(
         &normalised_stem(missing),
         files.iter().map(|(name, _)| &**name),
@@ -33,9 +34,11 @@ pub(super) fn similar_component(missing: &Path) -> Option<PathBuf> {
 }
 
 fn components(directory: &Path) -> impl Iterator<Item = PathBuf> {
-    let entries = fs::read_dir(Path::new(".").join(directory)).into_iter();
-    let files = entries.flatten().flatten();
-    let files = files.map(|entry| directory.join(entry.file_name()));
+    let files = fs::read_dir(Path::new(".").join(directory))
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|entry| directory.join(entry.file_name()));
     files.filter(|file| {
         file.extension()
             .is_some_and(|extension| extension == "wasm")

@@ -79,8 +79,12 @@ pub fn prepare(
 ) -> Result<Group, ExitError> {
     let name = file.name.clone().unwrap_or_else(|| default_name.to_owned());
     let resolved = file.profile.resolve().or_exit(Exit::Usage)?;
-    let warnings = file.warnings.iter().chain(&resolved.warnings);
-    let warnings: Vec<String> = warnings.map(ToString::to_string).collect();
+    let warnings: Vec<String> = file
+        .warnings
+        .iter()
+        .chain(&resolved.warnings)
+        .map(ToString::to_string)
+        .collect();
     for text in &file.profile.thresholds {
         ThresholdSpec::parse(text)
             .with_context(|| format!("{}: {text}", file.profile.location("thresholds")))

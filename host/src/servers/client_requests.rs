@@ -40,9 +40,12 @@ impl ClientRequests {
     }
 
     fn add(&mut self, key: RequestKey, series: &report::Series) {
-        let errors = series.errors.iter();
-        let client_errors = errors.filter(|(class, _)| is_counted_by_server(class));
-        let client_errors: u64 = client_errors.map(|(_, count)| count).sum();
+        let client_errors: u64 = series
+            .errors
+            .iter()
+            .filter(|(class, _)| is_counted_by_server(class))
+            .map(|(_, count)| count)
+            .sum();
         let stats = self.0.entry(key).or_insert_with(|| ClientStats {
             responses: 0,
             succeeded: 0,

@@ -178,8 +178,11 @@ pub(super) fn compare_with_client(
             scrape.failures.is_empty() && scrape.samples.iter().all(|sample| !sample.truncated)
         });
     let rows = || {
-        let samples = observations.after.samples.iter();
-        samples.flat_map(|sample| sample.counters.requests.keys())
+        observations
+            .after
+            .samples
+            .iter()
+            .flat_map(|sample| sample.counters.requests.keys())
     };
     for (key, client) in &client_requests.0 {
         let is_same_resource =

@@ -251,9 +251,12 @@ fn add_priority_levels(
     counters: &Counters,
     metrics: &mut MetricsBuilder,
 ) {
-    let instances = observations.changes.instances.iter();
-    let seconds = instances.map(|change| change.elapsed.as_secs_f64());
-    let seconds = seconds.fold(1e-9, f64::max);
+    let seconds = observations
+        .changes
+        .instances
+        .iter()
+        .map(|change| change.elapsed.as_secs_f64())
+        .fold(1e-9, f64::max);
     let seats = observations.changes.gauges().seats;
     for (level, used) in &counters.seats_used {
         // Exempt requests occupy no seats, although the server reports seat metrics for them.
@@ -286,8 +289,10 @@ fn add_webhooks(counters: &Counters, metrics: &mut MetricsBuilder) {
             counters.completed_requests(),
         );
     }
-    let slower = candidates.0.into_iter();
-    let slower = slower.max_by(|a, b| a.value.total_cmp(&b.value));
+    let slower = candidates
+        .0
+        .into_iter()
+        .max_by(|a, b| a.value.total_cmp(&b.value));
     metrics.0.extend(slower);
     let rows = top_rows(
         counters

@@ -43,8 +43,11 @@ impl Histogram {
     /// Reports contain the quantiles 0, 0.5, 0.75, 0.9, 0.95, 0.99, 0.999, 0.9999 and 1.
     #[must_use]
     pub fn quantile_ns(&self, q: f64) -> Option<u64> {
-        let quantiles = self.percentiles_ns.0.iter();
-        let mut matching = quantiles.filter(|quantile| (quantile.q - q).abs() < 1e-9);
+        let mut matching = self
+            .percentiles_ns
+            .0
+            .iter()
+            .filter(|quantile| (quantile.q - q).abs() < 1e-9);
         matching.next().map(|quantile| quantile.value_ns)
     }
 }
@@ -109,12 +112,13 @@ impl<'de> Deserialize<'de> for Quantiles {
                 while let Some((name, value_ns)) = map.next_entry::<String, u64>()? {
                     // Dividing 99.9 by 100 does not give exactly 0.999, but parsing 99.9e-2 does.
                     let q = name.strip_prefix('p');
-                    let q = q.and_then(|percent| format!("{percent}e-2").parse().ok());
-                    let q = q.ok_or_else(|| {
-                        A::Error::custom(format!(
-                            "invalid percentile `{name}`; expected a name such as `p99.9`"
-                        ))
-                    })?;
+                    let q = q
+                        .and_then(|percent| format!("{percent}e-2").parse().ok())
+                        .ok_or_else(|| {
+                            A::Error::custom(format!(
+                                "invalid percentile `{name}`; expected a name such as `p99.9`"
+                            ))
+                        })?;
                     quantiles.push(Quantile { q, value_ns });
                 }
                 Ok(Quantiles(quantiles))

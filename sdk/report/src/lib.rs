@@ -35,16 +35,18 @@ pub type Counts = BTreeMap<String, u64>;
 
 /// Collects key-value pairs into [`Labels`]. If a name is repeated, the last value wins.
 pub fn labels<K: Into<String>, V: Into<String>>(pairs: impl IntoIterator<Item = (K, V)>) -> Labels {
-    let pairs = pairs.into_iter();
     pairs
+        .into_iter()
         .map(|(name, value)| (name.into(), value.into()))
         .collect()
 }
 
 /// Collects key-value pairs into [`Counts`]. If a name is repeated, the last value wins.
 pub fn counts<K: Into<String>>(pairs: impl IntoIterator<Item = (K, u64)>) -> Counts {
-    let pairs = pairs.into_iter();
-    pairs.map(|(name, count)| (name.into(), count)).collect()
+    pairs
+        .into_iter()
+        .map(|(name, count)| (name.into(), count))
+        .collect()
 }
 
 /// One stage of a run.

@@ -356,8 +356,8 @@ impl Report {
     #[must_use]
     pub fn is_server_behind(&self) -> bool {
         let errors = self.findings.iter().filter(|finding| finding.is_error());
-        let codes = errors.map(|finding| finding.code.as_str());
-        let codes: Vec<&str> = codes
+        let codes: Vec<&str> = errors
+            .map(|finding| finding.code.as_str())
             .filter(|code| code.starts_with("self-check/"))
             .collect();
         let is_caused_by_server =

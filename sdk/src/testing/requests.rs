@@ -131,8 +131,10 @@ impl Answer {
         let value = |selector: &String| match selector.strip_prefix("header:") {
             None => self.body.pointer(selector).cloned(),
             Some(name) => {
-                let mut headers = self.headers.iter();
-                let header = headers.find(|(header_name, _)| header_name == name);
+                let header = self
+                    .headers
+                    .iter()
+                    .find(|(header_name, _)| header_name == name);
                 header.map(|(_, value)| Value::from(value.as_str()))
             }
         };

@@ -64,8 +64,9 @@ impl Node {
             },
             Content::List(items) => items.iter().map(Self::to_json).collect::<Result<_, _>>()?,
             Content::Map(entries) => {
-                let entries = entries.iter();
-                let values = entries.map(|entry| Ok((entry.key.clone(), entry.value.to_json()?)));
+                let values = entries
+                    .iter()
+                    .map(|entry| Ok((entry.key.clone(), entry.value.to_json()?)));
                 Value::Object(values.collect::<Result<Map<_, _>, _>>()?)
             }
         })

@@ -79,6 +79,9 @@ fn counts_429_and_retries_with_max_retries() {
 }
 
 fn column_values(column: &Value) -> impl Iterator<Item = u64> {
-    let numbers = column.as_array().expect("a column").iter();
-    numbers.map(|number| number.as_u64().expect("a number"))
+    column
+        .as_array()
+        .expect("a column")
+        .iter()
+        .map(|number| number.as_u64().expect("a number"))
 }

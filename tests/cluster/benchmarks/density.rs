@@ -34,8 +34,12 @@ pub(crate) fn run(kperf: &Kperf, arguments: &[String]) -> ProcessOutput {
 }
 
 pub(crate) fn column_values(column: &Value) -> Vec<u64> {
-    let numbers = column.as_array().unwrap().iter();
-    numbers.map(|number| number.as_u64().unwrap()).collect()
+    column
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|number| number.as_u64().unwrap())
+        .collect()
 }
 
 #[test]

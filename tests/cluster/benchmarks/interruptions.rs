@@ -100,8 +100,8 @@ fn api_server_restart_loses_no_tracked_objects() {
         let items = list["items"].as_array().cloned().unwrap_or_default();
         let running = items
             .iter()
-            .filter(|instance| instance["status"]["phase"] == "Running");
-        let running = running.count();
+            .filter(|instance| instance["status"]["phase"] == "Running")
+            .count();
         (running >= 5)
             .then_some(())
             .ok_or(format!("{running} running"))

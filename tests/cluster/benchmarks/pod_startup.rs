@@ -79,8 +79,10 @@ fn read_percentiles(kperf: &Kperf, prefix: &str) -> BTreeMap<String, [f64; 3]> {
         .collect();
     assert_eq!(files.len(), 3, "{files:?}");
     let file_prefix = format!("{prefix}PodStartupLatency_PodStartupLatency_test_");
-    let file = files.iter().find(|name| name.starts_with(&file_prefix));
-    let file = file.unwrap_or_else(|| panic!("no {file_prefix} in {files:?}"));
+    let file = files
+        .iter()
+        .find(|name| name.starts_with(&file_prefix))
+        .unwrap_or_else(|| panic!("no {file_prefix} in {files:?}"));
     let document = kperf.json(&format!("reports/{file}"));
     assert_eq!(document["version"], "1.0");
     let items = document["dataItems"].as_array().unwrap();

@@ -102,8 +102,8 @@ fn evaluates_path_tolerances_in_run_and_report() {
 
     // Results files of other programs have no parsed metrics, so the raw tool output is parsed.
     let mut external_results = kperf.json("results.json");
-    let tasks = external_results["results"].take();
-    let tasks: Vec<Value> = tasks
+    let tasks: Vec<Value> = external_results["results"]
+        .take()
         .as_array()
         .unwrap()
         .iter()

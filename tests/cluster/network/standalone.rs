@@ -73,8 +73,11 @@ fn orchestrator_resumes_from_journal_after_kill() {
     assert!(first.stderr().contains("[1/6]"));
     assert!(!second.stderr.contains("[1/6]"), "{}", second.stderr);
     let results = kperf.json("results.json");
-    let tasks = results["results"].as_array().unwrap().iter();
-    let done = tasks.filter(|result| result["task"]["status"] == 4);
+    let done = results["results"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|result| result["task"]["status"] == 4);
     assert_eq!(done.count(), 6, "{results:#}");
     for mut worker in workers {
         let _ = worker.wait().assert_exit_code(0);

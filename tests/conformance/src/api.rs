@@ -470,8 +470,10 @@ impl Response {
 
     /// Checks the content encoding; `none` means uncompressed.
     pub(crate) fn expect_encoding(self, expected: &str) -> anyhow::Result<Self> {
-        let mut headers = self.headers.iter();
-        let header = headers.find(|(key, _)| key == "content-encoding");
+        let header = self
+            .headers
+            .iter()
+            .find(|(key, _)| key == "content-encoding");
         let matches = header.map_or("none", |(_, value)| value.as_str()) == expected;
         self.check(&format!("content-encoding {expected}"), matches)
     }

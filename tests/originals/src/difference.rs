@@ -145,13 +145,15 @@ fn object_differences(original: &RequestsByKind<'_>, ours: &RequestsByKind<'_>) 
             ("the original", &original, &ours),
             ("kperf-host", &ours, &original),
         ] {
-            let extra = side.iter().filter_map(|(name, bodies)| {
-                let extra = bodies
-                    .len()
-                    .saturating_sub(other_side.get(name).map_or(0, Vec::len));
-                (extra > 0).then_some((name, extra))
-            });
-            let extra: Vec<_> = extra.collect();
+            let extra: Vec<_> = side
+                .iter()
+                .filter_map(|(name, bodies)| {
+                    let extra = bodies
+                        .len()
+                        .saturating_sub(other_side.get(name).map_or(0, Vec::len));
+                    (extra > 0).then_some((name, extra))
+                })
+                .collect();
             if let Some((first, _)) = extra.first() {
                 let count: usize = extra.iter().map(|(_, extra)| extra).sum();
                 lines.push(format!("{kind}: {count} only by {tool}, such as {first}"));

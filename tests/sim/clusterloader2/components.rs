@@ -30,8 +30,12 @@ fn write_test(kperf: &Kperf, method: &str, params: &Value) {
 
 fn document(kperf: &Kperf, name: &str) -> Value {
     let report = kperf.json("r.json");
-    let mut documents = report["documents"].as_array().unwrap().iter();
-    let document = documents.find(|document| document["name"] == name).unwrap();
+    let document = report["documents"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|document| document["name"] == name)
+        .unwrap();
     serde_json::from_str(document["text"].as_str().unwrap()).unwrap()
 }
 

@@ -88,8 +88,10 @@ fn interrupt_during_countdown_changes_nothing() {
 fn run_after_countdown_sends_same_requests() {
     let production = Production::new();
     let puts = || -> Vec<String> {
-        let events = production.audit_events().into_iter();
-        let updates = events.filter(|event| event["verb"] == "update");
+        let updates = production
+            .audit_events()
+            .into_iter()
+            .filter(|event| event["verb"] == "update");
         updates
             .map(|event| event["requestURI"].to_string())
             .collect()

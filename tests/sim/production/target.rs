@@ -30,8 +30,11 @@ fn every_command_prints_target_once() {
     let expected = format!("target: context {CONTEXT:?}, server {url}, user {CONTEXT:?}");
     for command_line in COMMANDS {
         let output = production.run(command_line);
-        let lines = output.stderr.lines();
-        let target_lines: Vec<&str> = lines.filter(|line| line.starts_with("target:")).collect();
+        let target_lines: Vec<&str> = output
+            .stderr
+            .lines()
+            .filter(|line| line.starts_with("target:"))
+            .collect();
         assert_eq!(target_lines, [&expected], "{command_line}: {output:?}");
         assert!(
             !output.stdout.contains("target:"),

@@ -56,10 +56,14 @@ fn names(arg: &Arg) -> Vec<String> {
     if let Some(index) = arg.get_index() {
         return vec![format!("#{index}")];
     }
-    let long = arg.get_long().into_iter();
-    let long = long.chain(arg.get_all_aliases().into_iter().flatten());
-    let short = arg.get_short().into_iter();
-    let short = short.chain(arg.get_all_short_aliases().into_iter().flatten());
+    let long = arg
+        .get_long()
+        .into_iter()
+        .chain(arg.get_all_aliases().into_iter().flatten());
+    let short = arg
+        .get_short()
+        .into_iter()
+        .chain(arg.get_all_short_aliases().into_iter().flatten());
     long.map(|name| format!("--{name}"))
         .chain(short.map(|name| format!("-{name}")))
         .collect()

@@ -274,8 +274,11 @@ async fn discover_unaggregated(
     for group in response["groups"].as_array().into_iter().flatten() {
         let name = group["name"].as_str().unwrap_or_default();
         let preferred = group["preferredVersion"]["version"].as_str();
-        let others = group["versions"].as_array().into_iter().flatten();
-        let others = others.filter_map(|version| version["version"].as_str());
+        let others = group["versions"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(|version| version["version"].as_str());
         for version in preferred
             .into_iter()
             .chain(others.filter(|version| Some(*version) != preferred))

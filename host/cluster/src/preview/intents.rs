@@ -143,8 +143,10 @@ impl Intents {
     }
 
     pub fn caveats(&self) -> Vec<String> {
-        let unclassified = self.unclassified.iter();
-        let unclassified = unclassified.map(|write| format!("the effect of `{write}` is unknown"));
+        let unclassified = self
+            .unclassified
+            .iter()
+            .map(|write| format!("the effect of `{write}` is unknown"));
         let overflow = (self.items >= MAX_ITEMS)
             .then(|| format!("only the first {MAX_ITEMS} object names were examined"));
         let caveats = self.caveats.iter().cloned();

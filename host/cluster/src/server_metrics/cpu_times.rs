@@ -40,11 +40,14 @@ impl CpuTimes {
     /// Returns the increase since `earlier`. Clamps at zero, because threads that have exited are missing from the
     /// later reading.
     pub(super) fn since(&self, earlier: &Self) -> Self {
-        let cgroups = self.cgroups.iter().zip(&earlier.cgroups);
-        let cgroups = cgroups.map(|(now, before)| CfsPeriods {
-            total: (now.total - before.total).max(0.0),
-            throttled: (now.throttled - before.throttled).max(0.0),
-        });
+        let cgroups = self
+            .cgroups
+            .iter()
+            .zip(&earlier.cgroups)
+            .map(|(now, before)| CfsPeriods {
+                total: (now.total - before.total).max(0.0),
+                throttled: (now.throttled - before.throttled).max(0.0),
+            });
         Self {
             running: (self.running - earlier.running).max(0.0),
             waiting: (self.waiting - earlier.waiting).max(0.0),
@@ -68,8 +71,10 @@ impl CpuTimes {
     /// Returns the fraction of throttled periods in the most throttled cgroup, or `None` if the cgroups cannot be read.
     /// The kernel's throttled time is less informative, because it is summed over all cores.
     pub fn throttled_ratio(&self) -> Option<f64> {
-        let cgroups = self.cgroups.iter();
-        let ratios = cgroups.map(|periods| periods.throttled / periods.total.max(1.0));
+        let ratios = self
+            .cgroups
+            .iter()
+            .map(|periods| periods.throttled / periods.total.max(1.0));
         ratios.reduce(f64::max)
     }
 
@@ -182,8 +187,7 @@ fn command_line(pid: u32) -> Vec<String> {
 /// Returns the ports of the URLs in a flag's value.
 fn flag_ports(command: &[String], flag: &str) -> Vec<String> {
     // A flag's value follows `=` or is the next argument.
-    let args = command.iter().flat_map(|arg| arg.splitn(2, '='));
-    let args: Vec<&str> = args.collect();
+    let args: Vec<&str> = command.iter().flat_map(|arg| arg.splitn(2, '=')).collect();
     let values = args.windows(2).filter_map(|pair| match pair {
         [name, value] if name.trim_start_matches('-') == flag => Some(value),
         _ => None,
@@ -198,8 +202,8 @@ fn is_own_port(port: u16) -> bool {
     let files = fs::read_dir("/proc/self/fd")
         .into_iter()
         .flatten()
-        .flatten();
-    let files = files.filter_map(|file| file.file_name().to_str()?.parse().ok());
+        .flatten()
+        .filter_map(|file| file.file_name().to_str()?.parse().ok());
     let mut addresses = files.filter_map(|file| getsockname::<SockaddrStorage>(file).ok());
     addresses.any(|address| {
         let v4_port = address.as_sockaddr_in().map(SockaddrIn::port);

@@ -170,8 +170,9 @@ fn find_entry<'f>(
     name: &str,
     context: Option<&str>,
 ) -> Result<LocatedEntry<'f>, TargetError> {
-    let context_label = context.map(|name| format!(": context {name:?}"));
-    let context_label = context_label.unwrap_or_default();
+    let context_label = context
+        .map(|name| format!(": context {name:?}"))
+        .unwrap_or_default();
     let located = files.iter().find_map(|(path, file)| {
         let entry = file.entries(kind).iter().find(|entry| entry.name == name)?;
         Some(LocatedEntry {
@@ -326,10 +327,11 @@ fn normalize_like_go(value: Value) -> Value {
                 |(key, value): &(String, Value)| key == "extension" || !value.is_null();
             fields.filter(is_present).collect()
         }
-        Value::Array(items) => {
-            let items = items.into_iter().map(normalize_like_go);
-            items.filter(|item| !item.is_null()).collect()
-        }
+        Value::Array(items) => items
+            .into_iter()
+            .map(normalize_like_go)
+            .filter(|item| !item.is_null())
+            .collect(),
         // Converting a float would lose digits, so it stays a float and is rejected, as in kubectl.
         Value::Number(number) if !number.is_f64() => Value::String(number.to_string()),
         other => other,

@@ -9,8 +9,12 @@ const NAME: &str = "kperf-host";
 
 /// Returns the kubeconfig as JSON. It contains credentials.
 pub fn to_kubeconfig(config: &Config) -> serde_json::Result<String> {
-    let ca_certs = config.root_cert.iter().flatten();
-    let ca_certs: String = ca_certs.map(|der| pem(der)).collect();
+    let ca_certs: String = config
+        .root_cert
+        .iter()
+        .flatten()
+        .map(|der| pem(der))
+        .collect();
     let ca_file = config.root_cert_file.as_ref();
     let mut user = config.auth_info.clone();
     map_paths(&mut user, absolute);

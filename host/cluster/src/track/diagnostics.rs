@@ -61,8 +61,11 @@ pub fn diagnose_pod(pod: &Value) -> Option<PodProblem> {
         }
     }
     if status["phase"] == "Failed" {
-        let reason = status["reason"].as_str().filter(|text| !text.is_empty());
-        let reason = reason.unwrap_or("Failed").to_owned();
+        let reason = status["reason"]
+            .as_str()
+            .filter(|text| !text.is_empty())
+            .unwrap_or("Failed")
+            .to_owned();
         return problem(reason, string_or_empty(&status["message"]));
     }
     array_items(&status["conditions"])

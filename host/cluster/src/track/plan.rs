@@ -62,20 +62,22 @@ impl Node {
         let selector = self
             .selectors
             .iter()
-            .position(|selector| *selector.key == *key);
-        let selector = selector.unwrap_or_else(|| {
-            self.selectors.push(KeySelector {
-                key: key.into(),
-                values: Vec::new(),
+            .position(|selector| *selector.key == *key)
+            .unwrap_or_else(|| {
+                self.selectors.push(KeySelector {
+                    key: key.into(),
+                    values: Vec::new(),
+                });
+                self.selectors.len() - 1
             });
-            self.selectors.len() - 1
-        });
         let values = &mut self.selectors[selector].values;
-        let index = values.iter().position(|(existing, _)| **existing == *value);
-        let index = index.unwrap_or_else(|| {
-            values.push((value.into(), Self::default()));
-            values.len() - 1
-        });
+        let index = values
+            .iter()
+            .position(|(existing, _)| **existing == *value)
+            .unwrap_or_else(|| {
+                values.push((value.into(), Self::default()));
+                values.len() - 1
+            });
         &mut values[index].1
     }
 }

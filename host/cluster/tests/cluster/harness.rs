@@ -109,8 +109,10 @@ fn new_session(
     stop: StopSignal,
     is_built_in: bool,
 ) -> Session {
-    let grants = grants.split_whitespace();
-    let grants = grants.map(|grant| grant.parse().unwrap()).collect();
+    let grants = grants
+        .split_whitespace()
+        .map(|grant| grant.parse().unwrap())
+        .collect();
     let run: RunId = run.parse().unwrap();
     let limits = RetryPolicy {
         retries: 20,

@@ -261,8 +261,10 @@ fn client_wait_ratio(result: &PhaseResult, tick: Duration) -> f64 {
         .shards
         .iter()
         .flat_map(|shard| shard.send_lag.counts());
-    let lagged = lags.filter(|(lag, _)| Duration::from_nanos(lag.highest()) > late_after);
-    let lagged: u64 = lagged.map(|(_, count)| count).sum();
+    let lagged: u64 = lags
+        .filter(|(lag, _)| Duration::from_nanos(lag.highest()) > late_after)
+        .map(|(_, count)| count)
+        .sum();
     let waited = count(result, counter::LATE).saturating_sub(lagged);
     ratio(
         waited + count(result, counter::DROPPED),

@@ -36,8 +36,10 @@ impl CapturePointers {
     /// Parses RFC 6901 pointers and header names. On error, returns the first string that is neither.
     pub(crate) fn parse(pointers: &[String]) -> Result<Self, String> {
         let header_name = |pointer: &String| Some(pointer.strip_prefix(HEADER_PREFIX)?.to_owned());
-        let headers = pointers.iter().enumerate();
-        let headers = headers.filter_map(|(index, pointer)| Some((index, header_name(pointer)?)));
+        let headers = pointers
+            .iter()
+            .enumerate()
+            .filter_map(|(index, pointer)| Some((index, header_name(pointer)?)));
         let parse = |pointer: &String| {
             if header_name(pointer).is_some() {
                 return Ok(Vec::new());
@@ -125,8 +127,10 @@ impl Capture {
         let all = PointerSet::MAX
             .checked_shr(PointerSet::BITS - count as u32)
             .unwrap_or(0);
-        let headers = pointers.headers.iter();
-        let body_pointers = headers.fold(all, |set, (index, _)| set & !(1 << index));
+        let body_pointers = pointers
+            .headers
+            .iter()
+            .fold(all, |set, (index, _)| set & !(1 << index));
         Self {
             pointers: Rc::clone(pointers),
             unresolved: body_pointers,

@@ -296,8 +296,12 @@ impl Phase {
             self.recorder.counters.resent += 1;
             return self.send(client_id, now);
         }
-        let path = request.fetched.overrides.path.as_ref();
-        let path = path.unwrap_or(&request.template.path);
+        let path = request
+            .fetched
+            .overrides
+            .path
+            .as_ref()
+            .unwrap_or(&request.template.path);
         let next = completion
             .continue_token()
             .and_then(|token| next_page_path(path, &token));

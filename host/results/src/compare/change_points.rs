@@ -40,8 +40,10 @@ fn best_split(values: &[f64]) -> usize {
         let in_both = within.last().copied().unwrap_or(0.0) + distances;
         within.push(in_both);
         let end = last + 1;
-        let lefts = within.iter().zip(&across).enumerate();
-        let lefts = lefts
+        let lefts = within
+            .iter()
+            .zip(&across)
+            .enumerate()
             .take((end + 1).saturating_sub(MIN_SEGMENT_LEN))
             .skip(MIN_SEGMENT_LEN);
         for (split, (in_left, across)) in lefts {

@@ -48,8 +48,10 @@ pub(super) fn differences(before: &[&Report], after: &[&Report]) -> Vec<Finding>
                 let value = value.map_or("unknown", String::as_str);
                 record(&mut environment, name.to_owned(), side, value);
             }
-            let plugins = report.plugins.iter();
-            let plugins = plugins.filter(|plugin| plugin.world != "exporter");
+            let plugins = report
+                .plugins
+                .iter()
+                .filter(|plugin| plugin.world != "exporter");
             let names: BTreeSet<&str> = plugins.map(|plugin| plugin.name.as_str()).collect();
             let names: Vec<&str> = names.into_iter().collect();
             record(&mut settings, "plugins".to_owned(), side, &names.join(", "));

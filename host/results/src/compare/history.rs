@@ -122,9 +122,9 @@ impl Trend {
 
 /// Returns a finding about primary metrics that the most recent runs lack and that only some earlier runs had.
 fn discontinued_metrics_finding(series: &[MetricSeries], runs: usize) -> Option<Finding> {
-    let discontinued = series.iter();
-    let discontinued =
-        discontinued.filter(|metric| metric.is_primary && !metric.is_evaluated(runs));
+    let discontinued = series
+        .iter()
+        .filter(|metric| metric.is_primary && !metric.is_evaluated(runs));
     let mut names: Vec<String> = discontinued.map(|metric| metric.name.clone()).collect();
     names.dedup();
     (!names.is_empty()).then(|| {
@@ -138,8 +138,11 @@ fn discontinued_metrics_finding(series: &[MetricSeries], runs: usize) -> Option<
 
 /// Returns findings about run conditions, such as the kernel, that changed at the same time as a metric.
 fn condition_changes(runs: &[&Report], trends: &[Trend]) -> Vec<Finding> {
-    let changes = trends.iter().filter_map(|trend| trend.changes.last());
-    let mut changes: Vec<usize> = changes.map(|change| change.run).collect();
+    let mut changes: Vec<usize> = trends
+        .iter()
+        .filter_map(|trend| trend.changes.last())
+        .map(|change| change.run)
+        .collect();
     changes.sort_unstable_by_key(|run| Reverse(*run));
     changes.dedup();
     let changes = changes.into_iter().take(MAX_CHECKED_CHANGES);
@@ -149,13 +152,16 @@ fn condition_changes(runs: &[&Report], trends: &[Trend]) -> Vec<Finding> {
             .get(index.saturating_sub(MIN_SEGMENT_LEN)..)
             .unwrap_or_default();
         let after = after.get(..MIN_SEGMENT_LEN).unwrap_or_default();
-        let since = after.first().map(|run| Run::from_report(run).name);
-        let since = since.unwrap_or_default();
-        let differences = conditions::differences(before, after).into_iter();
-        differences.map(move |mut finding| {
-            finding.message = format!("since {since}, {}", finding.message);
-            finding
-        })
+        let since = after
+            .first()
+            .map(|run| Run::from_report(run).name)
+            .unwrap_or_default();
+        conditions::differences(before, after)
+            .into_iter()
+            .map(move |mut finding| {
+                finding.message = format!("since {since}, {}", finding.message);
+                finding
+            })
     });
     findings.collect()
 }
@@ -203,14 +209,15 @@ fn trends(series: &[MetricSeries], runs: usize, tolerances: &[Tolerance]) -> (Ve
         .iter()
         .map(|overall| (overall, OVERALL_LATENCY_ALPHA));
     let mut is_any_masked = false;
-    let trends = overall.chain(series.into_iter().map(|metric| (metric, alpha)));
-    let trends = trends.filter_map(|(metric, alpha)| {
-        let (trend, is_masked) =
-            metric.trend(runs, alpha, tolerance(tolerances, metric.measure))?;
-        is_any_masked |= is_masked;
-        Some(trend)
-    });
-    let trends = trends.collect();
+    let trends = overall
+        .chain(series.into_iter().map(|metric| (metric, alpha)))
+        .filter_map(|(metric, alpha)| {
+            let (trend, is_masked) =
+                metric.trend(runs, alpha, tolerance(tolerances, metric.measure))?;
+            is_any_masked |= is_masked;
+            Some(trend)
+        })
+        .collect();
     (trends, is_any_masked)
 }
 
@@ -233,19 +240,22 @@ struct DataPoint {
 /// The overall latency: the mean of the primary latency metrics of each run. Includes only metrics that occur in the
 /// same set of runs, choosing the set that extends to the most recent run.
 fn overall_latency(series: &[&MetricSeries]) -> Option<MetricSeries> {
-    let latencies = series.iter().filter(|metric| {
-        let is_latency = matches!(metric.measure, Measure::P50 | Measure::P99);
-        metric.is_primary && is_latency
-    });
-    let latencies: Vec<(Vec<usize>, &MetricSeries)> =
-        latencies.map(|metric| (metric.runs(), *metric)).collect();
+    let latencies: Vec<(Vec<usize>, &MetricSeries)> = series
+        .iter()
+        .filter(|metric| {
+            let is_latency = matches!(metric.measure, Measure::P50 | Measure::P99);
+            metric.is_primary && is_latency
+        })
+        .map(|metric| (metric.runs(), *metric))
+        .collect();
     let (runs, _) = latencies
         .iter()
         .max_by_key(|(runs, _)| (runs.last().copied(), runs.len()))?;
-    let latencies = latencies
+    let latencies: Vec<&MetricSeries> = latencies
         .iter()
-        .filter(|(other_runs, _)| other_runs == runs);
-    let latencies: Vec<&MetricSeries> = latencies.map(|(_, metric)| *metric).collect();
+        .filter(|(other_runs, _)| other_runs == runs)
+        .map(|(_, metric)| *metric)
+        .collect();
     let mean = |index: usize, field: fn(&DataPoint) -> f64| {
         let values = latencies
             .iter()
@@ -316,16 +326,18 @@ impl MetricSeries {
             splits.push(recent_start);
         }
         let bounds = segment_bounds(&splits, count);
-        let changes = bounds.windows(3).filter_map(|bounds| {
-            let [start, split, end] = *bounds else {
-                return None;
-            };
-            Some(Change {
-                run: self.values.get(split)?.run,
-                row: row(self.segment(start, split), self.segment(split, end)),
+        let mut changes: Vec<Change> = bounds
+            .windows(3)
+            .filter_map(|bounds| {
+                let [start, split, end] = *bounds else {
+                    return None;
+                };
+                Some(Change {
+                    run: self.values.get(split)?.run,
+                    row: row(self.segment(start, split), self.segment(split, end)),
+                })
             })
-        });
-        let mut changes: Vec<Change> = changes.collect();
+            .collect();
         // After a partial recovery, the metric is still worse than before the regression.
         let last_segment_start = splits.last().copied().unwrap_or(0);
         let unrecovered = (0..changes.len()).rev().find_map(|index| {
@@ -347,8 +359,10 @@ impl MetricSeries {
             let row = row(self.segment(last_segment_start, count), Samples::default());
             changes.push(Change { run, row });
         }
-        let last = changes.last().map(|change| change.row.clone());
-        let last = last.or(recent_row)?;
+        let last = changes
+            .last()
+            .map(|change| change.row.clone())
+            .or(recent_row)?;
         let mut values = vec![None; runs];
         for value in &self.values {
             if let Some(slot) = values.get_mut(value.run) {

@@ -147,8 +147,8 @@ impl FromStr for Measure {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let mut measures = Self::ALL.into_iter();
-        measures
+        Self::ALL
+            .into_iter()
             .find(|measure| measure.name() == text)
             .ok_or_else(|| {
                 let names = Self::ALL.map(Self::name).join(", ");
@@ -318,8 +318,10 @@ impl Collector {
         let sum = |name| named(name).map(|metric| metric.value).sum::<f64>();
         let cpu = sum("server_cpu") / sum("server_answered");
         self.add("server: a request", Measure::Cpu, cpu, false);
-        let memory = named("server_memory").filter(|metric| metric.label("when") == Some("max"));
-        let memory = memory.map(|metric| metric.value).sum();
+        let memory = named("server_memory")
+            .filter(|metric| metric.label("when") == Some("max"))
+            .map(|metric| metric.value)
+            .sum();
         self.add("server: all instances", Measure::Memory, memory, false);
         for (prefix, name) in [
             ("", "server_latency"),
@@ -327,8 +329,13 @@ impl Collector {
             ("queue of ", "server_queue_wait"),
         ] {
             for metric in named(name).filter(|metric| metric.label("quantile") == Some("mean")) {
-                let labels = metric.labels.iter().filter(|(key, _)| *key != "quantile");
-                let labels: Vec<&str> = labels.rev().map(|(_, text)| &**text).collect();
+                let labels: Vec<&str> = metric
+                    .labels
+                    .iter()
+                    .filter(|(key, _)| *key != "quantile")
+                    .rev()
+                    .map(|(_, text)| &**text)
+                    .collect();
                 // Skip `(others)`: it may group different series in each run.
                 if !labels.contains(&"(others)") {
                     let name = format!("server: {prefix}{}", labels.join(" "));
@@ -354,8 +361,11 @@ fn send_lags(phase: &Phase, min_lag: f64) -> [f64; 2] {
     let tick = phase.setting("tick").and_then(|tick| tick.parse().ok());
     let tick = tick.map_or(0.0, |tick: jiff::SignedDuration| tick.as_secs_f64());
     let max_lag = |name: &str| {
-        let lags = phase.metrics.iter().filter(|metric| metric.name == name);
-        let lags = lags.map(|metric| (metric.value - tick).max(0.0));
+        let lags = phase
+            .metrics
+            .iter()
+            .filter(|metric| metric.name == name)
+            .map(|metric| (metric.value - tick).max(0.0));
         lags.reduce(f64::max)
     };
     match max_lag("send_lag_p99") {

@@ -87,10 +87,11 @@ impl Comparison {
 /// The summary, followed by the excluded runs and the reasons. These findings are repeated here because not every
 /// exporter writes findings.
 pub(super) fn result_message(summary: &str, findings: &[Finding]) -> String {
-    let exclusions = findings
+    let exclusions: Vec<&str> = findings
         .iter()
-        .filter(|finding| finding.code == EXCLUDED_RUNS);
-    let exclusions: Vec<&str> = exclusions.map(|finding| finding.message.as_str()).collect();
+        .filter(|finding| finding.code == EXCLUDED_RUNS)
+        .map(|finding| finding.message.as_str())
+        .collect();
     if exclusions.is_empty() {
         return summary.to_owned();
     }

@@ -36,8 +36,10 @@ fn is_representative(report: &Report) -> bool {
 
 /// Errors from the load generator's self-check. Other errors do not affect the metrics.
 fn self_check_errors(report: &Report) -> impl Iterator<Item = &Finding> {
-    let findings = report.findings.iter();
-    findings.filter(|finding| finding.is_error() && finding.code.starts_with("self-check/"))
+    report
+        .findings
+        .iter()
+        .filter(|finding| finding.is_error() && finding.code.starts_with("self-check/"))
 }
 
 /// True if the report shows how much this error affected the metrics.

@@ -65,8 +65,10 @@ fn runs(
 }
 
 fn verdict(comparison: &Comparison, name: &str, measure: Measure) -> Verdict {
-    let mut rows = comparison.rows.iter();
-    let row = rows.find(|row| row.measure == measure && row.name == name);
+    let row = comparison
+        .rows
+        .iter()
+        .find(|row| row.measure == measure && row.name == name);
     row.unwrap().verdict
 }
 
@@ -363,8 +365,11 @@ fn warns_about_different_plugins_and_request_types() {
         report
     };
     let comparison = compare(&[run_with_plugin("get")], &[run_with_plugin("list")], &[]);
-    let findings = comparison.findings.iter();
-    let messages: Vec<&String> = findings.map(|finding| &finding.message).collect();
+    let messages: Vec<&String> = comparison
+        .findings
+        .iter()
+        .map(|finding| &finding.message)
+        .collect();
     for expected in [
         "plugins was get before and list after",
         "requests of a was get pods",
@@ -378,8 +383,7 @@ fn warns_about_different_plugins_and_request_types() {
 
 /// One run per day, with these response times.
 fn nightly_runs(seconds: &[f64], rng: &mut NormalRng) -> Vec<Report> {
-    let nights = seconds.iter().enumerate();
-    let nights = nights.flat_map(|(night, seconds)| {
+    let nights = seconds.iter().enumerate().flat_map(|(night, seconds)| {
         let mut run = runs(1, 2, *seconds, 0.015, rng);
         for run in &mut run {
             run.run_id = format!("night-{night}");
@@ -428,8 +432,10 @@ fn history_reports_regression_and_recovery() {
     let levels = [(0.020, 20), (0.030, 6), (0.020, 20)];
     let levels = levels.map(|(seconds, count)| vec![seconds; count]).concat();
     let result = history(&nightly_runs(&levels, &mut rng), &[]);
-    let trends = result.trends.iter();
-    let overall = trends.filter(|trend| trend.last.measure == Measure::OverallLatency);
+    let overall = result
+        .trends
+        .iter()
+        .filter(|trend| trend.last.measure == Measure::OverallLatency);
     let changes: Vec<_> = overall
         .flat_map(|trend| &trend.changes)
         .map(|change| (change.run, change.row.verdict))

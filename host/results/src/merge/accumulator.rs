@@ -137,9 +137,12 @@ impl Accumulator {
 
         let first = self.phases.entries.first();
         let start_skew = first.map(|(_, phase)| phase.periods.start_skew());
-        let phases = self.phases.entries.into_iter();
-        let phases = phases.map(|((name, _), phase)| phase.finish(name));
-        let phases: Vec<Phase> = phases.collect();
+        let phases: Vec<Phase> = self
+            .phases
+            .entries
+            .into_iter()
+            .map(|((name, _), phase)| phase.finish(name))
+            .collect();
         let names: Vec<&str> = phases.iter().map(|phase| phase.name.as_str()).collect();
         let series = sum_by_name(phases.iter().flat_map(|phase| &phase.series));
         let overall = SeriesSum::total("overall", &series);
@@ -159,13 +162,16 @@ impl Accumulator {
         metrics.push(self.periods.longest_runner());
         metrics.extend(self.metrics.finish(reports));
 
-        let distributions = self.distributions.entries.into_iter();
-        let distributions = distributions.map(|((name, labels), (times, missing))| Distribution {
-            name,
-            labels,
-            times: times.finish_exact(),
-            missing,
-        });
+        let distributions =
+            self.distributions
+                .entries
+                .into_iter()
+                .map(|((name, labels), (times, missing))| Distribution {
+                    name,
+                    labels,
+                    times: times.finish_exact(),
+                    missing,
+                });
         let thresholds = self.thresholds.entries.into_iter();
         let start_unix_us = self.periods.start_unix_us();
         let report = Report {

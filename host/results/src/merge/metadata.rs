@@ -157,8 +157,9 @@ impl MergedLabels {
     }
 
     pub(super) fn finish(self) -> Labels {
-        let entries = self.0.entries.into_iter();
-        entries
+        self.0
+            .entries
+            .into_iter()
             .map(|(name, texts)| (name, texts.joined()))
             .collect()
     }

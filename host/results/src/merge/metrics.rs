@@ -77,8 +77,11 @@ impl Metrics {
 
     /// The sum of an additive metric.
     pub(super) fn sum(&self, name: &str) -> Option<f64> {
-        let mut entries = self.by_key.entries.iter();
-        let entry = entries.find(|((metric_name, ..), _)| metric_name == name);
+        let entry = self
+            .by_key
+            .entries
+            .iter()
+            .find(|((metric_name, ..), _)| metric_name == name);
         entry.map(|(_, values)| values.sum)
     }
 
@@ -110,8 +113,9 @@ impl Values {
         let with_value = |value: f64, labels: &[(&str, &str)]| {
             let mut metric = sum.clone();
             metric.value = value;
-            let labels = labels.iter();
-            let labels = labels.map(|(name, text)| ((*name).to_owned(), (*text).to_owned()));
+            let labels = labels
+                .iter()
+                .map(|(name, text)| ((*name).to_owned(), (*text).to_owned()));
             metric.labels.extend(labels);
             metric
         };

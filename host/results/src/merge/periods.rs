@@ -24,8 +24,7 @@ impl ActivePeriods {
     /// Adds a run or phase. If it was merged before, its `metrics` contain its start skew and its slowest runner.
     pub(super) fn add(&mut self, start_unix_us: u64, length_ns: u64, metrics: &[Metric]) {
         let ns = |name| {
-            let mut metrics = metrics.iter();
-            let metric = metrics.find(|metric| metric.name == name)?;
+            let metric = metrics.iter().find(|metric| metric.name == name)?;
             Some((metric.value * 1e9).round() as u64)
         };
         let max_length_ns = ns(LONGEST_RUNNER).unwrap_or(length_ns);

@@ -58,8 +58,7 @@ impl PhaseAccumulator {
         let length_ns = self.periods.length_ns();
         let series = self.series.finish();
         let overall = SeriesSum::total("overall", &series);
-        let sent = self.counters.get("sent").copied();
-        let sent = sent.unwrap_or(overall.sent);
+        let sent = self.counters.get("sent").copied().unwrap_or(overall.sent);
         let mut metrics = vec![achieved_rate(sent, length_ns)];
         let cpu = self.metrics.sum("cpu");
         metrics.extend(cpu.map(|cpu| cpu_per_request(cpu, sent)));

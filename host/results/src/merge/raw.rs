@@ -35,11 +35,11 @@ pub(super) fn add(sum: &mut Exchanges, raw: Exchanges, series: &[usize]) {
         let index = sum
             .failures
             .iter()
-            .position(|existing| *existing == failure);
-        let index = index.unwrap_or_else(|| {
-            sum.failures.push(failure);
-            sum.failures.len() - 1
-        });
+            .position(|existing| *existing == failure)
+            .unwrap_or_else(|| {
+                sum.failures.push(failure);
+                sum.failures.len() - 1
+            });
         index as u32 + 1
     };
     let mut failures = vec![0];

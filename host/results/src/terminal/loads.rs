@@ -14,8 +14,11 @@ const MAX_ERRORS: usize = 6;
 const MAX_SERIES: usize = 12;
 
 pub(super) fn write_loads(report: &report::Report, out: &mut TextBuilder) {
-    let loads = report.phases.iter().filter(|phase| !phase.is_bulk());
-    let loads: Vec<&report::Phase> = loads.collect();
+    let loads: Vec<&report::Phase> = report
+        .phases
+        .iter()
+        .filter(|phase| !phase.is_bulk())
+        .collect();
     match loads.as_slice() {
         [] => {}
         [load] => write_phase(report, load, out),
@@ -30,8 +33,11 @@ pub(super) fn write_loads(report: &report::Report, out: &mut TextBuilder) {
 }
 
 pub(super) fn write_bulks(report: &report::Report, out: &mut TextBuilder) {
-    let bulks = report.phases.iter().filter(|phase| phase.is_bulk());
-    let bulks: Vec<&report::Phase> = bulks.collect();
+    let bulks: Vec<&report::Phase> = report
+        .phases
+        .iter()
+        .filter(|phase| phase.is_bulk())
+        .collect();
     write_table("bulk operations", &bulks, out);
 }
 
@@ -244,8 +250,11 @@ fn write_table(title: &str, phases: &[&report::Phase], out: &mut TextBuilder) {
     let mut errors: Vec<(&str, &String, &u64)> = phases
         .iter()
         .flat_map(|phase| {
-            let errors = phase.overall.errors.iter();
-            errors.map(|(class, count)| (phase.name.as_str(), class, count))
+            phase
+                .overall
+                .errors
+                .iter()
+                .map(|(class, count)| (phase.name.as_str(), class, count))
         })
         .collect();
     errors.sort_by_key(|(_, _, count)| std::cmp::Reverse(**count));

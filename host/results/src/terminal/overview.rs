@@ -27,8 +27,10 @@ pub(super) fn write(report: &report::Report, out: &mut TextBuilder) {
     if !report.phases.is_empty() {
         write_generator_status(report, out);
     }
-    let findings = report.findings.iter();
-    let findings = findings.filter(|finding| finding.message != report.answer.message);
+    let findings = report
+        .findings
+        .iter()
+        .filter(|finding| finding.message != report.answer.message);
     let (notes, problems): (Vec<_>, Vec<_>) =
         findings.partition(|finding| finding.severity() == Some(Severity::Info));
     for (findings, max_shown, label) in [

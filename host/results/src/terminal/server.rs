@@ -23,8 +23,9 @@ fn label<'a>(metric: &'a report::Metric, key: &str) -> &'a str {
 }
 
 fn has_labels(metric: &report::Metric, labels: &[(&str, &str)]) -> bool {
-    let mut labels = labels.iter();
-    labels.all(|(key, value)| label(metric, key) == *value)
+    labels
+        .iter()
+        .all(|(key, value)| label(metric, key) == *value)
 }
 
 /// Looks metrics up by name and labels.

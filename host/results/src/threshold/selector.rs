@@ -53,8 +53,11 @@ impl Selector {
         if !run_metrics.is_empty() {
             return run_metrics;
         }
-        let phases = report.phases.iter();
-        phases.flat_map(|phase| matching(&phase.metrics)).collect()
+        report
+            .phases
+            .iter()
+            .flat_map(|phase| matching(&phase.metrics))
+            .collect()
     }
 
     /// A counter by name; `None` if the selector has labels, because counters have no labels.
@@ -98,8 +101,7 @@ impl Selector {
 
     /// A missing label matches the empty value.
     fn has_labels(&self, labels: &Labels) -> bool {
-        let mut wanted = self.labels.iter();
-        wanted.all(|(name, expected)| {
+        self.labels.iter().all(|(name, expected)| {
             let label = labels.iter().find(|(key, _)| names_match(key, name));
             label.map_or("", |(_, value)| value) == expected
         })

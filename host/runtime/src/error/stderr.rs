@@ -3,8 +3,11 @@
 
 /// Returns the part of stderr that best explains why a plugin failed.
 pub(super) fn reason(stderr: &str) -> Option<String> {
-    let lines = stderr.lines().filter(|line| !line.trim().is_empty());
-    let lines: Vec<&str> = lines.filter(|line| !line.starts_with("note:")).collect();
+    let lines: Vec<&str> = stderr
+        .lines()
+        .filter(|line| !line.trim().is_empty())
+        .filter(|line| !line.starts_with("note:"))
+        .collect();
     let Some(panic_index) = lines.iter().position(|line| line.contains("panicked at")) else {
         let go_panic = lines.iter().find(|line| line.starts_with("panic: "));
         return go_panic.or(lines.last()).map(|line| (*line).to_owned());
@@ -27,8 +30,11 @@ pub(super) fn reason(stderr: &str) -> Option<String> {
 fn python_exception(lines: &[&str]) -> Option<String> {
     let frame_index = lines.iter().rposition(|line| line.starts_with("  File "))?;
     let (frame, rest) = lines.get(frame_index..)?.split_first()?;
-    let exception = rest.iter().skip_while(|line| line.starts_with(' '));
-    let exception: Vec<&str> = exception.copied().collect();
+    let exception: Vec<&str> = rest
+        .iter()
+        .skip_while(|line| line.starts_with(' '))
+        .copied()
+        .collect();
     Some(format!("{} ({})", exception.join(" "), frame.trim()))
 }
 

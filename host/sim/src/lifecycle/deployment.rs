@@ -225,8 +225,9 @@ impl Worker {
         desired: u64,
         limits: RolloutLimits,
     ) {
-        let updated = new.map(|set| self.members.counts(set.uid()));
-        let updated = updated.unwrap_or_default();
+        let updated = new
+            .map(|set| self.members.counts(set.uid()))
+            .unwrap_or_default();
         let (mut total, mut ready) = (updated.active, updated.ready);
         for set in old {
             let counts = self.members.counts(set.uid());

@@ -19,8 +19,9 @@ impl Worker {
         self.reconcile_ordinals(&set, desired, &revision, parallel);
         let counts = self.members.counts(set.uid());
         let updated = self.members.group(set.uid()).map_or(0, |group| {
-            let members = group.members.values();
-            members
+            group
+                .members
+                .values()
                 .filter(|member| member.is_active() && member.revision == revision)
                 .count()
         });
@@ -82,8 +83,8 @@ impl Worker {
             let ordinal = name
                 .rsplit('-')
                 .next()
-                .and_then(|suffix| suffix.parse().ok());
-            let ordinal = ordinal.unwrap_or(u64::MAX);
+                .and_then(|suffix| suffix.parse().ok())
+                .unwrap_or(u64::MAX);
             let entry = (ordinal, name.clone(), member.uid.clone());
             if entry.0 >= desired {
                 surplus.push(entry);

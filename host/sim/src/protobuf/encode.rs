@@ -17,8 +17,11 @@ pub(crate) fn encode(value: &Value) -> Option<Vec<u8>> {
     if let Some(item_kind) = kind.strip_suffix("List")
         && find_type(api_version, kind).is_none()
     {
-        let items = value["items"].as_array().into_iter().flatten();
-        let items = items.map(|value| encode_item(api_version, item_kind, value));
+        let items = value["items"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .map(|value| encode_item(api_version, item_kind, value));
         return Some(encode_list(api_version, kind, &value["metadata"], items));
     }
     find_type(api_version, kind)?;

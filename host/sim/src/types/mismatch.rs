@@ -74,8 +74,13 @@ impl TypeMismatch {
             Value::Number(number) if is_integer => format!("number {number}"),
             found => json_kind(found).to_owned(),
         };
-        let fields = self.path.iter().rev().filter(|segment| segment.is_field);
-        let fields: String = fields.map(|segment| segment.text.as_str()).collect();
+        let fields: String = self
+            .path
+            .iter()
+            .rev()
+            .filter(|segment| segment.is_field)
+            .map(|segment| segment.text.as_str())
+            .collect();
         let target = match self.struct_name {
             "" => "value".to_owned(),
             struct_name => format!("struct field {struct_name}{fields}"),

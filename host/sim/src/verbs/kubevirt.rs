@@ -29,10 +29,11 @@ pub(crate) fn definitions() -> [Value; 2] {
         ("virtualmachineinstances", VMI_SUBRESOURCES),
     ];
     resources.map(|(plural, subresources)| {
-        let served = subresources
+        let served: Value = subresources
             .iter()
-            .map(|name| ((*name).to_owned(), json!({})));
-        let served: Value = served.collect::<serde_json::Map<_, _>>().into();
+            .map(|name| ((*name).to_owned(), json!({})))
+            .collect::<serde_json::Map<_, _>>()
+            .into();
         json!({"spec": {
             "group": GROUP, "names": {"plural": plural}, "scope": "Namespaced",
             "versions": [{"name": "v1", "subresources": served}],

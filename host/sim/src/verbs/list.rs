@@ -140,15 +140,18 @@ pub(super) fn run(call: &ApiCall<'_>) -> Result<ApiResponse, Status> {
         return Ok(full_list(call));
     }
     let page = read_page(call, &selectors, requested)?;
-    let continue_token = page.items.last().filter(|_| page.remaining > 0);
-    let continue_token = continue_token.map(|last| {
-        let token = ContinueToken {
-            revision: Some(page.revision),
-            namespace: last.namespace().to_owned(),
-            name: last.name().to_owned(),
-        };
-        token.encode()
-    });
+    let continue_token = page
+        .items
+        .last()
+        .filter(|_| page.remaining > 0)
+        .map(|last| {
+            let token = ContinueToken {
+                revision: Some(page.revision),
+                namespace: last.namespace().to_owned(),
+                name: last.name().to_owned(),
+            };
+            token.encode()
+        });
     // As on the real server, the number of remaining items is only reported without selectors.
     let remaining = (continue_token.is_some() && selectors.is_empty()).then_some(page.remaining);
     Ok(render(call, &page, continue_token, remaining))

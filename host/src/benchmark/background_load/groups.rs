@@ -386,8 +386,7 @@ fn to_run_phases(load: &str, merged: &report::Report) -> Vec<MeasuredPhase> {
                 .unwrap_or(LoadGeneratorStatus::Degraded),
             findings: {
                 // In a load with several phases, only failures can be attributed to a phase.
-                let findings = merged.findings.iter();
-                let phase_findings = findings.filter(|finding| {
+                let phase_findings = merged.findings.iter().filter(|finding| {
                     match finding.code.starts_with(PLUGIN_FAILURE_PREFIX) {
                         true => phase.end_state() == Some(EndState::Failed),
                         false => !is_multi_phase,

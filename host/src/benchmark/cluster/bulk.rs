@@ -83,14 +83,16 @@ pub(super) fn to_api_operation(operation: Operation) -> Result<ApiOperation, Fai
 #[async_trait]
 impl BulkHandle for RunningBulk {
     async fn push(&mut self, actions: Vec<Action>) -> Result<(), Failure> {
-        let actions = actions.into_iter().map(|action| {
-            let operations = action.operations.into_iter().map(to_api_operation);
-            Ok(bulk::Action {
-                at_ns: action.at_ns,
-                operations: operations.collect::<Result<_, Failure>>()?,
+        let actions = actions
+            .into_iter()
+            .map(|action| {
+                let operations = action.operations.into_iter().map(to_api_operation);
+                Ok(bulk::Action {
+                    at_ns: action.at_ns,
+                    operations: operations.collect::<Result<_, Failure>>()?,
+                })
             })
-        });
-        let actions = actions.collect::<Result<_, Failure>>()?;
+            .collect::<Result<_, Failure>>()?;
         self.bulk.push(actions).await.map_err(to_plugin_failure)
     }
 
@@ -151,8 +153,8 @@ fn phase_settings(options: &BulkOptions, outcome: &bulk::BulkOutcome) -> Vec<(St
     if options.in_flight > 0 {
         settings.push(("in_flight", options.in_flight.to_string()));
     }
-    let settings = settings.into_iter();
     settings
+        .into_iter()
         .map(|(name, value)| (name.to_owned(), value))
         .collect()
 }

@@ -179,8 +179,11 @@ impl Webhook {
         request: Request<Incoming>,
     ) -> Result<Response<Full<Bytes>>, StatusCode> {
         let review = serde_json::from_slice(&self.bodies.read(request.into_body()).await?);
-        let review = review.ok().and_then(review_response);
-        let review = review.ok_or(StatusCode::BAD_REQUEST)?.to_string();
+        let review = review
+            .ok()
+            .and_then(review_response)
+            .ok_or(StatusCode::BAD_REQUEST)?
+            .to_string();
         let body = self.bodies.track(review.into_bytes())?;
         self.calls.fetch_add(1, Relaxed);
         tokio::time::sleep(Duration::from_millis(self.delay_ms.load(Relaxed))).await;

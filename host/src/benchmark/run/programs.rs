@@ -128,8 +128,10 @@ impl Programs {
             };
             failure(code, format!("cannot run `{name}`: {error}"))
         })?;
-        let group = child.id().and_then(|id| i32::try_from(id).ok());
-        let group = group.map(Pid::from_raw);
+        let group = child
+            .id()
+            .and_then(|id| i32::try_from(id).ok())
+            .map(Pid::from_raw);
         self.groups.lock().extend(group);
         if let Some((watchdog, group)) = self.watchdog.lock().as_ref().zip(group)
             && let Err(error) = watchdog.watch(group)

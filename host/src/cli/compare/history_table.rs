@@ -51,8 +51,10 @@ pub(super) fn render_markdown(history: &History) -> String {
         );
     }
     writeln!(text);
-    let findings = history.findings.iter();
-    let findings = findings.map(|finding| format!("{}: {}", finding.severity, finding.message));
+    let findings = history
+        .findings
+        .iter()
+        .map(|finding| format!("{}: {}", finding.severity, finding.message));
     for line in omitted_summary(history).into_iter().chain(findings) {
         writeln!(text, "- {}", kperf_text::markdown(&line));
     }
@@ -61,8 +63,11 @@ pub(super) fn render_markdown(history: &History) -> String {
 
 /// Returns the trends in the table: the metrics that changed, and the overall latency.
 fn visible_trends(history: &History) -> impl Iterator<Item = &Trend> {
-    let trends = history.trends.iter();
-    trends.filter(|trend| trend.is_notable()).take(MAX_ROWS)
+    history
+        .trends
+        .iter()
+        .filter(|trend| trend.is_notable())
+        .take(MAX_ROWS)
 }
 
 /// Returns the lines that summarise the metrics omitted from the table.

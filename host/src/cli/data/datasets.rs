@@ -87,19 +87,21 @@ pub(super) fn list(kind: DataKind, namespace: &str, args: &ListArgs) -> Result<E
         DataKind::DaemonSet => &["NAME", "NAMESPACE", "COUNT"],
         _ => &["NAME", "SIZE", "GROUP_SIZE", "TOTAL"],
     };
-    let rows = sets.iter().map(|set| {
-        let (name, total) = (set.name.clone(), set.total.to_string());
-        match kind {
-            DataKind::DaemonSet => vec![name, set.namespace.clone(), total],
-            _ => vec![
-                name,
-                set.size.to_string(),
-                set.group_size.to_string(),
-                total,
-            ],
-        }
-    });
-    let rows: Vec<Vec<String>> = rows.collect();
+    let rows: Vec<Vec<String>> = sets
+        .iter()
+        .map(|set| {
+            let (name, total) = (set.name.clone(), set.total.to_string());
+            match kind {
+                DataKind::DaemonSet => vec![name, set.namespace.clone(), total],
+                _ => vec![
+                    name,
+                    set.size.to_string(),
+                    set.group_size.to_string(),
+                    total,
+                ],
+            }
+        })
+        .collect();
     table::print(args.output, &json!(sets), &table::table(columns, &rows))?;
     Ok(Exit::Success)
 }

@@ -64,8 +64,12 @@ impl Row {
 
 fn table(rows: &[Row]) -> String {
     let names = rows.iter().map(|row| row.name.len()).max().unwrap_or(0);
-    let worlds = rows.iter().filter_map(|row| row.world.as_ref().ok());
-    let worlds = worlds.map(|world| world.as_str().len()).max().unwrap_or(0);
+    let worlds = rows
+        .iter()
+        .filter_map(|row| row.world.as_ref().ok())
+        .map(|world| world.as_str().len())
+        .max()
+        .unwrap_or(0);
     let mut text = String::new();
     for Row {
         name,

@@ -13,8 +13,8 @@ use crate::{
 
 pub(super) fn run(args: &NewArgs) -> Result<Exit, ExitError> {
     let (world, language) = (&*args.world, &*args.language);
-    let templates = kperf_plugins::templates().into_iter();
-    let candidates: Vec<Template> = templates
+    let candidates: Vec<Template> = kperf_plugins::templates()
+        .into_iter()
         .filter(|template| template.language == language)
         .collect();
     let Some(template) = candidates.iter().find(|template| template.world == world) else {

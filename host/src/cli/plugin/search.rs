@@ -20,8 +20,7 @@ pub(super) fn run(args: &SearchArgs) -> Result<Exit, ExitError> {
     if args.check {
         return Ok(verify_all(&published));
     }
-    let builtin = kperf_plugins::all().iter();
-    let builtin = builtin.filter(|plugin| {
+    let builtin = kperf_plugins::all().iter().filter(|plugin| {
         !args.words.is_empty() && args.matches_terms(&[plugin.name, plugin.summary])
     });
     if args.output == Format::Json {

@@ -37,8 +37,10 @@ pub(super) fn referenced_variables(workload: &Path) -> BTreeMap<String, String> 
 
 /// Extracts variable names from template actions such as `{{.COUNT}}`, `{{env "MODE"}}` and `{{expandenv "$HOME/a"}}`.
 fn variable_names(text: &str) -> impl Iterator<Item = &str> {
-    let actions = text.split("{{").skip(1);
-    let actions = actions.filter_map(|action| action.split("}}").next());
+    let actions = text
+        .split("{{")
+        .skip(1)
+        .filter_map(|action| action.split("}}").next());
     let words = actions.flat_map(|action| action.split(['.', '"', '`', '$', '{']).skip(1));
     words.map(|word| {
         let is_name_char = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';

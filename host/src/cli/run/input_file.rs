@@ -161,8 +161,10 @@ fn set_from_environment(environment: Environment, workload: &Path) -> Option<Str
             .map(|(name, text)| (name, infer_type(text)))
             .collect()
     } else if environment.names.is_empty() {
-        let named = environment::referenced_variables(workload).into_iter();
-        named.map(|(name, text)| (name, text.into())).collect()
+        environment::referenced_variables(workload)
+            .into_iter()
+            .map(|(name, text)| (name, text.into()))
+            .collect()
     } else {
         let lookup = |name: String| std::env::var(&name).ok().map(|text| (name, text.into()));
         environment.names.into_iter().filter_map(lookup).collect()

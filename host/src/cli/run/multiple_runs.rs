@@ -93,9 +93,12 @@ pub fn dry_run(
     let sets = sets
         .iter()
         .flat_map(|set| ["--set", set.as_str()].map(OsStr::new));
-    let argv = ["run", "--dry-run"].map(OsStr::new).into_iter();
-    let argv = argv.chain(variables).chain(sets);
-    let argv = argv.chain([OsStr::new("--"), file.as_os_str()]);
+    let argv = ["run", "--dry-run"]
+        .map(OsStr::new)
+        .into_iter()
+        .chain(variables)
+        .chain(sets)
+        .chain([OsStr::new("--"), file.as_os_str()]);
     let matches = command.try_get_matches_from(argv).or_exit(Exit::Usage)?;
     let mut args = RunArgs::from_arg_matches(&matches).or_exit(Exit::Usage)?;
     args.target.is_offline = true;

@@ -103,8 +103,11 @@ pub(super) fn wait(
     stop: &StopSignal,
     live: &LiveView,
 ) -> Result<Exit, ExitError> {
-    let names = pending.running.iter().map(|(name, _)| name.clone());
-    let names: Vec<String> = names.collect();
+    let names: Vec<String> = pending
+        .running
+        .iter()
+        .map(|(name, _)| name.clone())
+        .collect();
     let (observer, timeout) = (pending.observer, pending.timeout);
     let completion = wait_for_groups(pending.running, timeout, observer.as_ref(), stop, live);
     let finished = waiter.block_on(completion);

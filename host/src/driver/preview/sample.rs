@@ -155,8 +155,10 @@ impl Sampler<'_> {
     /// Examines the requests of one instance with a new seed.
     fn round(&self, sample: &mut Sample) -> Result<(), SourceError> {
         let mut source = self.open()?;
-        let mut templates = source.templates().iter();
-        let writes = templates.any(|template| !template.method.is_safe());
+        let writes = source
+            .templates()
+            .iter()
+            .any(|template| !template.method.is_safe());
         if !writes && self.coverage == Coverage::Writers {
             return Ok(());
         }
@@ -216,8 +218,10 @@ impl Sampler<'_> {
             return u64::MAX;
         }
         let rate = config.pacing.rate_per_sec();
-        let paced = config.duration.filter(|_| rate > 0.0 && !is_scheduled);
-        let paced = paced.map(|duration| (rate * duration.as_secs_f64()).ceil() as u64);
+        let paced = config
+            .duration
+            .filter(|_| rate > 0.0 && !is_scheduled)
+            .map(|duration| (rate * duration.as_secs_f64()).ceil() as u64);
         paced
             .into_iter()
             .chain(config.total)

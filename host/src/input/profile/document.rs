@@ -32,8 +32,9 @@ impl Document {
             ..problem
         };
         let (value, positions) = parse_and_merge(text, lenient).map_err(in_file)?;
-        let warnings = positions.duplicates.iter();
-        let warnings = warnings
+        let warnings = positions
+            .duplicates
+            .iter()
             .map(|duplicate| in_file(duplicate_key_problem(duplicate, "the last value is used")));
         Ok(Self {
             file: file.to_owned(),

@@ -158,8 +158,11 @@ pub(super) fn get_non_null<'a>(map: &'a Mapping, key: &str) -> Option<&'a Yaml> 
 
 /// Returns `None` unless the value is a list of strings.
 pub(super) fn to_string_list(value: &Yaml) -> Option<Vec<String>> {
-    let items = value.as_sequence()?.iter();
-    items.map(|item| item.as_str().map(str::to_owned)).collect()
+    value
+        .as_sequence()?
+        .iter()
+        .map(|item| item.as_str().map(str::to_owned))
+        .collect()
 }
 
 fn describe_value(value: &Yaml) -> String {

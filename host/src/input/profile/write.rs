@@ -25,8 +25,10 @@ impl Profile {
         if let Some(warm_up) = self.warm_up {
             top.insert("warmUp".into(), warm_up.as_secs().into());
         }
-        let specs = self.specs.iter().zip(&resolved.phases);
-        let specs = specs
+        let specs = self
+            .specs
+            .iter()
+            .zip(&resolved.phases)
             .map(|(spec, phase)| write_spec(resolved, spec, phase))
             .collect::<Result<_, _>>()?;
         top.insert("specs".into(), Yaml::Sequence(specs));

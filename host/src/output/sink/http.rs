@@ -211,11 +211,14 @@ impl Client {
             .map_err(|error| FailedAttempt::no_response(with_causes(&error)))?;
         let status = response.status();
         let retry_after = retry_after(response.headers());
-        let headers = response.headers().iter().filter_map(|(name, value)| {
-            let (key, value) = (name.as_str().to_owned(), value.to_str().ok()?.to_owned());
-            Some(Label { key, value })
-        });
-        let headers = headers.collect();
+        let headers = response
+            .headers()
+            .iter()
+            .filter_map(|(name, value)| {
+                let (key, value) = (name.as_str().to_owned(), value.to_str().ok()?.to_owned());
+                Some(Label { key, value })
+            })
+            .collect();
         let mut body = response.into_body();
         let mut received = Vec::new();
         while let Some(frame) = body.frame().await {

@@ -57,8 +57,9 @@ impl SecretScanner {
     }
 
     fn new(registered: Arc<Vec<Secret>>) -> io::Result<Self> {
-        let named = registered.iter();
-        let named = named.map(|secret| (&*secret.name, secret.text.expose_secret()));
+        let named = registered
+            .iter()
+            .map(|secret| (&*secret.name, secret.text.expose_secret()));
         let mut patterns = BTreeMap::new();
         for (name, text) in named.chain(GENERIC_MARKERS) {
             for pattern in patterns_for(text) {
@@ -66,16 +67,18 @@ impl SecretScanner {
             }
         }
         let patterns: Vec<_> = patterns.into_iter().collect();
-        let matchers = patterns.chunks(PATTERNS_PER_MATCHER).map(|chunk| {
-            let matcher = AhoCorasick::builder()
-                .match_kind(MatchKind::LeftmostFirst)
-                .kind(Some(AhoCorasickKind::ContiguousNFA))
-                .build(chunk.iter().map(|(pattern, _)| pattern))
-                .map_err(io::Error::other)?;
-            let names = chunk.iter().map(|(_, name)| (*name).to_owned());
-            Ok((matcher, names.collect()))
-        });
-        let matchers = matchers.collect::<io::Result<_>>()?;
+        let matchers = patterns
+            .chunks(PATTERNS_PER_MATCHER)
+            .map(|chunk| {
+                let matcher = AhoCorasick::builder()
+                    .match_kind(MatchKind::LeftmostFirst)
+                    .kind(Some(AhoCorasickKind::ContiguousNFA))
+                    .build(chunk.iter().map(|(pattern, _)| pattern))
+                    .map_err(io::Error::other)?;
+                let names = chunk.iter().map(|(_, name)| (*name).to_owned());
+                Ok((matcher, names.collect()))
+            })
+            .collect::<io::Result<_>>()?;
         Ok(Self {
             secrets: registered,
             matchers,

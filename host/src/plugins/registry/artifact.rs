@@ -65,8 +65,9 @@ pub(super) fn parse_manifest(manifest: &[u8]) -> anyhow::Result<ManifestTarget> 
             let media_types = manifest
                 .layers
                 .iter()
-                .map(|descriptor| &*descriptor.media_type);
-            let media_types = media_types.collect::<Vec<_>>().join(", ");
+                .map(|descriptor| &*descriptor.media_type)
+                .collect::<Vec<_>>()
+                .join(", ");
             bail!(
                 "not a plugin: the manifest has no `{COMPONENT_MEDIA_TYPE}` layer; found: {media_types}"
             )

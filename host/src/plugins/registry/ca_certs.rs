@@ -29,9 +29,9 @@ fn read_directory(
     for file in files.flatten().map(|file| file.path()) {
         // `.cert` and `.key` files are client certificates and keys.
         if file.extension().is_some_and(|extension| extension == "crt") {
-            let certificates = CertificateDer::pem_file_iter(&file).and_then(Iterator::collect);
-            let certificates: Vec<_> =
-                certificates.map_err(|error| format!("{}: {error}", file.display()))?;
+            let certificates: Vec<_> = CertificateDer::pem_file_iter(&file)
+                .and_then(Iterator::collect)
+                .map_err(|error| format!("{}: {error}", file.display()))?;
             loaded.extend(certificates);
         }
     }

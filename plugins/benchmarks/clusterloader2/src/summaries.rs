@@ -28,8 +28,8 @@ pub struct DataItem {
 /// Builds the `APIResponsivenessPrometheus` summary of API call latencies.
 pub fn api_calls_summary(all_stats: &[ApiCallStats]) -> PerfData {
     let item = |stats: &ApiCallStats| {
-        let percentiles = ["Perc50", "Perc90", "Perc99"].into_iter();
-        let data = percentiles
+        let data = ["Perc50", "Perc90", "Perc99"]
+            .into_iter()
             .zip(stats.percentiles_ns)
             .map(|(name, ns)| (name.to_owned(), ns as f64 / 1e6));
         let labels = [

@@ -29,11 +29,11 @@ pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdi
     ] {
         run::report_metric(name, at_ns as f64 / 1e9, "seconds", &[]);
     }
-    let results = incident
+    let results: Vec<LoadResult> = incident
         .quiet
         .iter()
-        .map(|load| evaluate_load(load, timeline));
-    let results: Vec<LoadResult> = results.collect::<Result<_, _>>()?;
+        .map(|load| evaluate_load(load, timeline))
+        .collect::<Result<_, _>>()?;
     let degraded = results.iter().filter(|result| result.impact.is_degraded());
     let worst = degraded.max_by(|a, b| a.impact.slowdown().total_cmp(&b.impact.slowdown()));
     // The loads of the incident may saturate the load generator, so the result is based on a quiet load only.
@@ -48,8 +48,11 @@ pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdi
         )));
     }
     let mut sentences: Vec<String> = results.iter().map(LoadResult::describe).collect();
-    let failed_thresholds = results.iter().flat_map(|result| &result.failed_thresholds);
-    let failed_thresholds: Vec<String> = failed_thresholds.cloned().collect();
+    let failed_thresholds: Vec<String> = results
+        .iter()
+        .flat_map(|result| &result.failed_thresholds)
+        .cloned()
+        .collect();
     let passed = failed_thresholds.is_empty();
     if let Some(result) = worst {
         let cause = result.during.cause(&result.baseline);
@@ -161,9 +164,12 @@ fn collect_metrics(
     let pairs = client.values.iter().zip(&server_metrics.values);
     let values: Vec<Option<f64>> = pairs.map(|(client, server)| client.or(*server)).collect();
     let sent: u64 = intervals.iter().map(|interval| interval.sent).sum();
-    let server_responses = server_metrics.measures.iter();
-    let server_responses = server_responses.filter(|measure| measure.name == "server_answered");
-    let server_responses: f64 = server_responses.map(|measure| measure.value).sum();
+    let server_responses: f64 = server_metrics
+        .measures
+        .iter()
+        .filter(|measure| measure.name == "server_answered")
+        .map(|measure| measure.value)
+        .sum();
     let metrics = Metrics::new(&values, sent as f64).with_total_requests(server_responses);
     let metrics = metrics.with_labels(&server_metrics.measures);
     Ok(metrics.with_scrape_error(server_metrics.scrape_error.clone()))

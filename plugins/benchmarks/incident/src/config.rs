@@ -138,8 +138,7 @@ impl Incident {
             substituted.map_err(|message| Failure::invalid_config(key, message))
         };
         let substitute_all = |key: &str, values: &[Value]| {
-            let values = values.iter().enumerate();
-            let values = values.map(|(index, value)| {
+            let values = values.iter().enumerate().map(|(index, value)| {
                 let key = format!("{key}[{index}]");
                 substitute(&key, value).map(|value| (key, value))
             });
@@ -208,8 +207,10 @@ impl Incident {
             let message = "must contain at least one load on which to measure the impact";
             return Err(Failure::invalid_config("quiet", message));
         }
-        let names = self.quiet.iter().map(|load| &load.name);
-        let names: Vec<&String> = names
+        let names: Vec<&String> = self
+            .quiet
+            .iter()
+            .map(|load| &load.name)
             .chain(self.disruptions.iter().map(|disruption| &disruption.name))
             .collect();
         for (index, name) in names.iter().enumerate() {
@@ -239,17 +240,17 @@ impl Incident {
                 return Err(Failure::invalid_config("happens", message));
             }
         }
-        let create_seconds =
-            self.disruptions
-                .iter()
-                .filter_map(|disruption| match &disruption.kind {
-                    DisruptionKind::Objects(objects) => {
-                        let rate = objects.rate.filter(|rate| *rate > 0.0)?;
-                        Some(objects.count(self.periods.during).saturating_sub(1) as f64 / rate)
-                    }
-                    _ => None,
-                });
-        let create_seconds: f64 = create_seconds.sum();
+        let create_seconds: f64 = self
+            .disruptions
+            .iter()
+            .filter_map(|disruption| match &disruption.kind {
+                DisruptionKind::Objects(objects) => {
+                    let rate = objects.rate.filter(|rate| *rate > 0.0)?;
+                    Some(objects.count(self.periods.during).saturating_sub(1) as f64 / rate)
+                }
+                _ => None,
+            })
+            .sum();
         if create_seconds > self.periods.during as f64 {
             let message = format!(
                 "creating the objects, one entry at a time, takes {create_seconds:.0} s, which is longer than the incident: \

@@ -112,8 +112,12 @@ fn describe_plan(incident: &Incident) -> Vec<String> {
                 )
             }
             DisruptionKind::Webhook(webhook) => {
-                let resources = webhook.resources.iter().chain(&webhook.converts);
-                let resources: Vec<&str> = resources.map(String::as_str).collect();
+                let resources: Vec<&str> = webhook
+                    .resources
+                    .iter()
+                    .chain(&webhook.converts)
+                    .map(String::as_str)
+                    .collect();
                 format!(
                     "{}: a webhook for {} with a delay of {} ms",
                     disruption.name,

@@ -105,13 +105,19 @@ fn check_names(key: &str, objects: &Objects, seconds: u64) -> Result<(), Failure
 /// Returns the config key and an error message for the first kind that the server does not serve and the file does not
 /// define.
 fn find_unknown_kind(incident: &Incident) -> Option<(String, String)> {
-    let before = incident.objects.iter().enumerate();
-    let before = before.map(|(index, objects)| (format!("objects[{index}]"), objects));
-    let during = incident.disruptions.iter().enumerate();
-    let during = during.filter_map(|(index, disruption)| match &disruption.kind {
-        DisruptionKind::Objects(objects) => Some((format!("happens[{index}]"), objects)),
-        _ => None,
-    });
+    let before = incident
+        .objects
+        .iter()
+        .enumerate()
+        .map(|(index, objects)| (format!("objects[{index}]"), objects));
+    let during = incident
+        .disruptions
+        .iter()
+        .enumerate()
+        .filter_map(|(index, disruption)| match &disruption.kind {
+            DisruptionKind::Objects(objects) => Some((format!("happens[{index}]"), objects)),
+            _ => None,
+        });
     let has_command = incident
         .disruptions
         .iter()

@@ -70,8 +70,7 @@ pub(crate) fn run(
     let start = |load: &QuietLoad| {
         load::Phase::start(&load.name, &quiet_profile(load, periods).to_string(), 1)
     };
-    let quiet = incident.quiet.iter().map(start);
-    let quiet: Vec<load::Phase> = quiet.collect::<Result<_, _>>()?;
+    let quiet: Vec<load::Phase> = incident.quiet.iter().map(start).collect::<Result<_, _>>()?;
     let run_start_ns = run::now_ns();
     let reading = servers::Reading::start();
     wait_until("before the incident", run_start_ns, periods.before - 1)?;
@@ -239,8 +238,10 @@ fn stop_incident(
 /// Builds the profile of a quiet load. Its three phases share the same connections.
 pub(crate) fn quiet_profile(load: &QuietLoad, periods: Periods) -> Value {
     let seconds = [periods.before, periods.during, periods.after];
-    let specs = PERIOD_NAMES.iter().zip(seconds);
-    let specs = specs.map(|(name, seconds)| phase_spec(&load.spec, Some(name), seconds));
+    let specs = PERIOD_NAMES
+        .iter()
+        .zip(seconds)
+        .map(|(name, seconds)| phase_spec(&load.spec, Some(name), seconds));
     json!({"version": 1, "specs": specs.collect::<Vec<_>>()})
 }
 

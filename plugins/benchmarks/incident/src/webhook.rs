@@ -154,8 +154,12 @@ impl ActiveWebhook<'_> {
                 "admissionReviewVersions": ["v1"],
             })
         };
-        let resources = self.config.resources.iter();
-        let rules: Vec<Value> = resources.map(|resource| rule(resource)).collect();
+        let rules: Vec<Value> = self
+            .config
+            .resources
+            .iter()
+            .map(|resource| rule(resource))
+            .collect();
         let probe = webhook(
             &format!("tried.{name}"),
             vec![rule("configmaps")],

@@ -114,8 +114,10 @@ fn replace_namespaces(
         .collect();
     let numbers: Vec<u64> = numbers.into_iter().collect();
     // Iterations that share an object are replaced together.
-    let repeat_intervals = creation.entries.iter();
-    let repeat_intervals = repeat_intervals.map(|entry| entry.object.repeat_every_n_iterations);
+    let repeat_intervals = creation
+        .entries
+        .iter()
+        .map(|entry| entry.object.repeat_every_n_iterations);
     let block_size = usize::try_from(repeat_intervals.max().unwrap_or(1).max(1)).unwrap_or(1);
     let max_count = match numbers.len() / block_size * block_size {
         0 => numbers.len(),
@@ -146,10 +148,10 @@ fn replace_namespaces(
         let deleted = selection.delete_in_foreground(&name, None, &mut execution.problems)?;
         cluster_scoped.push((selection, deleted));
     }
-    let names = iterations
+    let names: BTreeSet<String> = iterations
         .iter()
-        .map(|iteration| namespaces::name_for_iteration(plan, *iteration));
-    let names: BTreeSet<String> = names.collect();
+        .map(|iteration| namespaces::name_for_iteration(plan, *iteration))
+        .collect();
     let names: Vec<String> = names.into_iter().collect();
     execution
         .namespaces

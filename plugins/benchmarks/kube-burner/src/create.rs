@@ -164,8 +164,9 @@ impl<'a> CreateJob<'a> {
         &mut self,
         group: Option<i64>,
     ) -> impl Iterator<Item = &mut ObjectEntry<'a>> {
-        let entries = self.entries.iter_mut();
-        entries.filter(move |entry| entry.is_in_group(group))
+        self.entries
+            .iter_mut()
+            .filter(move |entry| entry.is_in_group(group))
     }
 
     fn create_group(

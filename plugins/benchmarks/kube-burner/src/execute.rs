@@ -200,9 +200,10 @@ impl<'a> Execution<'a> {
         let mut cleanup_result = Ok(());
         if let Some(creation) = &mut creation {
             if self.source.file.global.wait_when_finished {
-                let entries = creation.entries.iter();
-                let targets =
-                    entries.filter_map(|entry| Some((job, entry.wait_target(plan, None)?)));
+                let targets = creation
+                    .entries
+                    .iter()
+                    .filter_map(|entry| Some((job, entry.wait_target(plan, None)?)));
                 self.final_waits.extend(targets);
             }
             if is_complete && job.gc {

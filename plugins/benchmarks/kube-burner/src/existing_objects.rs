@@ -69,9 +69,11 @@ fn run_sequential(execution: &mut Execution<'_>, plan: JobPlan<'_>) -> Result<()
 /// the start.
 fn run_parallel(execution: &mut Execution<'_>, plan: JobPlan<'_>) -> Result<(), Failure> {
     let job = plan.job;
-    let objects = job.objects.iter();
-    let selections = objects.map(|object| select_objects(execution, plan, object));
-    let selections = selections.collect::<Result<Vec<_>, _>>()?;
+    let selections = job
+        .objects
+        .iter()
+        .map(|object| select_objects(execution, plan, object))
+        .collect::<Result<Vec<_>, _>>()?;
     let mut applied = Vec::with_capacity(job.objects.len());
     for (entry, selection) in job.objects.iter().enumerate().zip(&selections) {
         applied.push(apply(

@@ -159,8 +159,9 @@ fn load_spec(watcher: &Watcher, plugin: &str, clients: u32) -> Value {
     // Requests for an unknown kind fail, which causes a warning.
     let resource = discovered.map_or_else(|| watcher.kind.to_lowercase(), |resource| resource.name);
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
-    let selector = watcher.label_selector.iter();
-    let selector: Vec<String> = selector
+    let selector: Vec<String> = watcher
+        .label_selector
+        .iter()
         .map(|(key, value)| format!("{key}={value}"))
         .collect();
     json!({

@@ -38,8 +38,9 @@ const VMI_RESOURCE: &str = "virtualmachineinstances";
 
 /// The grants cover all VMs, because a job may operate on VMs from an earlier run.
 pub(crate) fn grants() -> impl Iterator<Item = String> {
-    let subresources = SUBRESOURCES.into_iter();
-    subresources.map(|subresource| format!("update:*/{subresource}.subresources.kubevirt.io"))
+    SUBRESOURCES
+        .into_iter()
+        .map(|subresource| format!("update:*/{subresource}.subresources.kubevirt.io"))
 }
 
 pub(crate) fn changes_run_state(object: &Object) -> bool {

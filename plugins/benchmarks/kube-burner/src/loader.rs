@@ -92,8 +92,9 @@ pub fn read(
     document.remove_nulls(&STRING_MAPS, &["inputVars"]);
     let with_location = |failure: Failure| {
         let key = failure.find_hint("key").unwrap_or_default();
-        let line = yaml::locate(&rendered, key).map(|(line, _)| format!(" line {line}:"));
-        let line = line.unwrap_or_default();
+        let line = yaml::locate(&rendered, key)
+            .map(|(line, _)| format!(" line {line}:"))
+            .unwrap_or_default();
         Failure {
             message: format!("{display_path}:{line} {}", failure.message),
             ..failure
@@ -231,8 +232,10 @@ fn template_variables(
     context: &RunContext,
     read_file: ReadFile<'_>,
 ) -> Result<Value, Failure> {
-    let environment = config.environment.iter();
-    let environment = environment.map(|(name, text)| (name.clone(), Value::from(text.as_str())));
+    let environment = config
+        .environment
+        .iter()
+        .map(|(name, text)| (name.clone(), Value::from(text.as_str())));
     let mut variables: Map<String, Value> = environment.collect();
     if let Some(path) = &config.user_data {
         let in_working_directory = SearchPath::new(config).in_working_directory(path);

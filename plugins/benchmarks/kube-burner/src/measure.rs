@@ -207,16 +207,17 @@ pub(crate) fn warn_unevaluated_thresholds(execution: &Execution<'_>) {
     let job_measurements = file.jobs.iter().flat_map(|job| &job.measurements);
     let measurements = file.global.measurements.iter().chain(job_measurements);
     let supported = measurements.filter(|measurement| conditions(&measurement.name).is_some());
-    let names = supported.flat_map(|measurement| {
-        measurement
-            .thresholds
-            .iter()
-            .map(|threshold| match &*threshold.condition_type {
-                pvc_resize::CONDITION => pvc_resize::DISPLAY_NAME,
-                _ => &*measurement.name,
-            })
-    });
-    let names: BTreeSet<&str> = names.collect();
+    let names: BTreeSet<&str> = supported
+        .flat_map(|measurement| {
+            measurement
+                .thresholds
+                .iter()
+                .map(|threshold| match &*threshold.condition_type {
+                    pvc_resize::CONDITION => pvc_resize::DISPLAY_NAME,
+                    _ => &*measurement.name,
+                })
+        })
+        .collect();
     for name in names.difference(&execution.measured_names) {
         let message = format!("{name} has no samples, so its thresholds were not evaluated");
         findings::warning("not-measured", &message);
@@ -254,10 +255,9 @@ impl JobMeasurements {
         );
         let pprof = measurements
             .iter()
-            .find(|measurement| measurement.name == "pprof");
-        let pprof =
-            pprof.map(|measurement| Pprof::start(measurement, &job.name, execution.start_unix_us));
-        let pprof = pprof.transpose()?;
+            .find(|measurement| measurement.name == "pprof")
+            .map(|measurement| Pprof::start(measurement, &job.name, execution.start_unix_us))
+            .transpose()?;
         let services = start_service_probes(execution, job, &measurements)?;
         for Measurement {
             name, thresholds, ..
@@ -422,8 +422,9 @@ impl JobMeasurements {
                 continue;
             }
             let reached = counts.milestones.iter().find(|count| count.name == *name);
-            let applicable = thresholds.iter().filter(|_| is_complete);
-            let applicable: Vec<&Threshold> = applicable
+            let applicable: Vec<&Threshold> = thresholds
+                .iter()
+                .filter(|_| is_complete)
                 .filter(|threshold| threshold.condition_type == *name)
                 .collect();
             let mut labels = self.labels();
@@ -477,8 +478,10 @@ impl JobMeasurements {
 
     /// Waits until the measurement watches have received the events that the job waited for.
     fn catch_up(&self, creation: Option<&CreateJob<'_>>) -> Result<(), Failure> {
-        let pending = self.trackers.iter();
-        let pending = pending.filter(|tracked| !tracked.definition.ready_condition.is_empty());
+        let pending = self
+            .trackers
+            .iter()
+            .filter(|tracked| !tracked.definition.ready_condition.is_empty());
         workload::catch_up(pending.map(|tracked| {
             let entries = creation.into_iter().flat_map(|creation| &creation.entries);
             let same_kind = entries.filter(|entry| entry.kind.kind == tracked.definition.kind);

@@ -49,8 +49,12 @@ pub(crate) fn check(file: &ConfigFile) -> Result<(), Failure> {
 
 /// Describes what a file without jobs does.
 pub(crate) fn describe(file: &ConfigFile) -> String {
-    let measurements = file.global.measurements.iter();
-    let names: Vec<&str> = measurements.map(|measurement| &*measurement.name).collect();
+    let names: Vec<&str> = file
+        .global
+        .measurements
+        .iter()
+        .map(|measurement| &*measurement.name)
+        .collect();
     if names.is_empty() {
         return "check the health of the cluster".to_owned();
     }

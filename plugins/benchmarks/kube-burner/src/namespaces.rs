@@ -80,8 +80,8 @@ impl Namespaces {
     }
 
     pub(crate) fn created_by(&self, plan: JobPlan<'_>) -> Vec<String> {
-        let names = self.creators.keys();
-        names
+        self.creators
+            .keys()
             .filter(|name| self.is_created_by(name, plan))
             .cloned()
             .collect()
@@ -156,10 +156,13 @@ fn create(name: &str, labels: &[Label], job: &Job) -> Result<(), Failure> {
     if job.namespace_annotations.is_empty() {
         return cluster::create_namespace(name, labels);
     }
-    let annotations = job.namespace_annotations.iter();
-    let annotations = annotations.map(|(key, value)| (key.clone(), label_text(value).into()));
-    let labels = labels.iter();
-    let labels = labels.map(|label| (label.key.clone(), label.value.clone().into()));
+    let annotations = job
+        .namespace_annotations
+        .iter()
+        .map(|(key, value)| (key.clone(), label_text(value).into()));
+    let labels = labels
+        .iter()
+        .map(|label| (label.key.clone(), label.value.clone().into()));
     let metadata = json!({
         "name": name,
         "labels": labels.collect::<serde_json::Map<_, _>>(),

@@ -90,9 +90,12 @@ pub(crate) fn images(plan: JobPlan<'_>, run_id: &str) -> Result<BTreeSet<String>
                 }
                 _ => continue,
             };
-            let items = object.pointer(list).and_then(Value::as_array);
-            let items = items.into_iter().flatten();
-            let items = items.filter_map(|item| item.pointer(image)?.as_str());
+            let items = object
+                .pointer(list)
+                .and_then(Value::as_array)
+                .into_iter()
+                .flatten()
+                .filter_map(|item| item.pointer(image)?.as_str());
             images.extend(items.filter(|image| !image.is_empty()).map(str::to_owned));
         }
     }
@@ -227,8 +230,9 @@ fn daemon_set(plan: JobPlan<'_>, images: &BTreeSet<String>, namespace: &str) -> 
 
 /// Returns the number of pulled images, summed over all nodes.
 fn count_pulled(pods: &Tracker) -> u64 {
-    let statuses = workload::tracked::objects(pods).map(|pod| workload::tracked::capture(&pod, 0));
-    let statuses = statuses.filter_map(|list| serde_json::from_value::<Vec<Value>>(list).ok());
+    let statuses = workload::tracked::objects(pods)
+        .map(|pod| workload::tracked::capture(&pod, 0))
+        .filter_map(|list| serde_json::from_value::<Vec<Value>>(list).ok());
     statuses.flatten().filter(is_pulled).count() as u64
 }
 

@@ -72,12 +72,15 @@ impl Profiles {
         read_file: ReadFile<'_>,
     ) -> Result<Self, Failure> {
         let mut profiles = Self::default();
-        let references = file.metrics_endpoints.iter().flatten();
-        let references = references.flat_map(|endpoint| {
-            let step_s = seconds(u64::try_from(endpoint.step.ns).unwrap_or(0));
-            let names = endpoint.alerts.iter().chain(&endpoint.metrics);
-            names.map(move |name| (name, step_s))
-        });
+        let references = file
+            .metrics_endpoints
+            .iter()
+            .flatten()
+            .flat_map(|endpoint| {
+                let step_s = seconds(u64::try_from(endpoint.step.ns).unwrap_or(0));
+                let names = endpoint.alerts.iter().chain(&endpoint.metrics);
+                names.map(move |name| (name, step_s))
+            });
         for (name, step_s) in references.filter(|(name, _)| !name.is_empty()) {
             if profiles.names.contains(name) {
                 continue;
@@ -288,8 +291,9 @@ impl Query {
         sample: &prometheus::Sample,
         problems: &mut Problems,
     ) -> Result<Value, Failure> {
-        let labels = sample.labels.iter();
-        let labels: serde_json::Map<_, _> = labels
+        let labels: serde_json::Map<_, _> = sample
+            .labels
+            .iter()
             .map(|label| (label.key.clone(), label.value.clone().into()))
             .collect();
         let value = (sample.value * 1000.0).round() / 1000.0;

@@ -106,11 +106,13 @@ impl PacedBulk {
         // Take the tokens now, not earlier: rendering the batch took time.
         let now_ns = run::now_ns();
         let first_push_ns = *self.first_push_ns.get_or_insert(now_ns);
-        let actions = operations.into_iter().map(|operation| {
-            self.last_scheduled_ns = limiter.reserve(now_ns);
-            Action::of(operation).at_ns(self.last_scheduled_ns.saturating_sub(first_push_ns))
-        });
-        let actions: Vec<Action> = actions.collect();
+        let actions: Vec<Action> = operations
+            .into_iter()
+            .map(|operation| {
+                self.last_scheduled_ns = limiter.reserve(now_ns);
+                Action::of(operation).at_ns(self.last_scheduled_ns.saturating_sub(first_push_ns))
+            })
+            .collect();
         self.bulk.push(&actions)?;
         self.pushed += actions.len() as u64;
         run::progress(&self.name, self.pushed, self.total);

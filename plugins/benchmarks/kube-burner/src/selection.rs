@@ -154,8 +154,11 @@ impl Selection {
         {
             return Err(failure.clone());
         }
-        let objects = tracker.iter().flat_map(workload::tracked::objects);
-        let objects = objects.map(SelectedObject::new).collect();
+        let objects = tracker
+            .iter()
+            .flat_map(workload::tracked::objects)
+            .map(SelectedObject::new)
+            .collect();
         Ok(Self {
             kind,
             tracker,

@@ -77,8 +77,10 @@ fn readiness(kind: &str, spec: &Value) -> Option<Readiness> {
 
 /// Returns the checks that a ready object passes.
 fn ready_checks(readiness: &Readiness) -> Vec<Check> {
-    let mut milestones = readiness.milestones.iter();
-    let ready = milestones.find(|milestone| milestone.name == readiness.running);
+    let ready = readiness
+        .milestones
+        .iter()
+        .find(|milestone| milestone.name == readiness.running);
     let mut checks = ready.map_or_else(Vec::new, |ready| ready.checks.clone());
     // After a scale-down, kube-burner waits until the surplus pods are gone.
     for check in &mut checks {
@@ -91,14 +93,22 @@ fn ready_checks(readiness: &Readiness) -> Vec<Check> {
 
 /// Returns the index of the first unsupported item of an object's `customStatusPaths`, and the reason.
 pub(crate) fn first_unsupported_path(object: &Object) -> Option<(usize, String)> {
-    let paths = object.wait_options.custom_status_paths.iter();
-    let mut results = paths.map(status_path::to_check).enumerate();
+    let mut results = object
+        .wait_options
+        .custom_status_paths
+        .iter()
+        .map(status_path::to_check)
+        .enumerate();
     results.find_map(|(index, result)| Some((index, result.err()?)))
 }
 
 fn status_checks(object: &Object) -> Result<Vec<Check>, Failure> {
-    let paths = object.wait_options.custom_status_paths.iter();
-    let checks = paths.map(status_path::to_check).collect::<Result<_, _>>();
+    let checks = object
+        .wait_options
+        .custom_status_paths
+        .iter()
+        .map(status_path::to_check)
+        .collect::<Result<_, _>>();
     checks.map_err(|reason| invalid("waitOptions.customStatusPaths", reason))
 }
 

@@ -84,12 +84,13 @@ impl ConfigFile {
             .jobs
             .iter()
             .filter(|job| !job.gc && is_enabled("gcMetrics"));
-        let hooks = without_gc.flat_map(|job| &job.hooks);
-        let hooks = hooks.filter(|hook| hook.when == "afterCleanup");
-        let hooks = hooks.map(|hook| {
-            let command = hook.cmd.join(" ");
-            format!("hook `{command}` will not run: afterCleanup requires a job with gc")
-        });
+        let hooks = without_gc
+            .flat_map(|job| &job.hooks)
+            .filter(|hook| hook.when == "afterCleanup")
+            .map(|hook| {
+                let command = hook.cmd.join(" ");
+                format!("hook `{command}` will not run: afterCleanup requires a job with gc")
+            });
         // Without a propagation policy, API servers orphan the pods of these two kinds.
         let delete_jobs = self.jobs.iter().filter(|job| job.job_type == "delete");
         let kinds = delete_jobs

@@ -71,8 +71,9 @@ impl<'c> GrowthWorkload<'c> {
         grow: &'c Grow,
         config: &'c Config,
     ) -> Result<Self, Failure> {
-        let load = config.profile.as_ref();
-        let load = load
+        let load = config
+            .profile
+            .as_ref()
             .map(|profile| RequestWorkload::new(profile, config))
             .transpose()?;
         if load.as_ref().is_some_and(|load| load.profile_rate() <= 0.0) {
@@ -289,9 +290,10 @@ impl<'c> GrowthWorkload<'c> {
                 "{failed} of the new objects could not be created: {first_error}"
             ));
         } else {
-            let thresholds = self.thresholds.iter();
-            let thresholds =
-                thresholds.filter(|threshold| threshold.trim_start().starts_with("reached"));
+            let thresholds = self
+                .thresholds
+                .iter()
+                .filter(|threshold| threshold.trim_start().starts_with("reached"));
             let wait_ms = match max_latency_seconds(&thresholds.cloned().collect::<Vec<_>>()) {
                 seconds if seconds > 0.0 && self.load.is_none() => (seconds * 2000.0) as u64,
                 _ => WAIT_TIMEOUT_MS,

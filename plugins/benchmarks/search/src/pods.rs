@@ -159,8 +159,8 @@ impl PodWorkload {
         // If creates were late because they waited for earlier creates, the load generator did not cause the lag.
         let lag = response_mean
             .zip(service_mean)
-            .filter(|_| created.late == 0);
-        let lag = lag.map(|(response_mean, service_mean)| response_mean - service_mean);
+            .filter(|_| created.late == 0)
+            .map(|(response_mean, service_mean)| response_mean - service_mean);
         let baseline = self
             .baseline_create_seconds
             .get()

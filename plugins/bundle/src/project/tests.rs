@@ -1,8 +1,8 @@
 use super::*;
 
 fn template(language: &str, world: &str) -> Template {
-    let mut candidates = templates().into_iter();
-    candidates
+    templates()
+        .into_iter()
         .find(|template| (template.language, template.world) == (language, world))
         .unwrap()
 }

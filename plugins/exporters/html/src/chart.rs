@@ -189,9 +189,9 @@ fn draw<'a>(
             chart.draw_series(LineSeries::new(segment.iter().copied(), style))?;
             // Draw dots if there are few points, because the line alone would not show their positions.
             if line.points.len() <= 24 || segment.len() == 1 {
-                let dots = segment.iter();
-                let dots =
-                    dots.map(|point| Circle::new(*point, 3, line_colour(line.colour).filled()));
+                let dots = segment
+                    .iter()
+                    .map(|point| Circle::new(*point, 3, line_colour(line.colour).filled()));
                 chart.draw_series(dots)?;
             }
         }

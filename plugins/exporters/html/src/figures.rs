@@ -100,8 +100,9 @@ fn markers(reports: &[Report]) -> Vec<(f64, String)> {
         return Vec::new();
     }
     let offset_seconds = |unix_us: u64| unix_us.saturating_sub(report.start_unix_us) as f64 / 1e6;
-    let phases = report.phases.iter();
-    phases
+    report
+        .phases
+        .iter()
         .map(|phase| (offset_seconds(phase.start_unix_us), phase.name.clone()))
         .collect()
 }
@@ -116,9 +117,10 @@ fn shaded_spans(reports: &[Report]) -> Vec<Span> {
 
 /// Returns a point for each interval that has a value.
 fn time_series(report: &Report, value: impl Fn(&Interval) -> Option<f64>) -> Vec<(f64, f64)> {
-    let points = report.intervals.iter();
-    let points =
-        points.filter_map(|interval| Some((midpoint_seconds(report, interval), value(interval)?)));
+    let points = report
+        .intervals
+        .iter()
+        .filter_map(|interval| Some((midpoint_seconds(report, interval), value(interval)?)));
     points.collect()
 }
 
@@ -135,10 +137,10 @@ fn busiest_series(report: &Report) -> Vec<&str> {
 
 /// Strips the long query strings from series names, unless the names would no longer be unique.
 fn short_names<'a>(names: &[&'a str]) -> Vec<&'a str> {
-    let short = names
+    let short: Vec<&str> = names
         .iter()
-        .map(|name| name.split('?').next().unwrap_or(name));
-    let short: Vec<&str> = short.collect();
+        .map(|name| name.split('?').next().unwrap_or(name))
+        .collect();
     let distinct: std::collections::BTreeSet<&&str> = short.iter().collect();
     if distinct.len() == names.len() {
         short
@@ -279,8 +281,8 @@ fn latency_by_rate(reports: &[Report]) -> Figure {
             continue;
         }
         let percentile_points = |q| -> Vec<(f64, f64)> {
-            let points = steps.iter();
-            let points = points
+            let points = steps
+                .iter()
                 .filter_map(|(rate, latency)| Some((*rate, latency.quantile_ns(q)? as f64 / 1e9)));
             points.collect()
         };
@@ -311,8 +313,7 @@ fn latency_by_rate(reports: &[Report]) -> Figure {
 /// Plots the percentiles of request latency, or of a benchmark's latency distributions.
 fn latency_distribution(reports: &[Report]) -> Figure {
     let points = |histogram: &Histogram| -> Vec<(f64, f64)> {
-        let points = (0..).zip(PERCENTILES);
-        let points = points.filter_map(|(index, q)| {
+        let points = (0..).zip(PERCENTILES).filter_map(|(index, q)| {
             Some((f64::from(index), histogram.quantile_ns(q)? as f64 / 1e9))
         });
         points.collect()
@@ -351,8 +352,9 @@ fn latency_distribution(reports: &[Report]) -> Figure {
             .map(|(name, histogram)| (name.to_owned(), points(histogram))),
         ),
         runs => {
-            let lines = runs.iter();
-            let lines = lines.map(|run| run_line(run, points(&run.overall.response_time)));
+            let lines = runs
+                .iter()
+                .map(|run| run_line(run, points(&run.overall.response_time)));
             lines.collect()
         }
     };

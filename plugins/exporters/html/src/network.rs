@@ -61,8 +61,8 @@ impl<'a> NetworkResults<'a> {
             metrics()
                 .find(|metric| metric.name == name && pair_key(&metric.labels) == pair_key(labels))
         };
-        let pairs = metrics().filter(|metric| metric.name == "network_samples");
-        let mut pairs: Vec<Pair<'a>> = pairs
+        let mut pairs: Vec<Pair<'a>> = metrics()
+            .filter(|metric| metric.name == "network_samples")
             .map(|metric| Pair {
                 labels: &metric.labels,
                 mean: find_metric(main_metric, &metric.labels).map(|metric| metric.value),
@@ -89,8 +89,10 @@ impl<'a> NetworkResults<'a> {
     }
 
     fn workers(&self) -> Vec<&'a str> {
-        let endpoints = self.pairs.iter();
-        let endpoints = endpoints.flat_map(|pair| [label(pair, CLIENT), label(pair, SERVER)]);
+        let endpoints = self
+            .pairs
+            .iter()
+            .flat_map(|pair| [label(pair, CLIENT), label(pair, SERVER)]);
         let mut workers: Vec<&str> = endpoints.collect();
         workers.sort_unstable();
         workers.dedup();
@@ -234,8 +236,11 @@ impl<'a> NetworkResults<'a> {
             .iter()
             .filter(|worker| has_role(worker, SERVER))
             .collect();
-        let route = [path, variant].into_iter().filter(|text| !text.is_empty());
-        let route = route.collect::<Vec<_>>().join(", ");
+        let route = [path, variant]
+            .into_iter()
+            .filter(|text| !text.is_empty())
+            .collect::<Vec<_>>()
+            .join(", ");
         html! {
             section {
                 h2 { (capitalise(&display_name(self.main_metric))) @if !route.is_empty() { " via " (route) } }
@@ -364,8 +369,7 @@ impl<'a> NetworkResults<'a> {
                     Cell::count(pair.samples as u64),
                 ];
                 cells.extend(columns.iter().map(|extra_column| {
-                    let mut metrics = self.report.metrics.iter();
-                    let found = metrics.find(|metric| {
+                    let found = self.report.metrics.iter().find(|metric| {
                         metric.name == extra_column.0
                             && pair_key(&metric.labels) == pair_key(pair.labels)
                             && column(metric) == *extra_column
@@ -383,14 +387,16 @@ impl<'a> NetworkResults<'a> {
             .collect();
         let main_column = display_name(self.main_metric);
         let title = |(name, tool_labels): (&str, Vec<(&String, &String)>)| {
-            let tool_labels = tool_labels.into_iter();
-            let tool_labels =
-                tool_labels.map(|(key, text)| format!(", {} {text}", key.replace('_', " ")));
+            let tool_labels = tool_labels
+                .into_iter()
+                .map(|(key, text)| format!(", {} {text}", key.replace('_', " ")));
             display_name(name) + &tool_labels.collect::<String>()
         };
         let columns: Vec<String> = columns.into_iter().map(title).collect();
-        let headers = ["pair", &*main_column, "samples"].into_iter();
-        let headers: Vec<&str> = headers.chain(columns.iter().map(String::as_str)).collect();
+        let headers: Vec<&str> = ["pair", &*main_column, "samples"]
+            .into_iter()
+            .chain(columns.iter().map(String::as_str))
+            .collect();
         table("All pairs, slowest first", &headers, &rows)
     }
 }

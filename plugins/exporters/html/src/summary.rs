@@ -101,8 +101,8 @@ pub(crate) fn thresholds(report: &Report) -> Vec<StatusMessage> {
     let messages = thresholds.into_iter().map(|threshold| {
         let measured = threshold
             .measured
-            .map(|value| format_against_threshold(value, threshold.limit, &threshold.unit));
-        let measured = measured.unwrap_or_else(|| "no samples".to_owned());
+            .map(|value| format_against_threshold(value, threshold.limit, &threshold.unit))
+            .unwrap_or_else(|| "no samples".to_owned());
         let status = if threshold.passed {
             Status::Success
         } else {
@@ -151,13 +151,14 @@ pub(crate) fn warnings(report: &Report) -> Vec<StatusMessage> {
         );
         warnings.push(status_message(Status::Warning, text));
     }
-    let findings = report.findings.iter();
-    let findings = findings.filter(|finding| {
-        let is_duplicate =
-            finding.message == report.answer.message || finding.code == "target/failures";
-        finding.severity() != Some(Severity::Info) && !is_duplicate
-    });
-    let findings: Vec<StatusMessage> = findings
+    let findings: Vec<StatusMessage> = report
+        .findings
+        .iter()
+        .filter(|finding| {
+            let is_duplicate =
+                finding.message == report.answer.message || finding.code == "target/failures";
+            finding.severity() != Some(Severity::Info) && !is_duplicate
+        })
         .take(MAX_LISTED)
         .map(|finding| {
             let status = if finding.is_error() {
@@ -205,8 +206,9 @@ fn stall_warning(report: &Report) -> Option<StatusMessage> {
 
 /// Reports the API Priority and Fairness (APF) rejection counter with the highest value, and its priority level.
 fn apf_rejection_warning(report: &Report) -> Option<StatusMessage> {
-    let metrics = report.metrics.iter();
-    let rejected = metrics
+    let rejected = report
+        .metrics
+        .iter()
         .filter(|metric| metric.name == "server_rejected" && metric.value > 0.0)
         .max_by(|a, b| a.value.total_cmp(&b.value))?;
     let level = rejected.labels.get("priority_level")?;
@@ -224,13 +226,16 @@ fn apf_rejection_warning(report: &Report) -> Option<StatusMessage> {
 
 fn cpu_warnings(report: &Report) -> Vec<StatusMessage> {
     let instance_metric = |name: &str, instance: &str| {
-        let mut metrics = report.metrics.iter();
-        let found = metrics
+        let found = report
+            .metrics
+            .iter()
             .find(|metric| metric.name == name && metric.label("instance") == Some(instance));
         found.map(|metric| metric.value)
     };
-    let cores_used = report.metrics.iter();
-    let cores_used = cores_used.filter(|metric| metric.name == "server_cores_used");
+    let cores_used = report
+        .metrics
+        .iter()
+        .filter(|metric| metric.name == "server_cores_used");
     cores_used
         .filter_map(|metric| {
             let instance = metric.labels.get("instance")?;

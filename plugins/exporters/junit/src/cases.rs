@@ -96,8 +96,11 @@ pub(crate) fn suite(report: &report::Report, suite: &str, test: &str) -> Suite {
         };
         phase_case(report, phases, name, test)
     });
-    let measurements = report.metrics.iter().filter(|metric| metric.name == "case");
-    let measurements = measurements.map(|metric| measurement_case(report, metric, test));
+    let measurements = report
+        .metrics
+        .iter()
+        .filter(|metric| metric.name == "case")
+        .map(|metric| measurement_case(report, metric, test));
     let mut steps: Vec<(Option<u32>, Case)> = phases.chain(measurements).collect();
     // Sort phase steps and measurement steps by number, followed by everything else.
     steps.sort_by_key(|(number, _)| number.unwrap_or(u32::MAX));

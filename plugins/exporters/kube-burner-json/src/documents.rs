@@ -174,8 +174,10 @@ pub(crate) fn from_report(report: &report::Report) -> Files {
 fn remove_skipped_jobs(files: &mut Files) {
     let summaries = files.get("jobSummary").into_iter().flatten();
     let configs = summaries.map(|summary| &summary[JOB_CONFIG]);
-    let skipped = configs.filter(|config| config["skipIndexing"] == true);
-    let skipped: Vec<Value> = skipped.map(|config| config["name"].clone()).collect();
+    let skipped: Vec<Value> = configs
+        .filter(|config| config["skipIndexing"] == true)
+        .map(|config| config["name"].clone())
+        .collect();
     files.retain(|_, documents| {
         documents.retain(|document| {
             !skipped.contains(&document["jobName"])
@@ -193,8 +195,10 @@ fn pod_document(
     row: usize,
 ) -> Option<Value> {
     let received_ns = |name: &str| {
-        let mut milestones = table.milestones.iter();
-        let found = milestones.find(|milestone| milestone.name == name)?;
+        let found = table
+            .milestones
+            .iter()
+            .find(|milestone| milestone.name == name)?;
         found.received_ns.get(row).copied().filter(|ns| *ns > 0)
     };
     let created_ns = received_ns("created")?;
@@ -254,8 +258,10 @@ fn metric_document(report: &report::Report, metric: &report::Metric, end_ns: u64
 
 fn job_summary(report: &report::Report, elapsed: &report::Metric) -> Value {
     let job_metric = |name: &str| {
-        let mut metrics = report.metrics.iter();
-        let found = metrics.find(|metric| metric.name == name && metric.labels == elapsed.labels);
+        let found = report
+            .metrics
+            .iter()
+            .find(|metric| metric.name == name && metric.labels == elapsed.labels);
         found.map_or(0.0, |metric| metric.value)
     };
     let label = |name: &str| elapsed.labels.get(name).map_or("", String::as_str);

@@ -137,8 +137,10 @@ impl KubeBurnerJson {
             return Ok(vec![200; documents.len()]);
         }
         let response = serde_json::from_slice::<Value>(&receipt.body).unwrap_or_default();
-        let items = response["items"].as_array().into_iter().flatten();
-        let statuses: Vec<u64> = items
+        let statuses: Vec<u64> = response["items"]
+            .as_array()
+            .into_iter()
+            .flatten()
             .filter_map(|item| item["index"]["status"].as_u64())
             .collect();
         if is_success && statuses.len() == documents.len() {

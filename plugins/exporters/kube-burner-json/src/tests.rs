@@ -216,8 +216,10 @@ fn incremental_job_has_summary_per_step() {
     }
     begin("directory").unwrap().finish(report).unwrap();
     let summaries = read_output("out/jobSummary.json");
-    let parts = summaries.as_array().unwrap().iter();
-    let parts: Vec<Value> = parts
+    let parts: Vec<Value> = summaries
+        .as_array()
+        .unwrap()
+        .iter()
         .map(|summary| {
             let iterations = &summary["jobConfig"]["jobIterations"];
             json!([
@@ -305,8 +307,8 @@ fn document_ids_by_request() -> Vec<Vec<usize>> {
         });
         ids.collect()
     };
-    let deliveries = testing::deliveries("out").into_iter();
-    deliveries
+    testing::deliveries("out")
+        .into_iter()
         .map(|delivery| parse_ids(delivery.body))
         .collect()
 }

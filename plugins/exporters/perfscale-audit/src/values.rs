@@ -64,8 +64,9 @@ pub(crate) fn from_report(report: &Report) -> Results {
 /// Builds the name of a value. A query can return several series, which get names such as `PATCH-pods-count` and
 /// `Running-phase-count`.
 fn value_name(metric: &Metric) -> String {
-    let labels = ["verb", "resource", "phase"].into_iter();
-    let labels = labels.filter_map(|label| metric.label(label));
+    let labels = ["verb", "resource", "phase"]
+        .into_iter()
+        .filter_map(|label| metric.label(label));
     labels.chain([&*metric.name]).collect::<Vec<_>>().join("-")
 }
 

@@ -205,8 +205,8 @@ fn next_value(text: &str) -> usize {
     let start = text
         .as_bytes()
         .windows(2)
-        .position(|pair| matches!(pair, b"\"{" | b"{\"" | b"{ " | b"{\n" | b"{\r" | b"{\t"));
-    let start = start.unwrap_or(text.len());
+        .position(|pair| matches!(pair, b"\"{" | b"{\"" | b"{ " | b"{\n" | b"{\r" | b"{\t"))
+        .unwrap_or(text.len());
     // A quotation mark before an object's first key does not open a string.
     let rest = text.get(start..).unwrap_or_default();
     start + usize::from(rest.starts_with("\"{\"") && !rest.starts_with("\"{\"\""))

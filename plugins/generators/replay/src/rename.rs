@@ -49,14 +49,14 @@ impl NamespaceRenamer {
                 format!("invalid rename `{from}: {to}`: each side may contain at most one `*`"),
             ));
         }
-        let patterns = patterns.iter();
-        let patterns = patterns.map(|(from, to)| (Pattern::new(from), Pattern::new(to)));
+        let patterns = patterns
+            .iter()
+            .map(|(from, to)| (Pattern::new(from), Pattern::new(to)));
         Ok(Self(patterns.collect()))
     }
 
     pub(crate) fn namespace<'a>(&self, name: &'a str) -> Cow<'a, str> {
-        let mut patterns = self.0.iter();
-        let renamed = patterns.find_map(|(from, to)| {
+        let renamed = self.0.iter().find_map(|(from, to)| {
             let captured = from.capture(name)?;
             Some(match &to.suffix {
                 Some(suffix) => format!("{}{captured}{suffix}", to.prefix),

@@ -36,8 +36,11 @@ fn watchers_are_split_across_shards_and_held_throughout() {
             ..testing::context()
         };
         let opened = testing::open_with::<Watch>(&context, config.clone()).unwrap();
-        let hints = opened.templates[0].hints.iter();
-        let hints: Vec<(&str, &str)> = hints.map(|hint| (&*hint.key, &*hint.value)).collect();
+        let hints: Vec<(&str, &str)> = opened.templates[0]
+            .hints
+            .iter()
+            .map(|hint| (&*hint.key, &*hint.value))
+            .collect();
         assert_eq!(
             hints,
             [("hold-ms", "86400000"), ("bytes-per-second", "100")]

@@ -353,8 +353,10 @@ impl Metrics {
     /// Describes the missing server metrics that could have identified the cause.
     fn missing_metrics(&self) -> Option<String> {
         if self.cores_used.is_none() {
-            let reason = self.scrape_error.as_deref();
-            let reason = reason.unwrap_or("`/metrics` has no `process_cpu_seconds_total`");
+            let reason = self
+                .scrape_error
+                .as_deref()
+                .unwrap_or("`/metrics` has no `process_cpu_seconds_total`");
             return Some(format!("server metrics are unavailable: {reason}"));
         }
         let core_wait = self.core_wait_p99.or(self.runnable_threads);
@@ -387,10 +389,10 @@ impl Metrics {
 /// Returns the index of the attempt that best explains why a rate failed: the last attempt with the most frequent
 /// cause. Any single attempt may be an outlier, for example because of send lag.
 pub fn most_representative(attempts: &[&Metrics], baseline: &Metrics) -> Option<usize> {
-    let causes = attempts
+    let causes: Vec<_> = attempts
         .iter()
-        .map(|metrics| discriminant(&metrics.cause(baseline)));
-    let causes: Vec<_> = causes.collect();
+        .map(|metrics| discriminant(&metrics.cause(baseline)))
+        .collect();
     let frequency = |cause| causes.iter().filter(|other| **other == cause).count();
     let counted = causes.iter().map(|cause| frequency(*cause)).enumerate();
     counted

@@ -232,13 +232,15 @@ impl Group {
                 |index: usize| object.stamps.get(index).is_some_and(|s| s.received_ns > 0);
             let last = (0..milestones.len())
                 .rev()
-                .find(|&index| has_reached(index));
-            let last = last.and_then(|index| milestones.get(index));
-            let last = last.map_or("none", |milestone| milestone.name.as_str());
+                .find(|&index| has_reached(index))
+                .and_then(|index| milestones.get(index))
+                .map_or("none", |milestone| milestone.name.as_str());
             (!has_reached(running)).then(|| format!("{} ({last})", object.name))
         };
-        let descriptions = crate::tracked::objects(&self.tracker).filter_map(describe);
-        let descriptions: Vec<String> = descriptions.take(MAX_LISTED_OBJECTS).collect();
+        let descriptions: Vec<String> = crate::tracked::objects(&self.tracker)
+            .filter_map(describe)
+            .take(MAX_LISTED_OBJECTS)
+            .collect();
         if !descriptions.is_empty() {
             let mut message = format!(
                 "objects not running (last milestone in parentheses): {}",

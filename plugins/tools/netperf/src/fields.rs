@@ -76,12 +76,16 @@ pub(crate) fn parse_fields(
     } else if banner.is_some() || text.lines().any(is_numeric_row) {
         return Err(ToolError::truncated("the output contains no result"));
     } else {
-        let first = output.lines().find(|line| !line.trim().is_empty());
-        let first = first.unwrap_or_default();
+        let first = output
+            .lines()
+            .find(|line| !line.trim().is_empty())
+            .unwrap_or_default();
         return Err(ToolError::malformed(format!("not netperf output: {first}")));
     };
-    let last_selector = selectors.as_ref().and_then(|(_, names)| names.last());
-    let last_selector = last_selector.map(String::as_str);
+    let last_selector = selectors
+        .as_ref()
+        .and_then(|(_, names)| names.last())
+        .map(String::as_str);
     // Without selectors, only the end of the text can show that nothing is missing.
     let has_end = !has_keys || selectors.is_some() || fields.text("ELAPSED_TIME").is_some();
     let is_complete = text.ends_with('\n')
@@ -200,12 +204,15 @@ fn parse_key_values(text: &str) -> Result<Fields, ToolError> {
 fn check_selectors(fields: &Fields, selectors: &[String]) -> Result<(), ToolError> {
     let selects_all = selectors.iter().any(|name| name == "ALL");
     let last_selector_of_all = ["COMMAND_LINE"];
-    let needed = selectors.iter().map(String::as_str).filter(|name| {
-        tabular::HEADERS
-            .iter()
-            .any(|(selector, _)| selector == name)
-    });
-    let mut needed = needed.chain(last_selector_of_all.into_iter().filter(|_| selects_all));
+    let mut needed = selectors
+        .iter()
+        .map(String::as_str)
+        .filter(|name| {
+            tabular::HEADERS
+                .iter()
+                .any(|(selector, _)| selector == name)
+        })
+        .chain(last_selector_of_all.into_iter().filter(|_| selects_all));
     match needed.find(|name| fields.text(name).is_none()) {
         Some(missing) => {
             let message = format!("the requested value {missing} is missing");

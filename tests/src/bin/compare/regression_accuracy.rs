@@ -74,8 +74,7 @@ fn measure_histories([baseline, slower]: &[Vec<Report>; 2], pool_size: usize, co
     for _ in 0..comparisons {
         let indices = sampler.sample(pool_size, HISTORY_RUNS);
         let build_history = |first_slower: usize| -> Vec<Report> {
-            let reports = indices.iter().enumerate();
-            let reports = reports.filter_map(|(position, index)| {
+            let reports = indices.iter().enumerate().filter_map(|(position, index)| {
                 let server = if position < first_slower {
                     baseline
                 } else {

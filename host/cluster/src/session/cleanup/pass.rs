@@ -34,8 +34,9 @@ pub(super) struct CleanupTarget {
 impl CleanupTarget {
     /// Returns whether the run created the kind only in its own namespaces.
     pub(super) fn is_only_in_run_namespaces(&self, recorded: &RunObjects) -> bool {
-        let mut namespaces = self.namespaces.iter();
-        namespaces.all(|namespace| recorded.created_namespace(namespace))
+        self.namespaces
+            .iter()
+            .all(|namespace| recorded.created_namespace(namespace))
     }
 }
 

@@ -128,8 +128,8 @@ impl Phase {
             }
         } else {
             let replay = self.rate_limiter.replay_mut();
-            let fetch_by = replay.and_then(|replay| self.feed.fetch_by_ns(replay));
-            let fetch_by = fetch_by
+            let fetch_by = replay
+                .and_then(|replay| self.feed.fetch_by_ns(replay))
                 .filter(|_| !self.pacer.needs_client)
                 .map(|ns| self.clock.to_instant(ns));
             if !self.is_feed_low() && fetch_by.is_none_or(|deadline| deadline > now) {

@@ -14,8 +14,9 @@ fn infinite_confidence_bound_is_clamped_for_json() {
         verdict: Verdict::MaskedBySendLag,
     };
     let high = |row: &Row| {
-        let mut metrics = row.metrics().into_iter();
-        metrics.find(|metric| metric.name == "change_high")
+        row.metrics()
+            .into_iter()
+            .find(|metric| metric.name == "change_high")
     };
     assert_eq!(high(&row).unwrap().value, f64::MAX);
     row.interval = None;

@@ -98,8 +98,8 @@ fn cpu_saturated_run_is_valid_if_send_lag_is_known() {
         busy
     };
     let bias_and_validity = |run: &Report| {
-        let observations = observations(run).into_iter();
-        let is_biased: Vec<bool> = observations
+        let is_biased: Vec<bool> = observations(run)
+            .into_iter()
             .map(|observation| observation.lag_bias > 0.0)
             .take(2)
             .collect();

@@ -26,8 +26,10 @@ fn detects_secret_in_json_yaml_and_base64() {
         for prefix in ["", "a", "ab", "abc"] {
             let text = format!("{prefix}{secret} behind it");
             let wrapped = |text: &str| {
-                let lines = text.as_bytes().chunks(76);
-                let lines = lines.map(|line| String::from_utf8_lossy(line).into_owned());
+                let lines = text
+                    .as_bytes()
+                    .chunks(76)
+                    .map(|line| String::from_utf8_lossy(line).into_owned());
                 lines.collect::<Vec<_>>().join("\n    ")
             };
             let json = json!({"text": text}).to_string();

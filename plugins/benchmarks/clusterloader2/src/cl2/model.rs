@@ -193,8 +193,8 @@ impl NamespaceConfig {
 /// Replaces the named steps of a test config or module with null. Returns the names that were found.
 pub fn skip_steps(document: &mut Value, names: &[String]) -> Vec<String> {
     let find_key = |map: &Map<String, Value>, key: &str| {
-        let mut keys = map.keys();
-        keys.find(|candidate| candidate.eq_ignore_ascii_case(key))
+        map.keys()
+            .find(|candidate| candidate.eq_ignore_ascii_case(key))
             .cloned()
     };
     let steps = document.as_object_mut().and_then(|config| {

@@ -104,8 +104,8 @@ impl ObjectTemplate {
         // ClusterLoader2 sends such a manifest unchanged, and the API server rejects it.
         let declared = manifest
             .pointer("/metadata/namespace")
-            .and_then(Value::as_str);
-        let declared = declared.unwrap_or_default();
+            .and_then(Value::as_str)
+            .unwrap_or_default();
         if !declared.is_empty() && !namespace.is_empty() && declared != namespace {
             let message = format!(
                 "{}: the manifest sets namespace {declared}, but its phase creates it in {namespace}; use {{{{.Namespace}}}}",

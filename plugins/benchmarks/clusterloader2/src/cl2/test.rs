@@ -90,8 +90,10 @@ impl Test {
         };
         flattener.add(std::mem::take(&mut config.steps), 0)?;
         let steps = flattener.steps;
-        let missing = sources.skipped_steps.iter();
-        let missing = missing.filter(|name| !skipped.contains(name));
+        let missing = sources
+            .skipped_steps
+            .iter()
+            .filter(|name| !skipped.contains(name));
         notes.extend(missing.map(|name| format!("skipSteps: step `{name}` not found")));
 
         let prefix = config

@@ -91,8 +91,11 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
     // Timestamps of each claim: pod creation, claim creation, allocation.
     let (mut stamps, mut pod_owned_count) = (Vec::new(), 0);
     state.claims.for_each(|claim| {
-        let owner = claim.captures.first().map(String::as_str);
-        let owner: Option<String> = owner.and_then(|uid| serde_json::from_str(uid).ok());
+        let owner: Option<String> = claim
+            .captures
+            .first()
+            .map(String::as_str)
+            .and_then(|uid| serde_json::from_str(uid).ok());
         pod_owned_count += usize::from(owner.is_some());
         let pod = owner.and_then(|uid| pods.get(&uid).copied());
         let claim_stamps = claim.stamps.iter().map(exact_receive_ns);

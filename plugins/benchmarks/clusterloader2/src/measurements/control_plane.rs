@@ -245,8 +245,7 @@ impl SchedulingState {
         };
         match snapshots {
             Ok(Some((before, now))) => {
-                let points = scheduler::EXTENSION_POINTS.into_iter();
-                let points = points.map(|point| {
+                let points = scheduler::EXTENSION_POINTS.into_iter().map(|point| {
                     (
                         point.to_owned(),
                         now.latency_since(before, EXTENSION_POINT, point),

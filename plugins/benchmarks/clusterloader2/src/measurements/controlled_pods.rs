@@ -405,9 +405,10 @@ impl ControllerTracker {
         }
         execution
             .wait(timeout_ns, |_| {
-                let watched = self.snapshots().into_iter();
-                let watched = watched.filter(|object| object.deleted_ns == 0);
-                let watched: BTreeMap<String, u64> = watched
+                let watched: BTreeMap<String, u64> = self
+                    .snapshots()
+                    .into_iter()
+                    .filter(|object| object.deleted_ns == 0)
                     .map(|object| (object.uid, object.generation))
                     .collect();
                 let is_current = |(uid, generation)| {

@@ -22,8 +22,9 @@ fn timestamp_pairs(
     to: usize,
 ) -> impl Iterator<Item = (u64, u64)> {
     let timestamp = |stamps: &[u64], index: usize| stamps.get(index).copied().filter(|ns| *ns > 0);
-    let objects = stamps.iter();
-    objects.filter_map(move |stamps| Some((timestamp(stamps, from)?, timestamp(stamps, to)?)))
+    stamps
+        .iter()
+        .filter_map(move |stamps| Some((timestamp(stamps, from)?, timestamp(stamps, to)?)))
 }
 
 /// Returns the receive time of a stamp's event. Returns 0 if the watch had been interrupted, because the receive time

@@ -262,13 +262,14 @@ impl Measurement {
             return Ok(());
         }
         let prefix = format!("{}-", execution.shared.test.prefix);
-        let targets = execution
+        let targets: Vec<&str> = execution
             .shared
             .namespaces
             .names
             .iter()
-            .filter(|name| name.starts_with(&prefix));
-        let targets: Vec<&str> = targets.map(String::as_str).collect();
+            .filter(|name| name.starts_with(&prefix))
+            .map(String::as_str)
+            .collect();
         for (index, target) in targets.iter().enumerate() {
             cluster::create(&self.deployment(setup, index, target).to_string())?;
         }

@@ -97,10 +97,10 @@ async fn measure(
                         latencies.insert(service, seen_ns.checked_sub(start_ns));
                     }
                 }
-                let names = waiting
+                let names: Vec<String> = waiting
                     .keys()
-                    .map(|(namespace, name)| format!("{namespace}/{name}"));
-                let names: Vec<String> = names.collect();
+                    .map(|(namespace, name)| format!("{namespace}/{name}"))
+                    .collect();
                 Ok(WaitProgress::from_pending(
                     &names,
                     total,

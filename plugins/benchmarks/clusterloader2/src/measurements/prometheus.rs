@@ -257,7 +257,9 @@ pub(super) fn window_since(start_ns: u64) -> String {
 
 /// Returns the value of a label, or an empty string if the sample has no such label.
 pub(super) fn label_value(sample: &Sample, label: &str) -> String {
-    let mut labels = sample.labels.iter();
-    let found = labels.find(|candidate| candidate.key == label);
+    let found = sample
+        .labels
+        .iter()
+        .find(|candidate| candidate.key == label);
     found.map(|label| label.value.clone()).unwrap_or_default()
 }

@@ -196,12 +196,12 @@ impl ServiceTracker {
             (AVAILABLE, None) => (ASSIGNED, "have an address".to_owned()),
             _ => (milestone, "are deleted".to_owned()),
         };
-        let services =
-            TYPES.map(|service_type| self.timestamps(service_type, |stamp| stamp.received_ns));
-        let services = services.concat();
+        let services = TYPES
+            .map(|service_type| self.timestamps(service_type, |stamp| stamp.received_ns))
+            .concat();
         // A deleted object no longer needs an address.
-        let done = services.iter();
-        let done = done
+        let done = services
+            .iter()
             .filter(|timestamps| is_reached(timestamps, milestone) || is_reached(timestamps, GONE));
         let (done, total) = (done.count() as u64, services.len() as u64);
         (done < total).then(|| WaitProgress {

@@ -71,8 +71,11 @@ impl Task {
 }
 
 fn gather(identifier: &str, execution: &Execution<'_>) {
-    let durations = execution.state.timer.durations_ns.iter();
-    let seconds: BTreeMap<String, f64> = durations
+    let seconds: BTreeMap<String, f64> = execution
+        .state
+        .timer
+        .durations_ns
+        .iter()
         .map(|(name, ns)| (name.clone(), *ns as f64 / 1e9))
         .collect();
     for (name, seconds) in &seconds {

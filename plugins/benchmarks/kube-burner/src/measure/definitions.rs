@@ -365,8 +365,10 @@ pub(crate) fn conditions(measurement: &str) -> Option<Vec<&'static str>> {
     let definitions = MEASUREMENTS
         .iter()
         .filter(|definition| definition.name == measurement);
-    let conditions = definitions.flat_map(|definition| definition.conditions);
-    let mut conditions: Vec<&str> = conditions.map(|(name, _)| *name).collect();
+    let mut conditions: Vec<&str> = definitions
+        .flat_map(|definition| definition.conditions)
+        .map(|(name, _)| *name)
+        .collect();
     conditions.extend((measurement == pvc_resize::NAME).then_some(pvc_resize::CONDITION));
     Some(conditions).filter(|conditions| !conditions.is_empty())
 }
@@ -395,8 +397,10 @@ impl MeasurementDefinition {
         let options = TrackerOptions::new(name, Kind::new(self.api_version, self.kind), scope)
             .milestone(Milestone::new("created").api_time(CREATION_TIMESTAMP_PATH));
         let options = captures.into_iter().fold(options, TrackerOptions::capture);
-        let conditions = self.conditions.iter();
-        let conditions = conditions.filter(|(_, condition)| !condition.is_empty());
+        let conditions = self
+            .conditions
+            .iter()
+            .filter(|(_, condition)| !condition.is_empty());
         Tracker::start(&conditions.fold(options, |options, (name, condition)| {
             options.milestone(milestone(name, condition))
         }))

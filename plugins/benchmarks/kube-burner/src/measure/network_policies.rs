@@ -146,8 +146,10 @@ impl NetworkPolicyLatency {
                 total - samples_ns.len(),
             );
             let latency = threshold::summarise(&samples_ns, total as u64);
-            let applicable = self.thresholds.iter();
-            let applicable = applicable.filter(|threshold| threshold.condition_type == condition);
+            let applicable = self
+                .thresholds
+                .iter()
+                .filter(|threshold| threshold.condition_type == condition);
             violations.extend(applicable.filter_map(|threshold| {
                 threshold::evaluate(NAME, threshold, &latency, &samples_ns)
             }));

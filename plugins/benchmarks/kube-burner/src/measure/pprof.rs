@@ -33,8 +33,10 @@ impl Pprof {
         if !measurement.node_affinity.is_empty() {
             warn_on_error(start_collectors(&measurement.node_affinity))?;
         }
-        let targets = measurement.pprof_targets.iter();
-        let targets = targets.filter(|target| !target.has_certificate());
+        let targets = measurement
+            .pprof_targets
+            .iter()
+            .filter(|target| !target.has_certificate());
         let mut pprof = Self {
             job: job.to_owned(),
             start_unix_us,
@@ -102,8 +104,11 @@ impl PprofTarget {
     fn start_calls(&self, times: cluster::CallTimes) -> Result<Vec<ProfileCall>, Failure> {
         let (scope, name_path) = match &self.label_selector {
             Some(labels) => {
-                let labels = labels.iter().map(|(key, value)| format!("{key}={value}"));
-                let labels = labels.collect::<Vec<_>>().join(",");
+                let labels = labels
+                    .iter()
+                    .map(|(key, value)| format!("{key}={value}"))
+                    .collect::<Vec<_>>()
+                    .join(",");
                 (
                     Scope::namespace(&self.namespace).labels(labels),
                     "/metadata/name",

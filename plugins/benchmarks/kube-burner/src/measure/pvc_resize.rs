@@ -98,8 +98,9 @@ impl PvcResize {
             run::report_distribution("pvc_latency", &labels, &samples_ns);
         }
         let latency = threshold::summarise(&samples_ns, total);
-        let thresholds = self.thresholds.iter();
-        let violations = thresholds
+        let violations = self
+            .thresholds
+            .iter()
             .filter_map(|threshold| threshold::evaluate(NAME, threshold, &latency, &samples_ns));
         (total > 0).then(|| violations.collect())
     }

@@ -182,8 +182,10 @@ fn targets(service: &Tracked, node: &str) -> Vec<String> {
     };
     let mut addresses = Vec::new();
     for port in list(2).iter().filter(|port| port["protocol"] == "TCP") {
-        let hosts = hosts.iter().filter_map(Value::as_str);
-        let hosts = hosts.filter(|host| *host != "None");
+        let hosts = hosts
+            .iter()
+            .filter_map(Value::as_str)
+            .filter(|host| *host != "None");
         addresses.extend(hosts.map(|host| format!("{host}/{}", port[port_key])));
     }
     addresses

@@ -327,8 +327,9 @@ fn throttles_one_stream_without_affecting_others() {
     let (fast, _) = get(&mut machine);
     machine.unthrottle(fast);
     assert!(machine.grant(slow, 5));
-    let updates = take_frames(&mut machine).into_iter().skip(2);
-    let updates: Vec<_> = updates
+    let updates: Vec<_> = take_frames(&mut machine)
+        .into_iter()
+        .skip(2)
         .map(|(_, _, stream, increment)| (stream, increment))
         .collect();
     assert_eq!(updates, [(fast, full_window), (slow, vec![0, 0, 0, 5])]);

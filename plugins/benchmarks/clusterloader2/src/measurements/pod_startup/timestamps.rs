@@ -384,12 +384,14 @@ impl PodStartups {
             transition: None,
             pods: self.count(set),
         };
-        let missing = definition.transitions().map(|transition| PodCount {
-            name: "pods_without_times",
-            transition: Some(transition.name),
-            pods: self.latencies(transition, set).missing,
-        });
-        let missing = missing.filter(|count| count.pods > 0);
+        let missing = definition
+            .transitions()
+            .map(|transition| PodCount {
+                name: "pods_without_times",
+                transition: Some(transition.name),
+                pods: self.latencies(transition, set).missing,
+            })
+            .filter(|count| count.pods > 0);
         std::iter::once(total).chain(missing).collect()
     }
 

@@ -59,8 +59,10 @@ impl AllowedRestarts {
     /// Returns a message for each container that restarted too often.
     fn violations(&self, restarts: &[ContainerRestarts]) -> Vec<String> {
         let violation = |entry: &ContainerRestarts| {
-            let overrides = self.by_pod.iter();
-            let overrides = overrides.filter(|(pattern, _)| matches_wildcard(pattern, &entry.pod));
+            let overrides = self
+                .by_pod
+                .iter()
+                .filter(|(pattern, _)| matches_wildcard(pattern, &entry.pod));
             let allowed = overrides
                 .map(|(_, allowed)| *allowed)
                 .fold(self.default, u64::max);

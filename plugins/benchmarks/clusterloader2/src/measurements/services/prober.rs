@@ -58,8 +58,9 @@ impl ServiceProber {
             let text = pod.pointer(path).and_then(Value::as_str);
             text.unwrap_or_default().to_owned()
         };
-        let pods = pods.iter();
-        let pods = pods.map(|pod| (text(pod, "/metadata/name"), text(pod, "/status/hostIP")));
+        let pods = pods
+            .iter()
+            .map(|pod| (text(pod, "/metadata/name"), text(pod, "/status/hostIP")));
         let mut prober = Self {
             pods: pods.collect(),
             pod_index: 0,
@@ -80,8 +81,9 @@ impl ServiceProber {
         self.pod_index = (self.pod_index + 1) % self.pods.len().max(1);
         let (pod, node) = self.pods.get(self.pod_index).cloned().unwrap_or_default();
         let shell = ["/bin/sh", "-c", SCRIPT, "sh"].map(str::to_owned);
-        let urls = addresses(&node).into_iter();
-        let urls = urls.map(|address| format!("http://{address}"));
+        let urls = addresses(&node)
+            .into_iter()
+            .map(|address| format!("http://{address}"));
         let command: Vec<String> = shell.into_iter().chain(urls).collect();
         cluster::Call::exec(NAMESPACE, &pod, CONTAINER, &command, workload::IMMEDIATELY)
     }

@@ -142,9 +142,11 @@ impl KubeletScraper {
 
     pub(super) fn add(&mut self, node: &str, summary: &[u8]) {
         let summary: Summary = serde_json::from_slice(summary).unwrap_or_default();
-        let pods = summary.pods.iter();
-        let pods = pods.filter(|pod| pod.pod_ref.get("namespace") == Some(&self.namespace));
-        let pods = pods.filter_map(|pod| Some((&**pod.pod_ref.get("name")?, pod)));
+        let pods = summary
+            .pods
+            .iter()
+            .filter(|pod| pod.pod_ref.get("namespace") == Some(&self.namespace))
+            .filter_map(|pod| Some((&**pod.pod_ref.get("name")?, pod)));
         for (owner, stats) in pods.chain([(node, &summary.node)]) {
             for container in stats.containers.iter().flatten() {
                 if let (Some(cpu), Some(memory)) = (&container.cpu, &container.memory) {

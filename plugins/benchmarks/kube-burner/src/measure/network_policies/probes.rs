@@ -169,9 +169,10 @@ impl Probes {
                 .get(*policy)
                 .map_or("", |((_, name), _)| name),
         };
-        let plan = self.planned.iter();
-        let plan =
-            plan.map(|(client, entries)| (address(client), entries.iter().map(entry).collect()));
+        let plan = self
+            .planned
+            .iter()
+            .map(|(client, entries)| (address(client), entries.iter().map(entry).collect()));
         serde_json::to_string(&plan.collect::<BTreeMap<_, Vec<_>>>()).unwrap_or_default()
     }
 
@@ -220,8 +221,11 @@ fn peer_namespaces(peer: &Value, policy_namespace: &str) -> Vec<String> {
 
 /// Formats a LabelSelector in the syntax of kubectl's `--selector`.
 fn format_label_selector(selector: &Value) -> String {
-    let labels = selector["matchLabels"].as_object().into_iter().flatten();
-    let labels = labels.map(|(key, value)| format!("{key}={}", label_text(value)));
+    let labels = selector["matchLabels"]
+        .as_object()
+        .into_iter()
+        .flatten()
+        .map(|(key, value)| format!("{key}={}", label_text(value)));
     let expressions = items(&selector["matchExpressions"]).map(|term| {
         let key = label_text(&term["key"]);
         let values = items(&term["values"]).map(label_text).collect::<Vec<_>>();
