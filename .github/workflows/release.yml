@@ -109,7 +109,7 @@ jobs:
           merge-multiple: true
       - name: Add checksums, install script, formula and krew manifest, and test the script
         run: |
-          .github/release/complete "$GITHUB_REPOSITORY" out/dist >notes.md
+          .github/release/add-assets "$GITHUB_REPOSITORY" out/dist >notes.md
           KPERF_INSTALL_FROM=file://$PWD/out/dist KPERF_INSTALL_DIR=$RUNNER_TEMP/bin sh out/dist/install.sh
       - name: Install buildah
         run: sudo apt-get update && sudo apt-get install --yes buildah
