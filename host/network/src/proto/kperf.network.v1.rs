@@ -95,7 +95,7 @@ pub struct Variable {
     #[prost(string, tag = "2")]
     pub value: ::prost::alloc::string::String,
 }
-/// Start a server, unless it is already running. A server with another command is ended first.
+/// Start a server, unless it is already running. A server with another command is stopped first.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct StartServer {
     #[prost(uint64, tag = "1")]
@@ -118,7 +118,7 @@ pub struct ServerReady {
     #[prost(string, tag = "3")]
     pub error: ::prost::alloc::string::String,
 }
-/// End the server. The answer is ServerEnded, even if no server is running.
+/// Stop the server. The response is ServerEnded, even if no server is running.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StopServer {
     #[prost(uint64, tag = "1")]
@@ -179,7 +179,7 @@ pub struct ClientEnded {
     #[prost(uint64, tag = "10")]
     pub elapsed_ns: u64,
 }
-/// End the client early. The answer is ClientEnded.
+/// Stop the client early. The response is ClientEnded.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StopClient {
     #[prost(uint64, tag = "1")]
@@ -272,7 +272,7 @@ pub mod orchestrator_client {
         }
         /// Each worker opens this stream once, to send reports and receive orders. The first report is a registration, and
         /// the first order a welcome; a worker that may not join gets an error status instead. When either side closes the
-        /// stream, the worker ends all programs that it runs.
+        /// stream, the worker stops all programs that it runs.
         pub async fn work(
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::Report>,
@@ -321,7 +321,7 @@ pub mod orchestrator_server {
             + 'static;
         /// Each worker opens this stream once, to send reports and receive orders. The first report is a registration, and
         /// the first order a welcome; a worker that may not join gets an error status instead. When either side closes the
-        /// stream, the worker ends all programs that it runs.
+        /// stream, the worker stops all programs that it runs.
         async fn work(
             &self,
             request: tonic::Request<tonic::Streaming<super::Report>>,
