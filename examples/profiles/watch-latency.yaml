@@ -1,0 +1,21 @@
+# Measures watch event latency (`watch_delivery`): patches ConfigMaps while 50 watches receive the changes.
+version: 1
+description: watch event latency
+specs:
+  - rate: 100
+    duration: 10
+    client: 60 # Each held watch occupies a client.
+    requests:
+      - shares: 90
+        patch:
+          version: v1
+          resource: configmaps
+          namespace: ns-1
+          name: cm
+          keySpaceSize: 100
+          patchType: merge
+          body: '{"data": {"k": "VALUE"}}'
+          placeholder: VALUE
+      - shares: 10
+        plugin: watch
+        config: {version: v1, resource: configmaps, namespace: ns-1, watchers: 50}
