@@ -1,5 +1,5 @@
 # A tag such as v0.1.0 releases that version. A manual run builds and tests everything, and publishes
-# nothing. See docs/releasing.md.
+# nothing. See docs/project/releasing.md.
 name: release
 on:
   push:

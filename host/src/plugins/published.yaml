@@ -1,2 +1,2 @@
 # Plugins that their authors have published, sorted by name. `kperf-host plugin search` reads this list. To add yours, see
-# "Sharing" in docs/plugins.md. Listed plugins have not been reviewed.
+# docs/plugins/publishing.md. Listed plugins have not been reviewed.
