@@ -195,8 +195,8 @@ fn rejects_too_many_connections_and_clients() {
         .unwrap_err()
         .to_string();
     for expected in [
-        "conns must be at most 100000: 4000000000",
-        "client must be at most 1000000: 4000000000",
+        "conns must be at most 100000, but is 4000000000",
+        "client must be at most 1000000, but is 4000000000",
     ] {
         assert!(message.contains(expected), "{message}");
     }

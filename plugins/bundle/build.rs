@@ -253,7 +253,7 @@ fn find_name_offset(wasm: &[u8], plugins: &[(String, String)]) -> Result<usize> 
     match marks.collect::<Vec<_>>().as_slice() {
         [(mark, _)] => Ok(mark + name::MARK.len()),
         marks => Err(format!(
-            "expected exactly one plugin name marker in the component, found {}",
+            "expected exactly one plugin name marker in the WebAssembly component, found {}",
             marks.len()
         )
         .into()),

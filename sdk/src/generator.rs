@@ -286,7 +286,10 @@ impl<G: Generator> Source<G> {
     ) -> Result<T, Failure> {
         match self.0.try_borrow_mut() {
             Ok(mut state) => call(&mut state),
-            Err(_) => Err(Failure::new("re-entered", "the source is already in use")),
+            Err(_) => Err(Failure::new(
+                "re-entered",
+                "the generator was called again while an earlier call was still in progress",
+            )),
         }
     }
 

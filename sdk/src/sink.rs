@@ -155,7 +155,7 @@ impl Receipt {
             .take(300)
             .collect();
         let message = format!(
-            "the destination returned HTTP {}: {}",
+            "the output destination returned HTTP {}: {}",
             self.status,
             excerpt.trim()
         );

@@ -248,7 +248,7 @@ const ATTACKS: &[Attack] = &[
             fixture.generator(json!({"requests": [{"ownHeaders": headers}]}))
         },
         code: 5,
-        message: "sets a header that is reserved for the host",
+        message: "sets a header that is reserved for kperf-host",
     },
     Attack {
         description: "A benchmark starts a pod that mounts the file system of its node",
@@ -450,7 +450,7 @@ const ATTACKS: &[Attack] = &[
             fixture.kperf(&["run", "--plugin", "./bomb.wasm"])
         },
         code: 5,
-        message: "KiB) exceeded its limit: it used more than 10 s of CPU time",
+        message: "KiB) exceeded a resource limit: it used more than 10 s of CPU time",
     },
     Attack {
         description: "A plugin has a configuration schema that takes forever to validate",
@@ -459,7 +459,7 @@ const ATTACKS: &[Attack] = &[
             fixture.kperf(&["run", "--plugin", &plugin, "--total=1"])
         },
         code: 2,
-        message: "validation against the plugin's schema exceeded its limit: it used more than ",
+        message: "validation against the plugin's schema exceeded a resource limit: it used more than ",
     },
 ];
 

@@ -79,8 +79,7 @@ fn inconclusive_or_invalid_search_reports_the_reason() {
     let run = kperf
         .run(&[&GETS[..], &short, &["--to", "50", "--threshold", median]].concat())
         .assert_exit_code(3);
-    let expected =
-        "inconclusive: all thresholds passed up to 50 req/s, the upper bound of the search";
+    let expected = "inconclusive: all thresholds passed up to 50 req/s, which is the upper bound of the search";
     assert!(run.stdout.contains(expected), "{}", run.stdout);
     let timeout = ["--timeout", "5s"];
     let run = kperf
@@ -302,7 +301,7 @@ fn identifies_bottleneck_from_server_metrics() {
                 (r#"go_sched_latencies_seconds_bucket{le="0.1"}"#, 100.0),
                 ALL_WAITS,
             ],
-            "API server CPU (p99 scheduling latency 0.09 s)",
+            "API server CPU (p99 goroutine scheduling latency 0.09 s)",
         ),
         (
             &[

@@ -123,7 +123,7 @@ fn oom_kill_fails_test_unless_ignored() {
     let output = kperf.run(&run).assert_exit_code(3);
     for expected in [
         "etcd was OOM-killed on node-1",
-        "evaluating watch-lists requires --prometheus",
+        "evaluating WatchList latency requires --prometheus",
     ] {
         assert!(
             output.stdout.contains(expected),
@@ -305,7 +305,7 @@ fn warns_about_rate_that_kperf_would_not_reach() {
     let output = kperf
         .run(&["run", "profile.yaml", "--sim"])
         .assert_exit_code(0);
-    let expected = "specs[2].rate: kperf would send at most 20 req/s";
+    let expected = "specs[2].rate: unlike kperf-host, kperf would send at most 20 req/s";
     assert!(output.stderr.contains(expected), "{}", output.stderr);
     assert!(
         !output.stderr.contains("specs[1].rate"),

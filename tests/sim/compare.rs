@@ -155,8 +155,7 @@ fn inconclusive_comparison_fails_in_every_output() {
     let args: Vec<&str> = args.split(' ').collect();
     let compared = kperf.run(&args).assert_exit_code(3);
     // The first letter is omitted because the HTML report capitalises it.
-    let expected =
-        "nconclusive: too few runs to estimate the variance; use 5 interleaved runs on each side";
+    let expected = "nconclusive: too few runs to estimate the variance; use 5 runs before and 5 after, interleaved";
     let read = |name: &str| std::fs::read_to_string(kperf.path(name)).unwrap();
     for text in [
         compared.stdout,

@@ -143,9 +143,9 @@ fn parse_errors_name_cause_line_and_key() {
         let messages = output.stdout + &output.stderr;
         assert!(messages.contains(expected), "{expected}\n---\n{messages}");
     }
-    fs::create_dir(kperf.path("folder")).unwrap();
+    fs::create_dir(kperf.path("directory")).unwrap();
     kperf
-        .run(&["validate", "folder"])
+        .run(&["validate", "directory"])
         .assert_exit_code(2)
-        .assert_stderr_contains(&["folder: is a folder, not a file"]);
+        .assert_stderr_contains(&["directory: is a directory, not a file"]);
 }

@@ -11,7 +11,7 @@ fn rejects_schema_that_exceeds_validation_limit() {
         .assert_exit_code(5)
         .assert_stderr_contains(&[
             "endless",
-            "validation against the plugin's schema exceeded its limit",
+            "validation against the plugin's schema exceeded a resource limit",
             "it used more than",
         ]);
 }
@@ -81,7 +81,7 @@ fn rejects_deeply_nested_workload_files() {
         let output = kperf.run(&["run", "--dry-run", name]).assert_exit_code(2);
         let messages = output.stdout + &output.stderr;
         assert!(
-            messages.contains(reported_file) && messages.contains("nested more than 128 deep"),
+            messages.contains(reported_file) && messages.contains("nested more than 128 levels deep"),
             "{messages}"
         );
     }
@@ -105,5 +105,5 @@ fn rejects_oversized_group_profile_before_opening_plugins() {
             "--runnergroup=group.yaml",
         ])
         .assert_exit_code(2)
-        .assert_stderr_contains(&["the load profile is", "bytes for a ConfigMap"]);
+        .assert_stderr_contains(&["the load profile is", "900 KiB for a ConfigMap"]);
 }

@@ -826,7 +826,9 @@ fn alerts_are_evaluated_or_reported_as_skipped() {
     let output = fixture.run(missing, &["--prometheus", &start_prometheus()]);
     let output = output.assert_exit_code(2);
     assert!(
-        output.stdout.contains("cannot read profile gone.yml"),
+        output
+            .stdout
+            .contains("cannot read metrics or alert profile gone.yml"),
         "{}",
         output.stdout
     );

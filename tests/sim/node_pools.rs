@@ -127,7 +127,7 @@ fn rejects_invalid_node_pool_arguments_before_connecting() {
         (&["add", "A"], "invalid nodepool name"),
         (
             &["add", "a", "--node-labels", "type=mine"],
-            "reserved for identifying pools",
+            "reserved for identifying node pools",
         ),
         (&["add", "a", "--affinity", "zone"], "KEY=VALUE"),
         (&["add", "a", "--qps", "-1"], "--qps"),

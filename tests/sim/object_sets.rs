@@ -40,7 +40,7 @@ fn rejects_invalid_set_arguments() {
     for (flags, expected) in [
         (&["cm", "add", "x", "--total", "0"][..], "total"),
         (&["cm", "add", "x", "--size", "2000000"], "too large"),
-        (&["cm", "add", "X"], "invalid set name"),
+        (&["cm", "add", "X"], "invalid data set name"),
         (&["event", "add", "x", "--type", "Odd"], "Warning"),
         (
             &["event", "add", "x", "--involved-object", "Pod"],

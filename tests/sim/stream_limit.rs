@@ -17,7 +17,7 @@ specs:
   - {shares: 1, quorumGet: {version: v1, resource: nodes, name: node-1}}
   - {shares: 10, plugin: watch, config: {version: v1, resource: configmaps, namespace: ns-0, watchers: 12}}
 ";
-const WARNING: &str = "held watches will occupy all HTTP/2 streams";
+const WARNING: &str = "long-running watches will occupy all HTTP/2 streams";
 
 /// Runs a command against a server that allows ten streams per connection.
 fn run(kperf: &Kperf, arguments: &[&str]) -> ProcessOutput {

@@ -301,7 +301,7 @@ impl Drop for Engine {
             if let Some(thread) = shard.thread.take()
                 && thread.join().is_err()
             {
-                tracing::error!("a shard thread panicked");
+                tracing::error!("a load generator thread panicked");
             }
         }
     }

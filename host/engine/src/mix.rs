@@ -73,7 +73,7 @@ impl Mix {
         let cumulative_shares: Vec<u64> = cumulative_shares.collect();
         if cumulative_shares.last().is_none_or(|last| *last == 0) {
             return Err(invalid(
-                "invalid request mix: at least one entry must have shares greater than 0",
+                "invalid request mix: at least one request type must have `shares` greater than 0",
             ));
         }
         if sources.len() > 1 && sources.iter().any(|(_, source)| source.owns_arrivals()) {

@@ -179,7 +179,7 @@ fn check_single_host(program: &str, hosts: &[&str], server: &str) -> Result<(), 
     match hosts {
         [host] if *host == server => Ok(()),
         [] => Err(denied(format!(
-            "{program}: the command must name the server {server}"
+            "{program}: the command must specify the server address {server}"
         ))),
         [host] => Err(denied(format!(
             "{program}: host `{host}` is not the server {server}"

@@ -35,7 +35,9 @@ pub enum NetworkError {
     },
     #[error("the orchestrator at {address} rejected this worker: {reason}")]
     Rejected { address: String, reason: String },
-    #[error("the worker exceeded its deadline of {seconds} s without receiving a shutdown order")]
+    #[error(
+        "the worker exceeded its deadline of {seconds} s without a shutdown command from the orchestrator"
+    )]
     Deadline { seconds: u64 },
     #[error("worker {name} exited before the first task ({status}); check its output")]
     WorkerExited { name: String, status: String },

@@ -91,10 +91,12 @@ impl Orchestrator for Service {
         let mut reports = request.into_inner();
         let first = timeout(REGISTRATION_TIMEOUT, reports.message())
             .await
-            .map_err(|_| Status::deadline_exceeded("timed out waiting for the registration"))??;
+            .map_err(|_| {
+                Status::deadline_exceeded("timed out waiting for the worker's registration")
+            })??;
         let Some(Report::Registration(registration)) = first.and_then(|first| first.report) else {
             return Err(Status::invalid_argument(
-                "the first report is not a registration",
+                "the worker's first message is not a registration",
             ));
         };
         let info = WorkerInfo::try_from(registration).map_err(Status::invalid_argument)?;

@@ -165,7 +165,7 @@ async fn wait_for_first_exit(workers: &mut [(String, Child)]) -> (String, ExitSt
 pub fn plan_workers(count: usize, selection: &Selection) -> Result<Vec<WorkerInfo>, NetworkError> {
     if count > MAX_WORKERS {
         return Err(NetworkError::Options(format!(
-            "{count} workers exceeds the limit of {MAX_WORKERS} on one machine"
+            "{count} workers exceed the limit of {MAX_WORKERS} on one machine"
         )));
     }
     let local_paths = [LOOPBACK, LOOPBACK6];
@@ -175,14 +175,14 @@ pub fn plan_workers(count: usize, selection: &Selection) -> Result<Vec<WorkerInf
         .find(|path| !local_paths.contains(&&***path))
     {
         return Err(NetworkError::NothingToMeasure(format!(
-            "no worker has the path `{path}`: a local run supports {}",
+            "no worker has the network path `{path}`: a local run supports {}",
             local_paths.join(" and ")
         )));
     }
     let uses_ipv6 = selection.paths.iter().any(|path| path == LOOPBACK6);
     if uses_ipv6 && let Err(error) = TcpListener::bind((Ipv6Addr::LOCALHOST, 0)) {
         return Err(NetworkError::NothingToMeasure(format!(
-            "the path `{LOOPBACK6}` is not available: cannot bind to ::1 on this machine ({error})"
+            "the network path `{LOOPBACK6}` is not available: cannot bind to ::1 on this machine ({error})"
         )));
     }
     let addresses_for = |number| {

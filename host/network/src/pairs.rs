@@ -221,7 +221,7 @@ impl Selection {
                 )
             });
             return Some(format!(
-                "no path to measure: no selected pair ({} in total) has {} at both ends{}",
+                "no network path to measure: no selected pair ({} in total) has {} at both ends{}",
                 selected_pairs.len(),
                 if self.paths.is_empty() {
                     "the same path".to_owned()

@@ -87,7 +87,8 @@ impl TryFrom<proto::Registration> for WorkerInfo {
             .any(|field| field.len() > MAX_FIELD_BYTES || field.chars().any(char::is_control))
         {
             return Err(
-                "a name in the registration is too long or contains control characters".to_owned(),
+                "a name in the worker's registration is too long or contains control characters"
+                    .to_owned(),
             );
         }
         if info.name.is_empty() {
@@ -109,7 +110,7 @@ impl TryFrom<proto::Registration> for WorkerInfo {
         let mut paths: Vec<_> = paths.collect();
         paths.sort();
         if paths.windows(2).any(|pair| pair.first() == pair.last()) {
-            return Err("two of the worker's addresses have the same path".to_owned());
+            return Err("two of the worker's addresses have the same network path".to_owned());
         }
         Ok(info)
     }

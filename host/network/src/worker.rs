@@ -293,9 +293,12 @@ async fn handle_orders(
         };
         match order {
             // Sent by a newer version of the orchestrator.
-            None => warn!("ignoring an order that this version does not support"),
+            None => warn!("ignoring an orchestrator command that this version does not support"),
             Some(order::Order::Welcome(welcome)) => {
-                info!(benchmark = welcome.benchmark, "joined");
+                info!(
+                    benchmark = welcome.benchmark,
+                    "registered with the orchestrator"
+                );
             }
             Some(order::Order::StartServer(order)) => {
                 let command = order.command.clone().map(Command::from);

@@ -134,7 +134,7 @@ impl WorkerRegistry {
             ))),
             Some(member) if paths(&member.info) != paths(info) && !self.registration_open => {
                 Err(Status::failed_precondition(format!(
-                    "{} was previously registered with different paths",
+                    "{} was previously registered with different network paths",
                     info.name
                 )))
             }

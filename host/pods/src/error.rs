@@ -28,7 +28,7 @@ pub enum LaunchError {
     )]
     ServiceAccountNotFound { account: String, namespace: String },
     #[error(
-        "runner group {name} already exists in namespace {namespace}; delete it with `rg delete {}`, or choose another name",
+        "runner group {name} already exists in namespace {namespace}; delete it with `kperf-host rg delete {}`, or choose another name",
         kperf_text::shell_quote(name)
     )]
     AlreadyExists { name: String, namespace: String },

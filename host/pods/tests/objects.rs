@@ -267,8 +267,8 @@ fn rejects_invalid_launch_settings_with_reason() {
         ..spec("ns")
     };
     for (spec, expected) in [
-        (large, "the plugin is 1048576 bytes"),
-        (no_paths, "no path"),
+        (large, "the plugin is 1.00MiB"),
+        (no_paths, "no network path"),
         (
             LaunchSpec {
                 inject: true,

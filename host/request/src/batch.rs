@@ -135,7 +135,7 @@ impl Batch {
     pub fn check_limit(&self, limit: u32) -> Result<(), MalformedBatch> {
         if self.count > limit {
             return Err(MalformedBatch(format!(
-                "request count {} exceeds the requested maximum of {limit}",
+                "the batch has {} requests, but at most {limit} were requested",
                 self.count
             )));
         }

@@ -227,7 +227,7 @@ fn ended_watches(result: &PhaseResult) -> Option<report::Finding> {
         .sum();
     (ended > 0).then(|| {
 let message = format!(
-"the server closed {} early: it closes a watch if the client reads too slowly, and any watch after 30 minutes or more",
+"the server closed {} early: it closes a watch if the client reads too slowly, and closes every watch after 30 minutes or more",
 kperf_text::count_as(ended, "watch", "watches")
 );
         report::Finding::info("target/watches-ended", message)

@@ -279,7 +279,7 @@ fn reports_worst_status_and_end_state_with_runner() {
         .collect();
     assert_eq!(
         messages[0],
-        "the load generator verdict `invalid` comes from runner-2"
+        "the load generator status `invalid` was reported by runner-2"
     );
     assert!(
         messages[1].starts_with("interrupted: runner-2"),

@@ -34,7 +34,7 @@ pub(crate) fn from_wit(
         return Err(MalformedBatch(format!(
             "`arena` has {} bytes, which exceeds the limit of {}",
             batch.arena.len(),
-            limits.arena_bytes
+            kperf_text::bytes(limits.arena_bytes as u64)
         )));
     }
     if !batch.path_len.is_empty() {
@@ -94,14 +94,14 @@ fn add_extra_column(
     }
     let Some(name) = column.name.strip_prefix(HEADER_PREFIX) else {
         return invalid(format!(
-            "is not supported by this host; expected `deadline-ms`, `hold-ms` or `{HEADER_PREFIX}NAME`"
+            "is not supported by this version of kperf-host; expected `deadline-ms`, `hold-ms` or `{HEADER_PREFIX}NAME`"
         ));
     };
     let Ok(name) = HeaderName::try_from(name) else {
         return invalid("has an invalid header name".to_owned());
     };
     if is_reserved_header(&name) {
-        return invalid("sets a header that is reserved for the host".to_owned());
+        return invalid("sets a header that is reserved for kperf-host".to_owned());
     }
     if TEMPLATE_ONLY_HEADERS.contains(&name.as_str()) {
         return invalid("sets a header that only templates may set".to_owned());
@@ -181,7 +181,7 @@ pub(crate) fn outcomes_to_wit(outcomes: Outcomes) -> wit::Outcomes {
 pub(crate) fn check_schedule(offsets: &[u64], limit: u32, last: Option<u64>) -> Result<(), String> {
     if offsets.len() > limit as usize {
         return Err(format!(
-            "arrival time count {} exceeds the requested maximum of {limit}",
+            "the plugin returned {} arrival times, but at most {limit} were requested",
             offsets.len()
         ));
     }
@@ -194,7 +194,7 @@ pub(crate) fn check_schedule(offsets: &[u64], limit: u32, last: Option<u64>) -> 
         }
         if *offset >= 1 << 53 {
             return Err(format!(
-                "arrival time {i} is {offset} ns; it must be below 2^53"
+                "arrival time {i} is {offset} ns; it must be below 2^53 ns (about 104 days)"
             ));
         }
         previous = *offset;

@@ -212,7 +212,7 @@ fn read_entry(path: &Path) -> io::Result<Vec<u8>> {
     let intact = entry.starts_with(MAGIC)
         && matches!((digest, code), (Some(digest), Some(code)) if digest == Sha256::digest(code).as_slice());
     if !intact {
-        return Err(io::Error::other("the entry is corrupt"));
+        return Err(io::Error::other("the cache entry is corrupt"));
     }
     // Mark the entry as recently used, since `evict_oldest` evicts the least recently used entries. A failure only
     // affects the eviction order.

@@ -190,7 +190,8 @@ impl PluginIdentity {
                 }
                 Trap::CannotEnterComponent => (
                     "spent",
-                    "the instance cannot be reused after a call that did not return".to_owned(),
+                    "the plugin instance cannot be reused after a call that did not return"
+                        .to_owned(),
                 ),
                 other => ("trap", format!("the plugin trapped: {other}")),
             };
@@ -214,7 +215,10 @@ impl PluginIdentity {
             return ("too-much-data", message);
         }
         if mentions("component handles") {
-            return ("handles", "the plugin holds too many handles".to_owned());
+            return (
+                "handles",
+                "the plugin holds too many resource handles".to_owned(),
+            );
         }
         let root_cause = causes.last().map_or("unknown reason", String::as_str);
         ("trap", format!("the plugin trapped: {root_cause}"))

@@ -184,7 +184,7 @@ impl Schema {
                 SubprocessError::InvalidInput(reason) | SubprocessError::Failed(reason) => reason,
                 SubprocessError::LimitExceeded(usage) => {
                     format!(
-                        "validation against the plugin's schema exceeded its limit: it used {usage}"
+                        "validation against the plugin's schema exceeded a resource limit: it used {usage}"
                     )
                 }
             })?;

@@ -48,7 +48,8 @@ pub(crate) fn add_to_linker(
         };
         items += instance.exports(&engine).count();
         if items > MAX_ITEMS {
-            let message = format!("the imports declare more than {MAX_ITEMS} functions and types");
+            let message =
+                format!("the plugin imports too many functions and types (limit: {MAX_ITEMS})");
             return Err(wasmtime::Error::msg(message));
         }
         let mut is_new = |resource: ResourceType| {

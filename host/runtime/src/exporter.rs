@@ -153,7 +153,7 @@ impl Exporter {
         Err(self.plugin.identity.error(
             Phase::Finish,
             "unfinished-output",
-            "the plugin wrote to an output but did not finish any, so nothing was saved; the plugin must call `finish` on every output",
+            "the plugin wrote data but did not finish any output, so nothing was saved; the plugin must call `finish` on every output",
         ))
     }
 

@@ -186,8 +186,8 @@ pub fn inspect_with_limits(
         return Err(errors.build(
             "too-large",
             format!(
-                "the component has {size_bytes} bytes, which exceeds the limit of {}",
-                limits.component_bytes
+                "the plugin file has {size_bytes} bytes, which exceeds the limit of {}",
+                kperf_text::bytes(limits.component_bytes as u64)
             ),
         ));
     }
@@ -261,7 +261,7 @@ impl Signature {
         let malformed = |error: wasmparser::BinaryReaderError| {
             errors.build(
                 "malformed-component",
-                format!("the component is malformed: {error}"),
+                format!("the WebAssembly component is malformed: {error}"),
             )
         };
         let mut signature = Self {
@@ -351,7 +351,7 @@ fn find_world(
             return Err(errors
                 .build(
                     "no-world",
-                    format!("the component is not a kperf plugin: it exports {exports}"),
+                    format!("the WebAssembly component is not a kperf plugin: it exports {exports}"),
                 )
                 .with_hint("a plugin must export kperf:workload/generator, kperf:benchmark/benchmark, kperf:tool/tool or kperf:report/exporter"));
         }
@@ -360,11 +360,11 @@ fn find_world(
                 .build(
                     "several-worlds",
                     format!(
-                        "the component exports several plugin kinds: {}",
+                        "the WebAssembly component exports several plugin types: {}",
                         several.join(", ")
                     ),
                 )
-                .with_hint("build a separate component for each kind"));
+                .with_hint("build a separate component for each plugin type"));
         }
     };
     Ok((world, feedback, arrivals))
@@ -387,7 +387,7 @@ fn check_version(
         return Err(forbidden_import(
             errors,
             &requested,
-            "this host does not provide that package",
+            "this version of kperf-host does not provide the imported package",
         ));
     };
     if is_compatible(version, supported, exported) {
@@ -401,10 +401,10 @@ fn check_version(
     Err(errors
         .build(
             "unknown-version",
-            format!("the plugin {plugin_verb} {requested}, but this host {host_verb} {supported}"),
+            format!("the plugin {plugin_verb} {requested}, but this version of kperf-host {host_verb} {supported}"),
         )
         .with_hint(
-            "build the plugin against the WIT of this host, or use a host version that supports the plugin's interface",
+            "build the plugin against the WIT files of this kperf-host version, or use a version that supports the plugin's interface",
         ))
 }
 
@@ -460,7 +460,7 @@ fn check_imports(
             return Err(forbidden_import(
                 errors,
                 &display_name,
-                "plugins have no network access: the host sends the requests; for JavaScript, disable \
+                "plugins have no network access: kperf-host sends the requests; for JavaScript, disable \
                  the features `http` and `fetch-event` of componentize-js",
             ));
         } else if interface.starts_with("wasi:") && version != "0.2" && !version.starts_with("0.2.")
@@ -468,7 +468,7 @@ fn check_imports(
             return Err(forbidden_import(
                 errors,
                 &display_name,
-                "this host supports only WASI 0.2; build the plugin for wasm32-wasip2",
+                "kperf-host supports only WASI 0.2; build the plugin for wasm32-wasip2",
             ));
         } else if ALLOWED_WASI_IMPORTS.contains(&interface) {
             wasi.push(import.clone());
@@ -476,7 +476,7 @@ fn check_imports(
             return Err(forbidden_import(
                 errors,
                 &display_name,
-                "plugins may import only the interfaces of their world and a sandboxed WASI 0.2",
+                "plugins may import only the interfaces of their WIT world and a sandboxed WASI 0.2",
             ));
         }
     }

@@ -123,7 +123,7 @@ impl Runtime {
             let linker = guest::with_denied_imports(linker, &component, denied_prefixes).map_err(
                 |error| {
                     let message =
-                        format!("the plugin's imports are incompatible with this host: {error}");
+                        format!("the plugin's imports are incompatible with this version of kperf-host: {error}");
                     identity.engine_error(Phase::Compile, "link", message, &error)
                 },
             )?;
@@ -181,10 +181,10 @@ impl Runtime {
         let code = code.map_err(|error| match error {
             SubprocessError::InvalidInput(reason) => {
                 let is_async = reason.contains("component model async");
-                let error = compile_error("invalid-component", format!("invalid component: {reason}"));
+                let error = compile_error("invalid-component", format!("invalid WebAssembly component: {reason}"));
                 if is_async {
                     error.with_hint(
-                        "this host does not support async functions yet; with componentize-qjs, build with --sync",
+                        "kperf-host does not support async functions yet; with componentize-qjs, build with --sync",
                     )
                 } else {
                     error
@@ -193,7 +193,7 @@ impl Runtime {
             SubprocessError::LimitExceeded(usage) => compile_error(
                 "too-much-to-compile",
                 format!(
-                    "compilation of the component ({} KiB) exceeded its limit: it used {usage}",
+                    "compilation of the plugin ({} KiB) exceeded a resource limit: it used {usage}",
                     bytes.len().div_ceil(1 << 10)
                 ),
             ),
@@ -276,7 +276,7 @@ impl Runtime {
                 format!(
                     "the configuration schema has {} bytes, which exceeds the limit of {}",
                     raw_info.config_schema.len(),
-                    self.limits.schema_bytes
+                    kperf_text::bytes(self.limits.schema_bytes as u64)
                 ),
             ));
         }

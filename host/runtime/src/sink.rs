@@ -82,7 +82,10 @@ impl sink::Host for Guest {
         if size > limit {
             return Ok(Err(failure(
                 "too-large",
-                format!("the body has {size} bytes, which exceeds the limit of {limit}"),
+                format!(
+                    "the request body has {size} bytes, which exceeds the limit of {}",
+                    kperf_text::bytes(limit as u64)
+                ),
             )));
         }
         let Some(sinks) = self.sinks.clone() else {
@@ -107,8 +110,9 @@ impl sink::HostOutput for Guest {
             return Ok(Err(failure(
                 "too-large",
                 format!(
-                    "the chunk has {} bytes, which exceeds the limit of {limit}",
-                    chunk.len()
+                    "the chunk has {} bytes, which exceeds the limit of {}",
+                    chunk.len(),
+                    kperf_text::bytes(limit as u64)
                 ),
             )));
         }

@@ -47,7 +47,7 @@ pub(crate) fn validate_all(
     let count = templates.len();
     if count == 0 || count > limits.templates {
         return Err(format!(
-            "the plugin declared {count} templates; expected 1 to {}",
+            "the plugin declared {count} request templates; expected 1 to {}",
             limits.templates
         ));
     }
@@ -128,7 +128,7 @@ fn parse_header(label: &Label) -> Result<(HeaderName, HeaderValue), String> {
     let name = HeaderName::try_from(&label.key)
         .map_err(|_| format!("`{display_name}` is not a valid header name"))?;
     if is_reserved_header(&name) && !ALLOWED_IMPERSONATION_HEADERS.contains(&name.as_str()) {
-        return Err(format!("the header `{name}` is reserved for the host"));
+        return Err(format!("the header `{name}` is reserved for kperf-host"));
     }
     // The message must not contain the value, which may be secret.
     let value = HeaderValue::try_from(&label.value)
@@ -147,7 +147,7 @@ fn parse_kind(template: &wit::Template) -> Result<ExchangeKind, String> {
                 .hints
                 .iter()
                 .find(|hint| hint.key == "hold-ms")
-                .ok_or("the kind `watch` requires the hint `hold-ms`")?;
+                .ok_or("the request kind `watch` requires the hint `hold-ms`")?;
             let hold = hold
                 .value
                 .parse()
@@ -156,7 +156,7 @@ fn parse_kind(template: &wit::Template) -> Result<ExchangeKind, String> {
                 .filter(|hold| !hold.is_zero() && *hold <= MAX_HOLD)
                 .ok_or_else(|| {
                     format!(
-                        "invalid hint `hold-ms` value `{}`: expected 1 to {} milliseconds",
+                        "invalid value `{}` for the hint `hold-ms`: expected 1 to {} milliseconds",
                         one_line(&hold.value, 40),
                         MAX_HOLD.as_millis()
                     )
@@ -164,7 +164,7 @@ fn parse_kind(template: &wit::Template) -> Result<ExchangeKind, String> {
             Ok(ExchangeKind::Watch { hold })
         }
         other => Err(format!(
-            "unknown kind `{}`; this host supports request, watch-list and watch",
+            "unknown request kind `{}`; expected request, watch-list or watch",
             one_line(other, 40)
         )),
     }

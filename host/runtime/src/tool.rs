@@ -163,7 +163,7 @@ fn check_plan(plan: &ToolPlan) -> Result<(), String> {
         }
     }
     if plan.ports.iter().any(|port| port.number == 0) {
-        return Err("the plan contains the invalid port 0".to_owned());
+        return Err("the plugin's plan contains the invalid port 0".to_owned());
     }
     let ready_is_valid = plan.ready.is_empty()
         || plan
@@ -185,11 +185,11 @@ fn check_plan(plan: &ToolPlan) -> Result<(), String> {
 
 fn check_readings(readings: &[ToolReading]) -> Result<(), String> {
     if readings.is_empty() {
-        return Err("the plugin returned neither readings nor an error".to_owned());
+        return Err("the plugin returned neither measurements nor an error".to_owned());
     }
     if readings.len() > MAX_READINGS {
         return Err(format!(
-            "the plugin returned {} readings, which exceeds the limit of {MAX_READINGS}",
+            "the plugin returned {} measurements, which exceeds the limit of {MAX_READINGS}",
             readings.len()
         ));
     }
@@ -201,7 +201,7 @@ fn check_readings(readings: &[ToolReading]) -> Result<(), String> {
             .chain([&reading.name, &reading.unit]);
         if reading.name.is_empty() || texts.clone().any(|text| text.len() > MAX_NAME_BYTES) {
             return Err(
-                "the plugin returned a reading with an empty name, or with a name, unit or label that is too long"
+                "the plugin returned a measurement with an empty name, or with a name, unit or label that is too long"
                     .to_owned(),
             );
         }

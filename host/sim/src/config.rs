@@ -130,20 +130,20 @@ impl Default for Seed {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SeedError {
     #[error(
-        "unknown key {0:?} in the simulator's seed; expected nodes, namespaces, pods, configmaps, secrets, services or kubevirt"
+        "unknown key {0:?} in the simulator's seed data; expected nodes, namespaces, pods, configmaps, secrets, services or kubevirt"
     )]
     UnknownKey(String),
-    #[error("invalid entry {0:?} in the simulator's seed: expected key=value")]
+    #[error("invalid entry {0:?} in the simulator's seed data: expected key=value")]
     InvalidEntry(String),
     #[error(
-        "invalid value {key}={value} in the simulator's seed: expected an integer from 0 to {max}"
+        "invalid value {key}={value} in the simulator's seed data: expected an integer from 0 to {max}"
     )]
     InvalidCount {
         key: String,
         value: String,
         max: u32,
     },
-    #[error("invalid value {key}={value} in the simulator's seed: expected true or false")]
+    #[error("invalid value {key}={value} in the simulator's seed data: expected true or false")]
     InvalidBool { key: String, value: String },
 }
 

@@ -13,7 +13,7 @@ pub const ADMISSION: &str = "The only admission control is Pod Security (pod-sec
 pub const CONTROLLERS: &str = "The controllers ignore minReadySeconds, PodDisruptionBudgets, StatefulSet volume claims, preferred affinity, topology \
     spread and priorities, and do not adopt orphans. There are no controllers for ReplicationControllers, CronJobs, \
     HorizontalPodAutoscalers and endpoints.";
-pub const KUBEVIRT: &str = "KubeVirt (kubevirt=true) supports VirtualMachines, their instances and replica sets, without schemas, webhooks, migrations \
+pub const KUBEVIRT: &str = "KubeVirt (kubevirt=true) supports VirtualMachines, VirtualMachineInstances and their replica sets, without schemas, webhooks, migrations \
     and snapshots. Its subresource API starts, stops, restarts and pauses VMs and changes their volumes, except with the run \
     strategies Manual and RerunOnFailure.";
 pub const PROCESS: &str = "On macOS, /metrics does not report CPU time and memory.";

@@ -302,7 +302,7 @@ impl Status {
 
     /// An injected server error. Any code other than 500 and 503 becomes a 504 timeout.
     pub(crate) fn injected(code: u16) -> Self {
-        let cause = "injected by the simulator's faults";
+        let cause = "fault injected by the simulator";
         match code {
             500 => Self::new(
                 500,

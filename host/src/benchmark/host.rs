@@ -100,7 +100,7 @@ impl Host {
         let server_version = waiter.block_on(server_version::fetch_fact(&cluster));
         let allowed = benchmark.allowed_programs.clone();
         let programs = Programs::new(allowed, &run.target.config, stop.clone())
-            .context("cannot write a kubeconfig for the programs of --allow")
+            .context("cannot write a kubeconfig for the programs permitted by --allow")
             .or_exit(Exit::Failure)?;
         let servers = Servers::new(target.clone(), stop.clone(), Arc::clone(&recorder));
         let probes = Probes::new(cluster.client().clone());

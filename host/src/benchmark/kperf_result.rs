@@ -194,7 +194,12 @@ impl Sinks for MemorySink {
     }
 
     fn send<'a>(&'a self, _: &'a str, _: Delivery) -> BoxFuture<'a, Result<Receipt, Failure>> {
-        Box::pin(async { Err(failure("wrong-kind", "this sink is not a URL")) })
+        Box::pin(async {
+            Err(failure(
+                "wrong-kind",
+                "cannot send a request: this sink is not a URL",
+            ))
+        })
     }
 }
 

@@ -192,20 +192,18 @@ impl Host {
                 (format!("node pool {name}: create nodes"), *done, *total)
             }
             PoolEvent::Waiting { ready, total } => (
-                format!("node pool {name}: ready nodes"),
+                format!("node pool {name}: wait for nodes to be ready"),
                 u64::from(*ready),
                 u64::from(*total),
             ),
             PoolEvent::Stalled { reason: why } => (
-                format!("node pool {name}: no node is becoming ready; {why}"),
+                format!("node pool {name}: nodes are not becoming ready; {why}"),
                 0,
                 0,
             ),
-            PoolEvent::Deleting { remaining: left } => (
-                format!("node pool {name}: deleting, {left} remaining"),
-                0,
-                0,
-            ),
+            PoolEvent::Deleting { remaining: left } => {
+                (format!("node pool {name}: deleting {left}"), 0, 0)
+            }
         };
         self.progress.set_step(&step, done, total);
     }

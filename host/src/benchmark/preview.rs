@@ -155,7 +155,7 @@ impl DryRun {
         if let Some(cluster) = preview::dry_run_cluster(&job.target)? {
             match silent_dry_run(job, benchmark, &cluster, stop, live) {
                 Ok(declared) => {
-                    live.print_message("dry run: the plan is computed on the simulator; the preview queries the target");
+                    live.print_message("dry run: the benchmark runs against the simulator; the target is only queried for existing objects and permissions");
                     (dry_run.cluster, dry_run.cluster_declarations) =
                         (Some(cluster), Some(declared));
                 }
@@ -203,7 +203,7 @@ fn add_grants(intents: &mut Intents, grants: &[Grant]) {
     let has_wildcard = requests
         .iter()
         .any(|request| [request.group, request.resource, request.subresource].contains(&"*"));
-    let mut caveat = "the benchmark declares no changes in a dry run".to_owned();
+    let mut caveat = "the benchmark does not declare which objects it would change".to_owned();
     if !has_wildcard && !requests.is_empty() {
         caveat.push_str(", so only the permissions for its grants were checked");
         for request in &requests {

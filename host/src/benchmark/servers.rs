@@ -106,7 +106,7 @@ impl Reading {
         let after = self.servers.scrape().await?;
         let changes = ScrapeDelta::between(&self.before, &after);
         if changes.instances.is_empty() {
-            let message = "no API server instance was scraped at both the start and the end; behind a load balancer, each scrape may \
+            let message = "no API server instance was scraped at both the start and the end of the measurement; behind a load balancer, each scrape may \
                            have reached a different instance";
             return Err(failure("unreachable", message));
         }

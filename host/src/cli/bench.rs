@@ -186,7 +186,7 @@ fn prepare_kperf_result(
         && let Some(output) = outputs.iter().find(|output| output.destination.is_stdout())
     {
         bail_usage!(
-            "{}: stdout is already used for the kperf result; write the output to a file (NAME=FILE) or use --result FILE",
+            "{}: stdout is already used for the result in kperf's format; write the output to a file (NAME=FILE) or use --result FILE",
             kperf_text::flag("--output", &output.name)
         );
     }

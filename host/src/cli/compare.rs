@@ -166,7 +166,7 @@ impl CompareArgs {
             ([before, after], []) => (slice::from_ref(before), slice::from_ref(after)),
             (_, []) => {
                 bail!(
-                    "cannot separate the runs before and after the change; use `compare BEFORE… -- AFTER…`"
+                    "cannot determine which runs are before and which are after the change; use `kperf-host compare BEFORE… -- AFTER…`"
                 )
             }
             sides => sides,

@@ -75,7 +75,7 @@ pub struct LocationArgs {
 #[command(
     after_long_help = "A runner group file accepts kperf's keys `count`, `loadProfile`, `nodeAffinity`, `serviceAccount` and
 `ownerReference`, plus `name`, `image`, `imagePullPolicy`, `tolerations`, `resources`, `labels`,
-`grants`, `readyTimeout` (seconds) and `reportParts` (700 KiB each).
+`grants`, `readyTimeout` (seconds) and `reportParts` (the maximum number of 700 KiB chunks in a runner's report).
 
 Examples:
   kperf-host rg run --local 3 --sim --runnergroup examples/runner-groups/lists.yaml
@@ -150,7 +150,7 @@ pub struct StatusArgs {
   kperf-host rg result --wait=false --output json=result-{group}.json
 
 For this command, kperf-json defaults to kperf's flat group report.
-The exit code is 5 if a plugin failed in a runner, 1 if a runner has no report, 130 if one was interrupted, and 3 if a threshold in
+The exit code is 5 if a plugin failed in a runner, 1 if a runner has no report, 130 if a runner was interrupted, and 3 if a threshold in
 the profile failed.
 ")]
 pub struct ResultArgs {

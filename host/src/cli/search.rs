@@ -87,7 +87,7 @@ const MAX_GROWTH_STEP_DURATION: Duration = Duration::from_secs(2100);
   kperf-host search --grow machine.yaml --condition Ready --kubeconfig ~/.kube/config
   kperf-host search mix.yaml --rate 50 --grow nodes --kubeconfig ~/.kube/config
 
-The rate (with --grow, the count) doubles while all thresholds pass, and the search then narrows the range. A step lasts 5 s, or up to 60 s
+The rate (with --grow, the number of objects, nodes or watchers) doubles while all thresholds pass, and the search then narrows the range. A step lasts 5 s, or up to 60 s
 if the thresholds require it: long enough for ten samples above their highest percentile, and for twice their latency limit. A step
 also fails if a backlog builds up, even if all thresholds still pass. A failed rate is retried before it becomes the upper bound.
 The number of clients scales with the rate unless --client is set. The exit code is 3 if the result is inconclusive: the thresholds pass
@@ -185,7 +185,7 @@ impl SearchArgs {
         );
         ensure!(
             !load.live,
-            "--live is not supported: a search prints one line per step; use `run --live --rate` to watch a single rate"
+            "--live is not supported: a search prints one line per step; use `kperf-host run --live --rate N` to watch a single rate"
         );
         Ok(())
     }
@@ -215,7 +215,7 @@ impl SearchArgs {
             Some(SearchWorkload::Requests(profile)) => config["profile"] = profile,
             Some(SearchWorkload::Pods(_)) if self.grow.is_some() => {
                 bail_usage!(
-                    "a pod manifest cannot be FILE with --grow: FILE must be the load profile that runs while the count grows"
+                    "with --grow, FILE must be a load profile, not a pod manifest: FILE is the load that runs at each step"
                 );
             }
             Some(SearchWorkload::Pods(pod)) => config["pod"] = pod,

@@ -131,7 +131,7 @@ fn validate_profile(
     if let Err(error) = job::check_threshold_metrics(&job::parse_thresholds(&profile)?) {
         let location = profile.location("thresholds");
         live.warn(format!(
-            "{location}: {error}; `run` rejects this threshold unless --queries provides the metric"
+            "{location}: {error}; `kperf-host run` rejects this threshold unless --queries provides the metric"
         ));
     }
     if args.show {

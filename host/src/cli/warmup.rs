@@ -138,7 +138,7 @@ async fn scrape_cores(resolved: &RunTarget, live: &LiveView) -> Cores {
     let scrape = Scraper::discover(&resolved.server).await.scrape().await;
     for failure in &scrape.failures {
         live.warn(format_args!(
-            "cannot get the core count of {}: {}",
+            "cannot get the CPU core count of API server {}: {}",
             failure.instance, failure.error
         ));
     }

@@ -69,7 +69,7 @@ pub fn check_grants(phases: &[PreparedPhase], access: &Access) -> Result<(), Exi
     );
     if !missing.grants.is_empty() {
         message.push_str(&format!(
-            " To allow the requests seen in a sample, add {}",
+            " To allow the requests found by sampling the plugin, add {}",
             format_flags(&missing.grants)
         ));
     }

@@ -81,7 +81,7 @@ fn load_generator(
     if !plugin.world().is_generator() {
         return Err(Exit::Usage.with_error(anyhow!(
                 "{location}: `{name}` is {}, but a load needs a generator (use exporters with --output, benchmarks with --plugin, \
-                 and tools with `net`)",
+                 and tools with `kperf-host net`)",
                 plugin.world().with_article()
             )));
     }

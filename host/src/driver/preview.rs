@@ -99,7 +99,9 @@ pub fn dry_run_cluster(choice: &TargetChoice) -> Result<Option<RunTarget>, ExitE
         Err(_) => format!("no response within {} s", IMPLICIT_TIMEOUT.as_secs()),
     };
     IS_UNREACHABLE.store(true, Ordering::Relaxed);
-    warn(format_args!("the current context is unreachable: {reason}"));
+    warn(format_args!(
+        "the cluster of the current kubeconfig context is unreachable: {reason}"
+    ));
     Ok(None)
 }
 
@@ -236,7 +238,9 @@ fn describe(object: &AffectedObject) -> String {
     }
     match &object.evidence {
         Evidence::Addressed => line,
-        Evidence::SimilarName => format!("{line} (possibly: named like objects in the sample)"),
+        Evidence::SimilarName => {
+            format!("{line} (possibly: its name resembles the names in the sampled requests)")
+        }
         Evidence::Unverified(reason) => format!("{line} (if it exists; cannot check: {reason})"),
     }
 }

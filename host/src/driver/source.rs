@@ -100,7 +100,7 @@ pub fn open(
 fn no_entries() -> SourceError {
     SourceError {
         code: "invalid-config".to_owned(),
-        message: "nothing to send: every entry has zero shares".to_owned(),
+        message: "nothing to send: every request in the profile has `shares: 0`".to_owned(),
     }
 }
 

@@ -141,7 +141,7 @@ pub fn detect_file_kind(path: &Path, plugins: &mut Plugins) -> anyhow::Result<Fi
     }
     if text.lines().next().is_some_and(is_aks_header) {
         bail!(
-            "{display_path} is a table of audit events: export them as JSON, with `az monitor log-analytics query … | jq -c '.[]'`"
+            "{display_path} is a table of AKS audit events: export them as JSON, with `az monitor log-analytics query … | jq -c '.[]'`"
         );
     }
     if let Some(log) = detect_log(&text) {

@@ -75,9 +75,9 @@ pub fn conclude(facts: &RunMetadata, run: &net::NetworkRun, criteria: &PassCrite
         .iter()
         .filter(|metric| metric.name == "network_samples");
     let missing = if run.tasks.is_empty() || samples.any(|metric| metric.value < 1.0) {
-        "some pairs could not be measured"
+        "some worker pairs could not be measured"
     } else {
-        "some samples are missing, but each pair was measured"
+        "some samples are missing, but each worker pair was measured"
     };
     let inputs = ConclusionInputs {
         missing: is_incomplete.then(|| missing.to_owned()),
@@ -129,12 +129,12 @@ fn describe_outcome(check: &net::ToleranceCheck) -> String {
                     if difference.is_significant() == Some(true) {
                         ""
                     } else {
-                        ": uncertain, take more samples"
+                        ": uncertain, increase --samples"
                     }
                 ),
             };
             format!(
-                "{} of {} ({change}, limit {:+.1} %){confidence}",
+                "{} vs {} ({change}, limit {:+.1} %){confidence}",
                 Amount::new(*mean, unit),
                 Amount::new(*reference, unit),
                 (check.threshold - 1.0) * 100.0
@@ -201,7 +201,7 @@ fn collect_results(facts: &RunMetadata, run: &net::NetworkRun) -> ExtraResults {
     for worker in &run.lost {
         results.findings.push(report::Finding::error(
             "network/worker-lost",
-            format!("worker {worker} was lost and did not reconnect"),
+            format!("worker {worker} disconnected and did not reconnect"),
         ));
     }
     results

@@ -187,7 +187,7 @@ impl Measurement {
         }
         self.check_tolerances().or_exit(Exit::Usage)?;
         if self.samples == 0 {
-            bail_usage!("cannot measure 0 samples; samples must be at least 1");
+            bail_usage!("invalid sample count 0: samples must be at least 1");
         }
         Ok(PreparedMeasurement {
             benchmark: result_name(&plugin),
@@ -314,7 +314,7 @@ pub fn load_tool(plugins: &mut Plugins, name: &str) -> Result<Arc<Plugin>, ExitE
         .or_exit(Exit::Plugin)?;
     if plugin.world() != World::Tool {
         bail_usage!(
-            "{flag}: the plugin is {}, not a tool; `plugin list` shows the tools",
+            "{flag}: the plugin is {}, not a tool; `kperf-host plugin list` shows the tools",
             plugin.world().with_article()
         );
     }

@@ -5,7 +5,9 @@ use kperf_network::orchestrator::Progress;
 /// Returns `None` for events that are not shown.
 pub fn progress_line(progress: Progress<'_>) -> Option<String> {
     Some(match progress {
-        Progress::Registered { workers, expected } => format!("{workers} of {expected} workers"),
+        Progress::Registered { workers, expected } => {
+            format!("{workers} of {expected} workers registered")
+        }
         Progress::TaskStarted { task, done, total } => format!("[{}/{total}] {task}", done + 1),
         Progress::TaskEnded { task, .. } => match &task.error {
             None => return None,
@@ -14,6 +16,6 @@ pub fn progress_line(progress: Progress<'_>) -> Option<String> {
                 task.key, task.state, error.class, error.message
             ),
         },
-        Progress::WorkerLost { worker } => format!("worker {worker} was lost"),
+        Progress::WorkerLost { worker } => format!("worker {worker} disconnected"),
     })
 }

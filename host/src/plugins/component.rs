@@ -23,7 +23,7 @@ pub fn from_core_module(module: &[u8], project: &Path) -> anyhow::Result<Vec<u8>
         let project_world = fs::read(project.join(kperf_plugins::world_file(name))).ok();
         let world = project_world
             .or_else(|| kperf_plugins::world(name))
-            .with_context(|| format!("unknown world {name}"))?;
+            .with_context(|| format!("unknown WIT world {name}"))?;
         let section = CustomSection {
             name: WORLD_SECTION.into(),
             data: world.into(),

@@ -210,7 +210,7 @@ impl FileAccess {
             .or(default_root)
             .ok_or_else(|| {
                 let reason = if self.default_root.is_none() {
-                    "the runners of a group have no access to local files"
+                    "the runners of a runner group have no access to local files"
                 } else {
                     "use --files DIR to give this plugin access to a directory"
                 };

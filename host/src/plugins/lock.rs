@@ -139,7 +139,8 @@ impl Lock {
         match entries.first() {
             Some((key, locked)) if !entries.iter().any(|(_, entry)| entry.matches(sha256)) => {
                 let flag = kperf_text::flag("--plugin", strip_digest(key));
-                let remedy = format!("`kperf-host plugin lock {flag}` in the lock's directory");
+                let remedy =
+                    format!("`kperf-host plugin lock {flag}` in the directory of the lock file");
                 Err(locked.mismatch(name, sha256, &self.path, &remedy))
             }
             _ => Ok(()),

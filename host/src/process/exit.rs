@@ -49,7 +49,7 @@ impl Exit {
         ),
         (
             Exit::Leftovers,
-            "leftover objects could not be deleted; retry with `cleanup --run ID`",
+            "leftover objects could not be deleted; retry with `kperf-host cleanup --run ID`",
         ),
         (
             Exit::NoResult,

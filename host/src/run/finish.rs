@@ -35,7 +35,7 @@ impl Run {
             );
             let inputs = ConclusionInputs {
                 missing: Some(format!(
-                    "this report was saved before {pending}, and the run has not replaced it"
+                    "this is a provisional report, saved before {pending}; the run is still in progress or was killed"
                 )),
                 ..ConclusionInputs::default()
             };

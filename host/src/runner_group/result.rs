@@ -204,7 +204,7 @@ fn describe_clock_skew(clocks: &[(String, i64)]) -> Option<String> {
     (skew > MAX_CLOCK_SKEW_MS).then(|| {
         let seconds = |ms: i64| ms as f64 / 1000.0;
         format!(
-            "the clocks of the runners differ by about {:.1} s, and so do their start times: relative to the API server, \
+            "the clocks of the runners differ by about {:.1} s, and so do their start times: relative to the API server's clock, \
              {leading} is {:+.1} s and {behind} is {:+.1} s; synchronise the clocks of their nodes",
             skew as f64 / 1000.0,
             seconds(*max_offset),

@@ -119,7 +119,7 @@ impl SpecUri {
                 key,
             } => (name, namespace, key),
         };
-        let location = format!("ConfigMap {name} in {namespace}");
+        let location = format!("ConfigMap {name} in namespace {namespace}");
         let cluster = cluster.with_context(|| {
             format!("cannot read {location} without a cluster; use --kubeconfig")
         })?;

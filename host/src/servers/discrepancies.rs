@@ -43,7 +43,7 @@ pub(super) fn scrape_findings(observations: &Observations) -> Vec<report::Findin
         .flat_map(|scrape| &scrape.samples)
         .any(|sample| sample.truncated)
     {
-        let message = "the server's metrics have too many request types, so some were dropped";
+        let message = "the API server's metrics have too many time series, so some request types were dropped";
         findings.push(finding(
             Severity::Warning,
             "metrics-cut",
@@ -51,7 +51,7 @@ pub(super) fn scrape_findings(observations: &Observations) -> Vec<report::Findin
         ));
     }
     if observations.includes_setup && !observations.before.samples.is_empty() {
-        let message = "the server could not be scraped between scheduling the start and the start itself, so its metrics include the setup of the runners";
+        let message = "the API server could not be scraped just before the load started, so its metrics include the setup of the runners";
         findings.push(finding(
             Severity::Info,
             "window-begins-early",
@@ -197,7 +197,7 @@ pub(super) fn compare_with_client(
                 Severity::Warning,
                 "fewer-requests",
                 format!(
-                    "{label}: the client's response count is {}, but the server's is only {}; there may be instances behind {} that were not scraped, or another server in front of it",
+                    "{label}: the client's response count is {}, but the server's is only {}; some API server instances behind {} may not have been scraped, or a proxy may have responded instead",
                     client.responses,
                     server.count(),
                     observations

@@ -25,7 +25,7 @@ pub fn unpack(text: &str, writer: &mut impl Write) -> io::Result<()> {
     let gzip = GzDecoder::new(DecoderReader::new(text.as_bytes(), &STANDARD));
     match io::copy(&mut gzip.take(MAX_UNPACKED_BYTES), writer)? {
         MAX_UNPACKED_BYTES => Err(io::Error::other(
-            "a packed document must be smaller than 512 MiB when unpacked",
+            "a compressed document must be smaller than 512 MiB when decompressed",
         )),
         _ => Ok(()),
     }

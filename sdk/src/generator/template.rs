@@ -26,7 +26,7 @@ impl Templates {
             n => Err(Failure::new(
                 "bad-templates",
                 format!(
-                    "a generator must declare 1 to {MAX_TEMPLATES} templates in `open`, but this one declared {n}"
+                    "a generator must declare 1 to {MAX_TEMPLATES} request templates in `open`, but this one declared {n}"
                 ),
             )),
         }

@@ -132,7 +132,10 @@ pub(crate) mod host_sink {
     impl Output {
         pub(crate) fn write(&self, chunk: &[u8]) -> Result<(), Failure> {
             if chunk.len() > 1 << 20 {
-                return Err(Failure::new("io", "a chunk is larger than 1 MiB"));
+                return Err(Failure::new(
+                    "io",
+                    "a chunk is larger than 1 MiB, the limit for a single write",
+                ));
             }
             self.bytes.borrow_mut().extend_from_slice(chunk);
             Ok(())

@@ -209,7 +209,7 @@ impl<G: Generator> Opened<G> {
             return Err(Failure::new(
                 "bad-batch",
                 format!(
-                    "the batch has unused bytes after its last request: {}",
+                    "the batch has {} unused bytes after its last request",
                     rest.len()
                 ),
             ));

@@ -37,7 +37,7 @@ pub enum EncodingError {
     Utf16,
     /// The file contains control characters. This includes files that are partly UTF-16, which has many NUL bytes.
     #[error(
-        "is not a text file: byte {byte:#04x} in line {line}; if it should be text, check it for mixed encodings"
+        "is not a text file: byte {byte:#04x} in line {line} is a control character; if it should be text, check it for mixed encodings"
     )]
     Binary { byte: u8, line: usize },
 }

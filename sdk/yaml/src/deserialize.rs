@@ -203,7 +203,7 @@ impl<'de> MapAccess<'de> for Entries<'de> {
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, YamlError> {
         let value = self.value.take();
         value
-            .ok_or_else(|| YamlError::custom("a value without a key"))?
+            .ok_or_else(|| YamlError::custom("a mapping value was requested before its key"))?
             .deserialize_seed(seed)
     }
 }

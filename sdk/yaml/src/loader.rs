@@ -99,7 +99,7 @@ impl<'t> Loader<'t> {
         let line = error.marker().line();
         let message = match error.kind() {
             ErrorKind::RecursionLimitExceeded => {
-                format!("lists and mappings are nested more than {MAX_DEPTH} deep")
+                format!("lists and mappings are nested more than {MAX_DEPTH} levels deep")
             }
             _ => match find_invalid_whitespace(self.text, line) {
                 Some(whitespace_error) => return whitespace_error,

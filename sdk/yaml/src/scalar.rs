@@ -57,7 +57,7 @@ impl Scalar {
         };
         if !is_string && tag.is_some() && resolved == ScalarValue::String {
             return Err(format!(
-                "{text:?} is not a valid {}",
+                "{text:?} is not a valid !!{} value",
                 tag.unwrap_or_default()
             ));
         }

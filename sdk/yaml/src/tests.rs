@@ -60,7 +60,10 @@ fn rejects_excessive_nesting_depth() {
         };
         assert!(deep(100).is_ok());
         let error = deep(200_000).unwrap_err().to_string();
-        assert!(error.contains("nested more than 128 deep"), "{error}");
+        assert!(
+            error.contains("nested more than 128 levels deep"),
+            "{error}"
+        );
         assert!(error.starts_with("line 1, column "), "{error}");
     }
     // Brackets inside a block scalar do not count.

@@ -94,7 +94,11 @@ fn crashed_worker_reconnects_and_resumes() {
     let mut launcher = launch.start();
     world.wait_for_orchestrator_log(&mut launcher, namespace, "[2/12]");
     world.kubelet.crash(namespace, "kperf-worker-1");
-    world.wait_for_orchestrator_log(&mut launcher, namespace, "worker kperf-worker-1 was lost");
+    world.wait_for_orchestrator_log(
+        &mut launcher,
+        namespace,
+        "worker kperf-worker-1 disconnected",
+    );
     // If the worker was running a task, that task is lost too.
     let output = launcher.wait();
     assert!(matches!(output.code, Some(0 | 1)), "{output:?}");
@@ -138,7 +142,11 @@ fn run_completes_after_worker_pod_is_deleted() {
         .unwrap()
         .error_for_status()
         .unwrap();
-    world.wait_for_orchestrator_log(&mut launcher, namespace, "worker kperf-worker-2 was lost");
+    world.wait_for_orchestrator_log(
+        &mut launcher,
+        namespace,
+        "worker kperf-worker-2 disconnected",
+    );
     let stderr = launcher.wait().assert_exit_code(1).stderr;
     world.assert_cleaned_up(&launch.kperf, namespace);
     let results = launch.results();

@@ -238,7 +238,7 @@ fn density_workload_applies_and_validates_options() {
     assert!(
         output
             .stdout
-            .contains("of 5 VirtualMachineInstance ran within"),
+            .contains("of 5 VirtualMachineInstance objects were running within"),
         "{}",
         output.stdout
     );

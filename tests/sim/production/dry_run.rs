@@ -217,7 +217,7 @@ fn unreachable_target_fails_benchmark_only_if_explicit() {
         .run("run put.yaml delete.yml --dry-run")
         .assert_exit_code(0);
     output.assert_stderr_contains(&[
-        "warning: the current context is unreachable",
+        "warning: the cluster of the current kubeconfig context is unreachable",
         "no cluster was queried",
     ]);
 
@@ -230,7 +230,9 @@ fn unreachable_target_fails_benchmark_only_if_explicit() {
         let output = production
             .run(&format!("{command_line} --dry-run"))
             .assert_exit_code(0);
-        output.assert_stderr_contains(&["warning: the current context is unreachable"]);
+        output.assert_stderr_contains(&[
+            "warning: the cluster of the current kubeconfig context is unreachable",
+        ]);
         let _ = production
             .run(&format!("{command_line} --dry-run --kubeconfig prod.yaml"))
             .assert_exit_code(code);

@@ -236,7 +236,9 @@ impl Gate {
             // The response to a DELETE contains the deleted secrets.
             let reveals_secrets = targets_secrets(request) && request.verb != Verb::Create;
             return if reveals_secrets && !policy.grants.iter().any(|grant| grant.covers(request)) {
-                deny("a load may only create secrets; delete them with `delete`")
+                deny(
+                    "a load may only create secrets, not update or delete them; use the `delete` function to delete secrets",
+                )
             } else {
                 Ok(())
             };

@@ -28,7 +28,7 @@ pub(crate) fn find_in_json(body: &[u8]) -> Option<&'static str> {
     match serde_json::from_str(text) {
         Err(_) => Some("invalid JSON"),
         Ok(Value::Array(operations)) if operations.iter().any(copies_to_metadata) => {
-            Some("a copy into `metadata`")
+            Some("a JSON Patch operation that copies into `metadata`")
         }
         Ok(_) => None,
     }

@@ -85,8 +85,10 @@ impl Cluster {
             match read_streams(TokioIo::new(socket), max_bytes).await {
                 Ok(Some(streams)) => into_stdout(streams, &command.pod),
                 Ok(None) => {
-                    let message =
-                        format!("{request_line}: the command wrote more than {max_bytes} bytes");
+                    let message = format!(
+                        "{request_line}: the command wrote more than {}",
+                        kperf_text::bytes(max_bytes as u64)
+                    );
                     Err(ApiFailure::new(Code::TooLarge, message))
                 }
                 Err(error) => Err(ApiFailure::from_connection_error(&request_line, &error)),

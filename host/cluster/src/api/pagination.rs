@@ -102,8 +102,9 @@ impl Cluster {
             ApiFailure::new(
                 Code::TooLarge,
                 format!(
-                    "the list exceeds the limit of {} {resource} or {} bytes; narrow it with a namespace or selector, or use a tracker",
-                    limits.max_objects, limits.max_bytes
+                    "the list exceeds the limit of {} {resource} or {}; narrow it with a namespace or selector, or use a tracker",
+                    limits.max_objects,
+                    kperf_text::bytes(limits.max_bytes as u64)
                 ),
             )
         };

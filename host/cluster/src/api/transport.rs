@@ -33,7 +33,9 @@ pub(crate) struct Transport {
 impl Transport {
     pub(crate) fn new(target: &Target) -> Result<Self, ApiFailure> {
         let client = connect(target, ConnectionMode::PerRequest).map_err(|error| {
-            ApiFailure::invalid(format!("cannot create a client for the target: {error}"))
+            ApiFailure::invalid(format!(
+                "cannot create a client for the API server: {error}"
+            ))
         })?;
         Ok(Self {
             client,
@@ -66,9 +68,9 @@ impl Transport {
                     return Err(ApiFailure::new(
                         Code::TooLarge,
                         format!(
-                            "{}: the response exceeds the limit of {} bytes; select fewer objects",
+                            "{}: the response exceeds the limit of {}; select fewer objects",
                             request_line(),
-                            max_body_bytes
+                            kperf_text::bytes(max_body_bytes as u64)
                         ),
                     ));
                 }
@@ -116,7 +118,7 @@ pub(crate) fn non_api_response_error(
     unexpected: &UnexpectedType,
 ) -> ApiFailure {
     let message = format!(
-        "{request}: HTTP {status} is not an API response (content type: {unexpected}); a gateway or a sign-in page may have \
+        "{request}: the HTTP {status} response is not an API response (content type: {unexpected}); a gateway or a sign-in page may have \
          responded instead of the API server: check the server URL, the proxy and the credentials"
     );
     ApiFailure {

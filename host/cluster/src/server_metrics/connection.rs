@@ -128,7 +128,7 @@ fn host_header(target: &Target) -> String {
 async fn dial_via_proxy(target: &Target, authority: &str) -> io::Result<TcpStream> {
     let Some(proxy) = &target.proxy else {
         return Err(io::Error::other(
-            "the instance has no address and no proxy is configured",
+            "the API server instance has no address and no proxy is configured",
         ));
     };
     let authority: Authority = authority.parse().map_err(io::Error::other)?;

@@ -84,7 +84,7 @@ impl Parser {
         if self.partial_line.len() + bytes.len() > MAX_LINE_BYTES {
             return Err(MetricsParseError {
                 line: self.line + 1,
-                reason: format!("the line is longer than {MAX_LINE_BYTES} bytes"),
+                reason: format!("the line is longer than {} KiB", MAX_LINE_BYTES >> 10),
             });
         }
         self.partial_line.extend_from_slice(bytes);

@@ -208,13 +208,13 @@ impl Bulk {
         let rate = options.rate_per_sec;
         if !rate.is_finite() || rate < 0.0 {
             return Err(ApiFailure::invalid(format!(
-                "invalid rate for bulk {:?}: {rate} actions per second; expected a positive number, or 0 for no rate limit",
+                "invalid rate {rate} for bulk operation {:?}: must be a positive number of actions per second, or 0 for no rate limit",
                 options.name
             )));
         }
         if options.in_flight > MAX_IN_FLIGHT {
             return Err(ApiFailure::invalid(format!(
-                "bulk {:?} requests {} actions in flight, which exceeds the limit of {MAX_IN_FLIGHT}",
+                "bulk operation {:?} is configured for {} actions in flight, which exceeds the limit of {MAX_IN_FLIGHT}",
                 options.name, options.in_flight
             )));
         }
@@ -256,7 +256,7 @@ impl Bulk {
                 let last = self.last_at_ns.fetch_max(action.at_ns, Ordering::Relaxed);
                 if action.at_ns < last {
                     return Err(ApiFailure::invalid(format!(
-                        "the actions of bulk {:?} must be pushed in order of their scheduled times; {} ns was pushed after {last} ns",
+                        "the actions of bulk operation {:?} must be pushed in order of their scheduled times; an action at {} ns followed an action at {last} ns",
                         self.name, action.at_ns
                     )));
                 }
@@ -305,7 +305,7 @@ impl Bulk {
         if let Err(error) = (&mut dispatcher.0).await {
             shared.stop_with(&ApiFailure::new(
                 Code::Failed,
-                format!("the bulk's dispatcher task failed: {error}"),
+                format!("the dispatcher task of a bulk operation failed: {error}"),
             ));
         }
         let mut recorder = std::mem::take(&mut *shared.recorder.lock());
@@ -367,7 +367,7 @@ async fn dispatch(
         if let Err(error) = result {
             shared.stop_with(&ApiFailure::new(
                 Code::Failed,
-                format!("a bulk action's task failed: {error}"),
+                format!("a task of a bulk operation failed: {error}"),
             ));
         }
     }

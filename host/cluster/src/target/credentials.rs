@@ -108,7 +108,7 @@ fn build_auth_service(config: &kube::Config) -> Result<Option<AuthService>, kube
 }
 
 const INVALID_TOKEN: &str = "the returned token cannot be sent as a header";
-const NO_TOKEN: &str = "the plugin returned no token";
+const NO_TOKEN: &str = "the credential plugin returned no token";
 
 type AuthService = BoxCloneService<Request<Body>, Response<()>, BoxError>;
 
@@ -256,7 +256,7 @@ fn from_auth_error(info: &AuthInfo, origin: &str, error: &AuthError) -> TargetEr
                 .into()
         }
         AuthError::ExecPluginFailed => {
-            "printed an ExecCredential without status; log in again with the plugin's login command"
+            "printed an ExecCredential without status; log in again with the credential plugin's login command"
                 .into()
         }
         AuthError::MalformedTokenExpirationDate(_) => {

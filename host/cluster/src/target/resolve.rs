@@ -169,7 +169,7 @@ impl ServerAddress {
             .is_some_and(|authority| authority.as_str().contains('@'))
         {
             return Err(invalid(
-                "must not contain a user name or password; set the credentials in the user entry",
+                "must not contain a user name or password; set the credentials under `users` in the kubeconfig",
             ));
         }
         if url.query().is_some() {

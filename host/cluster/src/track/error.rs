@@ -2,7 +2,7 @@
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TrackError {
-    #[error("track {name:?}: {reason}")]
+    #[error("tracker {name:?}: {reason}")]
     InvalidSpec {
         name: String,
         /// The invalid part of the spec, and how to fix it.
@@ -10,7 +10,7 @@ pub enum TrackError {
     },
     /// The server rejected the request, and retrying would not help.
     #[error(
-        "track {name:?}: the server returned {status} for GET {path}: {message}{}",
+        "tracker {name:?}: the server returned {status} for GET {path}: {message}{}",
         status_hint(*status)
     )]
     Rejected {
@@ -20,23 +20,25 @@ pub enum TrackError {
         path: String,
         message: String,
     },
-    #[error("track {name:?}: cannot list and watch {path} within {seconds} s: {reason}")]
+    #[error("tracker {name:?}: cannot list and watch {path} within {seconds} s: {reason}")]
     Unavailable {
         name: String,
         path: String,
         seconds: u64,
         reason: String,
     },
-    #[error("track {name:?}: the server sent {item} that exceeds the limit of {limit_bytes} bytes")]
+    #[error("tracker {name:?}: the server sent {item} that exceeds the limit of {}", kperf_text::bytes(*limit_bytes as u64))]
     TooLarge {
         name: String,
         /// `an event` or `a page`.
         item: &'static str,
         limit_bytes: usize,
     },
-    #[error("track {name:?}: more than {limit} objects; select fewer objects, or raise the limit")]
+    #[error(
+        "tracker {name:?}: more than {limit} objects to track; narrow the selection with a namespace or selector"
+    )]
     TooManyObjects { name: String, limit: usize },
-    #[error("track {name:?}: cannot start: {reason}")]
+    #[error("tracker {name:?}: cannot start: {reason}")]
     Start { name: String, reason: String },
     #[error(
         "milestone index {index} is out of range: indices start at 0 and must be less than {count}"

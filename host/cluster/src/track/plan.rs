@@ -124,13 +124,13 @@ impl Plan {
         }
         if spec.milestones.len() > MAX_MILESTONES {
             return Err(invalid(format!(
-                "too many milestones: {} exceeds the limit of {MAX_MILESTONES}",
+                "too many milestones: {} (limit: {MAX_MILESTONES})",
                 spec.milestones.len()
             )));
         }
         if spec.capture.len() > MAX_CAPTURES_OR_CHECKS {
             return Err(invalid(format!(
-                "too many captures: {} exceeds the limit of {MAX_CAPTURES_OR_CHECKS}",
+                "too many captured fields: {} (limit: {MAX_CAPTURES_OR_CHECKS})",
                 spec.capture.len()
             )));
         }
@@ -161,7 +161,7 @@ impl Plan {
         }
         if milestone.checks.len() > MAX_CAPTURES_OR_CHECKS {
             return Err(format!(
-                "too many checks: {} exceeds the limit of {MAX_CAPTURES_OR_CHECKS}",
+                "too many checks: {} (limit: {MAX_CAPTURES_OR_CHECKS})",
                 milestone.checks.len()
             ));
         }
@@ -191,7 +191,10 @@ impl Plan {
         let value = &compile_check.value;
         let expected = || {
             if value.is_null() {
-                Err("requires a value; to check for a missing field, use absent".to_owned())
+                Err(
+                    "requires a value; to check for a missing field, use the operator `absent`"
+                        .to_owned(),
+                )
             } else {
                 Ok(ExpectedValue::new(value))
             }

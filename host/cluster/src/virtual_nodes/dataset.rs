@@ -80,8 +80,9 @@ impl DataSpec {
             "size must be greater than 0".to_owned()
         } else if self.size > MAX_SIZE {
             format!(
-                "size {} is too large: the limit is {MAX_SIZE} bytes, because the API server rejects much larger objects",
-                self.size
+                "size {} bytes is too large: the limit is {} MiB, because the API server rejects much larger objects",
+                self.size,
+                MAX_SIZE >> 20
             )
         } else if !matches!(self.event_type.as_str(), "Normal" | "Warning") {
             format!(
@@ -117,7 +118,7 @@ fn check_name(name: &str) -> Result<(), DataError> {
         Err(DataError::Invalid("required non-empty name".to_owned()))
     } else if name.len() > MAX_NAME_LEN || !is_namespace_name(name) {
         Err(DataError::Invalid(format!(
-            "invalid set name {name:?}: use at most {MAX_NAME_LEN} lower-case letters, digits and '-', and start and end with a letter or digit"
+            "invalid data set name {name:?}: use at most {MAX_NAME_LEN} lower-case letters, digits and '-', and start and end with a letter or digit"
         )))
     } else {
         Ok(())

@@ -245,7 +245,7 @@ async fn immutable_pod_error_suggests_deleting_set() {
     let cluster = proxied_cluster(test.sim.address(), &test.sim.kubeconfig(), rule).await;
     let spec = DataSpec::new(DataKind::Pod, "x");
     let error = add(&cluster, &spec).await.unwrap_err().to_string();
-    assert!(error.contains("delete the set first"), "{error}");
+    assert!(error.contains("delete the data set first"), "{error}");
 }
 
 #[tokio::test]

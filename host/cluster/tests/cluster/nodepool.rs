@@ -274,7 +274,7 @@ async fn rejects_spec_mismatch_and_unowned_nodes() {
     let error = add(cluster, &spec("a", 3)).await.unwrap_err();
     assert_eq!(
         error.to_string(),
-        "nodepool a already exists with nodes=2 (not 3); use the same settings, or delete it first (`vc nodepool delete a`)"
+        "nodepool a already exists with nodes=2 (not 3); use the same settings, or delete it first (`kperf-host vc nodepool delete a`)"
     );
     // The seeded nodes have the names that a pool named `node` would use.
     let error = add(cluster, &spec("node", 2)).await.unwrap_err();

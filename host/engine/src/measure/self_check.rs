@@ -307,14 +307,14 @@ fn check_feed(result: &PhaseResult, findings: &mut Vec<Finding>) {
         let or_shards = if result.is_replay {
             ""
         } else {
-            "more shards or "
+            "more threads (--shards) or "
         };
         findings.push(Finding {
             severity,
             code: "feed-starved",
             message: format!(
-                "the generator plugin had no request ready for {starved} of the scheduled requests ({:.1}%) because it is too \
-                 slow or waits for outcomes; use {or_shards}a faster generator",
+                "the generator plugin had no request ready for {starved} of the scheduled requests ({:.1}%) because the plugin is too \
+                 slow or waits for responses; use {or_shards}a faster generator",
                 share * 100.0
             ),
         });
@@ -426,7 +426,7 @@ fn check_end(result: &PhaseResult, findings: &mut Vec<Finding>) {
             severity: Severity::Error,
             code: "no-success",
             message: format!(
-                "no request succeeded ({sent} sent), so no latency was measured; see the errors of each series"
+                "no request succeeded ({sent} sent), so no latency was measured; see the errors of each request type"
             ),
         });
     }

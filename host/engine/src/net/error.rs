@@ -45,11 +45,11 @@ pub(crate) enum ConnectionFailure {
     #[error("HTTP/2 protocol violation by the server: {0}")]
     Violation(ProtocolViolation),
     /// This stage took longer than the connect timeout.
-    #[error("timed out at stage {0}")]
+    #[error("connection setup timed out ({0})")]
     Timeout(ConnectStage),
     /// This stage failed without an I/O error: no address was found, the proxy rejected the tunnel, or there is no
     /// common protocol.
-    #[error("rejected at stage {0}")]
+    #[error("connection setup failed ({0})")]
     Rejected(ConnectStage),
     #[error("{0}")]
     Other(String),

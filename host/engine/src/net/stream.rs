@@ -91,7 +91,7 @@ impl ByteStream {
         let received = BUFFER.with_borrow_mut(|buffer| {
             let pending = self.tls.as_ref().map_or(&[][..], |tls| &tls.pending);
             let Some(buffer) = buffer.get_mut(..pending.len() + limit) else {
-                let message = "the server's TLS handshake is too long";
+                let message = "the server's TLS handshake message is too large";
                 return Poll::Ready(Err(io::Error::new(io::ErrorKind::InvalidData, message)));
             };
             let (front, spare) = buffer.split_at_mut(pending.len());

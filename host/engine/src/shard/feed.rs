@@ -354,7 +354,7 @@ impl Feed {
                 "the generator returned {count} arrival times, but at most {MAX_BATCH_SIZE} were requested"
             )
         } else if !replay.extend(&times) {
-            "arrival times must be in ascending order across all calls to schedule".to_owned()
+            "arrival times must be in ascending order across all calls to `schedule`".to_owned()
         } else {
             return Ok(!times.is_empty());
         };
@@ -388,7 +388,7 @@ pub(crate) fn catch_panic<T>(
             .unwrap_or_default();
         Err(SourceError {
             code: "panic".to_owned(),
-            message: format!("the request source panicked: {text}"),
+            message: format!("the request generator panicked: {text}"),
         })
     })
 }

@@ -114,7 +114,7 @@ pub(crate) fn spawn(
         .name(format!("kperf-shard-{shard}"))
         .spawn(move || {
             if catch_unwind(AssertUnwindSafe(|| serve(shard, commands))).is_err() {
-                tracing::error!(shard, "shard thread panicked");
+                tracing::error!(shard, "load generator thread panicked");
             }
         })
 }
@@ -127,7 +127,9 @@ fn serve(shard: u32, commands: mpsc::UnboundedReceiver<Command>) {
         .build_local(LocalOptions::default());
     match runtime {
         Ok(runtime) => runtime.block_on(command_loop(commands)),
-        Err(error) => tracing::error!(shard, %error, "cannot create the shard's runtime"),
+        Err(error) => {
+            tracing::error!(shard, %error, "cannot create the async runtime of a load generator thread")
+        }
     }
 }
 

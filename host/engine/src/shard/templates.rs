@@ -175,19 +175,19 @@ fn validate(index: usize, template: &Template) -> Result<CapturePointers, Source
     };
     if let Some(name) = template.headers.keys().find(|name| is_forbidden(name)) {
         return Err(malformed(format!(
-            "template {index} ({:?}) sets the connection-specific header {name}; remove the header",
+            "request template {index} ({:?}) sets the connection-specific header {name}; remove the header",
             template.series
         )));
     }
     if template.capture.len() > MAX_POINTERS {
         return Err(malformed(format!(
-            "template {index} captures {} values, which exceeds the limit of {MAX_POINTERS}",
+            "request template {index} captures {} values, which exceeds the limit of {MAX_POINTERS}",
             template.capture.len()
         )));
     }
     CapturePointers::parse(&template.capture).map_err(|pointer| {
         malformed(format!(
-            "template {index} captures {pointer:?}, which is not a JSON pointer: it must be empty or start with '/'"
+            "request template {index} captures {pointer:?}, which is not a JSON pointer: it must be empty or start with '/'"
         ))
     })
 }

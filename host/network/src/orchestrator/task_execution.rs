@@ -153,7 +153,9 @@ impl ActiveRun {
             .registry
             .info(&key.server)
             .and_then(|info| info.host(&key.path))
-            .ok_or_else(|| plan_error("the server no longer has an address on this path"))?
+            .ok_or_else(|| {
+                plan_error("the server-side worker no longer has an address on this network path")
+            })?
             .to_owned();
         let tool = self
             .variants
@@ -385,7 +387,7 @@ pub(super) async fn call_blocking<T: Send + 'static>(
     tokio::task::spawn_blocking(move || call(&*tool))
         .await
         .unwrap_or_else(|error| {
-            let message = format!("the tool failed: {error}");
+            let message = format!("the tool plugin failed: {error}");
             Err(ToolError::new("malformed", message))
         })
 }

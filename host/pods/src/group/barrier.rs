@@ -37,7 +37,7 @@ pub enum BarrierError {
     )]
     Late(Duration),
     #[error(
-        "the other runners start in {} s, but a start time is at most {} s ahead: this runner's clock is behind theirs",
+        "the other runners start in {} s, but the start is never scheduled more than {} s ahead: this runner's clock is behind theirs",
         .ahead.as_secs(), .margin.as_secs_f32().ceil()
     )]
     TooFarAhead { ahead: Duration, margin: Duration },
@@ -45,7 +45,7 @@ pub enum BarrierError {
     TimedOut(Duration),
     #[error(transparent)]
     Store(#[from] StoreError),
-    #[error("stopped before the start")]
+    #[error("the runner was stopped before the load started")]
     Stopped,
 }
 

@@ -36,7 +36,7 @@ pub struct Bundle {
 #[derive(Debug, thiserror::Error)]
 pub enum BundleError {
     #[error(
-        "the load profile is {0} bytes, which exceeds the limit of {MAX_PROFILE_BYTES} bytes for a ConfigMap; make it shorter"
+        "the load profile is {0} bytes, which exceeds the limit of {max_kib} KiB for a ConfigMap; shorten the profile", max_kib = MAX_PROFILE_BYTES >> 10
     )]
     ProfileTooLarge(usize),
     #[error("{}: {source}", .path.display())]
@@ -149,7 +149,7 @@ pub fn unpack(from: &Path, to: &Path) -> Result<Plan, BundleError> {
     for component in &plan.components {
         if Path::new(&component.file).file_name() != Some(component.file.as_ref()) {
             return Err(invalid_plan(format!(
-                "invalid component file name {:?}",
+                "invalid plugin file name {:?}",
                 component.file
             )));
         }

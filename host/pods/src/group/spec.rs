@@ -137,7 +137,7 @@ impl FromStr for FlowControl {
         }
         if !(1..=10_000).contains(&precedence) {
             return Err(format!(
-                "the matching precedence must be between 1 and 10000, got {precedence}"
+                "invalid matching precedence {precedence}: must be between 1 and 10000"
             ));
         }
         Ok(Self {

@@ -179,16 +179,16 @@ pub enum SpecError {
         "--inject cannot be used with the host network: Istio injects no sidecar into host network pods; remove `host` from --path"
     )]
     InjectNeedsPodNetwork,
-    #[error("unknown path {0:?}: expected pod, service or host")]
+    #[error("unknown network path {0:?}: expected pod, service or host")]
     Path(String),
-    #[error("no path selected; specify one or more of pod, service and host")]
+    #[error("no network path selected; specify one or more of pod, service and host")]
     NoPath,
     #[error(
-        "the plugin is {bytes} bytes, which exceeds the limit of {max_bytes} bytes for a ConfigMap; make it smaller (a release build with `strip = true`)"
+        "the plugin is {}, which exceeds the limit of {} for a ConfigMap; make it smaller (a release build with `strip = true`)", kperf_text::bytes(*bytes as u64), kperf_text::bytes(*max_bytes as u64)
     )]
     PluginTooLarge { bytes: usize, max_bytes: usize },
     #[error(
-        "a network benchmark needs at least 2 workers, on the same node or on different nodes, got {0}"
+        "a network benchmark needs at least 2 workers (on the same node or on different nodes), got {0}"
     )]
     TooFewWorkers(usize),
     #[error(transparent)]

@@ -63,7 +63,7 @@ fn rejects_inconsistent_batch_columns() {
     assert!(valid_batch().check_limit(2).is_ok());
     let error = valid_batch().check_limit(1).unwrap_err().to_string();
     assert!(
-        error.contains("request count 2 exceeds the requested maximum of 1"),
+        error.contains("the batch has 2 requests, but at most 1 were requested"),
         "{error}"
     );
 }

@@ -38,7 +38,7 @@ impl Comparison {
             let result = if is_conclusive {
                 self.describe_changes()
             } else {
-                "inconclusive: too few runs to estimate the variance; use 5 interleaved runs on each side"
+                "inconclusive: too few runs to estimate the variance; use 5 runs before and 5 after, interleaved"
                     .to_owned()
             };
             return format!("{result} ({before} {runs} before, {after} after)");
@@ -49,7 +49,7 @@ impl Comparison {
             format!("with {counts}: {}", self.describe_changes())
         } else {
             format!(
-                "inconclusive: only {counts} are valid; fix the cause and repeat the excluded runs"
+                "inconclusive: only {counts} are valid; resolve the listed reasons for exclusion and repeat the excluded runs"
             )
         }
     }

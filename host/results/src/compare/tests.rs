@@ -134,7 +134,7 @@ fn single_run_per_side_is_inconclusive() {
     assert_eq!(comparison.outcome(), Outcome::Inconclusive);
     assert_eq!(
         comparison.summary(),
-        "inconclusive: too few runs to estimate the variance; use 5 interleaved runs on each side (1 run before, 1 after)"
+        "inconclusive: too few runs to estimate the variance; use 5 runs before and 5 after, interleaved (1 run before, 1 after)"
     );
 }
 

@@ -222,7 +222,8 @@ impl Accumulator {
         if self.runners.len() > 1 {
             let (status, runners) = (self.generator_status.status, &self.generator_status.runners);
             if status != LoadGeneratorStatus::Ok {
-                let message = format!("the load generator verdict `{status}` comes from {runners}");
+                let message =
+                    format!("the load generator status `{status}` was reported by {runners}");
                 findings.push(Finding::info("merge/verdict", message));
             }
             let (ended, runners) = (self.ended.status, &self.ended.runners);
@@ -266,11 +267,11 @@ impl Accumulator {
             findings.push(Finding::info("merge/raw-data", message));
         }
         if phases().any(|phase| phase.is_raw_partial) {
-            let message = "raw data was omitted: some reports have none, and partial data would be misleading";
+            let message = "raw data was omitted: some reports contain no raw data, and partial data would be misleading";
             findings.push(Finding::warning("merge/raw-data", message));
         }
         if let Some(reason) = self.intervals.mismatch {
-            let message = format!("intervals were omitted: {reason}");
+            let message = format!("per-interval metrics were omitted: {reason}");
             findings.push(Finding::info("merge/intervals", message));
         }
         if self.intervals.dropped > 0 {

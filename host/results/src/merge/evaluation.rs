@@ -25,7 +25,7 @@ impl Merged {
         report.metrics.extend(metrics);
         if count > max_runners {
             let message = format!(
-                "the report has per-runner metrics for {max_runners} of {count} runners, selected by early end, failed requests and latency"
+                "the report has per-runner metrics for {max_runners} of {count} runners, preferring runners that ended early or had the most failures or highest latency"
             );
             let finding = Finding::info("merge/runners", message);
             report.findings.push(finding);
@@ -82,7 +82,7 @@ impl EvaluatedReport {
         let report = &mut self.report;
         for spec in self.specs.extract_if(.., |spec| spec.is_server_threshold()) {
             let message = format!(
-                "threshold `{}` not evaluated: server metrics were not scraped during the run; use `rg run` with --wait or --local",
+                "threshold `{}` not evaluated: server metrics were not scraped during the run; use `kperf-host rg run` with --wait or --local",
                 spec.expression()
             );
             let finding = Finding::warning("server/limit-not-judged", message);

@@ -51,8 +51,7 @@ impl Profile {
     /// Fails if a report has a different profile. A run that ended early may have fewer phases, but no different
     /// phases.
     pub(super) fn check(&self, report: &Report) -> anyhow::Result<()> {
-        const HINT: &str =
-            "only reports from the same profile can be merged (`merge --mixed` overrides this)";
+        const HINT: &str = "only reports from the same profile can be merged (`kperf-host merge --mixed` overrides this)";
         let first = &self.runner;
         let plugins = plugins(report);
         if plugins != self.plugins {

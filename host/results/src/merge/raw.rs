@@ -20,11 +20,11 @@ pub(super) fn check(raw: &Exchanges, series: usize) -> anyhow::Result<()> {
     );
     ensure!(
         is_below(&raw.series, series),
-        "corrupt report: the raw data refers to an unknown series"
+        "corrupt report: the raw data refers to an unknown request type"
     );
     ensure!(
         is_below(&raw.failure, raw.failures.len() + 1),
-        "corrupt report: the raw data refers to an unknown failure"
+        "corrupt report: the raw data refers to an unknown error"
     );
     Ok(())
 }

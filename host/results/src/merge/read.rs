@@ -65,7 +65,8 @@ fn decompress(file: &[u8]) -> anyhow::Result<Cow<'_, [u8]>> {
     })?;
     ensure!(
         text.len() <= limit,
-        "the decompressed report exceeds the limit of {limit} bytes"
+        "the decompressed report exceeds the limit of {}",
+        kperf_text::bytes(limit as u64)
     );
     Ok(Cow::Owned(text))
 }

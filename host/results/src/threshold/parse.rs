@@ -120,7 +120,7 @@ impl<'a> Parser<'a> {
         };
         if name.is_empty() {
             let expected = "expected a metric: response, service, errors, the name of a distribution, metric or counter, or a \
-                       quoted series name";
+                       quoted request type (series name)";
             return Err(self.unexpected(start, expected));
         }
         let labels = self.labels()?;

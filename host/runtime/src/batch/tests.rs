@@ -53,7 +53,7 @@ fn malformed_batch_errors_include_actual_sizes() {
     let cases: &[(Change, &str)] = &[
         (
             |b| b.count = 1_000_000,
-            "request count 1000000 exceeds the requested maximum of 2",
+            "the batch has 1000000 requests, but at most 2 were requested",
         ),
         (
             |b| b.tag = vec![1],
@@ -77,7 +77,7 @@ fn malformed_batch_errors_include_actual_sizes() {
         ..Limits::default()
     };
     let MalformedBatch(error) = from_wit(batch(), 2, &templates(), &small_limits).unwrap_err();
-    assert!(error.contains("exceeds the limit of 5"), "{error}");
+    assert!(error.contains("exceeds the limit of 5B"), "{error}");
 }
 
 #[test]
@@ -107,14 +107,14 @@ fn rejects_unknown_invalid_and_reserved_extra_columns() {
     for (column, expected) in [
         (
             column("priority", &[1, 2], ""),
-            "`priority` is not supported by this host; expected `deadline-ms`, `hold-ms` or `header:NAME`",
+            "`priority` is not supported by this version of kperf-host; expected `deadline-ms`, `hold-ms` or `header:NAME`",
         ),
         (column("deadline-ms", &[1], ""), "has length 1; expected 0"),
         (column("deadline-ms", &[1, 2], "x"), "must not contain text"),
         (column("header:a b", &[], ""), "invalid header name"),
         (
             column("header:Impersonate-User", &[1, 1], "ab"),
-            "reserved for the host",
+            "reserved for kperf-host",
         ),
         (
             column("header:content-type", &[1, 1], "ab"),

@@ -52,7 +52,7 @@ pub trait UnsupportedCalls: Send + Sync {
     fn unsupported(&self, function: &str) -> Failure {
         failure(
             "failed",
-            format!("function `{function}` is not supported by this host"),
+            format!("function `{function}` is not supported by this version of kperf-host"),
         )
     }
 }

@@ -113,7 +113,7 @@ fn rejects_missing_or_ambiguous_world_exports() {
     assert!(
         error
             .to_string()
-            .contains("several plugin kinds: generator, exporter"),
+            .contains("several plugin types: generator, exporter"),
         "{error}"
     );
     assert_eq!(inspect_error(&[], &[GENERATOR]).code(), "no-identity");
@@ -124,16 +124,16 @@ fn version_mismatch_error_names_both_versions() {
     let error = inspect_error(&[], &[IDENTITY, "kperf:workload/generator@0.9.0"]);
     assert_eq!(error.code(), "unknown-version");
     assert!(
-        error
-            .to_string()
-            .contains("kperf:workload/generator@0.9.0, but this host accepts 0.1.0"),
+        error.to_string().contains(
+            "kperf:workload/generator@0.9.0, but this version of kperf-host accepts 0.1.0"
+        ),
         "{error}"
     );
     let error = inspect_error(&["kperf:core/logging@0.1.3"], &[IDENTITY, GENERATOR]);
     assert!(
-        error
-            .to_string()
-            .contains("requires kperf:core/logging@0.1.3, but this host provides 0.1.0"),
+        error.to_string().contains(
+            "requires kperf:core/logging@0.1.3, but this version of kperf-host provides 0.1.0"
+        ),
         "{error}"
     );
     // A later patch version only adds importable functions; the plugin's exports are unchanged.
@@ -159,7 +159,10 @@ fn rejects_forbidden_imports_with_hint() {
             "kperf:report/sink@0.1.0",
             "not available in the generator world",
         ),
-        ("kperf:future/thing@0.1.0", "does not provide that package"),
+        (
+            "kperf:future/thing@0.1.0",
+            "does not provide the imported package",
+        ),
     ];
     for (import, hint) in cases {
         let error = inspect_error(&[import], &[IDENTITY, GENERATOR]);
@@ -192,7 +195,7 @@ fn malformed_nested_module_error_is_single_line() {
     let error = inspect("x", component).unwrap_err();
     let message = error.to_string();
     assert!(
-        message.contains("the component is malformed: magic header not detected"),
+        message.contains("the WebAssembly component is malformed: magic header not detected"),
         "{message}"
     );
     assert!(!message.contains(char::is_control), "{message}");

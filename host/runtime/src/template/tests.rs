@@ -47,7 +47,7 @@ fn rejects_invalid_template_fields() {
         (|t| t.path = "/a#b".into(), "fragment"),
         (|t| t.series = String::new(), "series name"),
         (|t| t.series = "a\nb".into(), "control characters"),
-        (|t| t.kind = "exec".into(), "unknown kind `exec`"),
+        (|t| t.kind = "exec".into(), "unknown request kind `exec`"),
         (|t| t.kind = "watch".into(), "requires the hint `hold-ms`"),
         (
             |t| t.capture = vec!["metadata".into()],
@@ -87,7 +87,7 @@ fn rejects_reserved_and_invalid_template_headers() {
     ] {
         let error = validation_error(|t| t.headers = vec![label(name, "x")]);
         assert!(
-            error.contains("is reserved for the host"),
+            error.contains("is reserved for kperf-host"),
             "{name}: {error}"
         );
     }
@@ -131,11 +131,11 @@ fn validates_watch_hold_duration() {
 #[test]
 fn rejects_zero_or_too_many_templates() {
     let empty_error = validate_all(Vec::new(), &Limits::default()).unwrap_err();
-    assert!(empty_error.contains("0 templates"), "{empty_error}");
+    assert!(empty_error.contains("0 request templates"), "{empty_error}");
     let excess_error =
         validate_all(vec![valid_template(); 10_001], &Limits::default()).unwrap_err();
     assert!(
-        excess_error.contains("10001 templates; expected 1 to 10000"),
+        excess_error.contains("10001 request templates; expected 1 to 10000"),
         "{excess_error}"
     );
 }

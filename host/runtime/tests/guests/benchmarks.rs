@@ -95,7 +95,7 @@ async fn run(
 #[tokio::test]
 async fn unimplemented_host_function_returns_failure() {
     let error = run(EmptyHost, "no", limits()).await.unwrap_err();
-    let expected = "function `create_namespace` is not supported by this host";
+    let expected = "function `create_namespace` is not supported by this version of kperf-host";
     assert!(error.to_string().contains(expected), "{error}");
 }
 

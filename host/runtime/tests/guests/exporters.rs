@@ -259,9 +259,9 @@ async fn enforces_chunk_body_and_output_limits() {
     let cases = [
         (
             "huge-chunk",
-            "chunk has 1048577 bytes, which exceeds the limit of 1048576",
+            "chunk has 1048577 bytes, which exceeds the limit of 1.00MiB",
         ),
-        ("huge-body", "exceeds the limit of 33554432"),
+        ("huge-body", "exceeds the limit of 32.0MiB"),
         ("open-endlessly", "limit of 16 open outputs"),
         ("write-after-finish", "the output is already finished"),
         ("big-receipt", "65536 bytes, status 202"),

@@ -185,12 +185,12 @@ fn rejects_oversized_batches_and_missing_paths() {
     assert_next_fails(
         "million",
         "malformed-batch",
-        &["request count 1000000 exceeds the requested maximum of 8"],
+        &["the batch has 1000000 requests, but at most 8 were requested"],
     );
     assert_next_fails(
         "one-more",
         "malformed-batch",
-        &["request count 9 exceeds the requested maximum of 8"],
+        &["the batch has 9 requests, but at most 8 were requested"],
     );
     let expected = ["neither request 7 nor its template has a path"];
     assert_next_fails("no-path", "malformed-batch", &expected);
@@ -241,7 +241,7 @@ fn supports_per_request_headers_and_deadlines() {
     assert_next_fails(
         "unknown-column",
         "malformed-batch",
-        &["`priority` is not supported by this host"],
+        &["`priority` is not supported by this version of kperf-host"],
     );
 }
 
@@ -252,11 +252,15 @@ fn open_reports_failures_and_invalid_templates() {
         "failure",
         &["the moon is not full", "[invalid-config]"],
     );
-    assert_open_fails("open-no-templates", "malformed-template", &["0 templates"]);
+    assert_open_fails(
+        "open-no-templates",
+        "malformed-template",
+        &["0 request templates"],
+    );
     assert_open_fails(
         "open-many-templates",
         "malformed-template",
-        &["10001 templates"],
+        &["10001 request templates"],
     );
     assert_open_fails(
         "open-bad-header",
@@ -344,7 +348,7 @@ fn validates_arrival_times_across_calls() {
         ("schedule-backwards", "arrival time 1 is 1 ns"),
         (
             "schedule-many",
-            "arrival time count 5 exceeds the requested maximum of 4",
+            "the plugin returned 5 arrival times, but at most 4 were requested",
         ),
     ];
     for (misbehave, expected) in cases {

@@ -175,7 +175,7 @@ fn self_check(outcome: &bulk::BulkOutcome) -> SelfCheckResult {
             code: "bulk-late",
             message: format!(
                 "{:.1} % of the actions started late because the in-flight limit was reached; the server cannot keep up with the rate, \
-                 or the bulk operation needs a higher limit",
+                 or the bulk operation needs a higher in-flight limit",
                 late_ratio * 100.0
             ),
         }],

@@ -63,8 +63,10 @@ pub(super) fn start(
     times: CallTimes,
 ) -> Result<Box<dyn CallHandle>, Failure> {
     if request_size(&request) > MAX_REQUEST_BYTES {
-        let message =
-            format!("the path or command of a call exceeds the limit of {MAX_REQUEST_BYTES} bytes");
+        let message = format!(
+            "the path or command of a call exceeds the limit of {} KiB",
+            MAX_REQUEST_BYTES >> 10
+        );
         return Err(failure("invalid", message));
     }
     host.session
@@ -134,7 +136,7 @@ impl CallHandle for Call {
                 Ok(Some((reply, _))) => reply.map(Some),
                 Ok(None) => Err(failure(
                     "closed",
-                    "the call is not repeated, and its reply was already read",
+                    "the response of this non-repeating call was already read",
                 )),
                 Err(_) => Ok(None),
             }

@@ -63,8 +63,8 @@ pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
         }
     });
     checks.skip(
-        "a whole run",
-        "try it with `kperf-host run --sim --plugin FILE`",
+        "full run",
+        "not tested here; use `kperf-host run --sim --plugin FILE`",
     );
 }
 

@@ -48,7 +48,7 @@ pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
         }
         if lines.is_empty() {
             return Err(format!(
-                "the exporter rejects every kind of destination: {}",
+                "the exporter rejects every destination type: {}",
                 rejections.join("; ")
             ));
         }

@@ -82,7 +82,7 @@ pub(super) fn check(
             return Ok("produces identical requests".to_owned());
         }
         Err(
-            "two instances with the same seed produce different requests, so runs are not reproducible; derive every \
+            "two instances of the generator with the same seed produce different requests, so runs are not reproducible; derive every \
              random choice from the seed"
                 .to_owned(),
         )
@@ -133,7 +133,7 @@ fn compare_arrivals(parts: [(Vec<u64>, u64); 3]) -> Result<String, String> {
         return Ok(observation);
     }
     Err(format!(
-        "{observation}; make each shard return only its share of the arrival times, or remove `x-shares-schedule` from the schema"
+        "{observation}; make the generator on each thread return only its share of the arrival times, or remove `x-shares-schedule` from the schema"
     ))
 }
 
@@ -150,7 +150,7 @@ fn summarise(stats: &SampleStats) -> Result<String, String> {
     }
     let each_ns = stats.total_call_time.as_nanos() as u64 / u64::from(stats.requests);
     let mut summary = format!(
-        "{} in {}, {} per request, slowest batch {}",
+        "{} generated in {}, {} per request, slowest batch {}",
         stats.requests,
         kperf_text::count_as(stats.batches, "batch", "batches"),
         kperf_text::time(each_ns),

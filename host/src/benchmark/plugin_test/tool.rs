@@ -26,7 +26,7 @@ pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
     let outputs = [
         ("no output", String::new()),
         ("another program's output", "bash: not found\n".repeat(100)),
-        ("half an output", "{\"start\": [{".to_owned()),
+        ("truncated output", "{\"start\": [{".to_owned()),
     ];
     for (name, stdout) in outputs {
         checks.add(name, || {

@@ -101,7 +101,8 @@ impl Programs {
         if is_installed(name) {
             return Ok(());
         }
-        let message = format!("the program `{name}` was not found; check its path");
+        let message =
+            format!("the program `{name}` was not found; install it, or check its path and PATH");
         Err(failure("not-found", message))
     }
 

@@ -38,8 +38,7 @@ impl PluginTracker {
             ("received", _) => Clock::Received,
             ("api", StartPoint::Milestone(_)) => Clock::Api,
             ("api", _) => {
-                let message =
-                    "`sent` and `answered` are measured by this host; use the clock `received`";
+                let message = "the clock `api` has no timestamps for `sent` and `answered`, which kperf-host measures; use the clock `received`";
                 return invalid(message.to_owned());
             }
             _ => {

@@ -113,13 +113,13 @@ fn warn_about_failures(failures: &BTreeMap<String, ApiFailure>, live: &LiveView)
             forbidden.push(resource.as_str());
         } else {
             live.warn(format_args!(
-                "the list may be incomplete: cannot list {resource}: {failure}"
+                "the list of runs may be incomplete: cannot list {resource}: {failure}"
             ));
         }
     }
     if !forbidden.is_empty() {
         live.warn(format_args!(
-            "the list may be incomplete: not permitted (403 Forbidden) to list {}; use credentials with the `list` \
+            "the list of runs may be incomplete: not permitted (403 Forbidden) to list {}; use credentials with the `list` \
              permission in all namespaces",
             forbidden.join(", ")
         ));

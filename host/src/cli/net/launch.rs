@@ -61,7 +61,7 @@ pub fn run(mut args: LaunchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     }
     if args.target.sim.is_some() {
         bail_usage!(
-            "--sim is not supported: the simulator does not run pods; use `net run` to measure on this machine"
+            "--sim is not supported: the simulator does not run pods; use `kperf-host net run` to measure on this machine"
         );
     }
     let ClusterConnection {

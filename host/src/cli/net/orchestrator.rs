@@ -131,7 +131,7 @@ Measurement file (YAML or JSON; only `benchmark` is required):
   pairs: {placements: [other-node], paths: [host]}
   thresholds: [network_bandwidth_bits_per_second >= 1000000000]
 
-With --results-to, the exit code is 0 once the outcome is published, even if the run failed: the receiver evaluates it.
+With --results-to, the exit code is 0 once the outcome is published, even if the run failed: `net launch` reads and evaluates it.
 "
 )]
 pub struct OrchestratorArgs {

@@ -64,7 +64,7 @@ impl TaskProgress {
                 }
             }
             (Progress::WorkerLost { worker }, Some(bar)) => {
-                bar.print_message(&format!("lost connection to worker {worker}"));
+                bar.print_message(&format!("worker {worker} disconnected"));
             }
         }
     }

@@ -65,7 +65,7 @@ fn load_run(
     let name = result_name(&plugin);
     if !run.benchmark.is_empty() && run.benchmark != name {
         bail_usage!(
-            "{}: {path} contains results of {}",
+            "{}: {path} contains results of another tool, {}",
             flag("--benchmark", &name),
             run.benchmark
         );

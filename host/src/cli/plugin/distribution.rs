@@ -72,7 +72,7 @@ pub(super) fn pull(args: &PullArgs) -> Result<Exit, ExitError> {
 pub(super) fn push(args: &PushArgs) -> Result<Exit, ExitError> {
     if args.reference.tag.is_none() {
         return Err(anyhow!(
-            "{}: a tag is required; the digest is computed from the content",
+            "{}: a tag is required, as in oci://HOST/NAME:TAG; the digest is computed from the content",
             args.reference
         ))
         .or_exit(Exit::Usage);

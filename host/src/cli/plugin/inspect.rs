@@ -182,7 +182,7 @@ pub(super) fn requirement_lines(world: &str, grants: Option<&[Grant]>) -> Vec<St
         ("tool", _) => "permission to run its programs (--allow)",
         ("benchmark", Some([])) => "nothing outside its own namespaces",
         (_, Some([])) => "nothing",
-        (_, None) => "grants that depend on its configuration; `run` lists them",
+        (_, None) => "grants that depend on its configuration; `kperf-host run` lists them",
         (_, Some(grants)) => {
             let line = |grant: &Grant| format!("{grant}  ({})", grant.describe());
             return grants.iter().map(line).collect();

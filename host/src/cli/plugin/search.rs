@@ -86,9 +86,10 @@ fn verify_all(published: &[PublishedPlugin]) -> Exit {
     let mut exit = Exit::Success;
     for listed in published {
         match verify_entry(listed) {
-            Ok(()) => {
-                terminal::print_message(format_args!("plugin {}: matches its entry", listed.name))
-            }
+            Ok(()) => terminal::print_message(format_args!(
+                "plugin {}: matches its entry in the list of published plugins",
+                listed.name
+            )),
             Err(error) => {
                 terminal::print_message(format_args!("plugin {}: {error:#}", listed.name));
                 exit = Exit::Plugin;

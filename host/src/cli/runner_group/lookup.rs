@@ -17,7 +17,7 @@ use crate::{
 pub(super) fn connect(args: &TargetArgs) -> Result<ClusterConnection, ExitError> {
     if args.sim.is_some() {
         bail_usage!(
-            "the simulator does not run pods; use --sim with `rg run --local N`, or start `kperf-host sim` and pass its kubeconfig"
+            "the simulator does not run pods; use --sim with `kperf-host rg run --local N`, or start `kperf-host sim` and pass its kubeconfig"
         );
     }
     cluster::connect(

@@ -36,7 +36,9 @@ pub(super) fn run(args: &ResultArgs, live: &LiveView) -> Result<Exit, ExitError>
     let namespace = &args.place.namespace;
     let groups = find_groups(&connection, namespace, &args.groups)?;
     if groups.is_empty() {
-        bail_usage!("no runner groups found in namespace {namespace}; create one with `rg run`");
+        bail_usage!(
+            "no runner groups found in namespace {namespace}; create one with `kperf-host rg run`"
+        );
     }
     let names: Vec<&str> = groups.iter().map(|group| group.name.as_str()).collect();
     check_outputs(&args.output, &names, &mut plugins)?;

@@ -226,7 +226,7 @@ access::format_grants(&group.grants).unwrap_or_else(|| "none".to_owned())
     match failure {
         None => Ok(running),
         Some(exit) => Err(anyhow!(
-            "cannot create {} of {} runner groups; any others keep running",
+            "cannot create {} of {} runner groups; the groups that were created keep running",
             groups.len() - running.len(),
             groups.len()
         ))
@@ -257,7 +257,7 @@ fn check_untrusted_file(file: &GroupFile, args: &RunArgs) -> anyhow::Result<()> 
         return Ok(());
     }
     bail!(
-        "the group file in the ConfigMap requests grants or an image that you must confirm; to allow this, add {}",
+        "the group file in the ConfigMap requests plugin grants or a runner image; to allow this, add {}",
         flags.join(" ")
     )
 }

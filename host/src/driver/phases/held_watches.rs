@@ -36,7 +36,7 @@ pub(super) fn warning(phase: &PreparedPhase, conns: u32, max_streams: u32) -> Op
     })?;
     (demand > streams).then(|| {
         format!(
-            "{}: held watches will occupy all HTTP/2 streams (the server allows {max_streams} per connection, and \
+            "{}: long-running watches will occupy all HTTP/2 streams (the server allows {max_streams} per connection, and \
              --conns is {conns}), so other requests will wait for a stream; use --conns {} to give every client a stream",
             phase.config.name,
             phase.config.clients.div_ceil(max_streams),

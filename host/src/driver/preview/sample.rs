@@ -113,11 +113,12 @@ impl Sampler<'_> {
         } else if let Some(requests) = self.repeat(&mut sample) {
             sample.intents.mark_sampled();
             caveats.push(format!(
-                "the objects differ from run to run; a sample of {requests} requests was examined"
+                "this generator targets different objects on each run, so the run may modify or delete existing objects that \
+                 are not listed here; only a sample of {requests} requests was examined"
             ));
         }
         if sample.is_reactive && !sample.intents.describe_writes().is_empty() {
-            caveats.push("the requests depend on responses, which were simulated".to_owned());
+            caveats.push("this generator's requests depend on the server's responses, which were simulated, so the run may send other requests".to_owned());
         }
         if self.entry.impersonates || self.entry.user.is_some() {
             sample.intents.mark_impersonated();

@@ -184,7 +184,7 @@ impl FieldReader<'_> {
 
     fn check_range(&mut self, key: &str, value: i64, min: i64, max: i64) -> u32 {
         if !(min..=max).contains(&value) {
-            self.add_problem(key, format!("must be between {min} and {max}: {value}"));
+            self.add_problem(key, format!("must be between {min} and {max}, not {value}"));
         }
         u32::try_from(value.clamp(min, max)).unwrap_or(1)
     }

@@ -262,7 +262,7 @@ impl FieldReader<'_> {
                 if all_known || self.lenient {
                     self.add_problem(
                         path,
-                        "empty request value; expected one of kperf's request kinds, or `plugin`",
+                        "empty request value; expected one of kperf's request types, such as `staleList`, or `plugin`",
                     );
                 }
                 return None;
@@ -282,7 +282,7 @@ impl FieldReader<'_> {
             if plugin.is_none() && get_non_null(map, key).is_some() {
                 self.add_problem(
                     &source_map::key_path(path, key),
-                    "is only valid with `plugin`; nest the keys of a kperf request under the name of its kind",
+                    "is only valid with `plugin`; nest the keys of a kperf request under its request type, such as `staleList`",
                 );
             }
         }
@@ -309,7 +309,7 @@ impl FieldReader<'_> {
             _ => {
                 self.add_problem(
                     &source_map::key_path(path, "plugin"),
-                    "must be the name of a built-in plugin, the path of a component, or a registry reference",
+                    "must be the name of a built-in plugin, the path of a .wasm file, or a registry reference",
                 );
                 return None;
             }
@@ -318,7 +318,7 @@ impl FieldReader<'_> {
             if plugins::is_reference(&name) {
                 self.add_problem(
                     &source_map::key_path(path, "sha256"),
-                    "is only valid for files; put the digest in the reference, as printed by `plugin pull`: oci://HOST/NAME@sha256:DIGEST",
+                    "is only valid for plugin files; put the digest in the reference, as printed by `kperf-host plugin pull`: oci://HOST/NAME@sha256:DIGEST",
                 );
                 return None;
             }

@@ -128,7 +128,7 @@ impl Resolver<'_> {
             self.add_problem(spec, "rate", flags.rate.is_some(), message);
         } else if rate != 0.0 && !RATE_RANGE.contains(&rate) {
             let message = format!(
-                "rate must be between {:e} and {:e} requests per second, or 0 for no rate limit: {rate:e}",
+                "rate must be between {:e} and {:e} requests per second, or 0 for no rate limit, but is {rate:e}",
                 RATE_RANGE.start(),
                 RATE_RANGE.end()
             );
@@ -137,7 +137,7 @@ impl Resolver<'_> {
         let (total, duration) = self.total_and_duration(spec);
         if let Some(duration) = duration.filter(|duration| *duration > MAX_DURATION) {
             let message = format!(
-                "duration must be at most 100 years: {} s",
+                "duration must be at most 100 years, but is {} s",
                 duration.as_secs()
             );
             self.add_problem(spec, "duration", flags.duration.is_some(), message);
@@ -170,7 +170,7 @@ impl Resolver<'_> {
         let is_slower = rate(spec) > max_rate || rate(spec) == 0.0;
         if !self.is_first && first_rate > 0.0 && is_slower {
             let message = format!(
-                "kperf would send at most {max_rate} req/s here, because it limits each connection to the rate of the first spec \
+                "unlike kperf-host, kperf would send at most {max_rate} req/s here, because it limits each connection to the rate of the first spec \
                  (conns: {conns})"
             );
             let warning = self.problem(spec, "rate", false, message);
@@ -233,7 +233,7 @@ impl Resolver<'_> {
             self.add_problem(spec, key, flag.is_some(), message);
         }
         if value > max.into() {
-            let message = format!("{key} must be at most {max}: {value}");
+            let message = format!("{key} must be at most {max}, but is {value}");
             self.add_problem(spec, key, flag.is_some(), message);
         }
         u32::try_from(value.max(0)).unwrap_or(u32::MAX).min(max)

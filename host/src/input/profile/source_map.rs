@@ -117,7 +117,9 @@ pub(super) fn scan(text: &str) -> Result<SourceMap, SourceMapError> {
             }
             Event::Alias(anchor) => {
                 let Some((node, bytes)) = anchors.get(&anchor) else {
-                    return reject("recursive alias: it is inside the node that it refers to");
+                    return reject(
+                        "recursive alias: the alias is inside the YAML node that it refers to",
+                    );
                 };
                 expanded_bytes = expanded_bytes.saturating_add(*bytes);
                 if expanded_bytes > MAX_EXPANDED_BYTES {

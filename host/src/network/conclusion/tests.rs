@@ -71,7 +71,7 @@ fn tolerance_becomes_threshold_and_sets_exit_code() {
     assert_eq!(passed.exit, Exit::Success);
     assert_eq!(passed.summary.length_ns, 4_000_000_000);
     let line =
-        "tolerance PASS  pod within 25% of host: a → b: 120us of 100us (+20.0 %, limit +25.0 %)";
+        "tolerance PASS  pod within 25% of host: a → b: 120us vs 100us (+20.0 %, limit +25.0 %)";
     assert!(passed.text.contains(line), "{}", passed.text);
     let failed = conclude_with(&run, "pod within 10% of host");
     assert_eq!(failed.exit, Exit::NotPassed);
@@ -116,9 +116,9 @@ fn distinguishes_missing_samples_from_unmeasured_pairs() {
     };
     assert_eq!(
         fail(0),
-        "some samples are missing, but each pair was measured"
+        "some samples are missing, but each worker pair was measured"
     );
-    assert_eq!(fail(1), "some pairs could not be measured");
+    assert_eq!(fail(1), "some worker pairs could not be measured");
 }
 
 #[test]

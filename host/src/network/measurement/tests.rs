@@ -130,7 +130,7 @@ fn prepare_rejects_invalid_settings() {
             "parameters: {streams: 2}\nvary: [{parameter: streams, values: [1]}]",
             "also set to a fixed value",
         ),
-        ("samples: 0", "0 samples"),
+        ("samples: 0", "invalid sample count 0"),
         ("thresholds: [nonsense]", "--threshold nonsense"),
         (
             "pairs: {paths: [pod]}\ntolerances: [pod within 1% of host]",

@@ -312,7 +312,7 @@ fn build_request(
             || (name == AUTHORIZATION && destination.authorization.is_some())
         {
             return Err(SendError::Denied(format!(
-                "the header `{name}` is set by the host"
+                "the header `{name}` is set by kperf-host and cannot be overridden"
             )));
         }
         let value = HeaderValue::try_from(label.value.as_str())

@@ -73,7 +73,7 @@ pub(super) fn parse_manifest(manifest: &[u8]) -> anyhow::Result<ManifestTarget> 
             )
         }
         _ => bail!(
-            "the manifest has {} components; expected exactly one",
+            "the manifest has {} WebAssembly components; expected exactly one",
             components.len()
         ),
     }

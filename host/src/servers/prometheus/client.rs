@@ -246,7 +246,7 @@ impl Client {
             let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES);
             let body = body.collect().await.map_err(|error| {
                 unreachable(if error.is::<LengthLimitError>() {
-                    format!("the response exceeds the limit of {MAX_RESPONSE_BYTES} bytes; select fewer series or use a longer step")
+                    format!("the response exceeds the limit of {MAX_RESPONSE_BYTES} bytes; select fewer time series or use a longer step")
                 } else {
                     error.to_string()
                 })

@@ -117,7 +117,7 @@ impl QueryResults {
         };
         let names: Vec<&str> = queries.iter().map(|query| query.name.as_str()).collect();
         let message = format!(
-            "queries skipped because {reason}: {}; `kperf-host audit` can send them later",
+            "queries skipped because {reason}: {}; run them later with `kperf-host audit`",
             names.join(", ")
         );
         self.add_finding(Severity::Error, "failed", message);
@@ -163,7 +163,7 @@ impl QueryResults {
                 }
                 OnEmpty::Fail => {
                     let message = format!(
-                        "query {}: empty result; check that the metric is scraped and that the window is long enough",
+                        "query {}: empty result; check that the metric is scraped and that the time window is long enough",
                         query.name
                     );
                     self.add_finding(Severity::Warning, "empty", message);
@@ -206,7 +206,7 @@ pub(super) async fn run_queries(
             Severity::Warning,
             "short-window",
             format!(
-                "the scrape interval of Prometheus is {} s, but the window is only {:.1} s, so rate queries may return no values",
+                "the scrape interval of Prometheus is {} s, but the queried time window is only {:.1} s, so rate queries may return no values",
                 queries.scrape_interval.as_secs_f64(),
                 window.length().as_secs_f64()
             ),

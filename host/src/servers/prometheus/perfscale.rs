@@ -30,8 +30,7 @@ const IGNORED_KEYS: [(&str, &str); 8] = [
         "certificates are verified unless --prometheus-insecure-skip-tls-verify is set",
     ),
 ];
-const WINDOW_HINT: &str =
-    "the window is the duration of the run, or is set with --start, --end and --last of `audit`";
+const WINDOW_HINT: &str = "the time window is the duration of the run, or is set with --start, --end and --last of `kperf-host audit`";
 
 /// The results that are queried even without an expectation.
 const RESULT_NAMES: [&str; 26] = [
@@ -92,7 +91,7 @@ pub(super) fn to_queries(input: &Value) -> Result<Queries, String> {
             .map(Duration::from_nanos)
             .filter(|interval| (Duration::from_millis(100)..=MAX_INTERVAL).contains(interval))
             .ok_or(
-                "prometheusScrapeInterval: expected a number of nanoseconds from 100000000 to 86400000000000 (one day)",
+                "prometheusScrapeInterval: expected a number of nanoseconds from 100000000 (100 ms) to 86400000000000 (one day)",
             )?,
     };
     let mut queries = match &input["thresholdExpectations"] {

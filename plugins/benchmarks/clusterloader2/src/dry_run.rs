@@ -50,12 +50,12 @@ pub fn describe(test: &Test, seed: u64) -> Result<Vec<String>, Failure> {
 
 fn describe_step(name: &str, phases: &[TestPhase], plan: &StepPlan) -> Vec<String> {
     let mut header = format!(
-        "{name}: {}, the last scheduled at {}",
+        "{name}: {}, the last scheduled at {} into the step",
         kperf_text::count(plan.action_count(), "action"),
         go_duration::format(plan.last_start_ns())
     );
     if !plan.closed_loop.is_empty() {
-        header.push_str("; parallelism-limited phases run unpaced");
+        header.push_str("; phases with a parallelismLimitedLoad have no rate limit");
     }
     let mut lines = vec![header];
     let objects = plan.object_counts(phases);

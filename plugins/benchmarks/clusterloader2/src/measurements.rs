@@ -136,7 +136,7 @@ impl MeasurementState {
 const UNSUPPORTED_WORKLOAD_METHODS: [&str; 2] =
     ["DNSPerformanceK8sHostnames", "NetworkPolicySoakMeasurement"];
 
-const SKIP_HINT: &str = "skip its steps with --set 'skipSteps=[\"NAME\"]'";
+const SKIP_HINT: &str = "skip the steps that use it with --set 'skipSteps=[\"STEP_NAME\"]'";
 
 /// The measurements that `SLOMeasurement` expands to.
 const SLO_METHODS: [&str; 2] = ["DnsLookupLatency", "SchedulingThroughputPrometheus"];

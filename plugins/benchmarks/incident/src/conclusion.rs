@@ -44,7 +44,7 @@ pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdi
     if worst.is_none() && !timeline.incomplete.is_empty() {
         let reasons = timeline.incomplete.join(". ");
         return Ok(Verdict::failed(format!(
-            "inconclusive: the incident was incomplete: {reasons}"
+            "inconclusive: the incident did not run as configured: {reasons}"
         )));
     }
     let mut sentences: Vec<String> = results.iter().map(LoadResult::describe).collect();
@@ -66,7 +66,7 @@ pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdi
         // The API server has no metric for the quota of its database, so check the error messages.
         let is_full = |reason: &String| reason.contains("database space exceeded");
         let cause = match timeline.incomplete.iter().any(is_full) {
-            true => "the API server's database is full: compact and defragment etcd, then disarm its alarm".to_owned(),
+            true => "the API server's database is full: compact and defragment etcd, then run `etcdctl alarm disarm`".to_owned(),
             false => {
                 let webhook_cost = describe_webhook_cost(incident, result, &cause);
                 cause.describe() + &webhook_cost.unwrap_or_default()
@@ -74,7 +74,9 @@ pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdi
         };
         sentences.push(format!("Cause: {cause}"));
         let incomplete = timeline.incomplete.iter();
-        sentences.extend(incomplete.map(|reason| format!("The incident was incomplete: {reason}")));
+        sentences.extend(
+            incomplete.map(|reason| format!("The incident did not run as configured: {reason}")),
+        );
     }
     sentences.extend(failed_thresholds);
     Ok(Verdict::passed_if(passed, sentences.join(". ")))
@@ -98,7 +100,7 @@ fn describe_webhook_cost(
     } = result.impact;
     let cost_ms = (during - before) * 1000.0 / delay_ms as f64;
     let text = format!(
-        ". Each additional millisecond in the webhook adds {cost_ms:.2} ms to each request"
+        ". Each additional millisecond of webhook delay adds {cost_ms:.2} ms to each request"
     );
     cost_ms.is_finite().then_some(text)
 }

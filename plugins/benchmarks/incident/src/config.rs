@@ -234,7 +234,7 @@ impl Incident {
                 && !creates_crd(name)
             {
                 let message = format!(
-                    "{}: `converts` must name a CRD that `objects` creates, because {name} would be unusable after the run",
+                    "{}: `converts` must name a CRD that `objects` creates, because the existing CRD {name} would be unusable after the run",
                     disruption.name
                 );
                 return Err(Failure::invalid_config("happens", message));
@@ -253,8 +253,8 @@ impl Incident {
             .sum();
         if create_seconds > self.periods.during as f64 {
             let message = format!(
-                "creating the objects, one entry at a time, takes {create_seconds:.0} s, which is longer than the incident: \
-                 raise `times.during` or the rates"
+                "creating the objects of all `happens` entries in sequence takes {create_seconds:.0} s, which is longer than the incident: \
+                 raise `times.during` or the `rate` of these entries"
             );
             return Err(Failure::invalid_config("happens", message));
         }
@@ -354,7 +354,7 @@ impl Disruption {
         {
             DisruptionKind::Command(deserialize_at(&format!("{key}.command"), command)?)
         } else {
-            let message = "expected `requests` (a load), `manifest` (objects to create), or only `webhook` or `command`";
+            let message = "expected `requests` (a load), `manifest` (objects to create), or `webhook` or `command` without other keys";
             return Err(Failure::invalid_config(key, message));
         };
         Ok(Self { name, kind })

@@ -94,14 +94,17 @@ fn describe_plan(incident: &Incident) -> Vec<String> {
     }
     for load in &incident.quiet {
         lines.push(format!(
-            "{}: a quiet load, sent for {} s before, {} s during and {} s after the incident",
+            "{}: a measured load (`quiet`), sent for {} s before, {} s during and {} s after the incident",
             load.name, periods.before, periods.during, periods.after
         ));
     }
     for disruption in &incident.disruptions {
         lines.push(match &disruption.kind {
             DisruptionKind::Load(_) => {
-                format!("{}: a load, sent for {} s", disruption.name, periods.during)
+                format!(
+                    "{}: a disruptive load, sent for {} s",
+                    disruption.name, periods.during
+                )
             }
             DisruptionKind::Objects(objects) => {
                 let count = objects.count(periods.during);

@@ -48,12 +48,12 @@ impl Objects {
         let payload_bytes = usize::try_from(fields.payload).unwrap_or(usize::MAX);
         if payload_bytes > MAX_PAYLOAD_BYTES {
             let message = format!(
-                "must be at most {MAX_PAYLOAD_BYTES}, the request size limit of API servers"
+                "must be at most {MAX_PAYLOAD_BYTES} bytes (3 MiB), the API server's request size limit"
             );
             return Err(invalid("payload", message));
         }
         if fields.rate.is_some_and(|rate| rate < 0.0) {
-            let message = "must be 0 (no rate limit) or more objects per second";
+            let message = "must be a positive number of objects per second, or 0 for no rate limit";
             return Err(invalid("rate", message.to_owned()));
         }
         let mut objects = Self {

@@ -97,7 +97,7 @@ pub(crate) fn run(
     let during = ServerMetrics::since(&reading)?;
     let total_seconds = periods.before + periods.during + periods.after;
     if end_ns > run_start_ns + total_seconds * SECOND_NS {
-        let message = "the incident outlasted the quiet loads, so the recovery time is unknown: lower the counts and rates of \
+        let message = "the incident outlasted the `quiet` loads, so the recovery time is unknown: lower the counts and rates of \
                        the incident, or raise `times.after`";
         findings::warning("late-end", message);
     }
@@ -106,7 +106,10 @@ pub(crate) fn run(
     for load in quiet {
         let outcome = load.wait()?;
         if !outcome.is_completed() {
-            let message = format!("a quiet load {}: {}", outcome.ended, outcome.reason);
+            let message = format!(
+                "a load in `quiet` ended early ({}): {}",
+                outcome.ended, outcome.reason
+            );
             return Err(Failure::new("load", message));
         }
     }
@@ -138,7 +141,7 @@ fn check_baseline(load: &QuietLoad) -> Result<(), Failure> {
     let reason = if intervals.is_empty() {
         "an incident can only measure loads that this process sends: remove --local and --runner-image"
     } else {
-        "no baseline: no request succeeded before the incident; see the errors of this load"
+        "no baseline: no request succeeded before the incident; see the errors of this load in the report"
     };
     let message = format!("{name}: {reason}");
     Err(Failure::new("load", message))
@@ -217,10 +220,12 @@ fn stop_incident(
                 let last_line = exit.output.trim().lines().last().unwrap_or_default();
                 if exit.exit_code > 0 {
                     let code = exit.exit_code;
-                    incomplete.push(format!("a command exited with code {code}: {last_line}"));
+                    incomplete.push(format!(
+                        "a command in `happens` exited with code {code}: {last_line}"
+                    ));
                 } else if exit.exit_code < 0 {
                     let message = format!(
-                        "a command was still running at the end of the incident and was terminated: {last_line}"
+                        "a command was still running at the end of the incident and was terminated; last output: {last_line}"
                     );
                     findings::warning("command-ended", &message);
                 }

@@ -190,7 +190,7 @@ impl ActiveWebhook<'_> {
             return Ok(());
         }
         Err(format!(
-            "{}: no request triggered the webhook: a load must change one of its `resources`, or read the custom \
+            "{}: no request triggered the webhook: a load must change one of the webhook's `resources`, or read the custom \
              resources that it converts",
             self.name
         ))

@@ -34,7 +34,10 @@ pub fn conclude(phase: &load::Phase, workload: WorkloadOutcome) -> Result<Verdic
     if !outcome.is_completed() {
         return Err(Failure::new(
             "load",
-            format!("the load {}: {}", outcome.ended, outcome.reason),
+            format!(
+                "the load ended early ({}): {}",
+                outcome.ended, outcome.reason
+            ),
         ));
     }
     let load_summary = format!(

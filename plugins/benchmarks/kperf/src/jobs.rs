@@ -128,7 +128,7 @@ pub fn wait_for_milestone(
         if failed.is_some_and(|failed| failed.reached > 0) {
             return Err(Failure::new(
                 "job",
-                "a Job failed: its pods did not succeed as pods on virtual nodes normally do",
+                "a Job failed in the background workload, although pods on virtual nodes should always succeed",
             ));
         }
         if phase.ended_within(0)? {

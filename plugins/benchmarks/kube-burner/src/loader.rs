@@ -191,7 +191,7 @@ fn computed_name_warnings(templates: &[&Template], unknown: &BTreeSet<String>) -
         .flat_map(|template| template.computed_env_names());
     let warnings = computed.map(|location| {
         format!(
-            "{}:{}: `{}` is empty because the name of its environment variable is computed ({}); mention the name in a \
+            "{}:{}: `{}` is empty because the name of its environment variable is computed ({}); to make the variable available, mention its name in a \
              comment in the file: {{{{/* \"{first}\" */}}}}",
             location.source,
             location.line,
@@ -251,7 +251,7 @@ fn template_variables(
             _ => {
                 return Err(invalid(
                     "userData",
-                    format!("{path} must contain a mapping"),
+                    format!("{path} must contain a YAML mapping"),
                 ));
             }
         }
@@ -368,7 +368,10 @@ fn read_template_text(
 ) -> Result<Option<String>, Failure> {
     if name.is_empty() {
         if job.job_type == "create" || job.job_type == "patch" {
-            let message = format!("job {}: an object has no objectTemplate", job.name);
+            let message = format!(
+                "job {}: an entry in `objects` has no objectTemplate",
+                job.name
+            );
             return Err(invalid("config", message));
         }
         return Ok(None);

@@ -87,7 +87,7 @@ pub(crate) fn run(execution: &mut Execution<'_>) -> Result<(), Failure> {
         None,
     )?;
     if measurements.is_empty() {
-        let message = "nothing to measure: none of the measurements in the file is available";
+        let message = "nothing to measure: none of the measurements in the file could be started";
         execution.problems.add("not-measured", message.to_owned());
         return Ok(());
     }

@@ -198,7 +198,7 @@ fn warn_preexisting(name: &str, plan: JobPlan<'_>) -> Result<(), Failure> {
         String::new()
     };
     let message = format!(
-        "namespace {name} already exists: it is reused, and neither it nor its existing objects will be deleted{detail}"
+        "namespace {name} already exists: it is reused, and the run will not delete the namespace or its existing objects{detail}"
     );
     findings::warning("namespace-found", &message);
     Ok(())

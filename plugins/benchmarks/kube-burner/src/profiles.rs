@@ -124,7 +124,7 @@ impl Profiles {
         match self.missing.first() {
             Some(name) => {
                 let message = format!(
-                    "cannot read profile {name}; expected a file relative to the configuration file"
+                    "cannot read metrics or alert profile {name}; expected a path relative to the configuration file"
                 );
                 Err(invalid("metricsEndpoints", message))
             }
@@ -276,7 +276,7 @@ impl Query {
         }
         if samples.len() > MAX_SERIES {
             let message = format!(
-                "{name} has {} series in job {}; only the first {MAX_SERIES} are reported",
+                "{name} has {} time series in job {}; only the first {MAX_SERIES} are reported",
                 samples.len(),
                 window.job
             );

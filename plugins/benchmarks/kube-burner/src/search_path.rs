@@ -55,7 +55,7 @@ impl SearchPath {
         let other = self.in_working_directory(name);
         (read_file(&other).ok()? != used).then(|| {
             format!(
-                "{name} is read from the directory of the configuration, but kube-burner would read {other}, which differs; \
+                "{name} is read from the directory of the configuration, but kube-burner would read {other}, which has different contents; \
                  rename one of the files"
             )
         })

@@ -89,7 +89,9 @@ impl ConfigFile {
             .filter(|hook| hook.when == "afterCleanup")
             .map(|hook| {
                 let command = hook.cmd.join(" ");
-                format!("hook `{command}` will not run: afterCleanup requires a job with gc")
+                format!(
+                    "hook `{command}` will not run: afterCleanup requires a job with `gc: true`"
+                )
             });
         // Without a propagation policy, API servers orphan the pods of these two kinds.
         let delete_jobs = self.jobs.iter().filter(|job| job.job_type == "delete");

@@ -231,18 +231,18 @@ impl Config {
             (Some(_), Some(key)) => Err(invalid(
                 *key,
                 format!(
-                    "is a single-workload key and cannot be combined with workloads; remove {key} or workloads"
+                    "belongs to the single-workload format and cannot be combined with `workloads`; remove `{key}` or `workloads`"
                 ),
             )),
             (None, Some(key)) if self.global_config.is_some() => Err(invalid(
                 "globalConfig",
                 format!(
-                    "applies only to workloads and cannot be combined with the single-workload key {key}"
+                    "applies only to `workloads` and cannot be combined with `{key}`, which belongs to the single-workload format"
                 ),
             )),
             (None, None) => Err(invalid(
                 "workloads",
-                "at least one workload is required (or object and count for a single workload)",
+                "at least one workload is required (or `object` and `count` for a single workload)",
             )),
             (Some(workloads), None) if workloads.is_empty() => {
                 Err(invalid("workloads", "at least one workload is required"))

@@ -36,8 +36,7 @@ fn report_notices(plan: &Plan) {
     }
     let mut objects = plan.workloads.iter().flat_map(|workload| &workload.objects);
     if objects.any(|object| object.has_labels) {
-        let message =
-            "objects keep the labels of their templates, which perfscale-load-generator removes";
+        let message = "objects keep the labels of their templates, whereas perfscale-load-generator removes these labels";
         findings::info("workload", message);
     }
     if plan
@@ -130,7 +129,7 @@ fn run_workload(
         }
     }
     if settings.wait_when_finished_ns > 0 {
-        run::progress("wait when finished", 0, 0);
+        run::progress("wait after the last iteration (waitWhenFinished)", 0, 0);
         run::sleep(ms(settings.wait_when_finished_ns))?;
     }
     Ok(objects)

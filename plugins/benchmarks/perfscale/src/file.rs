@@ -191,7 +191,7 @@ impl Workload {
         let churn = match config.load_type.unwrap_or_default() {
             LoadType::Burst => {
                 if config.churn.is_some_and(|churn| churn != 0) {
-                    warnings.push("churn has no effect without type: steady-state".to_owned());
+                    warnings.push("churn has no effect without `type: steady-state`".to_owned());
                 }
                 None
             }
@@ -199,12 +199,12 @@ impl Workload {
                 let replaced = u64::try_from(config.churn.unwrap_or(0))
                     .map_err(|_| invalid("churn", "must not be negative"))?;
                 if replaced > object_count {
-                    let message = format!("must be at most count, which is {object_count}");
+                    let message = format!("must not exceed `count` ({object_count})");
                     return Err(invalid("churn", message));
                 }
                 warnings.push(
                     "churn: perfscale-load-generator deletes one more object than it creates in each cycle; kperf-host keeps \
-                     the number of objects at count"
+                     the number of objects equal to `count`"
                         .to_owned(),
                 );
                 let pause = config.min_churn_sleep.unwrap_or_default();
@@ -282,7 +282,10 @@ impl Object {
             // A single workload has no iterations.
             if variables.contains_key(name) && !(is_single && name == "iteration") {
                 let key = format!("{key}.inputVars.{name}");
-                return Err(invalid(key, "is set by the workload; choose another name"));
+                return Err(invalid(
+                    key,
+                    "is a reserved variable that is set by the workload; choose another name",
+                ));
             }
         }
         let readiness = match &object.readiness {

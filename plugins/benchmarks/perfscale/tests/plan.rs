@@ -376,12 +376,12 @@ fn invalid_workload_errors_name_the_key() {
         (
             mixed("type", json!("burst")),
             "type",
-            "cannot be combined with workloads",
+            "cannot be combined with `workloads`",
         ),
         (
             mixed("count", json!(1)),
             "count",
-            "cannot be combined with workloads",
+            "cannot be combined with `workloads`",
         ),
         (
             with_workload(json!({"objects": []})),
@@ -470,7 +470,7 @@ fn invalid_object_errors_name_the_key() {
         (
             template("a: [", json!({})),
             "workloads[0].objects[0]",
-            "is not YAML",
+            "is not valid YAML",
         ),
         (
             template("a: b\n---\nc: d", json!({})),
@@ -550,7 +550,7 @@ fn invalid_single_workload_errors_name_the_key() {
         (
             single(json!({"globalConfig": {}})),
             "globalConfig",
-            "cannot be combined with the single-workload key count",
+            "cannot be combined with `count`, which belongs to the single-workload format",
         ),
         (single(json!({"object": null})), "object", "is required"),
         (
@@ -567,7 +567,7 @@ fn invalid_single_workload_errors_name_the_key() {
         (
             single(json!({"type": "steady-state", "churn": 3})),
             "churn",
-            "at most count, which is 2",
+            "must not exceed `count` (2)",
         ),
     ]);
 }

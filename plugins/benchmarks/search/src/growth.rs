@@ -111,7 +111,7 @@ impl<'c> GrowthWorkload<'c> {
     /// Describes the search for a dry run.
     pub(crate) fn describe_plan(&self) -> String {
         let until = match self.thresholds() {
-            [] => "they cannot be created or do not reach their condition".to_owned(),
+            [] => "new objects cannot be created or do not reach the expected condition".to_owned(),
             thresholds => format!("one of these thresholds fails: {}", thresholds.join(", ")),
         };
         format!("increases the number of {} until {until}", self.noun())

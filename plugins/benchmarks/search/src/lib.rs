@@ -124,7 +124,7 @@ const PODS: Dimension = Dimension {
 };
 
 /// Explanations for a search that ends although all thresholds pass.
-const RAISE_TO_HINT: &str = "the upper bound of the search; raise --to";
+const RAISE_TO_HINT: &str = "which is the upper bound of the search; raise --to";
 const NO_CAPACITY_HINT: &str =
     "and the cluster has no capacity for a step with more pods; add nodes, or use shorter steps";
 

@@ -95,7 +95,7 @@ impl PodWorkload {
         };
         if self.capacity < MIN_PODS {
             let message = format!(
-                "not enough free pod capacity in the cluster for a search (usable: {:.0}); add nodes",
+                "not enough free pod capacity in the cluster for a search (usable capacity: {:.0} pods); add nodes",
                 self.capacity
             );
             return Err(Failure::new("no-room", message));
@@ -150,7 +150,10 @@ impl PodWorkload {
             ));
         }
         if created.late as f64 > MAX_LATE_RATIO * pods as f64 {
-            failures.push(format!("{} of {pods} pods were created late", created.late));
+            failures.push(format!(
+                "{} of {pods} pods were created later than scheduled",
+                created.late
+            ));
         }
         let ([median, response_mean, service_mean], values) = match evaluation.values.as_slice() {
             [median, response, service, others @ ..] => ([*median, *response, *service], others),

@@ -143,7 +143,10 @@ impl RequestWorkload {
         let reading = servers::Reading::start();
         let outcome = load.wait()?;
         if !outcome.is_completed() {
-            let message = format!("the load {name} {}: {}", outcome.ended, outcome.reason);
+            let message = format!(
+                "the load of step {name} ended early ({}): {}",
+                outcome.ended, outcome.reason
+            );
             return Err(Failure::new("load", message));
         }
         let expressions = [

@@ -316,7 +316,7 @@ impl<'a> NetworkResults<'a> {
             "median",
             "fastest",
         ];
-        table("Results by placement and path", &columns, &rows)
+        table("Results by placement and network path", &columns, &rows)
     }
 
     fn cell(&self, value: Option<f64>) -> Cell {

@@ -172,7 +172,7 @@ fn load_generator_note(report: &Report) -> &'static str {
             "Load generator: ok. The results reflect the performance of the server."
         }
         Some(LoadGeneratorStatus::Degraded) => {
-            "Load generator: degraded. It fell behind at times, so interpret the results with caution."
+            "Load generator: degraded. It sent some requests later than scheduled, so interpret the results with caution."
         }
         _ if report.is_server_behind() => {
             "Latency is underestimated: some requests were never sent because all clients were waiting for the server."

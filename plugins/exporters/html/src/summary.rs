@@ -213,7 +213,7 @@ fn apf_rejection_warning(report: &Report) -> Option<StatusMessage> {
         .max_by(|a, b| a.value.total_cmp(&b.value))?;
     let level = rejected.labels.get("priority_level")?;
     let text = format!(
-        "API Priority and Fairness rejected {} {} at priority level {level}: its seats were exhausted",
+        "API Priority and Fairness rejected {} {} at priority level {level}: the level's seats (concurrency limit) were exhausted",
         format_number(rejected.value),
         if rejected.value == 1.0 {
             "request"

@@ -54,7 +54,7 @@ impl Exporter for Json {
         }
         if config.max_interval_bytes.is_some() {
             kperf_sdk::warn!(
-                "maxIntervalBytes has no effect: the intervals of a long run are merged"
+                "maxIntervalBytes has no effect: the intervals of a long run are merged automatically to limit the report size"
             );
         }
         Ok(Self {

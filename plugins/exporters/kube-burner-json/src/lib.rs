@@ -28,7 +28,7 @@ impl Exporter for KubeBurnerJson {
 
     fn begin(context: BeginContext, _: Config) -> Result<Self, Failure> {
         if !matches!(&*context.sink_kind, "directory" | "http") {
-            let message = "the kube_burner_json exporter cannot write to a file or standard output: expected a directory or an index URL";
+            let message = "the kube_burner_json exporter cannot write to a file or standard output: expected a directory or an index URL (Elasticsearch or OpenSearch)";
             return Err(Failure::new("wrong-kind", message).hint(
                 "next",
                 "use `--output kube-burner-json=DIRECTORY/` or `--output kube-burner-json=https://HOST:9200/INDEX`",

@@ -70,7 +70,8 @@ fn add_object_latency(
         distribution.missing as f64,
     );
     let latency = Latency::from_histogram(&distribution.times, bounds)?;
-    let help = "Object latency by distribution";
+    let help =
+        "Latency of Kubernetes objects, such as pod startup, by measurement (label distribution)";
     add_latency(exposition, "object", help, labels, &latency, latency_type);
     Ok(())
 }
@@ -84,7 +85,7 @@ fn add_threshold(exposition: &mut Exposition, threshold: &report::Threshold) {
         if threshold.passed { 1.0 } else { 0.0 },
     );
     let labels = labels.with("unit", &threshold.unit);
-    let help = "Limit of the threshold, in the unit given by the unit label.";
+    let help = "Configured value of the threshold, in the unit given by the unit label.";
     exposition.gauge(
         "kperf_threshold_limit",
         help,
@@ -251,7 +252,7 @@ fn add_series_metrics(
         let labels = labels.clone().with("event", event);
         exposition.counter(
             "kperf_series_events_total",
-            "Other series counters by event.",
+            "Additional counters of a request type, named by the event label.",
             labels,
             *count,
         );

@@ -158,7 +158,7 @@ fn startup_steps(config: &Config, nodes: &[Node], startup_ns: u64) -> BinaryHeap
 /// Warns about the effects on a cluster that no field of a node can prevent.
 fn warn_about_side_effects(nodes: u32) {
     kperf_sdk::warn!(
-        "if the cluster allocates pod CIDRs, each simulated node ({nodes} in total) uses one until it is deleted; real nodes that \
+        "if the cluster allocates pod CIDRs, each simulated node ({nodes} in total) uses one CIDR until the node is deleted; real nodes that \
          join after the range is exhausted get no pod network"
     );
     kperf_sdk::warn!(
@@ -205,7 +205,7 @@ impl Generator for Kubelets {
             .collect();
         if templates_by_user.len() * 4 > MAX_TEMPLATES {
             let message = format!(
-                "a thread can impersonate at most {} nodes, but has {}; use more threads (--shards) or more processes, or disable \
+                "a thread can impersonate at most {} nodes, but was assigned {}; use more threads (--shards) or more processes, or disable \
                  `impersonate`",
                 MAX_TEMPLATES / 4,
                 templates_by_user.len()
@@ -222,7 +222,7 @@ impl Generator for Kubelets {
         }
         if context.shard == 0 && context.shards > config.nodes {
             kperf_sdk::warn!(
-                "there are more threads than nodes, so the idle threads' share of a request total is not sent; use `--shards {}`",
+                "there are more threads than nodes, so some threads are idle and do not send their share of the total requests; use `--shards {}`",
                 config.nodes
             );
         }

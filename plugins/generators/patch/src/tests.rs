@@ -96,7 +96,7 @@ fn warns_about_noop_patches() {
         assert_eq!(logs.len(), warnings, "{bodies:?}");
         assert!(
             logs.iter()
-                .all(|(_, message)| message.contains("writes each object once"))
+                .all(|(_, message)| message.contains("each object is modified only once"))
         );
     }
 }

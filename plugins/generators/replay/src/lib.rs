@@ -140,7 +140,7 @@ impl Generator for Replay {
             return Err(Failure::invalid_config(
                 "impersonate",
                 format!(
-                    "{path} exceeds the limit of {MAX_SHAPES} distinct combinations of user and request kind; replay a shorter part of it"
+                    "{path} exceeds the limit of {MAX_SHAPES} distinct combinations of user and request type; replay a shorter part of the log"
                 ),
             ));
         }
@@ -218,7 +218,7 @@ impl Generator for Replay {
             let exact = self.templates.get(&request.shape);
             let Some(&template) = exact.or_else(|| self.templates.get(&request.shape.fallback()))
             else {
-                return Err("the log changed while it was being read".into());
+                return Err("the audit log changed while it was being read".into());
             };
             let mut builder = batch.request(template).path(&request.uri);
             if let Some(version) = self

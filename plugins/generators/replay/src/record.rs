@@ -9,7 +9,7 @@ use serde_json::{Value, json, value::RawValue};
 use crate::request::{PathInfo, SkipReason};
 
 const UNREADABLE: SkipReason = "unreadable line";
-const OTHER_SERVICES: SkipReason = "entry of another Google service";
+const OTHER_SERVICES: SkipReason = "log entry of a Google service other than GKE";
 
 #[derive(Debug)]
 pub struct Record<'a> {

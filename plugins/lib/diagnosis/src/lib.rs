@@ -419,11 +419,11 @@ impl Cause {
                 "API server CPU contention (it used {used:.1} of {total:.0} cores and waited for cores that other processes used)"
             ),
             Self::Throttled(share) => format!(
-                "the API server's CPU limit (throttled in {:.0}% of periods)",
+                "the API server's CPU limit (throttled in {:.0}% of CFS periods)",
                 share.min(1.0) * 100.0
             ),
             Self::CoreWait(seconds) => format!(
-                "API server CPU (p99 scheduling latency {seconds:.2} s)"
+                "API server CPU (p99 goroutine scheduling latency {seconds:.2} s)"
             ),
             Self::Clients(clients) => format!(
                 "the number of clients (all {clients} were waiting for responses): raise --client, or omit it"
@@ -434,7 +434,7 @@ impl Cause {
             ),
             Self::Restart => "the API server restarted: check its log, or the log of its machine, for an out-of-memory kill"
                 .to_owned(),
-            Self::Memory => "the API server's memory limit (GOMEMLIMIT), which made it spend its time on garbage collection"
+            Self::Memory => "the API server's memory limit (GOMEMLIMIT), which made the server spend its time on garbage collection"
                 .to_owned(),
             Self::Webhooks(seconds, webhook, level) => {
                 let mut text = match webhook {

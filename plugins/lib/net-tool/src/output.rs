@@ -36,11 +36,11 @@ impl Output {
     pub fn check(&self) -> Result<(), ToolError> {
         match &self.exit {
             Exit::TimedOut => {
-                let message = "killed at its time limit";
+                let message = "the tool was killed when it reached its time limit";
                 return Err(ToolError::new(ErrorClass::TimedOut, message));
             }
             Exit::Signal(name) => {
-                let message = format!("killed by {name}");
+                let message = format!("the tool was killed by {name}");
                 return Err(ToolError::new(ErrorClass::Interrupted, message));
             }
             Exit::Code(_) | Exit::Unknown => {}

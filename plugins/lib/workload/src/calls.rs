@@ -77,7 +77,7 @@ pub fn report_packed(
         }
         _ => {
             let message = format!(
-                "{name} of {} was omitted: a report holds at most 700 packed documents, up to 4 MiB each and 64 MiB in total",
+                "{name} of {} was omitted: a report holds at most 700 compressed documents, up to 4 MiB each and 64 MiB in total",
                 source_label.value
             );
             findings::warning("not-measured", &message);

@@ -125,7 +125,7 @@ impl Group {
         let expected = self.expected_running();
         loop {
             run::progress(
-                &format!("wait for {kind} to run"),
+                &format!("wait for {kind} objects to be running"),
                 self.reached(&readiness.running),
                 expected,
             );
@@ -143,10 +143,10 @@ impl Group {
             let running = self.reached(&readiness.running);
             let failed: u64 = readiness.failed.iter().map(|name| self.reached(name)).sum();
             let message = if failed > 0 && running + failed >= expected {
-                format!("{failed} of {} {kind} failed", expected)
+                format!("{failed} of {} {kind} objects failed", expected)
             } else if run::now_ns() >= deadline {
                 format!(
-                    "only {running} of {} {kind} ran within {} s",
+                    "only {running} of {} {kind} objects were running within {} s",
                     expected,
                     max_wait_ns / 1_000_000_000
                 )
@@ -243,7 +243,7 @@ impl Group {
             .collect();
         if !descriptions.is_empty() {
             let mut message = format!(
-                "objects not running (last milestone in parentheses): {}",
+                "objects not running (last milestone reached in parentheses): {}",
                 descriptions.join(", ")
             );
             if let Some(reason) = self.first_false_condition() {
@@ -289,7 +289,7 @@ impl Group {
                 problems.add(
                     "deletion-timeout",
                     format!(
-                        "{} {} not deleted after {} s",
+                        "{} {} objects were not deleted after {} s",
                         self.tracker.counts().present,
                         self.kind.kind,
                         max_wait_ns / 1_000_000_000
@@ -392,7 +392,7 @@ fn start_tracker(options: &GroupOptions<'_>) -> Result<(Tracker, String), Failur
             Ok(tracker) => Ok((tracker, String::new())),
             Err(failure) if failure.code == "denied" => {
                 let next = format!(
-                    "{}; cluster-scoped objects need a grant for list, watch, create and deletecollection, plus delete for a steady state",
+                    "{}; cluster-scoped objects need a grant for list, watch, create and deletecollection, plus delete for a steady-state workload",
                     failure.message
                 );
                 Err(rejection.hint("next", next))

@@ -51,7 +51,7 @@ impl From<&Kind> for kperf_sdk::benchmark::cluster::Kind {
 
 /// Parses all non-empty documents of a YAML stream.
 pub fn documents(text: &str) -> Result<Vec<Value>, String> {
-    yaml::documents(text).map_err(|error| format!("is not YAML: {error}"))
+    yaml::documents(text).map_err(|error| format!("is not valid YAML: {error}"))
 }
 
 /// Parses YAML that must contain exactly one object.
@@ -60,13 +60,13 @@ pub fn parse_single(text: &str) -> Result<Value, String> {
     let count = documents.len();
     let mut documents = documents.into_iter();
     match (documents.next(), count) {
-        (None, _) => Err("renders to nothing".to_owned()),
+        (None, _) => Err("renders to an empty document; expected a Kubernetes manifest".to_owned()),
         (Some(object), 1) => {
             check(&object)?;
             Ok(object)
         }
         _ => Err(format!(
-            "renders to {count} documents, but a template must produce one object; add an entry to objects for each document"
+            "renders to {count} documents, but a template must produce one manifest; add an entry to `objects` for each document"
         )),
     }
 }
@@ -74,7 +74,7 @@ pub fn parse_single(text: &str) -> Result<Value, String> {
 /// Checks that a document is an object that can be created. The caller prefixes the error with the template's name.
 pub fn check(object: &Value) -> Result<(), String> {
     let Some(fields) = object.as_object() else {
-        return Err("does not render to an object".to_owned());
+        return Err("does not render to a Kubernetes manifest (a YAML mapping)".to_owned());
     };
     let is_non_empty_string = |value: Option<&Value>| {
         let text = value.and_then(Value::as_str);
@@ -82,14 +82,14 @@ pub fn check(object: &Value) -> Result<(), String> {
     };
     for field in ["apiVersion", "kind"] {
         if !is_non_empty_string(fields.get(field)) {
-            return Err(format!("renders to an object without {field}"));
+            return Err(format!("renders to a manifest without {field}"));
         }
     }
     let metadata = optional_map(fields, "metadata")?;
     let has = |key: &str| metadata.is_some_and(|metadata| is_non_empty_string(metadata.get(key)));
     if !has("name") && !has("generateName") {
         return Err(
-            "renders to an object without metadata.name (a string) or metadata.generateName"
+            "renders to a manifest without metadata.name (a string) or metadata.generateName"
                 .to_owned(),
         );
     }
@@ -106,7 +106,9 @@ fn optional_map<'o>(
     match fields.get(key) {
         None | Some(Value::Null) => Ok(None),
         Some(Value::Object(map)) => Ok(Some(map)),
-        Some(_) => Err(format!("renders to an object whose {key} is not an object")),
+        Some(_) => Err(format!(
+            "renders to a manifest whose {key} is not a YAML mapping"
+        )),
     }
 }
 

@@ -36,6 +36,7 @@ pub fn namespace_creation() -> Operation {
 /// Warns that the preview is missing objects. The dry run continues, because a missing permission must not fail it.
 pub fn warn_incomplete(location: &str, failure: &Failure) {
     let reason = &failure.message;
-    let message = format!("{location}: cannot list the objects that it would change: {reason}");
+    let message =
+        format!("{location}: cannot list the objects that the run would change: {reason}");
     findings::warning("preview-incomplete", &message);
 }

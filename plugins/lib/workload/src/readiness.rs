@@ -125,7 +125,7 @@ impl Check {
             (Op::Equals | Op::NotEquals, None) => Some("is required".to_owned()),
         };
         if let Some(reason) = value_error {
-            let message = format!("{reason} with op {}", op.name());
+            let message = format!("{reason} when op is {}", op.name());
             return Err(invalid(format!("{key}.value"), message));
         }
         Ok(Self {

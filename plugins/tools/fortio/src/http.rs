@@ -59,7 +59,7 @@ impl Tool for FortioHttp {
         let load = params.load(max_response_bytes(path));
         if load.response_bytes > MAX_PAYLOAD_BYTES {
             let message = format!(
-                "path requests a response that exceeds the limit of {MAX_PAYLOAD_BYTES} bytes"
+                "path requests a response that exceeds the limit of {MAX_PAYLOAD_BYTES} bytes (256 MiB)"
             );
             return Err(ParamError::new("path", message));
         }

@@ -97,7 +97,7 @@ pub(crate) fn parse_result(scanned: &Scan<'_>) -> Result<Option<Run>, ToolError>
         "HTTP" => Protocol::Http,
         other => {
             return Err(ToolError::malformed(format!(
-                "unsupported run type {other}"
+                "fortio reported unsupported run type {other}, expected TCP or HTTP"
             )));
         }
     };

@@ -41,7 +41,10 @@ fn parse(output: &Output, kind: Protocol) -> Result<Vec<Metric>, ToolError> {
         },
     };
     if run.kind != kind {
-        let message = format!("the run used {:?} instead of {kind:?}", run.kind);
+        let message = format!(
+            "fortio reported results for protocol {:?}, expected {kind:?}",
+            run.kind
+        );
         return Err(ToolError::malformed(message.to_lowercase()));
     }
     let metrics = run.metrics(output)?;

@@ -65,13 +65,16 @@ impl Run {
             metrics.add(format!("latency_{name}_seconds"), seconds)?;
         }
         if self.percentiles.len() > MAX_PERCENTILES {
-            let message = format!("too many percentiles: {}", self.percentiles.len());
+            let message = format!(
+                "fortio reported too many percentiles ({}, the limit is {MAX_PERCENTILES})",
+                self.percentiles.len()
+            );
             return Err(ToolError::malformed(message));
         }
         for &(percent, seconds) in &self.percentiles {
             if !(percent > 0.0 && percent <= 100.0) {
                 return Err(ToolError::malformed(format!(
-                    "invalid percentile {percent}"
+                    "invalid percentile {percent} in fortio's output"
                 )));
             }
             let name = percent.to_string().replace('.', "_");
@@ -110,7 +113,7 @@ impl Run {
     /// Checks that the counts and latencies are consistent with each other, which detects most corrupted digits.
     fn check_consistency(&self) -> Result<(), ToolError> {
         if self.calls == 0 {
-            return Err(ToolError::no_data("the run made 0 calls"));
+            return Err(ToolError::no_data("fortio made 0 calls"));
         }
         let total = self
             .return_codes
@@ -149,12 +152,12 @@ impl Run {
                 if self.duration_seconds < requested * MIN_DURATION_RATIO =>
             {
                 format!(
-                    "the run stopped after {}s of {requested}s",
+                    "fortio stopped after {}s of {requested}s",
                     self.duration_seconds
                 )
             }
             RequestedLength::Calls(requested) if self.calls < *requested => {
-                format!("the run stopped after {} of {requested} calls", self.calls)
+                format!("fortio stopped after {} of {requested} calls", self.calls)
             }
             RequestedLength::Seconds(_) | RequestedLength::Calls(_) | RequestedLength::Unknown => {
                 return Ok(());

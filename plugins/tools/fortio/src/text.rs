@@ -170,7 +170,7 @@ fn parse_quiet_summary(
     };
     if rate < MIN_QUIET_RATE {
         let message = format!(
-            "with -quiet the output has no duration, and {rate:.1} qps is too imprecise to derive it; remove -quiet or add `-json -`"
+            "with -quiet the output has no duration, and {rate:.1} qps is too imprecise to derive the duration; remove -quiet or add `-json -`"
         );
         return Err(ToolError::new(ErrorClass::Usage, message));
     }

@@ -235,7 +235,7 @@ fn legacy_udp_metrics(
 fn check_complete(sum: &Sum, requested_seconds: Option<f64>) -> Result<(), ToolError> {
     match requested_seconds {
         Some(requested) if sum.seconds < requested * MIN_DURATION_RATIO => {
-            let message = format!("the run stopped after {} of {requested} s", sum.seconds);
+            let message = format!("iperf3 stopped after {} of {requested} s", sum.seconds);
             Err(ToolError::new(ErrorClass::Interrupted, message))
         }
         _ => Ok(()),

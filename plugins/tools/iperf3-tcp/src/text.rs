@@ -60,7 +60,9 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Metric>, ToolError> {
         return Err(ToolError::malformed(format!("not iperf3 output: {first}")));
     }
     if !done {
-        return Err(ToolError::truncated("the last line is not `iperf Done.`"));
+        return Err(ToolError::truncated(
+            "the output is truncated: the last line is not `iperf Done.`",
+        ));
     }
     let received = find_summary_row(&rows, false, false)?
         .ok_or_else(|| ToolError::malformed("the output has no `receiver` summary row"))?;

@@ -27,7 +27,7 @@ impl Fields {
         let old = self.values.insert(selector.to_owned(), value.to_owned());
         if old.is_some() {
             return Err(ToolError::malformed(format!(
-                "{selector} appears more than once"
+                "{selector} appears more than once in the output"
             )));
         }
         Ok(())
@@ -91,7 +91,9 @@ pub(crate) fn parse_fields(
     let is_complete = text.ends_with('\n')
         || has_end && is_last_value_complete(text, kind, has_keys, last_selector);
     if !is_complete {
-        return Err(ToolError::truncated("the last line is incomplete"));
+        return Err(ToolError::truncated(
+            "the last line of the output is incomplete",
+        ));
     }
     if let Some((layout, selectors)) = &selectors
         && (*layout == Layout::KeyValue) == has_keys
@@ -154,7 +156,7 @@ pub(crate) fn check_duration(fields: &Fields, args: &Args) -> Result<(), ToolErr
     if let (Some(elapsed), Some(requested)) = (elapsed, args.seconds())
         && elapsed < requested * 0.9
     {
-        let message = format!("the run stopped after {elapsed} of {requested} s");
+        let message = format!("netperf stopped after {elapsed} of {requested} s");
         return Err(ToolError::new(ErrorClass::Interrupted, message));
     }
     Ok(())

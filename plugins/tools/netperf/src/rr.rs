@@ -140,7 +140,7 @@ fn transaction_rate(fields: &Fields) -> Result<f64, ToolError> {
     };
     match rate {
         Some(rate) if rate > 0.0 => Ok(rate),
-        Some(_) => Err(ToolError::no_data("the run completed 0 transactions")),
+        Some(_) => Err(ToolError::no_data("netperf completed 0 transactions")),
         None => Err(ToolError::malformed(
             "the output contains no transaction rate",
         )),

@@ -61,14 +61,16 @@ pub(crate) fn parse(
         };
     }
     if lines.is_empty() || row.contains("Throughput") {
-        return Err(ToolError::truncated("the row of values is missing"));
+        return Err(ToolError::truncated(
+            "the result table has headers, but the row of values is missing",
+        ));
     }
     let pairs = match lines.as_slice() {
         [headers] if headers.contains(',') => {
             let (headers, values) = (split_csv(headers), split_csv(row));
             if headers.len() != values.len() {
                 let message = format!(
-                    "header count {} does not match value count {}",
+                    "in the result table, header count {} does not match value count {}",
                     headers.len(),
                     values.len()
                 );
@@ -78,7 +80,9 @@ pub(crate) fn parse(
             headers.zip(values).collect()
         }
         headers if headers.len() > MAX_HEADER_LINES => {
-            return Err(ToolError::malformed("too many header lines"));
+            return Err(ToolError::malformed(
+                "the result table has too many header lines",
+            ));
         }
         headers => split_columns(headers, row),
     };
@@ -94,7 +98,7 @@ pub(crate) fn parse(
 fn fields_by_position(names: &[String], values: &[&str]) -> Result<Fields, ToolError> {
     if names.len() != values.len() {
         let message = format!(
-            "selector count {} does not match value count {}",
+            "the number of requested output selectors ({}) does not match the number of values in the output ({})",
             names.len(),
             values.len()
         );

@@ -53,7 +53,9 @@ pub(crate) fn parse_blocks(output: &Output) -> Result<Vec<Block<'_>>, ToolError>
             is_unitless || parsers.any(|parse_value| parse_value(value).is_some())
         });
     if !is_complete && !output.stdout.ends_with('\n') {
-        return Err(ToolError::truncated("the last line is incomplete"));
+        return Err(ToolError::truncated(
+            "the last line of the output is incomplete",
+        ));
     }
     let mut blocks: Vec<Block<'_>> = Vec::new();
     for line in text.lines() {
@@ -70,7 +72,7 @@ pub(crate) fn parse_blocks(output: &Output) -> Result<Vec<Block<'_>>, ToolError>
         } else if let Some((name, value)) = parse_row(line) {
             let Some(block) = blocks.last_mut() else {
                 return Err(ToolError::malformed(format!(
-                    "row outside a test block: {line}"
+                    "the output has a result row before any test name: {line}"
                 )));
             };
             if block.rows.insert(name, value).is_some() {

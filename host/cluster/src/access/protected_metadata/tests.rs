@@ -41,11 +41,11 @@ fn detects_changes_to_protected_metadata() {
         ),
         (
             r#"[{"op":"copy","from":"/metadata/annotations","path":"/metadata/labels"}]"#,
-            "a copy into `metadata`",
+            "a JSON Patch operation that copies into `metadata`",
         ),
         (
             r#"[{"op":"move","from":"/data","path":""}]"#,
-            "a copy into `metadata`",
+            "a JSON Patch operation that copies into `metadata`",
         ),
         ("metadata: {labels: {a: b}}", "invalid JSON"),
     ] {

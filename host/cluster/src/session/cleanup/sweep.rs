@@ -358,11 +358,11 @@ impl ResourceState {
         let error = self.error.as_ref()?;
         match self.location.as_ref()? {
             Location::RunNamespaces => Some(format!(
-                "deleted with the run's namespaces, but this could not be verified: {error}"
+                "deleted with the run's namespaces, but the deletion could not be verified: {error}"
             )),
             Location::Unknown if error.code == Code::Forbidden && self.remaining.is_empty() => {
                 Some(format!(
-                    "objects in the run's namespaces were deleted with them; cannot check for objects in other \
+                    "objects in the run's namespaces were deleted with the namespaces; cannot check for objects in other \
                      namespaces: {error}"
                 ))
             }

@@ -46,7 +46,7 @@ impl Session {
             return Err(ApiFailure::new(
                 Code::Denied,
                 format!(
-                    "the run is not allowed to change the label {label} of {object}; the host uses this label to find objects \
+                    "the run is not allowed to change the label {label} of {object}; kperf-host uses this label to find objects \
                      to delete, so no grant can allow it"
                 ),
             ));

@@ -17,7 +17,7 @@ fn validation_errors_name_invalid_field() {
         modify(&mut spec);
         spec.validate().unwrap_err().to_string()
     };
-    assert!(error_for(|spec| spec.name = "A".into()).contains("invalid set name"));
+    assert!(error_for(|spec| spec.name = "A".into()).contains("invalid data set name"));
     assert!(error_for(|spec| spec.total = 0).contains("total"));
     assert!(error_for(|spec| spec.size = 0).contains("size"));
     assert!(error_for(|spec| spec.size = 2 << 20).contains("too large"));

@@ -206,7 +206,7 @@ impl<'a> PoolCreation<'a> {
             if Instant::now() >= self.deadline {
                 return Err(PoolError::DeletionTimeout {
                     name: self.spec.name.clone(),
-                    remaining: format!("the namespace {NAMESPACE} of earlier pools"),
+                    remaining: format!("the namespace {NAMESPACE} of earlier node pools"),
                     timeout: self.options.timeout,
                 });
             }

@@ -52,7 +52,7 @@ pub async fn claim(
             tokio::time::timeout(RELEASE_TIMEOUT, shared::release(&uninterruptible)).await;
         if !matches!(released, Ok(Ok(()))) {
             tracing::warn!(
-                "cannot clean up the objects shared by node pools; they will be deleted together with the next pool"
+                "cannot clean up the objects shared by node pools; they will be deleted the next time a node pool is deleted"
             );
         }
     }

@@ -11,7 +11,7 @@ pub enum PoolError {
     Invalid(String),
     /// A pool with the same name has a different spec.
     #[error(
-        "nodepool {name} already exists with {difference}; use the same settings, or delete it first (`vc nodepool delete {}`)",
+        "nodepool {name} already exists with {difference}; use the same settings, or delete it first (`kperf-host vc nodepool delete {}`)",
         kperf_text::shell_quote(name)
     )]
     SpecMismatch {
@@ -21,7 +21,7 @@ pub enum PoolError {
     },
     /// Objects of a pool with this name exist, and may be in use.
     #[error(
-        "nodepool {name} already exists and may be in use; if an earlier run left it, delete it with `kperf-host vc nodepool delete {}`",
+        "nodepool {name} already exists and may be in use; if it is left over from an earlier run, delete it with `kperf-host vc nodepool delete {}`",
         kperf_text::shell_quote(name)
     )]
     AlreadyExists { name: String },
@@ -36,7 +36,7 @@ pub enum PoolError {
     /// Not all nodes became ready in time. Created objects remain.
     #[error(
         "nodepool {name}: {ready} of {total} nodes are ready after {} s; {reason}. The pool was not deleted: \
-         run the same command again to continue, or delete it with `vc nodepool delete {}`",
+         run the same command again to continue, or delete it with `kperf-host vc nodepool delete {}`",
         timeout.as_secs_f64(),
         kperf_text::shell_quote(name)
     )]
@@ -59,7 +59,7 @@ pub enum PoolError {
     },
     /// Created objects remain.
     #[error(
-        "nodepool {name}: interrupted; run the same command again to continue, or delete the pool with `vc nodepool delete {}`",
+        "nodepool {name}: interrupted; run the same command again to continue, or delete the pool with `kperf-host vc nodepool delete {}`",
         kperf_text::shell_quote(name)
     )]
     Interrupted { name: String },

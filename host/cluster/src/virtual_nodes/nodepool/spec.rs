@@ -99,7 +99,7 @@ impl PoolSpec {
             })?;
             if [TYPE_LABEL, POOL_LABEL, CONTROLLER_LABEL, OWNER_LABEL].contains(&key.as_str()) {
                 return invalid(format!(
-                    "node label {key}={value}: this label is reserved for identifying pools"
+                    "node label {key}={value}: this label is reserved for identifying node pools"
                 ));
             }
         }

@@ -39,7 +39,7 @@ pub(super) fn check(result: &PhaseResult, phase: &PhaseConfig) -> Option<Finding
         return None;
     };
     let cause = if usage.is_exhausted_by_watches {
-        "held watches occupied all streams that the server allows on a connection"
+        "long-running watches occupied all streams that the server allows on a connection"
     } else {
         "all streams that the server allows on a connection were in use"
     };

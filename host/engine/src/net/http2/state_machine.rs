@@ -77,6 +77,7 @@ pub(crate) enum StreamEnd {
 #[error("{code}: {message}")]
 pub(crate) struct ProtocolViolation {
     pub(crate) code: ErrorCode,
+    /// Part of a key in the `errors` of a report, so its wording must not change.
     pub(crate) message: &'static str,
 }
 
@@ -544,7 +545,7 @@ impl<R: ResponseHandler> StateMachine<R> {
                     .checked_sub(1 + usize::from(padding))
                     .ok_or(protocol_violation(
                         ErrorCode::PROTOCOL_ERROR,
-                        "padding exceeds the frame length",
+                        "padding longer than its frame",
                     ))?;
                 (usize::from(padding), remaining, rest)
             }
@@ -565,10 +566,7 @@ impl<R: ResponseHandler> StateMachine<R> {
         let bytes = header.payload_bytes as i64;
         self.recv_window -= bytes;
         if self.recv_window < 0 {
-            return connection_error(
-                ErrorCode::FLOW_CONTROL_ERROR,
-                "DATA exceeds the connection window",
-            );
+            return connection_error(ErrorCode::FLOW_CONTROL_ERROR, "more DATA than the window");
         }
         if self.recv_window < REFILL_BYTES {
             let increment = (WINDOW_BYTES - self.recv_window) as u32;
@@ -587,7 +585,7 @@ impl<R: ResponseHandler> StateMachine<R> {
         };
         stream.recv_window -= bytes;
         if stream.recv_window < 0 {
-            let message = "DATA exceeds the stream window";
+            let message = "more DATA than the window of the stream";
             self.abort(
                 id,
                 protocol_violation(ErrorCode::FLOW_CONTROL_ERROR, message),
@@ -639,7 +637,7 @@ impl<R: ResponseHandler> StateMachine<R> {
             return;
         };
         if !stream.has_head {
-            let message = "DATA before the response headers";
+            let message = "a body before its headers";
             return self.abort(id, protocol_violation(ErrorCode::PROTOCOL_ERROR, message));
         }
         stream.received += chunk.len() as u64;
@@ -664,7 +662,7 @@ impl<R: ResponseHandler> StateMachine<R> {
         let end = if !stream.has_head {
             StreamEnd::Malformed(protocol_violation(
                 ErrorCode::PROTOCOL_ERROR,
-                "stream ended before the response headers",
+                "an end before the headers",
             ))
         } else if stream
             .content_length
@@ -687,7 +685,7 @@ impl<R: ResponseHandler> StateMachine<R> {
             None => Ok(()),
             Some(_) => connection_error(
                 ErrorCode::PROTOCOL_ERROR,
-                "unexpected frame inside a header block",
+                "another frame within a header block",
             ),
         }
     }
@@ -695,7 +693,7 @@ impl<R: ResponseHandler> StateMachine<R> {
     /// Checks that a stream was opened. Only this client opens streams, and client streams have odd IDs.
     fn expect_opened(&self, id: u32) -> Result<(), ProtocolViolation> {
         if id.is_multiple_of(2) || id >= self.next_stream_id {
-            connection_error(ErrorCode::PROTOCOL_ERROR, "frame on an idle stream")
+            connection_error(ErrorCode::PROTOCOL_ERROR, "a frame on an idle stream")
         } else {
             Ok(())
         }
@@ -740,7 +738,7 @@ impl<R: ResponseHandler> StateMachine<R> {
             .checked_sub(padding)
             .ok_or(protocol_violation(
                 ErrorCode::PROTOCOL_ERROR,
-                "padding exceeds the frame length",
+                "padding longer than its frame",
             ))?;
         fragment = fragment.get(..bytes).unwrap_or_default();
         let is_end = header.has_flag(flag::END_STREAM);
@@ -758,19 +756,19 @@ impl<R: ResponseHandler> StateMachine<R> {
 
     fn on_continuation(&mut self, header: Header, payload: &[u8]) -> Result<(), ProtocolViolation> {
         let Some(mut block) = self.partial_block.take() else {
-            return connection_error(ErrorCode::PROTOCOL_ERROR, "CONTINUATION without HEADERS");
+            return connection_error(ErrorCode::PROTOCOL_ERROR, "CONTINUATION of nothing");
         };
         if block.stream != header.stream {
             return connection_error(
                 ErrorCode::PROTOCOL_ERROR,
-                "CONTINUATION on the wrong stream",
+                "CONTINUATION of another stream's headers",
             );
         }
         block.frames += 1;
         if block.frames > MAX_BLOCK_FRAMES || block.bytes.len() + payload.len() > MAX_BLOCK_BYTES {
             return connection_error(
                 ErrorCode::ENHANCE_YOUR_CALM,
-                "header block exceeds 256 KiB or 64 frames",
+                "a header block of more than 256 KiB or 64 frames",
             );
         }
         block.bytes.extend_from_slice(payload);
@@ -788,7 +786,7 @@ impl<R: ResponseHandler> StateMachine<R> {
         is_end: bool,
         block: &[u8],
     ) -> Result<(), ProtocolViolation> {
-        let message = "cannot decode the header block";
+        let message = "a header block that cannot be read";
         let decode_error = protocol_violation(ErrorCode::COMPRESSION_ERROR, message);
         let Some(stream) = self.streams.get_mut(&id) else {
             return Ok(());
@@ -798,7 +796,7 @@ impl<R: ResponseHandler> StateMachine<R> {
             if is_end {
                 self.complete(id);
             } else {
-                let message = "trailers without END_STREAM";
+                let message = "trailers that do not end the stream";
                 self.abort(id, protocol_violation(ErrorCode::PROTOCOL_ERROR, message));
             }
             return Ok(());
@@ -806,13 +804,13 @@ impl<R: ResponseHandler> StateMachine<R> {
         let Ok(response) = ResponseHead::parse(block) else {
             hpack::validate(block).map_err(|_| decode_error)?;
             // The block can be decoded, but is not a valid response.
-            let message = "response headers without a status or with conflicting content-length";
+            let message = "response headers without a status or with two lengths";
             self.abort(id, protocol_violation(ErrorCode::PROTOCOL_ERROR, message));
             return Ok(());
         };
         if (100..200).contains(&response.status) {
             if is_end {
-                let message = "informational response with END_STREAM";
+                let message = "an informational response that ends the stream";
                 self.abort(id, protocol_violation(ErrorCode::PROTOCOL_ERROR, message));
             }
             return Ok(());
@@ -830,7 +828,7 @@ impl<R: ResponseHandler> StateMachine<R> {
 
     fn on_rst_stream(&mut self, header: Header, payload: &[u8]) -> Result<(), ProtocolViolation> {
         self.expect_opened(header.stream)?;
-        let code = fixed_u32(payload, "invalid RST_STREAM length")?;
+        let code = fixed_u32(payload, "RST_STREAM of a wrong size")?;
         let id = header.stream;
         let Some(stream) = self.streams.get(&id) else {
             return Ok(());
@@ -864,14 +862,17 @@ impl<R: ResponseHandler> StateMachine<R> {
         }
         let (settings, rest) = payload.as_chunks::<6>();
         if !rest.is_empty() {
-            return connection_error(ErrorCode::FRAME_SIZE_ERROR, "invalid SETTINGS length");
+            return connection_error(ErrorCode::FRAME_SIZE_ERROR, "SETTINGS of a wrong size");
         }
         let mut is_window_changed = false;
         for &[n0, n1, v0, v1, v2, v3] in settings {
             let value = u32::from_be_bytes([v0, v1, v2, v3]);
             match u16::from_be_bytes([n0, n1]) {
                 setting::ENABLE_PUSH if value != 0 => {
-                    return connection_error(ErrorCode::PROTOCOL_ERROR, "server enabled push");
+                    return connection_error(
+                        ErrorCode::PROTOCOL_ERROR,
+                        "a server that enables push",
+                    );
                 }
                 setting::MAX_CONCURRENT_STREAMS => self.max_streams = value,
                 setting::INITIAL_WINDOW_SIZE => {
@@ -883,7 +884,7 @@ impl<R: ResponseHandler> StateMachine<R> {
                     if !(DEFAULT_MAX_FRAME_BYTES..1 << 24).contains(&bytes) {
                         return connection_error(
                             ErrorCode::PROTOCOL_ERROR,
-                            "invalid MAX_FRAME_SIZE",
+                            "a wrong MAX_FRAME_SIZE",
                         );
                     }
                     self.max_frame_bytes = bytes;
@@ -916,14 +917,14 @@ impl<R: ResponseHandler> StateMachine<R> {
     /// Also changes the windows of open streams, which may become negative (RFC 9113, section 6.9.2).
     fn set_initial_window(&mut self, bytes: i64) -> Result<(), ProtocolViolation> {
         if bytes > MAX_WINDOW_BYTES {
-            return connection_error(ErrorCode::FLOW_CONTROL_ERROR, "invalid INITIAL_WINDOW_SIZE");
+            return connection_error(ErrorCode::FLOW_CONTROL_ERROR, "a wrong INITIAL_WINDOW_SIZE");
         }
         let change = bytes - self.initial_send_window;
         self.initial_send_window = bytes;
         for stream in self.streams.values_mut() {
             stream.send_window += change;
             if stream.send_window > MAX_WINDOW_BYTES {
-                return connection_error(ErrorCode::FLOW_CONTROL_ERROR, "window exceeds 2^31 - 1");
+                return connection_error(ErrorCode::FLOW_CONTROL_ERROR, "a window beyond 2^31 - 1");
             }
         }
         Ok(())
@@ -934,7 +935,7 @@ impl<R: ResponseHandler> StateMachine<R> {
             return connection_error(ErrorCode::PROTOCOL_ERROR, "PING on a stream");
         }
         if payload.len() != PING_PAYLOAD.len() {
-            return connection_error(ErrorCode::FRAME_SIZE_ERROR, "invalid PING length");
+            return connection_error(ErrorCode::FRAME_SIZE_ERROR, "PING of a wrong size");
         }
         if header.has_flag(flag::ACK) {
             self.ping_acks = self
@@ -949,7 +950,7 @@ impl<R: ResponseHandler> StateMachine<R> {
         if self.output().len() > MAX_OUTPUT_BYTES {
             return connection_error(
                 ErrorCode::ENHANCE_YOUR_CALM,
-                "PING or SETTINGS flood with unread acknowledgements",
+                "a flood of PING or SETTINGS that reads no answers",
             );
         }
         put(&mut self.out, kind, flag::ACK, 0, payload);
@@ -965,7 +966,7 @@ impl<R: ResponseHandler> StateMachine<R> {
             payload.get(4..).and_then(read_u32),
             payload.get(8..),
         ) else {
-            return connection_error(ErrorCode::FRAME_SIZE_ERROR, "invalid GOAWAY length");
+            return connection_error(ErrorCode::FRAME_SIZE_ERROR, "GOAWAY of a wrong size");
         };
         let last_stream = last_stream & 0x7fff_ffff;
         self.goaway = Some(GoAway {
@@ -990,18 +991,15 @@ impl<R: ResponseHandler> StateMachine<R> {
         header: Header,
         payload: &[u8],
     ) -> Result<(), ProtocolViolation> {
-        let increment = fixed_u32(payload, "invalid WINDOW_UPDATE length")? & 0x7fff_ffff;
+        let increment = fixed_u32(payload, "WINDOW_UPDATE of a wrong size")? & 0x7fff_ffff;
         let increment = i64::from(increment);
         if header.stream == 0 {
             self.send_window += increment;
             if increment == 0 {
-                return connection_error(
-                    ErrorCode::PROTOCOL_ERROR,
-                    "WINDOW_UPDATE with zero increment",
-                );
+                return connection_error(ErrorCode::PROTOCOL_ERROR, "WINDOW_UPDATE by nothing");
             }
             if self.send_window > MAX_WINDOW_BYTES {
-                return connection_error(ErrorCode::FLOW_CONTROL_ERROR, "window exceeds 2^31 - 1");
+                return connection_error(ErrorCode::FLOW_CONTROL_ERROR, "a window beyond 2^31 - 1");
             }
             self.send_queued();
             return Ok(());
@@ -1013,10 +1011,10 @@ impl<R: ResponseHandler> StateMachine<R> {
         };
         stream.send_window += increment;
         if increment == 0 {
-            let message = "WINDOW_UPDATE with zero increment";
+            let message = "WINDOW_UPDATE by nothing";
             self.abort(id, protocol_violation(ErrorCode::PROTOCOL_ERROR, message));
         } else if stream.send_window > MAX_WINDOW_BYTES {
-            let message = "window exceeds 2^31 - 1";
+            let message = "a window beyond 2^31 - 1";
             self.abort(
                 id,
                 protocol_violation(ErrorCode::FLOW_CONTROL_ERROR, message),
@@ -1055,7 +1053,7 @@ fn missing_bytes(partial: &[u8]) -> Result<usize, ProtocolViolation> {
 fn check_size(header: Header) -> Result<(), ProtocolViolation> {
     // This client's SETTINGS do not allow frames above the default size.
     if header.payload_bytes > DEFAULT_MAX_FRAME_BYTES {
-        return connection_error(ErrorCode::FRAME_SIZE_ERROR, "frame exceeds 16 KiB");
+        return connection_error(ErrorCode::FRAME_SIZE_ERROR, "a frame of more than 16 KiB");
     }
     if header.kind == kind::DATA && header.has_flag(flag::PADDED) && header.payload_bytes == 0 {
         return connection_error(ErrorCode::FRAME_SIZE_ERROR, "DATA too short for its flags");

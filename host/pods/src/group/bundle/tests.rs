@@ -53,5 +53,5 @@ fn unpack_rejects_corrupt_or_invalid_bundles() {
         let text = fs::read_to_string(path(PLAN_FILE)).unwrap();
         fs::write(path(PLAN_FILE), text.replace("\"a.wasm\"", "\"../a.wasm\"")).unwrap();
     });
-    assert!(message.contains("invalid component file name"), "{message}");
+    assert!(message.contains("invalid plugin file name"), "{message}");
 }

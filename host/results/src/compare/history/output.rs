@@ -39,12 +39,12 @@ impl History {
             ),
             Outcome::Inconclusive if !self.is_current => {
                 format!(
-                    "inconclusive: the most recent runs were excluded, leaving {runs}; fix the cause and run again"
+                    "inconclusive: the most recent runs were excluded, leaving {runs}; resolve the listed reasons for exclusion and run again"
                 )
             }
             Outcome::Inconclusive => {
                 format!(
-                    "inconclusive: more than half of the runs were excluded, leaving {runs}; fix the cause and run again"
+                    "inconclusive: more than half of the runs were excluded, leaving {runs}; resolve the listed reasons for exclusion and run again"
                 )
             }
             _ => format!("{} ({runs})", self.describe_changes()),

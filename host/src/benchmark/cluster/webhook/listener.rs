@@ -26,7 +26,7 @@ pub(super) async fn bind(
     } else if address.is_empty() {
         let source = source_address(server).await.map_err(|error| {
             let message = format!(
-                "cannot determine the address from which this machine reaches {}: {error}; set the webhook's address to one at \
+                "cannot determine the address from which this machine reaches {}: {error}; set the webhook's address to an IP address or name at \
                  which API servers reach this machine",
                 server.host
             );
@@ -68,7 +68,7 @@ async fn bind_address(address: &str, server: &Target) -> io::Result<(String, Tcp
     let listener = TcpListener::bind((unspecified(host.starts_with('[')), port)).await?;
     tracing::warn!(
         "webhook: {host} is not an address of this machine, so port {} is open on all interfaces until the run ends; give a local \
-         address to restrict it",
+         address to listen on only one interface",
         listener.local_addr()?.port()
     );
     Ok((host, listener))

@@ -83,7 +83,8 @@ impl FinalStatus {
         let reduced = results.without_parsed_outputs().to_bytes();
         match store.finish(state, &message, Some(&reduced)).await {
             Err(error @ DeliverError::TooLarge { .. }) => {
-                let message = format!("cannot publish the results: {error}; measure fewer pairs");
+                let message =
+                    format!("cannot publish the results: {error}; measure fewer worker pairs");
                 store.finish(PodState::Failed, &message, None).await?;
                 Err(error)
             }

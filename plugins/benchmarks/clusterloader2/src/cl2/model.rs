@@ -179,7 +179,7 @@ impl NamespaceConfig {
         };
         if fields.boolean("deleteAutomanagedNamespaces")? == Some(false) {
             notes.push(
-                "namespace.deleteAutomanagedNamespaces: false requires --keep; otherwise the objects that the run created are deleted"
+                "`namespace.deleteAutomanagedNamespaces: false` takes effect only with --keep; otherwise the objects that the run created are deleted"
                     .to_owned(),
             );
         }

@@ -96,7 +96,7 @@ impl Reconciler {
             };
             if actions.len() as u64 + indices.len() as u64 > MAX_ACTIONS {
                 return Err(format!(
-                    "the phase exceeds the limit of {MAX_ACTIONS} actions"
+                    "the phase exceeds the limit of {MAX_ACTIONS} create, update or delete actions"
                 ));
             }
             actions.extend(indices.map(|index| BundleAction {

@@ -129,7 +129,7 @@ pub fn render(
         .map_err(|error| Failure::invalid_config("testConfig", error.to_string()))?;
     for missing in rendered.missing {
         notes.push(format!(
-            "{}:{}:{}: {} has no value",
+            "{}:{}:{}: template variable {} has no value",
             template.name(),
             missing.line,
             missing.column,

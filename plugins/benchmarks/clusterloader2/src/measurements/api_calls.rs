@@ -46,7 +46,7 @@ const WATCH_LIST_HISTOGRAM: &str = "apiserver_watch_list_duration_seconds";
 
 /// Warning shown before a run without Prometheus.
 pub(super) const FALLBACK_NOTE: &str = "APIResponsivenessPrometheus is evaluated from the API servers' histograms over the whole measurement, \
-     as with useSimpleLatencyQuery; evaluating watch-lists requires --prometheus URL";
+     as with useSimpleLatencyQuery; evaluating WatchList latency requires --prometheus URL";
 
 /// Maximum number of API calls listed in a finding.
 const MAX_LISTED: usize = 5;
@@ -115,7 +115,8 @@ impl Execution<'_> {
         let stats = match result {
             Ok(stats) if stats.is_empty() => {
                 return Err(StepError::Failed(
-                    "the API server metrics contain no requests".to_owned(),
+                    "the API server's metrics recorded no requests during the measurement"
+                        .to_owned(),
                 ));
             }
             Ok(stats) => stats,

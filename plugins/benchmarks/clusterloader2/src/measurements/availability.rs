@@ -9,7 +9,7 @@ use crate::execute::{Execution, StepError};
 use crate::summaries::{ApiAvailability, Availability};
 
 /// Warning shown before the run if the test config requests per-host probes.
-pub(super) const HOST_PROBES_NOTE: &str = "APIAvailability probes only the API server address of the run; individual control plane hosts \
+pub(super) const HOST_PROBES_NOTE: &str = "APIAvailability probes only the API server URL that the run connects to; individual control plane hosts \
      are not probed";
 
 #[derive(Clone, Debug)]

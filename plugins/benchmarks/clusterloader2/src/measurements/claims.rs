@@ -107,7 +107,7 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
     workload::report_latencies("claim_allocation", &labels, &allocation, missing);
     if missing > 0 {
         let message = format!(
-            "{identifier}: {missing} of {} claims are excluded from the percentiles because a timestamp is missing, \
+            "{identifier}: {missing} of {} ResourceClaims are excluded from the percentiles because a timestamp is missing, \
              or their creation and allocation events arrived together",
             stamps.len()
         );

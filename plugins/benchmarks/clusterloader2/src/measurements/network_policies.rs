@@ -198,7 +198,7 @@ impl Setup {
         let address = endpoints.pointer("/subsets/0/addresses/0/ip");
         let address = address
             .and_then(Value::as_str)
-            .ok_or_else(|| Failure::new("failed", "Endpoints default/kubernetes has no address"))?;
+            .ok_or_else(|| Failure::new("failed", "cannot find the API server's IP address: Endpoints default/kubernetes has no address"))?;
         Ok(egress_policy(
             "allow-egress-apiserver",
             &self.namespace,
@@ -358,7 +358,7 @@ impl Measurement {
                 Ok((done < total).then(|| WaitProgress {
                     done,
                     total,
-                    reason: format!("{done} of {total} clients are ready"),
+                    reason: format!("{done} of {total} test client pods are ready"),
                 }))
             })
             .await

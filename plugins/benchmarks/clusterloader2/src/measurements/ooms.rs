@@ -73,7 +73,7 @@ impl OomPolicy {
             let count: u64 = count.and_then(|count| count.parse().ok()).unwrap_or(1);
             if count > 1 {
                 aggregated.push(format!(
-                    "{count} processes were OOM-killed on {}, but the aggregated Event names only the last; see the node's kernel log",
+                    "{count} processes were OOM-killed on {}, but the aggregated Event names only the last process; see the node's kernel log",
                     kill.node
                 ));
             }

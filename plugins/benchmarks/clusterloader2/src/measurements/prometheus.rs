@@ -154,7 +154,8 @@ impl Task {
                 if matches!(query, MeasurementQuery::Latency(latency) if latency.lacks_threshold())
                 {
                     return Err(StepError::Failed(
-                        "`start` requires a threshold parameter".to_owned(),
+                        "the `start` action of this measurement requires a threshold parameter"
+                            .to_owned(),
                     ));
                 }
                 let state = State {

@@ -108,8 +108,8 @@ fn gather(
     let rates = interval_rates(&changes, duration_ns, wait_end_ns, state.interval_ns);
     if rates.len() as u64 > duration_ns / state.interval_ns {
         let message = format!(
-            "{identifier}: the incomplete last interval is counted as a full interval because a wait ended in it; \
-             ClusterLoader2 waits longer and would have completed it"
+            "{identifier}: the incomplete last interval is counted as a full interval because a wait for pods ended during it; \
+             ClusterLoader2 waits longer and would have completed the interval"
         );
         findings::info("unfinished-interval", &message);
     }
@@ -140,7 +140,7 @@ fn gather(
     }
     if threshold > 0.0 && summary.max < threshold {
         let message = format!(
-            "peak scheduling throughput is {} pods/s, which is below the threshold of {threshold}",
+            "peak scheduling throughput is {} pods/s, which is below the threshold of {threshold} pods/s",
             summary.max
         );
         execution.report_violation("threshold-missed", message, is_enforced);

@@ -29,7 +29,7 @@ pub(crate) struct Timers {
 pub(crate) fn report_timer_difference(test: &Test) {
     let has_method = |prefix: &str| test.calls().any(|call| call.method.starts_with(prefix));
     if has_method("Timer") && has_method("WaitFor") {
-        let message = "Timer: waits end as soon as their objects are ready; ClusterLoader2 polls only every 5 s (30 s for nodes \
+        let message = "Timer: WaitFor measurements end as soon as their objects are ready; ClusterLoader2 polls only every 5 s (30 s for nodes \
                        and generic objects), so its durations are longer by up to one poll interval per wait";
         findings::info("measured-otherwise", message);
     }

@@ -122,7 +122,7 @@ impl UsageConfig {
                 if threshold > 0.0 && value > threshold {
                     let name = &usage.name;
                     violations.push(format!(
-                        "{name} uses {value} {unit}, which exceeds the threshold of {threshold}"
+                        "{name} uses {value} {unit}, which exceeds the threshold of {threshold} {unit}"
                     ));
                 }
             };

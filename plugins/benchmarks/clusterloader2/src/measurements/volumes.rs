@@ -70,7 +70,9 @@ impl WaitParams {
                 Ok((!is_done).then(|| WaitProgress {
                     done: ready.into(),
                     total: desired.into(),
-                    reason: format!("{ready} of {total} {kind}s are ready, expected {desired}"),
+                    reason: format!(
+                        "{ready} of {total} {kind}s are ready, expected {desired} ready"
+                    ),
                 }))
             })
             .await

@@ -22,12 +22,12 @@ fn rejects_yaml_that_is_not_one_valid_object() {
     let pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: a}\n";
     let two = format!("{pod}---\n{pod}");
     for (text, reason) in [
-        ("", "renders to nothing"),
-        ("# comment\n---\n", "renders to nothing"),
+        ("", "renders to an empty document"),
+        ("# comment\n---\n", "renders to an empty document"),
         (two.as_str(), "renders to 2 documents"),
-        ("- a", "does not render to an object"),
-        ("a: [", "is not YAML"),
-        ("a: b\n  c: d", "is not YAML"),
+        ("- a", "does not render to a Kubernetes manifest"),
+        ("a: [", "is not valid YAML"),
+        ("a: b\n  c: d", "is not valid YAML"),
         ("kind: Pod\nmetadata: {name: a}", "without apiVersion"),
         ("apiVersion: v1\nmetadata: {name: a}", "without kind"),
         ("apiVersion: v1\nkind: Pod", "without metadata.name"),
@@ -37,11 +37,11 @@ fn rejects_yaml_that_is_not_one_valid_object() {
         ),
         (
             "apiVersion: v1\nkind: Pod\nmetadata: x",
-            "metadata is not an object",
+            "metadata is not a YAML mapping",
         ),
         (
             "apiVersion: v1\nkind: Pod\nmetadata: {name: a, labels: 1}",
-            "labels is not an object",
+            "labels is not a YAML mapping",
         ),
     ] {
         let error = parse_single(text).unwrap_err();

@@ -106,7 +106,7 @@ pub(super) fn evaluate_throughput(
     run::report_metric("scheduling_throughput", peak, "objects-per-second", &labels);
     execution.report_document("SchedulingThroughputPrometheus", &json!({ "max": peak }));
     let violation = format!(
-        "peak scheduling throughput is {peak} pods/s, which is below the threshold of {min_throughput}"
+        "peak scheduling throughput is {peak} pods/s, which is below the threshold of {min_throughput} pods/s"
     );
     Ok((peak < min_throughput)
         .then_some(violation)

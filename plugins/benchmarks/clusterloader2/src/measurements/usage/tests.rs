@@ -36,8 +36,8 @@ fn checks_usage_against_resource_constraints_file() {
     assert_eq!(
         usage("limits.yaml").unwrap().violations(&containers),
         [
-            "a/etcd uses 0.75 cores, which exceeds the threshold of 0.5",
-            "b/other uses 2000 bytes, which exceeds the threshold of 1000"
+            "a/etcd uses 0.75 cores, which exceeds the threshold of 0.5 cores",
+            "b/other uses 2000 bytes, which exceeds the threshold of 1000 bytes"
         ]
     );
     assert!(usage("").unwrap().violations(&containers).is_empty());

@@ -87,7 +87,7 @@ impl Probes {
         }
         if probes.by_policy.is_empty() {
             let message = format!(
-                "no policy allows a pod to reach TCP port {PORT} of another pod; create the pods in an earlier job"
+                "no network policy allows a pod to reach TCP port {PORT} of another pod; create the pods in an earlier job"
             );
             return Err(Failure::new("not-found", message));
         }
@@ -121,7 +121,9 @@ impl Probes {
             }
         }
         if self.pairs.len() > MAX_PAIRS {
-            let message = format!("the policies allow more than {MAX_PAIRS} connections");
+            let message = format!(
+                "the network policies allow more than {MAX_PAIRS} connections, the maximum that can be probed"
+            );
             return Err(Failure::new("too-large", message));
         }
         let key = (

@@ -35,7 +35,7 @@ fn hex_digest<D: Digest>(text: &str) -> String {
 fn decode(value: &Value, encoding: &Encoding) -> Result<Value, String> {
     let encoded: String = string(value)?.lines().collect();
     let bytes = encoding.decode(encoded.as_bytes());
-    let bytes = bytes.map_err(|error| format!("illegal data: {error}"))?;
+    let bytes = bytes.map_err(|error| format!("cannot decode the input: {error}"))?;
     String::from_utf8(bytes)
         .map(Value::from)
         .map_err(|_| "the decoded data is not valid UTF-8".to_owned())

@@ -33,7 +33,7 @@ fn slice(args: &[Value]) -> Result<Value, String> {
         .map(|selected| selected.to_vec().into())
         .ok_or_else(|| {
             format!(
-                "slice index out of bounds: {start} to {end} of {}",
+                "slice index out of bounds: {start} to {end} in a list of length {}",
                 items.len()
             )
         })

@@ -42,7 +42,7 @@ pub(super) fn length(value: &Value) -> Result<usize, String> {
     usize::try_from(int(value))
         .ok()
         .filter(|length| *length <= MAX_LENGTH)
-        .ok_or_else(|| format!("{} must be between 0 and {MAX_LENGTH}", int(value)))
+        .ok_or_else(|| format!("length {} must be between 0 and {MAX_LENGTH}", int(value)))
 }
 
 fn checked_result(number: Option<i64>) -> Result<Value, String> {
