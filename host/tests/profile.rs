@@ -120,7 +120,7 @@ fn with_flags(mut profile: Profile, flags: LoadSpec) -> Result<ResolvedProfile, 
 }
 
 #[test]
-fn flags_override_the_only_spec() {
+fn flags_override_profile_with_single_spec() {
     let profile = one_spec(
         "rate: 5, duration: 60, conns: 2, client: 3, contentType: protobuf, maxRetries: 1,",
     );
@@ -269,7 +269,7 @@ fn key_error(profile: &Profile, entry: usize, pointer: &str) -> String {
 }
 
 #[test]
-fn maps_plugin_config_errors_to_lines() {
+fn plugin_config_errors_point_to_profile_line_and_column() {
     let text = "\
 version: 1
 spec:
@@ -335,7 +335,7 @@ spec:
 }
 
 #[test]
-fn errors_for_flag_profile_have_no_line_numbers() {
+fn errors_for_profile_built_from_flags_have_no_line_numbers() {
     let profile = Profile::for_plugin("quorum_list", Some(json!({"limit": 1})));
     assert!(!profile.is_from_file());
     assert_eq!(key_error(&profile, 0, "/limit"), "limit: is wrong");

@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_config_sets_key_hint() {
+    fn invalid_config_failure_names_the_key_in_a_hint() {
         let failure = Failure::invalid_config("limit", "limit must >= 0");
         assert_eq!(failure.code, "invalid-config");
         assert_eq!(failure.find_hint("key"), Some("limit"));

@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::admin_kubeconfig;
 
 #[test]
-fn cleanup_list_names_forbidden_resources() {
+fn cleanup_list_warns_about_resources_the_user_cannot_list() {
     let Some(plane) = ControlPlane::start_or_skip(Options::api_server().dedicated()).unwrap()
     else {
         return;

@@ -25,7 +25,7 @@ const INCIDENTS: [(&str, &str, &str, &str); 3] = [
 ];
 
 #[test]
-fn slow_webhook_impacts_only_dependent_loads() {
+fn slow_webhook_incidents_slow_down_only_the_affected_loads() {
     let kperf = kperf!();
     let options = Options::api_server()
         .with(Component::ControllerManager)

@@ -251,7 +251,7 @@ fn batch_add_splits_nodes_into_pools() {
 /// Existing objects with the names that all pools share, created by kperf or anyone else, are left unchanged. The
 /// controllers are admitted to a namespace that enforces the `restricted` Pod Security Standard.
 #[test]
-fn preserves_preexisting_shared_objects() {
+fn node_pool_leaves_preexisting_namespace_and_priority_level_unchanged() {
     let Some(cluster) = lock_exclusive() else {
         return;
     };
@@ -306,7 +306,7 @@ fn preserves_preexisting_shared_objects() {
 }
 
 #[test]
-fn data_sets_work_on_real_api_server() {
+fn data_command_adds_lists_and_deletes_objects_on_real_api_server() {
     let Some(cluster) = lock_exclusive() else {
         return;
     };

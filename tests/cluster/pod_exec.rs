@@ -133,7 +133,7 @@ fn kube_burner_collects_pprof_and_measures_service_latency() {
 }
 
 #[test]
-fn clusterloader2_measures_service_creation_and_saves_server_metrics() {
+fn clusterloader2_measures_service_creation_latency_and_saves_server_metrics() {
     if skip("a control plane") {
         return;
     }

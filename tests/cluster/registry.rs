@@ -178,7 +178,7 @@ fn runs_plugin_by_oci_reference() {
 }
 
 #[test]
-fn plugin_list_entry_matches_published_plugin() {
+fn search_check_compares_plugin_list_entry_with_published_plugin() {
     if skip_without(&["go"]) {
         return;
     }
@@ -226,7 +226,7 @@ fn plugin_list_entry_matches_published_plugin() {
 }
 
 #[test]
-fn lock_file_rejects_moved_tag() {
+fn rejects_tag_whose_digest_differs_from_lock_file() {
     if skip_without(&["go"]) {
         return;
     }

@@ -144,7 +144,7 @@ fn runner_result_has_kperf_format_for_all_request_types() {
 }
 
 #[test]
-fn raw_data_uses_kperf_format() {
+fn raw_data_flag_prints_every_latency_in_kperf_format() {
     let kperf = kperf!();
     let profile = repo_root().join("examples/profiles/nine-kinds.yaml");
     let output = kperf
@@ -360,7 +360,7 @@ fn interrupt_keeps_partial_results() {
 
 /// Ctrl-C aborts the wait for a server that accepts connections but never responds.
 #[test]
-fn interrupt_aborts_while_connecting() {
+fn interrupt_aborts_connecting_to_unresponsive_server() {
     let kperf = kperf!();
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let server = format!("https://{}", listener.local_addr().unwrap());

@@ -58,7 +58,7 @@ fn assert_no_dropped_requests_finding(report: &Value) {
 }
 
 #[test]
-fn distributed_search_ignores_requests_dropped_above_capacity() {
+fn distributed_search_does_not_warn_about_requests_dropped_above_capacity() {
     let kperf = kperf!();
     let sim = ["--sim", "--sim-faults", "capacity=120"];
     // At 400 req/s, more requests are dropped than a run normally tolerates.
@@ -402,7 +402,7 @@ fn identifies_bottleneck_from_server_metrics() {
 }
 
 #[test]
-fn searches_pod_creation_throughput() {
+fn search_with_pod_manifest_measures_startup_latency_per_creation_rate() {
     let kperf = kperf!();
     let sim = kperf.start_sim(&["--objects", "nodes=5,pods=0"]);
     kperf.write(
@@ -427,7 +427,7 @@ fn searches_pod_creation_throughput() {
 
 /// The pod capacity of the single node is the upper bound.
 #[test]
-fn grow_search_stops_when_objects_miss_their_condition() {
+fn object_count_search_stops_when_pods_do_not_become_ready() {
     let kperf = kperf!();
     let sim = kperf.start_sim(&["--objects", "nodes=1,pods=0"]);
     kperf.write(
@@ -459,7 +459,7 @@ fn grow_search_stops_when_objects_miss_their_condition() {
 }
 
 #[test]
-fn grows_watchers_and_nodes_under_constant_load() {
+fn grow_flag_adds_watchers_or_nodes_under_constant_load() {
     let kperf = kperf!();
     let sim = kperf.start_sim(&["--objects", "nodes=2,pods=10"]);
     let target = ["--kubeconfig", sim.kubeconfig(), "--step", "1s"];

@@ -35,7 +35,7 @@ fn list(user: ClusterCli<'_>) -> Vec<(String, String)> {
 }
 
 #[test]
-fn lists_runs_without_a_namespace() {
+fn lists_leftover_objects_of_runs_that_created_no_namespace() {
     let kperf = kperf!();
     let server = kperf.start_sim(&[]);
     let user = ClusterCli {

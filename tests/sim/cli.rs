@@ -95,7 +95,7 @@ fn lenient_flag_ignores_unknown_keys() {
 }
 
 #[test]
-fn validate_shows_profile_without_cluster() {
+fn validate_show_flag_prints_profile_without_cluster() {
     let kperf = kperf!();
     kperf.write(
         "p.yaml",
@@ -320,7 +320,7 @@ fn error_cause_is_printed_once() {
 }
 
 #[test]
-fn thresholds_accept_exactly_the_metrics_of_a_load() {
+fn thresholds_accept_every_load_metric_and_reject_benchmark_metrics() {
     let kperf = kperf!();
     let run = ["run", "--plugin", "quorum_list", "--sim", "--total", "50"];
     let output = ["--output", "json=r.json"];
@@ -352,7 +352,7 @@ fn thresholds_accept_exactly_the_metrics_of_a_load() {
 /// Output that cannot be written is lost, so every command must report the error.
 #[test]
 #[cfg(target_os = "linux")]
-fn reports_write_error_on_stdout() {
+fn commands_fail_when_stdout_cannot_be_written() {
     let kperf = kperf!();
     for arguments in [
         &[

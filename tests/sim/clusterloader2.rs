@@ -160,7 +160,7 @@ fn variable_types_match_clusterloader2() {
 
 /// `SLOMeasurement` consists of two measurements, one of which is available only with Prometheus.
 #[test]
-fn slo_measurement_queries_prometheus() {
+fn slo_measurement_evaluates_throughput_and_dns_latency_from_prometheus() {
     let kperf = kperf!();
     let step = |action: &str| {
         format!(
@@ -193,7 +193,7 @@ fn slo_measurement_queries_prometheus() {
 
 /// perfscale-load-generator parses its files with `sigs.k8s.io/yaml`, and takes two defaults from the environment.
 #[test]
-fn perfscale_workloads_use_original_yaml_rules_and_defaults() {
+fn workloads_use_yaml_rules_and_env_defaults_of_perfscale_load_generator() {
     let kperf = kperf!();
     kperf.write(
         "workload.yaml",
@@ -292,7 +292,7 @@ fn job_latency_uses_whole_seconds_by_default() {
 
 /// kperf's `runner.go` opens all connections with the rate of the first spec (`WithClientQPSOpt`).
 #[test]
-fn warns_about_rate_that_kperf_would_not_reach() {
+fn warns_when_original_kperf_would_throttle_a_later_spec() {
     let kperf = kperf!();
     let spec = |rate: u32| {
         format!(
@@ -338,7 +338,7 @@ const TWO_PODS: &str = "phases: [{namespaceRange: {min: 1, max: 1}, replicasPerN
 
 /// As in ClusterLoader2's `wait_for_conditions.go`.
 #[test]
-fn generic_wait_counts_by_namespace_and_first_condition() {
+fn wait_for_generic_objects_honours_namespace_range_and_first_matching_condition() {
     let wait = |identifier: &str, params: &str| {
         format!(
             "measurements: [{{method: WaitForGenericK8sObjects, identifier: {identifier}, params: {{objectVersion: v1, \
@@ -375,7 +375,7 @@ fn generic_wait_counts_by_namespace_and_first_condition() {
 
 /// The first command must not delay the timeout of the second.
 #[test]
-fn exec_timeouts_are_independent() {
+fn concurrent_exec_measurements_time_out_independently() {
     let step = "measurements: [{method: Exec, identifier: long, params: {command: [sleep, 2]}}, \
                 {method: Exec, identifier: late, params: {command: [sleep, 1.9], timeout: 1ms}}]";
     let stdout = run_steps(&[step], 3);
@@ -470,7 +470,7 @@ fn prometheus_with_2s_p99() -> String {
 /// As in ClusterLoader2's `network_programming.go`, `nodelocaldns_latency_prometheus.go` and
 /// `metrics_server_prometheus.go`.
 #[test]
-fn latency_thresholds_come_from_same_action_as_clusterloader2() {
+fn reads_latency_thresholds_from_start_or_gather_like_clusterloader2() {
     let (network, dns) = ("NetworkProgrammingLatency", "NodeLocalDNSLatencyPrometheus");
     let strict = "threshold: 1s, enableViolations: true";
     let lax = "threshold: 30s, enableViolations: true";

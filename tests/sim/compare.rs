@@ -101,7 +101,7 @@ fn rejects_invalid_reports_and_arguments() {
 
 /// Runs are not ordered by file name: the newest runs are in the directory that sorts first.
 #[test]
-fn history_finds_first_regressed_run() {
+fn history_flag_finds_first_regressed_run() {
     let kperf = kperf!();
     write_reports(&kperf, "z", "50ms");
     write_reports(&kperf, "y", "50ms");
@@ -147,7 +147,7 @@ fn history_finds_first_regressed_run() {
 
 /// One run on each side is not enough evidence, and every output format must say so.
 #[test]
-fn inconclusive_comparison_fails_in_every_output() {
+fn inconclusive_comparison_fails_and_is_explained_in_every_output_format() {
     let kperf = kperf!();
     write_reports(&kperf, "before", "5ms");
     write_reports(&kperf, "after", "5ms");
@@ -220,7 +220,7 @@ fn example_ci_gate_fails_on_regression() {
 
 /// Simulates a busy machine: the load generator runs for only a third of the time.
 #[test]
-fn ci_gate_fails_with_cpu_starved_load_generator() {
+fn ci_gate_fails_on_regression_despite_cpu_starved_load_generator() {
     let gate = Gate::new(
         "$BINARY \"$@\" & while kill -0 $! 2>&-; do kill -STOP $!; sleep 0.03; kill -CONT $!; sleep 0.015; done; wait $!",
     );

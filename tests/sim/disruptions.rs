@@ -21,7 +21,7 @@ fn start_load_and_stop_server(kperf: &Kperf, flags: &[&str]) -> ChildProcess {
 
 /// Otherwise the clients would report dial errors for days.
 #[test]
-fn load_with_total_stops_after_max_outage() {
+fn load_with_request_total_stops_when_outage_exceeds_max_outage_flag() {
     let kperf = kperf!();
     let flags = ["--rate=500", "--total=1000000", "--max-outage=1s"];
     let mut load = start_load_and_stop_server(&kperf, &flags);
@@ -61,7 +61,7 @@ fn dropped_requests_fail_thresholds() {
 }
 
 #[test]
-fn timeout_interrupts_load() {
+fn timeout_flag_interrupts_load() {
     let kperf = kperf!();
     let endless = ["--sim", "--rate=100", "--total=1000000", "--timeout=1s"];
     let output = kperf

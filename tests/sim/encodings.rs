@@ -33,7 +33,7 @@ fn save(kperf: &Kperf, encoding: usize, files: &[(&str, &str)]) {
 }
 
 #[test]
-fn reads_utf16_bom_and_crlf_files() {
+fn reads_files_with_utf16_encoding_bom_or_crlf() {
     let kperf = kperf!();
     let group = format!(
         "count: 2\nloadProfile:\n  {}",

@@ -244,7 +244,7 @@ fn rejects_invalid_outputs_before_run() {
 }
 
 #[test]
-fn third_party_exporter_is_configured_by_declared_name() {
+fn output_set_flag_addresses_third_party_exporter_by_declared_name() {
     let kperf = kperf!();
     let exporter = hostile("exporter");
     let output = format!("{}=x.txt", exporter.display());

@@ -153,7 +153,7 @@ fn http_429_has_its_own_error_class() {
 }
 
 #[test]
-fn retries_honour_retry_after_and_count_once() {
+fn retried_request_honours_retry_after_and_is_counted_once() {
     let kperf = kperf!();
     let report = run_with_faults(
         &kperf,
@@ -181,7 +181,7 @@ fn retries_honour_retry_after_and_count_once() {
 }
 
 #[test]
-fn resets_are_connection_errors() {
+fn connection_resets_are_counted_as_connection_errors() {
     let kperf = kperf!();
     let report = run_with_faults(
         &kperf,

@@ -91,7 +91,7 @@ fn kperf_results_match_golden_files() {
 }
 
 #[test]
-fn clusterloader2_output_matches_golden_files() {
+fn clusterloader2_example_output_matches_golden_files() {
     let kperf = kperf!();
     let config = repo_root().join("examples/workloads/clusterloader2/config.yaml");
     let args = ["run", config.to_str().unwrap(), "--sim"];

@@ -4,7 +4,7 @@
 use kperf_tests::{kperf, plugin::hostile};
 
 #[test]
-fn misbehaving_generator_fails_phase_and_keeps_results() {
+fn misbehaving_generator_fails_run_but_partial_results_are_kept() {
     let kperf = kperf!();
     let component = hostile("generator");
     let component = component.to_str().unwrap();

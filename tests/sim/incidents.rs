@@ -19,7 +19,7 @@ fn assert_stdout_contains(output: &ProcessOutput, parts: &[&str]) {
 }
 
 #[test]
-fn result_reports_degraded_load_and_slowdown() {
+fn incident_report_names_degraded_load_and_slowdown_factor() {
     let kperf = kperf!();
     let storm = json!({"name": "storm", "client": "$clients", "conns": 2, "requests": [
         {"shares": 1, "staleList": {"version": "v1", "resource": "nodes"}},

@@ -3,7 +3,7 @@
 use kperf_tests::{kperf, plugin::endless_schema};
 
 #[test]
-fn rejects_schema_that_exceeds_validation_limit() {
+fn rejects_plugin_schema_that_is_too_expensive_to_validate() {
     let kperf = kperf!();
     let component = endless_schema();
     kperf
@@ -88,7 +88,7 @@ fn rejects_deeply_nested_workload_files() {
 }
 
 #[test]
-fn rejects_oversized_group_profile_before_opening_plugins() {
+fn rejects_oversized_runner_group_profile_before_loading_plugins() {
     let kperf = kperf!();
     let entry = "    - {shares: 1, plugin: stale_get, config: {name: node-1, nonsense: 1}}\n";
     let text = format!(

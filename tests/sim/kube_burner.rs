@@ -97,7 +97,7 @@ fn succeeded(report: &Value, name: &str) -> u64 {
 }
 
 #[test]
-fn job_burst_is_shared_across_iterations() {
+fn job_iterations_share_one_rate_limiter_burst() {
     let fixture = Fixture::new(&[]);
     let create =
         json!({"name": "make", "namespace": "n", "objects": [{"objectTemplate": "cm.yml"}]});
@@ -286,7 +286,7 @@ fn iteration_waits_only_in_its_own_namespace() {
 }
 
 #[test]
-fn job_measurements_extend_global_and_exclude_job_pods() {
+fn per_job_measurements_keep_global_thresholds_and_exclude_batch_job_pods() {
     let job = "apiVersion: batch/v1\nkind: Job\nmetadata: {name: job}\n\
         spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: i}]}}}\n";
     let fixture = Fixture::new(&[("job.yml", job)]);
@@ -318,7 +318,7 @@ fn job_measurements_extend_global_and_exclude_job_pods() {
 }
 
 #[test]
-fn churn_recreates_namespace_groups_and_shared_objects() {
+fn churn_recreates_namespaces_together_with_objects_they_share() {
     let role = "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {name: 'r-{{.Iteration}}'}\nrules: []\n";
     let fixture = Fixture::new(&[("role.yml", role)]);
     let churn = |mode: &str| json!({"cycles": 2, "percent": 25, "mode": mode});
@@ -341,7 +341,7 @@ fn churn_recreates_namespace_groups_and_shared_objects() {
 }
 
 #[test]
-fn object_churn_preserves_order_and_rate_limits_checks() {
+fn object_churn_keeps_creation_order_and_rate_limits_every_request() {
     let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: 's-{{.Iteration}}'}\n";
     let fixture = Fixture::new(&[("secret.yml", secret)]);
     let job = json!({"name": "j", "namespace": "n", "namespacedIterations": false, "jobIterations": 4, "qps": 10, "burst": 1,
@@ -367,7 +367,7 @@ fn object_churn_preserves_order_and_rate_limits_checks() {
 }
 
 #[test]
-fn groups_run_sequentially_and_incremental_steps_restart() {
+fn object_groups_run_sequentially_and_incremental_steps_recreate_all_objects() {
     let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: 's-{{.Iteration}}'}\n";
     let fixture = Fixture::new(&[("secret.yml", secret)]);
     let objects = json!([
@@ -403,7 +403,7 @@ fn groups_run_sequentially_and_incremental_steps_restart() {
 }
 
 #[test]
-fn delete_job_finishes_each_kind_before_next() {
+fn delete_job_deletes_one_resource_kind_at_a_time() {
     let fixture = Fixture::new(&[]);
     let objects = json!([{"objectTemplate": "pod.yml"}, {"objectTemplate": "cm.yml"}]);
     let create = json!({"name": "make", "namespace": "n", "objects": objects});
@@ -451,7 +451,7 @@ fn delete_job_finishes_each_kind_before_next() {
 }
 
 #[test]
-fn named_patch_is_not_applied_to_other_objects() {
+fn patch_with_metadata_name_is_not_applied_to_other_objects() {
     let patch = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: cm-0}\ndata: {a: b}\n";
     let fixture = Fixture::new(&[("patch.yml", patch)]);
     let create = json!({"name": "make", "namespace": "n", "jobIterations": 2, "objects": [{"objectTemplate": "cm.yml"}]});
@@ -473,7 +473,7 @@ fn named_patch_is_not_applied_to_other_objects() {
 
 /// Matches `removeVolume` in kube-burner's `kubevirt.go`.
 #[test]
-fn volume_change_is_attempted_15_times_on_conflict() {
+fn vm_volume_removal_is_attempted_15_times_on_conflict() {
     let vm = "apiVersion: kubevirt.io/v1\nkind: VirtualMachine\nmetadata: {name: vm}\nspec:\n\
         \x20 running: true\n  template: {spec: {domain: {devices: {}}}}\n";
     let fixture = Fixture::new(&[("vm.yml", vm)]);
@@ -604,7 +604,7 @@ fn preloads_images_on_real_nodes_before_first_job() {
 
 /// Controllers create snapshots without labels, so snapshots are selected by the job's namespaces.
 #[test]
-fn measures_volume_snapshot_and_cudn_latency() {
+fn measures_volume_snapshot_and_user_defined_network_latency() {
     let snapshot_crd = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\n\
         metadata: {name: volumesnapshots.snapshot.storage.k8s.io}\nspec:\n  group: snapshot.storage.k8s.io\n\
         \x20 scope: Namespaced\n  names: {plural: volumesnapshots, kind: VolumeSnapshot}\n\
@@ -705,7 +705,7 @@ fn config_without_jobs_only_measures_and_checks_health() {
 }
 
 #[test]
-fn resolves_kinds_by_api_group_and_reports_unknown() {
+fn resolves_kinds_by_api_group_and_reports_unknown_kinds() {
     let fixture = Fixture::new(&[("d.yml", DEPLOYMENT)]);
     let create =
         json!({"name": "make", "namespace": "n", "objects": [{"objectTemplate": "d.yml"}]});
@@ -737,7 +737,7 @@ fn watchers_resolve_plural_through_discovery() {
 }
 
 #[test]
-fn hooks_ignore_wait_timeout_and_stop_after_failure() {
+fn hooks_ignore_max_wait_timeout_and_stop_at_first_failure() {
     let fixture = Fixture::new(&[]);
     let hook = |command: &[&str]| json!({"when": "beforeJobExecution", "cmd": command});
     let hooks = [
@@ -759,7 +759,7 @@ fn hooks_ignore_wait_timeout_and_stop_after_failure() {
 }
 
 #[test]
-fn thresholds_cover_earlier_objects_or_report_no_samples() {
+fn latency_thresholds_include_objects_of_earlier_jobs_or_report_no_samples() {
     let suspended = "apiVersion: batch/v1\nkind: Job\nmetadata: {name: job}\n\
         spec: {suspend: true, template: {spec: {restartPolicy: Never, containers: [{name: c, image: i}]}}}\n";
     let fixture = Fixture::new(&[

@@ -14,7 +14,7 @@ fn run(kperf: &Kperf, flags: &str) -> ProcessOutput {
 }
 
 #[test]
-fn in_flight_requests_drain_until_their_deadline() {
+fn load_waits_for_in_flight_requests_until_their_deadline() {
     let kperf = kperf!();
     let slow = "--rate=2 --client=4 --duration=1s --sim-faults=latency=13s";
     let _ = run(&kperf, slow).assert_exit_code(0);
@@ -72,7 +72,7 @@ fn rejects_out_of_range_rate_and_duration() {
 }
 
 #[test]
-fn extreme_rates_respect_total_and_duration() {
+fn load_at_extreme_rates_respects_total_and_duration() {
     let kperf = kperf!();
     for (flags, sent) in [
         ("--rate=1e15 --total=10", Some(10)),
@@ -94,7 +94,7 @@ fn extreme_rates_respect_total_and_duration() {
 }
 
 #[test]
-fn extreme_rates_can_be_interrupted() {
+fn load_at_extreme_rates_can_be_interrupted() {
     let kperf = kperf!();
     for flags in ["--rate=1e15 --duration=1h", "--rate=1e-9 --total=100"] {
         let mut load = kperf.start_load(&arguments(flags));

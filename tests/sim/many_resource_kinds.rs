@@ -7,7 +7,7 @@ use serde_json::json;
 
 /// Each entry has its own series, and 16 threads send requests.
 #[test]
-fn many_request_entries_use_bounded_memory() {
+fn profile_with_1500_distinct_requests_uses_bounded_memory() {
     const ENTRIES: usize = 1500;
     let kperf = kperf!();
     let mut profile =

@@ -224,7 +224,7 @@ specs:
 ";
 
 #[test]
-fn merge_reports_invalid_inputs_and_skips_on_request() {
+fn merge_rejects_or_optionally_skips_invalid_reports() {
     let kperf = kperf!();
     kperf.write("profile.yaml", SMALL_PROFILE);
     std::fs::create_dir(kperf.path("all")).unwrap();

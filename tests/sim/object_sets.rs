@@ -3,7 +3,7 @@
 use kperf_tests::{ClusterCli, kperf, object_sets::assert_add_list_delete_for_all_kinds};
 
 #[test]
-fn manages_sets_of_every_kind_with_default_settings() {
+fn adds_lists_and_deletes_object_sets_of_every_resource_kind() {
     let kperf = kperf!();
     let sim = kperf.start_sim(&["--objects", "nodes=1,namespaces=1,pods=1,configmaps=1"]);
     assert_add_list_delete_for_all_kinds(&ClusterCli {
@@ -35,7 +35,7 @@ fn deletes_set_whose_labels_were_overwritten_by_put() {
 }
 
 #[test]
-fn rejects_invalid_set_arguments() {
+fn data_add_rejects_invalid_arguments() {
     let kperf = kperf!();
     for (flags, expected) in [
         (&["cm", "add", "x", "--total", "0"][..], "total"),

@@ -85,7 +85,7 @@ fn compare(file: &Path) -> Vec<String> {
 }
 
 #[test]
-fn manual_documents_accepted_differences() {
+fn manual_lists_every_accepted_difference_from_original_tools() {
     let read_page = |name: &str| fs::read_to_string(repo_root().join("docs").join(name)).unwrap();
     let manual = read_page("kube-burner.md") + &read_page("files.md");
     for reason in AcceptedDifferences::read().unwrap().reasons() {

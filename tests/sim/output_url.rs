@@ -50,7 +50,7 @@ fn assert_no_secret(output: &ProcessOutput) {
 }
 
 #[test]
-fn retries_errors_and_redirects_redact_url_path() {
+fn retry_error_and_redirect_messages_redact_output_url_path() {
     for status in [503, 404, 302] {
         let kperf = kperf!();
         let (address, targets) = echo_server(status);

@@ -20,7 +20,7 @@ fn with_bursts() -> Kperf {
 }
 
 #[test]
-fn generator_schedule_is_sent_once_across_shards() {
+fn requests_scheduled_by_generator_are_not_duplicated_across_threads() {
     let kperf = with_bursts();
     for (plugin, shards) in [
         ("bursts.wasm", "1"),
@@ -39,7 +39,7 @@ fn generator_schedule_is_sent_once_across_shards() {
 }
 
 #[test]
-fn plugin_test_detects_schedule_duplicated_across_shards() {
+fn plugin_test_detects_requests_duplicated_across_threads() {
     let kperf = with_bursts();
     let output = run(&kperf, "plugin test bursts_shared.wasm").assert_exit_code(5);
     let expected = "two threads send 2000 requests while one thread sends 1000; make each";
@@ -107,7 +107,7 @@ fn validate_and_run_reject_the_same_profiles() {
 }
 
 #[test]
-fn missing_plugin_file_suggests_built_component() {
+fn missing_plugin_file_error_suggests_similar_wasm_file() {
     let kperf = kperf!();
     let cargo_artifact = "hot-pods/target/wasm32-wasip2/release/hot_pods.wasm";
     for built in [cargo_artifact, "in-go/in-go.wasm", "mine.wasm"] {
@@ -135,7 +135,7 @@ fn missing_plugin_file_suggests_built_component() {
 }
 
 #[test]
-fn large_plugin_is_compiled_once_with_notice() {
+fn large_plugin_prints_compiling_message_only_on_first_use() {
     let kperf = with_bursts();
     // A custom section of 2 MiB, with the name `x`.
     let mut large = fs::read(kperf.path("bursts.wasm")).unwrap();

@@ -17,7 +17,7 @@ fn modify(kperf: &Kperf, name: &str) {
 }
 
 #[test]
-fn rejects_modified_plugin_in_every_command() {
+fn commands_reject_plugin_that_differs_from_lock_file() {
     for (kind, commands) in [
         (
             "generator",

@@ -37,7 +37,7 @@ fn plugin_list_includes_builtin_plugins() {
 }
 
 #[test]
-fn inspect_shows_world_and_config_schema() {
+fn inspect_shows_wit_world_and_config_schema() {
     let kperf = kperf!();
     let output = kperf
         .run(&["plugin", "inspect", "post-del.wasm", "--output", "json"])
@@ -92,7 +92,7 @@ fn rejects_invalid_plugin_config_before_run() {
 
 /// `--set` overrides only the given keys. The other keys come from `--config` or the plugin's defaults.
 #[test]
-fn set_overrides_default_or_file_config() {
+fn set_flag_overrides_plugin_defaults_and_config_file() {
     let kperf = kperf!();
     let series_name = |extra_args: &[&str]| {
         kperf
@@ -151,7 +151,7 @@ fn set_overrides_default_or_file_config() {
 }
 
 #[test]
-fn inspect_and_errors_show_choices_and_defaults() {
+fn inspect_and_config_errors_list_allowed_values() {
     let kperf = kperf!();
     for (plugin, parts) in [
         (
@@ -207,7 +207,7 @@ fn inspect_and_errors_show_choices_and_defaults() {
 
 /// The generator is built as a third party would build it. In a mix, the shares determine the request counts.
 #[test]
-fn third_party_generator_runs_alone_and_in_mix() {
+fn third_party_generator_runs_alone_and_in_weighted_request_mix() {
     let kperf = kperf!();
     let component = plugin::hot_configmaps();
     let component = component.to_str().unwrap();
@@ -275,7 +275,7 @@ fn third_party_generator_runs_alone_and_in_mix() {
 
 /// An error response is delivered with its captured values. A request without a response is delivered with the cause.
 #[test]
-fn generator_receives_failure_details() {
+fn generator_receives_status_and_cause_of_failed_requests() {
     let kperf = kperf!();
     let component = plugin::scripted("generator");
     let captures = ["/details/name", "header:content-type"];
@@ -304,7 +304,7 @@ fn generator_receives_failure_details() {
 
 /// Projects from `plugin new` build and run unmodified. The attack tests cover the exporter template.
 #[test]
-fn plugin_new_project_builds_and_runs() {
+fn projects_created_by_plugin_new_build_and_run() {
     let kperf = kperf!();
     kperf
         .run(&["plugin", "new", "my-generator", "--world", "generator"])
@@ -547,7 +547,7 @@ fn lock_file_is_not_written_through_symlink() {
 }
 
 #[test]
-fn plugin_component_rejects_unsuitable_input() {
+fn plugin_component_command_rejects_files_other_than_plugin_core_modules() {
     let kperf = kperf!();
     kperf.write("text.wasm", "(module)");
     let write = |name: &str, bytes: &[u8]| std::fs::write(kperf.path(name), bytes).unwrap();

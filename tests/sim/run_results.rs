@@ -104,7 +104,7 @@ fn merge_preserves_failed_network_tolerance() {
 }
 
 #[test]
-fn error_threshold_fails_despite_send_lag() {
+fn error_ratio_threshold_is_evaluated_despite_send_lag() {
     let kperf = kperf!();
     let sim = kperf.start_sim(&["--faults", "5xx=0.2,seed=7"]);
     let args = "run --plugin stale_list --set resource=nodes --rate 100 --client 100 --duration 4s --max-retries 0 \

@@ -124,7 +124,7 @@ fn sigterm_ends_a_hanging_setup() {
 }
 
 #[test]
-fn files_are_written_before_a_hanging_http_output() {
+fn report_files_are_written_even_if_an_http_output_hangs() {
     let kperf = kperf!();
     let server = HangingServer::after(0);
     let output = format!("pushgateway={}", server.url);
@@ -138,7 +138,7 @@ fn files_are_written_before_a_hanging_http_output() {
 }
 
 #[test]
-fn sigterm_cancels_intervals_to_a_hanging_http_output() {
+fn sigterm_cancels_periodic_pushes_to_a_hanging_pushgateway() {
     let kperf = kperf!();
     let server = HangingServer::after(0);
     let command_line = format!(
@@ -175,7 +175,7 @@ fn output_to_file_descriptor_gets_only_the_final_report() {
 }
 
 #[test]
-fn sigkill_terminates_incident_command_and_its_children() {
+fn killing_the_run_terminates_incident_command_and_its_children() {
     let kperf = kperf!();
     let reads = json!({"name": "reads", "rate": 5, "requests": [
         {"shares": 1, "staleGet": {"version": "v1", "resource": "nodes", "name": "node-1"}},

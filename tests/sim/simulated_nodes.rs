@@ -7,7 +7,7 @@ const KUBELETS: &str =
     "run --plugin kubelets --set nodes=3 --set startSeconds=1 --conns 3 --client 15 --duration 2s";
 
 #[test]
-fn labels_simulated_nodes_as_excluded_and_warns_once() {
+fn excludes_simulated_nodes_from_load_balancers_and_warns_about_side_effects() {
     for command in [KUBELETS, "vc nodepool add example --nodes 3"] {
         let kperf = kperf!();
         let server = kperf.start_sim(&["--objects", "nodes=1,pods=0"]);

@@ -37,7 +37,7 @@ fn max_stream_wait(report: &Value) -> f64 {
 }
 
 #[test]
-fn wait_behind_watches_is_attributed_to_the_load_generator() {
+fn waiting_for_http2_streams_is_attributed_to_the_load_generator() {
     let kperf = kperf!();
     kperf.write("p.yaml", PROFILE);
     let output = run(
@@ -82,7 +82,7 @@ fn wait_behind_watches_is_attributed_to_the_load_generator() {
 }
 
 #[test]
-fn enough_connections_cause_no_wait() {
+fn requests_do_not_wait_for_streams_with_enough_connections() {
     let kperf = kperf!();
     kperf.write("p.yaml", PROFILE);
     let output = run(&kperf, &["run", "p.yaml", "--conns=2"]).assert_exit_code(0);
@@ -93,7 +93,7 @@ fn enough_connections_cause_no_wait() {
 }
 
 #[test]
-fn warning_depends_on_the_watches_held_at_once() {
+fn warns_only_if_concurrent_watches_exceed_the_stream_limit() {
     let kperf = kperf!();
     for (flags, is_expected) in [
         ("--plugin=watch --set=watchers=10 --rate=100", false),
@@ -121,7 +121,7 @@ fn warning_depends_on_the_watches_held_at_once() {
 
 /// Ten streams at 200 ms each carry 50 requests per second, whatever the server could do.
 #[test]
-fn search_reports_no_capacity_when_streams_are_the_bottleneck() {
+fn search_is_inconclusive_when_http2_streams_are_the_bottleneck() {
     let kperf = kperf!();
     let sim = kperf.start_sim(&["--max-concurrent-streams=10", "--faults=latency=200ms"]);
     let search = "search --plugin=stale_get --conns=1 --from=40 --step=2s --precision=100 --timeout=24s --kubeconfig";

@@ -65,7 +65,7 @@ fn invalid_incident_is_rejected_before_any_write() {
 }
 
 #[test]
-fn run_checks_commands_and_kinds_before_any_write() {
+fn run_checks_incident_commands_and_resource_kinds_before_any_write() {
     let kperf = kperf!();
     let sim = kperf.start_sim(&["--audit-log", "audit.log"]);
     let command = json!({"name": "restart", "command": ["./restart"]});

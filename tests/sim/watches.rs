@@ -69,7 +69,7 @@ fn measures_watch_delivery_latency() {
 }
 
 #[test]
-fn kubelets_register_their_nodes_and_watch() {
+fn simulated_kubelets_register_nodes_and_open_watches() {
     let kperf = kperf!();
     let run = "run --plugin kubelets --set nodes=30 --set startSeconds=1 --sim --conns 30 --client 150 --duration 3s";
     let run: Vec<&str> = run.split(' ').chain(["--output", "json=r.json"]).collect();

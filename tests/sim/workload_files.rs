@@ -193,7 +193,7 @@ fn handles_duplicate_keys_like_kube_burner() {
 }
 
 #[test]
-fn runs_kube_burner_watchers_and_only_allowed_hooks() {
+fn kube_burner_job_starts_watchers_and_runs_only_allowed_hooks() {
     let kperf = kperf!();
     write_job(
         &kperf,
@@ -300,7 +300,7 @@ fn rejects_named_pipe_as_input_file() {
 }
 
 #[test]
-fn multiple_files_write_separate_reports() {
+fn each_workload_file_gets_its_own_report() {
     let kperf = kperf!();
     write_job(&kperf, "");
     let threshold = "{metric: P99, conditionType: Ready, threshold: 1ns}";
@@ -490,7 +490,7 @@ fn clusterloader2_exec_requires_allow_flag() {
 
 /// A run must not pass if it skipped work that the test specifies.
 #[test]
-fn clusterloader2_test_fails_on_unsupported_workload_or_unmet_wait() {
+fn clusterloader2_test_fails_on_unsupported_workload_or_wait_timeout() {
     let kperf = kperf!();
     let step = |call: &str| format!("name: t\nsteps:\n- name: only\n  measurements:\n  - {call}\n");
     let network = "{Identifier: net, Method: NetworkPolicySoakMeasurement, Params: {action: start, duration: 10s}}";
@@ -514,7 +514,7 @@ fn clusterloader2_test_fails_on_unsupported_workload_or_unmet_wait() {
 
 /// `skipSteps` matches ClusterLoader2's `--skip-steps`, and each measurement is a JUnit case, as in ClusterLoader2.
 #[test]
-fn skips_clusterloader2_steps_and_reports_measurements_in_junit() {
+fn clusterloader2_honours_skip_steps_and_reports_measurements_as_junit_cases() {
     let kperf = kperf!();
     kperf.write(
         "config.yaml",

@@ -3,7 +3,7 @@ use kperf_sdk::{report, testing};
 use super::*;
 
 #[test]
-fn requests_are_counted_by_phase_and_series() {
+fn exports_request_count_with_series_name_attribute() {
     let series = report::Series {
         name: "GET /version".to_owned(),
         succeeded: 3,

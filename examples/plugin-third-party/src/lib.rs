@@ -99,7 +99,7 @@ mod tests {
     use kperf_sdk::testing;
 
     #[test]
-    fn hot_keys_receive_configured_share() {
+    fn hot_keys_receive_configured_share_of_requests() {
         let opened =
             testing::open::<HotConfigMaps>(HotConfigMaps::default_config().unwrap()).unwrap();
         let (requests, _) = opened.next(10_000).unwrap();
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn rejects_hot_keys_covering_key_space() {
+    fn rejects_config_in_which_every_key_is_hot() {
         let config = json!({"namespace": "a", "keySpaceSize": 5, "hotKeys": 5, "hotShare": 0.5});
         let failure = testing::open::<HotConfigMaps>(config).err().unwrap();
         assert_eq!(failure.find_hint("key"), Some("hotKeys"));

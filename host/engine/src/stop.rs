@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stop_does_not_downgrade_abort() {
+    fn stop_after_abort_leaves_signal_aborted() {
         let stop = StopSignal::new();
         assert!(!stop.is_stopped());
         stop.abort();

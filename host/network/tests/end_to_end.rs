@@ -98,7 +98,7 @@ async fn measures_every_pair_one_at_a_time() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn reuses_server_when_workers_have_separate_namespaces() {
+async fn reuses_server_when_workers_have_separate_network_namespaces() {
     let directory = tempfile::tempdir().unwrap();
     let starts = directory.path().join("starts");
     let mut scripts = Scripts::client("echo value=1");
@@ -122,7 +122,7 @@ async fn reuses_server_when_workers_have_separate_namespaces() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn summarises_each_path_and_variant_separately() {
+async fn summarises_each_network_path_and_parameter_combination_separately() {
     let directory = tempfile::tempdir().unwrap();
     let mut options = options(directory.path(), 2);
     let certificates = cluster::certificates(directory.path());
@@ -502,7 +502,7 @@ async fn local_mode_fails_fast_when_worker_exits() {
 /// When a run is stopped or has too few workers, all workers exit normally. The error must not blame the first worker
 /// that exited.
 #[tokio::test(flavor = "multi_thread")]
-async fn clean_worker_exit_is_not_reported_as_cause() {
+async fn run_error_does_not_blame_worker_that_exited_normally() {
     let directory = tempfile::tempdir().unwrap();
     let mut options = options(directory.path(), 2);
     options.registration_timeout = Duration::from_secs(1);

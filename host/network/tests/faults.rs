@@ -214,7 +214,7 @@ async fn server_is_restarted_after_client_failure() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn timed_out_task_has_no_readings() {
+async fn timed_out_task_has_no_measurements() {
     let directory = tempfile::tempdir().unwrap();
     // Like some tools, this client prints a result and exits with 0 when it is terminated.
     let mut scripts =
@@ -265,7 +265,7 @@ async fn run_with_worker_processes(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn killed_worker_cancels_only_its_tasks() {
+async fn killing_a_worker_cancels_only_its_tasks() {
     let directory = tempfile::tempdir().unwrap();
     let started_file = directory.path().join("began");
     let marker = "1000.375";

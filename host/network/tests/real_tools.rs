@@ -133,7 +133,7 @@ async fn iperf3_measures_all_pairs_of_three_workers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn killed_iperf3_server_reports_connection_lost() {
+async fn killing_iperf3_server_is_reported_as_lost_connection() {
     if skip_without(&["iperf3"]) {
         return;
     }

@@ -31,7 +31,7 @@ fn check<T: Tool>(params: &T::Params) {
 }
 
 #[test]
-fn built_in_plans_are_allowed_only_against_their_server() {
+fn built_in_tool_commands_are_allowed_only_against_assigned_server() {
     for direction in [
         Direction::Forward,
         Direction::Reverse,

@@ -87,7 +87,7 @@ fn metric(merged: &Merged, name: &str) -> f64 {
 
 /// However the requests are distributed over runners, the merged report equals the report of a single runner with all requests.
 #[test]
-fn merging_any_partition_equals_single_report() {
+fn merged_report_is_independent_of_request_distribution_over_runners() {
     let mut random = Random::new(11);
     for round in 0..6 {
         let count = 1 + random.below(4_000) as usize;
@@ -226,7 +226,7 @@ fn rate_excludes_gaps_between_runs() {
 }
 
 #[test]
-fn missing_runners_are_listed_and_degrade_generator_status() {
+fn missing_runners_are_listed_and_mark_load_generator_degraded() {
     let mut random = Random::new(6);
     let part = exchanges(&mut random, 50);
     let mut merger = Merger::new(Options::default());
@@ -258,7 +258,7 @@ fn missing_runners_are_listed_and_degrade_generator_status() {
 }
 
 #[test]
-fn reports_worst_status_and_end_state_with_runner() {
+fn reports_worst_load_generator_status_and_end_reason_with_runner_name() {
     let mut random = Random::new(7);
     let part = exchanges(&mut random, 50);
     let (mut degraded, mut saturated) = (report_json("a", &part), report_json("b", &part));
@@ -402,7 +402,7 @@ fn merges_intervals_by_position() {
 }
 
 #[test]
-fn distributions_merge_and_keep_exact_extremes() {
+fn merged_distributions_keep_exact_minimum_and_sum_missing_counts() {
     let mut random = Random::new(10);
     let with_distribution = |id: &str, random: &mut Random, min: u64| {
         let part = exchanges(random, 200);
@@ -509,7 +509,7 @@ fn rejects_duplicate_mismatched_and_corrupt_reports() {
 }
 
 #[test]
-fn mixed_option_merges_different_profiles() {
+fn mixed_option_allows_merging_reports_of_different_load_profiles() {
     let mut random = Random::new(13);
     let part = exchanges(&mut random, 20);
     let mut other = report_json("b", &part);

@@ -249,7 +249,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn memory_limit_covers_all_memories_of_instance() {
+    fn memory_limit_applies_to_sum_of_wasm_memories() {
         let limits = Limits {
             memory_bytes: 100,
             ..Limits::default()

@@ -104,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn encoding_matches_go_and_round_trips() {
+    fn cbor_encoding_matches_kube_apiserver_and_round_trips() {
         let value = json!({"kind": "A", "n": -1, "list": [true, null]});
         let bytes = encode(&value);
         assert_eq!(

@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parses_versions_and_rejects_unsupported() {
+    fn parses_supported_kubernetes_versions_and_rejects_others() {
         for (text, expected) in [
             ("1.33", Some("v1.33.0")),
             ("v1.34.3", Some("v1.34.3")),

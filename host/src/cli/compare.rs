@@ -205,7 +205,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parses_global_and_per_measure_tolerances() {
+    fn parses_global_and_per_metric_tolerances() {
         let parse =
             |text| parse_tolerance(text).map(|tolerance| (tolerance.measure, tolerance.fraction));
         assert_eq!(parse("5%"), Ok((None, 0.05)));

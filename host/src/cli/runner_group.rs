@@ -209,7 +209,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn kperf_json_defaults_to_flat_format_for_groups() {
+    fn kperf_json_defaults_to_flat_format_for_runner_groups() {
         let sets = |outputs: &[&str], sets: &[&str]| {
             let args = OutputArgs {
                 outputs: outputs.iter().map(|text| (*text).to_owned()).collect(),

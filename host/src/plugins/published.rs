@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn default_list_is_sorted_with_unique_names() {
+    fn published_plugin_list_is_sorted_unique_and_excludes_builtins() {
         let entries = read(None).unwrap();
         let names = entries.iter().map(|entry| entry.name.replace('-', "_"));
         assert!(names.is_sorted_by(|name, next| name < next));

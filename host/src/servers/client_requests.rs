@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn server_counts_4xx_except_401_403_and_429() {
+    fn server_request_metrics_include_4xx_except_401_403_429() {
         for (class, is_counted) in [
             ("http/404", true),
             ("http/409", true),

@@ -15,7 +15,7 @@ fn neutralises_ci_workflow_commands() {
 }
 
 #[test]
-fn moves_result_last_but_keeps_simulator_notice_first() {
+fn moves_result_line_to_end_and_keeps_simulator_notice_first() {
     assert_eq!(
         move_result_last("result\n\na 1\n\nb 2\n"),
         "a 1\n\nb 2\n\nresult\n"

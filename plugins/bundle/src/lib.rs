@@ -73,7 +73,7 @@ mod tests {
     const COMPONENT_PREAMBLE: [u8; 8] = [0, b'a', b's', b'm', 13, 0, 1, 0];
 
     #[test]
-    fn builtin_plugins_are_components_under_2_mib() {
+    fn builtin_plugins_are_wasm_components_under_2_mib() {
         assert!(!all().is_empty());
         for plugin in all() {
             let wasm = plugin.wasm();
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn kperf_request_kinds_are_built_in() {
+    fn every_kperf_request_type_has_a_builtin_plugin() {
         for name in [
             "stale_list",
             "quorum_list",
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn find_accepts_dashes_and_wasm_suffix() {
+    fn plugin_lookup_accepts_dashes_and_wasm_suffix() {
         for name in [
             "quorum_list",
             "quorum-list",

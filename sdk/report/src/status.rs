@@ -113,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn outcomes_round_trip_through_released_values() {
+    fn run_results_round_trip_through_their_stable_json_values() {
         let values: Vec<_> = Outcome::ALL
             .iter()
             .map(|outcome| outcome.as_str())

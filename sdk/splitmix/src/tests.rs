@@ -15,7 +15,7 @@ fn matches_reference_sequence() {
 }
 
 #[test]
-fn below_scales_the_high_bits() {
+fn bounded_random_values_come_from_the_high_bits() {
     let mut random = SplitMix64::new(0);
     assert_eq!(
         [256, 256, 0].map(|bound| random.below(bound)),

@@ -8,7 +8,7 @@ fn render(part: impl Part) -> String {
 }
 
 #[test]
-fn parts_render_as_text() {
+fn numbers_strings_and_tuples_render_as_request_text() {
     for number in [0, 1, 9, 10, 99, 100, u64::from(u32::MAX), u64::MAX] {
         assert_eq!(render(number), number.to_string());
     }
@@ -21,7 +21,7 @@ fn parts_render_as_text() {
 }
 
 #[test]
-fn all_zero_columns_stay_empty() {
+fn all_zero_columns_are_encoded_as_empty() {
     let mut batch = Batch::new(4, 0);
     batch.fill(TemplateId(0));
     let batch = batch.into_wit().unwrap();
@@ -33,7 +33,7 @@ fn all_zero_columns_stay_empty() {
 }
 
 #[test]
-fn non_zero_value_fills_whole_column() {
+fn one_non_zero_value_gives_column_a_value_per_request() {
     let mut batch = Batch::new(8, 0);
     batch.request(TemplateId(0));
     batch.request(TemplateId(2)).tag(9);
@@ -65,7 +65,7 @@ fn batch_is_full_at_body_size_limit() {
 }
 
 #[test]
-fn arena_stores_path_before_body_in_any_call_order() {
+fn batch_buffer_stores_path_before_body_in_any_call_order() {
     let mut batch = Batch::new(2, 0);
     batch
         .request(TemplateId(0))

@@ -62,7 +62,7 @@ fn config_errors_name_the_invalid_key() {
 }
 
 #[test]
-fn no_config_accepts_only_empty_object() {
+fn plugin_without_config_accepts_only_empty_json_object() {
     assert_eq!(parse::<NoConfig>(""), Ok(NoConfig {}));
     assert_eq!(parse::<NoConfig>("{}"), Ok(NoConfig {}));
     assert!(parse::<NoConfig>(r#"{"a": 1}"#).is_err());

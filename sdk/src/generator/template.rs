@@ -120,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn template_ids_are_sequential_and_one_is_required() {
+    fn template_ids_are_sequential_and_empty_template_list_is_rejected() {
         let mut templates = Templates::default();
         assert_eq!(templates.add(Template::get("a", "/a")).index(), 0);
         let watch = Template::watch("b", "/b", Duration::from_secs(2));

@@ -83,7 +83,7 @@ impl ReplayGenerator for RetryGenerator {
 crate::export_generator!(RetryGenerator: ReactiveGenerator + ReplayGenerator);
 
 #[test]
-fn outcomes_can_drive_next_request_and_schedule() {
+fn generator_can_schedule_retries_from_request_outcomes() {
     let opened = testing::open::<RetryGenerator>(json!({})).unwrap();
     let next = || opened.next(1).unwrap().0.pop();
     let first = next().unwrap();
@@ -109,7 +109,7 @@ fn rejects_unknown_config_keys() {
 }
 
 #[test]
-fn random_stream_differs_by_shard_entry_and_phase() {
+fn random_sequence_differs_by_shard_request_spec_and_phase() {
     let first_value = |shard, pairs: &[(&str, &str)]| {
         let context = OpenContext {
             shard,

@@ -24,7 +24,7 @@ fn streams_are_deterministic_and_differ_by_seed() {
 }
 
 #[test]
-fn below_is_uniform_and_in_range() {
+fn bounded_integers_are_uniform_and_in_range() {
     let mut random = Random::new(1);
     let mut counts = [0_u32; 7];
     for _ in 0..70_000 {
@@ -46,7 +46,7 @@ fn below_is_uniform_and_in_range() {
 }
 
 #[test]
-fn unit_is_uniform_between_zero_and_one() {
+fn random_floats_are_uniform_between_zero_and_one() {
     let mut random = Random::new(3);
     let samples: Vec<f64> = (0..10_000).map(|_| random.unit()).collect();
     assert!(samples.iter().all(|x| (0.0..1.0).contains(x)));
@@ -79,7 +79,7 @@ fn alphanumeric_has_exact_length_and_uniform_characters() {
 }
 
 #[test]
-fn seeding_is_stable() {
+fn fixed_seed_produces_known_rng_state() {
     assert_eq!(
         Random::of(&[7, 3]).state,
         [

@@ -15,7 +15,7 @@ fn output_is_discarded_unless_finished() {
 }
 
 #[test]
-fn non_2xx_receipts_become_failures() {
+fn non_2xx_responses_become_failures() {
     testing::reset();
     testing::answer(202, b"");
     testing::answer(400, b"bad metric line");

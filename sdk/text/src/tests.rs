@@ -27,7 +27,7 @@ fn replaces_terminal_escapes_and_bidi_controls() {
 }
 
 #[test]
-fn printable_keeps_newlines_and_line_joins_them() {
+fn multiline_sanitiser_keeps_newlines_and_single_line_sanitiser_joins_lines() {
     let text = "a\r\n  b\tc\n\nd\n";
     assert_eq!(printable(text), "a\n  b\tc\n\nd\n");
     assert_eq!(line(text), "a b c d");

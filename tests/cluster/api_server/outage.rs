@@ -27,7 +27,7 @@ fn assert_all_arrivals_counted(report: &Value, arrivals: u64) {
 }
 
 #[test]
-fn api_server_restart_loses_no_samples() {
+fn every_scheduled_request_is_counted_across_api_server_restart() {
     const RATE: u64 = 50;
     const DURATION: Duration = Duration::from_secs(25);
     let kperf = kperf!();

@@ -26,7 +26,7 @@ fn random_goaways_fail_no_requests() {
 }
 
 #[test]
-fn counts_429_and_retries_with_max_retries() {
+fn reports_429_responses_and_retries_them_with_max_retries_flag() {
     let kperf = kperf!();
     let options = Options::api_server()
         .api_server_flag("--enable-priority-and-fairness=false")

@@ -31,7 +31,7 @@ fn list_pods(client: &Client, selector: &str) -> Vec<(String, String)> {
 }
 
 #[test]
-fn post_del_labels_pods_and_honours_virtual_nodes_setting() {
+fn post_del_pods_have_run_label_and_honour_virtual_nodes_setting() {
     let Some(plane) = kwok_cluster::lock_exclusive() else {
         return;
     };

@@ -46,7 +46,7 @@ fn result_keys(result: &Value) -> Vec<String> {
 }
 
 #[test]
-fn result_keys_match_on_simulator_and_real_server() {
+fn runner_result_has_same_request_urls_on_simulator_and_real_server() {
     let Some(plane) = kwok_cluster::lock_exclusive() else {
         return;
     };

@@ -43,7 +43,7 @@ pub(crate) fn column_values(column: &Value) -> Vec<u64> {
 }
 
 #[test]
-fn density_example_measures_all_phases_and_cleans_up() {
+fn density_example_measures_every_vmi_phase_and_cleans_up() {
     let Some(plane) = kwok_cluster::lock_exclusive() else {
         return;
     };

@@ -42,7 +42,7 @@ fn sample_counts(distribution: &Value) -> (u64, u64) {
 }
 
 #[test]
-fn no_leftovers_after_sigint_or_cleanup_after_sigkill() {
+fn sigint_cleans_up_and_cleanup_command_deletes_leftovers_after_sigkill() {
     let Some(plane) = kwok_cluster::lock_exclusive() else {
         return;
     };
@@ -83,7 +83,7 @@ fn no_leftovers_after_sigint_or_cleanup_after_sigkill() {
 }
 
 #[test]
-fn api_server_restart_loses_no_tracked_objects() {
+fn latency_measurement_accounts_for_every_object_after_api_server_restart() {
     let Some(mut plane) = ControlPlane::start_or_skip(kwok_cluster::options()).unwrap() else {
         return;
     };

@@ -16,7 +16,7 @@ use crate::{
 /// Checks all traffic paths, the objects during the run, the results and the cleanup. Also checks that no log contains
 /// secrets.
 #[test]
-fn measures_all_paths_and_cleans_up() {
+fn measures_pod_service_and_host_traffic_and_cleans_up() {
     let Some(cluster) = lock_shared() else { return };
     let kperf = kperf!();
     let namespace = "net-whole";

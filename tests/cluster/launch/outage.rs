@@ -77,7 +77,7 @@ fn start_proxy(cluster: &TestCluster, kubeconfig: &std::path::Path) -> TcpProxy 
 }
 
 #[test]
-fn api_server_outage_preserves_results_in_cluster() {
+fn results_stay_in_cluster_when_launcher_loses_api_server_connection() {
     let Some(cluster) = lock_shared() else { return };
     let kperf = kperf!();
     let namespace_name = "net-outage";

@@ -7,7 +7,7 @@ use super::net_run;
 
 /// Compares two paths. Then evaluates the saved results file again, both unchanged and in the format of other programs.
 #[test]
-fn evaluates_path_tolerances_in_run_and_report() {
+fn net_run_and_net_report_evaluate_tolerances_between_network_paths() {
     if skip_without(&["iperf3"]) {
         return;
     }
@@ -146,7 +146,7 @@ fn evaluates_path_tolerances_in_run_and_report() {
 
 /// Varies the parallel streams and the write size of the real iperf3 for one selected pair.
 #[test]
-fn vary_runs_every_parameter_combination() {
+fn vary_flag_runs_every_parameter_combination() {
     if skip_without(&["iperf3"]) {
         return;
     }

@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn known_limitation_accepts_only_its_expected_error() {
+    fn case_with_known_limitation_must_fail_with_expected_error() {
         let check = |error: Option<&'static str>| {
             check_expected_failure(&CaseResult {
                 case: Case::new("case", |_| Ok(())).known_limitation("description", "got 201"),

@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn concurrent_requests_build_only_once() {
+    fn concurrent_callers_trigger_only_one_build() {
         let directory = tempfile::tempdir().unwrap();
         let builds = AtomicUsize::new(0);
         std::thread::scope(|scope| {

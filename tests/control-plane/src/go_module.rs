@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn go_mod_lists_every_component_as_tool() {
+    fn go_mod_lists_every_control_plane_component_as_tool() {
         let module = include_str!("../go/go.mod");
         for component in Component::ALL {
             assert!(

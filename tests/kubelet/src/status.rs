@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn phase_depends_on_exit_codes_and_restart_policy() {
+    fn pod_phase_depends_on_exit_codes_and_restart_policy() {
         for (init, main, policy, expected) in [
             (&[][..], &[None][..], "Always", "Running"),
             (&[], &[Some(0)], "Always", "Running"),

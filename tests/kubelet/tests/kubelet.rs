@@ -337,7 +337,7 @@ fn deleted_pod_gets_sigterm_then_sigkill() {
 }
 
 #[test]
-fn service_account_token_authenticates_with_its_permissions() {
+fn pod_token_has_rbac_permissions_of_its_service_account() {
     let Some(fixture) = fixture() else { return };
     let namespace = "token";
     fixture.create_namespace(namespace);
@@ -422,7 +422,7 @@ fn service_names_resolve_to_pod_ips() {
 }
 
 #[test]
-fn crash_kills_and_restarts_containers() {
+fn simulated_pod_crash_kills_and_restarts_containers() {
     let Some(fixture) = fixture() else { return };
     let namespace = "crash";
     fixture.create_namespace(namespace);

@@ -7,7 +7,7 @@ use serde_json::json;
 
 /// Runs the upstream example, unchanged except for its final wait. Checks the histogram of each phase, and the cleanup.
 #[test]
-fn kubevirt_density_measures_phases_and_cleans_up() {
+fn kubevirt_density_measures_vmi_phases_and_cleans_up() {
     let kperf = kperf!();
     let sim = kperf.start_sim(&["--objects", "nodes=20,pods=0,kubevirt=true"]);
     let config = kperf.write_density_workload(|text| {

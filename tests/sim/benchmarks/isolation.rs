@@ -3,7 +3,7 @@
 use kperf_tests::{attack_checks, kperf};
 
 #[test]
-fn grant_to_modify_objects_cannot_delete_them() {
+fn grant_to_modify_objects_does_not_allow_deletion() {
     let kperf = kperf!();
     let sim = kperf.start_sim(&[]);
     attack_checks::assert_patches_cannot_cause_deletion(&kperf, sim.kubeconfig());

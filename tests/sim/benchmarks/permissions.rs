@@ -9,7 +9,7 @@ use serde_json::json;
 
 /// The report contains the results of the benchmark and of a load phase that ran concurrently.
 #[test]
-fn third_party_benchmark_reports_results_and_thresholds() {
+fn third_party_benchmark_results_are_reported_and_checked_against_thresholds() {
     let kperf = kperf!();
     let component = watch_propagation();
     let sim = kperf.start_sim(&[]);

@@ -238,7 +238,7 @@ fn cleanup_deletes_leftovers_of_killed_run() {
 }
 
 #[test]
-fn interrupted_cleanup_prints_cleanup_command() {
+fn aborted_cleanup_prints_command_to_delete_leftover_objects() {
     let kperf = kperf!();
     let sim = kperf.start_sim(&[]);
     // The finalizer is never removed, so the cleanup continues until it times out.
@@ -316,7 +316,7 @@ fn stops_benchmark_that_ignores_interrupt() {
 
 /// Runtimes of other languages implement sleep by waiting until their clock reaches the deadline.
 #[test]
-fn benchmark_can_sleep_on_its_clock() {
+fn benchmark_clock_advances_while_plugin_waits_for_deadline() {
     let kperf = kperf!();
     let component = hostile("benchmark");
     let output = kperf.run(&[

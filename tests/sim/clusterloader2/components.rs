@@ -91,7 +91,7 @@ fn start_proxy(server: SocketAddr) -> String {
 }
 
 #[test]
-fn test_metrics_scrapes_kubelets_and_schedulers() {
+fn test_metrics_measurement_scrapes_kubelets_and_schedulers() {
     let kperf = kperf!();
     let config = SimConfig {
         tls: false,
@@ -191,7 +191,7 @@ fn network_measurement_pairs_workers_on_different_nodes() {
 }
 
 #[test]
-fn windows_and_neg_measurements_query_prometheus() {
+fn windows_and_network_endpoint_group_measurements_query_prometheus() {
     let kperf = kperf!();
     let url = crate::server_side::prometheus::start_prometheus();
     for (method, summary, path) in [
@@ -212,7 +212,7 @@ fn windows_and_neg_measurements_query_prometheus() {
 }
 
 #[test]
-fn warns_only_if_stale_namespaces_exist() {
+fn ignored_delete_stale_namespaces_setting_warns_only_if_some_exist() {
     let kperf = kperf!();
     let sim = kperf.start_sim(&[]);
     kperf.write(

@@ -82,7 +82,7 @@ fn run(kind: &str, images: &[&str], timeout: &str) -> ProcessOutput {
 
 /// An operator's `StatefulSet` need not have the status of the built-in kind.
 #[test]
-fn waits_for_the_pods_of_any_kind() {
+fn waits_for_pods_controlled_by_custom_resources() {
     for kind in ["Trainer", "StatefulSet"] {
         run(kind, &["new", "new"], "1m").assert_exit_code(0);
     }

@@ -69,7 +69,7 @@ fn finds_alert_profiles_and_included_files_in_working_directory() {
 }
 
 #[test]
-fn warns_if_both_directories_have_different_templates() {
+fn warns_if_template_differs_between_config_and_working_directories() {
     let kperf = kperf!();
     write_config(&kperf, "workloads/config.yml", "cm.yml");
     kperf.write("workloads/cm.yml", CONFIG_MAP);
@@ -86,7 +86,7 @@ fn warns_if_both_directories_have_different_templates() {
 }
 
 #[test]
-fn working_directory_respects_file_access_rules() {
+fn file_access_rules_apply_to_templates_in_working_directory() {
     let kperf = kperf!();
     kperf.write("cm.yml", CONFIG_MAP);
     kperf.write(".hidden/cm.yml", CONFIG_MAP);

@@ -24,7 +24,7 @@ fn operate(strategy: &str, mut job: Value, operations: &[&str], exit_code: i32) 
 }
 
 #[test]
-fn pause_then_unpause_finishes() {
+fn vm_pause_then_unpause_succeeds_in_every_job_mode() {
     for job in [
         json!({}),
         json!({"objectWait": true}),
@@ -36,7 +36,7 @@ fn pause_then_unpause_finishes() {
 }
 
 #[test]
-fn every_run_state_operation_finishes() {
+fn vm_start_restart_pause_unpause_and_stop_succeed() {
     let operations = [
         "start", "restart", "pause", "unpause", "stop", "start", "pause", "stop",
     ];
@@ -47,7 +47,7 @@ fn every_run_state_operation_finishes() {
 
 /// The simulator has no migrations, and a halted VM cannot be paused.
 #[test]
-fn failed_operations_are_not_awaited() {
+fn job_does_not_wait_for_failed_vm_operations() {
     for (strategy, operation) in [("Always", "migrate"), ("Halted", "pause")] {
         let report = operate(strategy, json!({}), &[operation], 3);
         assert!(finding(&report, "operation-failed").is_some());

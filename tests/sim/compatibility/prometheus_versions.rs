@@ -92,7 +92,7 @@ fn measure(buckets: Buckets, method: &str, params: &Value) -> Value {
 }
 
 #[test]
-fn counts_slow_api_calls_with_either_le_format() {
+fn counts_slow_api_calls_with_prometheus_2_and_3_bucket_labels() {
     for buckets in [VERSION_2, VERSION_3, UPGRADED] {
         let report = measure(
             buckets,
@@ -108,7 +108,7 @@ fn counts_slow_api_calls_with_either_le_format() {
 }
 
 #[test]
-fn neg_latency_sums_both_le_formats() {
+fn neg_latency_measurement_sums_prometheus_2_and_3_buckets() {
     let params = json!({"enableViolations": true, "negInitBucketSLO": 1, "negAttachBucketSLO": 1, "negDetachBucketSLO": 1});
     let report = measure(UPGRADED, "NegLatency", &params);
     let documents = report["documents"].as_array().unwrap();

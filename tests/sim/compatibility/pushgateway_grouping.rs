@@ -56,7 +56,7 @@ fn accepts_grouping_keys_without_collisions() {
 }
 
 #[test]
-fn rejects_certain_collisions_before_the_run() {
+fn rejects_grouping_key_collisions_known_before_the_run() {
     for (grouping, flags) in [
         ("label_my_team=blue", &["--label", "my-team=red"][..]),
         ("series=x", &[]),
@@ -70,7 +70,7 @@ fn rejects_certain_collisions_before_the_run() {
 }
 
 #[test]
-fn renames_labels_that_collide_in_the_results() {
+fn adds_exported_prefix_to_labels_that_collide_with_grouping_key() {
     let (output, pushed) = push("threshold=x", &["--threshold", "errors ratio <= 100%"]);
     output
         .assert_exit_code(0)

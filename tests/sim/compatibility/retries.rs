@@ -140,7 +140,7 @@ fn retries_creates_after_transient_errors() {
 }
 
 #[test]
-fn retries_generated_names_only_if_nothing_was_created() {
+fn retries_create_with_generate_name_only_if_nothing_was_created() {
     for (status, body, exit_code, retries) in [
         (403, MISSING_SERVICE_ACCOUNT, 0, Some(1.0)),
         (500, APPLIED, 3, None),
@@ -156,7 +156,7 @@ fn retries_generated_names_only_if_nothing_was_created() {
 }
 
 #[test]
-fn retries_namespaces_lists_patches_and_deletes() {
+fn retries_namespace_creation_and_list_patch_and_delete_requests() {
     let selector = json!({"kube-burner.io/job": "fill"});
     let patch = json!({"name": "patch", "jobType": "patch", "qps": 50, "burst": 50, "objects": [{"kind": "Pod",
         "labelSelector": selector, "objectTemplate": "patch.yml", "patchType": "application/merge-patch+json"}]});

@@ -52,7 +52,7 @@ impl TerminalRun {
 }
 
 #[test]
-fn interrupt_during_countdown_changes_nothing() {
+fn interrupt_during_countdown_leaves_cluster_unchanged() {
     let production = Production::new();
     let before = production.write_count();
     for (command_line, object) in [
@@ -85,7 +85,7 @@ fn interrupt_during_countdown_changes_nothing() {
 }
 
 #[test]
-fn run_after_countdown_sends_same_requests() {
+fn run_sends_same_writes_with_and_without_countdown() {
     let production = Production::new();
     let puts = || -> Vec<String> {
         let updates = production
@@ -131,7 +131,7 @@ fn benchmark_runs_after_countdown() {
 }
 
 #[test]
-fn no_countdown_with_yes_explicit_target_or_own_objects() {
+fn skips_countdown_with_yes_flag_explicit_target_or_no_affected_objects() {
     let production = Production::new();
     for command_line in [
         "run put.yaml --yes",

@@ -43,7 +43,7 @@ fn load_prints_plan_target_and_existing_objects() {
 }
 
 #[test]
-fn short_random_load_lists_all_possible_objects() {
+fn short_random_load_prints_every_object_it_could_modify() {
     let production = Production::new();
     let output = production
         .run("run put.yaml --dry-run --total 1")
@@ -71,7 +71,7 @@ fn large_load_reports_sampling_and_truncates_object_list() {
 }
 
 #[test]
-fn generators_writing_own_objects_affect_no_existing_objects() {
+fn reports_no_affected_objects_if_generator_writes_only_its_own() {
     let production = Production::new();
     for (command_line, writes) in [
         ("stale_list", "nothing"),
@@ -98,7 +98,7 @@ fn generators_writing_own_objects_affect_no_existing_objects() {
 }
 
 #[test]
-fn audit_log_preview_respects_total_and_writes() {
+fn audit_log_dry_run_respects_total_flag_and_writes_setting() {
     let production = Production::new();
     let events = [
         ("get", "/configmaps/settings-15"),
@@ -134,7 +134,7 @@ fn audit_log_preview_respects_total_and_writes() {
 }
 
 #[test]
-fn benchmarks_list_existing_objects() {
+fn benchmark_dry_run_prints_existing_objects_it_would_change() {
     let production = Production::new();
     let write = |name: &str, text: &str| production.kperf.write(name, text);
     write("patch.json", r#"{"data": {"a": "b"}}"#);
@@ -184,7 +184,7 @@ fn benchmarks_list_existing_objects() {
 }
 
 #[test]
-fn validate_and_simulator_query_no_cluster() {
+fn validate_and_dry_run_on_simulator_query_no_cluster() {
     let production = Production::new();
     let before = production.audit_events().len();
     let validated = production.run("validate put.yaml delete.yml group.yaml");
@@ -203,7 +203,7 @@ fn validate_and_simulator_query_no_cluster() {
 }
 
 #[test]
-fn unreachable_target_fails_benchmark_only_if_explicit() {
+fn benchmark_dry_run_fails_only_if_unreachable_target_was_given_explicitly() {
     let production = Production::new();
     // Accepts connections but never responds.
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -240,7 +240,7 @@ fn unreachable_target_fails_benchmark_only_if_explicit() {
 }
 
 #[test]
-fn failed_preview_does_not_claim_no_affected_objects() {
+fn dry_run_reports_when_affected_objects_cannot_be_determined() {
     let production = Production::new();
     let unlistable = super::DELETE_JOB.replace("app: shop", "'not a key!': shop");
     production.kperf.write("unlistable.yml", &unlistable);

@@ -24,7 +24,7 @@ const COMMANDS: [&str; 15] = [
 ];
 
 #[test]
-fn every_command_prints_target_once() {
+fn every_command_prints_target_cluster_once() {
     let production = Production::new();
     let url = &production.server.url;
     let expected = format!("target: context {CONTEXT:?}, server {url}, user {CONTEXT:?}");
@@ -90,7 +90,7 @@ fn protected_context_receives_no_request() {
 }
 
 #[test]
-fn flag_allows_protected_context_including_local_runners() {
+fn allow_protected_context_flag_also_applies_to_local_runners() {
     let production = Production::new();
     for (patterns, command_line) in [
         ("*", "cleanup --list --allow-protected-context"),

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::release_files;
 
 #[test]
-fn released_components_pass_plugin_test() {
+fn released_wasm_components_pass_plugin_test() {
     let kperf = kperf!();
     let mut worlds = BTreeSet::new();
     for component in release_files("components") {

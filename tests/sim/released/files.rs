@@ -42,7 +42,7 @@ fn released_lock_file_still_pins_plugins() {
 
 /// The binary that created the group may be older than the runner image.
 #[test]
-fn runners_accept_plans_of_earlier_releases() {
+fn runners_accept_runner_group_files_of_earlier_releases() {
     for plan in release_paths("group") {
         let kperf = kperf!();
         fs::create_dir(kperf.path("mail")).unwrap();

@@ -119,7 +119,7 @@ fn pending_runner_does_not_block_the_group() {
 }
 
 #[test]
-fn runners_synchronise_and_report_through_the_api() {
+fn runners_synchronise_and_report_through_the_kubernetes_api() {
     let kperf = kperf!();
     let server = kperf.start_sim(&[]);
     let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();

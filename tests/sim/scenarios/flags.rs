@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::keys;
 
 #[test]
-fn documents_and_validates_scenario_flags() {
+fn scenario_flags_appear_in_help_and_are_validated() {
     let kperf = kperf!();
     let help = kperf
         .run(&["bench", "node100_pod10k", "--help"])

@@ -222,7 +222,7 @@ fn configmap_scenarios_list_and_update_objects() {
 
 /// kperf defaults to the `default` namespace. Here, the run creates and deletes the namespace.
 #[test]
-fn read_update_rejects_existing_namespace() {
+fn read_update_scenario_rejects_existing_namespace() {
     kperf!()
         .run(&[
             "bench",

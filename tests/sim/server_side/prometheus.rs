@@ -105,7 +105,7 @@ fn audit(kperf: &Kperf, url: &str, queries: &str) -> ProcessOutput {
 }
 
 #[test]
-fn thresholds_cover_series_truncated_from_report() {
+fn thresholds_evaluate_all_time_series_even_if_report_truncates_them() {
     let (kperf, url) = (kperf!(), start_prometheus());
     let query = "  - {name: many, expr: many, thresholds: ['<= 10']}\n";
     audit(&kperf, &url, query).assert_exit_code(3);

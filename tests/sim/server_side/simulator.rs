@@ -62,7 +62,7 @@ fn reports_server_metrics_alongside_client_metrics() {
 }
 
 #[test]
-fn server_metrics_support_intervals_thresholds_and_off() {
+fn server_metrics_can_be_scraped_periodically_used_in_thresholds_or_disabled() {
     let kperf = kperf!();
     let sim = kperf.start_sim(&[]);
     let run = |extra_args: &[&str]| {

@@ -322,7 +322,7 @@ mod tests {
 
     /// The wait must fail immediately instead of running into the timeout.
     #[test]
-    fn wait_fails_early_when_process_exits() {
+    fn wait_for_stderr_fails_immediately_when_process_exits() {
         let started = Instant::now();
         let result =
             catch_unwind(|| shell("echo no such file >&2; exit 1").wait_for_stderr("ready"));
@@ -333,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn wait_sees_output_written_just_before_exit() {
+    fn wait_for_stderr_sees_output_written_just_before_exit() {
         shell("echo ready >&2").wait_for_stderr("ready");
     }
 

@@ -82,7 +82,7 @@ fn unchanged_wit_has_no_findings() {
 }
 
 #[test]
-fn addition_requires_only_patch_bump() {
+fn added_function_requires_only_patch_version_bump() {
     let findings = after(&[ADDITION]);
     assert_eq!(findings.len(), 1, "{findings:?}");
     assert!(
@@ -107,7 +107,7 @@ fn addition_requires_only_patch_bump() {
 }
 
 #[test]
-fn reports_breaking_changes() {
+fn breaking_changes_require_minor_version_bump() {
     let cases = [
         (
             (
@@ -196,7 +196,7 @@ fn rejects_new_import_in_existing_world() {
 }
 
 #[test]
-fn minor_bump_allows_breaking_changes_and_affects_dependents() {
+fn minor_version_bump_allows_breaking_changes_but_dependents_must_bump_too() {
     let findings = after(&[
         ("message: string, ", ""),
         ("core@0.1.0", "core@0.2.0"),

@@ -35,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn computes_clock_skew_from_date_header_midpoint() {
+    fn computes_clock_skew_from_date_header_and_request_midpoint() {
         let at = |ms: u64| SystemTime::UNIX_EPOCH + Duration::from_millis(784_111_777_000 + ms);
         let date = "Sun, 06 Nov 1994 08:49:37 GMT";
         assert_eq!(skew_ms(at(400), at(600), date), Some(0));

@@ -162,7 +162,7 @@ async fn scrapes_every_resolved_address_with_server_tls_name() {
 }
 
 #[tokio::test]
-async fn discovers_endpoint_slice_instances_and_deduplicates_processes() {
+async fn discovers_api_servers_from_endpoint_slice_and_counts_each_once() {
     let (server, client) = tls_configs();
     let hidden = start_instance(&server, 8, 30.5, &[]).await;
     // This instance lists the hidden instance in its EndpointSlice. The URL's second address reaches the same process.
@@ -179,7 +179,7 @@ async fn discovers_endpoint_slice_instances_and_deduplicates_processes() {
 }
 
 #[tokio::test]
-async fn skips_endpoint_slice_addresses_without_tls_verification() {
+async fn skips_endpoint_slice_addresses_if_tls_verification_is_disabled() {
     let (server, client) = tls_configs();
     let hidden = start_instance(&server, 8, 30.5, &[]).await;
     let public = start_instance(&server, 2, 10.5, &[hidden]).await;
@@ -224,7 +224,7 @@ async fn start_proxy(authority: &'static str, address: SocketAddr) -> SocketAddr
 }
 
 #[tokio::test]
-async fn scrapes_only_the_host_name_through_a_proxy() {
+async fn proxied_scrape_uses_host_name_instead_of_discovered_addresses() {
     let (server, client) = tls_configs();
     let hidden = start_instance(&server, 8, 30.5, &[]).await;
     let public = start_instance(&server, 2, 10.5, &[hidden]).await;

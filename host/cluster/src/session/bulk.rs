@@ -416,7 +416,7 @@ mod tests {
     use crate::session::operation::OperationType;
 
     #[test]
-    fn action_size_counts_name_and_body() {
+    fn action_memory_size_includes_name_and_body_and_is_capped() {
         let action = |name: usize, body: usize| Action {
             at_ns: 0,
             operations: vec![Operation {

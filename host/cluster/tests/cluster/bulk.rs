@@ -67,7 +67,7 @@ async fn get_uid(session: &Session, name: &str) -> String {
 }
 
 #[tokio::test]
-async fn request_timing_is_recorded_once_per_created_object() {
+async fn request_timing_is_kept_on_apply_and_separate_for_recreated_object() {
     let test = TestCluster::start().await;
     let session = session_with_namespace(&test, "", StopSignal::new()).await;
     let config_maps = session
@@ -105,7 +105,7 @@ async fn request_timing_is_recorded_once_per_created_object() {
 }
 
 #[tokio::test]
-async fn rate_limited_bulk_creates_and_records_all_objects() {
+async fn rate_limited_bulk_operation_creates_and_records_all_objects() {
     let test = TestCluster::start().await;
     let session = session_with_namespace(&test, "", StopSignal::new()).await;
     let bulk = Bulk::start(
@@ -344,7 +344,7 @@ async fn groups_failures_by_class_and_caps_stored_messages() {
 }
 
 #[tokio::test]
-async fn denied_operation_aborts_bulk() {
+async fn denied_request_aborts_bulk_operation() {
     let test = TestCluster::start().await;
     let session = session_with_namespace(&test, "", StopSignal::new()).await;
     let bulk = Bulk::start(&session, &options()).unwrap();
@@ -369,7 +369,7 @@ async fn denied_operation_aborts_bulk() {
 }
 
 #[tokio::test]
-async fn stop_on_failure_aborts_bulk_at_first_failure() {
+async fn stop_on_failure_option_aborts_bulk_operation_at_first_failure() {
     let test = TestCluster::start().await;
     let session = session_with_namespace(&test, "", StopSignal::new()).await;
     let bulk = Bulk::start(
@@ -391,7 +391,7 @@ async fn stop_on_failure_aborts_bulk_at_first_failure() {
 }
 
 #[tokio::test]
-async fn stop_interrupts_bulk_and_reports_partial_results() {
+async fn stop_signal_interrupts_bulk_operation_with_partial_results() {
     let test = TestCluster::start().await;
     let stop = StopSignal::new();
     let session = session_with_namespace(&test, "", stop.clone()).await;

@@ -81,7 +81,7 @@ fn run_id() -> RunId {
 }
 
 #[tokio::test]
-async fn cleanup_by_record_and_by_discovery_delete_same_objects() {
+async fn cleanup_deletes_same_objects_with_or_without_list_of_created_objects() {
     let mut reports: Vec<CleanupReport> = Vec::new();
     for is_recorded in [true, false] {
         let test = TestCluster::start().await;

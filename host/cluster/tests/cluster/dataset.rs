@@ -38,7 +38,7 @@ async fn list(cluster: &Cluster, kind: DataKind, namespace: &str) -> Vec<DataSet
 }
 
 #[tokio::test]
-async fn adds_lists_and_deletes_sets_of_every_kind() {
+async fn adds_lists_and_deletes_datasets_of_every_kind() {
     let test = TestCluster::start().await;
     let cluster = &test.cluster;
     for kind in DataKind::ALL {
@@ -98,7 +98,7 @@ async fn adds_lists_and_deletes_sets_of_every_kind() {
 
 /// kperf's `put` requests remove the labels in the same way.
 #[tokio::test]
-async fn finds_members_after_put_removes_their_labels() {
+async fn finds_dataset_objects_after_put_removes_their_labels() {
     let test = TestCluster::start().await;
     let cluster = &test.cluster;
     add(cluster, &DataSpec::new(DataKind::ConfigMap, "x"))
@@ -236,7 +236,7 @@ async fn failed_add_keeps_new_namespace_used_by_another_client() {
 }
 
 #[tokio::test]
-async fn immutable_pod_error_suggests_deleting_set() {
+async fn immutable_pod_error_suggests_deleting_dataset() {
     let test = TestCluster::start_plain().await;
     let rule = |request: &str| match request.starts_with("PATCH") {
         true => ProxyAction::ForbidWith("spec: Forbidden: pod updates may not change fields"),
@@ -249,7 +249,7 @@ async fn immutable_pod_error_suggests_deleting_set() {
 }
 
 #[tokio::test]
-async fn stop_interrupts_add() {
+async fn stop_signal_interrupts_adding_dataset() {
     let test = TestCluster::start().await;
     let stop = StopSignal::new();
     stop.stop();

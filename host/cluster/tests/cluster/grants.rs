@@ -223,7 +223,7 @@ async fn load_requests_may_write_only_in_own_namespaces() {
 }
 
 #[tokio::test]
-async fn session_remembers_deleted_namespaces() {
+async fn waiting_for_namespace_deletion_ignores_recreation_by_another_run() {
     let test = TestCluster::start().await;
     let session = test.session("r1", "");
     let both = ["a".to_owned(), "b".to_owned()];
@@ -269,7 +269,7 @@ async fn session_remembers_deleted_namespaces() {
 }
 
 #[tokio::test]
-async fn creating_terminating_namespace_is_conflict() {
+async fn creating_namespace_that_is_still_terminating_fails_with_conflict() {
     let test = TestCluster::start().await;
     let session = test.session("r1", "patch:configmaps@mine");
     session.create_namespace("mine", &[]).await.unwrap();

@@ -267,7 +267,7 @@ async fn deleting_pool_deletes_only_pods_on_its_nodes() {
 }
 
 #[tokio::test]
-async fn rejects_spec_mismatch_and_unowned_nodes() {
+async fn rejects_pool_that_conflicts_with_existing_pool_or_nodes() {
     let test = TestCluster::start().await;
     let cluster = &test.cluster;
     add(cluster, &spec("a", 2)).await.unwrap();
@@ -384,7 +384,7 @@ async fn claim(cluster: &Cluster, spec: &PoolSpec) -> Result<(), PoolError> {
 }
 
 #[tokio::test]
-async fn only_one_concurrent_claim_succeeds() {
+async fn only_one_concurrent_claim_of_a_pool_name_succeeds() {
     let test = TestCluster::start().await;
     let cluster = &test.cluster;
     let a = spec("a", 2);
@@ -429,7 +429,7 @@ async fn only_one_concurrent_claim_succeeds() {
 
 /// After an error the caller has nothing to delete, so the claim must leave no objects.
 #[tokio::test]
-async fn failed_claim_leaves_no_objects() {
+async fn failed_claim_of_a_pool_name_leaves_no_objects() {
     let test = TestCluster::start().await;
     let cluster = &test.cluster;
     let too_large = PoolSpec {

@@ -184,7 +184,7 @@ fn enforce_label(level: &str) -> [(String, String); 1] {
 }
 
 #[tokio::test]
-async fn untrusted_namespace_needs_grant_to_weaken_pod_security() {
+async fn untrusted_plugin_needs_grant_to_weaken_namespace_pod_security() {
     let test = TestCluster::start().await;
     let session = test.untrusted_session("r1", "get,patch:namespaces");
     session.create_namespace("r1-plain", &[]).await.unwrap();

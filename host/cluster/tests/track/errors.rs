@@ -13,7 +13,7 @@ use crate::{
 };
 
 #[tokio::test]
-async fn rejection_at_start_includes_server_message() {
+async fn rejected_initial_list_fails_with_server_message() {
     for code in [400, 401, 403, 404, 405, 422] {
         let server = ScriptedServer::start();
         server.list(code, status(code, "cannot list resource \"configmaps\""));
@@ -146,7 +146,7 @@ async fn wait_returns_current_counts_at_deadline() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn stopped_tracker_keeps_records() {
+async fn tracked_objects_remain_readable_after_tracker_stops() {
     let server = ScriptedServer::start();
     server.list(
         200,

@@ -168,7 +168,7 @@ async fn resumes_watch_from_last_resource_version_after_disconnect() {
 }
 
 #[tokio::test]
-async fn only_events_replayed_after_gap_are_inexact() {
+async fn only_events_replayed_after_disconnect_have_inexact_timestamps() {
     let server = ScriptedServer::start();
     server.list(200, page(&[], 1, "")).set_current_version(10);
     let (first, second) = (server.watch(), server.watch());
@@ -377,7 +377,7 @@ async fn relists_after_resource_version_is_repeatedly_rejected() {
 }
 
 #[tokio::test]
-async fn duplicate_events_reach_milestones_once() {
+async fn duplicate_events_count_towards_milestones_once() {
     let server = ScriptedServer::start();
     server.list(200, page(&[object("a", 1, "ready")], 3, ""));
     let first = server.watch();

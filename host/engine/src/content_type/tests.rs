@@ -53,7 +53,7 @@ fn sanitises_unexpected_content_types() {
 }
 
 #[test]
-fn rejects_html_for_all_resource_requests() {
+fn html_response_fails_every_resource_request() {
     for request in [
         "GET /api/v1/namespaces",
         "GET /api/v1/namespaces/log",
@@ -72,7 +72,7 @@ fn rejects_html_for_all_resource_requests() {
 }
 
 #[test]
-fn exempts_logs_proxies_and_non_resource_paths() {
+fn allows_html_from_logs_proxies_and_non_resource_paths() {
     for request in [
         "GET /api/v1/namespaces/a/pods/b/log?container=c",
         "GET /api/v1/namespaces/a/services/b:80/proxy/index.html",
@@ -91,7 +91,7 @@ fn exempts_logs_proxies_and_non_resource_paths() {
 }
 
 #[test]
-fn exempts_content_types_listed_in_accept() {
+fn allows_html_if_accept_header_requests_it() {
     for (accept, is_failure) in [
         ("*/*", false),
         ("text/html", false),

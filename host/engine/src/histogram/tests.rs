@@ -125,7 +125,7 @@ fn buffered_merged_and_direct_recording_agree() {
 }
 
 #[test]
-fn decodes_histograms_with_other_bounds() {
+fn decodes_histograms_with_different_range_and_precision() {
     let mut other = Histogram::<u64>::new_with_bounds(1, 1 << 40, 2).unwrap();
     for value in [1, 5_000_000, 7_000_000] {
         other.record(value).unwrap();

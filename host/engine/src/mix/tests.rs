@@ -43,7 +43,7 @@ fn selection_is_weighted_and_deterministic_per_seed() {
 }
 
 #[test]
-fn mix_ends_when_selected_entry_is_exhausted() {
+fn mix_ends_when_selected_request_source_is_exhausted() {
     let mix = Mix::new(vec![(1, entry("a", 5)), (1, entry("b", u64::MAX))], 1, 0).unwrap();
     let (templates, done) = collect(mix, 100);
     assert!(done);
@@ -51,7 +51,7 @@ fn mix_ends_when_selected_entry_is_exhausted() {
 }
 
 #[test]
-fn exhausted_watch_entries_do_not_end_the_mix() {
+fn exhausted_watch_sources_do_not_end_the_mix() {
     let watch = || {
         let kind = ExchangeKind::Watch {
             hold: std::time::Duration::MAX,
@@ -76,7 +76,7 @@ fn exhausted_watch_entries_do_not_end_the_mix() {
 }
 
 #[test]
-fn routes_outcomes_to_their_entry() {
+fn routes_each_outcome_to_source_that_generated_the_request() {
     let a = FixedSource::new(vec![template("a")], 9).reactive();
     let b = FixedSource::new(vec![template("b")], 9).reactive();
     let (observed_a, observed_b) = (a.observed(), b.observed());
@@ -109,7 +109,7 @@ fn routes_outcomes_to_their_entry() {
 }
 
 #[test]
-fn rejects_zero_shares_and_mixed_replay() {
+fn rejects_zero_total_weight_and_replay_mixed_with_other_sources() {
     let error = Mix::new(vec![(0, entry("a", 1))], 1, 0).unwrap_err();
     assert_eq!(error.code, "invalid-mix");
     let replay = Box::new(FixedSource::new(vec![template("r")], 1).scheduled(vec![1]));

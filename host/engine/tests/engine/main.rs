@@ -185,7 +185,7 @@ fn assert_all_succeeded(result: &PhaseResult, total: u64) {
 }
 
 #[test]
-fn closed_loop_over_tls_sends_exactly_total() {
+fn closed_loop_over_tls_sends_exactly_the_configured_request_count() {
     let options = Options {
         tls: true,
         ..Options::default()
@@ -209,7 +209,7 @@ fn closed_loop_over_tls_sends_exactly_total() {
 }
 
 #[test]
-fn open_loop_schedules_all_arrivals_and_intervals_sum_to_total() {
+fn open_loop_schedules_all_requests_and_interval_counts_sum_to_total() {
     let server = Server::start(Options::default());
     let config = EngineConfig {
         interval: Duration::from_millis(25),
@@ -448,7 +448,7 @@ fn sends_first_request_with_sub_millisecond_precision() {
 }
 
 #[test]
-fn reports_clients_busy_only_in_open_loop() {
+fn warns_that_all_clients_are_busy_only_in_open_loop() {
     let phase = PhaseConfig {
         pacing: Pacing::OpenLoop {
             rate_per_sec: 2000.0,
@@ -629,14 +629,14 @@ fn truncated_body_fails_with_unexpected_eof() {
 }
 
 #[test]
-fn no_error_reset_succeeds_only_after_full_content_length() {
+fn rst_stream_with_no_error_code_succeeds_only_after_complete_body() {
     assert_all_succeeded(&run("/reset-with-length", 3, 1), 3);
     let result = run("/reset-without-length", 3, 1);
     assert_eq!(errors(&result), [("http2-protocol/NO_ERROR", 3)]);
 }
 
 #[test]
-fn latency_of_lost_exchange_ends_at_connection_loss() {
+fn failed_request_latency_includes_time_until_connection_loss() {
     use std::io::Read as _;
 
     for protocol in [Protocol::Http1, Protocol::Http2] {
@@ -685,7 +685,7 @@ fn latency_of_lost_exchange_ends_at_connection_loss() {
 }
 
 #[test]
-fn stream_wait_is_not_send_lag() {
+fn wait_for_http2_stream_is_excluded_from_send_lag() {
     let options = Options {
         max_streams: Some(1),
         ..Options::default()
@@ -834,7 +834,7 @@ fn watch(path: &'static str, kind: ExchangeKind) -> (PhaseResult, Server) {
 }
 
 #[test]
-fn watch_list_ends_at_initial_events_bookmark() {
+fn watch_list_request_ends_at_initial_events_end_bookmark() {
     let (result, _) = watch("/watch", ExchangeKind::WatchList);
     assert_all_succeeded(&result, 5);
     assert_eq!(result.series[0].counters[counter::WATCH_EVENTS], 15);
@@ -846,7 +846,7 @@ fn watch_list_ends_at_initial_events_bookmark() {
 }
 
 #[test]
-fn held_watch_succeeds_after_hold_duration() {
+fn watch_succeeds_after_staying_open_for_configured_duration() {
     let kind = ExchangeKind::Watch {
         hold: Duration::from_millis(30),
     };
@@ -916,7 +916,7 @@ fn counts_watch_events_while_watch_is_open() {
 }
 
 #[test]
-fn sends_bodies_and_headers_and_returns_captures() {
+fn sends_bodies_and_headers_and_returns_captured_response_values() {
     struct Posts(Vec<Template>, Arc<Mutex<Vec<Outcomes>>>);
     impl Source for Posts {
         fn templates(&self) -> &[Template] {
@@ -991,7 +991,7 @@ fn sends_bodies_and_headers_and_returns_captures() {
 }
 
 #[test]
-fn large_bodies_are_counted_over_tls() {
+fn counts_all_received_bytes_of_large_bodies_over_tls() {
     let options = Options {
         tls: true,
         ..Options::default()
@@ -1250,7 +1250,7 @@ fn abandons_in_flight_requests_after_drain_timeout() {
 
 /// A phase that ends early waits for its in-flight requests, but not for the rest of its planned duration.
 #[test]
-fn early_end_starts_drain_immediately() {
+fn phase_that_ends_early_starts_drain_timeout_immediately() {
     let server = Server::start(Options::default());
     let config = EngineConfig {
         drain: Some(Duration::from_millis(300)),
@@ -1286,7 +1286,7 @@ fn early_end_starts_drain_immediately() {
 
 /// The second watch only gets a stream when the first is closed at the end of the phase.
 #[test]
-fn watch_started_during_drain_is_not_held() {
+fn watch_started_after_phase_end_is_not_kept_open() {
     let hold = Duration::from_secs(60);
     let source = repeat(vec![Template {
         kind: ExchangeKind::Watch { hold },
@@ -1461,7 +1461,7 @@ fn replay(path: &'static str, times_ns: Vec<u64>) -> SourceFactory {
 }
 
 #[test]
-fn replay_source_controls_arrival_times() {
+fn replay_source_determines_scheduled_send_times() {
     let source = replay("/a", vec![0, 2_000_000, 30_000_000]);
     let raw = |config: &mut EngineConfig| config.raw = true;
     let (result, _) = run_with_config(Options::default(), 1, raw, &closed_loop(100, 1), &source);

@@ -86,7 +86,7 @@ fn gzip_members(texts: &[&str]) -> Vec<u8> {
 }
 
 #[test]
-fn watches_count_events_of_all_gzip_members() {
+fn counts_watch_events_across_concatenated_gzip_members() {
     let body = gzip_members(&[EVENT, EVENT, EVENT, &format!("{BOOKMARK}\n")]);
     for kind in [ExchangeKind::WatchList, WATCH] {
         for result in over_both_protocols(&scripted(PODS, kind, &[JSON, GZIP], &body)) {
@@ -97,7 +97,7 @@ fn watches_count_events_of_all_gzip_members() {
 }
 
 #[test]
-fn gzip_errors_fail_requests_of_every_kind() {
+fn invalid_gzip_fails_both_plain_requests_and_watches() {
     let good = gzip_members(&[EVENT, EVENT]);
     let mut bad_checksum = good.clone();
     bad_checksum[good.len() - 8] ^= 1;
@@ -118,7 +118,7 @@ fn gzip_errors_fail_requests_of_every_kind() {
 }
 
 #[test]
-fn closing_watch_inside_gzip_member_succeeds() {
+fn watch_closed_by_client_mid_gzip_member_succeeds() {
     let body = gzip_members(&[EVENT, EVENT]);
     let kind = ExchangeKind::Watch {
         hold: Duration::from_millis(100),
@@ -139,7 +139,7 @@ fn closing_watch_inside_gzip_member_succeeds() {
 }
 
 #[test]
-fn html_page_fails_requests_of_every_kind() {
+fn html_response_fails_reads_writes_and_watches() {
     for kind in KINDS {
         assert_fails(
             &scripted(PODS, kind, &[HTML], b"<html>\n"),

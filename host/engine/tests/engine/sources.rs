@@ -187,7 +187,7 @@ impl Source for ThinkTimeSource {
 }
 
 #[test]
-fn arrival_time_can_depend_on_previous_response() {
+fn scheduled_send_time_can_depend_on_previous_response() {
     let source: SourceFactory = Arc::new(|_| {
         Ok(Box::new(ThinkTimeSource {
             templates: vec![template("/a")],
@@ -269,7 +269,7 @@ impl TraceSource {
 }
 
 #[test]
-fn source_failure_between_arrivals_ends_phase() {
+fn source_failure_between_scheduled_sends_fails_phase() {
     let trap = SourceError {
         code: "trap".to_owned(),
         message: "unreachable".to_owned(),
@@ -291,7 +291,7 @@ fn source_failure_between_arrivals_ends_phase() {
 }
 
 #[test]
-fn polls_reactive_schedule_after_all_requests_are_prefetched() {
+fn still_polls_source_for_send_times_after_prefetching_all_requests() {
     // There are more requests than arrival times, so the phase ends with the last response.
     let source = TraceSource {
         templates: vec![template("/a")],
@@ -363,7 +363,7 @@ fn prefetches_requests_before_a_burst() {
 }
 
 #[test]
-fn counts_unsent_replay_arrivals_as_dropped() {
+fn counts_unsent_replay_requests_as_dropped() {
     let source = TraceSource {
         templates: vec![template("/slow")],
         requests: u32::MAX,
@@ -381,7 +381,7 @@ fn counts_unsent_replay_arrivals_as_dropped() {
 }
 
 #[test]
-fn counts_bytes_received_before_deadline() {
+fn counts_bytes_received_by_request_that_times_out() {
     let source = TraceSource {
         templates: vec![template("/watch-open")],
         requests: 1,

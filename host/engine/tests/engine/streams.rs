@@ -49,7 +49,7 @@ fn detects_watches_that_occupy_all_streams() {
 
 /// The first request is rejected with 429, and its retry queues behind a watch.
 #[test]
-fn stream_wait_before_retry_is_not_service_time() {
+fn retry_waiting_for_http2_stream_is_excluded_from_service_time() {
     let hold = Duration::from_secs(1);
     let watch = Template {
         kind: ExchangeKind::Watch { hold },

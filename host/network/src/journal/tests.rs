@@ -45,7 +45,7 @@ fn reopen_restores_entries_and_drops_partial_line() {
 }
 
 #[test]
-fn rejects_second_writer_different_run_and_invalid_entries() {
+fn open_fails_if_journal_is_locked_corrupt_or_from_another_run() {
     let directory = tempfile::tempdir().unwrap();
     let journal = Journal::open(directory.path(), &identity(), 7).unwrap();
     let error = Journal::open(directory.path(), &identity(), 7).unwrap_err();
@@ -68,7 +68,7 @@ fn rejects_second_writer_different_run_and_invalid_entries() {
 }
 
 #[test]
-fn deadline_clock_survives_crash_and_resets_after_clean_exit() {
+fn time_counted_towards_deadline_survives_crash_and_resets_after_clean_exit() {
     let directory = tempfile::tempdir().unwrap();
     let open = |now| Journal::open(directory.path(), &identity(), now).unwrap();
     assert_eq!(open(6).started_unix_ms, 6);

@@ -58,7 +58,7 @@ fn filters_pairs_by_client_node_and_server_worker() {
 }
 
 #[test]
-fn path_requires_address_on_both_workers() {
+fn network_path_requires_address_on_both_workers() {
     let workers = cluster();
     let selection = Selection::default();
     let paths = |client: usize, server: usize| -> Vec<_> {

@@ -37,7 +37,7 @@ fn empty_run_round_trips_through_results_file() {
 }
 
 #[test]
-fn derives_workers_and_samples_from_foreign_results_file() {
+fn derives_workers_and_samples_from_another_tools_results_file() {
     let endpoint = |name: &str, node: &str| {
         json!({"worker": name, "ip": "10.0.0.1", "idle": true,
             "vm": {"hostname": node, "availability_zone": "z"}})

@@ -91,7 +91,7 @@ fn write_round_trips_and_leaves_no_temporary_file() {
 }
 
 #[test]
-fn reads_results_file_without_extensions() {
+fn reads_results_file_without_kperf_host_extension_fields() {
     let endpoint = json!({"worker": "w", "ip": "10.0.0.1", "idle": true,
         "vm": {"hostname": "n", "availability_zone": ""}});
     let old: Value = json!({"results": [{"output": "both streams", "task": {

@@ -29,7 +29,7 @@ fn schedules_every_ordered_pair_once() {
 }
 
 #[test]
-fn schedules_all_paths_and_variants_with_interleaved_samples() {
+fn schedules_all_network_paths_and_parameter_combinations_with_interleaved_samples() {
     let workers = ["a", "b"].map(|name| worker(name, "", "", &["pod", "service"]));
     let variants = ["x".to_owned(), "y".to_owned()];
     let tasks = schedule_tasks(&workers, &Selection::default(), &variants, 3);

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn state_only_advances_and_final_states_are_terminal() {
+fn task_state_never_moves_backwards_or_leaves_terminal_state() {
     for from in TaskState::ALL {
         for to in TaskState::ALL {
             let next = from.advanced_to(to);
@@ -14,7 +14,7 @@ fn state_only_advances_and_final_states_are_terminal() {
 }
 
 #[test]
-fn state_numbers_round_trip_and_unknown_is_unspecified() {
+fn state_numbers_round_trip_and_unknown_number_maps_to_unspecified() {
     for (number, state) in (0..).zip(TaskState::ALL) {
         assert_eq!(state.number(), number);
         assert_eq!(TaskState::from_number(number), state);

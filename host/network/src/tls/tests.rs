@@ -3,7 +3,7 @@ use std::os::unix::fs::PermissionsExt;
 use super::*;
 
 #[test]
-fn certificates_are_owner_only_and_unique_per_run() {
+fn certificates_have_mode_0600_and_are_unique_per_run() {
     let directory = tempfile::tempdir().unwrap();
     let create_and_read = || {
         RunCertificates::create(directory.path()).unwrap();

@@ -116,7 +116,7 @@ fn parse_errors_explain_invalid_tolerances() {
 }
 
 #[test]
-fn fails_when_path_is_worse_than_tolerance() {
+fn fails_if_network_path_trails_baseline_by_more_than_tolerance() {
     for (pod, passed) in [(120.0, true), (100.0, true), (90.0, true), (89.0, false)] {
         let checks = tolerance("pod within 10% of host").evaluate(&both_paths(&[pod], &[100.0]));
         assert_eq!(checks.len(), 1);
@@ -154,7 +154,7 @@ fn significance_depends_on_sample_count_and_spread() {
 }
 
 #[test]
-fn matches_by_node_when_paths_use_different_workers() {
+fn compares_by_node_when_network_paths_use_different_workers() {
     let workers = vec![
         worker("pod-m", "m", &["pod"]),
         worker("pod-n", "n", &["pod"]),
@@ -176,7 +176,7 @@ fn matches_by_node_when_paths_use_different_workers() {
 }
 
 #[test]
-fn unmeasured_path_fails_the_tolerance() {
+fn unmeasured_network_path_fails_tolerance_check() {
     let paths = ["pod", "host"];
     let workers = || vec![worker("a", "m", &paths), worker("b", "n", &paths)];
     let reason = |checks: Vec<ToleranceCheck>| {
@@ -223,7 +223,7 @@ fn unmeasured_path_fails_the_tolerance() {
 }
 
 #[test]
-fn rejects_100_percent_tolerance_when_higher_is_better() {
+fn tolerance_of_100_percent_is_not_evaluated_if_higher_is_better() {
     let workers = ["a", "b"].map(|name| worker(name, "n", &["pod", "host"]));
     let tasks = vec![
         task("a", "b", "pod", 1, Some(1.0)),

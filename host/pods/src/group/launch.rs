@@ -425,7 +425,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_create_grants_parse() {
+    fn all_grants_for_creating_runner_group_are_valid() {
         assert_eq!(grants().len(), 8);
     }
 }

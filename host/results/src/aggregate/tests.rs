@@ -13,7 +13,7 @@ fn sum(parts: &[Histogram]) -> HistogramSum {
 }
 
 #[test]
-fn summed_histograms_equal_histogram_of_all_values() {
+fn merged_histograms_equal_histogram_of_all_values() {
     let values = || (0..1_000_u64).map(|index| index.pow(3)).chain([u64::MAX]);
     let part = |remainder| times(values().filter(|value| value % 4 == remainder));
     let parts = [part(0), Histogram::default(), part(1), part(2), part(3)];
@@ -23,7 +23,7 @@ fn summed_histograms_equal_histogram_of_all_values() {
 }
 
 #[test]
-fn sum_has_no_percentiles_if_buckets_are_missing() {
+fn merged_histogram_has_no_percentiles_if_an_input_lacks_buckets() {
     let without_buckets = |count, min_ns, max_ns, mean_ns| Histogram {
         count,
         min_ns,

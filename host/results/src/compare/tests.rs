@@ -95,7 +95,7 @@ fn detects_regressions_with_few_false_positives() {
 }
 
 #[test]
-fn change_within_tolerance_is_equivalent() {
+fn change_within_tolerance_is_not_a_regression() {
     let mut rng = NormalRng(2);
     let mut five = |seconds| runs(5, 1, seconds, 0.002, &mut rng);
     let (before, slower) = (five(0.020), five(0.021));
@@ -312,7 +312,7 @@ fn reports_missing_metrics_and_differing_conditions() {
 }
 
 #[test]
-fn overloaded_server_regresses_but_saturated_generator_is_excluded() {
+fn server_overload_is_regression_but_saturated_load_generator_excludes_run() {
     let slow = |code: &str| {
         let mut report = run(&[("a", 0.6, 0.7)]);
         report.verdict = "invalid".to_owned();
@@ -332,7 +332,7 @@ fn overloaded_server_regresses_but_saturated_generator_is_excluded() {
 }
 
 #[test]
-fn general_tolerance_does_not_apply_to_error_ratio() {
+fn tolerance_without_metric_name_does_not_apply_to_error_ratio() {
     let failed = |count: u64| {
         let mut report = run(&[("a", 0.02, 0.02)]);
         report.phases[0].overall.failed = count;
@@ -469,7 +469,7 @@ fn partial_recovery_is_still_a_regression() {
 
 /// A single run without the load is treated as an outlier.
 #[test]
-fn load_absent_from_recent_runs_is_missing() {
+fn phase_missing_from_last_two_runs_is_a_regression() {
     let mut rng = NormalRng(12);
     let mut runs = nightly_runs(&[0.020; 12], &mut rng);
     runs[11].phases.truncate(1);
@@ -512,7 +512,7 @@ fn history_is_inconclusive_without_valid_recent_runs() {
 
 /// One such run is treated as an outlier; two are a regression.
 #[test]
-fn consecutive_runs_without_success_are_a_regression() {
+fn two_consecutive_runs_without_successful_requests_are_a_regression() {
     let mut rng = NormalRng(10);
     let mut runs = nightly_runs(&[0.020; 12], &mut rng);
     for (night, outcome) in [(11, Outcome::Passed), (10, Outcome::Failed)] {

@@ -47,7 +47,7 @@ fn conclude_default(mut report: Report) -> (Outcome, String) {
 }
 
 #[test]
-fn no_successful_request_is_inconclusive_or_unreachable() {
+fn run_with_zero_successful_requests_is_inconclusive_or_target_unreachable() {
     let (outcome, message) = conclude_default(load_report(0, "http/404"));
     assert_eq!(outcome, Outcome::Inconclusive);
     assert_eq!(
@@ -70,7 +70,7 @@ fn no_successful_request_is_inconclusive_or_unreachable() {
 }
 
 #[test]
-fn saturated_generator_makes_latency_thresholds_inconclusive() {
+fn saturated_load_generator_makes_latency_thresholds_inconclusive() {
     for passed in [true, false] {
         let mut report = load_report(100, "");
         report.verdict = "invalid".to_owned();
@@ -164,7 +164,7 @@ fn most_severe_outcome_takes_precedence() {
 }
 
 #[test]
-fn benchmark_finding_determines_outcome() {
+fn pass_or_fail_reported_by_benchmark_determines_result() {
     for (code, expected) in [
         ("benchmark/passed", Outcome::Passed),
         ("benchmark/failed", Outcome::Failed),
@@ -179,7 +179,7 @@ fn benchmark_finding_determines_outcome() {
 }
 
 #[test]
-fn saturated_generator_does_not_excuse_server_errors() {
+fn server_errors_fail_thresholds_even_if_load_generator_is_saturated() {
     const TIMEOUT: &str = "connection/request deadline exceeded";
     for (expression, class, expected) in [
         ("errors ratio < 1%", "http/500", Outcome::Failed),

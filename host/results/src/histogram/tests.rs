@@ -89,7 +89,7 @@ fn rejects_crafted_histograms_that_overflow() {
 }
 
 #[test]
-fn rejects_incompatible_bounds_and_wrong_count() {
+fn rejects_incompatible_value_range_and_wrong_sample_count() {
     let mut other = Histogram::<u64>::new_with_bounds(1, 1 << 30, 2).unwrap();
     other.saturating_record(5);
     let mut bytes = Vec::new();

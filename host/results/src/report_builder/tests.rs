@@ -19,7 +19,7 @@ fn warns_that_percentiles_exclude_failed_requests() {
 }
 
 #[test]
-fn auth_finding_requires_all_requests_to_fail_alike() {
+fn reports_auth_failure_only_if_all_requests_get_401_or_403() {
     let finding_code = |succeeded, errors: &[(&str, u64)]| {
         let overall = report::Series {
             succeeded,

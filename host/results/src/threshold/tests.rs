@@ -435,7 +435,7 @@ fn dropped_requests_count_as_errors_and_missing_samples() {
 }
 
 #[test]
-fn detects_metric_names_unknown_to_loads() {
+fn detects_metric_names_that_load_tests_do_not_report() {
     let unknown = |text: &str| {
         let spec = ThresholdSpec::parse(text).unwrap();
         spec.unknown_load_metric().map(str::to_owned)
@@ -456,7 +456,7 @@ fn detects_metric_names_unknown_to_loads() {
 }
 
 #[test]
-fn time_threshold_is_one_number_with_a_unit() {
+fn duration_in_threshold_must_be_one_number_with_a_unit() {
     let parse = |time: &str| ThresholdSpec::parse(&format!("response p99 < {time}"));
     for (time, seconds) in [
         ("0.5ns", 5e-10),

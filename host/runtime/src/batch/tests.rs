@@ -81,7 +81,7 @@ fn malformed_batch_errors_include_actual_sizes() {
 }
 
 #[test]
-fn converts_extra_deadline_and_header_columns() {
+fn converts_per_request_deadlines_and_headers_from_wit_batch() {
     let batch = convert_modified(|batch| {
         batch.extra = vec![
             column("deadline-ms", &[0, 7], ""),
@@ -161,7 +161,7 @@ fn outcomes_have_failure_column_only_if_requests_failed() {
 }
 
 #[test]
-fn validates_order_count_and_range_of_arrival_times() {
+fn validates_order_count_and_range_of_scheduled_send_times() {
     check_schedule(&[5, 5, 7], 3, Some(5)).unwrap();
     assert!(
         check_schedule(&[4], 1, Some(5))

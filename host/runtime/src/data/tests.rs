@@ -64,7 +64,7 @@ fn interleaved_reads_do_not_reopen_data_file() {
 }
 
 #[test]
-fn read_is_denied_without_data_files() {
+fn read_is_denied_when_plugin_has_no_data_files() {
     let error = DataState::default().read("a".to_owned(), 0).unwrap_err();
     assert_eq!(error.code, "denied");
 }

@@ -17,7 +17,7 @@ fn sample_error() -> PluginError {
 }
 
 #[test]
-fn display_includes_plugin_phase_stderr_and_hint() {
+fn error_message_includes_plugin_failed_call_stderr_and_hint() {
     assert_eq!(
         sample_error().to_string(),
         "plugin quorum_list 0.1.0 (generator, sha256 0123456789ab) failed in next: the call timed out \

@@ -33,7 +33,7 @@ fn inspect_error(imports: &[&str], exports: &[&str]) -> PluginError {
 }
 
 #[test]
-fn detects_world_from_exports() {
+fn detects_wit_world_from_exports() {
     const FEEDBACK: &str = "kperf:workload/feedback@0.1.0";
     const ARRIVALS: &str = "kperf:workload/arrivals@0.1.0";
     let world = |exports: &[&str]| inspect("x", &component_with(&[], exports)).unwrap().world;
@@ -75,7 +75,7 @@ fn reports_digest_size_and_interfaces() {
 }
 
 #[test]
-fn rejects_files_that_are_not_components() {
+fn rejects_files_that_are_not_wasm_components() {
     let code = |bytes: &[u8]| inspect("x", bytes).unwrap_err().code();
     assert_eq!(code(b""), "not-wasm");
     assert_eq!(code(b"PK\x03\x04 something else"), "not-wasm");
@@ -102,7 +102,7 @@ fn ignores_imports_of_nested_modules() {
 }
 
 #[test]
-fn rejects_missing_or_ambiguous_world_exports() {
+fn rejects_plugin_without_identity_or_exactly_one_wit_world() {
     let error = inspect_error(&[], &[]);
     assert_eq!(error.code(), "no-world");
     assert!(error.to_string().contains("exports nothing"), "{error}");
@@ -202,7 +202,7 @@ fn malformed_nested_module_error_is_single_line() {
 }
 
 #[test]
-fn rejects_oversized_component() {
+fn rejects_oversized_wasm_component() {
     let limits = Limits {
         component_bytes: 10,
         ..Limits::default()
@@ -212,7 +212,7 @@ fn rejects_oversized_component() {
 }
 
 #[test]
-fn each_world_allows_only_its_own_imports() {
+fn each_wit_world_allows_only_its_own_imports() {
     const BENCHMARK: &str = "kperf:benchmark/benchmark@0.1.0";
     const TOOL: &str = "kperf:tool/tool@0.1.0";
     const CLUSTER: &str = "kperf:benchmark/cluster@0.1.0";

@@ -112,7 +112,7 @@ fn rejects_reserved_and_invalid_template_headers() {
 }
 
 #[test]
-fn validates_watch_hold_duration() {
+fn watch_template_requires_valid_hold_ms_hint() {
     let mut template = valid_template();
     template.kind = "watch".into();
     template.hints = vec![label("hold-ms", "1500"), label("other", "ignored")];

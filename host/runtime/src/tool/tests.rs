@@ -21,7 +21,7 @@ fn valid_plan() -> ToolPlan {
 }
 
 #[test]
-fn validates_tool_plan_program_readiness_and_environment() {
+fn rejects_invalid_program_name_readiness_check_or_env_var() {
     assert_eq!(check_plan(&valid_plan()), Ok(()));
     for program in ["", "/bin/sh", "a b", "../x", "-c", ".hidden", "a;b", "a\0"] {
         let mut bad = valid_plan();

@@ -14,7 +14,7 @@ fn random_chunks(run: u64, phase: u64, shard: u64) -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn random_bytes_are_reproducible_and_unique_per_instance() {
+fn random_bytes_are_reproducible_and_unique_per_plugin_instance() {
     let instances = [
         random_chunks(1, 1, 0),
         random_chunks(1, 1, 1),

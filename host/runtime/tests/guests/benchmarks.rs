@@ -109,7 +109,7 @@ async fn benchmark_clock_advances_during_sleep() {
 }
 
 #[tokio::test]
-async fn busy_benchmark_hits_compute_deadline() {
+async fn busy_looping_benchmark_exceeds_compute_time_limit() {
     let limits = Limits {
         benchmark_compute: Duration::from_millis(100),
         ..limits()

@@ -247,7 +247,7 @@ async fn exporter_times_out_while_sleeping() {
 }
 
 #[tokio::test]
-async fn sink_error_stops_endless_writes() {
+async fn sink_error_stops_exporter_that_writes_endlessly() {
     let (error, state) = finish_with_error(limits(), "write-endlessly").await;
     assert_error(&error, Phase::Finish, "failure", &["no space left"]);
     let state = state.lock().unwrap();

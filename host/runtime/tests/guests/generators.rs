@@ -103,7 +103,7 @@ fn seed_determines_generated_requests() {
 }
 
 #[test]
-fn infinite_loop_in_next_times_out() {
+fn infinite_loop_in_next_call_times_out() {
     let limits = Limits {
         next_timeout: Duration::from_millis(250),
         ..limits()
@@ -114,7 +114,7 @@ fn infinite_loop_in_next_times_out() {
 }
 
 #[test]
-fn infinite_loop_in_open_hits_open_timeout() {
+fn infinite_loop_in_open_call_times_out() {
     let limits = Limits {
         open_timeout: Duration::from_millis(300),
         ..limits()
@@ -142,7 +142,7 @@ fn exceeding_memory_limit_reports_memory_error() {
 }
 
 #[test]
-fn stack_overflow_out_of_bounds_and_exit_have_distinct_codes() {
+fn stack_overflow_invalid_memory_access_and_exit_have_distinct_error_codes() {
     assert_next_fails("recurse", "stack", &["stack"]);
     assert_next_fails(
         "out-of-bounds",
@@ -202,7 +202,7 @@ fn rejects_call_that_exceeds_data_limit() {
 }
 
 #[test]
-fn rejects_inconsistent_columns_and_arena() {
+fn rejects_batch_with_inconsistent_lengths_template_index_or_path() {
     assert_next_fails(
         "arena-short",
         "malformed-batch",
@@ -316,7 +316,7 @@ fn generator_can_be_called_inside_tokio_runtime() {
 }
 
 #[test]
-fn observe_passes_outcomes_and_reports_plugin_errors() {
+fn observe_forwards_request_outcomes_to_plugin_and_reports_its_errors() {
     let mut generator = open("seen");
     assert!(generator.wants_outcomes());
     let outcomes = Outcomes {
@@ -340,7 +340,7 @@ fn observe_passes_outcomes_and_reports_plugin_errors() {
 }
 
 #[test]
-fn validates_arrival_times_across_calls() {
+fn rejects_decreasing_or_excess_arrival_times() {
     let mut generator = open("no");
     assert!(generator.owns_arrivals());
     assert_eq!(generator.schedule(3).unwrap(), [0, 1, 2]);

@@ -67,7 +67,7 @@ fn core_module_is_rejected_before_compilation() {
 }
 
 #[test]
-fn rejects_corrupt_component_code() {
+fn rejects_corrupt_wasm_component() {
     let mut corrupt = bytes("generator");
     let offset = corrupt.len() / 2;
     for byte in &mut corrupt[offset..offset + 64] {
@@ -109,7 +109,7 @@ fn rejects_invalid_plugin_name_version_and_schema() {
 }
 
 #[test]
-fn invalid_schema_fails_check_schema_and_resolve_config() {
+fn invalid_plugin_schema_error_names_the_plugin() {
     let mut generator = bytes("generator");
     let (word, misspelt) = (b"object", b"objekt");
     for offset in 0..generator.len() - word.len() {

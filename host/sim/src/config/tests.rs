@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn seed_defaults_missing_keys_and_round_trips() {
+fn seed_object_counts_use_defaults_for_missing_keys_and_round_trip() {
     assert_eq!("".parse::<Seed>(), Ok(Seed::default()));
     let seed: Seed = "pods=3, nodes=1".parse().unwrap();
     assert_eq!(
@@ -19,7 +19,7 @@ fn seed_defaults_missing_keys_and_round_trips() {
 }
 
 #[test]
-fn seed_errors_name_the_invalid_key() {
+fn seed_object_parse_errors_name_the_invalid_key() {
     let error = "pod=3".parse::<Seed>().unwrap_err().to_string();
     assert!(
         error.contains("\"pod\"") && error.contains("configmaps"),

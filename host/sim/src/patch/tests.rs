@@ -8,7 +8,7 @@ fn patched(patch: Patch, object: &Value, body: &[u8]) -> Result<Value, u16> {
 }
 
 #[test]
-fn json_patch_applies_or_fails_with_400_or_422() {
+fn applies_valid_json_patch_and_rejects_invalid_with_400_or_422() {
     let object = value!({"data": {"a": "1"}});
     for (body, expected) in [
         (

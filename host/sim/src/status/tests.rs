@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn invalid_status_lists_group_kind_and_all_field_errors() {
+fn validation_failure_status_lists_api_group_kind_and_field_errors() {
     let status = Status::invalid(
         "apps",
         "Deployment",

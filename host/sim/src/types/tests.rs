@@ -12,7 +12,7 @@ fn every_built_in_kind_has_a_go_type() {
 }
 
 #[test]
-fn accepts_values_that_go_decodes() {
+fn type_check_accepts_values_that_go_json_decoding_accepts() {
     let pod = GoType::by_name("v1.Pod").unwrap();
     for spec in [
         json!({"containers": null, "unknown": 1}),

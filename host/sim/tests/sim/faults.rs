@@ -28,7 +28,7 @@ async fn latency_fault_delays_responses() {
 }
 
 #[tokio::test]
-async fn injected_429_has_retry_after_and_spares_health_checks() {
+async fn injected_429_sets_retry_after_and_exempts_health_checks() {
     let sim = start(config_with_faults("429=1:3s"));
     let mut client = Client::new(&sim).await;
     let response = client.get(PATH).await;

@@ -216,7 +216,7 @@ async fn finalizer_blocks_deletion_until_removed() {
 }
 
 #[tokio::test]
-async fn garbage_collects_dependents_of_last_owner_unless_orphaned() {
+async fn deleting_last_owner_garbage_collects_dependents_unless_orphaned() {
     let sim = start(small_config());
     let mut client = Client::new(&sim).await;
     let collection_path = "/api/v1/namespaces/default/configmaps";
@@ -279,7 +279,7 @@ async fn garbage_collects_dependents_of_last_owner_unless_orphaned() {
 }
 
 #[tokio::test]
-async fn watch_lists_are_gzip_compressed_since_1_37() {
+async fn streaming_lists_are_gzip_compressed_since_kubernetes_1_37() {
     const LIST: &str =
         "&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true";
     for (version, query, encoding, is_compressed) in [

@@ -477,7 +477,7 @@ async fn scheduler_records_scheduled_event() {
 }
 
 #[tokio::test]
-async fn disabled_controllers_create_no_replica_sets() {
+async fn deployment_gets_no_replica_set_when_controllers_are_disabled() {
     let (_sim, mut client) = start_and_connect(SimConfig {
         controllers: false,
         ..fast_config(1)

@@ -244,7 +244,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unfinished_generator_error_suggests_finish() {
+    fn error_for_endless_generator_suggests_calling_finish() {
         let stats = SampleStats {
             requests: 20,
             never_finishes: true,

@@ -37,7 +37,7 @@ fn reads_missing_sample_count_from_matching_metric() {
 }
 
 #[test]
-fn drops_excess_findings_but_keeps_final_finding() {
+fn drops_excess_findings_but_keeps_benchmark_failure_finding() {
     let recorder = Recorder::default();
     for _ in 0..=MAX_ENTRIES {
         recorder.add_finding(Severity::Info, "c", "m".to_owned());
@@ -51,7 +51,7 @@ fn drops_excess_findings_but_keeps_final_finding() {
 }
 
 #[test]
-fn facts_parse_as_json_and_preserve_host_facts() {
+fn benchmark_metadata_parses_as_json_and_never_overwrites_host_metadata() {
     let recorder = Recorder::default();
     for (name, value) in [
         ("podSizeInBytes", "7"),

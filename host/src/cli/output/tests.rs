@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn assign_parses_json_values_and_falls_back_to_strings() {
+fn key_value_settings_parse_as_json_or_fall_back_to_strings() {
     let mut object = Map::new();
     for setting in [
         "limit=500",
@@ -42,7 +42,7 @@ fn multiple_runs_get_distinct_output_paths() {
 }
 
 #[test]
-fn assign_rejects_malformed_settings() {
+fn rejects_malformed_key_value_settings() {
     let mut object = Map::new();
     assert!(
         assign(&mut object, "limit")

@@ -9,7 +9,7 @@ fn rewritten(line: &str) -> String {
 }
 
 #[test]
-fn rewrites_kperf_log_levels_and_sim_objects() {
+fn rewrites_kperf_verbosity_flags_and_space_separated_sim_value() {
     for (typed, expected) in [
         ("k -v=2 runner run --flat", "k -v runner run --flat"),
         ("k -v 5 runner run", "k -vv runner run"),
@@ -28,7 +28,7 @@ fn rewrites_kperf_log_levels_and_sim_objects() {
 }
 
 #[test]
-fn empty_sim_value_is_not_treated_as_file() {
+fn empty_argument_after_sim_flag_becomes_its_value() {
     assert_eq!(rewritten("k run --sim  a.yaml"), "k run --sim= a.yaml");
 }
 

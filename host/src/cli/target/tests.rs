@@ -27,7 +27,7 @@ fn token_flags_take_precedence_over_env_token() {
 }
 
 #[test]
-fn empty_kubeconfig_selects_in_cluster_as_in_kperf() {
+fn empty_kubeconfig_flag_selects_in_cluster_config_like_kperf() {
     let mut args = TargetArgs {
         kubeconfig: Some("".into()),
         ..TargetArgs::default()

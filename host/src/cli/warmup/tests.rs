@@ -4,7 +4,7 @@ use super::*;
 use crate::cli::{Cli, Command};
 
 #[test]
-fn readiness_needs_one_instance_or_two_on_eks() {
+fn warmup_needs_one_apiserver_with_enough_cores_two_on_eks() {
     let cores = |counts: &[Option<u32>]| {
         let with_address =
             |(index, cores): (usize, &Option<u32>)| (format!("10.0.0.{index}"), *cores);

@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rejects_instances_beyond_max_map_count() {
+    fn rejects_plugin_instance_count_that_exceeds_vm_max_map_count() {
         assert!(check_maps(0, 16, 1).is_ok());
         assert!(check_maps(990, 16, 65_530).is_ok());
         let message = check_maps(1500, 16, 65_530).unwrap_err().to_string();

@@ -26,7 +26,7 @@ fn parses_durations_and_rejects_invalid_values() {
 }
 
 #[test]
-fn parses_unsigned_durations_and_rounds_to_nanoseconds() {
+fn parses_fractional_durations_and_rejects_signs_and_malformed_input() {
     for (text, ns) in [
         (".5s", 500_000_000),
         ("1.s", 1_000_000_000),

@@ -26,7 +26,7 @@ fn detects_top_level_keys_and_log_lines() {
 }
 
 #[test]
-fn format_plugin_list_matches_plugin_schemas() {
+fn format_plugins_constant_lists_every_plugin_declaring_a_file_format() {
     let mut plugins = Plugins::with_memory(256).unwrap();
     let mut declaring: Vec<&str> = kperf_plugins::all()
         .iter()

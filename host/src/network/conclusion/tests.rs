@@ -65,7 +65,7 @@ fn conclude_with(run: &NetworkRun, tolerance: &str) -> Conclusion {
 }
 
 #[test]
-fn tolerance_becomes_threshold_and_sets_exit_code() {
+fn tolerance_is_evaluated_as_threshold_and_sets_exit_code() {
     let run = run(&[("pod", 0.000_12), ("host", 0.000_1)]);
     let passed = conclude_with(&run, "pod within 25% of host");
     assert_eq!(passed.exit, Exit::Success);
@@ -147,7 +147,7 @@ fn metrics_have_placement_labels_and_keep_tool_labels() {
 }
 
 #[test]
-fn omits_placement_labels_for_unknown_nodes() {
+fn omits_placement_labels_when_worker_nodes_are_unknown() {
     let mut run = run(&[("pod", 1.0), ("host", 1.0)]);
     for worker in &mut run.workers {
         worker.hostname.clear();

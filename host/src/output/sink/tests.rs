@@ -25,7 +25,7 @@ fn parses_destination_kinds() {
 }
 
 #[test]
-fn check_detects_unwritable_destination() {
+fn detects_unwritable_destination_before_writing() {
     let directory = tempfile::tempdir().unwrap();
     let check = |text: &str| Destination::parse(text).unwrap().check();
     let inside = |name: &str| format!("{}/{name}", directory.path().display());
@@ -44,7 +44,7 @@ fn check_detects_unwritable_destination() {
 }
 
 #[tokio::test]
-async fn rejects_unknown_sink_name_and_wrong_kind() {
+async fn rejects_unknown_sink_and_operation_unsupported_by_destination() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("a.json");
     let file = ExporterSink::new(Destination::File(path.clone()));

@@ -11,7 +11,7 @@ fn code(files: &FileAccess, path: &str) -> String {
 }
 
 #[test]
-fn reads_only_visible_files_below_root() {
+fn reads_only_non_hidden_files_inside_allowed_directory() {
     let directory = tempfile::tempdir().unwrap();
     let base = directory.path().join("workload");
     fs::create_dir_all(base.join("templates")).unwrap();
@@ -55,7 +55,7 @@ fn reads_only_visible_files_below_root() {
 }
 
 #[test]
-fn untrusted_plugin_needs_files_flag() {
+fn untrusted_plugin_cannot_read_files_without_files_flag() {
     let directory = tempfile::tempdir().unwrap();
     let root = directory.path();
     let config = root.join("config.yaml");
@@ -87,7 +87,7 @@ fn untrusted_plugin_needs_files_flag() {
 
 /// The error is the same whether or not the outside file exists.
 #[test]
-fn untrusted_benchmark_loads_plugins_only_below_root() {
+fn untrusted_benchmark_loads_plugins_only_from_allowed_directory() {
     let directory = tempfile::tempdir().unwrap();
     let base = directory.path().join("given");
     fs::create_dir(&base).unwrap();
@@ -135,7 +135,7 @@ fn read_all(files: &FileAccess, path: &str) -> Result<Vec<u8>, io::Error> {
 }
 
 #[test]
-fn streaming_open_applies_same_access_rules() {
+fn streamed_files_are_decompressed_and_subject_to_access_rules() {
     let directory = tempfile::tempdir().unwrap();
     let root = directory.path();
     let mut compressed = flate2::write::GzEncoder::new(Vec::new(), Default::default());

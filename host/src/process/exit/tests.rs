@@ -3,7 +3,7 @@ use anyhow::anyhow;
 use super::*;
 
 #[test]
-fn display_omits_repeated_causes() {
+fn error_message_omits_repeated_causes() {
     let display = |error| {
         ExitError {
             exit: Exit::Failure,
@@ -26,7 +26,7 @@ fn display_omits_repeated_causes() {
 }
 
 #[test]
-fn exit_code_follows_problem_precedence() {
+fn exit_code_ranks_errors_leftovers_failed_thresholds_then_output_errors() {
     let exit_code = Exit::for_measurement;
     for result in [Exit::Failure, Exit::Plugin, Exit::Interrupted] {
         assert_eq!(exit_code(result, false, true), result);

@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn derives_grants_for_kperf_request_kinds() {
+fn derives_required_grants_from_built_in_request_types() {
     for (plugin, config, expected) in [
         ("stale_list", json!({"resource": "pods"}), "list:pods"),
         (

@@ -1,7 +1,7 @@
 use super::*;
 
 #[tokio::test]
-async fn stopped_runner_skips_delivery_delay() {
+async fn stopped_runner_delivers_report_without_delay() {
     let stop = StopSignal::new();
     stop.stop();
     let hour = Duration::from_secs(3600);

@@ -69,7 +69,7 @@ fn classifies_requests_like_apiserver_metrics() {
 }
 
 #[test]
-fn classifies_series_by_kperf_style_name() {
+fn derives_verb_and_resource_from_kperf_style_series_name() {
     for (name, expected) in [
         (
             "LIST /api/v1/pods?limit=500&timeout=1m0s",
@@ -132,7 +132,7 @@ fn classify_paths(paths: &[&str]) -> SeriesClasses {
 }
 
 #[test]
-fn series_with_different_resources_is_classified_as_mixed() {
+fn request_series_spanning_several_resources_has_no_single_classification() {
     let uniform = classify_paths(&["/api/v1/pods", "/api/v1/namespaces/a/pods"]);
     assert!(
         matches!(uniform.get("GET /"), Some(SeriesClass::Uniform(key)) if key.qualified_resource() == "pods")

@@ -17,7 +17,7 @@ fn client_stats(service_ms: u64) -> ClientStats {
 }
 
 #[test]
-fn latency_discrepancy_is_reported_only_beyond_bucket_bounds() {
+fn client_server_latency_mismatch_is_reported_only_beyond_bucket_bounds() {
     // Between 25 and 50 ms.
     let server = buckets(&[("0.005", 0), ("0.025", 0), ("0.05", 1000), ("+Inf", 1000)]);
     let finding_code =

@@ -54,7 +54,7 @@ fn fake_instance(start: u32, failing: u64) -> (SocketAddr, Arc<AtomicU64>) {
 }
 
 #[test]
-fn failed_scrape_keeps_instance_counters() {
+fn failed_scrape_keeps_apiserver_instance_counters() {
     let (steady, _) = fake_instance(10, 0);
     let (failing, scrapes) = fake_instance(20, 3);
     let target = target(vec![steady, failing]);
@@ -92,7 +92,7 @@ fn failed_scrape_keeps_instance_counters() {
 }
 
 #[test]
-fn overflowing_interval_disables_periodic_scrapes() {
+fn huge_scrape_interval_scrapes_only_at_start_and_end() {
     let (address, scrapes) = fake_instance(10, 0);
     let target = target(vec![address]);
     let mode = ServerMetrics::Periodic(Duration::MAX);
@@ -108,7 +108,7 @@ fn overflowing_interval_disables_periodic_scrapes() {
 }
 
 #[test]
-fn timely_baseline_reset_discards_earlier_requests() {
+fn baseline_reset_discards_earlier_requests_only_if_before_deadline() {
     for (in_time, counted) in [(true, 1.0), (false, 2.0)] {
         let (address, scrapes) = fake_instance(10, 0);
         let target = target(vec![address]);

@@ -150,7 +150,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn finds_matchers_with_one_spelling() {
+    fn detects_le_and_quantile_matchers_that_match_one_float_format() {
         for (query, replacement, missed_series) in [
             (
                 r#"sum(rate(a_bucket{verb="a\"}", le = "1"}[5m]))"#,
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn ignores_portable_matchers() {
+    fn ignores_matchers_that_are_independent_of_float_format() {
         for query in [
             r#"a{le="0.5"} / a{le="+Inf"}"#,
             r#"a{le=~"1|1.0"} + a{le=~"1|1[.]0"} + a{le=~"1(\\.0)?"}"#,

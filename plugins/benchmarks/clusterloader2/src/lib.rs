@@ -210,7 +210,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn default_prefix_is_derived_from_run_id() {
+    fn default_namespace_prefix_is_derived_from_run_id() {
         let prefix = default_prefix("7f3a");
         assert_eq!(prefix.len(), "test-".len() + 6);
         assert_eq!(prefix, default_prefix("7f3a"));

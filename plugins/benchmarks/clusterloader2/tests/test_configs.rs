@@ -433,7 +433,7 @@ fn accepts_zero_namespaces_and_zero_time_limit() {
 }
 
 #[test]
-fn automanaged_namespaces_applies_unless_number_exceeds_one() {
+fn namespace_number_above_one_overrides_automanaged_namespaces() {
     let namespaces = |keys: &str| {
         let steps =
             "steps: [{measurements: [{method: Sleep, identifier: s, params: {duration: 1s}}]}]";
@@ -470,7 +470,7 @@ fn skip_steps_removes_steps_by_name() {
 
 /// In ClusterLoader2's JUnit report, an entry with `instances` has an empty identifier.
 #[test]
-fn measurement_entry_names_match_clusterloader2_junit() {
+fn measurement_case_names_match_clusterloader2_junit_report() {
     let test = load(
         "name: t\nsteps:\n- measurements:\n  \
          - {method: Timer, identifier: one, params: {action: start, label: a}}\n  \
@@ -488,7 +488,7 @@ fn measurement_entry_names_match_clusterloader2_junit() {
 }
 
 #[test]
-fn module_params_are_floats_in_templates() {
+fn numeric_module_params_are_floats_in_templates() {
     let module = |condition: &str| {
         format!(
             "steps:\n{{{{if {condition}}}}}- name: {{{{.round}}}}\n  measurements: [{{method: Sleep, identifier: s, params: {{duration: 1s}}}}]\n{{{{end}}}}"
@@ -506,7 +506,7 @@ fn module_params_are_floats_in_templates() {
 }
 
 #[test]
-fn empty_namespace_list_plans_nothing_and_last_duplicate_tuning_set_wins() {
+fn empty_namespace_list_yields_no_actions_and_last_duplicate_tuning_set_wins() {
     let phase = |namespaces: &str| {
         format!(
             "- phases: [{{namespaceList: {namespaces}, replicasPerNamespace: 2, tuningSet: q, \

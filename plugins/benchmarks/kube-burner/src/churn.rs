@@ -278,7 +278,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn recreated_pod_keeps_node_and_drops_instance_fields() {
+    fn recreated_pod_keeps_node_name_and_drops_server_assigned_metadata() {
         let kind = manifest::Kind::from_manifest(&json!({"apiVersion": "v1", "kind": "Pod"}));
         let stored = json!({
             "metadata": {"name": "p", "uid": "1", "resourceVersion": "2", "ownerReferences": [], "labels": {"a": "b"}},

@@ -227,7 +227,7 @@ fn rejects_invalid_jobs_selectors_and_thresholds() {
 }
 
 #[test]
-fn warns_that_deleting_jobs_deletes_their_pods() {
+fn warns_that_deleting_kubernetes_jobs_deletes_their_pods() {
     let jobs = json!({"kind": "Job", "apiVersion": "batch/v1", "labelSelector": {"a": "b"}});
     let source = load_jobs(json!([{"jobType": "delete", "objects": [jobs]}])).unwrap();
     assert!(
@@ -296,7 +296,7 @@ fn templates_receive_environment_variables_and_run_id() {
 
 /// The host searches the files for variable names, so it cannot find a name that a template computes.
 #[test]
-fn warns_about_computed_variable_name_with_line() {
+fn warns_with_line_number_about_computed_environment_variable_name() {
     let warnings_for = |comment: &str| {
         let template = format!(
             "apiVersion: v1\nkind: ConfigMap\n{comment}\nmetadata: {{name: a}}\ndata: {{a: '{{{{env (printf \"X_%s\" .JobName)}}}}'}}\n"

@@ -193,7 +193,7 @@ fn zero_qps_or_burst_disables_rate_limit() {
 }
 
 #[test]
-fn applies_container_defaults_and_avoids_double_slash() {
+fn image_prefix_and_tag_get_defaults_without_double_slash() {
     let image = |text: &str, file: Value| {
         let text = format!("{POD}spec: {{image: {text}}}");
         let mut file = file;
@@ -269,7 +269,7 @@ fn renders_manifests_lazily() {
 }
 
 #[test]
-fn single_workload_runs_one_iteration_with_cleanup() {
+fn single_workload_config_plans_burst_or_steady_state_load() {
     let single = json!({
         "name": "b", "type": "burst", "timeout": "1h", "count": 5,
         "object": {"templateFile": "pod.yaml", "inputVars": {"namespace": "ns"}}
@@ -590,7 +590,7 @@ fn rejects_unknown_keys_and_malformed_values() {
 }
 
 #[test]
-fn allows_same_name_across_isolated_iterations() {
+fn allows_repeated_object_name_with_iteration_cleanup_or_separate_namespaces() {
     let object = json!({"objectTemplate": "apiVersion: v1\nkind: Pod\nmetadata: {name: a}", "inputVars": {"namespace": "ns"}});
     for options in [
         json!({"iterationCleanup": true}),
@@ -661,7 +661,7 @@ fn single_workload_uses_perfscale_defaults() {
 }
 
 #[test]
-fn single_workload_namespace_is_validated_as_full_name() {
+fn single_workload_namespace_must_be_dns_label_up_to_63_characters() {
     let in_namespace = |name: &str| {
         let text = POD.replace("{{.namespace}}", name);
         let object = json!({"objectTemplate": text, "inputVars": {"namespace": "mine"}});

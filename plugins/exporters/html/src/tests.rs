@@ -189,7 +189,7 @@ fn renders_server_metrics_as_tables() {
 }
 
 #[test]
-fn slow_server_is_not_reported_as_saturated_generator() {
+fn slow_server_is_not_reported_as_saturated_load_generator() {
     let mut report = stalled_report();
     report.thresholds.clear();
     report.verdict = "invalid".to_owned();
@@ -326,7 +326,7 @@ fn network_summary_handles_one_or_no_measured_pair() {
 }
 
 #[test]
-fn charts_shade_and_mark_incident_period() {
+fn charts_highlight_incident_period() {
     let metric = |name: &str, value| report::Metric {
         name: name.to_owned(),
         value,

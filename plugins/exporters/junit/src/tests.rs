@@ -140,7 +140,7 @@ fn passing_run_has_no_failed_cases() {
 }
 
 #[test]
-fn failed_phases_and_thresholds_fail_their_case_and_run() {
+fn failed_phases_and_thresholds_fail_own_and_overall_test_cases() {
     let mut report = build_report(
         vec![phase("main", "failed"), phase("rest", "completed")],
         vec![
@@ -254,7 +254,7 @@ fn clusterloader2_run_uses_clusterloader2_case_names() {
 }
 
 #[test]
-fn detects_clusterloader2_test_name_without_distributions() {
+fn detects_clusterloader2_test_name_without_latency_data() {
     let mut report = build_report(vec![phase("[step: 01] Create", "completed")], Vec::new());
     let suite_and_first = |report: &Report| {
         let text = export("file", json!({}), report.clone());

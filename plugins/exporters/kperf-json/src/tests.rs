@@ -104,7 +104,7 @@ fn export(config: Value, run: Report) -> String {
 }
 
 #[test]
-fn merged_runners_report_requests_sent_and_max_duration() {
+fn merged_runner_report_has_total_requests_sent_and_longest_duration() {
     let longest_runner_metric = |seconds| report::Metric {
         name: "longest_runner".to_owned(),
         value: seconds,
@@ -127,7 +127,7 @@ fn merged_runners_report_requests_sent_and_max_duration() {
 }
 
 #[test]
-fn envelope_matches_kperf_byte_for_byte() {
+fn default_output_format_matches_kperf_byte_for_byte() {
     let text = export(
         json!({}),
         build_report(vec![
@@ -325,7 +325,7 @@ fn flat_format_writes_single_phase_or_aggregate() {
 }
 
 #[test]
-fn group_format_counts_successes_and_omits_raw_latencies() {
+fn runner_group_format_counts_successes_and_omits_raw_latencies() {
     let failing = || {
         let mut failing = with_raw(phase(&[("total", "10")]));
         failing.overall = series("overall", 7, 3);

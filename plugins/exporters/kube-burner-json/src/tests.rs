@@ -128,7 +128,7 @@ fn writes_one_file_per_document_type_and_job() {
 }
 
 #[test]
-fn reads_alerts_from_documents_regardless_of_message() {
+fn reads_alerts_from_alert_documents_instead_of_finding_text() {
     let mut report = report();
     report
         .findings
@@ -241,7 +241,7 @@ fn incremental_job_has_summary_per_step() {
 }
 
 #[test]
-fn builds_pod_documents_from_object_tables() {
+fn builds_pod_latency_documents_from_per_pod_timestamps() {
     begin("directory").unwrap().finish(report()).unwrap();
     assert_eq!(
         read_output("out/podLatencyMeasurement-kubelet_density.json"),
@@ -258,7 +258,7 @@ fn builds_pod_documents_from_object_tables() {
 }
 
 #[test]
-fn passes_object_documents_through_with_cluster_metadata() {
+fn copies_latency_documents_and_adds_cluster_metadata() {
     let mut report = report();
     report.documents.push(report::Document {
         name: "jobLatencyMeasurement".to_owned(),
@@ -361,7 +361,7 @@ fn splits_bulk_requests_by_document_count_and_size() {
 }
 
 #[test]
-fn warns_without_documents_and_rejects_file_output() {
+fn warns_about_empty_report_and_rejects_single_file_output() {
     begin("directory")
         .unwrap()
         .finish(Report::default())

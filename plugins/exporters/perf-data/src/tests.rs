@@ -232,7 +232,7 @@ fn file_output_requires_selecting_one_summary() {
 }
 
 #[test]
-fn other_benchmark_gets_single_summary_with_labels() {
+fn non_clusterloader2_benchmark_gets_single_summary_with_labels() {
     let mut report = build_report(vec![
         distribution("vmi_running", labels([("set", "a<b")]), &[5_000_000]),
         distribution("vmi_running", labels([("set", "c")]), &[7_000_001]),
@@ -270,7 +270,7 @@ fn other_benchmark_gets_single_summary_with_labels() {
 }
 
 #[test]
-fn load_test_summary_uses_series_response_times() {
+fn load_test_summary_lists_response_times_per_request_type() {
     let mut report = build_report(Vec::new());
     report.labels = labels([("test", "nightly")]);
     report.series = vec![series("LIST /pods", &[2_000_000]), series("GET /x", &[])];

@@ -283,7 +283,7 @@ fn push_contains_all_metrics_in_valid_exposition_format() {
 }
 
 #[test]
-fn summaries_have_quantiles_and_distinct_metric_names() {
+fn summary_metrics_have_quantiles_and_different_names_than_histograms() {
     let summaries = pushed_text(&json!({ "latency": "summary" }));
     check_format(&summaries);
     let names = |text: &str| -> BTreeSet<String> {
@@ -576,7 +576,7 @@ fn grouping_key_without_collision_leaves_samples_unchanged() {
 }
 
 #[test]
-fn renames_label_that_only_some_samples_of_a_family_have() {
+fn renames_colliding_label_even_if_only_some_samples_have_it() {
     let grouping = json!({"grouping": {"label_set": "Stateless", "exported_label_set": "x"}});
     let text = String::from_utf8(final_delivery(&grouping).body).unwrap();
     assert!(

@@ -2,7 +2,7 @@ use super::*;
 use kperf_sdk::testing;
 
 #[test]
-fn series_and_path_match_kperf() {
+fn series_name_and_request_path_match_kperf() {
     let config = json!({
         "namespace": "ns1", "name": "p1", "container": "c", "tailLines": 100, "limitBytes": 4096
     });

@@ -96,7 +96,7 @@ fn watches_of_one_node_share_a_connection() {
 }
 
 #[test]
-fn impersonates_each_node_up_to_template_limit() {
+fn impersonates_each_node_and_rejects_too_many_nodes() {
     let opened = open(json!({"nodes": 2, "impersonate": true}));
     let user = |number: usize| &opened.templates[number].headers[2].value;
     assert!(user(0).starts_with("system:node:kubelet-"), "{}", user(0));
@@ -109,7 +109,7 @@ fn impersonates_each_node_up_to_template_limit() {
 }
 
 #[test]
-fn step_round_trips_through_tag() {
+fn kubelet_action_round_trips_through_request_tag() {
     for action in [
         Action::Register,
         Action::CreateLease,

@@ -10,7 +10,7 @@ fn config_with(key: &str, value: Value) -> Value {
 }
 
 #[test]
-fn series_masks_object_name_and_paths_match_kperf() {
+fn series_name_masks_object_name_and_request_paths_match_kperf() {
     let opened = testing::open::<Patch>(config_with("namespace", json!("ns1"))).unwrap();
     let (requests, _) = opened.next(500).unwrap();
     assert_eq!(requests.len(), 500);
@@ -148,7 +148,7 @@ fn rejects_invalid_config_with_kperf_messages() {
 }
 
 #[test]
-fn keys_are_reproducible_and_differ_by_shard() {
+fn patched_object_names_are_reproducible_and_differ_by_shard() {
     let paths = |shard| {
         let context = OpenContext {
             shard,

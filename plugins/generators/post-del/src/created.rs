@@ -27,7 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn created_queue_is_fifo_and_bounded() {
+    fn queue_of_created_pods_is_fifo_and_bounded() {
         let mut created = CreatedQueue::default();
         assert_eq!(created.take_oldest(), None);
         for number in 0..MAX_QUEUED as u64 + 10 {

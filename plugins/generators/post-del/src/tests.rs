@@ -47,7 +47,7 @@ fn drive(
 }
 
 #[test]
-fn series_and_paths_match_kperf() {
+fn series_names_and_request_paths_match_kperf() {
     let opened = open(config_with("namespace", json!("ns1")));
     let [create, delete] = &opened.templates[..] else {
         panic!("expected two templates");
@@ -87,7 +87,7 @@ fn pod_body_matches_kperf() {
 }
 
 #[test]
-fn virtual_nodes_adds_node_selector_and_toleration() {
+fn virtual_nodes_option_adds_node_selector_and_toleration() {
     let (requests, _) = open(config_with("virtualNodes", json!(true)))
         .next(1)
         .unwrap();

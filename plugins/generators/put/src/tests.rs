@@ -8,7 +8,7 @@ fn config_with(key: &str, value: Value) -> Value {
 }
 
 #[test]
-fn series_masks_object_name_and_bodies_match_kperf() {
+fn series_name_masks_object_name_and_request_bodies_match_kperf() {
     for group in ["", "core"] {
         let opened = testing::open::<Put>(config_with("group", json!(group))).unwrap();
         assert!(opened.templates[0].headers.is_empty());

@@ -206,7 +206,7 @@ fn warns_that_cloud_logging_lacks_query_strings() {
 }
 
 #[test]
-fn cloud_logging_watch_spans_first_to_last_entry() {
+fn cloud_logging_watch_lasts_from_first_to_last_log_entry() {
     let entry = |second: u32, resource: &str, marker: &str| {
         let entry = json!({
             "protoPayload": {"methodName": format!("io.k8s.core.v1.{resource}.watch"), "resourceName": format!("core/v1/{resource}")},

@@ -2,7 +2,7 @@ use super::*;
 use kperf_sdk::testing;
 
 #[test]
-fn series_and_path_match_kperf() {
+fn series_name_and_request_path_match_kperf() {
     let opened = testing::open::<WatchList>(WatchList::default_config().unwrap()).unwrap();
     let path = "/api/v1/configmaps?allowWatchBookmarks=true&resourceVersionMatch=NotOlderThan\
                 &sendInitialEvents=true&timeout=1m0s&watch=true";

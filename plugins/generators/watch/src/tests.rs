@@ -2,7 +2,7 @@ use super::*;
 use kperf_sdk::testing;
 
 #[test]
-fn builds_watch_template_with_hold_duration() {
+fn builds_watch_request_that_stays_open_for_configured_duration() {
     let config = json!({"version": "v1", "resource": "pods", "namespace": "a", "selector": "x=y", "holdSeconds": 5});
     let opened = testing::open::<Watch>(config).unwrap();
     let template = &opened.templates[0];
@@ -26,7 +26,7 @@ fn accepts_resource_version_as_string_or_number() {
 }
 
 #[test]
-fn watchers_are_split_across_shards_and_held_throughout() {
+fn watchers_are_split_across_shards_and_stay_open_for_whole_run() {
     let config = json!({"version": "v1", "resource": "pods", "watchers": 5, "bytesPerSecond": 100});
     let mut total = 0;
     for shard in 0..2 {
@@ -53,7 +53,7 @@ fn watchers_are_split_across_shards_and_held_throughout() {
 }
 
 #[test]
-fn only_first_watches_resume_from_resource_version() {
+fn only_configured_number_of_watches_resume_from_resource_version() {
     let config = json!({"version": "v1", "resource": "pods", "resourceVersion": 812, "resumed": 2});
     let opened = testing::open::<Watch>(config).unwrap();
     let (watches, _) = opened.next(4).unwrap();

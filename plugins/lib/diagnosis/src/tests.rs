@@ -147,7 +147,7 @@ fn identifies_each_bottleneck_from_metrics() {
 }
 
 #[test]
-fn cause_names_worst_priority_level_and_slowest_webhook() {
+fn bottleneck_description_names_worst_priority_level_and_slowest_webhook() {
     let measure = |name: &str, label: &str, label_value: &str, value| Measure {
         name: name.to_owned(),
         labels: vec![Label {
@@ -206,7 +206,7 @@ fn cause_names_worst_priority_level_and_slowest_webhook() {
 }
 
 #[test]
-fn unknown_cause_lists_missing_server_metrics() {
+fn unknown_bottleneck_description_lists_missing_server_metrics() {
     let without_metrics = Metrics {
         cores_used: None,
         ..idle_server()
@@ -240,7 +240,7 @@ fn unknown_cause_lists_missing_server_metrics() {
 }
 
 #[test]
-fn picks_last_attempt_with_most_frequent_cause() {
+fn picks_last_attempt_with_most_frequent_bottleneck() {
     let slow_etcd = Metrics {
         etcd_p99: Some(0.9),
         ..idle_server()
@@ -256,7 +256,7 @@ fn picks_last_attempt_with_most_frequent_cause() {
 }
 
 #[test]
-fn cause_is_relative_to_pod_startup_latency() {
+fn bottleneck_must_be_significant_relative_to_pod_startup_latency() {
     let creation = Metrics {
         latency_p99: Some(0.03),
         send_lag: None,
@@ -270,7 +270,7 @@ fn cause_is_relative_to_pod_startup_latency() {
 }
 
 #[test]
-fn rejections_at_baseline_ratio_are_not_the_cause() {
+fn apf_rejections_at_baseline_ratio_are_not_the_bottleneck() {
     let rejected = |requests: f64, rejected: f64| Metrics {
         requests,
         rejected: Some(rejected),
@@ -303,7 +303,7 @@ fn cpu_wait_or_send_lag_indicates_saturated_load_generator() {
 }
 
 #[test]
-fn stream_wait_is_the_cause_unless_the_server_is_saturated() {
+fn http2_stream_limit_is_the_bottleneck_unless_server_is_saturated() {
     let cause = |metrics: Metrics, wait| metrics.with_stream_wait(Some(wait)).cause(&idle_server());
     assert_eq!(cause(idle_server(), 0.9), Cause::Streams(0.9));
     assert_eq!(cause(idle_server(), 0.05), Cause::Unknown(None));

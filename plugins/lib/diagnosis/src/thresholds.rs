@@ -125,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn failure_message_has_enough_digits_to_differ_from_bound() {
+    fn failure_message_has_enough_digits_to_distinguish_value_from_threshold() {
         for (threshold, value, unit, formatted) in [
             ("response p99 < 1s", 1.004, "seconds", "1.004s"),
             ("response p99 <= 20 ms", 0.5, "seconds", "500ms"),

@@ -24,7 +24,7 @@ fn render(text: &str, data: &Value, functions: &Functions) -> Result<String, Str
 }
 
 #[test]
-fn output_matches_cluster_loader() {
+fn output_matches_clusterloader2() {
     let table: Value = serde_json::from_str(include_str!("cluster-loader.json")).unwrap();
     let functions = functions(1);
     let mut mismatches = Vec::new();
@@ -97,7 +97,7 @@ fn include_file_uses_read_file_callback() {
 }
 
 #[test]
-fn loop_enforces_length_and_step_limits() {
+fn loop_function_enforces_length_and_execution_step_limits() {
     let error = render("{{Loop 1e12}}", &json!({}), &functions(1)).unwrap_err();
     assert!(error.contains("must be between 0 and"), "{error}");
     let error = render(

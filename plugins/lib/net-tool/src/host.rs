@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn with_port_brackets_ipv6_addresses() {
+    fn appending_port_wraps_ipv6_address_in_brackets() {
         assert_eq!(Host::new("::1").unwrap().with_port(80), "[::1]:80");
         assert_eq!(Host::new("a").unwrap().with_port(80), "a:80");
     }

@@ -43,7 +43,7 @@ fn with_field(mut object: Value, key: &str, value: Value) -> Value {
 }
 
 #[test]
-fn vmi_phase_implies_earlier_milestones() {
+fn vmi_phase_implies_that_earlier_phases_were_reached() {
     let vmi = new_object("kubevirt.io/v1", "VirtualMachineInstance");
     let phase = |phase: &str| {
         reached(

@@ -146,7 +146,7 @@ fn no_text_fallback_when_json_was_requested() {
 }
 
 #[test]
-fn truncated_payload_is_usage_error() {
+fn fortio_payload_truncation_warning_is_usage_error() {
     let warning = "Requested size 300000 greater than max size 262144, using max instead";
     for line in [
         format!("09:00:00 W network.go:577> {warning}"),

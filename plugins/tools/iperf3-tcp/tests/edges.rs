@@ -23,7 +23,7 @@ fn document(end: &str) -> String {
 const RECEIVED: &str = r#""sum_received": {"seconds": 2, "bytes": 1000, "bits_per_second": 4000}"#;
 
 #[test]
-fn parses_result_with_only_sum_received() {
+fn parses_result_with_only_receiver_totals() {
     let metrics = parse(&document(&format!("{{{RECEIVED}}}"))).unwrap();
     let names: Vec<_> = metrics.iter().map(|metric| metric.name.as_str()).collect();
     let expected = [
@@ -35,7 +35,7 @@ fn parses_result_with_only_sum_received() {
 }
 
 #[test]
-fn omits_unknown_retransmits() {
+fn omits_retransmits_when_iperf3_does_not_report_them() {
     for retransmits in ["", r#", "retransmits": -1"#] {
         let sent = format!(
             r#""sum_sent": {{"seconds": 2, "bytes": 1000, "bits_per_second": 4000{retransmits}}}"#
@@ -47,7 +47,7 @@ fn omits_unknown_retransmits() {
 }
 
 #[test]
-fn parses_single_udp_sum_of_old_versions() {
+fn parses_single_udp_summary_of_old_iperf3_versions() {
     let sum = r#"{"sum": {"seconds": 2, "bytes": 1000, "bits_per_second": 4000, "jitter_ms": 5,
                   "lost_packets": 1, "packets": 4, "lost_percent": 25}}"#;
     let metrics = parse(&document(&sum.replace('\n', " "))).unwrap();
@@ -62,7 +62,7 @@ fn parses_single_udp_sum_of_old_versions() {
 }
 
 #[test]
-fn rejects_inconsistent_or_empty_sums() {
+fn rejects_inconsistent_or_empty_totals() {
     for (end, expected) in [
         (
             r#"{"sum_received": {"seconds": 2, "bytes": 1000, "bits_per_second": 5000}}"#,
@@ -97,7 +97,7 @@ fn rejects_inconsistent_or_empty_sums() {
 }
 
 #[test]
-fn classifies_error_messages_of_other_versions() {
+fn classifies_error_messages_across_iperf3_versions() {
     for (message, expected) in [
         (
             "unable to connect to server: No route to host",
@@ -158,7 +158,7 @@ fn byte_units_in_text_output_are_1024_based() {
 }
 
 #[test]
-fn parses_rtt_without_sender_flag() {
+fn parses_rtt_from_streams_without_sender_boolean_field() {
     let end =
         |us: u32| format!(r#"{{{RECEIVED}, "streams": [{{"sender": {{"mean_rtt": {us}}}}}]}}"#);
     let mean = |us| value(&parse(&document(&end(us))).unwrap(), "rtt_mean_seconds");

@@ -24,7 +24,7 @@ fn error_class(result: Result<Vec<Metric>, ToolError>) -> Option<ErrorClass> {
 const ROW: &str = "16384  131072 1        1       2.00     49641.47   \n";
 
 #[test]
-fn classic_table_without_second_row_is_truncated() {
+fn default_table_without_second_row_is_reported_as_truncated() {
     assert_eq!(
         error_class(TcpRr::parse(&output(ROW, ""))),
         Some(ErrorClass::Truncated)
@@ -34,7 +34,7 @@ fn classic_table_without_second_row_is_truncated() {
 }
 
 #[test]
-fn derives_latency_from_rate_only_without_burst() {
+fn derives_latency_from_transaction_rate_only_without_burst_mode() {
     let complete = format!("{ROW}16384  131072\n");
     for (args, derived) in [
         ("-t TCP_RR -P 0", true),
@@ -106,7 +106,7 @@ fn uses_transaction_rate_when_throughput_is_in_bits() {
 }
 
 #[test]
-fn missing_selector_is_reported_as_truncated() {
+fn missing_requested_output_field_is_reported_as_truncated() {
     let text = "THROUGHPUT=1\nTHROUGHPUT_UNITS=Trans/s\n";
     let args = "-t TCP_RR -- -k THROUGHPUT,THROUGHPUT_UNITS,PROTOCOL";
     assert_eq!(
@@ -157,7 +157,7 @@ fn headerless_output_takes_unit_and_columns_from_arguments() {
 }
 
 #[test]
-fn five_selected_columns_are_not_parsed_as_classic_table() {
+fn five_selected_columns_are_not_mistaken_for_default_table() {
     let args = "-P 0 -- -O ELAPSED_TIME,LOCAL_SEND_SIZE,LOCAL_TRANSPORT_RETRANS,REMOTE_TRANSPORT_RETRANS,THROUGHPUT";
     let metrics = TcpStream::parse(&output("1.00 16384 2 0 7.5\n", args)).unwrap();
     assert_eq!(value(&metrics, "bandwidth_bits_per_second"), Some(7.5e6));

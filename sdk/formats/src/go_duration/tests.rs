@@ -80,7 +80,7 @@ fn formats_durations_like_go() {
 }
 
 #[test]
-fn splits_duration_into_terms() {
+fn splits_duration_into_number_and_unit_pairs() {
     let term = |number, unit| Term { number, unit };
     assert_eq!(
         terms("1m30.5s7").collect::<Vec<_>>(),

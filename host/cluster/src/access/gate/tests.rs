@@ -136,14 +136,14 @@ fn simulator_allows_all_requests_and_records_missing_grants() {
 }
 
 #[test]
-fn access_round_trips_through_json() {
+fn access_settings_round_trip_through_json() {
     let access = gate(&["list,watch:pods"], Some(&["r1-mine"]), false).access();
     let text = serde_json::to_string(&access).unwrap();
     assert_eq!(serde_json::from_str::<Access>(&text).unwrap(), access);
 }
 
 #[test]
-fn authorizes_raw_path_reads_by_grants() {
+fn node_proxy_read_needs_grant_and_metrics_needs_built_in_plugin() {
     let gate = |grant: &str, is_builtin| {
         let grants = vec![grant.parse().unwrap()];
         Gate::new(Access::for_benchmark(

@@ -328,7 +328,7 @@ fn denies_malformed_requests_despite_wildcard_grants() {
 }
 
 #[test]
-fn splits_subresource_from_resource_field() {
+fn subresource_in_resource_field_still_needs_its_own_grant() {
     let exec_request = Request {
         resource: "pods/exec",
         subresource: "",
@@ -432,7 +432,7 @@ fn restricts_untrusted_benchmark_namespaces_and_api_groups() {
 }
 
 #[test]
-fn standalone_load_needs_grant_to_create_namespace() {
+fn load_outside_benchmark_needs_grant_to_create_namespace() {
     let grants_only = |grants: &[Grant]| Policy {
         grants: grants.to_vec(),
         ..Policy::default()
@@ -448,7 +448,7 @@ fn standalone_load_needs_grant_to_create_namespace() {
 }
 
 #[test]
-fn denies_reserved_namespace_despite_grants() {
+fn denies_writes_to_runner_namespace_despite_grants() {
     let policy = Policy {
         reserved_namespace: Some("runners".to_owned()),
         ..policy("*:configmaps *:namespaces", "mine runners")

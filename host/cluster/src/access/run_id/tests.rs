@@ -51,7 +51,7 @@ fn adds_run_label_and_preserves_other_labels() {
 }
 
 #[test]
-fn detects_and_restores_changed_host_labels() {
+fn detects_and_restores_changed_kperf_labels() {
     let labelled = |labels: Value| json!({"metadata": {"labels": labels}});
     let stored = labelled(json!({RUN_LABEL: "r1", "alpha.kperf.io/nodepool": "p", "a": "b"}));
     let mut sent = labelled(json!({RUN_LABEL: "r2", OUTER_RUN_LABEL: "r3", "a": "c"}));
@@ -76,7 +76,7 @@ fn detects_and_restores_changed_host_labels() {
 }
 
 #[test]
-fn recognises_host_labels_by_domain() {
+fn recognises_kperf_labels_by_domain_prefix() {
     for (key, expected) in [
         (RUN_LABEL, true),
         ("kperf.io/nodepool", true),

@@ -9,7 +9,7 @@ fn frame(first: u8, payload: &[u8]) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn reassembles_fragmented_frames_by_stream() {
+async fn reassembles_stdout_from_fragmented_websocket_frames() {
     let frames = [
         frame(0x02, b"\x01one "),
         frame(0x89, b"ping"),
@@ -27,7 +27,7 @@ async fn reassembles_fragmented_frames_by_stream() {
 }
 
 #[test]
-fn exec_without_status_is_an_error() {
+fn exec_without_exit_status_is_an_error() {
     let streams = [vec![], b"half".to_vec(), b"no route\n".to_vec(), vec![]];
     let failure = into_stdout(streams, "p").unwrap_err();
     assert!(failure.message.ends_with("no exit code: no route"));

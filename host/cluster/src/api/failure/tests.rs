@@ -49,7 +49,7 @@ fn reads_retry_after_from_header_or_body() {
 }
 
 #[test]
-fn connection_errors_use_engine_error_classes() {
+fn connection_reset_is_classified_as_unreachable_and_possibly_executed() {
     let error = io::Error::other(io::Error::from(io::ErrorKind::ConnectionReset));
     let failure = ApiFailure::from_connection_error("PUT /x", &error);
     assert_eq!(failure.class, "connection/connection reset by peer");

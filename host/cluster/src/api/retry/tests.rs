@@ -93,7 +93,7 @@ fn default_retries_outlast_a_server_restart() {
 }
 
 #[tokio::test]
-async fn stop_cancels_retry_backoff() {
+async fn stop_signal_prevents_retries() {
     let stop = StopSignal::new();
     stop.stop();
     let outcome: RetryOutcome<()> = with_retries(

@@ -9,7 +9,7 @@ fn intents_from(requests: &[(&str, &str)]) -> Intents {
 }
 
 #[test]
-fn classifies_requests_by_their_effect() {
+fn classifies_requests_as_modifying_or_deleting_existing_objects() {
     let pods = "/api/v1/namespaces/shop/pods";
     for (method, rest, expected) in [
         ("GET", "/web", None),
@@ -29,7 +29,7 @@ fn classifies_requests_by_their_effect() {
 }
 
 #[test]
-fn decodes_escaped_names() {
+fn decodes_percent_encoded_object_names() {
     let path = "/apis/rbac.authorization.k8s.io/v1/clusterroles/system%3Anode";
     let intents = intents_from(&[("DELETE", path)]);
     let (intent, targets) = intents.groups.first_key_value().unwrap();
@@ -49,14 +49,14 @@ fn server_side_dry_runs_are_not_writes() {
 }
 
 #[test]
-fn reports_writes_to_other_paths() {
+fn reports_writes_to_non_resource_paths() {
     let intents = intents_from(&[("PUT", "/debug/flags/v?secret=1"), ("GET", "/metrics")]);
     assert_eq!(intents.describe_writes(), ["PUT /debug/flags/v"]);
     assert_eq!(intents.caveats().len(), 1);
 }
 
 #[test]
-fn sample_is_partial_only_with_names_seen_once() {
+fn sampled_name_list_is_partial_if_any_name_occurs_only_once() {
     let (a, b) = (("PUT", "/api/v1/nodes/a"), ("PUT", "/api/v1/nodes/b"));
     for (requests, expected) in [(&[a, a, b, b][..], false), (&[a, a, b], true)] {
         let mut intents = intents_from(requests);

@@ -22,7 +22,7 @@ fn scrape(samples: Vec<InstanceSample>) -> Scrape {
 }
 
 #[test]
-fn matches_instances_by_process_start_time() {
+fn matches_api_server_instances_by_process_start_time() {
     let before = scrape(vec![
         instance("a", 10.0, 100, 1000.0),
         instance("b", 20.0, 200, 1000.0),
@@ -50,7 +50,7 @@ fn matches_instances_by_process_start_time() {
 }
 
 #[test]
-fn distinguishes_restart_from_different_instance() {
+fn distinguishes_restart_from_different_api_server_instance() {
     let before = scrape(vec![instance("a", 10.0, 100, 1000.0)]);
     let restarted = scrape(vec![instance("a", 1003.5, 5, 1010.0)]);
     let delta = ScrapeDelta::between(&before, &restarted);
@@ -68,7 +68,7 @@ fn distinguishes_restart_from_different_instance() {
 }
 
 #[test]
-fn reports_appeared_and_disappeared_instances() {
+fn reports_api_server_instances_that_appear_or_disappear() {
     let before = scrape(vec![
         instance("a", 10.0, 1, 0.0),
         instance("b", 20.0, 2, 0.0),

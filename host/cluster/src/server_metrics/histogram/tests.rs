@@ -70,7 +70,7 @@ fn computes_histogram_delta_and_detects_reset() {
 }
 
 #[test]
-fn merging_histograms_retains_common_bounds() {
+fn merging_histograms_retains_only_shared_bucket_bounds() {
     let mut sum = buckets(&[("0.1", 1.0), ("0.5", 2.0), ("+Inf", 3.0)]);
     sum.add(&buckets(&[("0.1", 10.0), ("0.9", 20.0), ("+Inf", 30.0)]));
     assert_eq!(sum, buckets(&[("0.1", 11.0), ("+Inf", 33.0)]));

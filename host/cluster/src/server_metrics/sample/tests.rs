@@ -134,7 +134,7 @@ fn detects_counter_reset() {
 }
 
 #[test]
-fn limits_number_of_series() {
+fn truncates_scrape_with_too_many_time_series() {
     let mut sample = InstanceSample::new("a".to_owned(), Instant::now(), None);
     for number in 0..=MAX_SERIES {
         let line = format!("apiserver_request_total{{resource=\"r{number}\"}} 1\n");

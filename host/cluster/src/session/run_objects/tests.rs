@@ -58,7 +58,7 @@ fn run_owns_objects_by_uid_or_namespace() {
 }
 
 #[test]
-fn run_owns_pending_creations_by_name() {
+fn run_owns_object_by_name_while_create_request_is_pending() {
     let mut objects = RunObjects::with_timings(Arc::default());
     let widgets = resource("v1");
     let object = metadata("theirs", "a", "1");

@@ -138,7 +138,7 @@ async fn username_and_password_are_sent_as_basic_auth() {
 }
 
 #[tokio::test]
-async fn relative_token_file_overrides_inline_token() {
+async fn token_file_with_relative_path_overrides_inline_token() {
     let home = TestHome::new();
     home.write_file("tok", &format!("{SECRET}\n"));
     let resolved = home
@@ -908,7 +908,7 @@ fn server_source(url: &str) -> TargetSource {
 }
 
 #[tokio::test]
-async fn resolves_and_validates_server_flags() {
+async fn builds_target_from_server_flags_and_rejects_invalid_values() {
     let home = TestHome::new();
     let (certificate, key) = certificate();
     let files = (
@@ -1011,7 +1011,7 @@ async fn uses_system_roots_without_configured_ca() {
 }
 
 #[tokio::test]
-async fn builds_client_with_proxy_and_padded_token() {
+async fn builds_client_with_proxy_and_trailing_space_in_token() {
     let home = TestHome::new();
     let resolved = home
         .resolve_kubeconfig(

@@ -25,7 +25,7 @@ impl Body for DelayedBody {
 }
 
 #[tokio::test]
-async fn burst_start_advances_only_after_waiting_for_data() {
+async fn new_read_burst_starts_only_after_waiting_for_data() {
     let before = Instant::now().checked_sub(Duration::from_secs(1)).unwrap();
     // The reader yields once, so that the connection can read data that has already arrived.
     for (pending_polls, expects_wait) in [(0, false), (1, false), (2, true)] {

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn events_newer_than_watch_start_are_live() {
+fn events_newer_than_watch_start_do_not_count_as_replayed() {
     let opened = Instant::now();
     let at = |ms| opened + Duration::from_millis(ms);
     let mut catch_up = CatchUp::new(opened, Some(100));
@@ -13,7 +13,7 @@ fn events_newer_than_watch_start_are_live() {
 }
 
 #[test]
-fn events_queued_behind_long_replay_are_not_live() {
+fn new_events_queued_behind_long_replay_count_as_replayed() {
     let opened = Instant::now();
     let at = |ms| opened + Duration::from_millis(ms);
     let mut catch_up = CatchUp::new(opened, Some(100));
@@ -23,7 +23,7 @@ fn events_queued_behind_long_replay_are_not_live() {
 }
 
 #[test]
-fn falls_back_to_elapsed_time_without_resource_versions() {
+fn detects_replayed_events_by_elapsed_time_without_resource_versions() {
     let opened = Instant::now();
     let at = |ms| opened + Duration::from_millis(ms);
     for (version_at_open, version) in [(None, "100"), (Some(1), "no number")] {

@@ -7,7 +7,7 @@ fn evaluate(predicate: Predicate, left: Option<&str>, right: Option<&str>) -> bo
 }
 
 #[test]
-fn exists_and_absent_treat_null_as_missing() {
+fn exists_and_absent_checks_treat_null_as_missing() {
     for (text, is_present) in [
         (Some("1"), true),
         (Some("{}"), true),
@@ -57,7 +57,7 @@ fn equality_checks_compare_json_values() {
 }
 
 #[test]
-fn at_least_and_at_most_require_numbers() {
+fn at_least_and_at_most_checks_match_only_numbers() {
     for (text, at_least, at_most) in [
         (Some("3"), true, true),
         (Some("4.5"), true, false),

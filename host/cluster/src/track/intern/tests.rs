@@ -23,7 +23,7 @@ fn evicts_unreferenced_strings() {
 }
 
 #[test]
-fn rejects_strings_beyond_size_limit() {
+fn rejects_new_strings_once_total_size_limit_is_reached() {
     let mut interner = Interner::new(10);
     let held = interner.intern("12345678").unwrap();
     assert_eq!(interner.intern("abc"), None);

@@ -10,7 +10,7 @@ fn compile_error(check: Check) -> String {
 }
 
 #[test]
-fn errors_name_milestone_check_and_path() {
+fn invalid_check_error_includes_milestone_operator_and_path() {
     for (check, expected) in [
         (
             Check::new("status", Op::Exists, Value::Null),
@@ -57,7 +57,7 @@ fn rejects_deleted_milestone_with_checks_and_oversized_specs() {
 }
 
 #[test]
-fn equal_paths_share_a_slot() {
+fn duplicate_field_paths_are_extracted_once() {
     let mut spec = pod_spec();
     spec.capture = vec!["/metadata/uid".into(), "/x".into(), "/x".into()];
     let plan = Plan::compile(&spec).unwrap();

@@ -36,7 +36,7 @@ fn timings_are_keyed_by_resource_namespace_name_and_uid() {
 }
 
 #[test]
-fn falls_back_to_name_without_uid() {
+fn timing_is_found_by_name_if_object_has_no_uid() {
     let (timings, pods) = (RequestTimings::default(), resource("pods"));
     let timing = RequestTiming {
         sent_ns: 1,

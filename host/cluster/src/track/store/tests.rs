@@ -134,7 +134,7 @@ fn counts_each_milestone_once_per_object() {
 }
 
 #[test]
-fn current_count_drops_when_object_leaves_milestone() {
+fn current_count_drops_when_object_no_longer_satisfies_milestone() {
     let mut store = new_store();
     for n in 0..3 {
         store
@@ -149,7 +149,7 @@ fn current_count_drops_when_object_leaves_milestone() {
 }
 
 #[test]
-fn backfills_api_time_only_while_milestone_is_satisfied() {
+fn backfills_server_timestamp_only_if_milestone_stayed_satisfied() {
     let without_time = json!({"conditions": [{"type": "Ready", "status": "True"}]});
     let times = |store: &ObjectStore| -> Vec<_> {
         let objects = store.objects(0..10);
@@ -180,7 +180,7 @@ fn backfills_api_time_only_while_milestone_is_satisfied() {
 }
 
 #[test]
-fn events_in_same_burst_have_no_measured_latency() {
+fn no_latency_is_measured_between_events_read_in_one_burst() {
     let mut store = new_store();
     let mut apply = |n, kind, status: &Value, at_ns, burst_start_ns| {
         let read_time = ReadTime {
@@ -207,7 +207,7 @@ fn events_in_same_burst_have_no_measured_latency() {
 }
 
 #[test]
-fn deleted_event_can_reach_milestone() {
+fn object_can_reach_milestone_in_its_deleted_event() {
     let mut store = new_store();
     store
         .apply_event(&event_line("ADDED", &pod(1, 1, &json!({}))), 1)
@@ -399,7 +399,7 @@ fn bookmarks_only_advance_resource_version() {
 }
 
 #[test]
-fn enforces_object_and_capture_limits() {
+fn enforces_limits_on_object_count_and_captured_bytes() {
     let options = TrackOptions {
         max_objects: 2,
         max_capture_bytes: 10,

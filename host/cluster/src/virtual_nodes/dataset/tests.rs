@@ -28,7 +28,7 @@ fn validation_errors_name_invalid_field() {
 }
 
 #[test]
-fn owner_id_label_is_first_index_of_group() {
+fn owner_id_label_is_index_of_first_object_in_its_group() {
     let mut spec = DataSpec::new(DataKind::ConfigMap, "x");
     spec.group_size = 4;
     let owner = |index| spec.labels(index)["ownerID"].clone();

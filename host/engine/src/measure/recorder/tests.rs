@@ -2,7 +2,7 @@ use super::*;
 use crate::result::{MAX_ERROR_KEYS, OTHER_ERRORS};
 
 #[test]
-fn error_keys_are_bounded() {
+fn excess_error_keys_are_counted_as_other() {
     let mut record = SeriesRecord::default();
     for i in 0..200 {
         record.record_failure(&Failure::unknown(format!("e{i}")));
@@ -27,7 +27,7 @@ fn failures_are_excluded_from_latency_histograms() {
 }
 
 #[test]
-fn draining_resets_series_records() {
+fn drained_request_statistics_are_not_counted_twice() {
     let mut recorder = Recorder::new(2, RawMode::All);
     recorder.series[1].sent = 1;
     recorder.series[1].record_success(5_000, Some(4_000));
@@ -46,7 +46,7 @@ fn draining_resets_series_records() {
 }
 
 #[test]
-fn deduplicates_raw_failures_across_shards() {
+fn raw_samples_store_each_distinct_failure_once_across_shards() {
     let mut columns = RawColumns::default();
     columns.push(0, 1, 2, 3, Some(&Failure::http(500)));
     columns.push(0, 4, 5, 6, None);

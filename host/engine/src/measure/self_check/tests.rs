@@ -65,7 +65,7 @@ fn idle_load_generator_is_ok() {
 }
 
 #[test]
-fn high_cpu_usage_is_degraded_then_saturated() {
+fn rising_cpu_usage_marks_load_generator_degraded_then_saturated() {
     let low_lag = Duration::from_micros(50);
     let check = self_check(
         &result(SENT, Duration::from_secs(8), low_lag),
@@ -83,7 +83,7 @@ fn high_cpu_usage_is_degraded_then_saturated() {
 }
 
 #[test]
-fn send_lag_excludes_one_tick() {
+fn send_lag_check_allows_for_one_timer_tick() {
     let lagging = result(SENT, Duration::ZERO, Duration::from_micros(1500));
     let check = self_check(&lagging, &phase_config(OPEN));
     assert_eq!(codes(&check), ["send-lag"]);
@@ -110,7 +110,7 @@ fn send_lag_is_evaluated_relative_to_service_time() {
 }
 
 #[test]
-fn cpu_check_applies_when_many_requests_wait_for_clients() {
+fn high_cpu_means_saturated_if_many_requests_wait_for_clients() {
     let status = |waited, dropped| {
         let counters = [
             (counter::SCHEDULED, 1000),
@@ -130,7 +130,7 @@ fn cpu_check_applies_when_many_requests_wait_for_clients() {
 }
 
 #[test]
-fn slow_series_does_not_mask_send_lag() {
+fn slow_request_type_does_not_mask_send_lag() {
     let mut mixed = result(SENT, Duration::ZERO, Duration::from_millis(25));
     mixed.series[0].service_time = [26_000_000; 900].into_iter().collect();
     let mut slow = Series::empty("slow");
@@ -143,7 +143,7 @@ fn slow_series_does_not_mask_send_lag() {
 }
 
 #[test]
-fn reports_feed_starvation_and_dropped_arrivals() {
+fn reports_slow_request_source_and_dropped_requests() {
     let counters = [
         (counter::SCHEDULED, 1000),
         (counter::SENT, 500),
@@ -159,7 +159,7 @@ fn reports_feed_starvation_and_dropped_arrivals() {
 }
 
 #[test]
-fn blames_drops_on_outage_only_after_dial_failures() {
+fn attributes_dropped_requests_to_outage_only_after_dial_failures() {
     let counters = [(counter::SCHEDULED, 1000), (counter::DROPPED, 500)];
     let mut dropping = result(&counters, Duration::ZERO, Duration::ZERO);
     for (error, expected) in [
@@ -173,7 +173,7 @@ fn blames_drops_on_outage_only_after_dial_failures() {
 }
 
 #[test]
-fn does_not_suggest_drain_after_interrupt() {
+fn does_not_suggest_drain_flag_after_interrupt() {
     let counters = [(counter::SENT, 1000), (counter::ABANDONED, 1)];
     let mut abandoned = result(&counters, Duration::ZERO, Duration::ZERO);
     for (end_reason, is_advised) in [
@@ -188,7 +188,7 @@ fn does_not_suggest_drain_after_interrupt() {
 }
 
 #[test]
-fn reports_closed_loop_source_failure_and_no_success() {
+fn reports_separate_findings_for_closed_loop_failed_source_and_zero_successes() {
     let mut failed = result(SENT, Duration::ZERO, Duration::ZERO);
     failed.series[0].succeeded = 0;
     failed.end_reason = EndReason::Failed(crate::request::SourceError {
@@ -215,7 +215,7 @@ fn with_stream_waits(count: usize, wait_ms: u64, service_ms: u64, watches: bool)
 }
 
 #[test]
-fn long_stream_wait_is_error_unless_server_is_slow() {
+fn long_wait_for_http2_stream_is_error_unless_server_is_slow() {
     for (count, wait_ms, service_ms, watches, expected) in [
         (0, 0, 10, true, None),
         (5, 10, 10, false, None),
@@ -233,7 +233,7 @@ fn long_stream_wait_is_error_unless_server_is_slow() {
 }
 
 #[test]
-fn stream_wait_replaces_advice_to_add_clients() {
+fn suggests_more_connections_not_clients_if_http2_streams_run_out() {
     let mut result = with_stream_waits(500, 2000, 50, false);
     result.shards[0].max_client_wait = Duration::from_secs(1);
     result.counters.insert(counter::DROPPED, 200);
@@ -246,7 +246,7 @@ fn stream_wait_replaces_advice_to_add_clients() {
 }
 
 #[test]
-fn stream_wait_only_degrades_under_overload_or_closed_loop() {
+fn http2_stream_wait_means_degraded_not_saturated_in_overload_or_closed_loop() {
     for (pacing, min_ms, expected) in [
         (OPEN, 40, SelfCheckStatus::Saturated),
         (OPEN, 2, SelfCheckStatus::Degraded),

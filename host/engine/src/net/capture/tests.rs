@@ -27,7 +27,7 @@ fn scan(pointers: &[&str], text: &str) -> String {
 const LIST: &str = r#"{"kind":"PodList","metadata":{"resourceVersion":"7","continue":"abc"},"items":[{"metadata":{"name":"a"}},{"metadata":{"name":"b/c","x~y":1}}]}"#;
 
 #[test]
-fn captures_values_and_null_for_missing_pointers() {
+fn captures_values_by_json_pointer_and_null_if_missing() {
     assert_eq!(
         scan(
             &[
@@ -47,7 +47,7 @@ fn captures_values_and_null_for_missing_pointers() {
 }
 
 #[test]
-fn captures_headers_and_scans_body_only_for_pointers() {
+fn captures_headers_and_scans_body_only_for_json_pointers() {
     let headers = |name: &str| (name == "etag").then(|| b"\"7\"".to_vec());
     let mut both = capture(&["header:etag", "/metadata/continue", "header:x"]);
     both.capture_headers(headers);
@@ -105,7 +105,7 @@ fn stops_scanning_once_all_pointers_are_resolved() {
 }
 
 #[test]
-fn truncated_json_yields_earlier_values() {
+fn truncated_json_yields_values_before_the_truncation() {
     let truncated = &LIST[..LIST.len() - 30];
     assert_eq!(
         scan(

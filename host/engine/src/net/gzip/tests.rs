@@ -109,7 +109,7 @@ fn skips_decoding_once_output_is_not_needed() {
 }
 
 #[test]
-fn checks_magic_number_of_skipped_body() {
+fn checks_gzip_magic_number_even_if_decoding_is_skipped() {
     let result = GzipDecoder::new(false, 0).decode(b"plain text", |_| true);
     assert_eq!(result, Err(GzipError::Corrupt));
 }

@@ -114,7 +114,7 @@ fn reassembles_fragmented_tls_records() {
 }
 
 #[test]
-fn sends_during_partial_record_and_after_key_update() {
+fn can_send_while_receiving_partial_record_and_after_key_update() {
     let mut pair = Pair::new(&TLS13, "localhost");
     pair.handshake(100).unwrap();
     pair.server.refresh_traffic_keys().unwrap();

@@ -143,7 +143,7 @@ fn releases_last_tick_before_phase_ends() {
 }
 
 #[test]
-fn total_is_exact_in_open_and_closed_loop() {
+fn releases_exactly_the_configured_total_in_open_and_closed_loop() {
     let limits = ShardLimits {
         total: 3,
         ..limits()

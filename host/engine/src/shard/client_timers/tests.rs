@@ -3,7 +3,7 @@ use std::time::Duration;
 use super::*;
 
 #[test]
-fn client_timers_fire_once_at_their_latest_setting() {
+fn client_timers_fire_once_at_most_recently_set_deadline() {
     let start = Instant::now();
     let at = |seconds| start + Duration::from_secs(seconds);
     let mut timers = ClientTimers::new(3);

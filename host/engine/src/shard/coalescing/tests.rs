@@ -5,7 +5,7 @@ const fn us(count: u64) -> Duration {
 }
 
 #[test]
-fn coalesces_only_with_many_streams_in_flight() {
+fn coalesces_reads_only_with_many_streams_in_flight() {
     assert_eq!(
         coalescing_pause(StreamConcurrency::classify(40, 10, 10), us(100), None),
         Some(us(100))
@@ -22,7 +22,7 @@ fn coalesces_only_with_many_streams_in_flight() {
 }
 
 #[test]
-fn coalescing_sleeps_until_near_arrival_but_never_past_it() {
+fn coalescing_pause_never_extends_past_next_scheduled_send() {
     assert_eq!(
         coalescing_pause(StreamConcurrency::Many, us(100), Some(us(5000))),
         Some(us(100))

@@ -27,7 +27,7 @@ fn scripted(next: impl FnMut(u32) -> Result<Batch, SourceError> + 'static) -> Fe
 }
 
 #[test]
-fn slices_paths_and_bodies_from_arena() {
+fn slices_request_paths_and_bodies_from_batch_buffer() {
     let mut feed = scripted(|_| {
         Ok(Batch {
             count: 2,
@@ -131,7 +131,7 @@ fn does_not_prefetch_beyond_total() {
 }
 
 #[test]
-fn polls_pending_source_again_after_outcome() {
+fn polls_source_again_after_empty_batch_once_a_request_completes() {
     let mut feed = scripted(|_| Ok(Batch::default()));
     feed.refill().unwrap();
     assert!(feed.is_pending() && !feed.needs_refill(0) && !feed.is_exhausted());
@@ -177,7 +177,7 @@ fn flushes_outcomes_when_captured_bytes_reach_limit() {
 }
 
 #[test]
-fn refill_delivers_outcomes_to_reactive_source() {
+fn refill_delivers_request_outcomes_to_source_that_wants_them() {
     let source = FixedSource::new(vec![template("a")], u64::MAX).reactive();
     let observed = source.observed();
     let mut feed = Feed::new(Box::new(source), "", u64::MAX);

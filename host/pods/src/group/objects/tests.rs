@@ -62,7 +62,7 @@ fn objects_have_run_labels_and_job_follows_spec() {
 }
 
 #[test]
-fn object_names_of_different_groups_never_collide() {
+fn object_names_of_different_runner_groups_never_collide() {
     let object_names = |namespace: &str, name: &str| {
         let mut spec = spec();
         (spec.namespace, spec.name) = (namespace.to_owned(), name.to_owned());

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn parses_flow_control_like_kperf() {
+fn parses_apf_priority_level_and_precedence_like_kperf() {
     let flow: FlowControl = "exempt:5".parse().unwrap();
     assert_eq!(
         (flow.priority_level.as_str(), flow.precedence),
@@ -19,7 +19,7 @@ fn parses_flow_control_like_kperf() {
 }
 
 #[test]
-fn validates_owner_references_and_group_names() {
+fn validates_owner_references_and_runner_group_names() {
     let owner: Owner = "apps/v1:Deployment:d:123-4".parse().unwrap();
     assert_eq!(owner.reference()["apiVersion"], "apps/v1");
     for bad in ["", "v1:Pod:p", "v1:Pod:p:", "v1:Pod:p:u:x"] {

@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn derives_kperf_group_state_from_job_status() {
+fn derives_runner_group_state_from_job_status() {
     let job = |status: Value| {
         json!({
             "metadata": {"labels": {GROUP_LABEL: "g", RUN_LABEL: "r"}},

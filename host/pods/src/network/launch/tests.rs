@@ -15,7 +15,7 @@ fn failure(code: Code, status: u16) -> ApiFailure {
 }
 
 #[test]
-fn transient_api_errors_do_not_end_the_wait() {
+fn polling_continues_after_transient_api_errors() {
     let classify = |failure| classify_poll(Err(LaunchError::api("cannot poll")(failure)));
     for (code, status) in [
         (Code::Unreachable, 0),

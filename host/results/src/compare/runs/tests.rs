@@ -124,7 +124,7 @@ fn cpu_saturated_run_is_valid_if_send_lag_is_known() {
 }
 
 #[test]
-fn metric_in_only_some_baseline_runs_is_not_missing() {
+fn metric_in_only_some_baseline_runs_is_not_reported_as_missing() {
     let with_phase = |name: &str| {
         let mut run = valid_run();
         let mut phase = run.phases[0].clone();

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn deduplicates_findings_and_summarises_overflow() {
+fn deduplicates_findings_and_summarises_similar_findings_beyond_limit() {
     let mut findings = Findings::default();
     for runner in 0..10 {
         let name = format!("r{runner}");

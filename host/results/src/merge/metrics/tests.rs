@@ -60,7 +60,7 @@ fn many_distinct_values_reduce_to_min_mean_max() {
 }
 
 #[test]
-fn nested_merge_prefixes_runner_label() {
+fn merging_already_merged_report_prefixes_runner_label() {
     let json = r#"[{"name":"odd","value":1,"unit":"x","labels":{"runner":"pod-3"}}]"#;
     assert_eq!(merged(&[json, "[]"]), ["odd 1 runner=r0/pod-3"]);
 }

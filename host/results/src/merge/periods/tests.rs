@@ -9,7 +9,7 @@ fn periods(parts: &[(u64, u64)]) -> ActivePeriods {
 }
 
 #[test]
-fn length_counts_overlaps_once_and_excludes_gaps() {
+fn total_duration_counts_overlaps_once_and_excludes_gaps() {
     let parts = [(10, 5_000), (12, 5_000), (30, 1_000), (1, 2_000), (15, 1)];
     let mut active = periods(&parts);
     let expected = [(1_000, 3_000), (10_000, 17_000), (30_000, 31_000)];

@@ -72,7 +72,7 @@ fn evaluates_node_selector_and_affinity_operators() {
 }
 
 #[test]
-fn name_affinity_pins_pod_to_one_node() {
+fn node_affinity_on_metadata_name_pins_pod_to_one_node() {
     let spec = |name: &str| {
         json!({"affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {
         "nodeSelectorTerms": [{"matchFields": [{"key": "metadata.name", "operator": "In", "values": [name]}]}],

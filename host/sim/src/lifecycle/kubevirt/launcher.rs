@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn derives_launcher_resources_from_domain() {
+    fn derives_launcher_pod_resources_from_vmi_domain_spec() {
         let domain = json!({
             "cpu": {"cores": 2},
             "memory": {"guest": "1Gi"},

@@ -14,7 +14,7 @@ fn pod(phase: &str, ready: bool, terminating: bool) -> Member {
 }
 
 #[test]
-fn counts_track_member_state_changes() {
+fn per_owner_pod_counts_track_pod_state_changes() {
     let mut members = Members::default();
     let mut set = |name: &str, member: Option<Member>| {
         members.set(

@@ -59,7 +59,7 @@ fn conflicts_with_other_manager_unless_forced() {
 }
 
 #[test]
-fn tracks_ownership_per_item_in_keyed_lists() {
+fn removes_list_items_no_longer_applied() {
     let first = run(
         &Value::Null,
         json!({"spec": {"containers": [{"name": "a", "image": "1"}, {"name": "b", "image": "1"}]}}),

@@ -48,7 +48,7 @@ fn rejects_new_finalizers_on_terminating_object() {
 }
 
 #[test]
-fn pod_requires_containers_and_spec_is_immutable() {
+fn pod_requires_containers_and_allows_image_but_not_node_updates() {
     let registry = Registry::builtin();
     let pods = registry.find("", "v1", "pods").unwrap();
     let error = object(&pods, &json!({"metadata": {"name": "a"}, "spec": {}})).unwrap_err();

@@ -3,7 +3,7 @@ use std::path::Path;
 use super::*;
 
 #[test]
-fn group_name_includes_load_run_and_index() {
+fn runner_group_name_includes_load_name_run_id_and_index() {
     for (load, index, expected) in [
         ("load", 0, "load-0f00ba"),
         (
@@ -20,7 +20,7 @@ fn group_name_includes_load_run_and_index() {
 }
 
 #[test]
-fn records_raw_exchanges_only_within_limits() {
+fn records_per_request_samples_only_for_small_request_totals() {
     let parts_for = |spec: &str, runners| {
         let text = format!(
             "version: 1\nspecs: [{{{spec}, requests: [{{shares: 1, staleList: {{version: v1, resource: pods}}}}]}}]"

@@ -5,7 +5,7 @@ fn in_process(conns: u32, clients: u32) -> Senders {
 }
 
 #[test]
-fn concurrent_loads_share_limits() {
+fn concurrent_loads_share_connection_and_client_limits() {
     let limits = LoadLimits::default();
     let half = limits
         .acquire("a", 1, in_process(MAX_CONNS / 2, 10))

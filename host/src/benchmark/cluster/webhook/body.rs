@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn bodies_share_one_budget_until_they_are_dropped() {
+    async fn request_and_response_bodies_hold_shared_memory_budget_until_dropped() {
         let budget = BodyBudget(Arc::new(Semaphore::new(100)));
         let request = budget.read(body(60)).await.unwrap();
         let response = budget.clone().track(vec![0; 40]).unwrap();

@@ -47,7 +47,7 @@ fn accepts_flags_before_and_after_scenario_name() {
 }
 
 #[test]
-fn help_and_usage_errors_depend_on_scenario_name() {
+fn missing_scenario_name_gives_general_help_or_usage_error() {
     assert_eq!(parse(&["x", "--help"]).flags, ["--help"]);
     let general = Cli::try_parse_from(["kperf-host", "bench", "--help"]).unwrap_err();
     assert_eq!(general.kind(), ErrorKind::DisplayHelp);

@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn parses_vary_values_as_json_or_strings() {
+fn parses_vary_flag_values_as_json_or_strings() {
     let values = |text: &str| parse_axis(text).unwrap().values;
     assert_eq!(values("streams=1,4"), [json!(1), json!(4)]);
     assert_eq!(

@@ -98,7 +98,7 @@ fn builds_key_paths_and_finds_their_parents() {
 }
 
 #[test]
-fn nested_aliases_share_their_trees() {
+fn finds_positions_through_nested_yaml_aliases() {
     let mut text = String::from("a0: &a0 [x]\n");
     for level in 1..12 {
         text += &format!("a{level}: &a{level} [*a{0}, *a{0}]\n", level - 1);

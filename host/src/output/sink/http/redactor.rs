@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn redacts_every_encoding_of_the_path() {
+    fn redacts_url_path_in_any_encoding() {
         for echo in [
             "/hooks/a:b1",
             "%2fhooks%2Fa%3Ab1",
@@ -126,14 +126,14 @@ mod tests {
     }
 
     #[test]
-    fn redacts_a_token_on_its_own() {
+    fn redacts_url_tokens_echoed_without_the_surrounding_path() {
         let body = "unknown k7Qw2xVb9Z, bad s3cr-et_99";
         let redacted = redact("/hooks/k7Qw2xVb9Z", "a=1&sig=s3cr-et_99", body);
         assert_eq!(redacted, "unknown [redacted], bad [redacted]");
     }
 
     #[test]
-    fn keeps_the_syntax_of_a_response() {
+    fn does_not_redact_json_keys_that_match_url_words() {
         let body = r#"{"errors":true,"items":[{"index":{"status":429}}]}"#;
         assert_eq!(redact("/errors/index", "refresh=true", body), body);
     }

@@ -364,7 +364,7 @@ async fn retries_429_and_gateway_errors_only_when_allowed() {
 }
 
 #[tokio::test]
-async fn returns_last_503_and_does_not_retry_other_errors() {
+async fn returns_503_after_max_retries_and_never_retries_400_405_500() {
     let down = start_server(&[Action::Respond(503)]).await;
     let receipt = send(&down, fast_retries(), retryable("PUT", "/a"))
         .await

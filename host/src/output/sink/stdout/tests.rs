@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn writes_complete_spool_from_memory_and_disk() {
+fn writes_all_buffered_output_from_memory_or_temp_file() {
     for size in [0, 10, SPOOL_BYTES + 100_000] {
         let bytes: Vec<u8> = (0..size).map(|index| (index % 251) as u8).collect();
         let mut spool = SpooledTempFile::new(SPOOL_BYTES);

@@ -28,7 +28,7 @@ fn log(length: usize) -> Vec<u8> {
 }
 
 #[test]
-fn withholds_secret_at_any_offset() {
+fn read_fails_before_returning_secret_at_any_offset() {
     let block = BLOCK_BYTES as usize;
     let around_boundary = |end: usize| (end - TOKEN.len() - 1..=end + 1).step_by(3);
     for offset in [0, 1, 5 << 20]

@@ -81,7 +81,7 @@ fn detects_unregistered_private_keys_and_jwts() {
 
 /// Uses enough secrets to need more than one matcher.
 #[test]
-fn reports_secret_name_with_multiple_matchers() {
+fn names_detected_secret_when_many_secrets_are_registered() {
     let secrets: Vec<String> = (10..30).map(|length| "x".repeat(length) + "!").collect();
     let secrets: Vec<&str> = secrets.iter().map(String::as_str).rev().collect();
     let scanner = scanner_for(&secrets);

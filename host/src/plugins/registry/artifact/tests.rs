@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn manifest_must_have_exactly_one_component_layer() {
+fn oci_manifest_must_have_exactly_one_wasm_layer() {
     let layer = |kind: &str| json!({ "mediaType": kind, "digest": kind, "size": 1 });
     let read = |manifest: Value| parse_manifest(manifest.to_string().as_bytes());
     for kind in [COMPONENT_MEDIA_TYPE, LEGACY_COMPONENT_MEDIA_TYPE] {

@@ -12,7 +12,7 @@ fn ignores_cached_blob_with_wrong_digest() {
 }
 
 #[test]
-fn eviction_removes_only_cache_blobs() {
+fn blob_eviction_leaves_unrelated_files() {
     let directory = tempfile::tempdir().unwrap();
     let cache = Cache(Some(directory.path().to_owned()));
     let digest = super::super::digest;

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn aggregates_series_values() {
+fn aggregates_prometheus_series_by_max_min_avg_last_sum() {
     let series = Series {
         labels: Vec::new(),
         values: vec![(1.0, 4.0), (2.0, 1.0), (3.0, 1.0)],
@@ -23,7 +23,7 @@ fn aggregates_series_values() {
 }
 
 #[test]
-fn empty_result_follows_the_empty_setting() {
+fn empty_query_result_fails_passes_or_becomes_zero_as_configured() {
     for (empty, metrics, thresholds) in [
         (OnEmpty::Fail, 0, 1),
         (OnEmpty::Pass, 0, 0),

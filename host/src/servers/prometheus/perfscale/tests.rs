@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn expectations_become_queries_with_thresholds() {
+fn perfscale_threshold_expectations_become_queries_with_thresholds() {
     let input = json!({
         "duration": "10m",
         "prometheusURL": "http://127.0.0.1:9090",

@@ -172,7 +172,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn selector_without_namespace_uses_default_namespaces() {
+    fn selector_without_namespace_falls_back_to_test_namespaces() {
         let selector = |namespace: &str| Selector {
             namespace: namespace.to_owned(),
             ..Selector::default()

@@ -41,7 +41,7 @@ fn substitution_preserves_variable_types() {
 }
 
 #[test]
-fn large_payloads_require_disposable_cluster() {
+fn large_payloads_require_cluster_marked_as_disposable() {
     let file = |disposable: Value| {
         let large = json!({"name": "b", "count": 3000, "payload": 900_000, "manifest": {
             "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "c-$index"}, "data": "$payload",

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn quiet_profile_has_one_phase_per_period() {
+fn background_load_has_before_during_and_after_phases() {
     let load = QuietLoad {
         name: "reads".to_owned(),
         thresholds: Vec::new(),

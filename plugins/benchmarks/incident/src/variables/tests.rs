@@ -11,7 +11,7 @@ fn variables() -> Variables {
 }
 
 #[test]
-fn substitutes_each_documented_form() {
+fn substitutes_each_documented_variable_syntax() {
     for (text, expected) in [
         ("$n", json!(5)),
         ("$list", json!([1])),
@@ -49,7 +49,7 @@ fn double_dollar_is_a_literal_dollar_before_any_name() {
 }
 
 #[test]
-fn substitutes_keys_and_keeps_patch_directives() {
+fn substitutes_variables_in_keys_but_keeps_patch_directives() {
     let value = json!({"key-$index": 1, "$kind": 2, "$patch": "delete"});
     assert_eq!(
         variables().substitute(&value, OBJECT),
@@ -66,6 +66,6 @@ fn rejects_undefined_variables_and_lone_dollars() {
 }
 
 #[test]
-fn escaped_names_do_not_count_as_used() {
+fn escaped_variable_names_do_not_count_as_used() {
     assert_eq!(used_in("$a $$b $$$c $index $"), ["a", "c"].into());
 }

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn job_manifest_has_pool_affinity_and_optional_ttl() {
+fn job_manifest_has_node_pool_affinity_and_optional_ttl() {
     let mut job = JobParams {
         namespace: "n",
         name: "batchjobs",

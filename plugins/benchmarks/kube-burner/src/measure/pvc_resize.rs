@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_size_from_merge_patch_and_json_patch() {
+    fn reads_requested_pvc_size_from_merge_and_json_patches() {
         let merge = json!({"spec": {"resources": {"requests": {"storage": "2Gi"}}}});
         let json_patch = json!([{"op": "replace", "path": REQUESTED_SIZE_PATH, "value": "2Gi"}]);
         assert_eq!(requested_size(&merge).as_deref(), Some("2Gi"));

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn propagates_labels_to_child_templates() {
+fn propagates_labels_to_pod_and_volume_templates_except_in_jobs() {
     let labelled = |mut object: Value| {
         add_labels(&mut object, &[("job", "j"), ("tier", "none")]);
         object

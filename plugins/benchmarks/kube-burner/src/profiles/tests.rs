@@ -58,7 +58,7 @@ fn queries_cover_the_job_time_range() {
 }
 
 #[test]
-fn records_missing_profiles() {
+fn records_missing_metrics_profile_files_without_failing() {
     let file =
         json!({"metricsEndpoints": [{"alerts": ["a.yml", ""], "metrics": ["m.yml", "gone.yml"]}]});
     let file: ConfigFile = serde_json::from_value(file).unwrap();

@@ -11,7 +11,7 @@ fn parse(key: &str, value: &str) -> Result<Check, String> {
 
 /// Covers all filters in kube-burner 2.7.3, its documentation and kube-burner-ocp.
 #[test]
-fn parses_published_jq_filters() {
+fn parses_jq_filters_used_by_upstream_kube_burner() {
     let ready = "/status/conditions/[type=Ready]/status";
     for (key, value, path, accepted) in [
         (

@@ -30,7 +30,7 @@ fn waits_only_for_kinds_known_to_kube_burner() {
 }
 
 #[test]
-fn wait_options_select_custom_paths_and_other_kinds() {
+fn wait_options_set_custom_status_paths_or_target_another_kind() {
     let path = json!({"customStatusPaths": [{"key": ".phase", "value": "Done"}]});
     assert!(
         wait_spec("v1", "ConfigMap", path)
@@ -58,7 +58,7 @@ fn wait_options_select_custom_paths_and_other_kinds() {
 }
 
 #[test]
-fn running_object_also_needs_ready_condition() {
+fn running_pod_or_vmi_is_ready_only_with_ready_condition() {
     for kind in ["Pod", "VirtualMachineInstance"] {
         let spec = wait_spec(api_version(kind).unwrap(), kind, json!({}));
         let target = spec.unwrap().target;

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn entry_name_is_a_valid_label_value() {
+fn workload_object_identifier_is_a_valid_label_value() {
     assert_eq!(
         entry_name("kubevirt-density-100", 0, 0, 1),
         "kubevirt-density-100-w0-o0-i1"
@@ -12,7 +12,7 @@ fn entry_name_is_a_valid_label_value() {
 }
 
 #[test]
-fn entry_names_differ_for_workloads_with_same_name() {
+fn object_identifiers_differ_for_workloads_with_same_name() {
     for name in ["", "a", "a b"] {
         assert_ne!(entry_name(name, 0, 0, 1), entry_name(name, 1, 0, 1));
     }

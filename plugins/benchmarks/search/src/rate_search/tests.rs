@@ -31,7 +31,7 @@ fn finds_capacity_within_precision() {
 
 /// Simulates interference that fails two of every seven steps, regardless of the rate.
 #[test]
-fn transient_failures_do_not_lower_the_result() {
+fn transient_failures_do_not_lower_the_measured_capacity() {
     for offset in 0..7 {
         let passes = |rate, step| rate <= 2000.0 && (step + offset) % 7 >= 2;
         let (highest, steps) = search(100.0, 100_000.0, passes);
@@ -59,7 +59,7 @@ fn permanent_failure_is_not_retried() {
 }
 
 #[test]
-fn early_stop_requires_confirmed_bounds() {
+fn search_stops_early_only_after_failing_rate_is_confirmed() {
     let mut rates = RateSearch::new(1000.0, 2000.0, 0.03);
     rates.record(1000.0, StepOutcome::Passed);
     rates.record(1030.0, StepOutcome::Failed);
@@ -73,7 +73,7 @@ fn early_stop_requires_confirmed_bounds() {
 }
 
 #[test]
-fn count_search_uses_only_integers() {
+fn search_over_counts_tries_only_integer_values() {
     let mut sizes = RateSearch::new(2.5, 1000.0, 0.03).integers_only();
     while let Some(size) = sizes.next() {
         assert_eq!(size.fract(), 0.0);

@@ -75,7 +75,7 @@ fn distinguishes_growing_backlog_from_high_latency() {
 }
 
 #[test]
-fn step_profile_overrides_pacing_and_keeps_requests() {
+fn search_step_overrides_rate_and_duration_but_keeps_requests() {
     let profile = json!({
         "version": 1, "thresholds": ["response p99 < 1s"],
         "specs": [{"name": "gets", "total": 10, "client": 7, "conns": 60, "requests": [{"shares": 1, "staleList": {}}]}],

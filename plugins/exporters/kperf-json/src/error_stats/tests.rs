@@ -44,7 +44,7 @@ fn classic_format_groups_errors_by_type() {
 }
 
 #[test]
-fn classic_format_is_never_omitted_and_caps_unknown_errors() {
+fn classic_error_stats_are_written_when_empty_and_cap_unknown_errors() {
     let empty = error_stats(&report::Counts::new(), ErrorStatsFormat::Classic);
     assert!(!empty.is_omitted());
     assert_eq!(

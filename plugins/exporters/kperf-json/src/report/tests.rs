@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn url_key_inserts_server_only_for_request_names() {
+fn server_url_is_inserted_only_into_verb_and_path_names() {
     let server = "https://10.0.0.1:443";
     for (name, expected) in [
         (

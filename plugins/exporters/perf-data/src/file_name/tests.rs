@@ -39,7 +39,7 @@ fn sanitises_and_truncates_unsafe_file_names() {
 }
 
 #[test]
-fn numbers_colliding_file_names() {
+fn colliding_file_names_get_numeric_suffix() {
     assert_eq!(
         file_names(&[("a/b", "t"), ("a_b", "t"), ("a\\b", "t")]),
         [

@@ -6,7 +6,7 @@ fn parse_and_validate(json: &str) -> Result<Config, Failure> {
 }
 
 #[test]
-fn defaults_to_put_job_kperf_and_histograms() {
+fn defaults_are_http_put_job_name_kperf_and_histograms() {
     let config = parse_and_validate("{}").unwrap();
     assert_eq!(
         (config.job.as_str(), config.method, config.latency),

@@ -51,7 +51,7 @@ fn empty_histogram_has_zero_bucket_counts() {
 }
 
 #[test]
-fn add_sums_counts_and_keeps_latest_quantiles() {
+fn merging_latencies_sums_buckets_and_keeps_latest_quantiles() {
     let mut sum = Latency::default();
     sum.add(&Latency::from_histogram(&report_histogram(&[1_000_000]), &[0.01, 1.0]).unwrap());
     sum.add(

@@ -11,7 +11,7 @@ fn names(shard: u32, pairs: &[(&str, &str)]) -> NameGenerator {
 }
 
 #[test]
-fn name_prefixes_are_unique_per_run_entry_and_shard() {
+fn name_prefixes_are_unique_per_run_phase_request_spec_and_shard() {
     let generators = [
         names(0, &[]),
         names(1, &[]),

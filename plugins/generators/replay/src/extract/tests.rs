@@ -15,7 +15,7 @@ fn event(id: u32, stage: &str) -> String {
 }
 
 #[test]
-fn extracts_array_element_event_from_its_own_line() {
+fn extracts_event_from_line_of_multiline_json_array() {
     let event = event(1, "ResponseComplete");
     for end in [",", ", \r", "]"] {
         assert_eq!(events(format!("{event}{end}").as_bytes()), [&*event]);
@@ -109,14 +109,14 @@ fn keeps_distinct_requests_with_same_audit_id() {
 }
 
 #[test]
-fn falls_back_to_splunk_fields_when_raw_is_truncated() {
+fn falls_back_to_splunk_fields_when_raw_event_is_truncated() {
     let row = event(1, "Panic").replacen('{', r#"{"_raw":"{\"requestURI\":\"/","#, 1);
     let extracted = Events::extract(format!(r#"{{"result":{row}}}"#).as_bytes());
     assert_eq!((extracted.complete, extracted.truncated), (vec![row], 0));
 }
 
 #[test]
-fn never_extracts_events_quoted_in_bodies() {
+fn never_extracts_events_embedded_in_request_or_response_bodies() {
     let [first, outer, last] = [1, 2, 3].map(|id| event(id, "Panic"));
     let quoted = event(4, "Panic").replace("get", "delete");
     let text = json!(quoted);
@@ -188,7 +188,7 @@ fn truncated_event_is_counted_without_losing_neighbours() {
 }
 
 #[test]
-fn unterminated_objects_take_linear_time() {
+fn scanning_unterminated_json_objects_takes_linear_time() {
     for open in ["{\"requestURI\":", "{\"requestURI\":\n", "\"{requestURI"] {
         assert!(events(open.repeat(100_000).as_bytes()).is_empty());
     }

@@ -43,7 +43,7 @@ fn streams_log_longer_than_read_ahead_buffer() {
 }
 
 #[test]
-fn gke_entry_does_not_shift_replay_start_time() {
+fn gke_log_entry_does_not_shift_replay_start_time() {
     let entry = r#"{"protoPayload":{"methodName":"io.k8s.get","resourceName":"readyz"},"timestamp":"2026-01-02T03:04:05Z"}"#;
     kperf_sdk::testing::file(
         "log",

@@ -21,7 +21,7 @@ fn request(verb: &str, uri: &str, body: Option<&str>) -> Result<Request, SkipRea
 }
 
 #[test]
-fn series_masks_object_and_namespace_names() {
+fn series_name_masks_object_and_namespace_names() {
     for (verb, uri, series) in [
         ("list", "/api/v1/pods?limit=500", "LIST /api/v1/pods"),
         (
@@ -90,7 +90,7 @@ fn strips_recorded_continue_tokens_and_resource_versions() {
 }
 
 #[test]
-fn writes_are_renamed_sanitised_and_exclude_secrets() {
+fn replayed_writes_rename_namespaces_strip_server_metadata_and_skip_secrets() {
     let object = r#"{"metadata":{"name":"a","namespace":"prod-1","uid":"u","resourceVersion":"5"},"data":{}}"#;
     let uri = "/api/v1/namespaces/prod-1/configmaps/a";
     let put = request("update", uri, Some(object)).unwrap();

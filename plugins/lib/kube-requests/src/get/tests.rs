@@ -12,7 +12,7 @@ fn path<const STALE: bool>(config: Value) -> String {
 }
 
 #[test]
-fn series_and_path_match_kperf() {
+fn series_name_and_request_path_match_kperf() {
     let node = json!({"version": "v1", "resource": "nodes", "name": "n1"});
     let pod = json!({"version": "v1", "resource": "pods", "namespace": "ns1", "name": "p1"});
     let stale = "?resourceVersion=0&timeout=1m0s";

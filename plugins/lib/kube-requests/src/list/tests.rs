@@ -12,7 +12,7 @@ fn path<const STALE: bool>(config: Value) -> Result<String, Failure> {
 }
 
 #[test]
-fn series_and_path_match_kperf() {
+fn series_name_and_request_path_match_kperf() {
     let config = json!({
         "group": "apps", "version": "v1", "resource": "deployments", "namespace": "ns1",
         "selector": "app=a", "fieldSelector": "spec.nodeName=n1"
@@ -28,7 +28,7 @@ fn series_and_path_match_kperf() {
 }
 
 #[test]
-fn all_pages_enables_pagination_and_requires_limit() {
+fn all_pages_option_enables_pagination_and_requires_limit() {
     let config = json!({"version": "v1", "resource": "pods", "limit": 5, "allPages": true});
     let opened = testing::open::<List<false>>(config).unwrap();
     assert_eq!(opened.templates[0].kind, "pages");
@@ -76,7 +76,7 @@ fn rejects_invalid_list_config() {
 }
 
 #[test]
-fn accepts_seletor_alias_unless_conflicting() {
+fn accepts_misspelt_kperf_key_seletor_unless_it_conflicts_with_selector() {
     let list_path = |selector: &str, seletor: &str| {
         path::<false>(json!({
             "version": "v1", "resource": "pods", "selector": selector, "seletor": seletor

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn builds_collection_paths_for_groups_and_namespaces() {
+fn builds_collection_paths_for_api_groups_and_namespaces() {
     let path = |group, resource, namespace| {
         Resource::new(group, "v1", resource)
             .unwrap()

@@ -46,7 +46,7 @@ fn distinguishes_truncated_from_malformed_json() {
 }
 
 #[test]
-fn resumes_scan_at_line_of_json_error() {
+fn scan_resumes_after_json_error_and_finds_later_objects() {
     let scanned = scan("{\n\"a\": 1,\n{\"ts\":1}\n\"b\": 2\n}\n{\"c\":3}\n");
     assert_eq!(scanned.objects, ["{\"ts\":1}", "{\"c\":3}"]);
     assert!(!scanned.invalid.unwrap().truncated);

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn rejects_timed_out_killed_clipped_and_empty_output() {
+fn rejects_timed_out_killed_truncated_and_empty_output() {
     let mut output = Output {
         stdout: "numbers".to_owned(),
         exit: Exit::TimedOut,
@@ -21,7 +21,7 @@ fn rejects_timed_out_killed_clipped_and_empty_output() {
 }
 
 #[test]
-fn finds_separate_and_joined_option_values() {
+fn finds_option_value_in_same_or_next_argument() {
     let args = ["-l", "10", "-f", "G", "-P0", "--time=5"].map(str::to_owned);
     assert_eq!(option_value(&args, &["-l"]), Some("10"));
     assert_eq!(option_value(&args, &["-P"]), Some("0"));

@@ -27,7 +27,7 @@ fn starts_with_a_burst() {
 }
 
 #[test]
-fn scheduled_uses_action_times_and_unpaced_has_none() {
+fn explicit_action_times_override_rate_and_zero_rate_disables_pacing() {
     assert_eq!(schedule(Pacing::new(5.0, 9, true), 3), [0, 7, 14]);
     assert!(schedule(Pacing::new(0.0, 9, false), 3).is_empty());
 }

@@ -44,7 +44,7 @@ fn records_response_time_and_service_time_separately() {
 }
 
 #[test]
-fn phase_length_includes_interval_of_last_action() {
+fn phase_duration_includes_pacing_interval_after_last_action() {
     let length = |actions, burst| {
         let start = Instant::now();
         let mut recorder = Recorder {
@@ -62,7 +62,7 @@ fn phase_length_includes_interval_of_last_action() {
 }
 
 #[test]
-fn limits_error_messages_and_classes() {
+fn caps_number_of_stored_error_messages_and_classes() {
     let mut recorder = Recorder::default();
     for i in 0..1000 {
         let failure = ApiFailure {

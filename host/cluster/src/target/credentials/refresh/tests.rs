@@ -16,7 +16,7 @@ impl TokenSource for ScriptedSource {
 }
 
 #[test]
-fn refresh_thread_survives_errors_and_stops_on_drop() {
+fn token_refresh_thread_survives_errors_and_stops_on_drop() {
     let (script, values) = mpsc::channel();
     let (drop_signal, dropped) = mpsc::channel();
     let mut static_headers = HeaderMap::new();

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn member_names_parse_back_to_set_and_index() {
+fn object_names_parse_back_to_dataset_name_and_index() {
     for kind in DataKind::ALL {
         for set in ["a", "a-1", "a-b-c", "7"] {
             let name = kind.member_name(set, 12);

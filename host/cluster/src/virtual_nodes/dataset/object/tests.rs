@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn member_has_kperf_name_labels_and_payload_size() {
+fn object_has_kperf_compatible_name_and_labels_and_requested_size() {
     let mut spec = DataSpec::new(DataKind::ConfigMap, "x");
     spec.size = 123;
     let object = manifest(&spec, 3);

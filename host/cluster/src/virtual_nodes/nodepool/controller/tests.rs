@@ -41,7 +41,7 @@ fn kwok_stages_match_kperf() {
 }
 
 #[test]
-fn controller_manifests_are_per_pool_sharded_and_restricted() {
+fn each_pool_gets_own_sharded_controller_with_restricted_security_context() {
     let mut a = PoolSpec::new("a");
     a.nodes = 2500;
     let key = |object: &Value| {

@@ -65,7 +65,7 @@ fn assigns_nodes_to_controllers_in_blocks() {
 }
 
 #[test]
-fn difference_lists_changed_node_settings() {
+fn spec_diff_lists_only_settings_that_affect_nodes() {
     let a = PoolSpec::new("a");
     let mut b = a.clone();
     b.affinity.insert("zone".into(), vec!["x".into()]);

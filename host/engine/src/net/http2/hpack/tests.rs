@@ -118,7 +118,7 @@ fn rejects_malformed_header_blocks() {
 }
 
 #[test]
-fn finds_content_length_in_any_encoding() {
+fn finds_content_length_in_any_hpack_representation() {
     assert_eq!(
         huffman::decode(HUFFMAN_CONTENT_LENGTH).unwrap(),
         b"content-length"
@@ -140,7 +140,7 @@ fn finds_content_length_in_any_encoding() {
 }
 
 #[test]
-fn detects_gzip_in_any_header_encoding() {
+fn detects_gzip_content_encoding_in_any_hpack_representation() {
     assert_eq!(
         huffman::decode(HUFFMAN_CONTENT_ENCODING).unwrap(),
         b"content-encoding"
@@ -189,7 +189,7 @@ fn formats_integers_as_decimal() {
 }
 
 #[test]
-fn finds_content_type_in_any_encoding() {
+fn finds_content_type_in_any_hpack_representation() {
     let encoded = |text: &[u8]| [&[0x80 | text.len() as u8], text].concat();
     let plain = |text: &[u8]| [&[text.len() as u8], text].concat();
     let names = [

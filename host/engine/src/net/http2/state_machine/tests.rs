@@ -290,7 +290,7 @@ fn uploads_share_connection_window_in_order() {
 }
 
 #[test]
-fn sends_one_window_update_per_gib() {
+fn refills_each_flow_control_window_once_per_gib_received() {
     let mut machine = machine(&[]);
     let (_, log) = get(&mut machine);
     take_frames(&mut machine);
@@ -375,7 +375,7 @@ fn goaway_ends_only_unprocessed_streams() {
 }
 
 #[test]
-fn rst_stream_ends_stream_and_ignores_late_frames() {
+fn rst_stream_ends_stream_and_later_frames_are_ignored() {
     for (head_first, code, expected) in [
         (false, 7, "end Reset(ErrorCode(7))"),
         (false, 0, "end Reset(ErrorCode(0))"),

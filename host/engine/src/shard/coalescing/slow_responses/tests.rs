@@ -43,7 +43,7 @@ fn rarely_pauses_reads_from_fast_server() {
 }
 
 #[test]
-fn no_read_pause_without_data_or_past_an_arrival() {
+fn no_read_pause_without_data_or_shortly_before_next_send() {
     assert_eq!(AdaptivePause::new().next(0, SLOW, Duration::MAX), None);
     assert_eq!(AdaptivePause::new().next(4096, SLOW, MIN_PAUSE / 2), None);
 }

@@ -23,7 +23,7 @@ fn parses_valid_tolerations_and_rejects_invalid_ones() {
 }
 
 #[test]
-fn resolves_paths_from_config_tolerances_or_default() {
+fn traffic_paths_come_from_config_or_tolerances_or_default() {
     let resolve = |text: &str, host_network: bool| {
         let text = format!("{{benchmark: b, {text}}}");
         let mut measurement = Measurement::parse(&text, "test").unwrap();

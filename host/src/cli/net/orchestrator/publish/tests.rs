@@ -31,7 +31,7 @@ fn summary_excludes_failed_tasks_from_done_count() {
 }
 
 #[test]
-fn reduced_results_drop_raw_output_of_parsed_tasks() {
+fn reduced_results_file_omits_raw_output_of_tasks_with_readings() {
     let mut run = run([None, Some(ToolError::new("malformed", "x"))]);
     for task in &mut run.tasks {
         task.stdout = "wordy ".repeat(100);

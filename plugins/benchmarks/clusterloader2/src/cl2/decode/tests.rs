@@ -42,7 +42,7 @@ fn accepts_whole_floats_and_quoted_scalars() {
 }
 
 #[test]
-fn measurement_params_are_case_sensitive_with_lenient_values() {
+fn measurement_params_have_case_sensitive_keys_and_coerced_values() {
     let value = json!({"Threshold": "1s", "n": 2.7, "b": "True", "d": "-10s", "command": ["sleep", 1], "other": 1});
     let mut fields = Fields::from_params(value.as_object().unwrap(), "params");
     assert_eq!(fields.duration_ns("threshold").unwrap(), None);

@@ -56,7 +56,7 @@ fn renders_manifests_with_indexed_name_and_namespace() {
 }
 
 #[test]
-fn template_requires_literal_kind() {
+fn rejects_object_template_with_templated_kind() {
     assert!(template("apiVersion: v1\nkind: {{.Kind}}\n").is_err());
     let json = template("{\"apiVersion\": \"v1\", \"kind\": \"Pod\", \"n\": \"{{.Index}}\"}");
     assert_eq!(json.unwrap().kinds(), [Kind::new("v1", "Pod")]);

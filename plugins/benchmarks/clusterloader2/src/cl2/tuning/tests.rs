@@ -110,7 +110,7 @@ fn token_bucket_allows_burst_and_refills_at_rate() {
 
 /// Matches `Execute` in ClusterLoader2's `qps_load.go`, `time_limited.go` and `stepped_load.go`.
 #[test]
-fn trailing_delay_matches_clusterloader2() {
+fn delay_after_last_action_matches_clusterloader2() {
     let stepped = Tuning::Stepped {
         burst_size: 2,
         step_delay_ns: 5 * SEC,
@@ -128,7 +128,7 @@ fn trailing_delay_matches_clusterloader2() {
 }
 
 #[test]
-fn parallelism_limited_and_global_qps_have_no_schedule() {
+fn parallelism_limited_and_global_qps_loads_have_no_precomputed_start_times() {
     assert!(start_times(Tuning::ParallelismLimited { limit: 3 }, 5).is_empty());
     assert!(start_times(Tuning::GlobalQps { qps: 1.0, burst: 1 }, 5).is_empty());
 }

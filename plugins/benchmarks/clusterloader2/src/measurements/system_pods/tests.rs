@@ -15,7 +15,7 @@ fn metrics(restarts: u64) -> SystemPodMetrics {
 }
 
 #[test]
-fn counts_and_limits_only_restarts_since_start() {
+fn restart_thresholds_count_only_restarts_since_measurement_start() {
     let before = restart_counts(&metrics(3));
     let mut current = metrics(5);
     subtract_restarts(&mut current, &before);

@@ -37,7 +37,7 @@ fn violation_with_samples(
 }
 
 #[test]
-fn uses_api_timestamps_for_events_received_together() {
+fn falls_back_to_api_timestamps_when_receive_times_are_equal() {
     assert_eq!(
         violation_with_samples("P99", "1s", &latency(98, 2), 100),
         None

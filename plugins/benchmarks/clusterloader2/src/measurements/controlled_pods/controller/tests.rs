@@ -69,7 +69,7 @@ fn missing_spec_replicas_defaults_to_one() {
 }
 
 #[test]
-fn daemon_set_and_job_use_their_own_status_fields() {
+fn daemon_set_and_job_readiness_uses_kind_specific_status_fields() {
     let status = json!({
         "observedGeneration": 1, "desiredNumberScheduled": 2, "currentNumberScheduled": 2,
         "numberReady": 2, "updatedNumberScheduled": 2

@@ -49,7 +49,7 @@ fn requires_exactly_the_desired_number_of_ready_pods() {
 }
 
 #[test]
-fn outdated_pods_count_only_if_tolerated() {
+fn old_revision_pods_count_as_ready_only_if_tolerated() {
     let pods = [pod(PodState::Ready, "new"), pod(PodState::Ready, "old")];
     assert!(owner().shortfall(&pods, EXACT).is_some());
     let tolerance = Tolerance {

@@ -100,7 +100,7 @@ fn latencies_ms(
 }
 
 #[test]
-fn watch_2026_latencies_use_event_receive_times() {
+fn watch_based_startup_latencies_use_event_receive_times() {
     let definition = Definition::Watch2026;
     let startups = sample_startups(definition);
     for (name, expected) in [
@@ -122,7 +122,7 @@ fn watch_2026_latencies_use_event_receive_times() {
 }
 
 #[test]
-fn api_2024_latencies_use_api_timestamps() {
+fn api_based_startup_latencies_use_object_timestamps() {
     let definition = Definition::Api2024;
     let startups = sample_startups(definition);
     for (name, expected) in [
@@ -214,7 +214,7 @@ fn reports_missing_latency_counts_only_if_non_zero() {
 }
 
 #[test]
-fn run_timestamp_is_latest_container_start() {
+fn pod_running_timestamp_is_latest_container_start() {
     let statuses = r#"[{"state":{"running":{"startedAt":"2024-07-29T19:29:50Z"}}},
                        {"state":{"running":{"startedAt":"2024-07-29T19:29:52Z"}}},
                        {"state":{"waiting":{}}}]"#;
@@ -236,7 +236,7 @@ fn run_timestamp_is_latest_container_start() {
 }
 
 #[test]
-fn startup_upper_bound_requires_events_received_together() {
+fn startup_upper_bound_is_estimated_only_for_pods_first_seen_running() {
     let received_at = |received_ns, exact| Stamp {
         exact,
         ..stamp(received_ns, 1_722_281_386_000_000)
@@ -299,7 +299,7 @@ fn percentiles_match_recorded_clusterloader2_run() {
 }
 
 #[test]
-fn pod_that_succeeded_without_running_event_counts_as_run() {
+fn pod_that_succeeded_without_running_event_counts_as_started() {
     for definition in [Definition::Watch2026, Definition::Api2024] {
         let mut short_lived = pods()[2].clone();
         short_lived.stamps.push(stamp(4 * SEC, 0));
