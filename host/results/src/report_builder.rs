@@ -8,6 +8,7 @@ use kperf_engine::{
     measure::{self, SelfCheckResult, SelfCheckStatus},
     result::{Counters, EndReason, Interval, PhaseResult, Samples, Series, counter},
 };
+use kperf_formats::finding_subjects;
 use kperf_report::{self as report, EndState, LoadGeneratorStatus, Metric, Severity};
 
 use crate::{
@@ -136,6 +137,28 @@ pub struct ExtraResults {
     pub length: Option<Duration>,
     /// By default derived from how the phases ended.
     pub ended: Option<EndReason>,
+}
+
+impl ExtraResults {
+    /// Adds findings, and one document that lists their subjects. Each item is a subject and its finding.
+    pub fn with_subject_findings(
+        mut self,
+        findings: impl IntoIterator<Item = (String, report::Finding)>,
+    ) -> Self {
+        let mut subjects = finding_subjects::Subjects::new();
+        for (subject, finding) in findings {
+            subjects.insert(finding.message.clone(), subject);
+            self.findings.push(finding);
+        }
+        if !subjects.is_empty() {
+            self.documents.push(report::Document {
+                name: finding_subjects::DOCUMENT.to_owned(),
+                labels: report::Labels::new(),
+                text: serde_json::Value::from_iter(subjects).to_string(),
+            });
+        }
+        self
+    }
 }
 
 /// Builds the report. Thresholds are evaluated later.

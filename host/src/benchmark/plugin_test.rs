@@ -90,10 +90,11 @@ impl Checks {
         };
         let executed = self.0.iter().filter_map(Check::phase);
         let phases: Vec<Phase> = executed.collect();
-        let results = ExtraResults {
-            findings: self.0.iter().filter_map(Check::finding).collect(),
-            ..ExtraResults::default()
-        };
+        let findings = self
+            .0
+            .iter()
+            .filter_map(|check| Some((check.name.to_string(), check.finding()?)));
+        let results = ExtraResults::default().with_subject_findings(findings);
         Report {
             length_ns: phases.iter().map(|phase| phase.length_ns).sum(),
             ended: end_state(self.passed()),

@@ -1,5 +1,6 @@
 //! Parsers and formatters that the host and the built-in plugins share. This crate is not part of the public SDK.
 
+pub mod finding_subjects;
 pub mod go_duration;
 pub mod go_json;
 pub mod packed;

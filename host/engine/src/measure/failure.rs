@@ -14,6 +14,22 @@ use crate::{
     result::FailedExchange,
 };
 
+const DIAL_TIMEOUT: &str = "dial timeout";
+const PROXY_REFUSED: &str = "proxy refused the tunnel";
+const CONNECTION_REFUSED: &str = "connection refused";
+const NO_ROUTE: &str = "no route to host";
+
+/// Returns true if `key`, a key of the error counts of a series, is a failure to dial the server.
+pub(super) fn is_dial_failure(key: &str) -> bool {
+    matches!(
+        key.split_once('/'),
+        Some((
+            "connection",
+            DIAL_TIMEOUT | PROXY_REFUSED | CONNECTION_REFUSED | NO_ROUTE
+        ))
+    )
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Failure {
     class: &'static str,
@@ -103,11 +119,11 @@ impl Failure {
             ConnectionFailure::Other(text) => return Self::unknown(text.clone()),
             ConnectionFailure::Timeout(ConnectStage::Tls) => "TLS handshake timeout",
             ConnectionFailure::Timeout(ConnectStage::Http2) => "HTTP/2 handshake timeout",
-            ConnectionFailure::Timeout(_) => "dial timeout",
-            ConnectionFailure::Rejected(ConnectStage::Proxy) => "proxy refused the tunnel",
+            ConnectionFailure::Timeout(_) => DIAL_TIMEOUT,
+            ConnectionFailure::Rejected(ConnectStage::Proxy) => PROXY_REFUSED,
             ConnectionFailure::Rejected(ConnectStage::Tls) => "tls: server did not agree on HTTP/2",
             ConnectionFailure::Rejected(_) => "no such host",
-            ConnectionFailure::Io(K::ConnectionRefused, _) => "connection refused",
+            ConnectionFailure::Io(K::ConnectionRefused, _) => CONNECTION_REFUSED,
             ConnectionFailure::Io(K::ConnectionReset | K::ConnectionAborted, _) => {
                 "connection reset by peer"
             }
@@ -121,7 +137,7 @@ impl Failure {
             ConnectionFailure::Closed
             | ConnectionFailure::Io(K::UnexpectedEof | K::BrokenPipe, _) => "EOF",
             ConnectionFailure::Io(K::TimedOut, _) => "i/o timeout",
-            ConnectionFailure::Io(K::HostUnreachable, _) => "no route to host",
+            ConnectionFailure::Io(K::HostUnreachable, _) => NO_ROUTE,
             ConnectionFailure::Io(K::NetworkUnreachable, _) => "network is unreachable",
             ConnectionFailure::Io(K::AddrNotAvailable, _) => "cannot assign requested address",
             ConnectionFailure::Io(K::InvalidData, text) => {

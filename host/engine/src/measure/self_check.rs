@@ -368,11 +368,7 @@ fn check_dropped(
 /// immediately.
 fn has_failed_dials(result: &PhaseResult) -> bool {
     let mut errors = result.series.iter().flat_map(|series| series.errors.keys());
-    errors.any(|error| {
-        ["refused", "dial timeout", "no route"]
-            .iter()
-            .any(|fragment| error.starts_with("connection/") && error.contains(fragment))
-    })
+    errors.any(|key| super::failure::is_dial_failure(key))
 }
 
 fn check_rate(result: &PhaseResult, phase: &PhaseConfig, findings: &mut Vec<Finding>) {

@@ -103,7 +103,7 @@ pub(super) fn result_message(summary: &str, findings: &[Finding]) -> String {
 /// inconclusive.
 pub(super) fn report_from_rows(
     rows: &[&Row],
-    mut findings: Vec<Finding>,
+    findings: Vec<Finding>,
     run_id: String,
     start: SystemTime,
 ) -> Report {
@@ -117,13 +117,11 @@ pub(super) fn report_from_rows(
         passed: !row.is_regression(),
         reason: row.describe_regression().unwrap_or_default(),
     });
-    findings.extend(inconclusive.iter().map(|row| {
-        let message = format!(
-            "{} {} is not evaluated ({})",
-            row.name, row.measure, row.verdict
-        );
-        Finding::info(NOT_MEASURED, message)
-    }));
+    let not_measured = inconclusive.iter().map(|row| {
+        let subject = format!("{} {}", row.name, row.measure);
+        let message = format!("{subject} is not evaluated ({})", row.verdict);
+        (subject, Finding::info(NOT_MEASURED, message))
+    });
     let facts = RunMetadata {
         run_id,
         description: String::new(),
@@ -137,7 +135,8 @@ pub(super) fn report_from_rows(
         metrics: rows.iter().flat_map(|row| row.metrics()).collect(),
         findings,
         ..ExtraResults::default()
-    };
+    }
+    .with_subject_findings(not_measured);
     Report {
         thresholds: thresholds.collect(),
         ..report_builder::build(&facts, &[], results)

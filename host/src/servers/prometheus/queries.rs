@@ -185,9 +185,9 @@ impl Queries {
         let mut queries: Vec<Query> = Vec::new();
         for (index, value) in file.queries.into_iter().enumerate() {
             let name = value["name"].as_str().unwrap_or("unnamed").to_owned();
-            let query = Query::from_value(value).map_err(|reason| {
-                let key = reason.split(':').next().unwrap_or_default();
-                let line = yaml::locate(text, &format!("queries[{index}].{key}"));
+            let query = Query::from_value(value).map_err(|EntryError { key, reason }| {
+                let path = format!("queries[{index}].{key}");
+                let line = yaml::locate(text, path.trim_end_matches('.'));
                 let line = line.map_or(0, |(line, _)| line);
                 format!("line {line}: queries[{index}] ({name}): {reason}")
             })?;
@@ -217,6 +217,26 @@ impl Queries {
     }
 }
 
+/// An error in one entry of `queries`.
+struct EntryError {
+    /// The path of the invalid key within the entry, or `.` for the entry itself.
+    key: String,
+    reason: String,
+}
+
+impl EntryError {
+    fn new(key: &str, reason: impl std::fmt::Display) -> Self {
+        Self {
+            key: key.to_owned(),
+            reason: match key {
+                // serde's message names the key.
+                "." => reason.to_string(),
+                _ => format!("{key}: {reason}"),
+            },
+        }
+    }
+}
+
 impl Query {
     pub(super) fn new(name: &str, expr: String, unit: &str) -> Self {
         Self {
@@ -231,35 +251,33 @@ impl Query {
         }
     }
 
-    fn from_value(value: Value) -> Result<Self, String> {
-        let entry: QueryEntry = serde_path_to_error::deserialize(value).map_err(|error| {
-            match error.path().to_string().as_str() {
-                // serde's message names the key.
-                "." => error.inner().to_string(),
-                key => format!("{key}: {}", error.inner()),
-            }
-        })?;
+    fn from_value(value: Value) -> Result<Self, EntryError> {
+        let entry: QueryEntry = serde_path_to_error::deserialize(value)
+            .map_err(|error| EntryError::new(&error.path().to_string(), error.inner()))?;
         if entry.name.is_empty() || !entry.name.chars().all(is_name_char) {
-            return Err("name: must consist of letters, digits and `_-.:/`".to_owned());
+            return Err(EntryError::new(
+                "name",
+                "must consist of letters, digits and `_-.:/`",
+            ));
         }
         if entry.expr.trim().is_empty() {
-            return Err("expr: must not be empty".to_owned());
+            return Err(EntryError::new("expr", "must not be empty"));
         }
         if entry.step.is_some() && entry.aggregate.is_none() {
-            return Err(
-                "step: applies only to range queries; set `aggregate` to make this a range query"
-                    .to_owned(),
-            );
+            return Err(EntryError::new(
+                "step",
+                "applies only to range queries; set `aggregate` to make this a range query",
+            ));
         }
         let step = entry
             .step
-            .map(|text| parse_duration(&text).map_err(|error| format!("step: {error}")))
+            .map(|text| parse_duration(&text).map_err(|error| EntryError::new("step", error)))
             .transpose()?;
         if step.is_some_and(|step| step < Duration::from_millis(100)) {
-            return Err("step: must be at least 100ms".to_owned());
+            return Err(EntryError::new("step", "must be at least 100ms"));
         }
         if step.is_some_and(|step| step > MAX_STEP) {
-            return Err("step: must be at most 8784h (one year)".to_owned());
+            return Err(EntryError::new("step", "must be at most 8784h (one year)"));
         }
         let mut query = Self {
             aggregate: entry.aggregate,
@@ -268,7 +286,12 @@ impl Query {
             ..Self::new(&entry.name, entry.expr, &entry.unit)
         };
         for threshold in &entry.thresholds {
-            let threshold = query.parse_threshold(threshold)?;
+            let threshold = query
+                .parse_threshold(threshold)
+                .map_err(|reason| EntryError {
+                    key: "thresholds".to_owned(),
+                    reason,
+                })?;
             match entry.severity {
                 Severity::Error => query.thresholds.push(threshold),
                 Severity::Warning => query.warn_only.push(threshold),

@@ -287,7 +287,7 @@ fn record_error(
         Err(StepError::Fatal(message)) => (message, true),
         Err(StepError::Abort(failure)) => return Err(failure),
     };
-    problems.add("step-failed", format!("{location}: {message}"));
+    problems.add_with_subject(location, "step-failed", format!("{location}: {message}"));
     Ok(should_stop)
 }
 
@@ -311,7 +311,8 @@ impl<'a> Execution<'a> {
     /// Reports a problem that makes the test fail.
     pub(crate) fn report_problem(&mut self, code: &str, message: String) {
         let message = format!("{}: {message}", self.location);
-        self.problems.add(code, message);
+        self.problems
+            .add_with_subject(&self.location, code, message);
     }
 
     /// Reports a failed threshold: as a problem if the threshold is enforced, otherwise as a warning.

@@ -82,13 +82,14 @@ impl Benchmark for ClusterLoader2 {
     }
 
     fn run(context: RunContext, config: Config) -> Result<Verdict, Failure> {
+        let _subjects = workload::subjects::ReportGuard;
         config.validate()?;
         let test = load_test(&context, &config)?;
         for note in &test.notes {
             findings::warning("test-config", note);
         }
-        for note in &test.skipped_measurements {
-            findings::warning("not-measured", note);
+        for (note, subject) in &test.skipped_measurements {
+            workload::subjects::warn_not_measured(subject, note);
         }
         measurements::prometheus::warn_if_not_configured(&test)?;
         measurements::warn_about_ssh_measurements(&test);

@@ -422,18 +422,25 @@ impl Call {
         matches!(self.task, Task::ApiCalls(_)).then_some(api_calls::FALLBACK_NOTE)
     }
 
-    /// Returns a message, starting with the method name, about what the call does not measure. Returns `None` if the
+    /// Returns a message about what the call does not measure, and the subject of that message. Returns `None` if the
     /// call is fully supported.
-    pub fn skip_message(&self) -> Option<String> {
+    pub fn skip_warning(&self) -> Option<(String, String)> {
         let method = &self.method;
         match &self.task {
-            Task::Unsupported { is_required: true } => Some(format!(
-                "{method} is not supported; the step that uses it fails"
+            Task::Unsupported { is_required: true } => Some((
+                format!("{method} is not supported; the step that uses it fails"),
+                method.clone(),
             )),
-            Task::Unsupported { .. } => Some(format!("{method} is not supported and is skipped")),
+            Task::Unsupported { .. } => Some((
+                format!("{method} is not supported and is skipped"),
+                method.clone(),
+            )),
             Task::Availability(availability::Task::Start {
                 probe_hosts: true, ..
-            }) => Some(availability::HOST_PROBES_NOTE.to_owned()),
+            }) => Some((
+                availability::HOST_PROBES_NOTE.to_owned(),
+                availability::HOST_PROBES_SUBJECT.to_owned(),
+            )),
             _ => None,
         }
     }

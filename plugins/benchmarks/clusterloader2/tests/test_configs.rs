@@ -403,7 +403,7 @@ fn unsupported_measurements_load_with_a_warning() {
         "KubeStateMetricsLatency is not supported and is skipped",
         "RestartApiserver is not supported; the step that uses it fails",
     ] {
-        let mut notes = test.notes.iter().chain(&test.skipped_measurements);
+        let mut notes = test.notes.iter().chain(test.skipped_measurements.keys());
         let is_reported = notes.any(|note| note.contains(expected));
         assert!(
             is_reported,

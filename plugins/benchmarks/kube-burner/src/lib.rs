@@ -82,12 +82,13 @@ impl Benchmark for KubeBurner {
     }
 
     fn run(context: RunContext, config: Config) -> Result<Verdict, Failure> {
+        let _subjects = workload::subjects::ReportGuard;
         let source = read(&config, &context, &|path| run::read_file(path))?;
         for warning in source.warnings.iter().chain(&source.missing_patches) {
             findings::warning("left-out", warning);
         }
-        for warning in &source.file.unsupported_measurements() {
-            findings::warning("not-measured", warning);
+        for (warning, name) in &source.file.unsupported_measurements() {
+            workload::subjects::warn_not_measured(name, warning);
         }
         let search_path = SearchPath::new(&config);
         let mut profiles =

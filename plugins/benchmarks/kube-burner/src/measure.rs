@@ -178,7 +178,7 @@ fn start_service_probes(
                 "{SERVICE_LATENCY} is not measured, except for its LoadBalancer condition: {}",
                 failure.message
             );
-            findings::warning("not-measured", &message);
+            workload::subjects::warn_not_measured(SERVICE_LATENCY, &message);
             Ok(None)
         }
         result => result.map(Some),
@@ -196,7 +196,7 @@ fn skip_measurement(
         return Err(failure);
     }
     let message = format!("{name} is not measured: {}", failure.message);
-    findings::warning("not-measured", &message);
+    workload::subjects::warn_not_measured(name, &message);
     Ok(has_thresholds
         .then(|| format!("the thresholds of {name} failed because it could not be measured")))
 }
@@ -220,7 +220,11 @@ pub(crate) fn warn_unevaluated_thresholds(execution: &Execution<'_>) {
         .collect();
     for name in names.difference(&execution.measured_names) {
         let message = format!("{name} has no samples, so its thresholds were not evaluated");
-        findings::warning("not-measured", &message);
+        let subject = match *name {
+            pvc_resize::DISPLAY_NAME => pvc_resize::CONDITION,
+            name => name,
+        };
+        workload::subjects::warn_not_measured(subject, &message);
     }
 }
 

@@ -88,7 +88,9 @@ pub(crate) fn run(execution: &mut Execution<'_>) -> Result<(), Failure> {
     )?;
     if measurements.is_empty() {
         let message = "nothing to measure: none of the measurements in the file is available";
-        execution.problems.add("not-measured", message.to_owned());
+        execution
+            .problems
+            .add_with_subject("nothing", "not-measured", message.to_owned());
         return Ok(());
     }
     let result = pause(&describe(file), options.duration.ns);

@@ -115,7 +115,7 @@ impl Profiles {
                 let message = format!(
                     "alerts and metrics in {names} are not evaluated; specify a Prometheus server with --prometheus URL"
                 );
-                findings::warning("not-measured", &message);
+                workload::subjects::warn_not_measured("alerts", &message);
                 *self = Self::default();
             }
             // Other failures are reported when an expression is evaluated.

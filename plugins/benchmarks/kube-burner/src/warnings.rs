@@ -52,8 +52,8 @@ const REMOVED_KEYS: &[(&str, &str)] = &[
 ];
 
 impl ConfigFile {
-    /// Returns a warning for each unsupported measurement. Each warning starts with the measurement's name.
-    pub fn unsupported_measurements(&self) -> BTreeSet<String> {
+    /// Returns a warning for each unsupported measurement, together with the measurement's name.
+    pub fn unsupported_measurements(&self) -> BTreeSet<(String, &str)> {
         let job_measurements = self.jobs.iter().flat_map(|job| &job.measurements);
         let measurements = self.global.measurements.iter().chain(job_measurements);
         measurements.filter_map(|measurement| {
@@ -62,7 +62,7 @@ impl ConfigFile {
                 _ => ", so its thresholds will fail",
             };
             let name = &measurement.name;
-            match measure::conditions(name) {
+            let warning = match measure::conditions(name) {
                 None if name == "pprof" => {
                     let mut targets = measurement.pprof_targets.iter();
                     targets.any(PprofTarget::has_certificate).then(|| {
@@ -71,7 +71,8 @@ impl ConfigFile {
                 }
                 None => Some(format!("{name} is not supported{consequence}")),
                 Some(_) => None,
-            }
+            };
+            Some((warning?, name.as_str()))
         })
         .collect()
     }

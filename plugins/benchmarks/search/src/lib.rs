@@ -108,6 +108,8 @@ struct Dimension {
     unit: &'static str,
     /// The explanation for a search that ends although all thresholds pass.
     upper_bound_hint: &'static str,
+    /// Replaces the diagnosis if the load generator is the bottleneck.
+    load_generator_hint: Option<&'static str>,
 }
 
 const REQUESTS: Dimension = Dimension {
@@ -116,10 +118,15 @@ const REQUESTS: Dimension = Dimension {
     metric_names: ["highest_rate", "lowest_rate_missed"],
     unit: "requests-per-second",
     upper_bound_hint: RAISE_TO_HINT,
+    load_generator_hint: None,
 };
 const PODS: Dimension = Dimension {
     display_unit: "pods/s",
     unit: "objects-per-second",
+    // Pods are always created from this machine, so more runners would not help.
+    load_generator_hint: Some(
+        "the load generator cannot create pods any faster: run the search from another machine",
+    ),
     ..REQUESTS
 };
 
@@ -234,6 +241,7 @@ fn search_growth(
         metric_names: ["highest_count", "lowest_count_missed"],
         unit: "count",
         upper_bound_hint: RAISE_TO_HINT,
+        load_generator_hint: None,
     };
     search(
         config,
@@ -416,6 +424,7 @@ fn conclude(
     Dimension {
         display_unit: unit,
         upper_bound_hint,
+        load_generator_hint,
         ..
     }: Dimension,
     highest_passed: Option<(f64, StepResult)>,
@@ -465,13 +474,7 @@ fn conclude(
         cause,
         diagnosis::Cause::LoadGenerator(_) | diagnosis::Cause::Streams(_)
     ) {
-        // Pods are always created from this machine, so more runners would not help.
-        let bottleneck = match unit {
-            "pods/s" => {
-                "the load generator cannot create pods any faster: run the search from another machine"
-            }
-            _ => &bottleneck,
-        };
+        let bottleneck = load_generator_hint.unwrap_or(&bottleneck);
         return Verdict::failed(format!(
             "inconclusive: the server sustains at least {passed_rate} {unit}, but {bottleneck}"
         ));

@@ -11,6 +11,7 @@ use kperf_sdk::benchmark::prelude::*;
 
 use crate::{Config, StepResult, requests::Backlog};
 
+const STARTUP_METRIC: &str = "pod_startup";
 /// With fewer pods, percentiles are mostly noise.
 const MIN_PODS: f64 = 20.0;
 /// The number of pods passed to the host in one call.
@@ -137,7 +138,7 @@ impl PodWorkload {
         };
         let labels = [Label::from(("part", name))];
         let startup =
-            tracker.report_latency("pod_startup", &labels, "sent", "ready", clock::RECEIVED)?;
+            tracker.report_latency(STARTUP_METRIC, &labels, "sent", "ready", clock::RECEIVED)?;
         let expressions = [&CREATE_EXPRESSIONS[..], &METRIC_EXPRESSIONS].concat();
         let evaluation = evaluate(name, &self.thresholds, &expressions, &reading)?;
         evaluation.ensure_measured(startup.count > 0)?;
@@ -187,9 +188,9 @@ impl PodWorkload {
         let is_create_failure = all_started
             && !failures.is_empty()
             && !evaluation
-                .failures
+                .failed_thresholds
                 .iter()
-                .any(|failure| failure.contains("startup"));
+                .any(|threshold| threshold.contains(STARTUP_METRIC));
         let startup_p99 = (!is_create_failure).then_some(startup.p99_ns as f64 / 1e9);
         let backlog = Backlog {
             pending: created.succeeded.saturating_sub(ready_after_creates) as f64,

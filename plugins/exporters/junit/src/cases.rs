@@ -14,13 +14,30 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kperf_formats::finding_subjects::{self, Subjects};
 use kperf_sdk::report::{self, EndState, Outcome};
 
-/// Code of findings about skipped measurements. Their messages start with the measurement name: `NAME is not ...`.
+/// Code of findings about skipped measurements.
 const NOT_MEASURED: &str = "not-measured";
 
-/// Extracts the measurement name from the message of a `not-measured` finding.
-fn measurement_name(message: &str) -> &str {
+fn read_subjects(report: &report::Report) -> Subjects {
+    report
+        .documents
+        .iter()
+        .filter(|document| document.name == finding_subjects::DOCUMENT)
+        .filter_map(|document| serde_json::from_str::<Subjects>(&document.text).ok())
+        .flatten()
+        .collect()
+}
+
+/// Returns the measurement name of a `not-measured` finding.
+///
+/// Earlier releases, merged reports and third-party plugins provide no subject. Their messages start with the
+/// measurement name: `NAME is not ...`.
+fn measurement_name<'a>(subjects: &'a Subjects, message: &'a str) -> &'a str {
+    if let Some(subject) = subjects.get(message) {
+        return subject;
+    }
     let parts = message.split_once(" is not ");
     parts.map_or_else(|| first_word(message), |(name, _)| name)
 }
@@ -55,6 +72,7 @@ impl Suite {
 
 /// Builds the test suite for a run. Empty names default to values from the report.
 pub(crate) fn suite(report: &report::Report, suite: &str, test: &str) -> Suite {
+    let subjects = read_subjects(report);
     let config_name = test_config_name(report);
     let has_steps = report
         .phases
@@ -94,13 +112,13 @@ pub(crate) fn suite(report: &report::Report, suite: &str, test: &str) -> Suite {
         } else {
             &phases.first()?.name
         };
-        phase_case(report, phases, name, test)
+        phase_case(report, &subjects, phases, name, test)
     });
     let measurements = report
         .metrics
         .iter()
         .filter(|metric| metric.name == "case")
-        .map(|metric| measurement_case(report, metric, test));
+        .map(|metric| measurement_case(report, &subjects, metric, test));
     let mut steps: Vec<(Option<u32>, Case)> = phases.chain(measurements).collect();
     // Sort phase steps and measurement steps by number, followed by everything else.
     steps.sort_by_key(|(number, _)| number.unwrap_or(u32::MAX));
@@ -115,7 +133,7 @@ pub(crate) fn suite(report: &report::Report, suite: &str, test: &str) -> Suite {
         .iter()
         .filter(|finding| finding.code == NOT_MEASURED)
         .map(|finding| Case {
-            name: format!("{test}: {}", measurement_name(&finding.message)),
+            name: format!("{test}: {}", measurement_name(&subjects, &finding.message)),
             duration_ns: 0,
             failures: Vec::new(),
             skipped: Some(finding.message.clone()),
@@ -180,11 +198,12 @@ fn step_number(name: &str) -> Option<u32> {
 /// Builds the test case for a measurement and returns it with its step number.
 fn measurement_case(
     report: &report::Report,
+    subjects: &Subjects,
     metric: &report::Metric,
     test: &str,
 ) -> (Option<u32>, Case) {
     let name = metric.labels.get("case").map_or("", String::as_str);
-    let case_errors = errors(report).filter(|finding| finding.message.starts_with(name));
+    let case_errors = errors(report).filter(|finding| belongs_to(subjects, finding, name));
     let case = Case {
         name: format!("{test}: {name}"),
         duration_ns: (metric.value * 1e9) as u64,
@@ -197,6 +216,7 @@ fn measurement_case(
 /// Builds the test case for a phase, or for all phases of a step, and returns it with the step number.
 fn phase_case(
     report: &report::Report,
+    subjects: &Subjects,
     phases: &[report::Phase],
     mut name: &str,
     test: &str,
@@ -212,7 +232,7 @@ fn phase_case(
         {
             name = step_name;
         }
-        let step_errors = errors(report).filter(|finding| finding.message.starts_with(step));
+        let step_errors = errors(report).filter(|finding| belongs_to(subjects, finding, step));
         failures.extend(step_errors.map(format_error));
     }
     if is_success(report) {
@@ -244,6 +264,15 @@ fn is_success(report: &report::Report) -> bool {
 
 fn errors(report: &report::Report) -> impl Iterator<Item = &report::Finding> {
     report.findings.iter().filter(|finding| finding.is_error())
+}
+
+/// Returns true if an error occurred in the named step or measurement. Without a subject, the message starts with
+/// that name.
+fn belongs_to(subjects: &Subjects, error: &report::Finding, name: &str) -> bool {
+    subjects
+        .get(&error.message)
+        .unwrap_or(&error.message)
+        .starts_with(name)
 }
 
 fn format_error(finding: &report::Finding) -> String {

@@ -336,3 +336,45 @@ fn rejects_url_output() {
         "wrong-kind"
     );
 }
+
+/// Builds a failed report with one step, one error and one skipped measurement.
+fn report_with_findings(error: &str, not_measured: &str) -> Report {
+    let mut report = build_report(vec![phase("[step: 01] Create", "completed")], Vec::new());
+    report.answer = run_result("failed", "a step failed");
+    report.findings = vec![
+        report::Finding::with_severity(report::Severity::Error, "step-failed", error.to_owned()),
+        report::Finding::info("not-measured", not_measured.to_owned()),
+    ];
+    report
+}
+
+#[test]
+fn subjects_name_skipped_cases_and_assign_errors() {
+    let mut report = report_with_findings("timed out", "Prometheus is not reachable");
+    let subjects =
+        json!({"timed out": "[step: 01] Create", "Prometheus is not reachable": "DnsLookup"});
+    report.documents.push(report::Document {
+        name: "finding-subjects".to_owned(),
+        labels: report::Labels::new(),
+        text: subjects.to_string(),
+    });
+    let suite = crate::cases::suite(&report, "", "t");
+    assert_eq!(suite.cases[1].failures, ["step-failed: timed out"]);
+    assert_eq!(suite.cases[2].name, "t: DnsLookup");
+}
+
+#[test]
+fn findings_without_subjects_fall_back_to_message_prefix() {
+    for (message, name) in [
+        ("dns: Lookup is not measured: no data", "t: dns: Lookup"),
+        ("DnsLookup requires Prometheus", "t: DnsLookup"),
+    ] {
+        let report = report_with_findings("[step: 01] Create: timed out", message);
+        let suite = crate::cases::suite(&report, "", "t");
+        assert_eq!(
+            suite.cases[1].failures,
+            ["step-failed: [step: 01] Create: timed out"]
+        );
+        assert_eq!(suite.cases[2].name, name);
+    }
+}

@@ -50,10 +50,13 @@ pub(crate) fn from_report(report: &report::Report) -> Result<Vec<Summary>, Failu
         summaries.extend(measurement_summary(report, group)?);
     }
     // Job configurations, profiles and alerts belong to kube-burner's output and are not summaries.
-    let documents = report
-        .documents
-        .iter()
-        .filter(|document| !matches!(&*document.name, "jobConfig" | "pprof" | "alerts"));
+    // The subjects of findings are metadata for other exporters.
+    let documents = report.documents.iter().filter(|document| {
+        !matches!(
+            &*document.name,
+            "jobConfig" | "pprof" | "alerts" | kperf_formats::finding_subjects::DOCUMENT
+        )
+    });
     summaries.extend(documents.map(|document| Summary {
         name: document.name.clone(),
         test: match document.labels.get("test") {

@@ -7,6 +7,8 @@ use kperf_text::Amount;
 pub struct Evaluation {
     /// A message for each threshold that failed.
     pub failures: Vec<String>,
+    /// The expression of each threshold that failed.
+    pub failed_thresholds: Vec<String>,
     /// The values of the additional expressions.
     pub values: Vec<Option<f64>>,
     /// The first threshold whose metric has no samples.
@@ -70,6 +72,10 @@ pub fn evaluate(
     Ok(Evaluation {
         scrape_error,
         not_measured: unmeasured.next().map(|(threshold, _)| threshold.clone()),
+        failed_thresholds: failures
+            .clone()
+            .map(|(threshold, _)| threshold.clone())
+            .collect(),
         failures: failures
             .map(|(threshold, result)| describe_failure(threshold, result, error_ratio))
             .collect(),

@@ -18,7 +18,7 @@ pub const IMMEDIATELY: cluster::CallTimes = cluster::CallTimes {
 
 const POLL_INTERVAL_MS: u64 = 200;
 /// The host does not store larger documents.
-const MAX_DOCUMENT_BYTES: usize = 4 << 20;
+pub(crate) const MAX_DOCUMENT_BYTES: usize = 4 << 20;
 
 thread_local! {
     /// Remaining report budget for packed documents, as a count and in bytes. An exporter must hold all of them in
@@ -80,7 +80,7 @@ pub fn report_packed(
                 "{name} of {} was omitted: a report holds at most 700 packed documents, up to 4 MiB each and 64 MiB in total",
                 source_label.value
             );
-            findings::warning("not-measured", &message);
+            crate::subjects::warn_not_measured(name, &message);
         }
     }
 }

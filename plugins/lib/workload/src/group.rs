@@ -400,15 +400,11 @@ fn start_tracker(options: &GroupOptions<'_>) -> Result<(Tracker, String), Failur
             Err(failure) if failure.code == "invalid" => Err(rejection),
             Err(failure) => Err(failure),
         },
-        Err(failure) if failure.code == "denied" => Err(with_all_verbs(failure)),
+        // The host suggests a grant only for the verb of the first request.
+        Err(failure) if failure.code == "denied" => Err(failure.hint(
+            "next",
+            "a grant for these objects needs all of the verbs list,watch,create,delete,deletecollection",
+        )),
         Err(failure) => Err(failure),
     }
-}
-
-/// Extends the grant suggested in a denial to all verbs that a group needs. The host names only the verb of the first
-/// request.
-fn with_all_verbs(mut denied: Failure) -> Failure {
-    let full_grant = "--grant 'list,watch,create,delete,deletecollection:";
-    denied.message = denied.message.replace("--grant 'list:", full_grant);
-    denied
 }

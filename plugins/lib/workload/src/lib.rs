@@ -16,6 +16,7 @@ pub mod operations;
 pub mod paths;
 pub mod preview;
 pub mod readiness;
+pub mod subjects;
 pub mod tracked;
 
 pub use calls::{IMMEDIATELY, report_packed, wait_for_reply, wait_for_running_pods};
@@ -44,6 +45,12 @@ impl Problems {
     pub fn add(&mut self, code: &str, message: String) {
         findings::error(code, &message);
         self.0.push(message);
+    }
+
+    /// Like [`Self::add`], and records the step or measurement that failed as the subject of the finding.
+    pub fn add_with_subject(&mut self, subject: &str, code: &str, message: String) {
+        subjects::record(subject, &message);
+        self.add(code, message);
     }
 }
 

@@ -1,6 +1,6 @@
 //! A loaded and validated test, with modules flattened, templates parsed and references resolved.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_sdk::Failure;
 use serde_json::Map;
@@ -34,8 +34,8 @@ pub struct Test {
     pub steps: Vec<TestStep>,
     /// Warnings for the user about ignored keys and skipped features.
     pub notes: Vec<String>,
-    /// One message for each skipped measurement, starting with the method name.
-    pub skipped_measurements: BTreeSet<String>,
+    /// Maps the message about each skipped measurement to its subject.
+    pub skipped_measurements: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Debug)]
@@ -102,7 +102,7 @@ impl Test {
             .clone()
             .unwrap_or_else(|| default_prefix.to_owned());
         let mut validated_steps = Vec::with_capacity(steps.len());
-        let (mut started, mut skipped_measurements) = (BTreeSet::new(), BTreeSet::new());
+        let (mut started, mut skipped_measurements) = (BTreeSet::new(), BTreeMap::new());
         for (index, step) in steps.into_iter().enumerate() {
             let name = format!("[step: {:02}] {}", index + 1, step.name);
             let work = match step.work {
@@ -111,7 +111,7 @@ impl Test {
                         call.task.read_files(sources, &mut notes)?;
                     }
                     check_order(&calls, &mut started)?;
-                    skipped_measurements.extend(calls.iter().filter_map(Call::skip_message));
+                    skipped_measurements.extend(calls.iter().filter_map(Call::skip_warning));
                     StepWork::Measurements(calls)
                 }
                 Work::Phases(phases) => StepWork::Phases(

@@ -127,7 +127,7 @@ impl Execution<'_> {
             }
             Err(failure) => {
                 let message = format!("{identifier} is not measured: {}", failure.message);
-                findings::warning("not-measured", &message);
+                workload::subjects::warn_not_measured(identifier, &message);
                 self.is_skipped = true;
                 return Ok(());
             }

@@ -11,6 +11,7 @@ use crate::summaries::{ApiAvailability, Availability};
 /// Warning shown before the run if the test config requests per-host probes.
 pub(super) const HOST_PROBES_NOTE: &str = "APIAvailability probes only the API server address of the run; individual control plane hosts \
      are not probed";
+pub(super) const HOST_PROBES_SUBJECT: &str = "APIAvailability";
 
 #[derive(Clone, Debug)]
 pub enum Task {

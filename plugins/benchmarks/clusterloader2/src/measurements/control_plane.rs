@@ -74,7 +74,7 @@ pub(crate) fn warn_about_ssh_measurements(test: &Test) {
         let message = "TestMetrics skips CPUProfile, MemoryProfile, BlockProfile and EtcdMetrics, which ClusterLoader2 collects \
                        from the control plane over SSH if the provider supports it; the report contains the API servers' \
                        metrics about themselves and etcd";
-        findings::warning("not-measured", message);
+        workload::subjects::warn_not_measured("TestMetrics", message);
     }
 }
 
@@ -84,7 +84,7 @@ pub(super) fn warn_not_measured(subject: &str, failure: Failure) -> Result<(), F
         return Err(failure);
     }
     let message = format!("{subject} is not measured: {}", failure.message);
-    findings::warning("not-measured", &message);
+    workload::subjects::warn_not_measured(subject, &message);
     Ok(())
 }
 

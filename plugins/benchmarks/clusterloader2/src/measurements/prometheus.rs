@@ -212,10 +212,10 @@ fn is_prometheus_configured() -> Result<bool, Failure> {
 
 /// Warns before the test about measurements that are skipped or differ without Prometheus.
 pub(crate) fn warn_if_not_configured(test: &Test) -> Result<(), Failure> {
-    let mut dependent: Vec<String> = test
+    let mut dependent: Vec<(&str, &str)> = test
         .calls()
         .filter(|call| call.task.needs_prometheus() && matches!(&*call.action, "start" | "reset"))
-        .map(|call| format!("{} {}", call.method, call.identifier))
+        .map(|call| (&*call.method, &*call.identifier))
         .collect();
     dependent.dedup();
     let mut fallback_notes: Vec<&str> = test.calls().filter_map(Call::fallback_note).collect();
@@ -226,9 +226,10 @@ pub(crate) fn warn_if_not_configured(test: &Test) -> Result<(), Failure> {
         for note in fallback_notes {
             findings::warning("measured-otherwise", note);
         }
-        for measurement in dependent {
-            let message = format!("{measurement} requires Prometheus; set --prometheus URL");
-            findings::warning("not-measured", &message);
+        for (method, identifier) in dependent {
+            let message =
+                format!("{method} {identifier} requires Prometheus; set --prometheus URL");
+            workload::subjects::warn_not_measured(method, &message);
         }
     }
     Ok(())
@@ -237,7 +238,7 @@ pub(crate) fn warn_if_not_configured(test: &Test) -> Result<(), Failure> {
 /// ClusterLoader2 passes a measurement for which Prometheus has no data, so this is only a warning.
 fn warn_no_data(summary: &str) {
     let message = format!("{summary} is not measured: Prometheus has no data for it");
-    findings::warning("not-measured", &message);
+    workload::subjects::warn_not_measured(summary, &message);
 }
 
 /// Runs an instant query. A Prometheus error fails the step, but the run continues.

@@ -118,7 +118,7 @@ fn start_prober(registry: &str) -> Result<Option<ServiceProber>, Failure> {
                 "ServiceCreationLatency is not measured beyond the assignment of load balancer addresses, because exec in the probe pods failed: {}",
                 failure.message
             );
-            findings::warning("not-measured", &message);
+            workload::subjects::warn_not_measured("ServiceCreationLatency", &message);
             Ok(None)
         }
         started => started.map(Some),

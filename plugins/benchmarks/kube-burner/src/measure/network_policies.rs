@@ -133,7 +133,8 @@ impl NetworkPolicyLatency {
             let message = format!(
                 "{NAME}: {missing} of {total} policies had connections that were still blocked at the end of the job; increase jobPause"
             );
-            findings::warning("not-measured", &message);
+            // The colon is part of the released test case name.
+            workload::subjects::warn_not_measured(&format!("{NAME}:"), &message);
         }
         let mut violations = Vec::new();
         for (condition, samples_ns) in CONDITIONS.into_iter().zip([last_ns, first_ns]) {

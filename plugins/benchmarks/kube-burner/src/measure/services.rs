@@ -112,6 +112,7 @@ impl ServiceLatency {
         if let missing @ 1.. = total - samples_ns.len() as u64 {
             let message =
                 format!("serviceLatency has no sample for {missing} of {total} Services: {reason}");
+            // No subject: the released test case name depends on the text of the reason.
             findings::warning("not-measured", &message);
         }
         Ok((samples_ns, total))

@@ -1,6 +1,6 @@
 //! `SchedulingMetrics` and `PrometheusSchedulingMetrics`: scheduler latencies from Prometheus.
 
-use kperf_sdk::benchmark::{findings, run};
+use kperf_sdk::benchmark::run;
 use serde_json::json;
 use workload::label;
 
@@ -49,7 +49,7 @@ pub(in crate::measurements) fn gather_latencies(
             "{method} {identifier}: Prometheus has no scheduler metrics for the last {window}; check that it scrapes \
              the scheduler"
         );
-        findings::warning("not-measured", &message);
+        workload::subjects::warn_not_measured(method, &message);
         return Ok(false);
     };
     let mut by_point = query_quantiles(EXTENSION_POINT, "", "extension_point", window)?;

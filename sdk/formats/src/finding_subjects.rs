@@ -1,0 +1,12 @@
+//! The report document that gives findings a subject, because findings have no labels.
+//!
+//! The subject of a `not-measured` finding is the name of its JUnit test case, which is a released name. The subject of
+//! an error starts with the name of the step or measurement that failed.
+
+use std::collections::BTreeMap;
+
+/// Name of the document.
+pub const DOCUMENT: &str = "finding-subjects";
+
+/// Content of the document: a JSON object that maps the message of a finding to its subject.
+pub type Subjects = BTreeMap<String, String>;
