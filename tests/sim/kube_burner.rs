@@ -854,7 +854,7 @@ fn alerts_are_evaluated_or_reported_as_skipped() {
         .as_array()
         .unwrap()
         .iter()
-        .find(|document| document["name"] == "alerts")
+        .find(|document| document["name"] == "kube-burner-alerts")
         .unwrap();
     assert_eq!(alerts["labels"]["job"], "j");
     assert!(alerts["text"].as_str().unwrap().contains("down is 1"));

@@ -342,7 +342,11 @@ impl Report {
     /// measurements are then not representative of a real cluster.
     #[must_use]
     pub fn is_simulated(&self) -> bool {
-        if self.environment.contains_key(SIMULATOR_KEY) {
+        if self
+            .environment
+            .get(SIMULATOR_KEY)
+            .is_some_and(|value| value == "true")
+        {
             return true;
         }
         // Older reports lack the key, and name the simulator only in the description of the target.

@@ -144,7 +144,11 @@ impl Profiles {
             // Findings have no labels, so exporters read the job of an alert from this document.
             if !alerts.is_empty() {
                 let labels = [label("job", &window.job)];
-                run::report_document("alerts", &labels, &Value::from(alerts).to_string());
+                run::report_document(
+                    "kube-burner-alerts",
+                    &labels,
+                    &Value::from(alerts).to_string(),
+                );
             }
             result?;
         }

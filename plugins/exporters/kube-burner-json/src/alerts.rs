@@ -1,10 +1,12 @@
 //! Reads the alerts that fired from a report.
 
+use std::collections::BTreeSet;
+
 use kperf_sdk::report::{Document, Finding, Report, Severity};
 use serde_json::Value;
 
 /// Name of the documents that list a job's alerts. Their `job` label names the job.
-pub(crate) const DOCUMENT: &str = "alerts";
+pub(crate) const DOCUMENT: &str = "kube-burner-alerts";
 
 pub(crate) struct Alert<'a> {
     /// Empty if the job is unknown.
@@ -14,21 +16,26 @@ pub(crate) struct Alert<'a> {
 }
 
 pub(crate) fn from_report(report: &Report) -> Vec<Alert<'_>> {
-    let alerts: Vec<_> = report
+    let mut alerts: Vec<_> = report
         .documents
         .iter()
         .filter(|document| document.name == DOCUMENT)
         .flat_map(from_document)
         .collect();
-    if !alerts.is_empty() {
-        return alerts;
-    }
-    report
-        .findings
-        .iter()
-        .filter(|finding| finding.code == "alert")
-        .map(from_legacy_finding)
-        .collect()
+    // A job has no document in reports of earlier releases, or if the host dropped the document at a size limit.
+    let documented_jobs: BTreeSet<&str> = alerts.iter().map(|alert| alert.job).collect();
+    alerts.extend(
+        report
+            .findings
+            .iter()
+            .filter(|finding| finding.code == "alert")
+            .map(from_legacy_finding)
+            .filter(|alert| {
+                documented_jobs.is_empty()
+                    || !(alert.job.is_empty() || documented_jobs.contains(alert.job))
+            }),
+    );
+    alerts
 }
 
 fn from_document(document: &Document) -> impl Iterator<Item = Alert<'_>> {
@@ -43,7 +50,7 @@ fn from_document(document: &Document) -> impl Iterator<Item = Alert<'_>> {
     })
 }
 
-/// Reports of earlier releases have no `alerts` documents, and name the job only in the message. The prefix is the wording
+/// Reports of earlier releases have no alert documents, and name the job only in the message. The prefix is the wording
 /// of those releases, so it must not change.
 fn from_legacy_finding(finding: &Finding) -> Alert<'_> {
     let (job, description) = finding

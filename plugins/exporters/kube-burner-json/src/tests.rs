@@ -134,7 +134,7 @@ fn reads_alerts_from_documents_regardless_of_message() {
         .findings
         .push(report::Finding::error("alert", "any wording"));
     report.documents.push(report::Document {
-        name: "alerts".to_owned(),
+        name: "kube-burner-alerts".to_owned(),
         labels: labels([("job", "kubelet/density")]),
         text: json!([
             {"severity": "error", "description": "etcd: slow"},
@@ -149,7 +149,23 @@ fn reads_alerts_from_documents_regardless_of_message() {
     assert_eq!(files["alert"].len(), 2);
     assert_eq!(files["alert"][1]["severity"], "warning");
     assert_eq!(files["alert"][1]["timestamp"], summary["endTimestamp"]);
-    assert!(!files.keys().any(|name| name.starts_with("alerts")));
+    assert!(!files.keys().any(|name| name.contains("alerts")));
+}
+
+#[test]
+fn alert_fails_its_job_if_only_another_job_has_an_alert_document() {
+    let mut report = report();
+    let message = "alert in job kubelet/density: etcd: slow";
+    report
+        .findings
+        .push(report::Finding::error("alert", message));
+    report.documents.push(report::Document {
+        name: "kube-burner-alerts".to_owned(),
+        labels: labels([("job", "other")]),
+        text: json!([{"severity": "warning", "description": "leader changed"}]).to_string(),
+    });
+    let files = documents::from_report(&report);
+    assert_eq!(files["jobSummary"][0]["executionErrors"], "etcd: slow");
 }
 
 #[test]

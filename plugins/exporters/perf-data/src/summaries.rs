@@ -54,7 +54,10 @@ pub(crate) fn from_report(report: &report::Report) -> Result<Vec<Summary>, Failu
     let documents = report.documents.iter().filter(|document| {
         !matches!(
             &*document.name,
-            "jobConfig" | "pprof" | "alerts" | kperf_formats::finding_subjects::DOCUMENT
+            "jobConfig"
+                | "pprof"
+                | "kube-burner-alerts"
+                | kperf_formats::finding_subjects::DOCUMENT
         )
     });
     summaries.extend(documents.map(|document| Summary {

@@ -112,8 +112,7 @@ impl ServiceLatency {
         if let missing @ 1.. = total - samples_ns.len() as u64 {
             let message =
                 format!("serviceLatency has no sample for {missing} of {total} Services: {reason}");
-            // No subject: the released test case name depends on the text of the reason.
-            findings::warning("not-measured", &message);
+            workload::subjects::warn_not_measured("serviceLatency", &message);
         }
         Ok((samples_ns, total))
     }
