@@ -115,7 +115,7 @@ impl Profiles {
                 let message = format!(
                     "alerts and metrics in {names} are not evaluated; specify a Prometheus server with --prometheus URL"
                 );
-                findings::warning("not-measured", &message);
+                workload::subjects::warn_not_measured("alerts", &message);
                 *self = Self::default();
             }
             // Other failures are reported when an expression is evaluated.
@@ -144,7 +144,11 @@ impl Profiles {
             // Findings have no labels, so exporters read the job of an alert from this document.
             if !alerts.is_empty() {
                 let labels = [label("job", &window.job)];
-                run::report_document("alerts", &labels, &Value::from(alerts).to_string());
+                run::report_document(
+                    "kube-burner-alerts",
+                    &labels,
+                    &Value::from(alerts).to_string(),
+                );
             }
             result?;
         }
