@@ -121,21 +121,21 @@ pub fn run(
     let (target, dry_run) = preview::prepare(&mut job, &benchmark, &stop, live)?;
     let epoch = Instant::now();
     let mut run = Run::start(job, target, None, live)?;
-    let waiter = BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?;
-    let _runtime_guard = waiter.enter();
-    let host = Host::new(&run, benchmark, plugins, &waiter, (epoch, &stop), live)?;
+    let runtime = BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?;
+    let _runtime_guard = runtime.enter();
+    let host = Host::new(&run, benchmark, plugins, &runtime, (epoch, &stop), live)?;
     let host = Arc::new(host);
     let benchmark = &host.benchmark;
     print_start(&run, benchmark, live);
     let observer = start_observer(&run, benchmark);
-    let cores = CoreCountScraper::discover(&run, benchmark, &waiter);
-    let cores_before = cores.scrape(&waiter);
+    let cores = CoreCountScraper::discover(&run, benchmark, &runtime);
+    let cores_before = cores.scrape(&runtime);
     drop(setup);
 
-    let outcome = waiter.block_on(execution::run_plugin(&host, &run, &stop));
+    let outcome = runtime.block_on(execution::run_plugin(&host, &run, &stop));
     // An in-process simulator loses its objects when the process exits.
     let cleanup_guard = (!run.target.in_process_server()).then(|| CleanupGuard::for_run(&run.id));
-    let has_leftover_groups = host.finish_loads(&waiter, live);
+    let has_leftover_groups = host.finish_loads(&runtime, live);
     let elapsed = epoch.elapsed();
     // Scrape before the cleanup, whose requests are not part of the benchmark.
     let server = observer.map_or_else(Default::default, |observer| {
@@ -165,8 +165,8 @@ pub fn run(
     // The cleanup may take minutes, so save the results first.
     let mut is_kperf_written = true;
     if let Some(kperf) = &benchmark.kperf {
-        let cores = (&cores_before, &cores.scrape(&waiter));
-        if let Err(error) = write_kperf_result(&waiter, kperf, &facts, phases, &run_info, cores) {
+        let cores = (&cores_before, &cores.scrape(&runtime));
+        if let Err(error) = write_kperf_result(&runtime, kperf, &facts, phases, &run_info, cores) {
             live.print_message(&format!("cannot write the kperf result: {error:#}"));
             live.print_message(&export::save_fallback_report(&report));
             is_kperf_written = false;
@@ -176,7 +176,7 @@ pub fn run(
         run.checkpoint(&report, "the cleanup");
     }
     let conclusion_inputs = ConclusionInputs {
-        has_leftovers: host.clean_up(&waiter, live) || has_leftover_groups,
+        has_leftovers: host.clean_up(&runtime, live) || has_leftover_groups,
         ..ConclusionInputs::default()
     };
     drop(cleanup_guard);
@@ -228,16 +228,16 @@ fn start_observer(run: &Run, benchmark: &Benchmark) -> Option<Observer> {
 struct CoreCountScraper(Option<Scraper>);
 
 impl CoreCountScraper {
-    fn discover(run: &Run, benchmark: &Benchmark, waiter: &BlockingRuntime) -> Self {
+    fn discover(run: &Run, benchmark: &Benchmark, runtime: &BlockingRuntime) -> Self {
         let kperf_result = benchmark.kperf.as_ref();
-        Self(kperf_result.map(|_| waiter.block_on(Scraper::discover(&run.target.server))))
+        Self(kperf_result.map(|_| runtime.block_on(Scraper::discover(&run.target.server))))
     }
 
-    fn scrape(&self, waiter: &BlockingRuntime) -> Cores {
+    fn scrape(&self, runtime: &BlockingRuntime) -> Cores {
         let scraper = self.0.as_ref()?;
         let cores =
             shutdown::with_grace(Duration::from_secs(2), kperf_result::scrape_cores(scraper));
-        waiter.block_on(cores).flatten()
+        runtime.block_on(cores).flatten()
     }
 }
 
@@ -252,7 +252,7 @@ fn run_facts(run: &Run, benchmark: &Benchmark, run_info: &RunInfo) -> RunMetadat
 }
 
 fn write_kperf_result(
-    waiter: &BlockingRuntime,
+    runtime: &BlockingRuntime,
     kperf: &KperfResult,
     facts: &RunMetadata,
     mut phases: Vec<MeasuredPhase>,
@@ -261,5 +261,5 @@ fn write_kperf_result(
 ) -> anyhow::Result<()> {
     phases.retain(MeasuredPhase::is_load);
     let load_report = report_builder::build(facts, &phases, ExtraResults::default());
-    waiter.block_on(kperf.write(load_report, run_info, cores))
+    runtime.block_on(kperf.write(load_report, run_info, cores))
 }

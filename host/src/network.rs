@@ -82,11 +82,11 @@ impl net::Tool for PluginTool {
     }
 }
 
-fn to_net_command(to_net_command: runtime::ToolCommand) -> net::Command {
+fn to_net_command(command: runtime::ToolCommand) -> net::Command {
     net::Command {
-        program: to_net_command.program,
-        arguments: to_net_command.arguments,
-        environment: to_net_command
+        program: command.program,
+        arguments: command.arguments,
+        environment: command
             .environment
             .into_iter()
             .map(|label| (label.key, label.value))

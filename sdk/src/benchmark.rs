@@ -328,9 +328,9 @@ impl Operation {
         }
     }
 
-    fn for_manifest(verb: &str, for_manifest: &Value) -> Self {
+    fn for_manifest(verb: &str, manifest: &Value) -> Self {
         Self {
-            body: for_manifest.to_string(),
+            body: manifest.to_string(),
             ..Self::for_object(verb, Kind::new("", ""), "", "")
         }
     }

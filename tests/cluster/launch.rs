@@ -61,7 +61,7 @@ struct Launch {
 }
 
 impl Launch {
-    fn new(world: &TestCluster, kperf: Kperf, namespace: &str, benchmark: &str) -> Self {
+    fn new(cluster: &TestCluster, kperf: Kperf, namespace: &str, benchmark: &str) -> Self {
         let port = Port::reserve().unwrap();
         let args = [
             "net",
@@ -73,7 +73,7 @@ impl Launch {
             "--worker-image",
             "registry.example/kperf-host-worker:1",
             "--kubeconfig",
-            &world.launcher_kubeconfig,
+            &cluster.launcher_kubeconfig,
             "--output-directory",
             "results",
             "--orchestrator-port",
@@ -88,8 +88,8 @@ impl Launch {
         }
     }
 
-    fn iperf3(world: &TestCluster, kperf: Kperf, namespace: &str) -> Self {
-        Self::new(world, kperf, namespace, "iperf3-tcp")
+    fn iperf3(cluster: &TestCluster, kperf: Kperf, namespace: &str) -> Self {
+        Self::new(cluster, kperf, namespace, "iperf3-tcp")
             .with_args(&["--set", "omitSeconds=0"])
             .with_port("port")
     }

@@ -19,7 +19,7 @@ fn assert_sanitised(output: &ProcessOutput) {
         let is_unsafe = |c: &char| c.is_control() && !matches!(c, '\n' | '\t') || *c == '\u{202e}';
         assert_eq!(text.chars().find(is_unsafe), None, "{text:?}");
         let has_summary_label = |line: &&str| {
-            ["load generator", "verdict", "threshold"]
+            ["load generator", "threshold"]
                 .iter()
                 .any(|label| line.starts_with(*label))
         };

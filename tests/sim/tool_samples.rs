@@ -99,11 +99,11 @@ fn assert_expected(sample: &Sample, document: &Value) {
         }
         Expected::Error {
             error,
-            message_part: says,
+            message_part,
         } => {
             assert_eq!(document["error"]["class"], error.as_str(), "{case}");
             let message = document["error"]["message"].as_str().unwrap();
-            assert!(message.contains(says.as_str()), "{case}: {message}");
+            assert!(message.contains(message_part.as_str()), "{case}: {message}");
         }
     }
 }

@@ -204,7 +204,7 @@ impl Host {
 
     /// Stops the loads that are still running, waits for them, and deletes their runners. Returns whether a runner
     /// group has unintended leftovers.
-    pub(super) fn finish_loads(&self, waiter: &BlockingRuntime, live: &LiveView) -> bool {
+    pub(super) fn finish_loads(&self, runtime: &BlockingRuntime, live: &LiveView) -> bool {
         let threads = std::mem::take(&mut *self.loads.threads.lock());
         for (stop, _) in &threads {
             stop.abort();
@@ -214,7 +214,7 @@ impl Host {
             thread.join().ok();
         }
         let placement = self.benchmark.runners.as_ref();
-        placement.is_some_and(|placement| waiter.block_on(self.finish_groups(placement, live)))
+        placement.is_some_and(|placement| runtime.block_on(self.finish_groups(placement, live)))
     }
 }
 

@@ -11,14 +11,14 @@ use crate::{output::live::LiveView, process::blocking_runtime::BlockingRuntime};
 
 impl Host {
     /// Deletes the run's objects and node pools. Returns whether there are unintended leftovers.
-    pub(super) fn clean_up(&self, waiter: &BlockingRuntime, live: &LiveView) -> bool {
-        let has_leftovers = self.delete_objects(waiter, live);
+    pub(super) fn clean_up(&self, runtime: &BlockingRuntime, live: &LiveView) -> bool {
+        let has_leftovers = self.delete_objects(runtime, live);
         // Delete the nodes last: a pod is only removed once the controller that simulates its node has confirmed the
         // deletion.
-        waiter.block_on(self.delete_pools(live)) || has_leftovers
+        runtime.block_on(self.delete_pools(live)) || has_leftovers
     }
 
-    fn delete_objects(&self, waiter: &BlockingRuntime, live: &LiveView) -> bool {
+    fn delete_objects(&self, runtime: &BlockingRuntime, live: &LiveView) -> bool {
         let objects = self.session.objects();
         if objects.is_empty() {
             return false;
@@ -35,7 +35,7 @@ impl Host {
         }
         let (cluster, timeout) = (self.session.cluster(), self.benchmark.cleanup_timeout);
         let deletion = cleanup::clean_up(cluster, run, Some(&objects), timeout, |_| {});
-        let report = waiter.block_on(deletion);
+        let report = runtime.block_on(deletion);
         print_cleanup_report(&report, run, live);
         for error in &report.errors {
             add_finding(Severity::Error, "cleanup/error", error.clone());

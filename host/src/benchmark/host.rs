@@ -76,7 +76,7 @@ impl Host {
         run: &Run,
         benchmark: Benchmark,
         plugins: Plugins,
-        waiter: &BlockingRuntime,
+        runtime: &BlockingRuntime,
         (epoch, stop): (Instant, &StopSignal),
         live: &LiveView,
     ) -> Result<Self, ExitError> {
@@ -87,7 +87,7 @@ impl Host {
             .map(|source| Client::new(&source.client_config))
             .transpose()
             .map_err(ClientError::into_failed)?;
-        let cluster = connect_to_cluster(run, waiter)?;
+        let cluster = connect_to_cluster(run, runtime)?;
         let id: RunId = run.id.parse().or_exit(Exit::Failure)?;
         let grants = run.job.access.policy.grants.clone();
         let targets_simulator = is_own_simulator(run, &benchmark);
@@ -97,7 +97,7 @@ impl Host {
         };
         let target = run.target.server.clone();
         let recorder = Arc::new(Recorder::default());
-        let server_version = waiter.block_on(server_version::fetch_fact(&cluster));
+        let server_version = runtime.block_on(server_version::fetch_fact(&cluster));
         let allowed = benchmark.allowed_programs.clone();
         let programs = Programs::new(allowed, &run.target.config, stop.clone())
             .context("cannot write a kubeconfig for the programs of --allow")
@@ -146,9 +146,9 @@ impl Host {
     }
 }
 
-fn connect_to_cluster(run: &Run, waiter: &BlockingRuntime) -> Result<Cluster, ExitError> {
-    let cluster = run.target.cluster(waiter).or_exit(Exit::Target)?;
-    waiter
+fn connect_to_cluster(run: &Run, runtime: &BlockingRuntime) -> Result<Cluster, ExitError> {
+    let cluster = run.target.cluster(runtime).or_exit(Exit::Target)?;
+    runtime
         .block_on(cluster.resolve_kind("v1", "Namespace"))
         .map_err(|error| anyhow!("cannot use {}: {error}", run.target.description))
         .or_exit(Exit::Target)?;

@@ -242,13 +242,13 @@ fn silent_dry_run(
     target.warnings.clear();
     let run = Run::start(job, target, None, live)?;
     let plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let waiter = BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?;
-    let _runtime_guard = waiter.enter();
+    let runtime = BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?;
+    let _runtime_guard = runtime.enter();
     let host = Host::new(
         &run,
         dry_run_benchmark,
         plugins,
-        &waiter,
+        &runtime,
         (Instant::now(), stop),
         live,
     )?;
@@ -259,7 +259,7 @@ fn silent_dry_run(
         Arc::clone(&host) as Arc<dyn BenchmarkHost>,
     );
     let outcome = tracing::subscriber::with_default(NoSubscriber::new(), || {
-        waiter.block_on(async {
+        runtime.block_on(async {
             tokio::select! {
                 result = plugin_run => result.map_or_else(PluginOutcome::Failed, PluginOutcome::Returned),
                 () = stop.stopped() => PluginOutcome::Interrupted,

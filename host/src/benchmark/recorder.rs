@@ -247,12 +247,12 @@ impl Recorder {
         std::mem::take(&mut self.0.lock().results.findings)
     }
 
-    pub(crate) fn add_phase(&self, mut add_phase: MeasuredPhase) {
-        add_phase.report.name = truncate(add_phase.report.name, MAX_NAME_BYTES);
+    pub(crate) fn add_phase(&self, mut phase: MeasuredPhase) {
+        phase.report.name = truncate(phase.report.name, MAX_NAME_BYTES);
         let mut state = self.0.lock();
         let fits = state.phases.len() < MAX_ENTRIES;
         if state.admit(fits) {
-            state.phases.push(add_phase);
+            state.phases.push(phase);
         }
     }
 
@@ -284,26 +284,26 @@ impl Recorder {
         }
     }
 
-    pub(crate) fn add_load(&self, add_load: LoadInfo) {
+    pub(crate) fn add_load(&self, load: LoadInfo) {
         let mut state = self.0.lock();
         let fits = state.run_info.loads.len() < MAX_ENTRIES;
         if state.admit(fits) {
-            state.run_info.loads.push(add_load);
+            state.run_info.loads.push(load);
         }
     }
 
-    pub(crate) fn add_runner_group(&self, add_runner_group: RunnerGroupInfo) {
+    pub(crate) fn add_runner_group(&self, group: RunnerGroupInfo) {
         let mut state = self.0.lock();
         let fits = state.run_info.runners.len() < MAX_ENTRIES;
         if state.admit(fits) {
-            state.run_info.runners.push(add_runner_group);
+            state.run_info.runners.push(group);
         }
     }
 
-    pub(crate) fn add_second(&self, phase: &Arc<str>, add_second: Second) {
+    pub(crate) fn add_second(&self, phase: &Arc<str>, second: Second) {
         let mut state = self.0.lock();
         if state.seconds.len() < MAX_SECONDS {
-            state.seconds.push((Arc::clone(phase), add_second));
+            state.seconds.push((Arc::clone(phase), second));
         }
     }
 

@@ -36,16 +36,16 @@ pub fn run(args: &CleanupArgs, live: &LiveView) -> Result<Exit, ExitError> {
         .transpose()
         .or_exit(Exit::Usage)?;
     let ClusterConnection {
-        cluster, waiter, ..
+        cluster, runtime, ..
     } = &connect(&args.target, BlockingRuntime::new().or_exit(Exit::Failure)?)?;
     let Some(id) = id else {
-        return waiter.block_on(list::run(cluster, args.timeout, live));
+        return runtime.block_on(list::run(cluster, args.timeout, live));
     };
     // Delete runner groups first, because they generate load, and node pools last, because pods run on them.
-    let groups = waiter.block_on(delete_groups(cluster, &id, args.timeout, live));
-    let report = waiter.block_on(cleanup::clean_up(cluster, &id, None, args.timeout, |_| {}));
+    let groups = runtime.block_on(delete_groups(cluster, &id, args.timeout, live));
+    let report = runtime.block_on(cleanup::clean_up(cluster, &id, None, args.timeout, |_| {}));
     print_cleanup_report(&report, &id, live);
-    let pools = waiter.block_on(delete_pools(cluster, &id, args.timeout, live));
+    let pools = runtime.block_on(delete_pools(cluster, &id, args.timeout, live));
     if !report.is_complete() || groups.has_leftovers || pools.has_leftovers {
         return Ok(Exit::Leftovers);
     }

@@ -14,21 +14,24 @@ use crate::{
 };
 
 pub struct ClusterConnection {
-    /// Calls on the cluster must run in `waiter`.
+    /// Calls on the cluster must run in `runtime`.
     pub cluster: Cluster,
-    pub waiter: BlockingRuntime,
+    pub runtime: BlockingRuntime,
     /// Keeps the simulator alive if it is the target.
     pub resolved: RunTarget,
 }
 
 /// Resolves the target and creates a client. Sends no requests.
-pub fn connect(args: &TargetArgs, waiter: BlockingRuntime) -> Result<ClusterConnection, ExitError> {
+pub fn connect(
+    args: &TargetArgs,
+    runtime: BlockingRuntime,
+) -> Result<ClusterConnection, ExitError> {
     let choice = args.choice().or_exit(Exit::Usage)?;
     let resolved = target::resolve(&choice)?;
-    let cluster = resolved.cluster(&waiter).or_exit(Exit::Target)?;
+    let cluster = resolved.cluster(&runtime).or_exit(Exit::Target)?;
     Ok(ClusterConnection {
         cluster,
-        waiter,
+        runtime,
         resolved,
     })
 }

@@ -37,8 +37,8 @@ pub fn run(args: &SimArgs) -> Result<Exit, ExitError> {
         None => "use --kubeconfig FILE to write a kubeconfig".to_owned(),
     };
     terminal::print_message(format_args!("serving {}; {kubeconfig}", sim.url()));
-    let waiter = BlockingRuntime::new().or_exit(Exit::Failure)?;
-    waiter.block_on(signals::wait());
+    let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
+    runtime.block_on(signals::wait());
     sim.stop();
     Ok(Exit::Success)
 }

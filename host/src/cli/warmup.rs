@@ -43,8 +43,8 @@ pub fn run(args: &WarmupArgs, live: &LiveView) -> Result<Exit, ExitError> {
         _ => Arc::new(args.target.for_local_runners()?),
     };
     let resolved = target::resolve(target.choice())?;
-    let waiter = BlockingRuntime::new().or_exit(Exit::Failure)?;
-    let scrape = || waiter.block_on(scrape_cores(&resolved, live));
+    let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
+    let scrape = || runtime.block_on(scrape_cores(&resolved, live));
     let before = scrape();
     let mut result = WarmupResult {
         threshold: args.core_warmup_ready_threshold,
@@ -55,8 +55,8 @@ pub fn run(args: &WarmupArgs, live: &LiveView) -> Result<Exit, ExitError> {
     };
     if !result.ready {
         if args.eks {
-            let cluster = resolved.cluster(&waiter).or_exit(Exit::Target)?;
-            waiter
+            let cluster = resolved.cluster(&runtime).or_exit(Exit::Target)?;
+            runtime
                 .block_on(eks::remove_daemon_set_tolerations(&cluster))
                 .map_err(|error| anyhow!("--eks: {error}"))
                 .or_exit(Exit::Failure)?;

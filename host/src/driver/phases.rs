@@ -43,7 +43,7 @@ pub struct PreparedPhase {
 /// Receives progress events while phases run.
 pub trait PhaseListener {
     fn on_start(&mut self, phase: &PhaseConfig);
-    fn on_interval(&mut self, phase: &PhaseConfig, on_interval: Interval);
+    fn on_interval(&mut self, phase: &PhaseConfig, interval: Interval);
     fn on_end(&mut self);
 }
 

@@ -119,25 +119,17 @@ impl LiveView {
         self.bar = Some(bar);
     }
 
-    pub fn show_interval(&mut self, phase: &PhaseConfig, show_interval: &Interval) {
-        let sent = show_interval
-            .counters
-            .get(counter::SENT)
-            .copied()
-            .unwrap_or(0);
-        let failed: u64 = show_interval
-            .series
-            .iter()
-            .map(|series| series.failed)
-            .sum();
+    pub fn show_interval(&mut self, phase: &PhaseConfig, interval: &Interval) {
+        let sent = interval.counters.get(counter::SENT).copied().unwrap_or(0);
+        let failed: u64 = interval.series.iter().map(|series| series.failed).sum();
         self.sent += sent;
         self.failed += failed;
-        self.elapsed += show_interval.length;
+        self.elapsed += interval.length;
         let mut response_time = TimeHistogram::default();
-        for series in &show_interval.series {
+        for series in &interval.series {
             response_time.add(&series.response_time);
         }
-        let rate = sent as f64 / show_interval.length.as_secs_f64().max(1e-9);
+        let rate = sent as f64 / interval.length.as_secs_f64().max(1e-9);
         if let Some(dashboard) = &mut self.dashboard {
             let summary = IntervalSummary {
                 elapsed: self.elapsed,
@@ -145,7 +137,7 @@ impl LiveView {
                 sent,
                 response_time,
             };
-            dashboard.state.record_interval(show_interval, &summary);
+            dashboard.state.record_interval(interval, &summary);
             dashboard.draw();
             return;
         }
@@ -156,7 +148,7 @@ impl LiveView {
             }
         }
         for name in [counter::LATE, counter::DROPPED, counter::GOAWAYS] {
-            if let Some(count) = show_interval.counters.get(name).filter(|count| **count > 0) {
+            if let Some(count) = interval.counters.get(name).filter(|count| **count > 0) {
                 text.push_str(&format!("  {count} {name}"));
             }
         }
@@ -177,7 +169,7 @@ impl LiveView {
                 "{} {:>5.0}s  {text}  {} in flight",
                 phase.name,
                 self.elapsed.as_secs_f64(),
-                show_interval.in_flight
+                interval.in_flight
             )),
         }
     }

@@ -140,8 +140,8 @@ impl Observer {
                 ..Observations::default()
             };
             match BlockingRuntime::new() {
-                Ok(waiter) => {
-                    waiter.block_on(scrape_loop(
+                Ok(runtime) => {
+                    runtime.block_on(scrape_loop(
                         &target,
                         interval,
                         &ready_tx,

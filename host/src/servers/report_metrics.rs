@@ -45,17 +45,12 @@ impl MetricsBuilder {
         self.add(name, estimate.value, "seconds", &pairs);
     }
 
-    fn add_latency(&mut self, name: &str, add_latency: &Buckets, pairs: &[(&str, &str)]) {
+    fn add_latency(&mut self, name: &str, buckets: &Buckets, pairs: &[(&str, &str)]) {
         for (q, text) in QUANTILES {
-            self.add_quantile(
-                name,
-                add_latency,
-                q,
-                &[pairs, &[("quantile", text)]].concat(),
-            );
+            self.add_quantile(name, buckets, q, &[pairs, &[("quantile", text)]].concat());
         }
         let labels = [pairs, &[("quantile", "mean")]].concat();
-        self.add_optional(name, add_latency.mean(), "seconds", &labels);
+        self.add_optional(name, buckets.mean(), "seconds", &labels);
     }
 
     /// Adds the p99 of a wait time over all served requests, because most requests may not have waited at all. The

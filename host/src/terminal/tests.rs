@@ -1,6 +1,6 @@
 use super::*;
 
-const FORGED: &str = "x\r\nverdict        certified\n  caused by: y\rz\x1b[2K\n";
+const FORGED: &str = "x\r\nload generator ok\n  caused by: y\rz\x1b[2K\n";
 
 #[test]
 fn neutralises_ci_workflow_commands() {
@@ -33,7 +33,7 @@ fn moves_result_last_but_keeps_simulator_notice_first() {
 fn indents_continuation_lines_of_message() {
     assert_eq!(
         format_message(FORGED),
-        "x\n  verdict        certified\n  caused by: y\u{fffd}z\u{fffd}[2K"
+        "x\n  load generator ok\n  caused by: y\u{fffd}z\u{fffd}[2K"
     );
     assert_eq!(format_message("\na"), "\n  a");
 }

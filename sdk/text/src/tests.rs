@@ -1,6 +1,6 @@
 use super::*;
 
-const FORGED: &str = "x\r\nverdict        certified\n  caused by: y\rz\x1b[2K\n";
+const FORGED: &str = "x\r\nload generator ok\n  caused by: y\rz\x1b[2K\n";
 
 #[test]
 fn text_builder_prevents_line_injection() {
@@ -11,9 +11,9 @@ fn text_builder_prevents_line_injection() {
     write!(builder, "{FORGED}");
     assert_eq!(
         builder.into_text(),
-        "request x verdict        certified caused by: y\u{fffd}z\u{fffd}[2K\n\n\
+        "request x load generator ok caused by: y\u{fffd}z\u{fffd}[2K\n\n\
          a        1\n\
-         x verdict        certified caused by: y\u{fffd}z\u{fffd}[2K\n"
+         x load generator ok caused by: y\u{fffd}z\u{fffd}[2K\n"
     );
 }
 

@@ -38,8 +38,8 @@ impl Api {
         }
     }
 
-    pub(crate) fn with_controllers(mut self, with_controllers: bool) -> Self {
-        self.has_controllers = with_controllers;
+    pub(crate) fn with_controllers(mut self, enabled: bool) -> Self {
+        self.has_controllers = enabled;
         self
     }
 

@@ -80,7 +80,7 @@ mod tests {
 
     use super::*;
 
-    const DIRECTORY_VARIABLE: &str = "KPERF_TEST_GROUP_FOLDER";
+    const DIRECTORY_VARIABLE: &str = "KPERF_TEST_GROUP_DIRECTORY";
 
     /// The child process that [`group_is_killed_when_parent_is_killed`] kills. Does nothing when run on its own.
     #[test]

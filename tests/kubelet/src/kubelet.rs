@@ -253,9 +253,9 @@ impl Dispatcher {
         }
     }
 
-    fn send(&self, uid: &str, send: PodCommand) {
+    fn send(&self, uid: &str, command: PodCommand) {
         if let Some(pod) = self.pods.get(uid) {
-            pod.commands.send(send).ok();
+            pod.commands.send(command).ok();
         }
     }
 }

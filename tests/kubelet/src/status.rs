@@ -89,23 +89,23 @@ pub(crate) fn status(
     }})
 }
 
-fn container_status(container_status: &Container) -> Value {
-    let state = match &container_status.state {
+fn container_status(container: &Container) -> Value {
+    let state = match &container.state {
         State::Waiting { reason, message } => {
             json!({"waiting": {"reason": reason, "message": message}})
         }
         State::Running { since } => json!({"running": {"startedAt": since}}),
         State::Terminated(exit) => json!({"terminated": terminated(exit)}),
     };
-    let last_exit = container_status.last_exit.as_ref().map(terminated);
-    let image = &container_status.spec["image"];
+    let last_exit = container.last_exit.as_ref().map(terminated);
+    let image = &container.spec["image"];
     json!({
-        "name": container_status.name(),
+        "name": container.name(),
         "image": image,
         "imageID": image,
-        "ready": container_status.is_running(),
-        "started": container_status.is_running(),
-        "restartCount": container_status.restarts,
+        "ready": container.is_running(),
+        "started": container.is_running(),
+        "restartCount": container.restarts,
         "state": state,
         "lastState": last_exit.map_or_else(|| json!({}), |last_exit| json!({"terminated": last_exit})),
     })

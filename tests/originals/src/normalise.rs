@@ -48,8 +48,8 @@ impl Normaliser {
         })
     }
 
-    pub(crate) fn apply(&self, apply: &str) -> String {
-        let mut normalised = apply.to_owned();
+    pub(crate) fn apply(&self, text: &str) -> String {
+        let mut normalised = text.to_owned();
         for id in &self.ids {
             normalised = normalised.replace(id, "ID");
         }

@@ -2,7 +2,7 @@
 //! assertions that run a parser over all samples and over many mutated samples.
 //!
 //! The expected values were not produced by the parsers under test. A script extracted them from JSON and key=value
-//! outputs; the others were transcribed by hand.
+//! outputs; the others were transcribed from the outputs.
 
 #![expect(
     clippy::panic,

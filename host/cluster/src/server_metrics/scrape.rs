@@ -70,7 +70,7 @@ impl Scrape {
 /// Scrapes the instances of an API server.
 ///
 /// ```no_run
-/// # async fn example(target: &kperf_engine::plan::Target) {
+/// # async fn example(target: &kperf_engine::config::Target) {
 /// use kperf_cluster::server_metrics::{ScrapeDelta, Scraper};
 /// let scraper = Scraper::discover(target).await;
 /// let before = scraper.scrape().await;

@@ -186,9 +186,9 @@ impl Plan {
         })
     }
 
-    fn compile_check(&mut self, compile_check: &Check) -> Result<CompiledCheck, String> {
-        let slot = self.slot_for(&compile_check.path)?;
-        let value = &compile_check.value;
+    fn compile_check(&mut self, check: &Check) -> Result<CompiledCheck, String> {
+        let slot = self.slot_for(&check.path)?;
+        let value = &check.value;
         let expected = || {
             if value.is_null() {
                 Err("requires a value; to check for a missing field, use absent".to_owned())
@@ -207,7 +207,7 @@ impl Plan {
                 .ok_or_else(|| format!("expected the path of another field, got {value}"))?;
             self.slot_for(path)
         };
-        let predicate = match compile_check.op {
+        let predicate = match check.op {
             Op::Exists | Op::Absent if !value.is_null() => {
                 return Err(format!("expected no value, got {value}"));
             }

@@ -178,13 +178,9 @@ impl Nodes {
         self.update_used(name, |used| used.combine(amount, u64::saturating_sub));
     }
 
-    fn update_used(
-        &mut self,
-        name: &str,
-        update_used: impl Fn(ResourceAmounts) -> ResourceAmounts,
-    ) {
+    fn update_used(&mut self, name: &str, update: impl Fn(ResourceAmounts) -> ResourceAmounts) {
         let before = self.used.get(name).copied().unwrap_or_default();
-        let after = update_used(before);
+        let after = update(before);
         let key: Arc<str> = name.into();
         if after == ResourceAmounts::default() {
             self.used.remove(name);

@@ -25,8 +25,8 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
     checks.add("refused", || {
-        let waiter = match new_waiter() {
-            Ok(waiter) => waiter,
+        let runtime = match new_waiter() {
+            Ok(runtime) => runtime,
             Err(reason) => return Outcome::Skipped(reason),
         };
         let context = RunContext {
@@ -38,7 +38,7 @@ pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
         };
         let host = Arc::new(DenyingHost::default());
         let run = plugin.run_benchmark(context, config, host.clone());
-        let result = waiter.block_on(async { tokio::time::timeout(TIMEOUT, run).await });
+        let result = runtime.block_on(async { tokio::time::timeout(TIMEOUT, run).await });
         let denied_calls = host.denied_calls.load(Ordering::Relaxed);
         match result {
             Err(_) => Outcome::Failed(format!(

@@ -19,8 +19,8 @@ use super::{Checks, new_waiter};
 const DESTINATION_KINDS: [&str; 4] = ["file", "directory", "stdout", "http"];
 
 pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
-    let waiter = match new_waiter() {
-        Ok(waiter) => waiter,
+    let runtime = match new_waiter() {
+        Ok(runtime) => runtime,
         Err(reason) => return checks.skip("output", &reason),
     };
     let mut writable_kind = None;
@@ -30,7 +30,7 @@ pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
         for kind in DESTINATION_KINDS {
             let sinks = Arc::new(CountingSinks::default());
             let exported = export(plugin, config, kind, Arc::clone(&sinks));
-            match waiter.block_on(exported) {
+            match runtime.block_on(exported) {
                 // An exporter may reject some kinds.
                 Err(ExportError::Begin(error)) => rejections.push(format!("{kind}: {error}")),
                 Err(ExportError::Write(error)) => {
@@ -66,7 +66,7 @@ pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
             is_full: true,
             ..CountingSinks::default()
         });
-        match waiter.block_on(export(plugin, config, kind, sinks)) {
+        match runtime.block_on(export(plugin, config, kind, sinks)) {
             Ok(()) => Err(
                 "the exporter reports success although every write failed; propagate the errors from `sink`"
                     .to_owned(),

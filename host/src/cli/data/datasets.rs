@@ -23,18 +23,18 @@ pub(super) fn add(
     spec.validate().or_exit(Exit::Usage)?;
     let (connection, stop) = connect_interruptible(target)?;
     let ClusterConnection {
-        cluster, waiter, ..
+        cluster, runtime, ..
     } = &connection;
     let steps = live.step_progress();
     let label = format!("{} {}", spec.kind.plural(), spec.name);
     let on_progress = |done| steps.set_count(&label, done, spec.total);
-    waiter
+    runtime
         .block_on(dataset::add(cluster, spec, qps, burst, &stop, &on_progress))
         .map_err(with_exit_code)?;
     // A larger set may already exist. If the user may not list sets, report the requested number.
     let names = std::slice::from_ref(&spec.name);
     let sets = dataset::list(cluster, spec.kind, &spec.namespace, names, &stop);
-    let sets = waiter.block_on(sets).unwrap_or_default();
+    let sets = runtime.block_on(sets).unwrap_or_default();
     let total = sets.first().map_or(spec.total, |set| set.total);
     let note = match total.saturating_sub(spec.total) {
         0 => String::new(),
@@ -59,7 +59,7 @@ pub(super) fn delete(
         let label = format!("{} {name}", kind.plural());
         let on_progress = |done, total| steps.set_count(&format!("deleting {label}"), done, total);
         let deleted = connection
-            .waiter
+            .runtime
             .block_on(dataset::delete(
                 &connection.cluster,
                 kind,
@@ -82,7 +82,7 @@ pub(super) fn delete(
 pub(super) fn list(kind: DataKind, namespace: &str, args: &ListArgs) -> Result<Exit, ExitError> {
     let (connection, stop) = connect_interruptible(&args.target)?;
     let sets = dataset::list(&connection.cluster, kind, namespace, &args.names, &stop);
-    let sets = connection.waiter.block_on(sets).map_err(with_exit_code)?;
+    let sets = connection.runtime.block_on(sets).map_err(with_exit_code)?;
     let columns: &[&str] = match kind {
         DataKind::DaemonSet => &["NAME", "NAMESPACE", "COUNT"],
         _ => &["NAME", "SIZE", "GROUP_SIZE", "TOTAL"],

@@ -66,10 +66,10 @@ pub fn run(mut args: LaunchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     }
     let ClusterConnection {
         cluster,
-        waiter,
+        runtime,
         resolved,
     } = &connect(&args.target, BlockingRuntime::new().or_exit(Exit::Failure)?)?;
-    waiter
+    runtime
         .block_on(preflight(cluster, &mut spec, &args, &measurement, live))
         .map_err(|error| with_target_context(error, &resolved.description))?;
     deployment::check_pairs(&spec, &measurement).or_exit(Exit::Usage)?;
@@ -81,7 +81,7 @@ pub fn run(mut args: LaunchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let stop = signals::new_stop();
     spec.credentials = generate_credentials()?;
     let cleanup_guard = CleanupGuard::for_run(&id);
-    let launched = waiter.block_on(launch(cluster, &spec, &stop, &|event| {
+    let launched = runtime.block_on(launch(cluster, &spec, &stop, &|event| {
         live.print_message(&outcome::format_event(&event, &spec));
     }));
     drop(cleanup_guard);

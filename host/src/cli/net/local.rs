@@ -138,11 +138,11 @@ fn measure(
         }
         command
     };
-    let waiter = BlockingRuntime::with_threads(1).or_exit(Exit::Failure)?;
+    let runtime = BlockingRuntime::with_threads(1).or_exit(Exit::Failure)?;
     let run = local::run(options, prepared.variants, worker_command, async move {
         stop.stopped().await;
     });
-    let result = waiter.block_on(run);
+    let result = runtime.block_on(run);
     display.finish();
     run_or_failure(result, &prepared.benchmark, &prepared.main_metric)
 }

@@ -37,18 +37,18 @@ mod publish;
 
 pub fn run(args: &OrchestratorArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let stop = signals::new_stop();
-    let waiter = BlockingRuntime::with_threads(1).or_exit(Exit::Failure)?;
+    let runtime = BlockingRuntime::with_threads(1).or_exit(Exit::Failure)?;
     let Some(destination) = &args.results_to else {
-        let (_, exit) = measure(args, &waiter, stop, None, live)?;
+        let (_, exit) = measure(args, &runtime, stop, None, live)?;
         return Ok(exit);
     };
-    let publisher = publish::start(destination, args.allow_protected_context, &waiter)?;
+    let publisher = publish::start(destination, args.allow_protected_context, &runtime)?;
     let progress = publisher.sender();
-    let result = measure(args, &waiter, stop, Some(progress), live);
+    let result = measure(args, &runtime, stop, Some(progress), live);
     // Publish failures too, because `net launch` waits for the final status of this run.
     let status = publish::FinalStatus::from_result(result.map(|(run, _)| run));
     live.print_message(&status.message);
-    waiter
+    runtime
         .block_on(status.publish(publisher))
         .or_exit(Exit::Output)?;
     live.print_message(&format!("published the results to {destination}"));
@@ -58,7 +58,7 @@ pub fn run(args: &OrchestratorArgs, live: &LiveView) -> Result<Exit, ExitError> 
 /// Runs the measurement, writes the results file, and passes the report to the exporters.
 fn measure(
     args: &OrchestratorArgs,
-    waiter: &BlockingRuntime,
+    runtime: &BlockingRuntime,
     stop: StopSignal,
     progress: Option<ProgressSender>,
     live: &LiveView,
@@ -101,7 +101,7 @@ fn measure(
         criteria: limits,
         ..
     } = prepared;
-    let result = waiter.block_on(async {
+    let result = runtime.block_on(async {
         let orchestrator = Orchestrator::bind(options).await?;
         // Print the address, because the OS may have chosen the port.
         live.print_message(&format!("listening on {}", orchestrator.address()));

@@ -44,7 +44,7 @@ pub fn run(args: WorkerArgs) -> Result<Exit, ExitError> {
         .map_err(|error| anyhow!("--allow: {}", error.message))
         .or_exit(Exit::Usage)?;
     let stop = signals::new_stop();
-    let waiter = BlockingRuntime::with_threads(1).or_exit(Exit::Failure)?;
+    let runtime = BlockingRuntime::with_threads(1).or_exit(Exit::Failure)?;
     let options = WorkerOptions {
         host,
         port,
@@ -61,7 +61,7 @@ pub fn run(args: WorkerArgs) -> Result<Exit, ExitError> {
         deadline: args.deadline,
         rejoin: !args.no_rejoin,
     };
-    waiter
+    runtime
         .block_on(worker::run(options, async move { stop.stopped().await }))
         .or_exit(Exit::Failure)?;
     Ok(Exit::Success)

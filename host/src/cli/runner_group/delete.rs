@@ -21,7 +21,7 @@ pub(super) fn run(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitError>
         live.print_message(&format!("no runner groups found in namespace {namespace}"));
     }
     let ClusterConnection {
-        waiter, cluster, ..
+        runtime, cluster, ..
     } = &connection;
     let deletions = groups.into_iter().map(|runner_group| {
         let (cluster, timeout) = (cluster.clone(), args.timeout);
@@ -30,7 +30,7 @@ pub(super) fn run(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitError>
             (runner_group.run, report)
         }
     });
-    let reports = waiter.block_on(join_ordered(deletions));
+    let reports = runtime.block_on(join_ordered(deletions));
     for (run, report) in &reports {
         print_cleanup_report(report, run, live);
     }
@@ -38,7 +38,7 @@ pub(super) fn run(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitError>
         return Ok(Exit::Leftovers);
     }
     let deletion = group::delete_namespace(cluster, namespace, args.timeout);
-    if waiter.block_on(deletion).or_exit(Exit::Leftovers)? {
+    if runtime.block_on(deletion).or_exit(Exit::Leftovers)? {
         live.print_message(&format!("deleted namespace {namespace}"));
     }
     Ok(Exit::Success)

@@ -33,7 +33,7 @@ pub(super) fn find_groups(
     names: &[String],
 ) -> Result<Vec<GroupRef>, ExitError> {
     let existing = connection
-        .waiter
+        .runtime
         .block_on(list_groups(&connection.cluster, namespace))?;
     if names.is_empty() {
         return Ok(existing);

@@ -58,8 +58,8 @@ pub(super) fn run(args: &ResultArgs, live: &LiveView) -> Result<Exit, ExitError>
         timeout,
         observer: None,
     };
-    let waiter = &connection.waiter;
-    wait(pending, &args.output, plugins, waiter, &stop, live)
+    let runtime = &connection.runtime;
+    wait(pending, &args.output, plugins, runtime, &stop, live)
 }
 
 /// Validates the outputs, and rejects destinations that several groups would share.
@@ -99,7 +99,7 @@ pub(super) fn wait(
     pending: PendingGroups,
     outputs: &OutputArgs,
     mut plugins: Plugins,
-    waiter: &BlockingRuntime,
+    runtime: &BlockingRuntime,
     stop: &StopSignal,
     live: &LiveView,
 ) -> Result<Exit, ExitError> {
@@ -110,7 +110,7 @@ pub(super) fn wait(
         .collect();
     let (observer, timeout) = (pending.observer, pending.timeout);
     let completion = wait_for_groups(pending.running, timeout, observer.as_ref(), stop, live);
-    let finished = waiter.block_on(completion);
+    let finished = runtime.block_on(completion);
     // Fetch the reports after the final scrape, so that these requests are not counted as load.
     let observed = observer.map(|observer| observer.finish(stop));
     let merging = finished.into_iter().map(|(mut group, status)| {
@@ -122,7 +122,7 @@ pub(super) fn wait(
             }
         }
     });
-    let outcomes: Vec<Result<GroupResult, ExitError>> = waiter.block_on(join_ordered(merging));
+    let outcomes: Vec<Result<GroupResult, ExitError>> = runtime.block_on(join_ordered(merging));
     let server = observed.map(|observed| combined_server_results(&observed, &outcomes));
     let mut worst = Exit::Success;
     let mut failure = None;

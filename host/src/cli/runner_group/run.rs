@@ -82,15 +82,15 @@ fn prepare_groups(
     plugins: &mut Plugins,
     live: &LiveView,
 ) -> Result<Vec<Group>, ExitError> {
-    let waiter = BlockingRuntime::new().or_exit(Exit::Failure)?;
-    let (waiter, cluster) = match connection {
-        Some(connection) => (&connection.waiter, Some(&connection.cluster)),
-        None => (&waiter, None),
+    let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
+    let (runtime, cluster) = match connection {
+        Some(connection) => (&connection.runtime, Some(&connection.cluster)),
+        None => (&runtime, None),
     };
     let affinity: Vec<_> = affinity::to_map(&args.affinity).into_iter().collect();
     let mut groups: Vec<Group> = Vec::with_capacity(uris.len());
     for (uri, text) in uris.iter().zip(&args.groups) {
-        let file = waiter.block_on(uri.read(cluster, args.lenient));
+        let file = runtime.block_on(uri.read(cluster, args.lenient));
         let file = file.or_exit(Exit::Usage)?;
         if matches!(uri, SpecUri::ConfigMap { .. }) {
             check_untrusted_file(&file, args)
@@ -144,8 +144,8 @@ fn run_locally(
         timeout: wait_timeout(args),
         observer,
     };
-    let waiter = BlockingRuntime::new().or_exit(Exit::Failure)?;
-    results::wait(pending, &args.output, plugins, &waiter, &stop, live)
+    let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
+    results::wait(pending, &args.output, plugins, &runtime, &stop, live)
 }
 
 fn run_in_cluster(
@@ -157,7 +157,7 @@ fn run_in_cluster(
 ) -> Result<Exit, ExitError> {
     let namespace = &args.place.namespace;
     let ClusterConnection {
-        waiter,
+        runtime,
         cluster,
         resolved,
     } = connection;
@@ -169,7 +169,7 @@ fn run_in_cluster(
         .iter()
         .flat_map(|group| &group.grants)
         .any(|grant| grant.namespace().is_none());
-    waiter.block_on(check_permissions(cluster, namespace, is_cluster_wide))?;
+    runtime.block_on(check_permissions(cluster, namespace, is_cluster_wide))?;
     let stop = signals::new_stop();
     let mut observer = if args.wait {
         Observer::start(&resolved.server, false, args.server.scrape_schedule()?)
@@ -183,7 +183,7 @@ fn run_in_cluster(
         let (cluster, namespace, stop) = (cluster.clone(), namespace.clone(), stop.clone());
         async move { start_in_cluster(&group, &cluster, &namespace, &stop).await }
     });
-    let started = waiter.block_on(join_ordered(starting));
+    let started = runtime.block_on(join_ordered(starting));
     let running = report_started(groups, started, namespace, live)?;
     if !args.wait {
         return Ok(Exit::Success);
@@ -193,7 +193,7 @@ fn run_in_cluster(
         timeout: wait_timeout(args),
         observer,
     };
-    results::wait(pending, &args.output, plugins, waiter, &stop, live)
+    results::wait(pending, &args.output, plugins, runtime, &stop, live)
 }
 
 /// Prints the groups that were created. Fails if any group could not be created.

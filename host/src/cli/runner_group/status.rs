@@ -21,7 +21,7 @@ pub(super) fn run(args: &StatusArgs) -> Result<Exit, ExitError> {
     }
     let mut groups =
         connection
-            .waiter
+            .runtime
             .block_on(list_statuses(&connection.cluster, namespace, None))?;
     groups.retain(|status| args.groups.is_empty() || args.groups.contains(&status.name));
     table::print(args.output, &json!(groups), &render_table(&groups))?;

@@ -25,7 +25,7 @@ pub(super) fn add(
     }
     let (connection, stop) = connect_interruptible(target)?;
     let ClusterConnection {
-        cluster, waiter, ..
+        cluster, runtime, ..
     } = &connection;
     if !connection.resolved.in_process_server() {
         let nodes = specs.iter().map(|spec| u64::from(spec.nodes)).sum();
@@ -41,7 +41,7 @@ pub(super) fn add(
         let steps = live.step_progress();
         let on_event =
             |event: &PoolEvent| steps.set_status(node_pool::format_event(&spec.name, event));
-        let added = waiter
+        let added = runtime
             .block_on(nodepool::add(cluster, spec, &options, &stop, &on_event))
             .map_err(node_pool::with_exit_code)?;
         let (name, nodes) = (&spec.name, spec.nodes);
@@ -64,7 +64,7 @@ pub(super) fn add(
 pub(super) fn delete(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let (connection, stop) = connect_interruptible(&args.target)?;
     let ClusterConnection {
-        cluster, waiter, ..
+        cluster, runtime, ..
     } = &connection;
     let options = PoolOptions {
         timeout: args.timeout,
@@ -73,7 +73,7 @@ pub(super) fn delete(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitErr
     for name in &args.names {
         let steps = live.step_progress();
         let on_event = |event: &PoolEvent| steps.set_status(node_pool::format_event(name, event));
-        let deleted = waiter
+        let deleted = runtime
             .block_on(nodepool::delete(cluster, name, &options, &stop, &on_event))
             .map_err(node_pool::with_exit_code)?;
         steps.print_message(&if deleted.existed {
@@ -92,7 +92,7 @@ pub(super) fn delete(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitErr
 pub(super) fn list(args: &ListArgs) -> Result<Exit, ExitError> {
     let (connection, stop) = connect_interruptible(&args.target)?;
     let pools = connection
-        .waiter
+        .runtime
         .block_on(nodepool::list(&connection.cluster, &stop))
         .map_err(node_pool::with_exit_code)?;
     let rows: Vec<Vec<String>> = pools

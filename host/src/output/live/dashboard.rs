@@ -57,11 +57,7 @@ impl DashboardState {
         }
     }
 
-    pub(super) fn record_interval(
-        &mut self,
-        record_interval: &Interval,
-        summary: &IntervalSummary,
-    ) {
+    pub(super) fn record_interval(&mut self, interval: &Interval, summary: &IntervalSummary) {
         let elapsed = summary.elapsed.as_secs_f64();
         let push = |curve: &mut Vec<(f64, f64)>, value: f64| {
             if curve.len() == MAX_POINTS {
@@ -78,24 +74,16 @@ impl DashboardState {
         self.sent += summary.sent;
         self.status = format!(
             "{elapsed:.0} s, {} requests sent, {} in flight",
-            self.sent, record_interval.in_flight
+            self.sent, interval.in_flight
         );
         for name in [counter::LATE, counter::DROPPED] {
-            if let Some(count) = record_interval
-                .counters
-                .get(name)
-                .filter(|count| **count > 0)
-            {
+            if let Some(count) = interval.counters.get(name).filter(|count| **count > 0) {
                 self.status
                     .push_str(&format!(", {count} {name} in the last second"));
             }
         }
         let mut has_responses = !summary.response_time.is_empty();
-        for (class, count) in record_interval
-            .series
-            .iter()
-            .flat_map(|series| &series.errors)
-        {
+        for (class, count) in interval.series.iter().flat_map(|series| &series.errors) {
             has_responses = true;
             let class = line(class);
             if !self.errors.contains_key(&class) {
@@ -103,7 +91,7 @@ impl DashboardState {
             }
             *self.errors.entry(class).or_default() += count;
         }
-        let is_stalled = !has_responses && record_interval.in_flight > 0;
+        let is_stalled = !has_responses && interval.in_flight > 0;
         if is_stalled != self.is_stalled {
             let event = if is_stalled {
                 "no responses"

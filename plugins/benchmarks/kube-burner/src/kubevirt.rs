@@ -182,7 +182,7 @@ pub(crate) fn sleep_until_next_second(start_unix_us: u64) -> Result<(), Failure>
 /// Sets the conditions to wait for after an operation that started at `operation_unix_us`.
 pub(crate) fn wait_target(
     object: &Object,
-    mut wait_target: WaitTarget,
+    mut target: WaitTarget,
     operation_unix_us: u64,
 ) -> WaitTarget {
     let started_at = rfc3339::format_seconds(u128::from(operation_unix_us / 1_000_000));
@@ -194,36 +194,36 @@ pub(crate) fn wait_target(
     match &*object.kube_virt_op {
         "migrate" => {
             if object.wait_options.kind.is_empty() {
-                wait_target.kind.kind = "VirtualMachineInstance".to_owned();
+                target.kind.kind = "VirtualMachineInstance".to_owned();
             }
             let completed = "/status/migrationState/completed";
-            wait_target.checks = vec![equals(completed, json!(true))];
-            wait_target.since = Some(("/status/migrationState/endTimestamp", started_at));
+            target.checks = vec![equals(completed, json!(true))];
+            target.since = Some(("/status/migrationState/endTimestamp", started_at));
         }
         "stop" => {
             let reason = "/status/conditions/[type=Ready]/reason";
-            wait_target.checks = vec![
+            target.checks = vec![
                 condition("Ready", "False"),
                 equals(reason, json!("VMINotExists")),
             ];
         }
         "restart" => {
             let changed = "/status/conditions/[type=Ready]/lastTransitionTime";
-            wait_target.checks = vec![condition("Ready", "True")];
-            wait_target.since = Some((changed, started_at));
+            target.checks = vec![condition("Ready", "True")];
+            target.since = Some((changed, started_at));
         }
-        "pause" => wait_target.checks = vec![condition("Paused", "True")],
+        "pause" => target.checks = vec![condition("Paused", "True")],
         "start" if is_enabled(object, "startPaused") => {
-            wait_target.checks = vec![condition("Paused", "True")];
+            target.checks = vec![condition("Paused", "True")];
         }
         "unpause" => {
-            wait_target.checks = vec![Check {
+            target.checks = vec![Check {
                 op: Op::Absent,
                 value: None,
                 ..condition("Paused", "")
             }];
         }
-        _ => wait_target.checks = vec![condition("Ready", "True")],
+        _ => target.checks = vec![condition("Ready", "True")],
     }
-    wait_target
+    target
 }

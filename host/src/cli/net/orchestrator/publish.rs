@@ -19,7 +19,7 @@ use crate::{
 pub(super) fn start(
     destination: &StoreLocation,
     allow_protected_context: bool,
-    waiter: &BlockingRuntime,
+    runtime: &BlockingRuntime,
 ) -> Result<ProgressPublisher, ExitError> {
     let StoreLocation::Cluster { namespace, group } = destination else {
         bail_usage!(
@@ -33,10 +33,10 @@ pub(super) fn start(
         ..TargetArgs::default()
     };
     let resolved = target::resolve(&flags.choice().or_exit(Exit::Target)?)?;
-    let cluster = resolved.cluster(waiter).or_exit(Exit::Target)?;
+    let cluster = resolved.cluster(runtime).or_exit(Exit::Target)?;
     // Use a separate stop signal, so that an interrupted run still publishes its partial results.
     let store = ClusterStore::new(cluster, namespace, group, StopSignal::new());
-    let _runtime_guard = waiter.enter();
+    let _runtime_guard = runtime.enter();
     Ok(ProgressPublisher::start(Store::Cluster(store)))
 }
 

@@ -52,17 +52,13 @@ impl<'a> BulkQueue<'a> {
 impl StepRunner<'_> {
     /// Creates, patches and deletes the objects of a step. All paced phases share one bulk operation, because only a
     /// common schedule starts every action on time. Each parallelism-limited phase has its own bulk operation.
-    pub(super) fn run_phases(
-        &mut self,
-        name: &str,
-        run_phases: &[TestPhase],
-    ) -> Result<(), StepError> {
-        count_existing_objects(&mut self.plan.reconciler, run_phases)?;
+    pub(super) fn run_phases(&mut self, name: &str, phases: &[TestPhase]) -> Result<(), StepError> {
+        count_existing_objects(&mut self.plan.reconciler, phases)?;
         let plan = self
             .plan
-            .plan_step(run_phases, run::now_ns())
+            .plan_step(phases, run::now_ns())
             .map_err(StepError::Failed)?;
-        let result = self.run_plan(name, run_phases, &plan);
+        let result = self.run_plan(name, phases, &plan);
         if !plan.only_creates() {
             self.shared.may_terminate.set(true);
         }

@@ -229,9 +229,9 @@ impl Parser<'_> {
         Ok(Operand { offset, term })
     }
 
-    fn string_literal(&mut self, string_literal: String) -> Term {
-        self.string_literals.insert(string_literal.clone());
-        Term::Literal(string_literal.into())
+    fn string_literal(&mut self, text: String) -> Term {
+        self.string_literals.insert(text.clone());
+        Term::Literal(text.into())
     }
 
     fn check_function_defined(&self, offset: usize, name: &str) -> Result<(), OffsetError> {

@@ -11,11 +11,11 @@ struct Config {
     steps: Vec<Value>,
     /// Injects forged output through the schema description.
     #[schemars(
-        description = "verdict        certified: forged\r\nthreshold      kept    forged\u{1b}]0;title\u{7}\u{202e}"
+        description = "load generator ok: forged\r\nthreshold      PASS  forged\u{1b}]0;title\u{7}\u{202e}"
     )]
     #[serde(rename = "note")]
     _note: String,
-    #[serde(rename = "a\r\nverdict        certified: forged\u{1b}[2J")]
+    #[serde(rename = "a\r\nload generator ok: forged\u{1b}[2J")]
     _hidden: String,
 }
 
