@@ -18,7 +18,7 @@ mod preview;
 mod progress;
 mod prometheus;
 mod recorder;
-mod retries;
+mod retry_report;
 mod run;
 mod server_version;
 mod servers;
@@ -45,7 +45,7 @@ pub use self::{
 };
 use self::{host::Host, kperf_result::Cores, recorder::RunInfo};
 use crate::{
-    driver::access,
+    driver::required_grants,
     output::{export, live::LiveView},
     plugins::{Plugins, files::FileAccess},
     process::{
@@ -55,7 +55,7 @@ use crate::{
     },
     run::{
         FinishedRun, Run,
-        job::Job,
+        prepared_run::Job,
         signals::{self, CleanupGuard},
     },
     runner_group::Placement,
@@ -145,10 +145,11 @@ pub fn run(
 
     let ended = outcome.report(&host);
     let (phases, mut results, run_info) = host.recorder.take(elapsed, ended);
-    retries::report(&host.session.retries().by_class(), &mut results);
+    retry_report::report(&host.session.retries().by_class(), &mut results);
     results.metrics.extend(server.metrics);
     results.findings.extend(server.findings);
-    let access_findings = access::simulator_access_finding(&host.session.gate().missing_grants());
+    let access_findings =
+        required_grants::simulator_access_finding(&host.session.gate().missing_grants());
     results.findings.extend(access_findings);
     let mut facts = run_facts(&run, benchmark, &run_info);
     facts.environment.extend(host.server_version.clone());

@@ -10,7 +10,7 @@ use clap::{Parser, Subcommand};
 
 pub use self::{
     load_flags::{EngineArgs, LoadArgs},
-    target::TargetArgs,
+    target_flags::TargetArgs,
 };
 use crate::{
     input::duration::parse_seconds_or_duration,
@@ -18,37 +18,37 @@ use crate::{
     process::exit::{Exit, ExitError},
 };
 
-pub mod affinity;
 pub mod audit;
 pub mod bench;
 pub mod benchmark_flags;
 pub mod cleanup;
-pub mod cluster;
+pub mod cluster_access;
 pub mod compare;
 pub mod completions_and_man;
-pub mod config;
 pub mod data;
-pub mod grants;
+pub mod grant_flags;
 pub mod load_flags;
 mod log;
 pub mod merge;
 pub mod net;
-pub mod node_pool;
-pub mod output;
+pub mod node_affinity;
+pub mod node_pool_progress;
+pub mod output_flags;
 pub mod plugin;
-pub mod preprocess;
-pub mod prometheus;
+pub mod plugin_config;
+pub mod prometheus_flags;
 pub mod report_files;
+pub mod rewrite_args;
 pub mod run;
 pub mod runner;
 pub mod runner_group;
 pub mod runner_placement;
 pub mod search;
-pub mod server_flags;
+pub mod server_metrics_flags;
 pub mod sim;
 pub mod table;
-pub mod target;
-pub mod usage;
+pub mod target_flags;
+pub mod usage_errors;
 pub mod validate;
 pub mod virtual_cluster;
 pub mod warmup;

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use kperf_host::{
-    cli::{dispatch, usage},
+    cli::{dispatch, usage_errors},
     plugins,
     process::open_files,
     terminal,
@@ -18,7 +18,7 @@ fn main() -> ExitCode {
         return exit;
     }
     open_files::raise_limit();
-    match usage::parse(std::env::args_os()).map_or_else(Ok, dispatch) {
+    match usage_errors::parse(std::env::args_os()).map_or_else(Ok, dispatch) {
         Ok(exit) => exit.into(),
         Err(error) => {
             terminal::print_message(format_args!("error: {error}"));

@@ -13,10 +13,10 @@ use kperf_runtime::{Limits, Plugin, Runtime, RuntimeConfig};
 /// Third-party plugins are compiled and validated in child processes of this program, so `main` calls this first.
 pub use kperf_runtime::run_as_child;
 
-pub mod component;
+pub mod componentize;
 pub mod files;
 pub mod lock;
-pub mod published;
+pub mod plugin_index;
 pub(crate) mod registry;
 mod suggest;
 

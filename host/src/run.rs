@@ -8,8 +8,8 @@
 
 mod dry_run;
 mod finish;
-pub mod job;
 mod load_test;
+pub mod prepared_run;
 pub mod signals;
 mod start;
 mod thresholds;

@@ -8,23 +8,23 @@
 //! ```
 //!
 //! `kperf_pods` defines the messages between runners and their Kubernetes objects. All functions here may be called
-//! from async code, except [`prepare`], which compiles plugins, and [`pod`], which is a separate process.
+//! from async code, except [`prepare`], which compiles plugins, and [`runner_process`], which is a separate process.
 
 mod local;
 mod permissions;
 mod placement;
-pub mod pod;
 mod prepare;
 mod result;
-mod running;
-mod uri;
+pub mod runner_process;
+mod running_group;
+mod spec_uri;
 
 pub use local::{LocalTarget, start_locally};
 pub use placement::Placement;
 pub use prepare::{Group, GroupOptions, prepare};
 pub use result::{GroupResult, RunnerStatus};
-pub use running::{RunningGroup, start_in_cluster};
-pub use uri::{SpecUri, SpecUriError};
+pub use running_group::{RunningGroup, start_in_cluster};
+pub use spec_uri::{SpecUri, SpecUriError};
 
 /// Converts text to a valid prefix of a Kubernetes name. Returns `fallback` if the text has no letter.
 pub(crate) fn to_name_prefix(text: &str, max_bytes: usize, fallback: &str) -> String {

@@ -13,12 +13,12 @@
 //! last, and periodic scrapes in between if the user requests them. Neither a scrape nor its failure changes the result
 //! of a run.
 
-pub mod classify;
 mod client_requests;
 mod discrepancies;
-mod observer;
 pub mod prometheus;
 mod report_metrics;
+pub mod request_labels;
+mod scraper;
 
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ use kperf_cluster::server_metrics::ScrapeDelta;
 use kperf_report::{self as report, Severity};
 
 pub use client_requests::ClientRequests;
-pub use observer::{Observations, Observer, Point};
+pub use scraper::{Observations, Observer, Point};
 
 /// When to scrape the metrics of the API servers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

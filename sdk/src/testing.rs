@@ -4,12 +4,12 @@
 //! destinations. Destinations and logs are thread-local, so tests are isolated from each other.
 
 #[cfg(not(target_arch = "wasm32"))]
-mod memory;
+mod in_memory_host;
 
 #[cfg(not(target_arch = "wasm32"))]
-pub use memory::{answer, deliveries, file, logs, reset, sink};
+pub use in_memory_host::{answer, deliveries, file, logs, reset, sink};
 #[cfg(not(target_arch = "wasm32"))]
-pub(crate) use memory::{host_data, host_samples, host_sink, record_log};
+pub(crate) use in_memory_host::{host_data, host_samples, host_sink, record_log};
 
 mod requests;
 pub use requests::{Answer, Opened, Request, context, open, open_with};

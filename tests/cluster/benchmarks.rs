@@ -1,12 +1,12 @@
 //! Benchmarks on a real control plane. Their measurements must agree with independent observations, and they must leave
 //! no objects behind, however they end.
 
-mod density;
+mod event_recorder;
 mod in_cluster;
 mod interruptions;
 mod isolation;
+mod kubevirt_density;
 mod pod_startup;
-mod recording;
 mod resource_claims;
 
 use kperf_control_plane::ControlPlane;

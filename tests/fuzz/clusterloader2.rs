@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use libfuzzer_sys::fuzz_target;
 use pod_startup_latency::{
-    cl2::{source::Sources, test::Test},
+    cl2::{loaded_test::Test, source::Sources},
     dry_run,
 };
 use serde_json::json;

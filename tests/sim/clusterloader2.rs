@@ -1,6 +1,6 @@
 //! ClusterLoader2 tests have the same semantics here as in ClusterLoader2.
 
-mod components;
+mod component_metrics;
 
 use std::{
     fs,
@@ -14,7 +14,7 @@ use kperf_tests::{
     report::{distribution, metric},
 };
 
-use crate::server_side::prometheus::start_prometheus;
+use crate::server_metrics::prometheus::start_prometheus;
 
 /// As in `ExecuteStep` in ClusterLoader2's `simple_test_executor.go`. The first measurement waits for an object that
 /// the second creates.

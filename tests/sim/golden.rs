@@ -9,7 +9,7 @@ use kperf_formats::go_duration;
 use kperf_tests::{Kperf, kperf, repo_root};
 use serde_json::{Map, Value};
 
-use crate::server_side::prometheus::start_prometheus;
+use crate::server_metrics::prometheus::start_prometheus;
 
 fn normalise_digits(text: &str) -> String {
     let mut normalised = String::new();

@@ -6,7 +6,7 @@ use kperf_control_plane::Client;
 use kperf_tests::{Kperf, ProcessOutput, SimServer, kperf, report::metric};
 use serde_json::{Value, json};
 
-use crate::server_side::prometheus::start_prometheus;
+use crate::server_metrics::prometheus::start_prometheus;
 
 const CONFIG_MAP: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: 'cm-{{.Iteration}}'}\n";
 const POD: &str = "apiVersion: v1\nkind: Pod\nmetadata: {name: 'p-{{.Iteration}}'}\nspec: {containers: [{name: c, image: i}]}\n";

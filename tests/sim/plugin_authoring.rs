@@ -13,7 +13,7 @@ fn run(kperf: &Kperf, args: &str) -> ProcessOutput {
 fn with_bursts() -> Kperf {
     let kperf = kperf!();
     for name in ["bursts", "bursts_shared"] {
-        let built = plugin::build(&repo_root().join("tests/components"), name);
+        let built = plugin::build(&repo_root().join("tests/fixture-plugins"), name);
         fs::copy(built, kperf.path(&format!("{name}.wasm"))).unwrap();
     }
     kperf

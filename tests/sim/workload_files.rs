@@ -6,7 +6,7 @@ use flate2::{Compression, write::GzEncoder};
 use kperf_tests::{Kperf, kperf};
 use serde_json::{Value, json};
 
-use crate::server_side::prometheus::start_prometheus;
+use crate::server_metrics::prometheus::start_prometheus;
 
 fn example(path: &str) -> String {
     format!("{}/../examples/{path}", env!("CARGO_MANIFEST_DIR"))

@@ -28,7 +28,7 @@ pub use access::run_id::{OUTER_RUN_LABEL, RUN_LABEL, RunId, RunIdError, check_no
 pub use api::security_context::set_restricted_security_context;
 pub use session::Session;
 pub use session::operation::{Operation, OperationType};
-pub use session::raw::RawRequest;
+pub use session::raw_get_and_exec::RawRequest;
 pub use target::environment::Environment;
 pub use target::error::TargetError;
 pub use target::kubeconfig_export::to_kubeconfig;

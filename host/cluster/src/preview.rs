@@ -4,18 +4,18 @@
 //! requests of a load, calls of a benchmark → Intents → affected objects, missing permissions
 //! ```
 
-mod intents;
-mod objects;
+mod affected_objects;
 mod permissions;
+mod planned_requests;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-pub use intents::Intents;
-pub use objects::{AffectedObject, Effect, Evidence};
+pub use affected_objects::{AffectedObject, Effect, Evidence};
+pub use planned_requests::Intents;
 use tokio::time::Instant;
 
 use crate::api::{ApiFailure, Cluster, Code, Resource};
-use intents::Intent;
+use planned_requests::Intent;
 
 /// Queries a cluster about [`Intents`]. Sends only reads and access reviews, without retries.
 #[derive(Debug)]

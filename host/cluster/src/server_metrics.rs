@@ -16,11 +16,11 @@ mod connection;
 mod counters;
 mod cpu_times;
 mod delta;
-mod discovery;
 mod error;
 mod histogram;
-mod sample;
+mod instance_discovery;
 mod scrape;
+mod snapshot;
 mod text_format;
 
 #[cfg(test)]
@@ -29,9 +29,9 @@ mod tests;
 pub use counters::{Counters, EtcdKey, RejectedKey, RequestKey, RequestStats, WaitKey, WebhookKey};
 pub use cpu_times::CpuTimes;
 pub use delta::{InstanceDelta, ScrapeDelta};
-pub use discovery::{Origin, Resolve, SystemResolver};
 pub use error::ScrapeError;
 pub use histogram::{BoundSide, Buckets, QuantileEstimate};
-pub use sample::{Gauges, InstanceSample};
+pub use instance_discovery::{Origin, Resolve, SystemResolver};
 pub use scrape::{Scrape, ScrapeFailure, Scraper};
+pub use snapshot::{Gauges, InstanceSample};
 pub use text_format::MetricsParseError;

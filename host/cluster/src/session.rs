@@ -10,8 +10,8 @@ pub mod cleanup;
 mod namespaces;
 pub(crate) mod operation;
 mod pod_security;
-pub(crate) mod raw;
-mod retries;
+pub(crate) mod raw_get_and_exec;
+mod retry_stats;
 mod run_objects;
 mod verbs;
 
@@ -35,7 +35,7 @@ use crate::{
     track::request_timing::RequestTimings,
 };
 
-pub use retries::RetryStats;
+pub use retry_stats::RetryStats;
 use run_objects::RunObjects;
 
 /// Memory budget for the unfinished actions of a run, in KiB.

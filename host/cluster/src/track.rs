@@ -27,30 +27,30 @@
 //! [`ObjectStore`] implements everything except the network I/O.
 
 mod backoff;
-mod batch;
-mod catch_up;
-mod check;
-pub mod diagnostics;
+mod batch_reader;
+mod compiled_spec;
 mod error;
-mod extract;
-mod intern;
-mod lines;
+mod field_extractor;
+mod field_path;
+mod line_splitter;
+mod milestone_check;
 mod object;
 mod options;
-mod path;
-mod plan;
+pub mod pod_diagnostics;
+mod replay_detection;
 mod request;
 pub(crate) mod request_timing;
-mod shared;
+mod shared_state;
 mod spec;
 mod store;
+mod string_interner;
 mod tracker;
 mod watcher;
 
 pub use error::TrackError;
+pub use field_path::{Path, PathError};
 pub use object::{MilestoneTimestamp, ObjectRecord};
 pub use options::TrackOptions;
-pub use path::{Path, PathError};
 pub use spec::{Check, Milestone, Op, TrackSpec};
 pub use store::{Counts, LineError, ObjectStore};
 pub use tracker::{Tracker, WaitOutcome};

@@ -22,8 +22,8 @@ use crate::{
     request::{ShardContext, SourceError, SourceFactory},
     result::{Interval, PhaseResult},
     shard::{
+        event_loop::{Assignment, Command, ShardMessage, spawn},
         outage::OutageDetector,
-        run::{Assignment, Command, ShardMessage, spawn},
     },
     stop::StopSignal,
 };

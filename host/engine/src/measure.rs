@@ -3,9 +3,9 @@
 //! Recording never fails and takes constant time. It allocates only when a series has more responses than in any
 //! earlier interval.
 
-pub(crate) mod delivery;
 mod failure;
 pub(crate) mod recorder;
 pub mod self_check;
+pub(crate) mod watch_latency;
 
 pub use self_check::{Finding, SelfCheckResult, SelfCheckStatus, Severity, self_check};

@@ -11,7 +11,7 @@
 //! - Bodies are counted and discarded, except for bounded parts.
 //! - Without a `Retry-After`, a request is resent only if the server has not processed it.
 
-mod body;
+mod body_inspector;
 pub(crate) mod capture;
 mod cbor;
 pub(crate) mod connection;
@@ -30,7 +30,7 @@ mod proxy;
 pub(crate) mod socket;
 pub(crate) mod stream;
 mod tls;
-mod watch;
+mod watch_event_counter;
 
 pub use error::{ConnectError, ConnectStage};
 pub use socket::SUPPORTS_KERNEL_TIMESTAMPS;

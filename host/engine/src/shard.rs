@@ -2,17 +2,17 @@
 //!
 //! Shards share nothing. The engine sends commands between phases. During a phase, a shard delivers one recorder per
 //! interval, and a report at the end. All tasks call into [`phase::Phase`], which never blocks: connections call it
-//! when data arrives, and [`run`] calls it when an arrival is released, a client timer fires, an interval ends or the
+//! when data arrives, and [`event_loop`] calls it when an arrival is released, a client timer fires, an interval ends or the
 //! phase is stopped.
 
 mod client_timers;
 mod coalescing;
 mod credentials;
 mod drain;
-mod feed;
+pub(crate) mod event_loop;
 pub(crate) mod intervals;
 pub(crate) mod outage;
 mod phase;
-pub(crate) mod run;
+mod prefetch;
 mod templates;
 mod thread_time;

@@ -11,9 +11,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     error::NetworkError,
-    pairs::Selection,
     schedule::WorkerInfo,
     task::{TaskKey, TaskRecord, TaskState},
+    worker_pairs::Selection,
 };
 
 /// File name of the journal in the run's directory.

@@ -25,12 +25,12 @@ use tracing::warn;
 
 use crate::{
     error::NetworkError,
-    machine,
+    machine_identity,
     orchestrator::{Orchestrator, OrchestratorOptions, Progress, Variant},
-    pairs::Selection,
     run::NetworkRun,
     schedule::{Address, WorkerInfo},
     tls::RunCertificates,
+    worker_pairs::Selection,
 };
 
 /// The IPv4 loopback path, which is measured by default.
@@ -212,9 +212,9 @@ pub fn worker_info(number: usize) -> WorkerInfo {
     WorkerInfo {
         name: format!("worker-{number}"),
         addresses: vec![address(number, LOOPBACK)],
-        hostname: machine::hostname(),
+        hostname: machine_identity::hostname(),
         zone: String::new(),
-        network_namespace: machine::network_namespace(),
+        network_namespace: machine_identity::network_namespace(),
     }
 }
 

@@ -25,7 +25,7 @@ use tokio::{
 
 use crate::tool::{Command, ToolError};
 
-mod orphan;
+mod orphan_cleanup;
 
 /// Time between SIGTERM and SIGKILL.
 pub(crate) const GRACE_PERIOD: Duration = Duration::from_secs(2);
@@ -82,7 +82,7 @@ impl Process {
             builder.env("PATH", path);
         }
         std::os::unix::process::CommandExt::process_group(&mut builder, 0);
-        orphan::kill_on_parent_exit(&mut builder);
+        orphan_cleanup::kill_on_parent_exit(&mut builder);
         let mut child = tokio::process::Command::from(builder)
             .spawn()
             .map_err(|error| spawn_error(&command.program, &error))?;

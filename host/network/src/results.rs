@@ -12,11 +12,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     error::NetworkError,
-    pairs::Placement,
     run::{NetworkRun, RunEnd, Summary},
     schedule::WorkerInfo,
     task::{TaskRecord, TaskState},
     tool::{Output, Reading, ToolError},
+    worker_pairs::Placement,
 };
 
 /// File name of the results in the run's directory.

@@ -6,9 +6,9 @@ use kperf_results::statistics::{Estimate, estimate};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    pairs::Placement,
     schedule::WorkerInfo,
     task::{TaskRecord, TaskState},
+    worker_pairs::Placement,
 };
 
 #[derive(Clone, Debug, PartialEq)]

@@ -34,9 +34,9 @@ use crate::{
     },
     proto_convert::{MAX_MESSAGE_BYTES, client_ended, client_not_started},
     schedule::WorkerInfo,
-    server::{self, ReadinessCheck},
     tls::RunCertificates,
     tool::{Command, ToolError},
+    tool_server::{self, ReadinessCheck},
 };
 
 /// Interval between connection attempts.
@@ -406,7 +406,7 @@ async fn start_server(
             return None;
         }
     };
-    let config = server::ServerConfig {
+    let config = tool_server::ServerConfig {
         command: command.clone(),
         ready,
         host: options
@@ -424,7 +424,7 @@ async fn start_server(
     let job_last_task = Arc::clone(&last_task);
     let reports = reports.clone();
     let job = Job::new(|mut stop| async move {
-        let mut process = match server::start(&config, &mut stop).await {
+        let mut process = match tool_server::start(&config, &mut stop).await {
             Ok(process) => process,
             Err(error) => return send(&reports, server_ready(task, Some(error))).await,
         };

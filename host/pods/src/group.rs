@@ -8,26 +8,26 @@
 //!
 //! An Indexed Job runs the pods. All objects of a group carry the group's label, which is used to find them.
 
-mod barrier;
-mod bundle;
 mod collect;
 mod launch;
-mod objects;
+mod manifests;
 mod permissions;
 mod plan;
+mod runner_files;
 mod spec;
+mod start_barrier;
 mod status;
 mod wait;
 
-pub use barrier::{BarrierError, agree_on_start};
-pub use bundle::{Bundle, BundleError, Component, PROFILE_FILE, unpack};
 pub use collect::{
     CollectedRunner, MissingRunner, RunnerOutcome, collect, diagnose_missing_runners,
 };
 pub use launch::{GroupRef, create, delete, delete_namespace, list_groups};
-pub use objects::{GROUP_DIR, GROUP_LABEL, NAMESPACE, objects};
+pub use manifests::{GROUP_DIR, GROUP_LABEL, NAMESPACE, objects};
 pub use permissions::{check_permissions, required_permissions};
 pub use plan::{PackedComponent, Plan};
+pub use runner_files::{Bundle, BundleError, Component, PROFILE_FILE, unpack};
 pub use spec::{FlowControl, GroupSpec, Owner, SpecError};
+pub use start_barrier::{BarrierError, agree_on_start};
 pub use status::{GroupState, GroupStatus, list_statuses};
 pub use wait::wait_until_finished;

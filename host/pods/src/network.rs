@@ -8,13 +8,13 @@
 //! creates its ConfigMaps, and only the orchestrator may write to them.
 
 mod launch;
-mod nodes;
-mod objects;
+mod manifests;
+mod node_selection;
 mod permissions;
 mod spec;
 
 pub use launch::{LaunchEvent, LaunchOutcome, launch};
-pub use nodes::{ExcludedNode, NodeSelection, SelectedNode, find_nodes, select_nodes};
-pub use objects::{PlannedWorker, REPORT_PARTS, STORE_NAME, objects, planned_workers};
+pub use manifests::{PlannedWorker, REPORT_PARTS, STORE_NAME, objects, planned_workers};
+pub use node_selection::{ExcludedNode, NodeSelection, SelectedNode, find_nodes, select_nodes};
 pub use permissions::{check_permissions, required_permissions};
 pub use spec::{Credentials, LaunchSpec, SpecError, TaskPath, ToolPort};

@@ -10,22 +10,22 @@
 //! Latencies are compared on a logarithmic scale, because changes usually affect them multiplicatively.
 
 mod change_points;
-mod conditions;
+mod comparability;
 mod history;
-mod observations;
+mod metric_extraction;
 mod output;
-mod runs;
+mod run_selection;
 mod significance;
 
 use kperf_report::{Finding, Report};
 
 pub use self::{
     history::{Change, History, Run, Trend, history},
-    observations::Measure,
+    metric_extraction::Measure,
     output::percent,
 };
 use self::{
-    observations::{Observation, observations},
+    metric_extraction::{Observation, observations},
     significance::{Samples, Sampling},
 };
 
@@ -101,10 +101,10 @@ pub struct Comparison {
 /// run whose only problem is send lag is excluded only if the lag could change the result.
 pub fn compare(before: &[Report], after: &[Report], tolerances: &[Tolerance]) -> Comparison {
     let input = (before, after);
-    let (mut before, mut after) = (runs::valid(before), runs::valid(after));
+    let (mut before, mut after) = (run_selection::valid(before), run_selection::valid(after));
     if after.is_empty() && !before.is_empty() {
         // If no run after the change has a successful request, that is the result of the comparison.
-        after = runs::without_success(input.1);
+        after = run_selection::without_success(input.1);
     }
     let mut comparison = compare_runs(&before, &after, tolerances);
     let is_masked = comparison
@@ -112,12 +112,12 @@ pub fn compare(before: &[Report], after: &[Report], tolerances: &[Tolerance]) ->
         .iter()
         .any(|row| row.verdict == Verdict::MaskedBySendLag);
     if is_masked && !comparison.has_regression() {
-        before.retain(|run| !runs::has_lag_bias(run));
-        after.retain(|run| !runs::has_lag_bias(run));
+        before.retain(|run| !run_selection::has_lag_bias(run));
+        after.retain(|run| !run_selection::has_lag_bias(run));
         comparison = compare_runs(&before, &after, tolerances);
     }
-    let mut findings = runs::exclusion_findings(input.0, &before, "before");
-    findings.extend(runs::exclusion_findings(input.1, &after, "after"));
+    let mut findings = run_selection::exclusion_findings(input.0, &before, "before");
+    findings.extend(run_selection::exclusion_findings(input.1, &after, "after"));
     findings.append(&mut comparison.findings);
     Comparison {
         input_runs: (input.0.len(), input.1.len()),
@@ -128,8 +128,8 @@ pub fn compare(before: &[Report], after: &[Report], tolerances: &[Tolerance]) ->
 
 fn compare_runs(before: &[&Report], after: &[&Report], tolerances: &[Tolerance]) -> Comparison {
     let runs = (before.len(), after.len());
-    let mut findings = conditions::differences(before, after);
-    findings.extend(conditions::check_interleaved(before, after));
+    let mut findings = comparability::differences(before, after);
+    findings.extend(comparability::check_interleaved(before, after));
 
     let mut metrics = collect_samples(before, after);
     let mut primary = metrics.iter().filter(|metric| metric.is_primary).peekable();

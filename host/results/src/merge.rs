@@ -5,29 +5,29 @@
 //! bucket by bucket, so the merged report is the same as if a single runner had sent all requests.
 
 mod accumulator;
-mod evaluation;
+mod active_periods;
 mod intervals;
 mod metadata;
 mod metrics;
-mod outcomes;
 mod parallel;
-mod periods;
 mod phase;
-mod profile;
-mod raw;
+mod profile_check;
+mod raw_samples;
 mod read;
-mod runners;
+mod run_results;
+mod runner_summaries;
+mod threshold_evaluation;
 
 use std::{collections::HashMap, iter::once};
 
 use anyhow::bail;
 use kperf_report::{Finding, Report};
 
-use self::{accumulator::Accumulator, profile::Profile, read::ValidatedReport};
+use self::{accumulator::Accumulator, profile_check::Profile, read::ValidatedReport};
 pub use self::{
-    evaluation::EvaluatedReport,
     parallel::{MergeOutput, merge_all},
-    runners::{DEFAULT_MAX_RUNNERS, RunnerSummary, runner_metric},
+    runner_summaries::{DEFAULT_MAX_RUNNERS, RunnerSummary, runner_metric},
+    threshold_evaluation::EvaluatedReport,
 };
 use crate::conclusion::ConclusionInputs;
 

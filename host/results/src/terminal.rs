@@ -9,9 +9,9 @@
 mod loads;
 mod overview;
 mod runners;
-mod server;
+mod server_metrics;
 
-pub use server::BOUND_LABEL;
+pub use server_metrics::BOUND_LABEL;
 
 use std::collections::BTreeMap;
 
@@ -41,7 +41,7 @@ pub fn render(report: &report::Report) -> String {
         ("bulk operations", loads::write_bulks),
         ("metrics", write_metrics),
         ("runners", runners::write),
-        ("server metrics", server::write),
+        ("server metrics", server_metrics::write),
     ];
     let (mut text, mut omitted) = (String::new(), Vec::new());
     for (name, write) in blocks {
@@ -182,7 +182,7 @@ fn write_metrics(report: &report::Report, out: &mut TextBuilder) {
                 metric.name.as_str(),
                 "achieved_rate" | "received_rate" | "threshold"
             ) && !is_subset(&metric.labels)
-                && !server::is_server_metric(metric)
+                && !server_metrics::is_server_metric(metric)
                 && !runners::is_runner_metric(metric)
         })
         .collect();

@@ -18,7 +18,7 @@ use wasmtime::{
 };
 
 #[macro_use]
-mod interface;
+mod common;
 mod cluster;
 mod load_bindings;
 mod nodes;
@@ -28,7 +28,7 @@ mod servers;
 mod tracking;
 
 pub use self::{
-    cluster::*, interface::UnsupportedCalls, load_bindings::*, nodes::*, prometheus::*, run::*,
+    cluster::*, common::UnsupportedCalls, load_bindings::*, nodes::*, prometheus::*, run::*,
     servers::*, tracking::*,
 };
 pub use crate::v0_1::exports::kperf::benchmark::benchmark::{RunContext, Verdict};

@@ -20,7 +20,7 @@ use wasmtime::{Store, Trap, UpdateDeadline, component::ResourceAny};
 use crate::{
     Label,
     batch::{self, check_schedule},
-    data::DataFiles,
+    data_files::DataFiles,
     engine::to_epochs,
     error::{Phase, PluginError},
     failure::Failure,

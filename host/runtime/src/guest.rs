@@ -10,7 +10,7 @@ use wasmtime_wasi::WasiCtx;
 
 use crate::{
     benchmark,
-    data::DataState,
+    data_files::DataState,
     denied_imports,
     inspect::{Inspection, World},
     limits::Limits,

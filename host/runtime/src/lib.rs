@@ -18,9 +18,9 @@
 mod batch;
 pub mod benchmark;
 mod cache;
-mod call;
+mod call_error;
 mod config;
-mod data;
+mod data_files;
 mod denied_imports;
 mod engine;
 mod error;
@@ -42,7 +42,7 @@ mod wasi;
 
 pub use cache::evict_oldest;
 pub use config::{ConfigError, ConfigProblem, choices};
-pub use data::DataFiles;
+pub use data_files::DataFiles;
 pub use error::{Phase, PluginError, PluginErrorDetails};
 pub use exporter::{BeginContext, Exporter};
 pub use failure::{Failure, failure};

@@ -12,7 +12,7 @@ use wasmtime::{
 
 use crate::{
     cache::{Cache, load_code},
-    call::PluginIdentity,
+    call_error::PluginIdentity,
     config::{ConfigError, ConfigProblem, Schema},
     denied_imports,
     engine::{compile, new_engine, to_epochs},

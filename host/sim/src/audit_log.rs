@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use crate::{
     body::Body,
     cbor,
-    handle::request_verb,
+    handler::request_verb,
     names::new_uid,
     protobuf,
     response::ApiResponse,

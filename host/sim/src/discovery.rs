@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::{
     body::Body,
-    handle::SharedState,
+    handler::SharedState,
     names::hash,
     registry::{Registry, Resource},
     response::{ApiResponse, OBJECT_TYPES},

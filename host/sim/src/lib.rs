@@ -21,8 +21,10 @@ mod container_log;
 mod defaults;
 mod discovery;
 mod faults;
+mod go_types;
 mod gzip;
-mod handle;
+mod handler;
+mod initial_objects;
 mod json;
 mod lifecycle;
 pub mod limitations;
@@ -35,14 +37,12 @@ mod registry;
 mod response;
 mod route;
 mod schema;
-mod seed;
 mod selector;
 mod server;
 mod status;
 mod store;
 mod table;
 mod time;
-mod types;
 mod verbs;
 mod version;
 
@@ -65,7 +65,7 @@ pub use version::{Version, VersionError};
 
 use crate::{
     audit_log::AuditLog, auth::Credentials, container_log::ContainerLog, faults::FaultState,
-    gzip::Gzip, handle::SharedState, lifecycle::ControllerConfig, metrics::Metrics, store::Store,
+    gzip::Gzip, handler::SharedState, lifecycle::ControllerConfig, metrics::Metrics, store::Store,
 };
 
 #[derive(Debug, thiserror::Error)]
@@ -130,7 +130,7 @@ impl Sim {
         let threads = config.threads.max(1);
 
         let store = Arc::new(Store::new(config.history_events.max(1), config.version));
-        seed::seed(&store, &config.seed_objects);
+        initial_objects::seed(&store, &config.seed_objects);
         let (change_sender, change_receiver) = mpsc::unbounded_channel();
         store.subscribe(change_sender);
         let shared = Arc::new(SharedState {

@@ -4,12 +4,10 @@
 //! One task receives the store's changes and keeps a [`queue`] of scheduled steps. Each step reads the current object
 //! and does nothing if the object has already changed, so it never conflicts with a client. Two indexes are updated
 //! incrementally with each change, because recomputing them would scan many objects: the pods of each controller
-//! ([`members`]) and the free capacity of nodes ([`capacity`]).
+//! ([`owner_index`]) and the free capacity of nodes ([`node_capacity`]).
 
-mod capacity;
 mod client;
 mod condition;
-mod constraints;
 mod daemon_set;
 mod deployment;
 mod event;
@@ -19,10 +17,12 @@ mod kind;
 mod kubelet;
 pub(crate) mod kubevirt;
 mod load_balancer;
-mod members;
+mod node_capacity;
+mod owner_index;
 mod queue;
 mod replica_set;
 mod scheduler;
+mod scheduling_constraints;
 mod stateful_set;
 mod volume_claim;
 
@@ -39,9 +39,9 @@ use tokio::{
 };
 
 use self::{
-    capacity::{Nodes, ResourceAmounts},
     event::EventLog,
-    members::{Member, Members},
+    node_capacity::{Nodes, ResourceAmounts},
+    owner_index::{Member, Members},
     queue::{Queue, Step, Task},
     scheduler::Unscheduled,
 };

@@ -8,8 +8,8 @@ pub(crate) mod strategic;
 use serde_json::Value;
 
 use crate::{
+    go_types::{GoDisplay, TypeMismatch},
     status::Status,
-    types::{GoDisplay, TypeMismatch},
 };
 
 /// Patches that describe changes. Server-side apply ([`apply`]) describes the desired state instead.

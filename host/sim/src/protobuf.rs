@@ -8,7 +8,7 @@ use base64::Engine as _;
 use serde_json::{Map, Value, json};
 
 pub(crate) use self::encode::{encode, encode_event, encode_item, encode_list};
-use crate::types::{Field, GoType, Shape};
+use crate::go_types::{Field, GoType, Shape};
 
 /// Media type of the Kubernetes protobuf envelope.
 pub(crate) const MEDIA_TYPE: &str = "application/vnd.kubernetes.protobuf";

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use crate::{
+    go_types::{GoType, TypeMismatch},
     json::{array_items, object_entries, str_or_empty},
     status::qualified_name,
     store::Collection,
-    types::{GoType, TypeMismatch},
 };
 
 /// A resource as listed by discovery, with its objects.

@@ -23,7 +23,7 @@ use tokio::{
 };
 use tokio_rustls::TlsAcceptor;
 
-use crate::handle::{SharedState, handle};
+use crate::handler::{SharedState, handle};
 
 /// State shared by a connection and its requests.
 #[derive(Debug, Default)]

@@ -19,7 +19,8 @@ use serde_json::{Value, json};
 use crate::{
     body::Body,
     cbor,
-    handle::ApiCall,
+    go_types::{GoType, TypeMismatch, json_kind},
+    handler::ApiCall,
     json::{object_field_mut, str_or_empty},
     protobuf,
     registry::Resource,
@@ -28,7 +29,6 @@ use crate::{
     status::{FieldError, Status},
     store::Object,
     table,
-    types::{GoType, TypeMismatch, json_kind},
 };
 
 pub(crate) use create::prepare;

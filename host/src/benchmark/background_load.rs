@@ -1,9 +1,9 @@
 //! `kperf:benchmark/load`: background loads that run while the benchmark continues. A load is sent either by a thread
 //! of this process or by a runner group.
 
-mod groups;
 mod handle;
 mod limits;
+mod runner_groups;
 
 use std::{
     path::{Path, PathBuf},
@@ -31,9 +31,9 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use self::{
-    groups::GroupCleanup,
     handle::{RunningLoad, load_outcome},
     limits::{LoadLimits, Senders},
+    runner_groups::GroupCleanup,
 };
 use super::{
     host::{Host, interrupted},

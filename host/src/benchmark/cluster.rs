@@ -1,7 +1,7 @@
 //! `kperf:benchmark/cluster`: namespaces, single and bulk object operations, webhooks and background calls.
 
+pub(super) mod background_call;
 mod bulk;
-pub(super) mod call;
 mod dry_run_bulk;
 pub(super) mod webhook;
 
@@ -159,7 +159,7 @@ impl ClusterHost for Host {
     }
 
     async fn fetch(&self, path: String, times: CallTimes) -> Result<OpenCall, Failure> {
-        call::start(self, RawRequest::Get(path), times)
+        background_call::start(self, RawRequest::Get(path), times)
     }
 
     async fn exec(
@@ -177,6 +177,6 @@ impl ClusterHost for Host {
             container,
             argv,
         };
-        call::start(self, RawRequest::Exec(command), times)
+        background_call::start(self, RawRequest::Exec(command), times)
     }
 }

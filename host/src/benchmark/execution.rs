@@ -14,7 +14,7 @@ use kperf_runtime::{
 };
 
 use super::host::Host;
-use crate::{driver::access, run::Run};
+use crate::{driver::required_grants, run::Run};
 
 /// How long a plugin may take to return after the run is stopped.
 const GRACE_PERIOD: Duration = Duration::from_secs(5);
@@ -139,7 +139,7 @@ impl PluginOutcome {
                     .collect();
                 if details.plugin_code.as_deref() == Some("denied") && !requested_grants.is_empty()
                 {
-                    let flags = access::format_flags(&requested_grants);
+                    let flags = required_grants::format_flags(&requested_grants);
                     let message =
                         format!("{name} declares that it needs these grants in total: {flags}");
                     add_finding(Severity::Info, "access/wanted", message);

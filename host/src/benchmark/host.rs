@@ -22,7 +22,7 @@ use parking_lot::Mutex;
 use super::{
     Benchmark,
     background_load::BackgroundLoads,
-    cluster::{call::CallLimits, webhook::WebhookLimits},
+    cluster::{background_call::CallLimits, webhook::WebhookLimits},
     is_own_simulator,
     nodes::AddedPools,
     preview::Declarations,
@@ -30,7 +30,7 @@ use super::{
     recorder::Recorder,
     run::programs::Programs,
     server_version,
-    servers::{Servers, probe::Probes},
+    servers::{Servers, readiness_probe::Probes},
 };
 use crate::{
     output::live::LiveView,

@@ -38,7 +38,7 @@ use crate::{
         blocking_runtime::BlockingRuntime,
         exit::{Exit, ExitError, OrExit as _},
     },
-    run::{Run, job::Job},
+    run::{Run, prepared_run::Job},
 };
 
 /// Timeout for the plugin's dry run when the user did not request the preview.

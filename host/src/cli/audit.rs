@@ -11,9 +11,9 @@ use kperf_results::{
 };
 
 use super::{
-    config::parse_labels,
-    output::{self, OutputArgs},
-    prometheus::PrometheusArgs,
+    output_flags::{self, OutputArgs},
+    plugin_config::parse_labels,
+    prometheus_flags::PrometheusArgs,
 };
 use crate::{
     driver::run_id,
@@ -41,7 +41,7 @@ pub fn run(args: &AuditArgs) -> Result<Exit, ExitError> {
         plugins: Vec::new(),
         start: window.start,
     };
-    let outputs = output::prepare(&args.output, &mut plugins)?;
+    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     let query_results = source
         .query_window(&window)
         .map_err(ClientError::into_failed)?;

@@ -19,19 +19,20 @@ pub use self::{args::BenchArgs, flags::command};
 use crate::{
     benchmark::{self, Benchmark, KperfResult, PoolPlacement},
     cli::{
-        EngineArgs, TargetArgs, affinity,
+        EngineArgs, TargetArgs,
         benchmark_flags::BenchmarkArgs,
-        config,
-        grants::GrantArgs,
-        output::{self, OutputArgs},
-        prometheus::PrometheusArgs,
+        grant_flags::GrantArgs,
+        node_affinity,
+        output_flags::{self, OutputArgs},
+        plugin_config,
+        prometheus_flags::PrometheusArgs,
         runner_placement::{self, RunnersArgs},
-        server_flags::ServerArgs,
+        server_metrics_flags::ServerArgs,
     },
     output::{export::ExportTarget, live::LiveView, sink::Destination},
     plugins::Plugins,
     process::exit::{Exit, ExitError, OrExit as _, bail_usage},
-    run::job::Job,
+    run::prepared_run::Job,
 };
 
 pub fn run(args: &BenchArgs, live: &LiveView) -> Result<Exit, ExitError> {
@@ -50,7 +51,7 @@ pub fn run(args: &BenchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let command = command(name, &info.summary, &info.config_schema);
     let matches = match command.try_get_matches_from(argv) {
         Ok(matches) => matches,
-        Err(error) => return Ok(super::usage::print(&error)),
+        Err(error) => return Ok(super::usage_errors::print(&error)),
     };
     for flag in flags::ignored_flags(&matches) {
         live.warn(format_args!("--{flag} has no effect on {name}"));
@@ -67,12 +68,12 @@ fn run_scenario(
     let mut common = BenchFlags::from_arg_matches(matches).or_exit(Exit::Usage)?;
     common.target.treat_empty_kubeconfig_as_in_cluster();
     let file = common.config.as_deref();
-    let (config, keys) = config::benchmark_config(plugin, file, &common.sets, |config| {
+    let (config, keys) = plugin_config::benchmark_config(plugin, file, &common.sets, |config| {
         flags::apply_overrides(plugin, config, matches)
     })?;
     let is_builtin = plugins.is_builtin(plugin);
-    let access = config::benchmark_access(plugin, is_builtin, &keys, &common.grants.grants)?;
-    let outputs = output::prepare(&common.output, &mut plugins)?;
+    let access = plugin_config::benchmark_access(plugin, is_builtin, &keys, &common.grants.grants)?;
+    let outputs = output_flags::prepare(&common.output, &mut plugins)?;
     let kperf = prepare_kperf_result(&common, &outputs, &mut plugins)?;
     let runners = common.runners.placement(&common.target)?;
     let engine = default_engine_args(common.seed)?;
@@ -82,9 +83,9 @@ fn run_scenario(
     load.raw = common.output.raw_data;
     let target =
         runner_placement::target(runners.as_ref(), &common.target, common.benchmark.dry_run)?;
-    let flag_thresholds = config::parse_thresholds("--threshold", &common.thresholds)?;
+    let flag_thresholds = plugin_config::parse_thresholds("--threshold", &common.thresholds)?;
     let job = Job {
-        labels: config::parse_labels(&common.labels)?,
+        labels: plugin_config::parse_labels(&common.labels)?,
         server: common.server.scrape_schedule()?,
         prometheus: common.prometheus.source()?,
         timeout: common.benchmark.timeout,
@@ -95,7 +96,7 @@ fn run_scenario(
     };
     let benchmark = Benchmark {
         pools: PoolPlacement {
-            affinity: affinity::to_map(&common.vc_affinity),
+            affinity: node_affinity::to_map(&common.vc_affinity),
             kwok_image: common.kwok_image.clone(),
             timeout: common.nodes_timeout,
             eks: common.eks,
@@ -130,7 +131,7 @@ pub struct BenchFlags {
     pub result: Option<PathBuf>,
     /// Node affinity for kwok, which simulates the virtual nodes: run it on nodes with one of these labels. Unlike in
     /// kperf, there is no default. Repeatable.
-    #[arg(long, value_name = "KEY=VALUE[,VALUE]", value_parser = affinity::parse_key_values)]
+    #[arg(long, value_name = "KEY=VALUE[,VALUE]", value_parser = node_affinity::parse_key_values)]
     pub vc_affinity: Vec<(String, Vec<String>)>,
     /// Container image for kwok.
     #[arg(long, value_name = "IMAGE", default_value = KWOK_IMAGE)]
@@ -197,7 +198,7 @@ fn prepare_kperf_result(
     Ok(KperfResult {
         exporter: plugins.load("kperf_json").or_exit(Exit::Plugin)?,
         destination,
-        node_affinity: affinity::to_map(&common.runners.rg_affinity),
+        node_affinity: node_affinity::to_map(&common.runners.rg_affinity),
         raw_data: common.output.raw_data,
     })
 }

@@ -16,8 +16,8 @@ use crate::{
     benchmark::print_cleanup_report,
     cli::{
         TargetArgs,
-        cluster::{ClusterConnection, connect},
-        node_pool,
+        cluster_access::{ClusterConnection, connect},
+        node_pool_progress,
     },
     output::live::LiveView,
     process::{
@@ -142,8 +142,9 @@ async fn delete_pools(
         };
         let deleted = {
             let steps = live.step_progress();
-            let on_event =
-                |event: &PoolEvent| steps.set_status(node_pool::format_event(&pool, event));
+            let on_event = |event: &PoolEvent| {
+                steps.set_status(node_pool_progress::format_event(&pool, event))
+            };
             nodepool::delete(cluster, &pool, &options, &stop, &on_event).await
         };
         match deleted {

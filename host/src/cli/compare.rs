@@ -12,7 +12,7 @@ use kperf_results::{
 };
 
 use crate::{
-    cli::output::{self, OutputArgs},
+    cli::output_flags::{self, OutputArgs},
     driver::run_id,
     output::{
         export::{ExportTarget, Exporters},
@@ -157,7 +157,7 @@ pub struct CompareArgs {
 impl CompareArgs {
     fn prepare_outputs(&self) -> Result<Vec<ExportTarget>, ExitError> {
         let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-        output::prepare(&self.output, &mut plugins)
+        output_flags::prepare(&self.output, &mut plugins)
     }
 
     /// Returns the report paths of the runs before and after the change.

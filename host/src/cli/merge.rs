@@ -13,8 +13,8 @@ use kperf_results::merge::{self, Merged, Options, merge_all};
 
 use crate::{
     cli::{
-        config::parse_thresholds,
-        output::{self, OutputArgs},
+        output_flags::{self, OutputArgs},
+        plugin_config::parse_thresholds,
         report_files::expand_paths,
     },
     output::{export::Exporters, live::LiveView},
@@ -26,7 +26,7 @@ use crate::{
 pub fn run(args: &MergeArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let extra_thresholds = parse_thresholds("--threshold", &args.thresholds)?;
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let outputs = output::prepare(&args.output, &mut plugins)?;
+    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     let merged = merge_files(args, live)?;
     let inputs = merged.conclusion_inputs.clone();
     let report = merged.evaluate(&extra_thresholds, args.runner_lines).report;

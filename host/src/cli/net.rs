@@ -13,8 +13,8 @@ pub mod measurement_flags;
 pub mod orchestrator;
 pub mod parse;
 pub mod progress;
-pub mod report;
-pub mod reporting;
+pub mod report_command;
+pub mod result_output;
 pub mod worker;
 
 pub use parse::to_json;
@@ -25,7 +25,7 @@ pub fn run(command: NetCommand, live: &LiveView) -> Result<Exit, ExitError> {
         NetCommand::Worker(args) => worker::run(*args),
         NetCommand::Orchestrator(args) => orchestrator::run(&args, live),
         NetCommand::Launch(args) => launch::run(*args, live),
-        NetCommand::Report(args) => report::run(&args),
+        NetCommand::Report(args) => report_command::run(&args),
         NetCommand::Parse(args) => parse::run(&args),
     }
 }
@@ -41,7 +41,7 @@ pub enum NetCommand {
     /// Run a network benchmark between pods in a cluster: deploy, wait, fetch the results and clean up.
     Launch(Box<launch::LaunchArgs>),
     /// Evaluate, print and export the results file of an earlier run, written by kperf-host or another program.
-    Report(report::ReportArgs),
+    Report(report_command::ReportArgs),
     /// Parse the output of a measurement tool and print the result as one JSON object.
     Parse(parse::ParseArgs),
 }

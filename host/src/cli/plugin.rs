@@ -1,10 +1,10 @@
 //! `kperf-host plugin`: lists, searches, inspects, tests and creates plugins, and distributes them through registries.
 
 mod component;
-mod distribution;
 pub(super) mod inspect;
 mod list;
 mod new;
+mod pull_push_lock;
 mod search;
 mod test;
 
@@ -24,9 +24,9 @@ pub fn run(command: &PluginCommand) -> Result<Exit, ExitError> {
         PluginCommand::Test(args) => test::run(args),
         PluginCommand::New(args) => new::run(args),
         PluginCommand::Component(args) => component::run(args),
-        PluginCommand::Pull(args) => distribution::pull(args),
-        PluginCommand::Push(args) => distribution::push(args),
-        PluginCommand::Lock(args) => distribution::lock(args),
+        PluginCommand::Pull(args) => pull_push_lock::pull(args),
+        PluginCommand::Push(args) => pull_push_lock::push(args),
+        PluginCommand::Lock(args) => pull_push_lock::lock(args),
     }
 }
 
@@ -45,11 +45,11 @@ pub enum PluginCommand {
     /// Convert a core WebAssembly module from a C or Go compiler into a plugin component.
     Component(component::ComponentArgs),
     /// Download a plugin from a registry, for offline use or to save it as a file.
-    Pull(distribution::PullArgs),
+    Pull(pull_push_lock::PullArgs),
     /// Publish a plugin to a registry.
-    Push(distribution::PushArgs),
+    Push(pull_push_lock::PushArgs),
     /// Pin the plugins of a profile by digest; a plugin whose content has changed is then rejected.
-    Lock(distribution::LockArgs),
+    Lock(pull_push_lock::LockArgs),
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]

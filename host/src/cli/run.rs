@@ -10,24 +10,24 @@ use crate::{
     cli::{
         EngineArgs, LoadArgs, TargetArgs,
         benchmark_flags::BenchmarkArgs,
-        config::{apply_sets, generator_defaults, read_config},
-        grants::GrantArgs,
-        output::OutputArgs,
-        prometheus::PrometheusArgs,
-        server_flags::ServerArgs,
+        grant_flags::GrantArgs,
+        output_flags::OutputArgs,
+        plugin_config::{apply_sets, generator_defaults, read_config},
+        prometheus_flags::PrometheusArgs,
+        server_metrics_flags::ServerArgs,
     },
     input::profile::Profile,
     output::live::LiveView,
     plugins::Plugins,
     process::exit::{Exit, ExitError, OrExit as _},
-    run::job,
+    run::prepared_run,
 };
 
 mod benchmark;
-mod environment;
 mod input_file;
 mod load_command;
 mod multiple_runs;
+mod template_env_vars;
 
 pub(super) use input_file::read_yaml;
 pub use multiple_runs::dry_run;
@@ -144,7 +144,7 @@ pub struct RunArgs {
 impl RunArgs {
     fn read_profile(&self, live: &LiveView) -> Result<Profile, ExitError> {
         match &self.profile {
-            Some(path) => job::read_profile(path, self.lenient, live),
+            Some(path) => prepared_run::read_profile(path, self.lenient, live),
             None => Err(anyhow!(
                 "nothing to run: specify a file or a plugin, for example `kperf-host run --plugin quorum_list --sim`; the file \
                  can be a load profile or a kube-burner, ClusterLoader2 or perfscale-load-generator workload"

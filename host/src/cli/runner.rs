@@ -7,12 +7,14 @@ use kperf_pods::StoreLocation;
 use serde_json::json;
 
 use crate::{
-    cli::{EngineArgs, LoadArgs, TargetArgs, grants::GrantArgs, server_flags::ServerArgs},
+    cli::{
+        EngineArgs, LoadArgs, TargetArgs, grant_flags::GrantArgs, server_metrics_flags::ServerArgs,
+    },
     output::{export::ExportTarget, live::LiveView, sink::Destination},
     plugins::Plugins,
     process::exit::{Exit, ExitError, OrExit as _},
-    run::job,
-    runner_group::pod,
+    run::prepared_run,
+    runner_group::runner_process,
 };
 
 pub fn run(command: RunnerCommand, mut live: LiveView) -> Result<Exit, ExitError> {
@@ -22,7 +24,7 @@ pub fn run(command: RunnerCommand, mut live: LiveView) -> Result<Exit, ExitError
     };
     args.target.treat_empty_kubeconfig_as_in_cluster();
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let mut profile = job::read_profile(&args.config, args.lenient, &live)?;
+    let mut profile = prepared_run::read_profile(&args.config, args.lenient, &live)?;
     profile.flags = args.load.to_spec();
     let plugin = plugins.load("kperf_json").or_exit(Exit::Plugin)?;
     let config = plugin
@@ -31,7 +33,7 @@ pub fn run(command: RunnerCommand, mut live: LiveView) -> Result<Exit, ExitError
             "errorStats": if args.classic_error_stats { "classic" } else { "map" },
         })))
         .or_exit(Exit::Failure)?;
-    let (mut job, specs) = job::from_profile(
+    let (mut job, specs) = prepared_run::from_profile(
         &profile,
         args.engine
             .to_engine_config(args.load.user_agent.as_deref())?,
@@ -61,7 +63,7 @@ pub fn run(command: RunnerCommand, mut live: LiveView) -> Result<Exit, ExitError
 
 fn run_pod(args: RunnerPodArgs, live: LiveView) -> Result<Exit, ExitError> {
     let load = args.engine.to_engine_config(None)?;
-    let runner = pod::RunnerConfig {
+    let runner = runner_process::RunnerConfig {
         bundle_dir: args.from,
         work_dir: args.work,
         store: args.store,
@@ -72,7 +74,7 @@ fn run_pod(args: RunnerPodArgs, live: LiveView) -> Result<Exit, ExitError> {
         target: args.target.choice().or_exit(Exit::Usage)?,
         load,
     };
-    pod::run(runner, live)
+    runner_process::run(runner, live)
 }
 
 #[derive(Debug, Subcommand)]

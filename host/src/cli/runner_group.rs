@@ -7,8 +7,8 @@ use kperf_pods::group::{FlowControl, NAMESPACE};
 
 use crate::{
     cli::{
-        TargetArgs, grants::GrantArgs, output::OutputArgs, server_flags::ServerArgs,
-        table::ListFormat,
+        TargetArgs, grant_flags::GrantArgs, output_flags::OutputArgs,
+        server_metrics_flags::ServerArgs, table::ListFormat,
     },
     output::live::LiveView,
     process::exit::{Exit, ExitError},
@@ -96,7 +96,7 @@ pub struct RunArgs {
     #[arg(long, value_name = "FLOW", default_value_t = FlowControl::default())]
     pub runner_flowcontrol: FlowControl,
     /// Node affinity of the runners: KEY=VALUE[,VALUE]. Overrides the group file. Repeatable.
-    #[arg(long, value_name = "KEY=VALUES", value_parser = super::affinity::parse_key_values)]
+    #[arg(long, value_name = "KEY=VALUES", value_parser = super::node_affinity::parse_key_values)]
     pub affinity: Vec<(String, Vec<String>)>,
     /// Log verbosity of the runners, as a kperf log level.
     #[arg(long, value_name = "LEVEL", default_value_t = 2)]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use clap::{Args, builder::NonEmptyStringValueParser};
 use kperf_pods::group::{FlowControl, NAMESPACE};
 
-use super::{TargetArgs, affinity};
+use super::{TargetArgs, node_affinity};
 use crate::{
     driver::target::TargetChoice,
     process::exit::{ExitError, bail_usage},
@@ -25,7 +25,7 @@ pub struct RunnersArgs {
     #[arg(long, value_name = "FLOW")]
     pub runner_flowcontrol: Option<FlowControl>,
     /// Node affinity of the runners: run them on nodes with one of these labels. Repeatable.
-    #[arg(long, value_name = "KEY=VALUE[,VALUE]", value_parser = affinity::parse_key_values)]
+    #[arg(long, value_name = "KEY=VALUE[,VALUE]", value_parser = node_affinity::parse_key_values)]
     pub rg_affinity: Vec<(String, Vec<String>)>,
     /// Generate the load from local processes, one per runner.
     #[arg(long)]
@@ -46,7 +46,9 @@ impl RunnersArgs {
         Ok(image.map(|image| Placement::Cluster {
             image,
             flow: self.runner_flowcontrol.clone().unwrap_or_default(),
-            affinity: affinity::to_map(&self.rg_affinity).into_iter().collect(),
+            affinity: node_affinity::to_map(&self.rg_affinity)
+                .into_iter()
+                .collect(),
             namespace: NAMESPACE.to_owned(),
         }))
     }

@@ -15,20 +15,20 @@ use crate::{
     benchmark::{self, Benchmark},
     cli::{
         EngineArgs, LoadArgs, TargetArgs,
-        config::{
+        grant_flags::GrantArgs,
+        output_flags::{self, OutputArgs},
+        plugin_config::{
             HostKeys, apply_sets, benchmark_access, generator_defaults, parse_labels,
             parse_thresholds, read_config,
         },
-        grants::GrantArgs,
-        output::{self, OutputArgs},
         runner_placement::{self, RunnersArgs},
-        server_flags::ServerArgs,
+        server_metrics_flags::ServerArgs,
     },
     input::profile::{self, Profile},
     output::live::LiveView,
     plugins::{Plugins, files::FileAccess},
     process::exit::{Exit, ExitError, OrExit as _, bail_usage},
-    run::job::{self, Job},
+    run::prepared_run::{self, Job},
 };
 
 pub fn run(args: &SearchArgs, live: &LiveView) -> Result<Exit, ExitError> {
@@ -42,7 +42,7 @@ pub fn run(args: &SearchArgs, live: &LiveView) -> Result<Exit, ExitError> {
         bail_usage!("--runners requires --local or --runner-image");
     }
     let access = benchmark_access(&search, true, &HostKeys::default(), &args.grants.grants)?;
-    let outputs = output::prepare(&args.output, &mut plugins)?;
+    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     let target = runner_placement::target(runners.as_ref(), &args.target, args.dry_run)?;
     let load = args
         .engine
@@ -281,10 +281,10 @@ impl SearchArgs {
                 }
                 return Ok((SearchWorkload::Pods(pod), Vec::new()));
             }
-            job::read_profile(path, false, live)?
+            prepared_run::read_profile(path, false, live)?
         };
         // Validate the profile here, because errors from the plugin cannot include line numbers.
-        job::check_profile(&profile, plugins)?;
+        prepared_run::check_profile(&profile, plugins)?;
         profile.flags = self.load.to_spec();
         let resolved = profile.resolve().or_exit(Exit::Usage)?;
         let text = profile.to_yaml(&resolved).or_exit(Exit::Failure)?;

@@ -8,7 +8,7 @@ use kperf_cluster::access::gate::Access;
 
 use crate::{
     cli::run::dry_run,
-    driver::access,
+    driver::required_grants,
     input::{
         file_kind::{FileKind, detect_file_kind},
         profile::{self, Profile, ResolvedProfile},
@@ -16,7 +16,7 @@ use crate::{
     output::live::LiveView,
     plugins::{Plugins, files::FileAccess},
     process::exit::{Exit, ExitError, OrExit as _},
-    run::job::{self, read_profile},
+    run::prepared_run::{self, read_profile},
     runner_group::{GroupOptions, prepare},
     servers::prometheus::Queries,
     terminal,
@@ -128,7 +128,9 @@ fn validate_profile(
     let profile = read_profile(file, args.lenient, live)?;
     let resolved = check_profile(&profile, plugins, live)?;
     // Only warn, because the `run` command line may add queries.
-    if let Err(error) = job::check_threshold_metrics(&job::parse_thresholds(&profile)?) {
+    if let Err(error) =
+        prepared_run::check_threshold_metrics(&prepared_run::parse_thresholds(&profile)?)
+    {
         let location = profile.location("thresholds");
         live.warn(format!(
             "{location}: {error}; `run` rejects this threshold unless --queries provides the metric"
@@ -152,11 +154,11 @@ fn check_profile(
     plugins: &mut Plugins,
     live: &LiveView,
 ) -> Result<ResolvedProfile, ExitError> {
-    let (resolved, specs) = job::check_profile(profile, plugins)?;
+    let (resolved, specs) = prepared_run::check_profile(profile, plugins)?;
     live.warn_all(&resolved.warnings);
-    access::sample_generators(&specs)?;
+    required_grants::sample_generators(&specs)?;
     if let Err(missing) =
-        access::check_grants(&specs, &Access::for_user_profile(profile.grants.clone()))
+        required_grants::check_grants(&specs, &Access::for_user_profile(profile.grants.clone()))
     {
         live.warn(missing);
     }

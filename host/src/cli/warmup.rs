@@ -18,8 +18,8 @@ use serde_json::{Value, json};
 use crate::{
     benchmark::{self, Benchmark, PoolPlacement, eks},
     cli::{
-        EngineArgs, TargetArgs, affinity,
-        config::{self, HostKeys},
+        EngineArgs, TargetArgs, node_affinity,
+        plugin_config::{self, HostKeys},
         runner_placement::RunnersArgs,
         table::{self, ListFormat},
     },
@@ -30,7 +30,7 @@ use crate::{
         blocking_runtime::BlockingRuntime,
         exit::{Exit, ExitError, OrExit as _},
     },
-    run::{FinishedRun, job::Job},
+    run::{FinishedRun, prepared_run::Job},
     runner_group::Placement,
 };
 
@@ -109,7 +109,7 @@ pub struct WarmupArgs {
     #[arg(long, value_name = "N", default_value_t = 8)]
     pub core_warmup_ready_threshold: u32,
     /// Node affinity of the KWOK controllers: run them on nodes with one of these labels. Repeatable.
-    #[arg(long, value_name = "KEY=V[,V]", value_parser = affinity::parse_key_values)]
+    #[arg(long, value_name = "KEY=V[,V]", value_parser = node_affinity::parse_key_values)]
     pub vc_affinity: Vec<(String, Vec<String>)>,
     /// Container image of the KWOK controllers.
     #[arg(long, value_name = "IMAGE", default_value = KWOK_IMAGE)]
@@ -169,7 +169,7 @@ impl WarmupArgs {
                 "nodes": self.nodes, "pods": self.pods, "parallelism": self.parallelism,
             })))
             .or_exit(Exit::Usage)?;
-        let access = config::benchmark_access(&plugin, true, &HostKeys::default(), &[])?;
+        let access = plugin_config::benchmark_access(&plugin, true, &HostKeys::default(), &[])?;
         let load = self.engine.to_engine_config(None)?;
         let job = Job {
             summary_on_stderr: self.output != ListFormat::Table,
@@ -178,7 +178,7 @@ impl WarmupArgs {
         let benchmark = Benchmark {
             cleanup_timeout: self.timeout,
             pools: PoolPlacement {
-                affinity: affinity::to_map(&self.vc_affinity),
+                affinity: node_affinity::to_map(&self.vc_affinity),
                 kwok_image: self.kwok_image.clone(),
                 timeout: self.timeout,
                 eks: self.eks,

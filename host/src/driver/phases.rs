@@ -22,14 +22,14 @@ use crate::{
     driver::source::{self, PhaseContext, WeightedGenerator},
     input::profile::ContentType,
     process::exit::{Exit, ExitError, OrExit as _},
-    servers::classify::{self, SeriesClasses},
+    servers::request_labels::{self, SeriesClasses},
     terminal::{print_message, warn},
 };
 
 mod held_watches;
-mod shards;
+mod shard_count;
 
-pub use shards::{check_instances, choose_shards, supports_sharding};
+pub use shard_count::{check_instances, choose_shards, supports_sharding};
 
 /// A phase that is ready to run: its configuration and its loaded generators.
 #[derive(Clone)]
@@ -205,7 +205,7 @@ impl PhaseRunner {
             },
         );
         if let Some(classes) = &self.classes {
-            factory = classify::with_classification(factory, Arc::clone(classes));
+            factory = request_labels::with_classification(factory, Arc::clone(classes));
         }
         self.phase_count += 1;
         listener.on_start(phase_config);

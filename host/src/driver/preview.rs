@@ -10,7 +10,7 @@
 
 pub mod countdown;
 mod plan;
-mod sample;
+mod request_sampling;
 
 use std::{
     collections::BTreeMap,
@@ -27,7 +27,7 @@ use kperf_cluster::{
     preview::{AffectedObject, Effect, Evidence, Inspector, Intents},
 };
 use kperf_engine::StopSignal;
-pub use sample::Coverage;
+pub use request_sampling::Coverage;
 
 use crate::{
     driver::{
@@ -55,7 +55,7 @@ const UNKNOWN_OBJECTS: &str =
 
 /// Samples the requests of a load and returns their intents.
 pub fn sample_intents(phases: &[PreparedPhase], coverage: Coverage) -> Intents {
-    sample::merge(&sample::sample_all(phases, coverage))
+    request_sampling::merge(&request_sampling::sample_all(phases, coverage))
 }
 
 /// Prints the plan of a load below a heading, and returns the intents of the load.
@@ -65,9 +65,9 @@ pub fn print_plan(heading: &str, phases: &[PreparedPhase], has_cluster: bool) ->
     } else {
         Coverage::Plan
     };
-    let samples = sample::sample_all(phases, coverage);
+    let samples = request_sampling::sample_all(phases, coverage);
     print_message(format_list(heading, plan::format_phases(phases, &samples)));
-    sample::merge(&samples)
+    request_sampling::merge(&samples)
 }
 
 /// Returns the cluster that a dry run queries. Returns `None` for the simulator. Also returns `None`, with a warning,

@@ -7,11 +7,11 @@
 //! This module validates the structure of the file and the rules for whole specs. Each plugin validates the fields of
 //! its requests; [`Profile::key_errors`] maps the plugin's errors to lines.
 
+mod diagnostic;
 mod document;
 mod fields;
 mod group_file;
 mod parse;
-mod problem;
 mod request_kind;
 mod resolve;
 mod source_map;
@@ -22,6 +22,7 @@ use std::{
     time::Duration,
 };
 
+pub use diagnostic::{KeyError, Problem, ProfileError};
 use document::Document;
 pub use document::{from_yaml, yaml_to_json};
 pub use group_file::{GroupFile, parse_group, read_group};
@@ -29,7 +30,6 @@ use http::HeaderValue;
 use jiff::SignedDuration;
 use kperf_cluster::access::grant::Grant;
 use kperf_text::file::{self, Kind};
-pub use problem::{KeyError, Problem, ProfileError};
 pub use resolve::{MAX_CLIENTS, MAX_CONNS, ResolvedProfile};
 use serde_json::Value;
 

@@ -2,12 +2,12 @@
 
 use kperf_engine::StopSignal;
 
-use super::job::Job;
+use super::prepared_run::Job;
 use crate::{
     driver::{
-        access,
         phases::{PreparedPhase, check_instances, choose_shards},
         preview::{self, Preview},
+        required_grants,
     },
     output::export::ExportTarget,
     process::exit::{Exit, ExitError},
@@ -20,9 +20,9 @@ pub fn validate_load(job: &Job, phases: &[PreparedPhase]) -> Result<(), ExitErro
     let is_simulator = job.access.targets_simulator;
     let (shards, _) = choose_shards(job.load.shards, job.load.conns, phases, is_simulator);
     check_instances(phases, shards)?;
-    access::sample_generators(phases)?;
+    required_grants::sample_generators(phases)?;
     if !is_simulator {
-        access::check_grants(phases, &job.access)?;
+        required_grants::check_grants(phases, &job.access)?;
     }
     Ok(())
 }

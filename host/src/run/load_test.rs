@@ -19,16 +19,16 @@ use kperf_results::{
 use super::Run;
 use crate::{
     driver::{
-        access,
         phases::{PhaseListener, PhaseRunner, PreparedPhase},
         preflight,
         preview::countdown,
+        required_grants,
         target::{self, TargetChoice},
     },
     output::{export::IntervalSender, live::LiveView},
     process::exit::{Exit, ExitError},
-    run::{job::Job, signals},
-    servers::{self, ClientRequests, Observer, ServerResults, classify::SeriesClasses},
+    run::{prepared_run::Job, signals},
+    servers::{self, ClientRequests, Observer, ServerResults, request_labels::SeriesClasses},
 };
 
 /// Returns an error only if nothing was measured.
@@ -131,7 +131,7 @@ pub fn run_load_with(
     run.start = common_start.unwrap_or(run.start);
     let plugins = phases.iter().flat_map(|spec| &spec.generators);
     let facts = run.facts(plugins.map(|entry| &*entry.plugin), environment);
-    let access_finding = access::simulator_access_finding(&gate.missing_grants());
+    let access_finding = required_grants::simulator_access_finding(&gate.missing_grants());
     let report = build_report(
         &facts,
         &measured_phases,
@@ -158,7 +158,7 @@ fn build_gate(
     access.targets_simulator |= matches!(job.target, TargetChoice::Sim(_));
     // The grants of a runner group are checked before its runners start.
     if !is_member && !access.targets_simulator {
-        access::check_grants(phases, &access)?;
+        required_grants::check_grants(phases, &access)?;
     }
     Ok(Arc::new(Gate::new(access)))
 }

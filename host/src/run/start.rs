@@ -7,10 +7,10 @@ use kperf_results::report_builder::RunMetadata;
 use kperf_runtime::Plugin;
 
 use crate::{
-    driver::{access, run_id, target::RunTarget},
+    driver::{required_grants, run_id, target::RunTarget},
     output::{export::Exporters, live::LiveView},
     process::exit::ExitError,
-    run::job::Job,
+    run::prepared_run::Job,
 };
 
 pub struct Run {
@@ -37,7 +37,7 @@ impl Run {
         let start = SystemTime::now();
         let seed = job.seed.unwrap_or_else(run_id::random_seed);
         let id = id.unwrap_or_else(|| run_id::new(start, seed));
-        let granted = access::format_grants(&job.access.policy.grants);
+        let granted = required_grants::format_grants(&job.access.policy.grants);
         // Respect `disable-compression` in the kubeconfig.
         job.load.gzip &= !target.config.disable_compression;
         live.warn_all(&target.warnings);

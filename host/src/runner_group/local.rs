@@ -161,7 +161,7 @@ fn start(group: &Group, target: &LocalTarget, plan: &Plan) -> anyhow::Result<Loc
     // All runners share the cores of this machine.
     let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
     let shards = (cores / plan.count.max(1) as usize).max(1);
-    let node = kperf_network::machine::hostname();
+    let node = kperf_network::machine_identity::hostname();
     let mut local = LocalGroup {
         plan: plan.clone(),
         store: DirectoryStore::new(&store_dir),
@@ -325,7 +325,7 @@ impl LocalGroup {
     }
 
     pub(super) fn exit_reasons(&self) -> BTreeMap<u32, super::result::MissingRunner> {
-        let node = kperf_network::machine::hostname();
+        let node = kperf_network::machine_identity::hostname();
         (0..)
             .zip(&self.runners)
             .map(|(index, runner)| {

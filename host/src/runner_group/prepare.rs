@@ -17,7 +17,7 @@ use super::permissions;
 use kperf_results::threshold::ThresholdSpec;
 
 use crate::{
-    driver::{access, phases::PreparedPhase, prepare::prepare_phases, run_id},
+    driver::{phases::PreparedPhase, prepare::prepare_phases, required_grants, run_id},
     input::profile::{GroupFile, Profile},
     plugins::{self, Plugins, files::FileAccess},
     process::exit::{Exit, ExitError, OrExit as _},
@@ -110,7 +110,7 @@ pub fn prepare(
         ..Access::for_user_profile(user_grants(&file, &options))
     });
     if options.access.is_none() && !access.targets_simulator {
-        access::check_grants(&phases, &access)?;
+        required_grants::check_grants(&phases, &access)?;
     }
     let grants = service_account_grants(&file, &options, &phases)?;
 
@@ -250,7 +250,7 @@ fn service_account_grants(
             },
             ..Access::default()
         };
-        grants.extend(access::missing_grants(entry, &current_access)?.grants);
+        grants.extend(required_grants::missing_grants(entry, &current_access)?.grants);
     }
     grants.sort();
     grants.dedup();

@@ -6,7 +6,7 @@ use kperf_cluster::server_metrics::RequestKey;
 use kperf_engine::histogram::TimeHistogram;
 use kperf_report as report;
 
-use super::classify::{SeriesClass, SeriesClasses, classify_by_name};
+use super::request_labels::{SeriesClass, SeriesClasses, classify_by_name};
 use kperf_results::{histogram::decode, report_builder::MeasuredPhase};
 
 #[derive(Debug, Default)]

@@ -11,10 +11,10 @@
 
 mod client;
 mod evaluate;
+mod float_labels;
 mod kube_burner;
 mod perfscale;
 mod queries;
-mod spelling;
 
 use std::{
     path::PathBuf,

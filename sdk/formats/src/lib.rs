@@ -2,6 +2,6 @@
 
 pub mod go_duration;
 pub mod go_json;
-pub mod packed;
+pub mod gzip_base64;
 pub mod quantity;
 pub mod rfc3339;

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::{
     assert_no_leftovers,
-    density::{PHASES, column_values, density_args},
+    kubevirt_density::{PHASES, column_values, density_args},
 };
 use crate::{admin_kubeconfig, kwok_cluster};
 

@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use super::{
     assert_no_leftovers,
-    density::column_values,
-    recording::{Pod, Pods, Recording, percentile},
+    event_recorder::{Pod, Pods, Recording, percentile},
+    kubevirt_density::column_values,
 };
 use crate::{admin_kubeconfig, kwok_cluster};
 

@@ -19,7 +19,7 @@ static BUILT: Mutex<Option<HashMap<PathBuf, PathBuf>>> = Mutex::new(None);
 #[track_caller]
 pub fn hostile(kind: &str) -> PathBuf {
     build(
-        &repo_root().join("tests/components"),
+        &repo_root().join("tests/fixture-plugins"),
         &format!("hostile_{kind}"),
     )
 }
@@ -29,7 +29,7 @@ pub fn hostile(kind: &str) -> PathBuf {
 #[track_caller]
 pub fn scripted(kind: &str) -> PathBuf {
     build(
-        &repo_root().join("tests/components"),
+        &repo_root().join("tests/fixture-plugins"),
         &format!("scripted_{kind}"),
     )
 }
@@ -37,7 +37,7 @@ pub fn scripted(kind: &str) -> PathBuf {
 /// A generator whose configuration schema takes practically forever to validate against.
 #[track_caller]
 pub fn endless_schema() -> PathBuf {
-    build(&repo_root().join("tests/components"), "endless_schema")
+    build(&repo_root().join("tests/fixture-plugins"), "endless_schema")
 }
 
 /// The example third-party benchmark.

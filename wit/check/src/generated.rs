@@ -9,7 +9,7 @@ use wit_bindgen_rust::Opts;
 use wit_component::StringEncoding;
 use wit_parser::{PackageId, Resolve};
 
-use crate::{manual, optional};
+use crate::{rustdoc, optional_exports};
 
 /// A world with every interface, so that all plugins share one set of types. The export macro selects a plugin's actual world.
 const COMBINED_WORLD: &str = "
@@ -136,9 +136,9 @@ fn bindings(
             .split_once(OBJECT_FILE_MARKER)
             .map_or(text, |(before, _)| before);
         match name {
-            "generator.c" => files.push((name.to_owned(), optional::guard_c_exports(text))),
+            "generator.c" => files.push((name.to_owned(), optional_exports::guard_c_exports(text))),
             "wit_exports/wit_exports.go" if has_optional_exports => {
-                let split = optional::split_go_exports(text);
+                let split = optional_exports::split_go_exports(text);
                 files.extend(split.ok_or_else(|| anyhow::anyhow!("{name} has no imports"))?);
             }
             _ => files.push((name.to_owned(), text.to_owned())),
@@ -148,7 +148,7 @@ fn bindings(
 }
 
 fn rust_bindings(mut resolve: Resolve) -> anyhow::Result<Vec<u8>> {
-    manual::add_examples(&mut resolve)?;
+    rustdoc::add_examples(&mut resolve)?;
     let package = resolve.push_str("everything.wit", COMBINED_WORLD)?;
     let world = resolve.select_world(&[package], Some("everything"))?;
     let options = Opts {
@@ -164,7 +164,7 @@ fn rust_bindings(mut resolve: Resolve) -> anyhow::Result<Vec<u8>> {
         .iter()
         .next()
         .ok_or_else(|| anyhow::anyhow!("wit-bindgen produced no output"))?;
-    Ok(manual::adapt_for_rustdoc(&resolve, str::from_utf8(source)?).into_bytes())
+    Ok(rustdoc::adapt_for_rustdoc(&resolve, str::from_utf8(source)?).into_bytes())
 }
 
 /// Derives the report's JSON Schema from its Rust types.

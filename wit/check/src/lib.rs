@@ -5,8 +5,8 @@
 //! documentation and item order are ignored; the order of fields and cases matters.
 
 pub mod generated;
-mod manual;
-mod optional;
+mod rustdoc;
+mod optional_exports;
 mod signature;
 
 use std::{

@@ -6,7 +6,7 @@ use parking_lot::RwLock;
 use serde_json::Value;
 
 use super::{
-    failure::{ApiFailure, Code},
+    error::{ApiFailure, Code},
     json::{array_items, string_or_empty},
     request::PreparedRequest,
     transport::Transport,

@@ -15,7 +15,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _};
 use super::{
     Cluster,
     discovery::Resource,
-    failure::{ApiFailure, Code},
+    error::{ApiFailure, Code},
     resource_path::ResourcePath,
 };
 

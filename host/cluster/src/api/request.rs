@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::{
     delete_options::DeleteOptions,
     discovery::Resource,
-    failure::ApiFailure,
+    error::ApiFailure,
     resource_path::{ResourcePath, missing_namespace_error},
     transport::JSON,
 };

@@ -3,7 +3,7 @@
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::{discovery::Resource, failure::ApiFailure};
+use super::{discovery::Resource, error::ApiFailure};
 
 /// Percent-encodes all characters except RFC 3986's unreserved ones and the colon, which occurs in RBAC names.
 const PATH_SEGMENT: &AsciiSet = &NON_ALPHANUMERIC

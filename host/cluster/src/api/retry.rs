@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use kperf_engine::StopSignal;
 
-use super::failure::{ApiFailure, Code};
+use super::error::{ApiFailure, Code};
 
 /// Takes 1.5 to 3 s with the default backoff.
 const BRIEF_RETRIES: u32 = 6;

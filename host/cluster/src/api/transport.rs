@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::{
     client::{ConnectionMode, connect},
-    failure::{ApiFailure, Code},
+    error::{ApiFailure, Code},
     request::PreparedRequest,
 };
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 
-use super::{Inspector, Intents, describe_namespaces, intents::qualified_name};
+use super::{Inspector, Intents, describe_namespaces, planned_requests::qualified_name};
 use crate::{
     access::{grant::Verb, permissions},
     api::ApiFailure,

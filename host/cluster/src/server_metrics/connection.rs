@@ -22,8 +22,8 @@ use tokio::{
 use tokio_rustls::TlsConnector;
 
 use super::{
-    discovery::{Endpoint, Origin},
     error::ScrapeError,
+    instance_discovery::{Endpoint, Origin},
 };
 use crate::target::proxy::{authority, strip_brackets};
 

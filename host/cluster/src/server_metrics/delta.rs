@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::{
     counters::Counters,
-    sample::{Gauges, InstanceSample},
     scrape::{Scrape, ScrapeFailure},
+    snapshot::{Gauges, InstanceSample},
 };
 
 /// The change in one instance's metrics between two scrapes, or accumulated over several.

@@ -15,9 +15,9 @@ use tokio::task::JoinSet;
 use super::{
     connection::{connection_error, get, read_json},
     cpu_times,
-    discovery::{self, Endpoint, Origin, Resolve, SystemResolver},
     error::ScrapeError,
-    sample::{InstanceSample, is_collected},
+    instance_discovery::{self, Endpoint, Origin, Resolve, SystemResolver},
+    snapshot::{InstanceSample, is_collected},
     text_format::Parser,
 };
 use crate::target::proxy::authority;
@@ -115,7 +115,7 @@ impl Scraper {
         };
         match tokio::time::timeout(
             DISCOVERY_TIMEOUT,
-            discovery::resolve_endpoints(target, resolver),
+            instance_discovery::resolve_endpoints(target, resolver),
         )
         .await
         {
@@ -212,14 +212,16 @@ impl Scraper {
             match get(
                 &self.target,
                 endpoint,
-                discovery::ENDPOINT_SLICE_PATH,
+                instance_discovery::ENDPOINT_SLICE_PATH,
                 "application/json",
             )
             .await
             {
                 Ok((response, _)) if response.status().is_success() => {
                     let slice = read_json(response).await;
-                    return slice.map_or_else(Vec::new, |slice| discovery::ready_addresses(&slice));
+                    return slice.map_or_else(Vec::new, |slice| {
+                        instance_discovery::ready_addresses(&slice)
+                    });
                 }
                 Ok((response, _)) => {
                     let status = response.status();

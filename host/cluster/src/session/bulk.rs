@@ -9,8 +9,8 @@
 //! ```
 
 mod pacing;
-mod perform_all;
 mod recorder;
+mod run_to_completion;
 
 use std::{
     collections::BTreeMap,
@@ -34,8 +34,8 @@ use crate::{
 };
 
 use pacing::Pacing;
-pub use perform_all::perform_all;
 use recorder::Recorder;
+pub use run_to_completion::perform_all;
 
 /// Maximum number of actions that wait to be started.
 const QUEUE_CAPACITY: usize = 1000;

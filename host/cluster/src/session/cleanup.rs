@@ -7,12 +7,12 @@
 //! Finalizers are respected, and reported if they block a deletion. An unreachable server is retried until the
 //! deadline. A final pass lists the run's kinds again, to catch objects that the server was still creating.
 
+mod delete_loop;
+mod find_runner_groups;
+mod find_runs;
+mod label_search;
+mod list_and_delete;
 mod listed_object;
-mod pass;
-mod runner_groups;
-mod runs;
-mod search;
-mod sweep;
 
 use std::{collections::BTreeMap, fmt, time::Duration};
 
@@ -22,10 +22,10 @@ use crate::{
 };
 
 pub use crate::session::run_objects::RunObjects;
+pub(crate) use find_runner_groups::age;
+pub use find_runner_groups::{StartedGroup, started_groups};
+pub use find_runs::{FoundRun, FoundRuns, find_runs};
 pub(crate) use listed_object::namespace_deletion_status;
-pub(crate) use runner_groups::age;
-pub use runner_groups::{StartedGroup, started_groups};
-pub use runs::{FoundRun, FoundRuns, find_runs};
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LeftoverObject {
@@ -84,7 +84,7 @@ pub async fn clean_up(
     mut progress: impl FnMut(&CleanupProgress),
 ) -> CleanupReport {
     let deadline = tokio::time::Instant::now() + timeout;
-    let mut sweep = sweep::Sweep::new(cluster, run, recorded, deadline);
+    let mut sweep = delete_loop::Sweep::new(cluster, run, recorded, deadline);
     let targets = match sweep.targets().await {
         Ok(targets) => targets,
         Err(failure) => {

@@ -11,14 +11,13 @@ use std::{
 use serde::Deserialize;
 
 use super::{
-    check,
+    compiled_spec::{self, Plan},
     error::TrackError,
-    extract,
-    intern::Interner,
+    field_extractor, milestone_check,
     object::{MilestoneTimestamp, ObjectRecord, TrackedObject, Uid},
     options::TrackOptions,
-    plan::{self, Plan},
     spec::TrackSpec,
+    string_interner::Interner,
 };
 use crate::track::request_timing::fallback_uid;
 
@@ -206,9 +205,10 @@ impl ObjectStore {
         let malformed = |reason: String| LineError::Malformed(reason);
         let line = std::str::from_utf8(line).map_err(|error| malformed(error.to_string()))?;
         let plan = Arc::clone(&self.plan);
-        let event =
-            extract::parse_event(&plan, line).map_err(|error| malformed(error.to_string()))?;
-        let version = slot_string(&event.slots, plan::RESOURCE_VERSION).unwrap_or_default();
+        let event = field_extractor::parse_event(&plan, line)
+            .map_err(|error| malformed(error.to_string()))?;
+        let version =
+            slot_string(&event.slots, compiled_spec::RESOURCE_VERSION).unwrap_or_default();
         match event.kind {
             "ADDED" | "MODIFIED" | "DELETED" => {
                 self.apply_update(
@@ -250,12 +250,12 @@ impl ObjectStore {
         body: &[u8],
         received_ns: u64,
         origin: UpdateSource,
-    ) -> Result<extract::PageMeta, LineError> {
+    ) -> Result<field_extractor::PageMeta, LineError> {
         let malformed = |reason: String| LineError::Malformed(reason);
         let text = std::str::from_utf8(body).map_err(|error| malformed(error.to_string()))?;
         let plan = Arc::clone(&self.plan);
         let mut result = Ok(());
-        let meta = extract::parse_page(&plan, text, &mut |slots| {
+        let meta = field_extractor::parse_page(&plan, text, &mut |slots| {
             if result.is_ok() {
                 result =
                     self.apply_update(&plan, slots, false, ReadTime::single(received_ns), origin);
@@ -364,7 +364,7 @@ impl ObjectStore {
             self.counts.unschedulable_reason = unschedulable_reason.map(Arc::from);
         }
         for (slot, stored) in plan.captures.iter().zip(&mut object.captures) {
-            let value = check::slot_value(slots, *slot);
+            let value = milestone_check::slot_value(slots, *slot);
             if stored.as_deref() != value {
                 *stored = value.and_then(|value| self.captured.intern(value));
                 if value.is_some() && stored.is_none() {
@@ -377,12 +377,12 @@ impl ObjectStore {
 
     /// Returns the index of the object in `slots`, and inserts the object if it is new.
     fn find_or_insert(&mut self, plan: &Plan, slots: &[Option<&str>]) -> Result<usize, LineError> {
-        let name = slot_string(slots, plan::NAME).unwrap_or_default();
-        let namespace = slot_string(slots, plan::NAMESPACE).unwrap_or_default();
+        let name = slot_string(slots, compiled_spec::NAME).unwrap_or_default();
+        let namespace = slot_string(slots, compiled_spec::NAMESPACE).unwrap_or_default();
         if name.is_empty() {
             return Err(LineError::Malformed("the object has no name".into()));
         }
-        let uid = match slot_string(slots, plan::UID).filter(|uid| !uid.is_empty()) {
+        let uid = match slot_string(slots, compiled_spec::UID).filter(|uid| !uid.is_empty()) {
             Some(uid) => Uid::new(&uid),
             // Some aggregated APIs serve objects without a UID, so fall back to the name.
             None => Uid::Text(fallback_uid(&namespace, &name).into()),
@@ -476,8 +476,8 @@ fn update_bit(bits: &mut u64, bit: usize, value: bool, count: &mut u64) {
 }
 
 fn slot_string<'a>(slots: &[Option<&'a str>], slot: usize) -> Option<Cow<'a, str>> {
-    let json = check::slot_value(slots, slot)?;
-    match check::as_plain_str(json) {
+    let json = milestone_check::slot_value(slots, slot)?;
+    match milestone_check::as_plain_str(json) {
         Some(plain) => Some(Cow::Borrowed(plain)),
         None => serde_json::from_str::<String>(json).ok().map(Cow::Owned),
     }

@@ -14,7 +14,7 @@ use super::{
     object::ObjectRecord,
     options::TrackOptions,
     request::Collection,
-    shared::{SharedState, TrackerStatus},
+    shared_state::{SharedState, TrackerStatus},
     spec::TrackSpec,
     store::{Counts, ObjectStore},
     watcher::Watcher,

@@ -27,14 +27,14 @@ use tokio::time::timeout;
 
 use super::{
     backoff::Backoff,
-    batch::{Chunk, read_batch},
-    catch_up::{self, CatchUp},
+    batch_reader::{Chunk, read_batch},
     error::TrackError,
-    extract,
-    lines::{LineSplitter, LineTooLong},
+    field_extractor,
+    line_splitter::{LineSplitter, LineTooLong},
     options::TrackOptions,
+    replay_detection::{self, CatchUp},
     request::Collection,
-    shared::SharedState,
+    shared_state::SharedState,
     store::{LineError, ObjectStore, ReadTime, UpdateSource},
 };
 use crate::api::retry::random_fraction;
@@ -279,7 +279,7 @@ impl Watcher {
         let (mut batch, mut burst_start) = (Vec::new(), opened);
         let mut parsed_events = 0_u64;
         let (mut catch_up, mut end) = (None, None);
-        if gap.is_some_and(|gap| gap > catch_up::MAX_LIVE_DELAY) {
+        if gap.is_some_and(|gap| gap > replay_detection::MAX_LIVE_DELAY) {
             let current_version;
             (current_version, end) = self
                 .fetch_current_version(&mut body, &mut batch, &mut burst_start)
@@ -365,7 +365,7 @@ impl Watcher {
                 .await;
             let limit = self.options.max_page_bytes;
             let list = Limited::new(response.ok()?.into_body(), limit).collect();
-            extract::parse_resource_version(&list.await.ok()?.to_bytes())
+            field_extractor::parse_resource_version(&list.await.ok()?.to_bytes())
         };
         let mut response = pin!(timeout(CURRENT_VERSION_TIMEOUT, fetch));
         loop {

@@ -11,20 +11,19 @@
 //! no pool. Pools that kperf created are never modified.
 
 mod add;
-mod claim;
-mod controller;
 mod delete;
 mod error;
+mod kwok_controller;
 mod list;
 mod names;
 mod node;
-mod shared;
+mod ownership;
+mod shared_objects;
 mod spec;
 
 use std::time::Duration;
 
 pub use add::{AddSummary, add};
-pub use claim::claim;
 pub use delete::{DeleteSummary, delete};
 pub use error::PoolError;
 pub use list::{ClaimedPool, Pool, PoolStatus, list, list_claimed};
@@ -32,6 +31,7 @@ pub use names::{
     CONTROLLER_LABEL, KWOK_IMAGE, NAMESPACE, NODES_PER_CONTROLLER, POOL_LABEL, TAINT_KEY,
     TAINT_VALUE, TYPE_LABEL, TYPE_VALUE, node_selector,
 };
+pub use ownership::claim;
 pub use spec::PoolSpec;
 
 /// Describes the effects on a cluster that no field of a virtual node can prevent.

@@ -5,6 +5,7 @@
     reason = "the whole crate is test code, but clippy only exempts functions marked as tests"
 )]
 
+mod access_policy;
 mod api;
 mod bulk;
 mod cleanup;
@@ -13,4 +14,3 @@ mod fault_proxy;
 mod grants;
 mod harness;
 mod nodepool;
-mod policy;

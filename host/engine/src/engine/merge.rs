@@ -12,12 +12,12 @@ use crate::{
     config::{EngineConfig, PhaseConfig},
     histogram::TimeHistogram,
     measure::{
-        delivery::DeliveryTracker,
         recorder::{Recorder, ShardCounters},
+        watch_latency::DeliveryTracker,
     },
     request::SourceError,
     result::{Counters, EndReason, Interval, PhaseResult, Samples, Series, ShardReport, counter},
-    shard::{intervals::ShardInterval, run::ShardMessage},
+    shard::{event_loop::ShardMessage, intervals::ShardInterval},
 };
 
 /// Accumulates the result of a phase while its shards deliver intervals.

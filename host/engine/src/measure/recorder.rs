@@ -7,7 +7,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use super::{delivery::RecordedVersions, failure::Failure};
+use super::{failure::Failure, watch_latency::RecordedVersions};
 use crate::{
     config::EngineConfig,
     histogram::SampleBuffer,

@@ -1,6 +1,6 @@
 //! The load generator's self-check: determines whether the metrics of a phase reflect the server or the load generator.
 
-mod streams;
+mod stream_wait;
 
 use std::time::Duration;
 
@@ -106,7 +106,7 @@ pub fn self_check(result: &PhaseResult, phase: &PhaseConfig, tick: Duration) -> 
     let send_lag = SendLag::new(result, tick);
     check_cpu(result, phase, tick, send_lag.as_ref(), &mut findings);
     findings.extend(send_lag.and_then(|send_lag| send_lag.finding()));
-    let stream_wait = streams::check(result, phase);
+    let stream_wait = stream_wait::check(result, phase);
     // More clients would only wait for the same streams.
     let lacks_streams = stream_wait
         .as_ref()

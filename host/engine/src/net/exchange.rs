@@ -5,7 +5,7 @@ use std::{rc::Rc, time::Instant};
 use http::{header::ACCEPT, uri::PathAndQuery};
 
 use super::{
-    body::BodyReader,
+    body_inspector::BodyReader,
     error::ConnectionFailure,
     gzip::GzipError,
     http2::{self, ErrorCode, Step},

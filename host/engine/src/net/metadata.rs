@@ -5,7 +5,7 @@ use std::rc::Rc;
 use super::{
     capture::{Capture, CapturePointers},
     cbor,
-    watch::protobuf,
+    watch_event_counter::protobuf,
 };
 
 /// In protobuf, the fields occur within this many leading bytes.

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, uri::PathAndQuery};
 
 use super::{capture::CapturePointers, http2::RequestHead};
-use crate::{measure::delivery::VersionLog, request::ExchangeKind};
+use crate::{measure::watch_latency::VersionLog, request::ExchangeKind};
 
 /// The part that all requests of a template share.
 #[derive(Debug)]

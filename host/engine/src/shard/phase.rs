@@ -2,7 +2,7 @@
 //!
 //! When a response arrives, it is recorded, the next arrival is claimed and its request is sent, all in one call chain
 //! from [`Phase::on_completion`] to [`Phase::send_on_stream`]. Nothing in this module waits; the tasks in
-//! [`super::run`] do that.
+//! [`super::event_loop`] do that.
 //!
 //! ```text
 //! claim → start → send → send_on_stream → (server) → on_completion → finish → send_next → claim
@@ -12,13 +12,13 @@
 
 mod arrivals;
 mod clients;
-mod end;
 mod idle_sleep;
 mod lifecycle;
 mod record;
 mod request;
 mod settings;
-mod streams;
+mod stream_wait;
+mod termination;
 mod timeouts;
 
 use std::{
@@ -44,8 +44,8 @@ use super::{
     client_timers::ClientTimers,
     coalescing::{self, Traffic},
     drain::DrainPeriod,
-    feed::Feed,
-    run::Assignment,
+    event_loop::Assignment,
+    prefetch::Feed,
     templates::Templates,
     thread_time::ThreadTime,
 };
@@ -78,7 +78,7 @@ pub(super) struct Progress {
     pub(super) thread: ThreadTime,
 }
 
-/// Wakes the tasks of [`super::run`] early.
+/// Wakes the tasks of [`super::event_loop`] early.
 #[derive(Debug, Default)]
 pub(super) struct Signals {
     /// There is an arrival to release, or there are requests to fetch.

@@ -14,8 +14,8 @@ use http::{HeaderMap, HeaderName, HeaderValue, header, uri::PathAndQuery};
 use crate::{
     config::EngineConfig,
     measure::{
-        delivery::{RecordedVersions, VersionLog},
         recorder::Recorder,
+        watch_latency::{RecordedVersions, VersionLog},
     },
     net::{
         capture::{CapturePointers, MAX_POINTERS},

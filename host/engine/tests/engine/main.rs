@@ -9,10 +9,10 @@
 
 mod bodies;
 mod low_rates;
+mod request_sources;
 mod responses;
 mod server;
-mod sources;
-mod streams;
+mod stream_wait;
 
 use std::{
     num::NonZeroU32,

@@ -5,10 +5,10 @@ use std::{future::Future, net::SocketAddr, path::PathBuf, pin::Pin, sync::Arc, t
 use super::task_execution::call_blocking;
 use crate::{
     error::NetworkError,
-    pairs::Selection,
     task::{TaskKey, TaskRecord},
     tls::RunCertificates,
     tool::{Command, Tool},
+    worker_pairs::Selection,
 };
 
 /// Placeholder for the server in commands that are only compared. This address is reserved for documentation (RFC 5737)

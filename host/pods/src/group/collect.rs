@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use kperf_cluster::{
     api::{Cluster, json::string_or_empty},
-    track::diagnostics::diagnose_pod,
+    track::pod_diagnostics::diagnose_pod,
 };
 use tokio::task::JoinSet;
 

@@ -16,10 +16,10 @@ use kperf_cluster::{
 use kperf_engine::StopSignal;
 
 use super::{
-    bundle::PLAN_FILE,
-    objects::{self, GROUP_LABEL, NAMESPACE_LABEL, PART_LABEL, PLAN_PART},
+    manifests::{self, GROUP_LABEL, NAMESPACE_LABEL, PART_LABEL, PLAN_PART},
     permissions::check_load_namespaces,
     plan::{PermissionScope, Plan},
+    runner_files::PLAN_FILE,
     spec::GroupSpec,
 };
 use crate::{
@@ -180,7 +180,7 @@ async fn ensure_namespace(
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
             Err(failure) if failure.code == Code::NotFound => {
-                let object = objects::namespace(name);
+                let object = manifests::namespace(name);
                 match retry_idempotent(stop, || cluster.create(&namespaces, "", &object)).await {
                     Ok(_) => return Ok(()),
                     // Another command has just created the namespace.
@@ -197,7 +197,7 @@ async fn ensure_namespace(
 }
 
 async fn create_group(session: &Arc<Session>, spec: &GroupSpec) -> Result<(), LaunchError> {
-    let mut objects = objects::objects(spec);
+    let mut objects = manifests::objects(spec);
     // Creating the first object reserves the group's name.
     match create_one(session, &objects.remove(0)).await {
         Err(LaunchError::Api { failure, .. }) if failure.code == Code::AlreadyExists => {

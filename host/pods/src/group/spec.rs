@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt, str::FromStr};
 use kperf_cluster::{RunId, access::grant::Grant, api::is_namespace_name};
 use serde_json::{Value, json};
 
-use super::bundle::Bundle;
+use super::runner_files::Bundle;
 use crate::manifest::{NamespaceError, check_namespace};
 
 /// Maximum length of a group's name, which is the prefix of its pod names.

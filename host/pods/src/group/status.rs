@@ -9,7 +9,7 @@ use kperf_cluster::{
 use serde::Serialize;
 use serde_json::Value;
 
-use super::objects::GROUP_LABEL;
+use super::manifests::GROUP_LABEL;
 use crate::{
     create::list,
     error::LaunchError,

@@ -4,14 +4,14 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use kperf_cluster::{
     api::{Cluster, Scope, json::string_or_empty, retry_idempotent},
-    track::diagnostics::diagnose_pod,
+    track::pod_diagnostics::diagnose_pod,
 };
 use kperf_engine::StopSignal;
 use serde_json::Value;
 use tokio::time::Instant;
 
 use super::{
-    objects::GROUP_LABEL,
+    manifests::GROUP_LABEL,
     status::{GroupState, GroupStatus, list_statuses},
 };
 use crate::{

@@ -10,13 +10,13 @@ use kperf_cluster::{
     Session,
     api::{Cluster, Code, DeleteOptions, ListLimits, Scope, is_retryable, retry_idempotent},
     session::cleanup::{self, CleanupReport},
-    track::diagnostics::{PodProblem, diagnose_pod},
+    track::pod_diagnostics::{PodProblem, diagnose_pod},
 };
 use kperf_engine::StopSignal;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    objects::{ORCHESTRATOR, STORE_NAME, objects, worker_counts},
+    manifests::{ORCHESTRATOR, STORE_NAME, objects, worker_counts},
     permissions,
     spec::{LaunchSpec, SpecError},
 };

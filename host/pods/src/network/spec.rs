@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt, fs, io, path::Path, str::FromStr, time::Du
 use kperf_cluster::RunId;
 use serde_json::Value;
 
-use super::nodes::SelectedNode;
+use super::node_selection::SelectedNode;
 use crate::manifest::{NamespaceError, check_namespace};
 
 /// File names in [`Credentials`]. The orchestrator gets the first three; workers get the first and the last two.

@@ -14,9 +14,9 @@ use super::{
     ALPHA, Measure, MetricSamples, OVERALL_LATENCY_ALPHA, OVERALL_LATENCY_NAME, Row, Tolerance,
     Verdict, abbreviate_list,
     change_points::{MIN_SEGMENT_LEN, find_candidates},
-    conditions,
-    observations::observations,
-    runs,
+    comparability,
+    metric_extraction::observations,
+    run_selection,
     significance::{Samples, Sampling, SplitTest},
     tolerance,
 };
@@ -69,13 +69,13 @@ pub struct Change {
 /// Detects change points. Excludes the same runs as [`compare`](super::compare()), except that a run without a
 /// successful request is included, with all of its requests counted as failed.
 pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
-    let mut included = runs::valid(reports);
-    included.extend(runs::without_success(reports));
+    let mut included = run_selection::valid(reports);
+    included.extend(run_selection::without_success(reports));
     included.sort_by_key(|run| run.start_unix_us);
     let mut series = collect_series(&included);
     let (mut trends, is_masked) = trends(&series, included.len(), tolerances);
     if is_masked && !trends.iter().any(Trend::is_regression) {
-        included.retain(|run| !runs::has_lag_bias(run));
+        included.retain(|run| !run_selection::has_lag_bias(run));
         series = collect_series(&included);
         trends = self::trends(&series, included.len(), tolerances).0;
     }
@@ -84,7 +84,7 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
         let is_individual = trend.last.measure != Measure::OverallLatency;
         (!trend.is_regression(), is_individual, Reverse(last))
     });
-    let mut findings = runs::exclusion_findings(reports, &included, "in the history");
+    let mut findings = run_selection::exclusion_findings(reports, &included, "in the history");
     findings.extend(condition_changes(&included, &trends));
     findings.extend(discontinued_metrics_finding(&series, included.len()));
     let mut newest: Vec<&Report> = reports.iter().collect();
@@ -156,7 +156,7 @@ fn condition_changes(runs: &[&Report], trends: &[Trend]) -> Vec<Finding> {
             .first()
             .map(|run| Run::from_report(run).name)
             .unwrap_or_default();
-        conditions::differences(before, after)
+        comparability::differences(before, after)
             .into_iter()
             .map(move |mut finding| {
                 finding.message = format!("since {since}, {}", finding.message);

@@ -5,7 +5,7 @@ use std::{fmt, time::SystemTime};
 use kperf_report::{Answer, Finding, Metric, Outcome, Report, Threshold, labels};
 use kperf_text::Amount;
 
-use super::{Comparison, Row, Verdict, runs::EXCLUDED_RUNS};
+use super::{Comparison, Row, Verdict, run_selection::EXCLUDED_RUNS};
 use crate::report_builder::{self, ExtraResults, RunMetadata};
 
 /// Finding code that test result exporters report as a skipped test.

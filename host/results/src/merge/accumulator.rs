@@ -9,13 +9,13 @@ use kperf_report::{
 
 use super::{
     Merged,
+    active_periods::ActivePeriods,
     intervals::Intervals,
     metadata::{DistinctValues, Findings, MergedLabels, WorstStatus},
     metrics::Metrics,
-    outcomes::Outcomes,
-    periods::ActivePeriods,
     phase::PhaseAccumulator,
-    runners::RunnerSummary,
+    run_results::Outcomes,
+    runner_summaries::RunnerSummary,
 };
 use crate::{
     aggregate::{HistogramSum, SeriesSum, sum_by_name},

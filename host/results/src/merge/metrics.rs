@@ -10,7 +10,7 @@
 
 use kperf_report::{Labels, Metric};
 
-use super::periods::{LONGEST_RUNNER, START_SKEW};
+use super::active_periods::{LONGEST_RUNNER, START_SKEW};
 use crate::ordered_map::OrderedMap;
 
 /// Maximum number of individual values to store per metric.

@@ -3,11 +3,11 @@
 use kperf_report::{Counts, EndState, Exchanges, Phase};
 
 use super::{
+    active_periods::ActivePeriods,
     metadata::{MergedLabels, WorstStatus},
     metrics::Metrics,
-    periods::ActivePeriods,
-    profile::add_settings,
-    raw,
+    profile_check::add_settings,
+    raw_samples,
 };
 use crate::{
     aggregate::{SeriesSum, SumsByName, add_counts},
@@ -44,7 +44,7 @@ impl PhaseAccumulator {
             self.raw = phase.raw.as_ref().map(|_| Exchanges::default());
         }
         match (&mut self.raw, phase.raw) {
-            (Some(sum), Some(raw)) => raw::add(sum, raw, &series_indices),
+            (Some(sum), Some(raw)) => raw_samples::add(sum, raw, &series_indices),
             (None, None) => {}
             _ => {
                 self.raw = None;
@@ -64,7 +64,7 @@ impl PhaseAccumulator {
         metrics.extend(cpu.map(|cpu| cpu_per_request(cpu, sent)));
         metrics.extend([self.periods.start_skew(), self.periods.longest_runner()]);
         metrics.extend(self.metrics.finish(self.runners));
-        self.raw.iter_mut().for_each(raw::sort);
+        self.raw.iter_mut().for_each(raw_samples::sort);
         Phase {
             name,
             start_unix_us: self.periods.start_unix_us(),

@@ -8,7 +8,7 @@ use kperf_report::{Report, SCHEMA, Series};
 use kperf_text::file::Kind;
 use serde::{Deserialize, de::IgnoredAny};
 
-use super::raw;
+use super::raw_samples;
 use crate::histogram::{self, DecodeCache};
 
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
@@ -46,7 +46,7 @@ pub(super) fn parse_report(file: &[u8]) -> anyhow::Result<ValidatedReport> {
     let decoded = check_histograms(&report)?;
     for phase in &report.phases {
         if let Some(exchanges) = &phase.raw {
-            raw::check(exchanges, phase.series.len())?;
+            raw_samples::check(exchanges, phase.series.len())?;
         }
     }
     Ok(ValidatedReport { report, decoded })

@@ -1,4 +1,4 @@
-//! Tests the runtime with misbehaving plugins: real components from `tests/components`. Each test checks the error's code and
+//! Tests the runtime with misbehaving plugins: real components from `tests/fixture-plugins`. Each test checks the error's code and
 //! phase, and that the message names the plugin and the limit.
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 

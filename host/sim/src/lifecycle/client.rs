@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::{
     Kind, Worker,
-    members::Phase,
+    owner_index::Phase,
     queue::{Step, Task},
 };
 use crate::{

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{
     Kind, Worker,
     client::{BURST, ChildName, add_labels, from_template, template_hash, u64_or},
-    constraints::{self, Constraints},
+    scheduling_constraints::{self, Constraints},
 };
 use crate::{
     json::{array_field_mut, assign, object_field_mut},
@@ -145,6 +145,6 @@ impl Worker {
 fn daemon_template(template: &Value) -> Value {
     let mut value = from_template(template);
     let tolerations = array_field_mut(object_field_mut(&mut value, "spec"), "tolerations");
-    tolerations.extend(constraints::daemon_tolerations());
+    tolerations.extend(scheduling_constraints::daemon_tolerations());
     value
 }

@@ -8,7 +8,7 @@ use super::{
     Kind, Worker,
     client::{BURST, ChildName, add_labels, from_template, u64_or},
     condition,
-    members::{Counts, Phase},
+    owner_index::{Counts, Phase},
     queue::Step,
 };
 use crate::{

@@ -5,14 +5,14 @@ use serde_json::{Value, json};
 
 use super::{
     Worker, condition,
-    constraints::Constraints,
     kind::Kind,
     queue::{Step, Task},
+    scheduling_constraints::Constraints,
 };
 use crate::{
     defaults::fill,
+    initial_objects,
     json::{array_items, assign},
-    seed,
     time::now_rfc3339,
     version::Version,
 };
@@ -41,7 +41,12 @@ impl Worker {
             }
             let mut value = pod.value.clone();
             let number = u32::try_from(pod.revision % 0x3f_ffff).unwrap_or(0);
-            mark_running(&mut value, &host_ip, &seed::pod_ip(number), &now_rfc3339());
+            mark_running(
+                &mut value,
+                &host_ip,
+                &initial_objects::pod_ip(number),
+                &now_rfc3339(),
+            );
             Some(value)
         });
     }
@@ -185,9 +190,9 @@ fn mark_node_ready(node: &mut Value, number: u32, version: Version, now: &str) {
     let capacity = json!({"cpu": "1k", "memory": "1Ti", "pods": "1M"});
     let status = json!({
         "allocatable": capacity, "capacity": capacity, "daemonEndpoints": {"kubeletEndpoint": {"Port": 10247}}, "phase": "Running",
-        "addresses": [{"address": seed::node_ip(number), "type": "InternalIP"}, {"address": name, "type": "Hostname"}],
-        "nodeInfo": seed::node_info(version),
+        "addresses": [{"address": initial_objects::node_ip(number), "type": "InternalIP"}, {"address": name, "type": "Hostname"}],
+        "nodeInfo": initial_objects::node_info(version),
     });
     fill(&mut node["status"], status);
-    node["status"]["conditions"] = seed::node_conditions(now);
+    node["status"]["conditions"] = initial_objects::node_conditions(now);
 }

@@ -11,13 +11,13 @@ use tokio::time::Instant;
 
 use super::{
     Worker,
-    capacity::ResourceAmounts,
-    constraints::{self, Constraints},
     event::EventDetails,
     is_bound,
     kind::Kind,
     kubelet,
+    node_capacity::ResourceAmounts,
     queue::{Step, Task},
+    scheduling_constraints::{self, Constraints},
 };
 use crate::{json::has_items, store::Object, time::now_rfc3339};
 
@@ -54,7 +54,7 @@ impl Requirements {
     fn from_pod_spec(spec: &Value) -> Self {
         Self {
             constraints: Constraints::from_pod_spec(spec),
-            pinned_node: constraints::pinned_node(spec),
+            pinned_node: scheduling_constraints::pinned_node(spec),
             requests: ResourceAmounts::requested(spec),
         }
     }

@@ -4,8 +4,8 @@ use base64::Engine as _;
 use serde_json::Value;
 
 use crate::{
+    go_types::{Field, GoType, Shape},
     json::str_or_empty,
-    types::{Field, GoType, Shape},
 };
 
 /// Encodes an object or list in the Kubernetes envelope; `None` if its kind has no protobuf schema.

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::{
     defaults,
-    handle::ApiCall,
+    handler::ApiCall,
     json::{ensure_object, object_field_mut, str_or_empty},
     names::{hash, new_uid, random_name},
     pod_security,

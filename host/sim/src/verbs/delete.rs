@@ -9,14 +9,14 @@ use serde_json::{Value, json};
 
 use super::list::{Selectors, namespace_filter};
 use crate::{
-    handle::ApiCall,
+    go_types::GoType,
+    handler::ApiCall,
     json::{array_items, has_items, str_or_empty},
     registry::Resource,
     response::ApiResponse,
     status::{self, FieldError, Status},
     store::{Change, Object, Store, UpdateOutcome},
     time::{now_rfc3339, rfc3339},
-    types::GoType,
 };
 
 /// `metav1.DeleteOptions`.

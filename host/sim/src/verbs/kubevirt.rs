@@ -8,7 +8,7 @@ use http::StatusCode;
 use serde_json::{Value, json};
 
 use crate::{
-    handle::ApiCall,
+    handler::ApiCall,
     json::{array_field_mut, array_items, assign, ensure_object, object_field_mut, str_or_empty},
     registry::Resource,
     response::ApiResponse,

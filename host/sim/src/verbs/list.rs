@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::{
     body::Body,
-    handle::ApiCall,
+    handler::ApiCall,
     protobuf,
     response::{Accept, ApiResponse, Format, JSON, Shape},
     selector::{FieldSelector, LabelSelector},

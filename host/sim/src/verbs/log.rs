@@ -5,7 +5,7 @@ use http::StatusCode;
 
 use crate::{
     body::Body,
-    handle::ApiCall,
+    handler::ApiCall,
     json::{array_items, str_or_empty},
     response::ApiResponse,
     status::{FieldError, Status},

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use serde_json::Value;
 
 use crate::{
-    handle::ApiCall,
+    handler::ApiCall,
     patch::{self, Patch},
     response::ApiResponse,
     status::{FieldError, Status},

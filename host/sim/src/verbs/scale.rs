@@ -5,13 +5,13 @@ use http::StatusCode;
 use serde_json::{Value, json};
 
 use crate::{
-    handle::ApiCall,
+    go_types::GoType,
+    handler::ApiCall,
     json::{object_entries, str_or_empty},
     patch::Patch,
     response::ApiResponse,
     status::{FieldError, Status},
     store::{Change, Object},
-    types::GoType,
 };
 
 pub(super) fn get(call: &ApiCall<'_>) -> Result<ApiResponse, Status> {

@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 use super::create::has_generation;
 use crate::{
     defaults,
-    handle::ApiCall,
+    handler::ApiCall,
     json::{ensure_object, has_items, object_field_mut, str_or_empty},
     registry::Resource,
     response::ApiResponse,

@@ -16,7 +16,7 @@ use crate::{
     cbor,
     faults::{FaultState, mix},
     gzip,
-    handle::ApiCall,
+    handler::ApiCall,
     protobuf,
     registry::Resource,
     response::{Accept, ApiResponse, Format, JSON, Shape},

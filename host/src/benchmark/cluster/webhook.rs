@@ -1,7 +1,7 @@
 //! A benchmark's webhooks: in-process HTTPS servers that API servers call, each with its own certificate.
 
-mod body;
-mod listener;
+mod body_budget;
+mod listen_address;
 
 use std::{
     convert::Infallible,
@@ -33,7 +33,7 @@ use tokio::{
 };
 use tokio_rustls::TlsAcceptor;
 
-use self::body::{BodyBudget, MAX_BODY_BYTES};
+use self::body_budget::{BodyBudget, MAX_BODY_BYTES};
 use crate::benchmark::{
     host::{Host, to_plugin_failure},
     servers::acquire_handle_permit,
@@ -88,7 +88,7 @@ pub(super) async fn start(host: &Host, address: &str) -> Result<Box<dyn WebhookH
         .authorize(&REGISTER_REQUEST)
         .map_err(to_plugin_failure)?;
     let permit = acquire_handle_permit(&host.webhook_limits.permits, MAX_WEBHOOKS, "webhooks")?;
-    let bind = listener::bind(address, &host.target, host.targets_simulator);
+    let bind = listen_address::bind(address, &host.target, host.targets_simulator);
     let (name, listener) = host.unless_stopped(bind).await?;
     let to_failure = |error: Box<dyn Error + Send + Sync>| {
         failure(

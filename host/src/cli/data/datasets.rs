@@ -7,7 +7,7 @@ use super::{DeleteArgs, ListArgs};
 use crate::{
     cli::{
         TargetArgs,
-        cluster::{ClusterConnection, connect_interruptible},
+        cluster_access::{ClusterConnection, connect_interruptible},
         table,
     },
     output::live::LiveView,

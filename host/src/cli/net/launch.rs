@@ -14,18 +14,18 @@ use kperf_cluster::{
 use kperf_network::RunCertificates;
 use kperf_pods::{
     LaunchError,
-    network::{Credentials, LaunchSpec, check_permissions, find_nodes, launch, objects},
+    network::{Credentials, LaunchSpec, check_permissions, find_nodes, launch, manifests},
 };
 
 use crate::{
     cli::{
         TargetArgs,
-        cluster::{ClusterConnection, connect},
+        cluster_access::{ClusterConnection, connect},
         net::{
             measurement_flags::{MeasureArgs, TOLERANCES_HELP},
-            reporting::RunReporter,
+            result_output::RunReporter,
         },
-        output::{self, OutputArgs},
+        output_flags::{self, OutputArgs},
     },
     driver::run_id,
     network::Measurement,
@@ -39,22 +39,22 @@ use crate::{
     terminal,
 };
 
-mod deployment;
-mod outcome;
+mod launch_spec;
+mod progress_and_results;
 
 pub fn run(mut args: LaunchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let mut measurement = args.measure.to_measurement()?;
-    let paths = deployment::resolve_paths(&mut measurement, args.deployment.host_network)
+    let paths = launch_spec::resolve_paths(&mut measurement, args.deployment.host_network)
         .or_exit(Exit::Usage)?;
     let prepared = measurement.prepare(&mut plugins)?;
-    let outputs = output::prepare(&args.output, &mut plugins)?;
+    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     let start = SystemTime::now();
     let id = run_id::new(start, run_id::random_seed());
     let run_id: RunId = id.parse().or_exit(Exit::Failure)?;
     // Use an absolute path, because the manifest and messages show it.
     args.output_directory = std::path::absolute(&args.output_directory).or_exit(Exit::Usage)?;
-    let mut spec = deployment::build_spec(&args, &measurement, &prepared, paths, run_id)?;
+    let mut spec = launch_spec::build_spec(&args, &measurement, &prepared, paths, run_id)?;
     spec.validate_settings().or_exit(Exit::Usage)?;
     if !args.dry_run {
         check_writable(&args.output_directory).or_exit(Exit::Usage)?;
@@ -72,7 +72,7 @@ pub fn run(mut args: LaunchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     runtime
         .block_on(preflight(cluster, &mut spec, &args, &measurement, live))
         .map_err(|error| with_target_context(error, &resolved.description))?;
-    deployment::check_pairs(&spec, &measurement).or_exit(Exit::Usage)?;
+    launch_spec::check_pairs(&spec, &measurement).or_exit(Exit::Usage)?;
     if args.dry_run {
         return print_manifests(&spec);
     }
@@ -82,10 +82,10 @@ pub fn run(mut args: LaunchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     spec.credentials = generate_credentials()?;
     let cleanup_guard = CleanupGuard::for_run(&id);
     let launched = runtime.block_on(launch(cluster, &spec, &stop, &|event| {
-        live.print_message(&outcome::format_event(&event, &spec));
+        live.print_message(&progress_and_results::format_event(&event, &spec));
     }));
     drop(cleanup_guard);
-    outcome::conclude(
+    progress_and_results::conclude(
         launched,
         &spec,
         &prepared,
@@ -119,7 +119,7 @@ async fn preflight(
     for node in &selection.excluded {
         live.print_message(&format!("skipping node {}: {}", node.name, node.reason));
     }
-    spec.nodes = deployment::retain_named_nodes(selection.nodes, measurement);
+    spec.nodes = launch_spec::retain_named_nodes(selection.nodes, measurement);
     Ok(spec.validate()?)
 }
 

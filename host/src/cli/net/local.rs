@@ -16,11 +16,11 @@ use crate::{
         net::{
             measurement_flags::{MeasureArgs, TOLERANCES_HELP},
             progress::TaskProgress,
-            reporting::{
+            result_output::{
                 RunReporter, abort_signal, check_results_writable, run_or_failure, write_results,
             },
         },
-        output::{self, OutputArgs},
+        output_flags::{self, OutputArgs},
     },
     driver::run_id,
     network::PreparedMeasurement,
@@ -41,7 +41,7 @@ pub fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
     }
     let prepared = measurement.prepare(&mut plugins)?;
     local::plan_workers(usize::from(args.workers), &prepared.selection).or_exit(Exit::Usage)?;
-    let outputs = output::prepare(&args.output, &mut plugins)?;
+    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     check_results_writable(args.results.as_deref()).or_exit(Exit::Usage)?;
     let stop = signals::new_stop();
     let start = SystemTime::now();

@@ -12,7 +12,7 @@ use kperf_text::flag;
 use serde_json::{Map, Value};
 
 use crate::{
-    cli::{config::parse_each, output},
+    cli::{output_flags, plugin_config::parse_each},
     network::{Axis, Measurement},
     process::exit::{Exit, ExitError, OrExit as _},
 };
@@ -106,7 +106,7 @@ impl MeasureArgs {
     pub fn to_measurement(&self) -> Result<Measurement, ExitError> {
         let mut parameters = Map::new();
         for set in &self.sets {
-            output::assign(&mut parameters, set)
+            output_flags::assign(&mut parameters, set)
                 .with_context(|| flag("--set", set))
                 .or_exit(Exit::Usage)?;
         }

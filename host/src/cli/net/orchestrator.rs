@@ -18,9 +18,9 @@ use crate::{
     cli::{
         net::{
             progress::TaskProgress,
-            reporting::{self, RunReporter},
+            result_output::{self, RunReporter},
         },
-        output::{self, OutputArgs},
+        output_flags::{self, OutputArgs},
     },
     driver::run_id,
     network::{self, Measurement, PreparedMeasurement, ProgressSender},
@@ -69,8 +69,8 @@ fn measure(
         measurement.benchmark.clone_from(benchmark);
     }
     let prepared = measurement.prepare(&mut plugins)?;
-    let outputs = output::prepare(&args.output, &mut plugins)?;
-    reporting::check_results_writable(args.results.as_deref()).or_exit(Exit::Usage)?;
+    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
+    result_output::check_results_writable(args.results.as_deref()).or_exit(Exit::Usage)?;
     let certificates = load_or_create_certificates(&args.tls, live)?;
     let start = SystemTime::now();
     let run_id = run_id::new(start, run_id::random_seed());
@@ -85,7 +85,7 @@ fn measure(
     options.registration_timeout = args.timeout;
     options.reconnect_timeout = args.timeout;
     options.deadline = args.deadline;
-    options.abort = reporting::abort_signal(&stop);
+    options.abort = result_output::abort_signal(&stop);
     let display = TaskProgress::new(live, &prepared.main_metric);
     let callback = display.callback();
     options.progress = Arc::new(move |event| {
@@ -109,8 +109,8 @@ fn measure(
         orchestrator.run(variants, stopped).await
     });
     display.finish();
-    let run = reporting::run_or_failure(result, &benchmark, &main_metric)?;
-    let is_written = reporting::write_results(&run, args.results.as_deref(), live);
+    let run = result_output::run_or_failure(result, &benchmark, &main_metric)?;
+    let is_written = result_output::write_results(&run, args.results.as_deref(), live);
     let exit = reporter.finish(&run, &limits);
     Ok((run, Exit::for_measurement(exit, is_written, false)))
 }

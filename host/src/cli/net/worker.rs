@@ -5,13 +5,13 @@ use std::{path::PathBuf, time::Duration};
 use anyhow::{Context as _, anyhow};
 use clap::Args;
 use kperf_network::{
-    Address, AllowList, RunCertificates, WorkerInfo, machine,
+    Address, AllowList, RunCertificates, WorkerInfo, machine_identity,
     worker::{self, WorkerOptions},
 };
 use kperf_text::flag;
 
 use crate::{
-    cli::config::parse_each,
+    cli::plugin_config::parse_each,
     process::{
         blocking_runtime::BlockingRuntime,
         exit::{Exit, ExitError, OrExit as _},
@@ -54,7 +54,7 @@ pub fn run(args: WorkerArgs) -> Result<Exit, ExitError> {
             addresses,
             hostname: args.node,
             zone: args.zone,
-            network_namespace: machine::network_namespace(),
+            network_namespace: machine_identity::network_namespace(),
         },
         allow_list: allow,
         timeout: args.timeout,

@@ -10,7 +10,7 @@ use clap::Args;
 use kperf_runtime::Limits;
 
 use crate::{
-    plugins::component,
+    plugins::componentize,
     process::{
         exit::{Exit, ExitError, OrExit as _},
         regular_file,
@@ -34,7 +34,7 @@ pub(super) fn run(args: &ComponentArgs) -> Result<Exit, ExitError> {
         .with_context(|| format!("cannot read {module}"))
         .or_exit(Exit::Usage)?;
     let project = args.module.parent().unwrap_or(Path::new(""));
-    let component = component::from_core_module(&bytes, project)
+    let component = componentize::from_core_module(&bytes, project)
         .with_context(|| format!("cannot convert {module} into a plugin component"))
         .or_exit(Exit::Plugin)?;
     fs::write(&args.output, &component)

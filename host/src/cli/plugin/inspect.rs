@@ -16,10 +16,10 @@ use serde_json::{Value, json};
 
 use super::{Format, print_json};
 use crate::{
-    driver::{access, source::WeightedGenerator},
+    driver::{required_grants, source::WeightedGenerator},
     plugins::{
         self, Plugins, ResolvedComponent, files::FileAccess, interfaces, lock,
-        published::PublishedPlugin,
+        plugin_index::PublishedPlugin,
     },
     process::exit::{Exit, ExitError, OrExit as _},
     terminal,
@@ -146,7 +146,7 @@ fn generator_grants(plugin: &Arc<Plugin>, is_builtin: bool) -> Option<Vec<Grant>
         impersonates: false,
         user: None,
     };
-    let missing = access::missing_grants(&generator, &Access::default()).ok()?;
+    let missing = required_grants::missing_grants(&generator, &Access::default()).ok()?;
     Some(missing.grants.into_iter().collect())
 }
 

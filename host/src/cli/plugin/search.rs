@@ -9,13 +9,13 @@ use serde_json::{Value, json};
 
 use super::{Format, inspect, print_json};
 use crate::{
-    plugins::published::{self, PublishedPlugin},
+    plugins::plugin_index::{self, PublishedPlugin},
     process::exit::{Exit, ExitError, OrExit as _},
     terminal,
 };
 
 pub(super) fn run(args: &SearchArgs) -> Result<Exit, ExitError> {
-    let mut published = published::read(args.list.as_deref()).or_exit(Exit::Usage)?;
+    let mut published = plugin_index::read(args.list.as_deref()).or_exit(Exit::Usage)?;
     published.retain(|plugin| args.matches_terms(&[&plugin.name, &plugin.summary, &plugin.world]));
     if args.check {
         return Ok(verify_all(&published));

@@ -10,8 +10,8 @@ use serde_json::Value;
 use crate::{
     benchmark::plugin_test::{self, Checks, Outcome},
     cli::{
-        config::{apply_sets, read_config},
-        output::{self, OutputArgs},
+        output_flags::{self, OutputArgs},
+        plugin_config::{apply_sets, read_config},
     },
     driver::run_id,
     output::export::Exporters,
@@ -22,7 +22,7 @@ use crate::{
 
 pub(super) fn run(args: &TestArgs) -> Result<Exit, ExitError> {
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let outputs = output::prepare(&args.output, &mut plugins)?;
+    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     let mut checks = Checks::default();
     let mut loaded = None;
     checks.add("loads", || {

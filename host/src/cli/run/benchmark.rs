@@ -8,14 +8,14 @@ use super::RunArgs;
 use crate::{
     benchmark,
     cli::{
-        config::{benchmark_access, benchmark_config, parse_labels, parse_thresholds},
-        output,
+        output_flags,
+        plugin_config::{benchmark_access, benchmark_config, parse_labels, parse_thresholds},
     },
     driver::target::TargetChoice,
     output::live::LiveView,
     plugins::Plugins,
     process::exit::{Exit, ExitError, bail_usage},
-    run::job::Job,
+    run::prepared_run::Job,
 };
 
 pub(super) fn run(
@@ -39,7 +39,7 @@ pub(super) fn run(
         .engine
         .to_engine_config(args.load.user_agent.as_deref())?;
     load.raw = args.output.raw_data;
-    let outputs = output::prepare(&args.output, &mut plugins)?;
+    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     let mut target = args.target.choice_for(args.benchmark.dry_run)?;
     if let TargetChoice::Sim(config) = &mut target {
         config.seed_objects.kubevirt = true;

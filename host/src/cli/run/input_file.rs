@@ -11,7 +11,7 @@ use kperf_text::{
 use serde_json::{Map, Value};
 use yaml::{Node, Rules};
 
-use super::{RunArgs, environment};
+use super::{RunArgs, template_env_vars};
 use crate::{
     input::file_kind::{Environment, FileKind, Workload, detect_file_kind},
     plugins::{Plugins, files::parent_dir},
@@ -161,7 +161,7 @@ fn set_from_environment(environment: Environment, workload: &Path) -> Option<Str
             .map(|(name, text)| (name, infer_type(text)))
             .collect()
     } else if environment.names.is_empty() {
-        environment::referenced_variables(workload)
+        template_env_vars::referenced_variables(workload)
             .into_iter()
             .map(|(name, text)| (name, text.into()))
             .collect()

@@ -5,8 +5,8 @@ use anyhow::{anyhow, bail};
 use super::RunArgs;
 use crate::{
     cli::{
-        config::{parse_labels, parse_thresholds},
-        output,
+        output_flags,
+        plugin_config::{parse_labels, parse_thresholds},
     },
     input::profile::Profile,
     output::live::LiveView,
@@ -14,7 +14,7 @@ use crate::{
     process::exit::{Exit, ExitError, OrExit as _},
     run::{
         self,
-        job::{self, Job},
+        prepared_run::{self, Job},
     },
 };
 
@@ -52,8 +52,8 @@ pub(super) fn run(
         profile.flags.client.get_or_insert(1000);
         profile.flags.conns.get_or_insert(10);
     }
-    let outputs = output::prepare(&args.output, &mut plugins)?;
-    let (mut job, mut specs) = job::from_profile(
+    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
+    let (mut job, mut specs) = prepared_run::from_profile(
         &profile,
         args.engine
             .to_engine_config(args.load.user_agent.as_deref())?,
@@ -124,5 +124,5 @@ fn check_thresholds(job: &Job) -> anyhow::Result<()> {
         }
         return Ok(());
     }
-    job::check_threshold_metrics(&job.thresholds)
+    prepared_run::check_threshold_metrics(&job.thresholds)
 }

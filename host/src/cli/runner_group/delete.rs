@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     benchmark::print_cleanup_report,
-    cli::cluster::ClusterConnection,
+    cli::cluster_access::ClusterConnection,
     output::live::LiveView,
     process::exit::{Exit, ExitError, OrExit as _},
 };

@@ -14,7 +14,7 @@ use super::{
     outputs_for_group,
 };
 use crate::{
-    cli::output::{self, OutputArgs},
+    cli::output_flags::{self, OutputArgs},
     output::{export::Exporters, live::LiveView},
     plugins::Plugins,
     process::{
@@ -69,7 +69,7 @@ pub(super) fn check_outputs(
     plugins: &mut Plugins,
 ) -> Result<(), ExitError> {
     for group in groups {
-        let outputs = output::prepare(&outputs_for_group(args, group), plugins)?;
+        let outputs = output_flags::prepare(&outputs_for_group(args, group), plugins)?;
         // Open the exporters briefly, so that a failing exporter is detected before the runners start.
         drop(Exporters::start(outputs, group)?);
     }
@@ -78,7 +78,7 @@ pub(super) fn check_outputs(
     match shared {
         Some(text) if groups > 1 => Err(anyhow!(
                 "{}: {groups} runner groups would write to the same destination; add {{group}} to it, as in --output json=result-{{group}}.json",
-                kperf_text::flag("--output", crate::cli::usage::redact_urls(text))
+                kperf_text::flag("--output", crate::cli::usage_errors::redact_urls(text))
             )).or_exit(Exit::Usage),
         _ => Ok(()),
     }
@@ -259,7 +259,7 @@ fn report_group(
         Some(server) => report.add_server_metrics(&server.metrics, &server.findings),
         None => report.skip_server_thresholds(),
     }
-    let outputs = output::prepare(&outputs_for_group(outputs, name), plugins)?;
+    let outputs = output_flags::prepare(&outputs_for_group(outputs, name), plugins)?;
     let report = report.report;
     let missing = (missing > 0).then(|| {
         format!("the result of runner group {name} is missing {missing} of {count} runners")

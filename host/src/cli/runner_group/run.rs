@@ -12,8 +12,8 @@ use super::{
     results::{self, PendingGroups},
 };
 use crate::{
-    cli::{affinity, cluster::ClusterConnection, config::parse_each},
-    driver::{access, preview::countdown, target},
+    cli::{cluster_access::ClusterConnection, node_affinity, plugin_config::parse_each},
+    driver::{preview::countdown, required_grants, target},
     input::profile::GroupFile,
     output::live::LiveView,
     plugins::Plugins,
@@ -87,7 +87,7 @@ fn prepare_groups(
         Some(connection) => (&connection.runtime, Some(&connection.cluster)),
         None => (&runtime, None),
     };
-    let affinity: Vec<_> = affinity::to_map(&args.affinity).into_iter().collect();
+    let affinity: Vec<_> = node_affinity::to_map(&args.affinity).into_iter().collect();
     let mut groups: Vec<Group> = Vec::with_capacity(uris.len());
     for (uri, text) in uris.iter().zip(&args.groups) {
         let file = runtime.block_on(uri.read(cluster, args.lenient));
@@ -213,7 +213,7 @@ fn report_started(
 group.name,
 kperf_text::count(group.bundle.plan.count, "runner"),
 group.run(),
-access::format_grants(&group.grants).unwrap_or_else(|| "none".to_owned())
+required_grants::format_grants(&group.grants).unwrap_or_else(|| "none".to_owned())
 ));
                 running.push((group.name.clone(), started));
             }
@@ -248,7 +248,7 @@ fn check_untrusted_file(file: &GroupFile, args: &RunArgs) -> anyhow::Result<()> 
     let missing: Vec<&Grant> = requested.filter(|grant| !granted.contains(grant)).collect();
     let mut flags = Vec::new();
     if !missing.is_empty() {
-        flags.push(access::format_flags(missing));
+        flags.push(required_grants::format_flags(missing));
     }
     if let Some(image) = file.image.as_ref().filter(|_| args.runner_image.is_none()) {
         flags.push(kperf_text::flag("--runner-image", image));

@@ -7,8 +7,8 @@ use super::{DeleteArgs, ListArgs, PoolArgs};
 use crate::{
     cli::{
         TargetArgs,
-        cluster::{ClusterConnection, connect_interruptible},
-        node_pool, table,
+        cluster_access::{ClusterConnection, connect_interruptible},
+        node_pool_progress, table,
     },
     output::live::LiveView,
     process::exit::{Exit, ExitError, OrExit as _},
@@ -39,11 +39,12 @@ pub(super) fn add(
     };
     for spec in specs {
         let steps = live.step_progress();
-        let on_event =
-            |event: &PoolEvent| steps.set_status(node_pool::format_event(&spec.name, event));
+        let on_event = |event: &PoolEvent| {
+            steps.set_status(node_pool_progress::format_event(&spec.name, event))
+        };
         let added = runtime
             .block_on(nodepool::add(cluster, spec, &options, &stop, &on_event))
-            .map_err(node_pool::with_exit_code)?;
+            .map_err(node_pool_progress::with_exit_code)?;
         let (name, nodes) = (&spec.name, spec.nodes);
         steps.print_message(&match (added.existed, added.created) {
             (true, 0) => format!(
@@ -72,10 +73,11 @@ pub(super) fn delete(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitErr
     };
     for name in &args.names {
         let steps = live.step_progress();
-        let on_event = |event: &PoolEvent| steps.set_status(node_pool::format_event(name, event));
+        let on_event =
+            |event: &PoolEvent| steps.set_status(node_pool_progress::format_event(name, event));
         let deleted = runtime
             .block_on(nodepool::delete(cluster, name, &options, &stop, &on_event))
-            .map_err(node_pool::with_exit_code)?;
+            .map_err(node_pool_progress::with_exit_code)?;
         steps.print_message(&if deleted.existed {
             format!(
                 "nodepool {name}: deleted {} and {}",
@@ -94,7 +96,7 @@ pub(super) fn list(args: &ListArgs) -> Result<Exit, ExitError> {
     let pools = connection
         .runtime
         .block_on(nodepool::list(&connection.cluster, &stop))
-        .map_err(node_pool::with_exit_code)?;
+        .map_err(node_pool_progress::with_exit_code)?;
     let rows: Vec<Vec<String>> = pools
         .iter()
         .map(|pool| {

@@ -6,7 +6,7 @@ use anyhow::anyhow;
 use kperf_cluster::preview::Intents;
 use kperf_engine::StopSignal;
 
-use super::{Coverage, UNKNOWN_OBJECTS, inspect, print_caveats, print_objects, sample};
+use super::{Coverage, UNKNOWN_OBJECTS, inspect, print_caveats, print_objects, request_sampling};
 use crate::{
     driver::{
         phases::PreparedPhase,
@@ -33,8 +33,8 @@ pub fn confirm_load(
     phases: &[PreparedPhase],
     stop: &StopSignal,
 ) -> Result<(), ExitError> {
-    let samples = sample::sample_all(phases, Coverage::Writers);
-    confirm(target, &sample::merge(&samples), stop)
+    let samples = request_sampling::sample_all(phases, Coverage::Writers);
+    confirm(target, &request_sampling::merge(&samples), stop)
 }
 
 /// Lists the existing objects that the run would modify or delete. Counts down if there are any, or if the preview failed.

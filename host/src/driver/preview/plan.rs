@@ -5,7 +5,7 @@ use std::time::Duration;
 use kperf_cluster::preview::Intents;
 use kperf_engine::config::Pacing;
 
-use super::{sample::Sample, truncated};
+use super::{request_sampling::Sample, truncated};
 use crate::driver::phases::PreparedPhase;
 
 const MAX_PHASES: usize = 20;

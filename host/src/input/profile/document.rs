@@ -11,7 +11,7 @@ use serde_yaml::Value as Yaml;
 use yaml::YamlError;
 
 use super::{
-    problem::{Problem, ProfileError},
+    diagnostic::{Problem, ProfileError},
     source_map::{self, DuplicateKey, Node, Position, SourceMap},
 };
 

@@ -5,8 +5,8 @@ use serde_json::Value;
 use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{
+    diagnostic::Problem,
     document::{Document, to_json},
-    problem::Problem,
     source_map,
 };
 use crate::terminal::suggest::closest_match;

@@ -9,11 +9,10 @@ use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{
     Problem, Profile,
+    diagnostic::ProfileError,
     document::Document,
     fields::{FieldReader, get_non_null, to_string_list},
-    parse,
-    problem::ProfileError,
-    source_map,
+    parse, source_map,
 };
 
 const TOP_LEVEL_KEYS: &[&str] = &[

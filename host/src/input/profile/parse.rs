@@ -9,9 +9,9 @@ use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{
     ContentType, LoadSpec, ParsedProfile, PluginRef, Profile, RequestSpec,
+    diagnostic::ProfileError,
     document::Document,
     fields::{FieldReader, get_non_null, to_string_list},
-    problem::ProfileError,
     request_kind::{REQUEST_KINDS, RequestKind},
     source_map,
 };

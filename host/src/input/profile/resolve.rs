@@ -10,7 +10,7 @@ use kperf_engine::config::{EngineConfig, Pacing, PhaseConfig, Protocol};
 
 use super::{
     ContentType, LoadSpec, Profile,
-    problem::{Problem, ProfileError},
+    diagnostic::{Problem, ProfileError},
     source_map,
 };
 

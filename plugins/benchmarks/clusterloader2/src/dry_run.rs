@@ -3,7 +3,7 @@
 use kperf_formats::go_duration;
 use kperf_sdk::Failure;
 
-use crate::cl2::test::{StepWork, Test, TestPhase};
+use crate::cl2::loaded_test::{StepWork, Test, TestPhase};
 use crate::measurements::Task;
 use crate::plan::{Planner, StepPlan};
 

@@ -13,7 +13,7 @@ use kperf_formats::go_json;
 use kperf_sdk::benchmark::prelude::*;
 use workload::{Problems, label};
 
-use crate::cl2::test::{StepWork, Test};
+use crate::cl2::loaded_test::{StepWork, Test};
 use crate::config::Config;
 use crate::measurements::{Call, MeasurementState};
 use crate::plan::Planner;

@@ -39,6 +39,7 @@
 //! - `WaitForControlledPodsRunning` reads the controllers' status instead of counting pods.
 //! - `Exec` blocks the other measurements of its step while its program runs.
 
+pub mod builtin_workload;
 pub mod cl2;
 pub mod config;
 pub mod dry_run;
@@ -47,17 +48,16 @@ pub mod measurements;
 pub mod plan;
 mod preview;
 pub mod summaries;
-pub mod workload;
 
 use std::sync::Arc;
 
-use ::workload::{paths::parent_directory, unused_variables_warning};
+use ::builtin_workload::{paths::parent_directory, unused_variables_warning};
 use go_template::functions::cluster_loader::ReadFile;
 use kperf_sdk::benchmark::prelude::*;
 use kperf_sdk::random::{Random, digest};
 
+use cl2::loaded_test::Test;
 use cl2::source::Sources;
-use cl2::test::Test;
 use config::Config;
 
 struct ClusterLoader2;
@@ -148,9 +148,9 @@ fn load_test(context: &RunContext, config: &Config) -> Result<Test, Failure> {
     let prefix = default_prefix(&context.run_id);
     let Some(path) = &config.test_config else {
         let workload = config.workload.clone().unwrap_or_default();
-        let files = workload::files(&workload);
+        let files = builtin_workload::files(&workload);
         let sources = Sources::new(files, "", context.seed, Default::default());
-        return Test::load(&sources, workload::CONFIG_PATH, &prefix);
+        return Test::load(&sources, builtin_workload::CONFIG_PATH, &prefix);
     };
     let read_file: Arc<ReadFile> =
         Arc::new(|path: &str| run::read_file(path).map_err(|failure| failure.message));

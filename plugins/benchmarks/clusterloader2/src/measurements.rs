@@ -2,31 +2,31 @@
 //!
 //! All calls are decoded before the run, so that unsupported calls are detected before anything is created.
 
-pub mod api_calls;
-mod availability;
-mod claims;
-mod conditions;
-mod control_plane;
+mod api_availability;
+pub mod api_responsiveness;
+mod control_plane_metrics;
 pub mod controlled_pods;
 mod exec;
 mod finished_jobs;
+mod generic_objects;
 mod job_latency;
 mod latencies;
+mod load_balancer_node_sync;
 mod network;
 mod network_policies;
-mod node_sync;
+mod network_probes;
 mod nodes;
-mod ooms;
+mod oom_tracker;
 pub mod pod_startup;
-mod probes;
 pub(crate) mod prometheus;
+mod resource_claims;
+mod resource_usage;
 mod running_pods;
 mod scheduling_throughput;
 mod services;
 mod system_pods;
 pub mod thresholds;
 mod timer;
-mod usage;
 mod volumes;
 
 use kperf_sdk::Failure;
@@ -37,7 +37,7 @@ use crate::cl2::decode::{Fields, UnknownKeys, invalid};
 use crate::cl2::source::Sources;
 use crate::execute::{self, Execution, StateSlot, StepError};
 
-pub(crate) use control_plane::warn_about_ssh_measurements;
+pub(crate) use control_plane_metrics::warn_about_ssh_measurements;
 pub(crate) use nodes::is_schedulable;
 pub(crate) use timer::report_timer_difference;
 
@@ -58,10 +58,10 @@ pub struct Call {
 /// The decoded action and parameters of a call, with one variant per method.
 #[derive(Clone, Debug)]
 pub enum Task {
-    ApiCalls(api_calls::Task),
-    Availability(availability::Task),
-    Claims(claims::Task),
-    Conditions(conditions::WaitParams),
+    ApiCalls(api_responsiveness::Task),
+    Availability(api_availability::Task),
+    Claims(resource_claims::Task),
+    Conditions(generic_objects::WaitParams),
     ControlledPods(controlled_pods::Task),
     Exec(exec::Command),
     FinishedJobs(finished_jobs::Task),
@@ -73,9 +73,9 @@ pub enum Task {
     Network(network::Task),
     NetworkPolicies(network_policies::Task),
     Nodes(nodes::WaitParams),
-    NodeSync(node_sync::Task),
+    NodeSync(load_balancer_node_sync::Task),
     PodStartup(pod_startup::Task),
-    Probes(probes::Task),
+    Probes(network_probes::Task),
     Prometheus(prometheus::Task),
     RunningPods(running_pods::WaitParams),
     /// `SchedulingMetrics`.
@@ -95,20 +95,20 @@ pub enum Task {
 /// State that a measurement keeps from `start` to `gather`.
 #[derive(Default)]
 pub(crate) struct MeasurementState {
-    api_calls: StateSlot<api_calls::State>,
-    availability: StateSlot<availability::State>,
-    claims: StateSlot<claims::State>,
+    api_calls: StateSlot<api_responsiveness::State>,
+    availability: StateSlot<api_availability::State>,
+    claims: StateSlot<resource_claims::State>,
     controlled_pods: StateSlot<controlled_pods::ControllerTracker>,
     finished_jobs: StateSlot<Selector>,
     job_latency: StateSlot<execute::TrackerSet>,
     network: StateSlot<network::TrafficSpec>,
     network_policies: StateSlot<network_policies::Setup>,
-    node_sync: StateSlot<node_sync::SyncLatencies>,
+    node_sync: StateSlot<load_balancer_node_sync::SyncLatencies>,
     pod_startup: StateSlot<pod_startup::State>,
     /// When the probes became ready.
     probes: StateSlot<u64>,
     prometheus: StateSlot<prometheus::State>,
-    scheduling: StateSlot<control_plane::SchedulingState>,
+    scheduling: StateSlot<control_plane_metrics::SchedulingState>,
     scheduling_throughput: StateSlot<scheduling_throughput::State>,
     services: StateSlot<services::ServiceTracker>,
     system_pods: StateSlot<system_pods::State>,
@@ -172,17 +172,19 @@ impl Task {
             return Ok(prometheus::Task::read(method, action, fields)?.map(Self::Prometheus));
         }
         Ok(match method {
-            "APIAvailability" => availability::Task::read(action, fields)?.map(Self::Availability),
+            "APIAvailability" => {
+                api_availability::Task::read(action, fields)?.map(Self::Availability)
+            }
             "APIResponsivenessPrometheus" => {
-                api_calls::Task::read(action, fields)?.map(Self::ApiCalls)
+                api_responsiveness::Task::read(action, fields)?.map(Self::ApiCalls)
             }
             "Exec" => Some(Self::Exec(exec::Command::read(fields)?)),
             "DnsLookupLatency" | "InClusterNetworkLatency" => {
-                probes::Task::read(method, action, fields)?.map(Self::Probes)
+                network_probes::Task::read(method, action, fields)?.map(Self::Probes)
             }
             "JobLifecycleLatency" => job_latency::Task::read(action, fields)?.map(Self::JobLatency),
             "LoadBalancerNodeSyncLatency" => {
-                node_sync::Task::read(action, fields)?.map(Self::NodeSync)
+                load_balancer_node_sync::Task::read(action, fields)?.map(Self::NodeSync)
             }
             "NetworkPerformanceMetrics" => network::Task::read(action, fields)?.map(Self::Network),
             "NetworkPolicyEnforcement" => {
@@ -190,7 +192,7 @@ impl Task {
             }
             "PodStartupLatency" => pod_startup::Task::read(action, fields)?.map(Self::PodStartup),
             "ResourceClaimAllocationLatency" => {
-                claims::Task::read(action, fields)?.map(Self::Claims)
+                resource_claims::Task::read(action, fields)?.map(Self::Claims)
             }
             "SchedulingMetrics" => {
                 fields.ignore_remaining();
@@ -217,7 +219,7 @@ impl Task {
                 finished_jobs::Task::read(action, fields)?.map(Self::FinishedJobs)
             }
             "WaitForGenericK8sObjects" => {
-                Some(Self::Conditions(conditions::WaitParams::read(fields)?))
+                Some(Self::Conditions(generic_objects::WaitParams::read(fields)?))
             }
             "WaitForNodes" => Some(Self::Nodes(nodes::WaitParams::read(fields)?)),
             "WaitForRunningPods" => {
@@ -315,7 +317,7 @@ impl Task {
                 execution
                     .state
                     .scheduling
-                    .set(control_plane::SchedulingState::start());
+                    .set(control_plane_metrics::SchedulingState::start());
                 Ok(())
             }
             Self::Scheduling { .. } => {
@@ -419,7 +421,7 @@ impl Call {
 
     /// Describes how the call's results differ without Prometheus.
     fn fallback_note(&self) -> Option<&'static str> {
-        matches!(self.task, Task::ApiCalls(_)).then_some(api_calls::FALLBACK_NOTE)
+        matches!(self.task, Task::ApiCalls(_)).then_some(api_responsiveness::FALLBACK_NOTE)
     }
 
     /// Returns a message, starting with the method name, about what the call does not measure. Returns `None` if the
@@ -431,9 +433,9 @@ impl Call {
                 "{method} is not supported; the step that uses it fails"
             )),
             Task::Unsupported { .. } => Some(format!("{method} is not supported and is skipped")),
-            Task::Availability(availability::Task::Start {
+            Task::Availability(api_availability::Task::Start {
                 probe_hosts: true, ..
-            }) => Some(availability::HOST_PROBES_NOTE.to_owned()),
+            }) => Some(api_availability::HOST_PROBES_NOTE.to_owned()),
             _ => None,
         }
     }

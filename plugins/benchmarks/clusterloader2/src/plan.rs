@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use kperf_sdk::random::Random;
 
+use crate::cl2::loaded_test::TestPhase;
 use crate::cl2::reconcile::{BundleAction, MAX_ACTIONS, Reconciler, Verb};
-use crate::cl2::test::TestPhase;
-use crate::cl2::tuning::{TokenBucket, Tuning, schedule};
+use crate::cl2::tuning_sets::{TokenBucket, Tuning, schedule};
 
 /// Plans steps, keeping object counts and rate limiter state between them.
 #[derive(Clone, Debug)]

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use kperf_sdk::benchmark::prelude::*;
 use workload::preview;
 
+use crate::cl2::loaded_test::{StepWork, Test, TestPhase};
 use crate::cl2::reconcile::{BundleAction, Reconciler, Verb};
-use crate::cl2::test::{StepWork, Test, TestPhase};
 use crate::execute::count_existing_objects;
 use crate::measurements::Task;
 

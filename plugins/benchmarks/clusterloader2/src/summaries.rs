@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use kperf_formats::go_duration;
 use serde::Serialize;
 
-use crate::measurements::api_calls::histograms::ApiCallStats;
+use crate::measurements::api_responsiveness::histograms::ApiCallStats;
 
 /// The format of most summary files, which perfdash reads.
 #[derive(Debug, PartialEq, Serialize)]

@@ -5,7 +5,7 @@ use kperf_sdk::benchmark::prelude::*;
 use serde_json::Map;
 
 use crate::{
-    objects::Objects,
+    object_entry::Objects,
     variables::{self, Variables},
     webhook::WebhookConfig,
 };

@@ -17,7 +17,7 @@
 mod conclusion;
 mod config;
 mod impact;
-mod objects;
+mod object_entry;
 mod preflight;
 mod preview;
 mod provision;

@@ -6,7 +6,7 @@ use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
     config::{DisruptionKind, Incident},
-    objects::Objects,
+    object_entry::Objects,
     provision, timeline,
 };
 

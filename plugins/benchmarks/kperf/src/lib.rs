@@ -114,16 +114,16 @@ impl Benchmarks for Scenarios {
     const ALL: &'static [benchmark::Benchmark] = &[
         scenario_benchmark::<scenarios::cilium_cr_list::CiliumCrList>("cilium_cr_list"),
         scenario_benchmark::<scenarios::list_configmaps::ListConfigmaps>("list_configmaps"),
-        scenario_benchmark::<scenarios::one_job::Node10Job1Pod100>("node10_job1_pod100"),
-        scenario_benchmark::<scenarios::one_job::Node10Job1Pod1k>("node10_job1_pod1k"),
-        scenario_benchmark::<scenarios::one_job::Node100Job1Pod3k>("node100_job1_pod3k"),
+        scenario_benchmark::<scenarios::single_job_churn::Node10Job1Pod100>("node10_job1_pod100"),
+        scenario_benchmark::<scenarios::single_job_churn::Node10Job1Pod1k>("node10_job1_pod1k"),
+        scenario_benchmark::<scenarios::single_job_churn::Node100Job1Pod3k>("node100_job1_pod3k"),
         scenario_benchmark::<scenarios::node100_job10_pod10k::Node100Job10Pod10k>(
             "node100_job10_pod10k",
         ),
         scenario_benchmark::<scenarios::node100_pod10k::Node100Pod10k>("node100_pod10k"),
         scenario_benchmark::<scenarios::read_update::ReadUpdate>("read_update"),
         scenario_benchmark::<scenarios::timeseries_replay::TimeseriesReplay>("timeseries_replay"),
-        scenario_benchmark::<scenarios::one_job::Warmup>("warmup"),
+        scenario_benchmark::<scenarios::single_job_churn::Warmup>("warmup"),
     ];
 }
 

@@ -11,8 +11,8 @@ use crate::{
     execute::{Execution, pause},
     namespaces,
     object_entry::ObjectEntry,
+    object_selector::{SelectedObject, Selection},
     rate_limiter::PacedBulk,
-    selection::{SelectedObject, Selection},
 };
 
 /// Fields that are specific to one instance of an object, grouped by the JSON pointer of their parent.

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-use crate::{duration::Duration, incremental_load::IncrementalLoad, measure_only::MeasureOptions};
+use crate::{
+    duration::Duration, incremental_load::IncrementalLoad, standalone_measurement::MeasureOptions,
+};
 
 /// The default of kube-burner's `--timeout`. It applies to hooks and to every wait that has no timeout of its own.
 pub(crate) const DEFAULT_TIMEOUT_NS: u64 = 4 * 60 * 60 * 1_000_000_000;

@@ -8,12 +8,12 @@ use workload::{Problems, label};
 use crate::{
     config_file::Hook,
     execute::{Execution, JobPlan, pause},
-    health,
+    health_check,
     measure::JobMeasurements,
     namespaces,
     object_entry::ObjectEntry,
+    object_selector::Selection,
     rate_limiter::PacedBulk,
-    selection::Selection,
 };
 
 pub(crate) struct CreateJob<'a> {
@@ -76,7 +76,7 @@ fn report_step(job: &str, iterations: u64, start_ns: u64) {
 /// Runs `healthCheckScript`, or the built-in cluster health check if the script is empty.
 fn check_health(execution: &mut Execution<'_>, script: &str) -> Result<(), Failure> {
     if script.is_empty() {
-        return health::check(&mut execution.problems);
+        return health_check::check(&mut execution.problems);
     }
     let words = std::iter::once("sh").chain(script.split_whitespace());
     let hook = Hook {

@@ -5,12 +5,12 @@ use workload::{manifest, preview};
 
 use crate::{
     config_file::Object, execute::JobPlan, existing_objects, kubevirt, loader::LoadedConfig,
-    measure_only, namespaces, preload, selection::Selection,
+    namespaces, object_selector::Selection, preload_images, standalone_measurement,
 };
 
 pub(crate) fn run(context: &RunContext, source: &LoadedConfig) -> Result<(), Failure> {
     if source.file.jobs.is_empty() {
-        print_message(&measure_only::describe(&source.file));
+        print_message(&standalone_measurement::describe(&source.file));
     }
     for (job, templates) in source.file.jobs.iter().zip(&source.templates) {
         for line in describe(&context.run_id, JobPlan { job, templates })? {
@@ -94,8 +94,8 @@ fn describe(run_id: &str, plan: JobPlan<'_>) -> Result<Vec<String>, Failure> {
         kperf_text::count(job.job_iterations, "iteration"),
         job.effective_qps()
     )];
-    if preload::is_enabled(&plan) {
-        let images: Vec<String> = preload::images(plan, run_id)?.into_iter().collect();
+    if preload_images::is_enabled(&plan) {
+        let images: Vec<String> = preload_images::images(plan, run_id)?.into_iter().collect();
         let line = format!(
             "job {}: pre-pull {} on all nodes (preLoadImages)",
             job.name,

@@ -9,16 +9,16 @@ use crate::{
     churn,
     config_file::{Hook, Job},
     create::{self, CreateJob},
-    existing_objects, health,
+    existing_objects, health_check,
     hooks_and_watchers::{Hooks, Watchers},
+    job_summary,
     loader::LoadedConfig,
     measure::{self, JobMeasurements},
-    measure_only,
     namespaces::Namespaces,
-    preload,
-    profiles::{JobWindow, Profiles},
+    preload_images,
+    prometheus_profiles::{JobWindow, Profiles},
     rate_limiter::RateLimiter,
-    summary,
+    standalone_measurement,
     template::ObjectTemplate,
     wait::WaitTarget,
 };
@@ -101,12 +101,12 @@ pub(crate) fn run(
         .map(|(job, templates)| JobPlan { job, templates })
         .collect();
     if source.file.global.cluster_health {
-        health::check(&mut execution.problems)?;
+        health_check::check(&mut execution.problems)?;
         if let Some(problem) = execution.problems.0.first() {
             return Ok(Verdict::failed(problem.clone()));
         }
     }
-    preload::pull(&plans, context)?;
+    preload_images::pull(&plans, context)?;
     // Between these two hooks, kube-burner deletes the objects of earlier runs. This plugin keeps them, because they
     // may belong to another user.
     let has_cleanup = |plan: &&JobPlan<'_>| plan.job.job_type == "create" && plan.job.cleanup;
@@ -120,7 +120,7 @@ pub(crate) fn run(
         windows.push(execution.run_job(plan)?);
     }
     if windows.is_empty() {
-        measure_only::run(&mut execution)?;
+        standalone_measurement::run(&mut execution)?;
     }
     if let Some(measurements) = execution.measurements.take() {
         measurements.report(&mut execution, None, true)?;
@@ -132,9 +132,10 @@ pub(crate) fn run(
     profiles.evaluate(&windows, &mut execution.problems)?;
     Ok(match execution.problems.0.first() {
         Some(problem) => Verdict::failed(problem.clone()),
-        None if windows.is_empty() => {
-            Verdict::passed(format!("done: {}", measure_only::describe(&source.file)))
-        }
+        None if windows.is_empty() => Verdict::passed(format!(
+            "done: {}",
+            standalone_measurement::describe(&source.file)
+        )),
         None => {
             let (jobs, objects) = (windows.len(), execution.created);
             let summary = format!(
@@ -164,7 +165,7 @@ pub(crate) fn pause(activity: &str, ns: i64) -> Result<(), Failure> {
     let ns = u64::try_from(ns).unwrap_or(0);
     if ns > 0 {
         run::progress(activity, 0, 0);
-        workload::background::sleep(ms(ns))?;
+        workload::background_task::sleep(ms(ns))?;
     }
     Ok(())
 }
@@ -227,7 +228,7 @@ impl<'a> Execution<'a> {
             end_ns,
             self.problems.0.len() - problems_before,
         );
-        summary::report(job);
+        job_summary::report(job);
         Ok(JobWindow {
             job: job.name.clone(),
             has_metrics: !job.skip_indexing,

@@ -9,8 +9,8 @@ use crate::{
     config_file::Object,
     execute::{Execution, JobPlan, pause},
     kubevirt,
+    object_selector::{SelectedObject, Selection, report_unknown_kind},
     rate_limiter::PacedBulk,
-    selection::{SelectedObject, Selection, report_unknown_kind},
     wait::WaitTarget,
 };
 

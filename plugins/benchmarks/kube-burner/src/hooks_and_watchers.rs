@@ -9,7 +9,7 @@ use workload::{Problems, manifest, ms};
 use crate::{
     config_file::{DEFAULT_TIMEOUT_NS, Hook, Job, Watcher},
     execute::JobPlan,
-    selection,
+    object_selector,
 };
 
 /// API servers allow about 100 streams on a connection.
@@ -152,7 +152,7 @@ fn load_spec(watcher: &Watcher, plugin: &str, clients: u32) -> Value {
         "" => "v1",
         api_version => api_version,
     };
-    let discovered = selection::discover_resource(&manifest::Kind {
+    let discovered = object_selector::discover_resource(&manifest::Kind {
         api_version: api_version.to_owned(),
         kind: watcher.kind.clone(),
     });

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::{duration::Duration, summary::omit_empty};
+use crate::{duration::Duration, job_summary::omit_empty};
 
 /// More steps than this indicate an error in the file.
 const MAX_STEPS: usize = 10_000;

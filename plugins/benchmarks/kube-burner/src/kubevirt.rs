@@ -7,7 +7,7 @@ use workload::readiness::{Check, Op};
 use crate::{
     config_file::Object,
     execute::{JOB_LABEL, JobPlan, RUN_LABEL, UUID_LABEL},
-    selection::SelectedObject,
+    object_selector::SelectedObject,
     wait::WaitTarget,
 };
 

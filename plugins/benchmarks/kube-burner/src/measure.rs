@@ -5,16 +5,16 @@ use std::collections::BTreeSet;
 
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
-use workload::{label, tracked};
+use workload::{label, tracked_objects};
 
-mod definitions;
 mod documents;
+mod helper_pod;
 mod network_policies;
-mod pod;
 mod pprof;
 mod pvc_resize;
 mod services;
 mod threshold;
+mod tracked_fields;
 mod vm_creation;
 
 use crate::{
@@ -23,13 +23,13 @@ use crate::{
     execute::{Execution, JobPlan},
     namespaces,
 };
-use definitions::{MEASUREMENTS, MeasurementDefinition};
-pub(crate) use definitions::{METRICS, conditions};
 use network_policies::NetworkPolicyLatency;
 use pprof::Pprof;
 use pvc_resize::PvcResize;
 use services::ServiceLatency;
 use threshold::{evaluate, latencies_ns};
+use tracked_fields::{MEASUREMENTS, MeasurementDefinition};
+pub(crate) use tracked_fields::{METRICS, conditions};
 use vm_creation::VmCreationTimes;
 
 const SERVICE_LATENCY: &str = "serviceLatency";
@@ -98,7 +98,8 @@ impl MeasurementTracker {
         let mut initial_versions = Vec::new();
         if definition.includes_changed_objects() {
             initial_versions.extend(
-                tracked::objects(&tracker).map(|object| definitions::resource_version(&object)),
+                tracked_objects::objects(&tracker)
+                    .map(|object| tracked_fields::resource_version(&object)),
             );
         }
         Ok(Self {
@@ -131,11 +132,11 @@ impl MeasurementTracker {
         let required = milestones
             .iter()
             .position(|milestone| Some(&*milestone.name) == required);
-        for (index, object) in tracked::objects(&self.tracker).enumerate() {
+        for (index, object) in tracked_objects::objects(&self.tracker).enumerate() {
             let is_new = index as u64 >= self.preexisting;
             let version = self.initial_versions.get(index);
-            let has_changed =
-                version.is_some_and(|initial| *initial != definitions::resource_version(&object));
+            let has_changed = version
+                .is_some_and(|initial| *initial != tracked_fields::resource_version(&object));
             let mut job = self.namespace_filter.iter();
             let is_in_job = job.all(|job| namespaces::belongs_to_job(job, &object.namespace));
             let was_ready = || {
@@ -343,7 +344,7 @@ impl JobMeasurements {
         if self.waits_for_ready && is_complete {
             self.catch_up(creation)?;
         }
-        workload::background::set(None);
+        workload::background_task::set(None);
         if let Some(violations) = self
             .pvc_resize
             .as_ref()

@@ -99,7 +99,7 @@ impl<'a> ObjectEntry<'a> {
         loop {
             match self.start(plan, run_id) {
                 Err(failure) if failure.code == "no-such-kind" && run::now_ns() < deadline_ns => {
-                    workload::background::sleep(POLL_INTERVAL_MS)?;
+                    workload::background_task::sleep(POLL_INTERVAL_MS)?;
                 }
                 result => return result,
             }

@@ -2,7 +2,7 @@
 //! operations.
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::{background, ms, operations};
+use workload::{background_task, ms, operations};
 
 use crate::config_file::Job;
 
@@ -53,7 +53,7 @@ impl RateLimiter {
 fn sleep_until(at_ns: u64) -> Result<(), Failure> {
     match at_ns.saturating_sub(run::now_ns()) {
         0 => Ok(()),
-        remaining_ns => background::sleep(ms(remaining_ns)),
+        remaining_ns => background_task::sleep(ms(remaining_ns)),
     }
 }
 
@@ -99,8 +99,8 @@ impl PacedBulk {
         if operations.is_empty() {
             return Ok(());
         }
-        if background::is_set() {
-            background::run_task();
+        if background_task::is_set() {
+            background_task::run_task();
             sleep_until(self.last_scheduled_ns.saturating_sub(MAX_LOOKAHEAD_NS))?;
         }
         // Take the tokens now, not earlier: rendering the batch took time.
@@ -133,7 +133,7 @@ impl PacedBulk {
         limiter: &mut RateLimiter,
     ) -> Result<(BulkOutcome, Option<String>), Failure> {
         self.flush(limiter)?;
-        if background::is_set() {
+        if background_task::is_set() {
             // Finish the bulk operation even after an interruption, so that it appears in the report.
             sleep_until(self.last_scheduled_ns).ok();
         }

@@ -5,7 +5,7 @@ use workload::invalid;
 
 use crate::{
     config_file::{ConfigFile, HOOK_STAGES, Job, Object, Threshold},
-    kubevirt, measure, measure_only, wait,
+    kubevirt, measure, standalone_measurement, wait,
 };
 
 /// Media types of patches.
@@ -18,7 +18,7 @@ const PATCH_TYPES: [&str; 4] = [
 
 pub(crate) fn check_file(file: &ConfigFile) -> Result<(), Failure> {
     file.check_keys()?;
-    measure_only::check(file)?;
+    standalone_measurement::check(file)?;
     for (index, job) in file.jobs.iter().enumerate() {
         let path = format!("jobs[{index}]");
         let mut earlier_jobs = file.jobs.iter().take(index);

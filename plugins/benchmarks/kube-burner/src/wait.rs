@@ -11,7 +11,7 @@ use workload::{
 use crate::{
     config_file::{Job, Object, format_selector},
     execute::RUN_LABEL,
-    selection::{report_unknown_kind, start_tracker},
+    object_selector::{report_unknown_kind, start_tracker},
     status_path,
 };
 
@@ -258,7 +258,7 @@ impl WaitTarget {
                 problems.add("wait-timeout", message);
                 return Ok(());
             }
-            workload::background::sleep(POLL_INTERVAL_MS)?;
+            workload::background_task::sleep(POLL_INTERVAL_MS)?;
         }
     }
 
@@ -290,7 +290,7 @@ impl WaitTarget {
                     .excluded
                     .contains(&(object.namespace.clone(), object.name.clone()))
         };
-        let objects = workload::tracked::objects(tracker);
+        let objects = workload::tracked_objects::objects(tracker);
         for object in objects.filter(|object| !is_deleted(object) && is_included(object)) {
             let field = |path: &str| {
                 let index = paths.binary_search(&path).ok()?;

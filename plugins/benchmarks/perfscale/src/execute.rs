@@ -25,8 +25,8 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::namespaces::{self, wait_deleted};
 use workload::{Problems, RateLimit, ms, preview};
 
-use crate::file::NamespaceNaming;
 use crate::plan::{Plan, WorkloadPlan};
+use crate::workload_file::NamespaceNaming;
 use object_set::ObjectSet;
 
 /// Reports warnings and differences from perfscale-load-generator before a run.

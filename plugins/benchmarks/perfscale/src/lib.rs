@@ -6,16 +6,16 @@
 
 mod config;
 mod execute;
-mod file;
 mod manifest;
 mod plan;
+mod workload_file;
 
 pub use config::{
     Config, GlobalConfig, LoadType, Name, ObjectConfig, SingleObjectConfig, WorkloadConfig,
 };
-pub use file::{Churn, NamespaceNaming, Object, TemplateSource, Workload};
 pub use manifest::{Manifest, WORKLOAD_LABEL};
 pub use plan::{Manifests, ObjectPlan, Plan, WorkloadPlan};
+pub use workload_file::{Churn, NamespaceNaming, Object, TemplateSource, Workload};
 
 use std::collections::BTreeMap;
 

@@ -11,8 +11,8 @@ use workload::readiness::Readiness;
 use workload::{RateLimit, invalid};
 
 use crate::config::Config;
-use crate::file::{NamespaceNaming, Object, TemplateSource, Workload, check_namespace};
 use crate::manifest::{self, Manifest, WORKLOAD_LABEL};
+use crate::workload_file::{NamespaceNaming, Object, TemplateSource, Workload, check_namespace};
 
 #[derive(Clone, Debug)]
 pub struct Plan {

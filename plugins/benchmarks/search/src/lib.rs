@@ -18,10 +18,10 @@
 //! | `highest_count`, `lowest_count_missed` | count | the same bounds for `grow`, which increases a count instead of the rate |
 //! | `objects_without_times` | objects | new objects of a step whose latency to their condition is unknown; omitted if 0 |
 
-mod growth;
-mod pods;
+mod pod_step;
 mod rate_search;
-mod requests;
+mod request_step;
+mod scale_step;
 
 use kperf_sdk::benchmark::prelude::*;
 
@@ -43,7 +43,7 @@ pub struct Config {
     /// A Pod manifest. The search finds how many such pods can be created per second.
     pod: Option<Value>,
     /// What to increase instead of the rate. `profile` is then optional, and runs at its own rate.
-    grow: Option<growth::Grow>,
+    grow: Option<scale_step::Grow>,
     /// Thresholds that must pass, in the syntax of --threshold.
     limits: Vec<String>,
     /// The first rate to try, in requests or pods per second. With `grow`, the first count.
@@ -147,7 +147,7 @@ impl Benchmark for Search {
         }
         match (&config.profile, &config.pod) {
             (Some(profile), None) => {
-                let load = requests::RequestWorkload::new(profile, &config)?;
+                let load = request_step::RequestWorkload::new(profile, &config)?;
                 validate_thresholds(load.thresholds())?;
                 load.validate(config.from)?;
                 if context.dry_run {
@@ -162,7 +162,7 @@ impl Benchmark for Search {
                 )
             }
             (None, Some(pod)) => {
-                let mut workload = pods::PodWorkload::new(&context, pod, &config)?;
+                let mut workload = pod_step::PodWorkload::new(&context, pod, &config)?;
                 validate_thresholds(workload.thresholds())?;
                 if context.dry_run {
                     findings::info("dry-run", &workload.describe_plan());
@@ -214,15 +214,15 @@ fn declare_objects(context: &RunContext, manifest: &Value) {
 /// Searches for the highest number of nodes, watchers or objects at which all thresholds pass.
 fn search_growth(
     context: &RunContext,
-    grow: &growth::Grow,
+    grow: &scale_step::Grow,
     config: &Config,
 ) -> Result<Verdict, Failure> {
-    let mut workload = growth::GrowthWorkload::new(context, grow, config)?;
+    let mut workload = scale_step::GrowthWorkload::new(context, grow, config)?;
     validate_thresholds(workload.thresholds())?;
     workload.validate()?;
     if context.dry_run {
         findings::info("dry-run", &workload.describe_plan());
-        if let growth::Grow::Objects { manifest, .. } = grow {
+        if let scale_step::Grow::Objects { manifest, .. } = grow {
             declare_objects(context, manifest);
         }
         return Ok(Verdict::passed("nothing was created"));

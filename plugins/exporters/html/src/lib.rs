@@ -9,10 +9,10 @@
 //! `report.html` if the output is a directory.
 
 mod chart;
-mod figures;
+mod chart_data;
 mod history;
+mod layout;
 mod network;
-mod page;
 mod stalls;
 mod summary;
 mod table;
@@ -65,7 +65,7 @@ impl Exporter for Html {
 
 impl Html {
     fn write(&self, report: &Report, runs: &[Report]) -> Result<(), Failure> {
-        let page = page::render(report, runs, &self.title).into_string();
+        let page = layout::render(report, runs, &self.title).into_string();
         // The page contains untrusted text from plugins, servers and third-party reports, so replace unsafe characters.
         let page = kperf_text::printable(&page);
         let mut output = if self.to_directory {

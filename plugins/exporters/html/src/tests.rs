@@ -139,7 +139,7 @@ fn throughput_chart_skips_short_final_interval() {
     let mut partial = report.intervals[0].clone();
     partial.length_ns = 5_000_000;
     report.intervals.push(partial);
-    let figures = figures::build(&[report]);
+    let figures = chart_data::build(&[report]);
     let rates = figures
         .iter()
         .find(|figure| figure.title == "Throughput (req/s)");
@@ -337,7 +337,7 @@ fn charts_shade_and_mark_incident_period() {
         metrics: vec![metric("incident_begin", 3.0), metric("incident_end", 7.0)],
         ..stalled_report()
     };
-    let figures = figures::build(&[report]);
+    let figures = chart_data::build(&[report]);
     let rates = figures
         .iter()
         .find(|figure| figure.title == "Throughput (req/s)")

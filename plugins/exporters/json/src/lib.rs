@@ -1,12 +1,12 @@
 //! Exporter `json`: writes the report as a single JSON document to a file or standard output. The types and the schema
 //! are in `sdk/report`.
 
-mod indent;
+mod pretty_print;
 
 use std::io::Write;
 
-use indent::IndentWriter;
 use kperf_sdk::{exporter::prelude::*, samples};
+use pretty_print::IndentWriter;
 
 /// Writes the report (`kperf-host/report/v1`) to a file or standard output.
 #[derive(Deserialize, JsonSchema)]

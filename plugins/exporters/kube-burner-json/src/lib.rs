@@ -8,7 +8,7 @@ mod documents;
 
 use std::time::Duration;
 
-use kperf_formats::packed;
+use kperf_formats::gzip_base64;
 use kperf_sdk::exporter::prelude::*;
 use serde_json::Value;
 
@@ -63,7 +63,7 @@ impl Exporter for KubeBurnerJson {
         {
             let name = profile.labels.get("file").map_or("", String::as_str);
             let mut output = Output::open_in(&self.sink, &format!("{}.pprof", file_name(name)))?;
-            packed::unpack(&profile.text, &mut output)?;
+            gzip_base64::unpack(&profile.text, &mut output)?;
             output.finish()?;
         }
         Ok(())

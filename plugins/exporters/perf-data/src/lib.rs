@@ -8,7 +8,7 @@ mod file_name;
 mod perf_data;
 mod summaries;
 
-use kperf_formats::{go_json, packed};
+use kperf_formats::{go_json, gzip_base64};
 use kperf_sdk::exporter::prelude::*;
 
 use summaries::{Summary, SummaryData};
@@ -84,7 +84,7 @@ impl PerfData {
 fn write_summary(mut output: Output, summary: &Summary) -> Result<(), Failure> {
     match &summary.data {
         SummaryData::Latencies(latencies) => go_json::write(&mut output, latencies)?,
-        SummaryData::Packed(text) => packed::unpack(text, &mut output)?,
+        SummaryData::Packed(text) => gzip_base64::unpack(text, &mut output)?,
         SummaryData::Document(text) => output.write_all(text.as_bytes())?,
     }
     output.finish()

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use kperf_formats::packed;
+use kperf_formats::gzip_base64;
 use kperf_sdk::Failure;
 
 use kperf_sdk::report;
@@ -60,8 +60,8 @@ pub(crate) fn from_report(report: &report::Report) -> Result<Vec<Summary>, Failu
             Some(test) if !test.is_empty() => test.clone(),
             _ => test_name(report, &[]),
         },
-        data: match document.labels.get(packed::LABEL) {
-            Some(encoding) if encoding == packed::ENCODING => {
+        data: match document.labels.get(gzip_base64::LABEL) {
+            Some(encoding) if encoding == gzip_base64::ENCODING => {
                 SummaryData::Packed(document.text.clone())
             }
             _ => SummaryData::Document(document.text.clone()),

@@ -8,10 +8,10 @@
 //! A failed push during the run is only a warning, because the next push supersedes it. A failed final push fails the
 //! exporter.
 
-mod collisions;
 mod config;
 mod exposition;
-mod grouping;
+mod grouping_key;
+mod label_collisions;
 mod latency;
 mod metrics;
 mod totals;
@@ -43,10 +43,10 @@ impl Exporter for Pushgateway {
         }
         let is_url = context.sink_kind == "http";
         if is_url {
-            collisions::check(&config, &context)?;
+            label_collisions::check(&config, &context)?;
         }
         Ok(Self {
-            path: grouping::path(&config.job, &config.grouping),
+            path: grouping_key::path(&config.job, &config.grouping),
             is_url,
             sink: context.sink,
             run_id: context.run_id,
@@ -75,9 +75,9 @@ impl Exporter for Pushgateway {
     fn finish(mut self, report: Report) -> Result<(), Failure> {
         let bounds = self.bucket_bounds();
         if let Some(benchmark) = metrics::network_benchmark(&report) {
-            self.path = grouping::path(
+            self.path = grouping_key::path(
                 &self.config.job,
-                &grouping::with_default(&self.config.grouping, "benchmark", benchmark),
+                &grouping_key::with_default(&self.config.grouping, "benchmark", benchmark),
             );
         }
         let totals = totals::from_phases(&report.phases, &bounds)?;

@@ -5,14 +5,14 @@
 //! pods still queued at the end. All pods carry the label `kperf.io/run`:
 //! `kubectl delete pods -A -l kperf.io/run=<run id>` removes them.
 
-mod created;
+mod deletion_queue;
 mod names;
 mod pod;
 
 use kperf_sdk::generator::prelude::*;
 use kube_requests::{Resource, base_query, encode_path, template};
 
-use created::CreatedQueue;
+use deletion_queue::CreatedQueue;
 use names::NameGenerator;
 use pod::PodBody;
 

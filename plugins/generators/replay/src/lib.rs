@@ -13,13 +13,13 @@
 //! configuration enables them, and writes of secrets are always skipped. An update becomes a merge patch if its kind
 //! cannot be updated without the current resource version. Each shard sends every n-th request.
 
-mod extract;
-mod lines;
-mod log;
+mod embedded_events;
+mod line_reader;
+mod log_stream;
+mod namespace_mapping;
 mod record;
-mod rename;
 mod request;
-mod watches;
+mod watch_scan;
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -27,9 +27,9 @@ use std::{
 };
 
 use kperf_sdk::generator::prelude::*;
-use log::{Log, MAX_SHAPES, ReplayRules, TimedRequest};
+use log_stream::{Log, MAX_SHAPES, ReplayRules, TimedRequest};
+use namespace_mapping::NamespaceRenamer;
 pub use record::Record;
-use rename::NamespaceRenamer;
 pub use request::PathInfo;
 use request::RequestShape;
 

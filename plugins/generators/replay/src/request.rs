@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use crate::{
+    namespace_mapping::NamespaceRenamer,
     record::{Record, User},
-    rename::NamespaceRenamer,
 };
 
 #[derive(Clone, Debug, PartialEq, Eq)]

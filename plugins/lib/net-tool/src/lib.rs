@@ -9,20 +9,20 @@
 
 mod component;
 mod error;
-mod host;
 pub mod json;
 mod metric;
 mod normalise;
 pub mod number;
 mod output;
 mod plan;
+mod server_address;
 
 pub use component::Component;
 pub use error::{ErrorClass, ToolError};
-pub use host::Host;
 pub use metric::{Metric, Metrics};
 pub use output::{Exit, Output, option_value};
 pub use plan::{Command, Mesh, ParamError, Plan, Port, Purpose, Ready};
+pub use server_address::Host;
 
 use schemars::JsonSchema;
 use serde::Serialize;

@@ -6,21 +6,21 @@
 //!
 //! [`readiness`] defines when an object of each kind counts as running. Each benchmark parses its own file format.
 
-pub mod background;
-mod calls;
+pub mod background_task;
 mod duration;
-mod group;
+mod exec_and_fetch;
 pub mod manifest;
 pub mod namespaces;
+mod object_group;
 pub mod operations;
 pub mod paths;
 pub mod preview;
 pub mod readiness;
-pub mod tracked;
+pub mod tracked_objects;
 
-pub use calls::{IMMEDIATELY, report_packed, wait_for_reply, wait_for_running_pods};
 pub use duration::GoDuration;
-pub use group::{Group, GroupOptions};
+pub use exec_and_fetch::{IMMEDIATELY, report_packed, wait_for_reply, wait_for_running_pods};
+pub use object_group::{Group, GroupOptions};
 pub use operations::RateLimit;
 pub use yaml::find_duplicate_key;
 

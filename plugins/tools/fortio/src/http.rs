@@ -4,7 +4,7 @@ use net_tool::{Host, Metric, Output, ParamError, Plan, Tool, ToolError};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::load::{MAX_PAYLOAD_BYTES, params};
+use crate::load_params::{MAX_PAYLOAD_BYTES, params};
 use crate::{Protocol, parse};
 
 params! {

@@ -7,7 +7,7 @@ use net_tool::{ToolError, json::Scan};
 use serde::{Deserialize, de::IgnoredAny};
 
 use crate::Protocol;
-use crate::run::{RequestedLength, Run};
+use crate::run_result::{RequestedLength, Run};
 
 /// The fields that distinguish a result from a log line.
 #[derive(Deserialize)]

@@ -7,9 +7,9 @@
 
 mod http;
 mod json;
-mod load;
+mod load_params;
 mod log;
-mod run;
+mod run_result;
 mod tcp;
 mod text;
 
@@ -50,7 +50,7 @@ fn parse(output: &Output, kind: Protocol) -> Result<Vec<Metric>, ToolError> {
 }
 
 /// Parses the human-readable text, but only if JSON was not requested: otherwise the JSON was lost.
-fn text_result(output: &Output) -> Result<run::Run, ToolError> {
+fn text_result(output: &Output) -> Result<run_result::Run, ToolError> {
     let json_requested = output
         .args
         .iter()

@@ -4,7 +4,7 @@ use net_tool::number::{decimal, go_duration_seconds};
 use net_tool::{ErrorClass, Output, ToolError};
 
 use crate::Protocol;
-use crate::run::{RequestedLength, Run, to_f64};
+use crate::run_result::{RequestedLength, Run, to_f64};
 
 /// The last line prints the rate rounded to one decimal.
 const RATE_ROUNDING: f64 = 0.05;

@@ -6,7 +6,7 @@ use net_tool::{ErrorClass, Exit, Output, ToolError, number::decimal};
 
 use crate::args::{Args, Layout};
 use crate::errors::{find_error, is_banner};
-use crate::{classic, tabular};
+use crate::{classic_output, tabular_output};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TestKind {
@@ -69,9 +69,11 @@ pub(crate) fn parse_fields(
     let has_keys = text.lines().any(is_key_value);
     let fields = if has_keys {
         parse_key_values(text)?
-    } else if let Some(fields) = classic::parse(text, kind, args, banner, selectors.is_some())? {
+    } else if let Some(fields) =
+        classic_output::parse(text, kind, args, banner, selectors.is_some())?
+    {
         fields
-    } else if let Some(fields) = tabular::parse(text, selectors.as_ref())? {
+    } else if let Some(fields) = tabular_output::parse(text, selectors.as_ref())? {
         fields
     } else if banner.is_some() || text.lines().any(is_numeric_row) {
         return Err(ToolError::truncated("the output contains no result"));
@@ -208,7 +210,7 @@ fn check_selectors(fields: &Fields, selectors: &[String]) -> Result<(), ToolErro
         .iter()
         .map(String::as_str)
         .filter(|name| {
-            tabular::HEADERS
+            tabular_output::HEADERS
                 .iter()
                 .any(|(selector, _)| selector == name)
         })

@@ -5,16 +5,16 @@
 //! only in that case are the client's arguments used to interpret the values. Version 2.7.1 is supported.
 
 mod args;
-mod classic;
+mod classic_output;
 mod errors;
 mod fields;
-mod rr;
 mod server;
-mod stream;
-mod tabular;
+mod tabular_output;
+mod tcp_rr;
+mod tcp_stream;
 
-pub use rr::{RrParams, TcpRr};
-pub use stream::{Direction, StreamParams, TcpStream};
+pub use tcp_rr::{RrParams, TcpRr};
+pub use tcp_stream::{Direction, StreamParams, TcpStream};
 
 use multi_plugin::tool::{Tool, Tools};
 use net_tool::Component;

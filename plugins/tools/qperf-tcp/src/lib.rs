@@ -2,7 +2,7 @@
 //!
 //! qperf prints only text, and prints everything to stdout, including errors. Version 0.4.11 is supported.
 
-mod blocks;
+mod output_blocks;
 mod params;
 mod units;
 
@@ -10,7 +10,7 @@ pub use params::{Params, Test};
 
 use net_tool::{Exit, Host, Metric, Metrics, Output, ParamError, Plan, Tool, ToolError};
 
-use blocks::{Block, parse_blocks};
+use output_blocks::{Block, parse_blocks};
 
 #[derive(Clone, Copy, Debug)]
 pub struct QperfTcp;

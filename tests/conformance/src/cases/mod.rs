@@ -1,13 +1,13 @@
 //! All cases, grouped by topic.
 
 mod apply;
+mod compaction;
 mod create;
-mod custom;
+mod custom_resources;
 mod delete;
 mod discovery;
 mod encoding;
 mod errors;
-mod expiry;
 mod initial_events;
 mod list;
 mod pagination;
@@ -15,7 +15,7 @@ mod patch;
 mod resource_version;
 mod selector;
 mod subresource;
-mod types;
+mod type_mismatch;
 mod update;
 mod watch;
 
@@ -26,13 +26,13 @@ pub(crate) fn all() -> Vec<Case> {
         list::CASES,
         pagination::CASES,
         resource_version::CASES,
-        expiry::CASES,
+        compaction::CASES,
         selector::CASES,
         watch::CASES,
         initial_events::CASES,
         errors::CASES,
         create::CASES,
-        types::CASES,
+        type_mismatch::CASES,
         update::CASES,
         patch::CASES,
         apply::CASES,
@@ -40,7 +40,7 @@ pub(crate) fn all() -> Vec<Case> {
         subresource::CASES,
         discovery::CASES,
         encoding::CASES,
-        custom::CASES,
+        custom_resources::CASES,
     ]
     .concat()
 }

@@ -1,6 +1,6 @@
 // Prints the Go types of the kinds that the simulator serves: those into which the real server decodes objects.
 //
-//	cd tests/control-plane/go && go run ./types > ../../../host/sim/src/types/kubernetes.txt
+//	cd tests/control-plane/go && go run ./types > ../../../host/sim/src/go_types/kubernetes.txt
 package main
 
 import (

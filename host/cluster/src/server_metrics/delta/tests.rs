@@ -1,5 +1,5 @@
 use super::*;
-use crate::server_metrics::{Origin, ScrapeError, sample::tests::sample};
+use crate::server_metrics::{Origin, ScrapeError, snapshot::tests::sample};
 
 /// Builds a sample from the process start time and the number of completed requests.
 fn instance(address: &str, start: f64, requests: u32, now: f64) -> InstanceSample {

@@ -12,13 +12,14 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use super::{
-    PoolEvent, PoolOptions, Progress, controller,
+    PoolEvent, PoolOptions, Progress,
     error::PoolError,
+    kwok_controller,
     names::{
         CLUSTER_SCOPED_KINDS, NAMESPACE, POOL_LABEL, cluster_object_name, is_kind_not_served,
         is_pool_node, is_pool_object, node_selector,
     },
-    node, shared,
+    node, shared_objects,
     spec::PoolSpec,
 };
 use crate::{
@@ -28,7 +29,7 @@ use crate::{
         bulk::{self, BulkOptions},
         operation::{Operation, OperationType},
     },
-    track::diagnostics::diagnose_pod,
+    track::pod_diagnostics::diagnose_pod,
 };
 
 /// The initial interval between node polls.
@@ -166,7 +167,7 @@ impl<'a> PoolCreation<'a> {
                 return Err(not_owned(description));
             }
             existed = true;
-            if let Some(recorded_spec) = controller::spec_from_record(&object)
+            if let Some(recorded_spec) = kwok_controller::spec_from_record(&object)
                 && let Some(difference) = recorded_spec.difference(spec)
             {
                 return Err(PoolError::SpecMismatch {
@@ -199,7 +200,7 @@ impl<'a> PoolCreation<'a> {
     /// Creates the namespace and the other shared objects. If the last pool was just deleted, first waits for the
     /// namespace to terminate.
     pub(super) async fn ensure_shared_objects(&self) -> Result<(), PoolError> {
-        while shared::is_terminating(&self.session)
+        while shared_objects::is_terminating(&self.session)
             .await
             .map_err(PoolError::api(format!("namespace {NAMESPACE}")))?
         {
@@ -212,15 +213,15 @@ impl<'a> PoolCreation<'a> {
             }
             self.wait_before_poll(&NodeSnapshot::default()).await?;
         }
-        shared::ensure(&self.session).await
+        shared_objects::ensure(&self.session).await
     }
 
     async fn apply_controllers(&self) -> Result<(), PoolError> {
         (self.progress)(&PoolEvent::Controllers {
             count: self.spec.controller_count(),
         });
-        let mut objects = vec![controller::record_manifest(self.spec)?];
-        objects.extend(controller::manifests(self.spec));
+        let mut objects = vec![kwok_controller::record_manifest(self.spec)?];
+        objects.extend(kwok_controller::manifests(self.spec));
         for object in objects {
             let description = format!(
                 "{} {}",

@@ -17,13 +17,13 @@ use tokio::{task::JoinSet, time::Instant};
 
 use super::{
     PoolEvent, PoolOptions, Progress,
-    controller::spec_from_record,
     error::PoolError,
+    kwok_controller::spec_from_record,
     names::{
         CLUSTER_SCOPED_KINDS, MAX_NODES, NAMESPACE, POOL_LABEL, cluster_object_name,
         is_kind_not_served, is_owned, is_pool_node, is_pool_object, node_selector, owned_selector,
     },
-    shared,
+    shared_objects,
     spec::check_name,
 };
 use crate::{
@@ -89,7 +89,7 @@ impl PoolDeletion<'_> {
         let existed = had_record || had_cluster_scoped || had_controllers || nodes > 0;
         // Release the shared objects even if the pool does not exist: an earlier deletion may have been interrupted
         // before this step.
-        shared::release(&self.session).await?;
+        shared_objects::release(&self.session).await?;
         Ok(DeleteSummary {
             existed,
             nodes,

@@ -11,8 +11,8 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::{
-    controller::spec_from_record,
     error::PoolError,
+    kwok_controller::spec_from_record,
     names::{CLAIM_RUN_LABEL, NAMESPACE, OWNER, OWNER_LABEL, POOL_LABEL, TYPE_LABEL, TYPE_VALUE},
     spec::PoolSpec,
 };

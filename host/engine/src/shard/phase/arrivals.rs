@@ -6,7 +6,7 @@ use super::Phase;
 use crate::{
     rate_limiter::limiter::Arrival,
     request::SourceError,
-    shard::feed::{FetchedRequest, MAX_PREFETCH},
+    shard::prefetch::{FetchedRequest, MAX_PREFETCH},
 };
 
 /// Delay before a source without requests is polled again, unless an outcome arrives first.

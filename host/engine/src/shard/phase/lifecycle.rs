@@ -1,4 +1,4 @@
-//! How far a phase has advanced towards its end. The transitions are in [`super::end`].
+//! How far a phase has advanced towards its end. The transitions are in [`super::termination`].
 
 use super::Progress;
 use crate::{request::SourceError, shard::drain::DrainPeriod, stop::StopSignal};

@@ -2,12 +2,12 @@
 
 use std::time::Instant;
 
-use super::{ActiveRequest, Phase, streams::StreamRecorder};
+use super::{ActiveRequest, Phase, stream_wait::StreamRecorder};
 use crate::{
     config::PhaseConfig,
     net::exchange::{Completion, ExchangeEnd},
     rate_limiter::{clock::as_ns, limiter::Arrival},
-    shard::{coalescing, feed::Outcome},
+    shard::{coalescing, prefetch::Outcome},
 };
 
 /// Measurements that cover the whole phase. The phase's recorder, in contrast, is replaced after each interval.

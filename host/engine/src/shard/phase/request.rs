@@ -12,7 +12,7 @@ use super::idle_sleep::ReadDelay;
 use crate::{
     net::{exchange::Completion, prepared_request::PreparedRequest},
     request::ExchangeKind,
-    shard::feed::FetchedRequest,
+    shard::prefetch::FetchedRequest,
 };
 
 /// A watch with at least this hold duration is held for the whole phase.

@@ -10,7 +10,7 @@ use crate::{
         Kind, Worker,
         client::ChildName,
         condition,
-        members::{Member, Phase},
+        owner_index::{Member, Phase},
         queue::{Step, Task},
     },
     store::Object,

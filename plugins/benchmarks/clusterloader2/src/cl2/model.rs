@@ -4,7 +4,7 @@ use kperf_sdk::Failure;
 use serde_json::{Map, Value};
 
 use super::decode::{Fields, UnknownKeys, invalid};
-use super::tuning::{self, Tuning};
+use super::tuning_sets::{self, Tuning};
 use crate::measurements::Call;
 
 /// A test config whose modules have not been loaded yet.
@@ -128,7 +128,7 @@ impl TestConfig {
         let mut tuning_sets: Vec<(String, Tuning)> = Vec::new();
         for (index, value) in fields.list("tuningSets")?.iter().enumerate() {
             let (name, tuning) =
-                tuning::read(value, &format!("tuningSets[{index}]"), unknown, &mut notes)?;
+                tuning_sets::read(value, &format!("tuningSets[{index}]"), unknown, &mut notes)?;
             if tuning_sets.iter().any(|(existing, _)| *existing == name) {
                 notes.push(format!(
                     "duplicate tuning set `{name}`; the last definition is used"

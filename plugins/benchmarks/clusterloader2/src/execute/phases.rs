@@ -7,9 +7,9 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::ms;
 
 use super::{StepError, StepRunner};
-use crate::cl2::objects::{manifest_kind, to_merge_patch};
+use crate::cl2::loaded_test::TestPhase;
+use crate::cl2::object_templates::{manifest_kind, to_merge_patch};
 use crate::cl2::reconcile::{BundleAction, Reconciler, Verb};
-use crate::cl2::test::TestPhase;
 use crate::measurements::MeasurementState;
 use crate::plan::StepPlan;
 

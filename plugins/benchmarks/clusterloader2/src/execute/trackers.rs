@@ -131,7 +131,10 @@ impl TrackerSet {
 
     /// Calls `visit` for every object, including deleted objects.
     pub(crate) fn for_each(&self, mut visit: impl FnMut(&Tracked)) {
-        let objects = self.trackers.iter().flat_map(workload::tracked::objects);
+        let objects = self
+            .trackers
+            .iter()
+            .flat_map(workload::tracked_objects::objects);
         let included = objects.filter(|object| self.includes(&object.namespace));
         included.for_each(|object| visit(&object));
     }

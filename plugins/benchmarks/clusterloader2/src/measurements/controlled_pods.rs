@@ -371,7 +371,9 @@ impl ControllerTracker {
                 name: object.name.clone(),
                 uid: object.uid.clone(),
                 deleted_ns: object.stamps.first().map_or(0, |stamp| stamp.received_ns),
-                generation: workload::tracked::capture(object, 0).as_u64().unwrap_or(0),
+                generation: workload::tracked_objects::capture(object, 0)
+                    .as_u64()
+                    .unwrap_or(0),
                 captures: object.captures.clone(),
             });
         });

@@ -3,7 +3,7 @@
 use kperf_sdk::Failure;
 use kperf_sdk::benchmark::cluster::Kind;
 
-use super::{MINUTE, Selector, conditions};
+use super::{MINUTE, Selector, generic_objects};
 use crate::cl2::decode::Fields;
 use crate::execute::{Execution, StepError, TrackerSet, WaitProgress};
 
@@ -48,7 +48,7 @@ impl Task {
                 let (mut total, mut unfinished) = (0, Vec::new());
                 jobs.for_each_present(|job| {
                     total += 1;
-                    if !conditions::captured(job)
+                    if !generic_objects::captured(job)
                         .any(|condition| matches!(&*condition, "Complete=True" | "Failed=True"))
                     {
                         unfinished.push(format!("{}/{}", job.namespace, job.name));

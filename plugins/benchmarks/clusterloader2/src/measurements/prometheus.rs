@@ -11,7 +11,7 @@ use kperf_sdk::benchmark::{prelude::*, prometheus::Sample};
 
 use self::{latency::LatencyQuery, queries::GenericQueries, restarts::AllowedRestarts};
 use crate::cl2::decode::Fields;
-use crate::cl2::test::Test;
+use crate::cl2::loaded_test::Test;
 use crate::execute::{Execution, StepError};
 use crate::measurements::Call;
 

@@ -3,7 +3,7 @@
 mod prober;
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::tracked::capture;
+use workload::tracked_objects::capture;
 
 use self::prober::ServiceProber;
 use super::{MINUTE, Selector, latencies};

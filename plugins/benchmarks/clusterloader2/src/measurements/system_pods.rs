@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use kperf_sdk::benchmark::prelude::*;
 
 use super::{
-    control_plane::{SchedulingState, report_metrics},
-    ooms,
-    usage::{KubeletScraper, UsageConfig},
+    control_plane_metrics::{SchedulingState, report_metrics},
+    oom_tracker,
+    resource_usage::{KubeletScraper, UsageConfig},
 };
 use crate::cl2::decode::{Fields, invalid};
 use crate::execute::{Execution, StepError};
@@ -28,7 +28,7 @@ pub enum Task {
     Gather {
         /// `None` if the test config does not enable restart counting.
         limits: Option<RestartLimits>,
-        ooms: Option<ooms::OomPolicy>,
+        ooms: Option<oom_tracker::OomPolicy>,
         /// True if `MetricsForE2E` includes kubelet metrics.
         include_kubelets: bool,
     },
@@ -54,7 +54,7 @@ pub(crate) struct State {
     scheduling: Option<SchedulingState>,
     /// `None` if restarts are not counted.
     restarts: Option<RestartCounts>,
-    ooms: Option<ooms::OomTracker>,
+    ooms: Option<oom_tracker::OomTracker>,
 }
 
 impl Task {
@@ -70,7 +70,7 @@ impl Task {
             false => None,
         };
         let ooms = match method {
-            "ClusterOOMsTracker" | "TestMetrics" => ooms::OomPolicy::read(fields)?,
+            "ClusterOOMsTracker" | "TestMetrics" => oom_tracker::OomPolicy::read(fields)?,
             _ => None,
         };
         let usage = match method {
@@ -123,7 +123,7 @@ impl Task {
                     state.restarts = Some(restart_counts(&list_system_pods()?));
                 }
                 if *tracks_ooms {
-                    state.ooms = Some(ooms::OomTracker::start(execution.shared.context)?);
+                    state.ooms = Some(oom_tracker::OomTracker::start(execution.shared.context)?);
                 }
                 Ok(state)
             }),
@@ -229,7 +229,7 @@ fn gather_usage(
 
 fn gather(
     limits: Option<&RestartLimits>,
-    oom_policy: Option<&ooms::OomPolicy>,
+    oom_policy: Option<&oom_tracker::OomPolicy>,
     state: State,
     execution: &mut Execution<'_>,
 ) -> Result<(), StepError> {

@@ -7,7 +7,7 @@ use kperf_sdk::benchmark::{findings, run};
 use workload::label;
 
 use crate::cl2::decode::Fields;
-use crate::cl2::test::Test;
+use crate::cl2::loaded_test::Test;
 use crate::execute::{Execution, StepError};
 use crate::summaries::{DataItem, PerfData};
 

@@ -1,5 +1,5 @@
 use super::*;
-use crate::measurements::api_calls::histograms::ApiCall;
+use crate::measurements::api_responsiveness::histograms::ApiCall;
 
 /// Keys and labels as ClusterLoader2 writes them.
 #[test]

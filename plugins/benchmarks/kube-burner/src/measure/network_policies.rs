@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use kperf_formats::rfc3339;
 use kperf_sdk::benchmark::prelude::*;
-use workload::{label, tracked};
+use workload::{label, tracked_objects};
 
 use self::{
     probes::{Pair, PolicyKey, Probes},
@@ -85,7 +85,7 @@ impl NetworkPolicyLatency {
     ) -> Result<Vec<String>, Failure> {
         let opened = self.probes.parse_results(&self.proxy.finish()?)?;
         let mut created = BTreeMap::<PolicyKey, u64>::new();
-        for policy in tracked::objects(&self.tracker) {
+        for policy in tracked_objects::objects(&self.tracker) {
             let created_ns = policy
                 .stamps
                 .first()

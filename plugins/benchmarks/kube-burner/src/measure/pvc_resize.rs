@@ -81,7 +81,7 @@ impl PvcResize {
         let (mut samples_ns, mut total) = (Vec::new(), 0);
         for tracker in &self.claims {
             tracker.stop();
-            for claim in workload::tracked::objects(tracker) {
+            for claim in workload::tracked_objects::objects(tracker) {
                 let pairs = claim.stamps.chunks_exact(2);
                 let requested = pairs.clone().filter_map(<[Stamp]>::first);
                 total += requested.filter(|requested| requested.exact).count() as u64;

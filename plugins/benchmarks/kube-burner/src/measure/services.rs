@@ -9,11 +9,11 @@ use std::{
 
 use kperf_sdk::benchmark::prelude::*;
 use workload::{
-    background, ms,
-    tracked::{capture, objects},
+    background_task, ms,
+    tracked_objects::{capture, objects},
 };
 
-use super::pod;
+use super::helper_pod;
 
 const NAMESPACE: &str = "kube-burner-service-latency";
 const CHECKER: &str = "svc-checker";
@@ -81,7 +81,7 @@ impl ServiceLatency {
             late_count: 0,
         }));
         let poller = Rc::clone(&prober);
-        background::set(Some(Box::new(move || poller.borrow_mut().poll())));
+        background_task::set(Some(Box::new(move || poller.borrow_mut().poll())));
         Ok(Self(prober))
     }
 
@@ -199,7 +199,7 @@ fn start_probe(timeout_s: u64, targets: Vec<String>) -> Result<cluster::Call, Fa
 
 /// Starts the checker pod, which remains until the run ends. Returns the IP address of its node.
 fn start_checker() -> Result<String, Failure> {
-    let pod = pod::start(NAMESPACE, CHECKER, IMAGE, &["sleep", "inf"])?;
+    let pod = helper_pod::start(NAMESPACE, CHECKER, IMAGE, &["sleep", "inf"])?;
     workload::wait_for_reply(&start_probe(0, Vec::new())?)?;
     let node = pod["status"]["hostIP"].as_str();
     Ok(node.unwrap_or_default().to_owned())

@@ -15,7 +15,7 @@ impl VmCreationTimes {
         let mut times = Self::default();
         for tracker in trackers {
             let mut tracked = Self::default();
-            workload::tracked::objects(tracker).for_each(|vm| tracked.add(vm));
+            workload::tracked_objects::objects(tracker).for_each(|vm| tracked.add(vm));
             for (key, created) in tracked.0 {
                 times.0.entry(key).or_insert(created);
             }

@@ -3,9 +3,9 @@
 use kperf_sdk::benchmark::prelude::*;
 use workload::{Group, GroupOptions, Problems, RateLimit, label, manifest, ms, operations};
 
-use crate::file::Churn;
 use crate::manifest::{ENTRY_LABEL, WORKLOAD_LABEL, entry_name};
 use crate::plan::{ObjectPlan, WorkloadPlan};
+use crate::workload_file::Churn;
 
 /// The objects of one workload entry in one iteration.
 pub(super) struct ObjectSet<'p> {

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use kperf_formats::quantity;
 use kperf_sdk::benchmark::prelude::*;
-use workload::tracked::capture;
+use workload::tracked_objects::capture;
 
 use super::controller::Tolerance;
 use crate::{

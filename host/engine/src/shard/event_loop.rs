@@ -1,0 +1,482 @@
+//! The thread of a shard, which runs each phase from opening the source to sending the report.
+
+use std::{
+    cell::RefCell,
+    panic::{AssertUnwindSafe, catch_unwind},
+    rc::Rc,
+    sync::{Arc, mpsc as std_mpsc},
+    thread,
+    time::{Duration, Instant},
+};
+
+use tokio::{
+    runtime::{self, LocalOptions},
+    sync::{mpsc, oneshot, watch},
+    task::{spawn_local, yield_now},
+};
+
+use super::{
+    coalescing,
+    credentials::Credentials,
+    intervals::{IntervalSplitter, ShardInterval},
+    outage::OutageDetector,
+    phase::{Phase, Progress, Signals, Workload, with_phase},
+    prefetch::{Feed, MAX_PREFETCH, catch_panic},
+    templates::{Templates, base_headers},
+    thread_time::ThreadTime,
+};
+use crate::{
+    config::{EngineConfig, Pacing, PhaseConfig, Target},
+    histogram::TimeHistogram,
+    measure::recorder::{RawMode, Recorder},
+    net::{
+        ConnectError, connection::Connection, connection_pool::ConnectionPool, exchange::Clients,
+    },
+    rate_limiter::{
+        clock::as_ns,
+        limiter::{RateLimiter, ShardLimits},
+        schedule::{Arrivals, ConstantRate, Replay, ShardShare},
+        timer::{Timer, reduce_timer_slack},
+    },
+    request::{ShardContext, SourceError, SourceFactory},
+    result::{EndReason, ShardReport},
+    stop::{StopSignal, StopState},
+};
+
+/// Commands from the engine to a shard, between phases.
+pub(crate) enum Command {
+    Connect {
+        target: Arc<Target>,
+        config: Arc<EngineConfig>,
+        connections: Vec<u32>,
+        reply: std_mpsc::Sender<Result<ConnectStats, ConnectError>>,
+    },
+    Run(Box<Assignment>),
+}
+
+/// Statistics of the connection pool that a shard has opened.
+pub(crate) struct ConnectStats {
+    pub(crate) connect_times: Vec<Duration>,
+    pub(crate) max_streams: Option<u32>,
+}
+
+/// One shard's part of a phase.
+pub(crate) struct Assignment {
+    pub(crate) phase_config: Arc<PhaseConfig>,
+    pub(crate) config: Arc<EngineConfig>,
+    pub(crate) factory: SourceFactory,
+    /// Counts only the shards that have clients in this phase.
+    pub(crate) context: ShardContext,
+    pub(crate) clients: Vec<u32>,
+    /// Stops the phase at the user's request.
+    pub(crate) stop: watch::Receiver<StopState>,
+    /// Stops the phase on all shards when it fails on any shard.
+    pub(crate) stop_all: StopSignal,
+    /// Ends the phase when the server has been unreachable for too long; `None` means never.
+    pub(crate) outage: Option<OutageDetector>,
+    /// Receives the common start time of all shards. The sender is dropped if a shard cannot start.
+    pub(crate) start_time: oneshot::Receiver<Instant>,
+    pub(crate) messages: std_mpsc::Sender<ShardMessage>,
+}
+
+/// Messages from a shard to the engine during a phase.
+pub(crate) enum ShardMessage {
+    /// The source is open and the clients are connected, or one of these steps failed.
+    Ready {
+        result: Result<Vec<Arc<str>>, SourceError>,
+        shard: u32,
+        /// Returns merged recorders to the shard, which reuses their memory.
+        recycle: std_mpsc::Sender<Box<Recorder>>,
+    },
+    Interval {
+        shard: u32,
+        interval: ShardInterval,
+    },
+    /// The phase is over; contains the last, shorter interval.
+    Done {
+        shard: u32,
+        interval: ShardInterval,
+        report: Box<ShardReport>,
+        end_reason: EndReason,
+        /// How long the shard sent requests, excluding the drain period.
+        length_ns: u64,
+        /// True if the source provided the arrival times.
+        is_replay: bool,
+    },
+}
+
+/// Starts the thread of a shard.
+pub(crate) fn spawn(
+    shard: u32,
+    commands: mpsc::UnboundedReceiver<Command>,
+) -> std::io::Result<thread::JoinHandle<()>> {
+    thread::Builder::new()
+        .name(format!("kperf-shard-{shard}"))
+        .spawn(move || {
+            if catch_unwind(AssertUnwindSafe(|| serve(shard, commands))).is_err() {
+                tracing::error!(shard, "shard thread panicked");
+            }
+        })
+}
+
+fn serve(shard: u32, commands: mpsc::UnboundedReceiver<Command>) {
+    reduce_timer_slack();
+    let runtime = runtime::Builder::new_current_thread()
+        .enable_all()
+        .on_thread_park(coalescing::before_park)
+        .build_local(LocalOptions::default());
+    match runtime {
+        Ok(runtime) => runtime.block_on(command_loop(commands)),
+        Err(error) => tracing::error!(shard, %error, "cannot create the shard's runtime"),
+    }
+}
+
+/// Executes commands until the engine is dropped.
+async fn command_loop(mut commands: mpsc::UnboundedReceiver<Command>) {
+    let mut pool: Option<ConnectionPool> = None;
+    while let Some(command) = commands.recv().await {
+        match command {
+            Command::Connect {
+                target,
+                config,
+                connections,
+                reply,
+            } => {
+                let result = ConnectionPool::open(target, &config, &connections).await;
+                let result = result.map(|(opened, connect_times)| ConnectStats {
+                    connect_times,
+                    max_streams: pool.insert(opened).max_streams(),
+                });
+                // Sending fails if the engine has already returned because another shard failed to connect.
+                let _ = reply.send(result);
+            }
+            Command::Run(assignment) => {
+                if let Some(pool) = &pool {
+                    run_phase(*assignment, pool).await;
+                }
+            }
+        }
+    }
+    if let Some(pool) = &pool {
+        pool.close();
+        // Give the connections' tasks time to send GOAWAY.
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+}
+
+/// Runs one phase, and always reports how it ended.
+async fn run_phase(mut assignment: Assignment, pool: &ConnectionPool) {
+    let shard = assignment.context.shard;
+    let (recycle, recycled) = std_mpsc::channel();
+    let (result, prepared) = match prepare(&assignment, pool).await {
+        Ok((workload, connections)) => (
+            Ok(workload.templates.names.clone()),
+            Some((workload, connections)),
+        ),
+        Err(error) => (Err(error), None),
+    };
+    let ready = ShardMessage::Ready {
+        result,
+        shard,
+        recycle,
+    };
+    // Sending fails if the engine has abandoned this phase.
+    let is_sent = assignment.messages.send(ready).is_ok();
+    let Some((mut workload, connections)) = prepared.filter(|_| is_sent) else {
+        return;
+    };
+    let Ok(start) = (&mut assignment.start_time).await else {
+        return;
+    };
+    let is_replay = workload.feed.owns_arrivals();
+    let base = base_headers(&assignment.config);
+    let mut credentials = Credentials::new(pool, base, start);
+    credentials.prepare(&mut workload.templates);
+    let phase = Phase::new(start, &assignment, workload, connections);
+    let phase = Rc::new(RefCell::new(phase));
+    let mut intervals = IntervalSplitter::new(
+        &pool.counters,
+        recycled,
+        RawMode::from_config(&assignment.config),
+    );
+    pool.set_clients(Some(Rc::clone(&phase) as Rc<dyn Clients>));
+    let timer = Timer::new();
+    while Instant::now() < start {
+        timer.sleep_until(start).await;
+    }
+    let thread_start = ThreadTime::now();
+    let coalescing_window = assignment.config.effective_coalescing_window();
+    coalescing::configure(
+        coalescing_window,
+        pool.active_connections(assignment.clients.len()),
+    );
+    let end_reason = drive(
+        &assignment,
+        &phase,
+        start,
+        pool,
+        &mut credentials,
+        &mut intervals,
+    )
+    .await;
+    pool.set_clients(None);
+    coalescing::configure(Duration::ZERO, 1);
+    let mut phase = phase.borrow_mut();
+    let flushed = phase.feed.flush_outcomes();
+    let end_reason = match phase.take_failure().or(flushed.err()) {
+        Some(error) => EndReason::Failed(error),
+        None => end_reason,
+    };
+    let interval = intervals.end_interval(&mut phase, &pool.counters);
+    let end = phase.progress();
+    let (sending, length_ns) = sending_period(&phase, &assignment.phase_config, end);
+    let report = Box::new(ShardReport {
+        shard,
+        cpu: (end.thread - thread_start).cpu,
+        sending: Duration::from_nanos(sending.at_ns),
+        sending_cpu: (sending.thread - thread_start).cpu,
+        sending_cpu_wait: (sending.thread - thread_start).cpu_wait,
+        max_client_wait: Duration::from_nanos(phase.totals.max_client_wait_ns),
+        // Left empty: `Merger` sums it from the intervals.
+        send_lag: TimeHistogram::default(),
+        streams: phase.totals.streams.take_usage(),
+    });
+    let _ = assignment.messages.send(ShardMessage::Done {
+        shard,
+        interval,
+        report,
+        end_reason,
+        length_ns,
+        is_replay,
+    });
+}
+
+/// Runs the phase until all its requests have finished. Returns the end reason; the caller checks for a source failure.
+async fn drive(
+    assignment: &Assignment,
+    phase: &Rc<RefCell<Phase>>,
+    start: Instant,
+    pool: &ConnectionPool,
+    credentials: &mut Credentials<'_>,
+    intervals: &mut IntervalSplitter,
+) -> EndReason {
+    let phase_config = &assignment.phase_config;
+    let signals = Rc::clone(&phase.borrow().signals);
+    with_phase(phase, |phase| match phase.reschedule() {
+        Ok(()) => phase.release(),
+        Err(error) => phase.fail(error),
+    });
+    let pacer = spawn_local(pacer(Rc::clone(phase), Rc::clone(&signals)));
+    let interval = assignment.config.interval.max(MIN_INTERVAL);
+    let mut next_interval = start + interval;
+    let grace = match phase_config.pacing {
+        Pacing::OpenLoop { .. } => END_GRACE,
+        Pacing::ClosedLoop => Duration::ZERO,
+    };
+    let mut end = phase_config
+        .duration
+        .map(|duration| start + duration + grace);
+    let mut stop = Some(assignment.stop.clone());
+    let mut end_reason = EndReason::Completed;
+    // Reset the outage timer: opening the sources may already have taken longer than the maximum outage.
+    if let Some(outage) = &assignment.outage {
+        outage.is_exceeded(start, true);
+    }
+    while !phase.borrow().is_done() {
+        let next_timer = phase.borrow().timers.next_expiry();
+        let (is_closed, is_stopped) = (phase.borrow().is_closed(), phase.borrow().is_stopped());
+        let next_poll = credentials.next_poll(&phase.borrow());
+        tokio::select! {
+            biased;
+            () = signals.runner.notified() => {}
+            state = stopped(&mut stop) => match state {
+                Some(StopState::Aborted) => {
+                    end_reason = EndReason::Interrupted;
+                    with_phase(phase, Phase::abort);
+                    stop = None;
+                }
+                Some(state) => {
+                    if !is_closed {
+                        end_reason = EndReason::Interrupted;
+                    }
+                    let is_interrupt = state == StopState::Stopped;
+                    with_phase(phase, if is_interrupt { Phase::interrupt } else { Phase::stop });
+                }
+                None => stop = None,
+            },
+            () = assignment.stop_all.stopped(), if !is_stopped => with_phase(phase, Phase::stop),
+            () = sleep_until(end) => {
+                end = None;
+                with_phase(phase, Phase::on_duration_elapsed);
+            }
+            () = sleep_until(next_timer) => with_phase(phase, Phase::fire_timers),
+            () = sleep_until(Some(next_interval)) => {
+                next_interval += interval;
+                let finished_interval = intervals.end_interval(&mut phase.borrow_mut(), &pool.counters);
+                let shard = assignment.context.shard;
+                let _ = assignment.messages.send(ShardMessage::Interval { shard, interval: finished_interval });
+            }
+            () = sleep_until(Some(next_poll)) => {
+                let now = Instant::now();
+                credentials.poll(&mut phase.borrow_mut(), now);
+                if let Some(outage) = assignment.outage.as_ref().filter(|_| !is_closed)
+                    && outage.is_exceeded(now, pool.is_connected())
+                {
+                    end_reason = EndReason::Unreachable(outage.max_duration);
+                    with_phase(phase, Phase::stop);
+                    assignment.stop_all.stop();
+                }
+            }
+        }
+    }
+    pacer.abort();
+    end_reason
+}
+
+/// Drives the rate limiter: wakes the phase whenever an arrival is released, or more requests should be fetched.
+async fn pacer(phase: Rc<RefCell<Phase>>, signals: Rc<Signals>) {
+    let timer = Timer::new();
+    // The number of sends that the connections have had the opportunity to write.
+    let mut written = 0;
+    while !phase.borrow().is_closed() {
+        let next = with_phase(&phase, Phase::release_and_refill);
+        if next.is_some_and(|next| next <= Instant::now()) {
+            yield_now().await;
+            continue;
+        }
+        if let Some(next) = next.filter(|next| phase.borrow().can_idle_sleep(*next)) {
+            if phase.borrow().totals.sends == written {
+                thread::sleep(next.saturating_duration_since(Instant::now()));
+                with_phase(&phase, Phase::release_after_idle_sleep);
+            }
+            written = phase.borrow().totals.sends;
+            // Let the connections write their requests and read the responses that have arrived.
+            yield_now().await;
+            continue;
+        }
+        coalescing::set_next_arrival(next);
+        tokio::select! {
+            () = signals.pacer.notified() => {}
+            () = timer.sleep_until(next.unwrap_or_else(Instant::now)), if next.is_some() => {}
+        }
+        coalescing::set_next_arrival(None);
+    }
+}
+
+/// The progress at the end of the shard's sending period, and the length of that period in nanoseconds. A last response
+/// may take another minute, which must not distort the rate or the CPU usage.
+fn sending_period(phase: &Phase, phase_config: &PhaseConfig, end: Progress) -> (Progress, u64) {
+    let closed = phase.progress_at_close().unwrap_or(end);
+    let closed_ns = closed
+        .at_ns
+        .min(phase_config.duration.map_or(u64::MAX, as_ns));
+    let is_replay = phase.feed.owns_arrivals();
+    match phase_config.pacing {
+        Pacing::OpenLoop { .. } if !is_replay => (closed, closed_ns),
+        // A burst: most responses arrived after the last request had been sent.
+        _ if closed.finished < end.finished - closed.finished => {
+            (end, phase.totals.last_response_ns)
+        }
+        _ if is_replay => (closed, closed_ns),
+        // In a closed loop, assume that the requests still in flight took as long as the others on average.
+        _ => {
+            let scale = end.finished as f64 / closed.finished.max(1) as f64;
+            (closed, (closed_ns as f64 * scale) as u64)
+        }
+    }
+}
+
+/// Requests scheduled just before the end of a phase may be sent up to this much later, because such a delay is caused
+/// by the load generator and not by the server.
+const END_GRACE: Duration = Duration::from_millis(20);
+/// With shorter intervals, rotating the recorder would itself take a noticeable part of each interval.
+const MIN_INTERVAL: Duration = Duration::from_millis(10);
+
+async fn sleep_until(deadline: Option<Instant>) {
+    match deadline {
+        Some(deadline) => tokio::time::sleep_until(deadline.into()).await,
+        None => std::future::pending().await,
+    }
+}
+
+/// Waits until the user stops the phase, or escalates the stop. Returns `None` if no further stop can arrive.
+async fn stopped(stop: &mut Option<watch::Receiver<StopState>>) -> Option<StopState> {
+    let Some(receiver) = stop else {
+        return std::future::pending().await;
+    };
+    // A stop that was requested before the phase also counts.
+    if *receiver.borrow() != StopState::Running && receiver.has_changed().unwrap_or(false) {
+        return Some(*receiver.borrow_and_update());
+    }
+    match receiver.changed().await {
+        Ok(()) => Some(*receiver.borrow_and_update()),
+        Err(_) => None,
+    }
+}
+
+/// Opens the source and connects the clients.
+async fn prepare(
+    assignment: &Assignment,
+    pool: &ConnectionPool,
+) -> Result<(Workload, Vec<Rc<Connection>>), SourceError> {
+    let source = catch_panic(|| (assignment.factory)(assignment.context))?;
+    let path_prefix = &pool.target().path_prefix;
+    let templates = Templates::new(source.templates(), path_prefix)?;
+    let share = if source.owns_arrivals() {
+        // A source that provides arrival times has already divided them among the shards.
+        ShardShare::new(assignment.context.shards, vec![assignment.context.shard])
+    } else {
+        ShardShare::new(assignment.phase_config.clients, assignment.clients.clone())
+    };
+    let total = assignment
+        .phase_config
+        .total
+        .map_or(u64::MAX, |total| share.count_in(total));
+    let mut feed = Feed::new(source, path_prefix, total);
+    let prefetch = assignment.clients.len().min(MAX_PREFETCH);
+    feed.refill()?;
+    while feed.needs_refill(prefetch) {
+        feed.refill()?;
+    }
+    let replay = feed.owns_arrivals().then(|| feed.fetch_first_burst());
+    let replay = replay.transpose()?;
+    let connections = pool.connections_for(&assignment.clients).await;
+    let connections = connections.map_err(|error| SourceError {
+        code: "connect".to_owned(),
+        message: error.to_string(),
+    })?;
+    let workload = Workload {
+        rate_limiter: build_rate_limiter(assignment, share, replay),
+        feed,
+        templates,
+    };
+    Ok((workload, connections))
+}
+
+fn build_rate_limiter(
+    assignment: &Assignment,
+    share: ShardShare,
+    replay: Option<Replay>,
+) -> RateLimiter {
+    let Assignment {
+        phase_config,
+        config,
+        ..
+    } = assignment;
+    let limits = ShardLimits {
+        total: phase_config
+            .total
+            .map_or(u64::MAX, |total| share.count_in(total)),
+        duration_ns: phase_config.duration.map_or(u64::MAX, as_ns),
+        tick_ns: as_ns(config.tick),
+        max_backlog: share.count_in(config.max_backlog_for(phase_config)),
+    };
+    let arrivals = match phase_config.pacing {
+        _ if replay.is_some() => replay.map(Arrivals::Replay),
+        Pacing::ClosedLoop => None,
+        Pacing::OpenLoop { rate_per_sec } => {
+            Some(Arrivals::Rate(ConstantRate::new(rate_per_sec, share)))
+        }
+    };
+    RateLimiter::new(arrivals, limits)
+}

@@ -1,0 +1,134 @@
+//! Compares the conditions of runs. A comparison is unreliable if anything other than the change under test differs.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kperf_report::{Finding, Phase, Report, Severity};
+
+use super::metric_extraction::loads;
+
+/// Settings of a phase that the user chooses. All other settings are derived from these.
+const SETTINGS: [&str; 11] = [
+    "rate",
+    "total",
+    "duration_ns",
+    "conns",
+    "clients",
+    "content_type",
+    "compression",
+    "deadline",
+    "http",
+    "max_retries",
+    "runners",
+];
+/// Request types with a smaller share of the requests are ignored, because random selection may omit them from a run.
+const MIN_REQUEST_SHARE: f64 = 0.05;
+/// Maximum number of request types to list.
+const MAX_REQUEST_TYPES: usize = 5;
+/// Environment entries that describe the machine and the target.
+const ENVIRONMENT_KEYS: [&str; 4] = ["target", "cores", "arch", "kernel"];
+
+/// The values of each setting or environment entry, before and after the change.
+type Conditions = BTreeMap<String, [BTreeSet<String>; 2]>;
+
+/// Returns findings about conditions that differ between runs.
+pub(super) fn differences(before: &[&Report], after: &[&Report]) -> Vec<Finding> {
+    let (mut settings, mut environment) = (Conditions::new(), Conditions::new());
+    for (side, reports) in [before, after].into_iter().enumerate() {
+        for report in reports {
+            for (phase, load) in loads(report) {
+                for name in SETTINGS {
+                    let value = load.setting(name).unwrap_or("none");
+                    record(&mut settings, format!("{name} of {phase}"), side, value);
+                }
+                let key = format!("requests of {phase}");
+                record(&mut settings, key, side, &request_types(load));
+            }
+            for name in ENVIRONMENT_KEYS {
+                let value = report.environment.get(name);
+                let value = value.map_or("unknown", String::as_str);
+                record(&mut environment, name.to_owned(), side, value);
+            }
+            let plugins = report
+                .plugins
+                .iter()
+                .filter(|plugin| plugin.world != "exporter");
+            let names: BTreeSet<&str> = plugins.map(|plugin| plugin.name.as_str()).collect();
+            let names: Vec<&str> = names.into_iter().collect();
+            record(&mut settings, "plugins".to_owned(), side, &names.join(", "));
+            for plugin in &report.plugins {
+                let version: String = plugin.sha256.chars().take(8).collect();
+                record(
+                    &mut environment,
+                    format!("plugin {}", plugin.name),
+                    side,
+                    &version,
+                );
+            }
+            let version = &report.host_version;
+            record(&mut environment, "kperf-host".to_owned(), side, version);
+        }
+    }
+    let mut findings = Vec::new();
+    for (conditions, severity, code) in [
+        (&settings, Severity::Warning, "compare/settings"),
+        (&environment, Severity::Info, "compare/conditions"),
+    ] {
+        let differing: Vec<String> = conditions
+            .iter()
+            .filter_map(|(name, sides)| describe_difference(name, sides))
+            .collect();
+        if !differing.is_empty() {
+            let message = format!("run conditions differ: {}", differing.join("; "));
+            findings.push(Finding::with_severity(severity, code, message));
+        }
+    }
+    findings
+}
+
+/// Names of the frequent request types in a phase.
+fn request_types(load: &Phase) -> String {
+    let min_sent = load.overall.sent as f64 * MIN_REQUEST_SHARE;
+    let frequent = load
+        .series
+        .iter()
+        .filter(|series| series.sent as f64 >= min_sent);
+    let names: BTreeSet<&str> = frequent.map(|series| series.name.as_str()).collect();
+    let names: Vec<&str> = names.into_iter().take(MAX_REQUEST_TYPES).collect();
+    names.join(", ")
+}
+
+/// Returns a finding if all runs of one side precede all runs of the other, because the background load of a machine
+/// drifts over time.
+pub(super) fn check_interleaved(before: &[&Report], after: &[&Report]) -> Option<Finding> {
+    let starts = |reports: &[&Report]| -> Vec<u64> {
+        reports.iter().map(|report| report.start_unix_us).collect()
+    };
+    let (before, after) = (starts(before), starts(after));
+    let precedes = |first: &[u64], second: &[u64]| first.iter().max() < second.iter().min();
+    let in_blocks = precedes(&before, &after) || precedes(&after, &before);
+    (in_blocks && before.len() + after.len() > 2).then(|| {
+        let message = "the runs were not interleaved, so any drift in the environment is included in the difference";
+        Finding::info("compare/not-in-turns", message)
+    })
+}
+
+fn record(conditions: &mut Conditions, name: String, side: usize, value: &str) {
+    if let Some(values) = conditions.entry(name).or_default().get_mut(side) {
+        values.insert(value.to_owned());
+    }
+}
+
+fn describe_difference(name: &str, [before, after]: &[BTreeSet<String>; 2]) -> Option<String> {
+    if before == after && before.len() == 1 || before.is_empty() || after.is_empty() {
+        return None;
+    }
+    let join = |values: &BTreeSet<String>| {
+        let values: Vec<&str> = values.iter().map(String::as_str).collect();
+        values.join(" and ")
+    };
+    Some(format!(
+        "{name} was {} before and {} after",
+        join(before),
+        join(after)
+    ))
+}

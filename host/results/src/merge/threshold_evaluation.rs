@@ -1,0 +1,93 @@
+//! Evaluates thresholds on a merged report.
+
+use kperf_report::{Finding, Metric, Report, Threshold};
+
+use super::{Merged, RunnerSummary, runner_summaries};
+use crate::threshold::{self, ThresholdSpec};
+
+#[derive(Debug)]
+pub struct EvaluatedReport {
+    pub report: Report,
+    specs: Vec<ThresholdSpec>,
+    /// Thresholds that cannot be evaluated on a report, such as the tolerances of network benchmarks. They keep their worst
+    /// stored result.
+    stored: Vec<Threshold>,
+}
+
+impl Merged {
+    /// Adds the metrics of up to `max_runners` individual runners, and evaluates the thresholds of the reports together
+    /// with `thresholds`.
+    pub fn evaluate(self, thresholds: &[ThresholdSpec], max_runners: usize) -> EvaluatedReport {
+        let mut report = self.report;
+        let count = self.runners.len();
+        let selected = runner_summaries::select_worst(self.runners, max_runners);
+        let metrics = selected.iter().flat_map(RunnerSummary::metrics);
+        report.metrics.extend(metrics);
+        if count > max_runners {
+            let message = format!(
+                "the report has per-runner metrics for {max_runners} of {count} runners, selected by early end, failed requests and latency"
+            );
+            let finding = Finding::info("merge/runners", message);
+            report.findings.push(finding);
+        }
+        let mut specs: Vec<ThresholdSpec> = Vec::new();
+        let mut stored = Vec::new();
+        for threshold in std::mem::take(&mut report.thresholds) {
+            match ThresholdSpec::parse(&threshold.expression) {
+                Ok(spec) => specs.push(spec),
+                Err(_) => {
+                    let message = format!(
+                        "threshold `{}` cannot be evaluated on merged data; using the worst result of the individual runs",
+                        threshold.expression
+                    );
+                    let finding = Finding::warning("merge/threshold", message);
+                    report.findings.push(finding);
+                    stored.push(threshold);
+                }
+            }
+        }
+        for spec in thresholds {
+            if !specs.contains(spec) {
+                specs.push(spec.clone());
+            }
+        }
+        let mut evaluated = EvaluatedReport {
+            report,
+            specs,
+            stored,
+        };
+        evaluated.evaluate();
+        evaluated
+    }
+}
+
+impl EvaluatedReport {
+    fn evaluate(&mut self) {
+        self.report.thresholds = threshold::evaluate(&self.report, &self.specs);
+        self.report.thresholds.extend_from_slice(&self.stored);
+    }
+
+    /// Adds the server metrics that were scraped during the run, and evaluates the thresholds again, because some may
+    /// refer to these metrics.
+    pub fn add_server_metrics(&mut self, metrics: &[Metric], findings: &[Finding]) {
+        let report = &mut self.report;
+        report.metrics.extend_from_slice(metrics);
+        report.findings.extend_from_slice(findings);
+        self.evaluate();
+    }
+
+    /// Removes the thresholds on server metrics, for runs in which the server was not scraped. These thresholds neither
+    /// pass nor fail; each gets a finding instead.
+    pub fn skip_server_thresholds(&mut self) {
+        let report = &mut self.report;
+        for spec in self.specs.extract_if(.., |spec| spec.is_server_threshold()) {
+            let message = format!(
+                "threshold `{}` not evaluated: server metrics were not scraped during the run; use `rg run` with --wait or --local",
+                spec.expression()
+            );
+            let finding = Finding::warning("server/limit-not-judged", message);
+            report.findings.push(finding);
+        }
+        self.evaluate();
+    }
+}

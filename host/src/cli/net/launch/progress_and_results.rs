@@ -1,0 +1,125 @@
+//! Progress messages and results of `net launch`.
+
+use std::path::Path;
+
+use anyhow::{Context as _, anyhow};
+use kperf_network::{NetworkRun, ResultsFile};
+use kperf_pods::network::{LaunchEvent, LaunchOutcome, LaunchSpec, planned_workers};
+use kperf_text::flag;
+
+use super::with_target_context;
+use crate::{
+    benchmark::print_cleanup_report,
+    cli::net::result_output::RunReporter,
+    network::PreparedMeasurement,
+    output::live::LiveView,
+    process::{
+        atomic_file::write_private,
+        exit::{Exit, ExitError, OrExit as _},
+    },
+};
+
+/// Formats a launch event as a progress line.
+pub(super) fn format_event(event: &LaunchEvent<'_>, spec: &LaunchSpec) -> String {
+    match event {
+        LaunchEvent::Created { objects } => {
+            let mut nodes: Vec<&str> = spec.nodes.iter().map(|node| &*node.name).collect();
+            let omitted = nodes.len().saturating_sub(10);
+            nodes.truncate(10);
+            let mut line = format!(
+                "run {}: created {objects} objects in namespace {}; {} workers on {}",
+                spec.run.as_str(),
+                spec.namespace,
+                planned_workers(spec).len(),
+                nodes.join(", ")
+            );
+            if omitted > 0 {
+                line.push_str(&format!(" and {omitted} more"));
+            }
+            line
+        }
+        LaunchEvent::PodProblem(problem) => format!("pod {problem}"),
+        LaunchEvent::Orchestrator(message) => format!("orchestrator: {message}"),
+        LaunchEvent::ApiUnavailable(error) => {
+            format!("no response from the API server, retrying: {error}")
+        }
+        LaunchEvent::StoppingOrchestrator => {
+            "requesting partial results from the orchestrator".to_owned()
+        }
+        LaunchEvent::CleaningUp => format!("deleting namespace {} and its objects", spec.namespace),
+    }
+}
+
+/// Writes and evaluates the results, and returns the exit code.
+pub(super) fn conclude(
+    launched: LaunchOutcome,
+    spec: &LaunchSpec,
+    prepared: &PreparedMeasurement,
+    directory: &Path,
+    reporter: RunReporter,
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
+    let run_id = spec.run.as_str();
+    print_cleanup_report(&launched.cleanup, &spec.run, live);
+    if let Some(reason) = launched.read_error {
+        return Err(reason)
+            .with_context(|| recovery_instructions(spec))
+            .or_exit(Exit::Leftovers);
+    }
+    if spec.keep {
+        live.print_message(&format!(
+            "keeping namespace {}; delete it with `kperf-host cleanup {}`",
+            spec.namespace,
+            flag("--run", run_id)
+        ));
+    }
+    let failure = match launched.outcome {
+        Ok(finished) => {
+            live.print_message(&format!("orchestrator: {}", finished.message));
+            None
+        }
+        Err(reason) => Some(with_target_context(reason, &spec.namespace)),
+    };
+    let Some(results) = launched.results else {
+        return match failure {
+            Some(error) => Err(error),
+            None => Err(anyhow!(
+                "the orchestrator produced no results; see its last messages above"
+            ))
+            .or_exit(Exit::Failure),
+        };
+    };
+    let path = directory.join(format!("{}-{run_id}.json", prepared.benchmark));
+    let written = write_private(&path, &results);
+    live.print_message(&match &written {
+        Ok(()) => format!("results: {}", path.display()),
+        Err(error) => format!("cannot write {}: {error}", path.display()),
+    });
+    let run = parse_results(&results).or_exit(Exit::Failure)?;
+    let exit = reporter.finish(&run, &prepared.criteria);
+    let has_leftovers = !launched.cleanup.is_complete();
+    match failure {
+        Some(error) => Err(error),
+        None => Ok(Exit::for_measurement(exit, written.is_ok(), has_leftovers)),
+    }
+}
+
+/// Returns instructions for fetching results that are still in the cluster.
+fn recovery_instructions(spec: &LaunchSpec) -> String {
+    let LaunchSpec { namespace, run, .. } = spec;
+    let run = run.as_str();
+    let (namespace_flag, run_flag) = (flag("-n", namespace), flag("--run", run));
+    let report = "kperf-net.report-0";
+    format!(
+        "run {run}: cannot read the results, so nothing was deleted. Wait until the key `mail` of ConfigMap {report} in namespace \
+         {namespace} shows the state done or failed and the number of parts (PARTS), then fetch the results with:
+  for i in '' $(seq -f .%g $((PARTS-1))); do kubectl {namespace_flag} get configmap {report}$i \
+         -o 'jsonpath={{.binaryData.gz}}' | base64 -d; done | gunzip >results.json
+Evaluate and export them with `kperf-host net report results.json`; `kperf-host cleanup {run_flag}` deletes all objects"
+    )
+}
+
+fn parse_results(bytes: &[u8]) -> anyhow::Result<NetworkRun> {
+    let file = ResultsFile::parse(bytes).context("cannot parse the orchestrator's results")?;
+    Ok(file.to_run())
+}

@@ -1,0 +1,258 @@
+//! `--output NAME[=DEST]` and `--output-set NAME.KEY=VALUE`.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, bail};
+use clap::Args;
+use kperf_runtime::World;
+use kperf_text::flag;
+use serde_json::{Map, Value};
+
+use crate::{
+    cli::usage_errors::{is_url, redact_urls},
+    output::{export::ExportTarget, sink::Destination},
+    plugins::Plugins,
+    process::exit::{Exit, ExitError, OrExit as _, bail_usage},
+};
+
+/// Output destinations in addition to the terminal.
+#[derive(Clone, Debug, Default, Args)]
+#[command(next_help_heading = "Results")]
+pub struct OutputArgs {
+    /// Export the results with a built-in exporter (json, html, csv, junit, kperf-json, perf-data, pushgateway) or the
+    /// path of an exporter component. DEST is a file, a directory (ending in /), an http(s) URL, or - for stdout (the
+    /// default). Repeatable.
+    #[arg(short, long = "output", value_name = "NAME[=DEST]")]
+    pub outputs: Vec<String>,
+    /// Configure an exporter, for example kperf-json.format=flat. Repeatable.
+    #[arg(long = "output-set", value_name = "NAME.KEY=VALUE")]
+    pub output_sets: Vec<String>,
+    /// Record every request and pass the records to the exporters; memory use grows with the length of the run.
+    #[arg(long)]
+    pub raw_data: bool,
+}
+
+impl OutputArgs {
+    /// Returns the outputs for one of several runs. File names get the run's number and name as a suffix, and
+    /// directories get a subdirectory for the run.
+    pub fn for_run(&self, number: usize, run: &str) -> Self {
+        let name: String = Path::new(run)
+            .file_stem()
+            .map_or(run.into(), |stem| stem.to_string_lossy())
+            .replace(|c: char| !c.is_alphanumeric(), "-");
+        let name = format!("{number}-{name}");
+        let rewrite = |output: &String| {
+            let (exporter, destination) = output.split_once('=')?;
+            let path = match Destination::parse(destination).ok()? {
+                Destination::File(path) => {
+                    let stem = path.file_stem()?.to_string_lossy();
+                    let file = match path.extension() {
+                        Some(extension) => format!("{stem}-{name}.{}", extension.to_string_lossy()),
+                        None => format!("{stem}-{name}"),
+                    };
+                    path.with_file_name(file).display().to_string()
+                }
+                Destination::Directory(path) => format!("{}/", path.join(&name).display()),
+                Destination::Stdout | Destination::Http(_) => return None,
+            };
+            Some(format!("{exporter}={path}"))
+        };
+        let outputs = self.outputs.iter();
+        Self {
+            outputs: outputs
+                .map(|output| rewrite(output).unwrap_or_else(|| output.clone()))
+                .collect(),
+            ..self.clone()
+        }
+    }
+}
+
+/// Loads the exporters and validates their configurations and destinations.
+pub fn prepare(args: &OutputArgs, plugins: &mut Plugins) -> Result<Vec<ExportTarget>, ExitError> {
+    let mut settings: Vec<Setting<'_>> = args
+        .output_sets
+        .iter()
+        .map(|text| Setting {
+            text,
+            is_used: false,
+        })
+        .collect();
+    let mut outputs = Vec::with_capacity(args.outputs.len());
+    for text in &args.outputs {
+        outputs.push(load_exporter(text, &mut settings, plugins)?);
+    }
+    check_settings(&settings, &outputs).or_exit(Exit::Usage)?;
+    check_destinations(&outputs).or_exit(Exit::Usage)?;
+    Ok(outputs)
+}
+
+/// One `--output-set NAME.KEY=VALUE`.
+struct Setting<'a> {
+    text: &'a str,
+    is_used: bool,
+}
+
+/// Loads an exporter and applies the settings that start with its name.
+fn load_exporter(
+    text: &str,
+    settings: &mut [Setting<'_>],
+    plugins: &mut Plugins,
+) -> Result<ExportTarget, ExitError> {
+    let (name, destination) = text.split_once('=').unwrap_or((text, "-"));
+    if is_url(name) || redact_urls(name) != name {
+        bail_usage!(
+            "{}: expected EXPORTER=URL, for example --output pushgateway=URL",
+            flag("--output", redact_urls(text))
+        );
+    }
+    let output = flag("--output", name);
+    let destination = Destination::parse(destination)
+        .with_context(|| output.clone())
+        .or_exit(Exit::Usage)?;
+    let plugin = plugins
+        .load_argument(name)
+        .with_context(|| output.clone())
+        .or_exit(Exit::Plugin)?;
+    if plugin.world() != World::Exporter {
+        bail_usage!(
+            "{output}: `{}` is a {}, not an exporter; pass generators and benchmarks to --plugin",
+            plugin.info().name,
+            plugin.world()
+        );
+    }
+    let mut config = None;
+    // Settings for a plugin that is loaded from a file may also use the plugin's own name.
+    let names = [name, plugin.info().name.as_str()];
+    for setting in settings {
+        let key = names
+            .iter()
+            .find_map(|name| setting.text.strip_prefix(name)?.strip_prefix('.'));
+        let Some(key) = key else { continue };
+        let config = config.get_or_insert_with(|| match plugin.default_config() {
+            Value::Object(config) => config,
+            _ => Map::new(),
+        });
+        assign(config, key)
+            .map_err(redact_error)
+            .with_context(|| flag("--output-set", redact_urls(setting.text)))
+            .or_exit(Exit::Usage)?;
+        setting.is_used = true;
+    }
+    let config = plugin
+        .resolve_config(config.map(Value::Object))
+        .map_err(redact_error)
+        .with_context(|| format!("{output}: invalid configuration (--output-set)"))
+        .or_exit(Exit::Usage)?;
+    Ok(ExportTarget {
+        name: name.to_owned(),
+        is_builtin: plugins.is_builtin(&plugin),
+        plugin,
+        config,
+        destination,
+    })
+}
+
+/// Redacts URLs in an error. Users may mistakenly pass a destination to `--output-set`, whose errors quote the value.
+fn redact_error(error: impl std::fmt::Display) -> anyhow::Error {
+    anyhow::Error::msg(redact_urls(&format!("{error:#}")))
+}
+
+fn check_settings(settings: &[Setting<'_>], outputs: &[ExportTarget]) -> anyhow::Result<()> {
+    let Some(unused) = settings.iter().find(|setting| !setting.is_used) else {
+        return Ok(());
+    };
+    let mut names: Vec<&str> = outputs
+        .iter()
+        .map(|output| output.plugin.info().name.as_str())
+        .collect();
+    if names.is_empty() {
+        names.push("the name of an --output");
+    }
+    bail!(
+        "{}: no --output has that name; expected NAME.KEY=VALUE, where NAME is {}",
+        flag("--output-set", redact_urls(unused.text)),
+        names.join(" or ")
+    )
+}
+
+fn check_destinations(outputs: &[ExportTarget]) -> anyhow::Result<()> {
+    let is_stdout = |output: &&ExportTarget| output.destination.is_stdout();
+    let on_stdout = outputs.iter().filter(is_stdout).count();
+    if on_stdout > 1 {
+        bail!(
+            "{on_stdout} outputs write to stdout, but only one may; give the others a destination (NAME=FILE)"
+        );
+    }
+    if let Some((first, second)) = find_file_conflict(outputs) {
+        bail!(
+            "{} and {} both write to {}; the second would overwrite the first",
+            flag("--output", &first.name),
+            flag("--output", &second.name),
+            second.destination
+        );
+    }
+    Ok(())
+}
+
+fn find_file_conflict(outputs: &[ExportTarget]) -> Option<(&ExportTarget, &ExportTarget)> {
+    let files: Vec<_> = outputs
+        .iter()
+        .filter_map(|output| match &output.destination {
+            Destination::File(path) => Some((output, normalise_path(path))),
+            _ => None,
+        })
+        .collect();
+    files
+        .iter()
+        .enumerate()
+        .find_map(|(index, (output, file))| {
+            files
+                .iter()
+                .take(index)
+                .find(|(_, earlier)| earlier == file)
+                .map(|(earlier, _)| (*earlier, *output))
+        })
+}
+
+/// Returns the absolute path, with symlinks resolved as far as it exists, so that `a.json` and `./b/../a.json` compare
+/// equal.
+fn normalise_path(path: &Path) -> PathBuf {
+    let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+    if let Ok(real) = path.canonicalize() {
+        return real;
+    }
+    match (path.parent(), path.file_name()) {
+        (Some(parent), Some(name)) => normalise_path(parent).join(name),
+        _ => path,
+    }
+}
+
+/// Applies `a.b=VALUE` to an object. VALUE is parsed as JSON if possible, and is a string otherwise.
+pub fn assign(object: &mut Map<String, Value>, setting: &str) -> anyhow::Result<()> {
+    let Some((path, text)) = setting.split_once('=') else {
+        bail!("invalid setting `{setting}`: expected KEY=VALUE");
+    };
+    let value = serde_json::from_str(text).unwrap_or_else(|_| Value::String(text.to_owned()));
+    let mut keys: Vec<&str> = path.split('.').collect();
+    let Some(last) = keys.pop().filter(|last| !last.is_empty()) else {
+        bail!("`{setting}` has an empty key");
+    };
+    let mut current = object;
+    for key in keys {
+        if key.is_empty() {
+            bail!("`{setting}` has an empty key");
+        }
+        current = match current
+            .entry(key)
+            .or_insert_with(|| Value::Object(Map::new()))
+        {
+            Value::Object(inner) => inner,
+            _ => bail!("cannot set `{path}`: `{key}` is not an object"),
+        };
+    }
+    current.insert(last.to_owned(), value);
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,193 @@
+//! `LoadBalancerNodeSyncLatency`: how long load balancers take to update after a node is excluded from them.
+
+use std::collections::BTreeMap;
+
+use kperf_sdk::benchmark::prelude::*;
+use workload::tracked_objects::{capture, objects};
+
+use super::{MINUTE, Selector, latencies};
+use crate::cl2::decode::Fields;
+use crate::execute::{Execution, StepError, WaitProgress};
+
+const EXCLUDE_LABEL: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
+
+#[derive(Clone, Debug)]
+pub enum Task {
+    Measure { selector: Selector, timeout_ns: u64 },
+    Gather,
+}
+
+/// The sync latency of each load balancer, if known, by namespace and name.
+pub(crate) type SyncLatencies = BTreeMap<(String, String), Option<u64>>;
+
+impl Task {
+    pub(super) fn read(action: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
+        let measure = Self::Measure {
+            selector: Selector::read(fields)?,
+            timeout_ns: fields.duration_ns("waitTimeout")?.unwrap_or(30 * MINUTE),
+        };
+        Ok(match action {
+            "measure" => Some(measure),
+            "gather" => Some(Self::Gather),
+            _ => None,
+        })
+    }
+
+    /// Returns a patch of the node that the task would select now.
+    pub(crate) fn preview(&self) -> Option<Operation> {
+        let Self::Measure { .. } = self else {
+            return None;
+        };
+        let (kind, node) = (Kind::new("v1", "Node"), select_node().ok()?);
+        Some(Operation::merge_patch(kind, "", node, &json!({})))
+    }
+
+    pub(super) async fn run(
+        &self,
+        identifier: &str,
+        execution: &mut Execution<'_>,
+    ) -> Result<(), StepError> {
+        if let Self::Measure {
+            selector,
+            timeout_ns,
+        } = self
+        {
+            return measure(selector, *timeout_ns, execution).await;
+        }
+        let latencies = execution.state.node_sync.take()?;
+        let measured: Vec<u64> = latencies.values().flatten().copied().collect();
+        let labels = execution.distribution_labels("LoadBalancerNodeSyncLatency", identifier);
+        let missing = latencies.len() - measured.len();
+        workload::report_latencies("nodesync_start_to_complete", &labels, &measured, missing);
+        Ok(())
+    }
+}
+
+async fn measure(
+    selector: &Selector,
+    timeout_ns: u64,
+    execution: &mut Execution<'_>,
+) -> Result<(), StepError> {
+    let mut waiting = load_balancers(selector)?;
+    execution.state.node_sync.set(SyncLatencies::new());
+    if waiting.is_empty() {
+        let message = "LoadBalancerNodeSyncLatency is not measured: no load balancers found";
+        findings::warning("no-load-balancers", message);
+        return Ok(());
+    }
+    let updates = UpdateEvents::watch(&selector.namespace)?;
+    let node = select_node()?;
+    let undo = format!("kubectl label node {node} {EXCLUDE_LABEL}-");
+    // Warn in advance, because a run that is killed cannot report anything.
+    let message = format!(
+        "excluding node {node} from all load balancers; if the run is killed, undo this with `{undo}`"
+    );
+    findings::warning("node-excluded", &message);
+    let (total, mut latencies) = (waiting.len() as u64, SyncLatencies::new());
+    let start_ns = run::now_ns();
+    let result = match set_exclude_label(&node, Some("true")) {
+        Err(failure) if matches!(&*failure.code, "denied" | "forbidden") => {
+            return Err(failure.into());
+        }
+        Err(failure) => Err(failure.into()),
+        Ok(()) => {
+            let poll = |_| {
+                for (service, seen_ns) in updates.updated_services() {
+                    if waiting.remove(&service).is_some() {
+                        latencies.insert(service, seen_ns.checked_sub(start_ns));
+                    }
+                }
+                let names: Vec<String> = waiting
+                    .keys()
+                    .map(|(namespace, name)| format!("{namespace}/{name}"))
+                    .collect();
+                Ok(WaitProgress::from_pending(
+                    &names,
+                    total,
+                    "load balancers were not updated",
+                ))
+            };
+            execution.wait(timeout_ns, poll).await
+        }
+    };
+    latencies.extend(waiting);
+    execution.state.node_sync.set(latencies);
+    if let Err(failure) = set_exclude_label(&node, None) {
+        let reason = &failure.message;
+        let message = format!(
+            "node {node} may still be excluded from load balancers ({reason}); run `{undo}`"
+        );
+        findings::error("left-behind", &message);
+        return result.and(Err(failure.into()));
+    }
+    result
+}
+
+/// Watches the events that a cloud controller emits after it has updated a load balancer's nodes.
+struct UpdateEvents {
+    events: Tracker,
+    /// The `count` of each event that existed at the start. A recurring event is not recreated; its count increases.
+    initial_counts: Vec<Value>,
+}
+
+impl UpdateEvents {
+    fn watch(namespace: &str) -> Result<Self, Failure> {
+        let scope = Scope::namespace(namespace).fields("reason=UpdatedLoadBalancer");
+        let events = TrackerOptions::new("updated load balancers", Kind::new("v1", "Event"), scope);
+        let events = events.milestone(Milestone::new("seen"));
+        let events = Tracker::start(&events.capture("/involvedObject").capture("/count"))?;
+        let initial_counts = objects(&events).map(|event| capture(&event, 1)).collect();
+        Ok(Self {
+            events,
+            initial_counts,
+        })
+    }
+
+    /// Returns the namespace, name and update time of each Service updated since the start. The time is 0 if unknown.
+    fn updated_services(&self) -> impl Iterator<Item = ((String, String), u64)> {
+        objects(&self.events)
+            .enumerate()
+            .filter_map(|(index, event)| {
+                let seen_ns = match self.initial_counts.get(index) {
+                    None => event.stamps.first().map_or(0, latencies::exact_receive_ns),
+                    Some(count) if *count != capture(&event, 1) => run::now_ns(),
+                    Some(_) => return None,
+                };
+                let service = capture(&event, 0);
+                let text = |key: &str| service[key].as_str().unwrap_or_default().to_owned();
+                Some(((text("namespace"), text("name")), seen_ns))
+            })
+    }
+}
+
+fn load_balancers(selector: &Selector) -> Result<SyncLatencies, Failure> {
+    let scope = Scope::namespace(&selector.namespace);
+    let scope = scope.labels(&selector.labels).fields(&selector.fields);
+    let services = TrackerOptions::new("load balancers", Kind::new("v1", "Service"), scope);
+    let services = services.milestone(Milestone::new("seen"));
+    let services = Tracker::start(&services.capture("/spec/type"))?;
+    let load_balancers = objects(&services).filter(|service| capture(service, 0) == "LoadBalancer");
+    Ok(load_balancers
+        .map(|service| ((service.namespace, service.name), None))
+        .collect())
+}
+
+/// Returns the first ready node that is not excluded from load balancers.
+fn select_node() -> Result<String, StepError> {
+    let included = Scope::everywhere().labels(format!("!{EXCLUDE_LABEL}"));
+    let nodes = TrackerOptions::new("nodes", Kind::new("v1", "Node"), included);
+    let nodes = nodes.milestone(Milestone::new("seen"));
+    let nodes = Tracker::start(&nodes.capture("/status/conditions/[type=Ready]/status"))?;
+    let ready = objects(&nodes).filter(|node| capture(node, 0) == "True");
+    let first = ready.map(|node| node.name).min();
+    first.ok_or_else(|| {
+        StepError::Failed(format!(
+            "cannot find a ready node without the label {EXCLUDE_LABEL}"
+        ))
+    })
+}
+
+fn set_exclude_label(node: &str, value: Option<&str>) -> Result<(), Failure> {
+    let patch = json!({"metadata": {"labels": {EXCLUDE_LABEL: value}}}).to_string();
+    cluster::patch(&Kind::new("v1", "Node"), "", node, "strategic", "", &patch).map(drop)
+}

@@ -1,0 +1,440 @@
+//! A search step that scales the number of nodes, watchers or objects instead of the rate.
+
+use std::cell::{Cell, RefCell};
+
+use diagnosis::{
+    METRIC_EXPRESSIONS, Metrics, STREAM_WAIT,
+    thresholds::{evaluate, server_measures},
+};
+use kperf_sdk::benchmark::prelude::*;
+
+use crate::{
+    Config, StepResult,
+    request_step::{RequestWorkload, max_latency_seconds},
+};
+
+/// The concurrency of creates and deletes.
+const MAX_IN_FLIGHT: u32 = 100;
+/// The number of objects passed to the host in one call.
+const CHUNK_SIZE: usize = 100;
+/// Label of the search's objects.
+const LABEL: &str = "search";
+/// Each step creates at least one in this many of its objects.
+const NEW_OBJECT_DIVISOR: usize = 10;
+/// The timeout for objects to reach their condition if no threshold implies one, and for deleted objects to disappear.
+const WAIT_TIMEOUT_MS: u64 = 120_000;
+/// A step fails if more than this fraction of its watches fails.
+const MAX_WATCH_ERROR_RATIO: f64 = 0.001;
+/// The maximum duration of the watches that run concurrently with a step, in seconds.
+const MAX_WATCH_SECONDS: u64 = 600;
+const WATCHES_PER_CONNECTION: u64 = 100;
+
+/// What to increase instead of the rate.
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) enum Grow {
+    /// Virtual nodes.
+    Nodes {},
+    /// Clients that each keep one watch open. The value is the configuration of the `watch` generator.
+    Watchers(Value),
+    /// Copies of an object.
+    Objects {
+        /// The manifest of the object. Each copy gets a unique name and the namespace of the search.
+        manifest: Value,
+        /// The type of the condition that each copy must reach, such as `Ready`.
+        condition: Option<String>,
+    },
+}
+
+/// Scales nodes, watchers or objects to the size of each step, and measures at that size.
+pub(crate) struct GrowthWorkload<'c> {
+    grow: &'c Grow,
+    /// The load whose thresholds must pass at every size.
+    load: Option<RequestWorkload>,
+    thresholds: &'c [String],
+    /// Name of the search's namespace, and value of [`LABEL`].
+    name: String,
+    /// The namespace of the objects. Empty if their kind is cluster-scoped.
+    namespace: String,
+    min_step_seconds: u64,
+    /// The names of the existing objects, oldest first.
+    objects: RefCell<Vec<String>>,
+    /// The total number of objects created so far.
+    created: Cell<u64>,
+    /// The existing node pools with their node counts.
+    pools: RefCell<Vec<(String, u64)>>,
+}
+
+impl<'c> GrowthWorkload<'c> {
+    pub(crate) fn new(
+        context: &RunContext,
+        grow: &'c Grow,
+        config: &'c Config,
+    ) -> Result<Self, Failure> {
+        let load = config
+            .profile
+            .as_ref()
+            .map(|profile| RequestWorkload::new(profile, config))
+            .transpose()?;
+        if load.as_ref().is_some_and(|load| load.profile_rate() <= 0.0) {
+            let message = "must have a `rate`, which stays constant in a search with `grow`";
+            return Err(Failure::invalid_config("profile", message));
+        }
+        Ok(Self {
+            grow,
+            load,
+            thresholds: &config.limits,
+            name: context.name("search"),
+            namespace: String::new(),
+            min_step_seconds: config.step_seconds,
+            objects: RefCell::default(),
+            created: Cell::new(0),
+            pools: RefCell::default(),
+        })
+    }
+
+    /// Rejects an invalid load before anything is created.
+    pub(crate) fn validate(&self) -> Result<(), Failure> {
+        let load = self.load.as_ref();
+        load.map_or(Ok(()), |load| load.validate(load.profile_rate()))
+    }
+
+    /// Returns the plural noun for the growing quantity.
+    pub(crate) fn noun(&self) -> &'static str {
+        match self.grow {
+            Grow::Nodes {} => "nodes",
+            Grow::Watchers(_) => "watchers",
+            Grow::Objects { .. } => "objects",
+        }
+    }
+
+    /// Describes the search for a dry run.
+    pub(crate) fn describe_plan(&self) -> String {
+        let until = match self.thresholds() {
+            [] => "they cannot be created or do not reach their condition".to_owned(),
+            thresholds => format!("one of these thresholds fails: {}", thresholds.join(", ")),
+        };
+        format!("increases the number of {} until {until}", self.noun())
+    }
+
+    pub(crate) fn thresholds(&self) -> &[String] {
+        self.load
+            .as_ref()
+            .map_or(self.thresholds, RequestWorkload::thresholds)
+    }
+
+    /// Returns how long to measure at each size, in seconds.
+    pub(crate) fn step_seconds(&self) -> u64 {
+        let load = self.load.as_ref();
+        load.map_or(self.min_step_seconds, |load| {
+            load.step_seconds(load.profile_rate())
+        })
+    }
+
+    /// Creates the namespace for the objects, and detects whether their kind is namespaced.
+    pub(crate) fn prepare(&mut self) -> Result<(), Failure> {
+        let Grow::Objects { manifest, .. } = self.grow else {
+            return Ok(());
+        };
+        cluster::create_namespace(&self.name, &[])?;
+        match cluster::list(&kind(manifest), &Scope::namespace(&self.name)) {
+            // The kind is cluster-scoped.
+            Err(failure) if failure.code == "invalid" => {}
+            Err(failure) if !matches!(&*failure.code, "denied" | "forbidden") => {
+                return Err(failure);
+            }
+            _ => self.namespace.clone_from(&self.name),
+        }
+        Ok(())
+    }
+
+    /// Scales to `size`, and evaluates the thresholds at that size.
+    pub(crate) fn run_step(&self, size: f64, name: &str) -> Result<StepResult, Failure> {
+        let size = size as u64;
+        let reading = servers::Reading::start();
+        let mut failures = match self.grow {
+            Grow::Nodes {} => self.scale_nodes(size)?,
+            Grow::Watchers(config) => match &self.load {
+                Some(load) => {
+                    let phase =
+                        start_watches(config, size, MAX_WATCH_SECONDS, &format!("beside {name}"))?;
+                    let step = load.run_step(load.profile_rate(), name);
+                    let mut watch_errors = watch_failures(&phase.stop()?, self.step_seconds());
+                    let mut step = step?;
+                    step.failures.append(&mut watch_errors);
+                    return Ok(step);
+                }
+                None => {
+                    let seconds = self.step_seconds();
+                    watch_failures(
+                        &start_watches(config, size, seconds, name)?.wait()?,
+                        seconds,
+                    )
+                }
+            },
+            Grow::Objects {
+                manifest,
+                condition,
+            } => self.scale_objects(manifest, condition.as_deref(), size, name)?,
+        };
+        if let Some(load) = &self.load
+            && failures.is_empty()
+        {
+            return load.run_step(load.profile_rate(), name);
+        }
+        // The thresholds of a load do not apply if the load was not sent.
+        let thresholds = if self.load.is_some() {
+            &[]
+        } else {
+            self.thresholds
+        };
+        let expressions = [&METRIC_EXPRESSIONS[..], &[STREAM_WAIT]].concat();
+        let evaluation = evaluate(
+            &self.create_phase_name(name),
+            thresholds,
+            &expressions,
+            &reading,
+        )?;
+        evaluation.ensure_measured(failures.is_empty())?;
+        // If nodes or objects could not be created, an immediate retry would fail too.
+        let is_final = !failures.is_empty() && !matches!(self.grow, Grow::Watchers(_));
+        if failures.is_empty() {
+            failures = evaluation.failures;
+        }
+        let measures = if failures.is_empty() {
+            Vec::new()
+        } else {
+            server_measures(&reading)
+        };
+        let metrics = Metrics::new(&evaluation.values, size as f64)
+            .with_stream_wait(evaluation.values.last().copied().flatten());
+        Ok(StepResult {
+            failures,
+            is_final,
+            metrics: metrics
+                .with_scrape_error(evaluation.scrape_error)
+                .with_labels(&measures),
+        })
+    }
+
+    /// Adds or deletes pools until there are `size` nodes, and waits for new nodes to be ready. Returns the failures.
+    fn scale_nodes(&self, size: u64) -> Result<Vec<String>, Failure> {
+        let mut pools = self.pools.borrow_mut();
+        let count = |pools: &[(String, u64)]| pools.iter().map(|(_, nodes)| nodes).sum::<u64>();
+        while count(&pools) > size
+            && let Some((name, _)) = pools.pop()
+        {
+            nodes::delete_pool(&name)?;
+        }
+        let existing = count(&pools);
+        if existing == size {
+            return Ok(Vec::new());
+        }
+        let name = format!("search-{existing}-{size}");
+        let added = nodes::add_pool(&nodes::Pool {
+            name: name.clone(),
+            nodes: u32::try_from(size - existing).unwrap_or(u32::MAX),
+            cpu: 32,
+            memory_gib: 96,
+            max_pods: 110,
+            labels: Vec::new(),
+        });
+        match added {
+            Ok(()) => {
+                pools.push((name, size - existing));
+                Ok(Vec::new())
+            }
+            Err(failure) if failure.code == "timeout" => {
+                nodes::delete_pool(&name)?;
+                Ok(vec![format!(
+                    "not all nodes became ready: {}",
+                    failure.message
+                )])
+            }
+            Err(failure) => Err(failure),
+        }
+    }
+
+    /// Creates or deletes objects until there are `size`, and waits for their condition. Returns the failures.
+    fn scale_objects(
+        &self,
+        manifest: &Value,
+        condition: Option<&str>,
+        size: u64,
+        name: &str,
+    ) -> Result<Vec<String>, Failure> {
+        let kind = kind(manifest);
+        let scope = Scope {
+            namespace: self.namespace.clone(),
+            ..Scope::everywhere().labels(format!("{LABEL}={}", self.name))
+        };
+        // Each step must create some new objects, because only those provide latency samples.
+        let size = size as usize;
+        let existing = self.shrink(size - size.div_ceil(NEW_OBJECT_DIVISOR), &kind, &scope)?;
+        let reached = Milestone::new("reached");
+        let reached = match condition {
+            Some(condition) => reached.when(Check::condition(condition)),
+            None => reached,
+        };
+        let options = TrackerOptions::new(name, kind.clone(), scope.clone());
+        let tracker = Tracker::start(&options.milestone(reached))?;
+        let new_names: Vec<String> = (existing..size).map(|_| self.new_name()).collect();
+        let create = |object: &String| Operation::create(&self.build_copy(manifest, object));
+        let outcome = run_bulk(&self.create_phase_name(name), &new_names, create)?;
+        self.objects.borrow_mut().extend(new_names);
+        let mut failures = Vec::new();
+        if outcome.failed > 0 {
+            let first_error = outcome.messages.first().map_or("", String::as_str);
+            let failed = outcome.failed;
+            failures.push(format!(
+                "{failed} of the new objects could not be created: {first_error}"
+            ));
+        } else {
+            let thresholds = self
+                .thresholds
+                .iter()
+                .filter(|threshold| threshold.trim_start().starts_with("reached"));
+            let wait_ms = match max_latency_seconds(&thresholds.cloned().collect::<Vec<_>>()) {
+                seconds if seconds > 0.0 && self.load.is_none() => (seconds * 2000.0) as u64,
+                _ => WAIT_TIMEOUT_MS,
+            };
+            match tracker.wait("reached", size as u64, wait_ms) {
+                Err(failure) if failure.code == "timeout" => {
+                    let reached = tracker.counts().milestones;
+                    let reached = reached.first().map_or(0, |milestone| milestone.reached);
+                    let condition = condition.unwrap_or("visibility in a watch");
+                    let seconds = wait_ms / 1000;
+                    failures.push(format!(
+                        "only {reached} of the objects reached {condition} within {seconds} s"
+                    ));
+                }
+                result => result?,
+            }
+        }
+        report_latencies(&tracker, existing, name);
+        tracker.stop();
+        if outcome.failed > 0 {
+            // Some of the new objects do not exist, so the next step must not count them.
+            self.shrink(existing, &kind, &scope)?;
+        }
+        Ok(failures)
+    }
+
+    /// Returns the name of the phase in which a step creates objects. The thresholds of a load do not apply to that
+    /// phase.
+    fn create_phase_name(&self, step: &str) -> String {
+        match &self.load {
+            Some(_) => format!("creations for {step}"),
+            None => step.to_owned(),
+        }
+    }
+
+    /// Deletes the newest objects until at most `max_objects` remain. Returns the number that remain.
+    fn shrink(&self, max_objects: usize, kind: &Kind, scope: &Scope) -> Result<usize, Failure> {
+        let mut objects = self.objects.borrow_mut();
+        let remaining = objects.len().min(max_objects);
+        let surplus = objects.split_off(remaining);
+        if !surplus.is_empty() {
+            let options = TrackerOptions::new("objects that go", kind.clone(), scope.clone());
+            let tracker = Tracker::start(&options.milestone(Milestone::new("seen")))?;
+            let delete =
+                |object: &String| Operation::delete(kind.clone(), &self.namespace, object.as_str());
+            run_bulk("delete objects", &surplus, delete)?;
+            tracker.wait("present", remaining as u64, WAIT_TIMEOUT_MS)?;
+        }
+        Ok(remaining)
+    }
+
+    /// Returns an unused name. Names are never reused, because a deleted object may still be terminating.
+    fn new_name(&self) -> String {
+        self.created.set(self.created.get() + 1);
+        format!("{}-{}", self.name, self.created.get())
+    }
+
+    /// Builds a copy of the manifest, with a label that selects all copies.
+    fn build_copy(&self, manifest: &Value, name: &str) -> Value {
+        let mut object = manifest.clone();
+        object["metadata"]["name"] = json!(name);
+        object["metadata"]["labels"][LABEL] = json!(self.name);
+        if !self.namespace.is_empty() {
+            object["metadata"]["namespace"] = json!(self.namespace);
+        }
+        object
+    }
+}
+
+/// Reports the latency from the creation of each object to its condition. The first `existing` objects reached it
+/// before the tracker started, so they have no latency.
+fn report_latencies(tracker: &Tracker, existing: usize, step: &str) {
+    let mut latencies = Vec::new();
+    let mut offset = existing;
+    loop {
+        let page = tracker.objects(offset as u64);
+        if page.is_empty() {
+            break;
+        }
+        offset += page.len();
+        latencies.extend(page.iter().filter_map(|object| {
+            let reached = object.stamps.first()?;
+            let is_known = reached.exact && object.sent_ns > 0;
+            is_known.then(|| reached.received_ns.saturating_sub(object.sent_ns))
+        }));
+    }
+    let part = Label::from(("part", step));
+    let missing = offset - existing - latencies.len();
+    if missing > 0 {
+        // The host counts these as missing in the distribution.
+        let labels = [part.clone(), Label::from(("transition", "reached"))];
+        run::report_metric("objects_without_times", missing as f64, "objects", &labels);
+    }
+    run::report_distribution("reached", &[part], &latencies);
+}
+
+/// Applies `operation` to each object in one bulk operation.
+fn run_bulk(
+    name: &str,
+    objects: &[String],
+    operation: impl Fn(&String) -> Operation,
+) -> Result<BulkOutcome, Failure> {
+    let bulk = Bulk::new(&BulkOptions::unpaced(name, MAX_IN_FLIGHT));
+    for objects in objects.chunks(CHUNK_SIZE) {
+        let actions = objects.iter().map(|object| Action::of(operation(object)));
+        bulk.push(&actions.collect::<Vec<_>>())?;
+    }
+    bulk.finish()
+}
+
+fn kind(manifest: &Value) -> Kind {
+    let text = |key: &str| manifest.get(key).and_then(Value::as_str).unwrap_or("");
+    Kind::new(text("apiVersion"), text("kind"))
+}
+
+/// Starts a load that keeps `size` watches open.
+fn start_watches(
+    config: &Value,
+    size: u64,
+    seconds: u64,
+    name: &str,
+) -> Result<load::Phase, Failure> {
+    let mut config = config.clone();
+    config["holdSeconds"] = json!(seconds);
+    let profile = json!({"version": 1, "specs": [{
+        "duration": seconds, "client": size, "conns": size.div_ceil(WATCHES_PER_CONNECTION),
+        "requests": [{"shares": 1, "plugin": "watch", "config": config}],
+    }]});
+    load::Phase::start(name, &profile.to_string(), 1)
+}
+
+/// Returns the reasons why a step of `seconds` did not sustain its watches, if any.
+fn watch_failures(watches: &load::Outcome, seconds: u64) -> Vec<String> {
+    // A watch that opened after the end of the step was not open concurrently with the others.
+    let open_p99 = watches.response_p99_ns as f64 / 1e9;
+    if open_p99 > seconds as f64 {
+        return vec![format!(
+            "the watches took {open_p99:.1} s to open, longer than the step of {seconds} s"
+        )];
+    }
+    let has_failed = watches.failed as f64 > watches.sent as f64 * MAX_WATCH_ERROR_RATIO;
+    let message = format!("{} of {} watches failed", watches.failed, watches.sent);
+    has_failed.then_some(message).into_iter().collect()
+}

@@ -1,0 +1,135 @@
+//! Reads a log line by line. If a record contains several events, each is returned separately.
+
+use std::{io::BufRead as _, vec::IntoIter};
+
+use kperf_sdk::{Failure, data::File};
+use memchr::{memchr2, memmem};
+
+use crate::embedded_events::{BodyLineDetector, Events, starts_with_object};
+
+/// Maximum number of bytes retained per line: more than an API server accepts for an object, but small relative to a
+/// plugin's memory.
+const MAX_LINE_BYTES: usize = 16 << 20;
+/// Firehose concatenates a whole file of records without line breaks. Past this length, a line is split at the next
+/// record.
+const LONG_LINE_BYTES: usize = 256 << 10;
+
+pub(crate) struct LineReader {
+    file: File,
+    line: Vec<u8>,
+    /// The previous line, which is the log's last line once the end is reached.
+    previous_line: Vec<u8>,
+    /// Remaining events of the most recently read record.
+    events: IntoIter<String>,
+    body_lines: BodyLineDetector,
+    /// Bytes read so far.
+    pub(crate) bytes_read: u64,
+    /// NUL bytes read so far. logrotate's `copytruncate` leaves them in place of the earlier log.
+    zero_bytes: u64,
+    /// Bytes dropped so far because they were beyond [`MAX_LINE_BYTES`].
+    excess_bytes: u64,
+    /// Truncated events so far in lines that also contain complete events. Other lines count as unreadable.
+    truncated_events: u64,
+}
+
+impl LineReader {
+    pub(crate) fn open(log: &str) -> Result<Self, Failure> {
+        Ok(Self {
+            file: File::open(log)
+                .map_err(|failure| Failure::invalid_config("log", failure.message))?,
+            line: Vec::new(),
+            previous_line: Vec::new(),
+            events: Vec::new().into_iter(),
+            body_lines: BodyLineDetector::default(),
+            bytes_read: 0,
+            zero_bytes: 0,
+            excess_bytes: 0,
+            truncated_events: 0,
+        })
+    }
+
+    /// Returns the next line or event, or `None` at the end.
+    pub(crate) fn next(&mut self) -> Result<Option<&[u8]>, Failure> {
+        std::mem::swap(&mut self.line, &mut self.previous_line);
+        self.line.clear();
+        if self.events.len() == 0 {
+            if !self.read_line()? {
+                std::mem::swap(&mut self.line, &mut self.previous_line);
+                return Ok(None);
+            }
+            if self.body_lines.is_body_line(&self.line) {
+                return Ok(Some(&self.line));
+            }
+            let events = Events::extract(&self.line);
+            if !events.complete.is_empty() {
+                self.truncated_events += events.truncated as u64;
+            }
+            self.events = events.complete.into_iter();
+        }
+        if let Some(event) = self.events.next() {
+            self.line = event.into_bytes();
+        }
+        Ok(Some(&self.line))
+    }
+
+    /// Reads a line, which ends at a line feed or before a NUL byte. Returns false at the end of the log.
+    fn read_line(&mut self) -> Result<bool, Failure> {
+        loop {
+            let buffer = self.file.fill_buf();
+            let buffer = buffer.map_err(|error| Failure::new("invalid", error.to_string()))?;
+            if buffer.is_empty() {
+                return Ok(!self.line.is_empty());
+            }
+            let zero_count = leading_zero_bytes(buffer);
+            if zero_count > 0 && self.line.is_empty() {
+                self.file.consume(zero_count);
+                self.bytes_read += zero_count as u64;
+                self.zero_bytes += zero_count as u64;
+                continue;
+            }
+            let mut end = memchr2(b'\n', 0, buffer);
+            if self.line.len() >= LONG_LINE_BYTES {
+                let part = buffer.get(..end.unwrap_or(buffer.len())).unwrap_or(buffer);
+                let mut boundaries = memmem::find_iter(part, b"}{").map(|offset| offset + 1);
+                end = boundaries
+                    .find(|offset| part.get(*offset..).is_some_and(starts_with_object))
+                    .or(end);
+            }
+            let part = buffer.get(..end.unwrap_or(buffer.len())).unwrap_or(buffer);
+            let retained = part.len().min(MAX_LINE_BYTES - self.line.len());
+            self.line.extend(part.get(..retained).unwrap_or_default());
+            self.excess_bytes += (part.len() - retained) as u64;
+            let consumed = part.len() + usize::from(buffer.get(part.len()) == Some(&b'\n'));
+            self.file.consume(consumed);
+            self.bytes_read += consumed as u64;
+            if end.is_some() {
+                return Ok(true);
+            }
+        }
+    }
+
+    /// Returns the kinds of input skipped so far, each with its count.
+    pub(crate) fn skipped(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        let counts = [
+            ("truncated event", self.truncated_events),
+            ("byte beyond the first 16 MiB of a line", self.excess_bytes),
+            ("NUL byte", self.zero_bytes),
+        ];
+        counts.into_iter().filter(|(_, count)| *count > 0)
+    }
+
+    pub(crate) fn last(&self) -> &[u8] {
+        &self.line
+    }
+}
+
+/// Counts the NUL bytes at the start of a buffer. There may be gigabytes of them, so whole words are compared.
+fn leading_zero_bytes(buffer: &[u8]) -> usize {
+    let (words, _) = buffer.as_chunks::<8>();
+    let words = 8 * words.iter().take_while(|word| **word == [0; 8]).count();
+    let rest = buffer.iter().skip(words);
+    words + rest.take_while(|byte| **byte == 0).count()
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,415 @@
+//! A group of objects of one kind that a benchmark creates together. One watch tracks them from creation to deletion.
+
+use kperf_sdk::benchmark::prelude::*;
+
+use crate::{Problems, label, manifest, ms, readiness::Readiness};
+
+/// Interval between checks for failed objects while waiting for the others.
+const POLL_INTERVAL_MS: u64 = 2_000;
+/// Time allowed for the watch to deliver the events of completed deletions.
+const DELETION_EVENT_TIMEOUT_MS: u64 = 10_000;
+/// Maximum number of objects listed in a message.
+const MAX_LISTED_OBJECTS: usize = 10;
+
+#[derive(Clone, Copy, Debug)]
+pub struct GroupOptions<'a> {
+    /// Name in progress messages and in the report: `Pod of density`.
+    pub name: &'a str,
+    pub kind: &'a manifest::Kind,
+    pub readiness: &'a Readiness,
+    /// Empty means all namespaces, including cluster-scoped objects.
+    pub namespace: &'a str,
+    /// Label selector that matches only this group's objects.
+    pub selector: &'a str,
+    /// Labels for all of the group's metrics in the report.
+    pub labels: &'a [Label],
+    /// True if the server generates the names. The send time of each object's request is then unknown.
+    pub has_generated_names: bool,
+}
+
+pub struct Group {
+    kind: manifest::Kind,
+    readiness: Readiness,
+    selector: String,
+    /// Empty for cluster-scoped kinds.
+    namespace: String,
+    tracker: Tracker,
+    labels: Vec<Label>,
+    /// The milestone that latencies are measured from: `sent`, or `created` if the server generates the names.
+    latency_origin: &'static str,
+    /// Number of objects created, excluding those deleted before they ran. The benchmark increments this count.
+    pub created: u64,
+    deleted: u64,
+    never_ran: u64,
+    /// Number of created objects that are no longer waited for; see [`Group::abandon_pending`].
+    abandoned: u64,
+}
+
+impl Group {
+    /// Starts tracking the group. Returns once the watch is established.
+    pub fn start(options: &GroupOptions<'_>) -> Result<Self, Failure> {
+        let (tracker, namespace) = start_tracker(options)?;
+        Ok(Self {
+            kind: options.kind.clone(),
+            readiness: options.readiness.clone(),
+            selector: options.selector.to_owned(),
+            namespace,
+            tracker,
+            labels: options.labels.to_vec(),
+            latency_origin: if options.has_generated_names {
+                "created"
+            } else {
+                "sent"
+            },
+            created: 0,
+            deleted: 0,
+            never_ran: 0,
+            abandoned: 0,
+        })
+    }
+
+    /// Empty for cluster-scoped kinds.
+    pub fn namespace(&self) -> &str {
+        &self.namespace
+    }
+
+    pub fn readiness(&self) -> &Readiness {
+        &self.readiness
+    }
+
+    pub fn labels(&self) -> &[Label] {
+        &self.labels
+    }
+
+    /// Starts deleting all objects. Returns the time of the request, in nanoseconds since the start of the run.
+    pub fn delete_all(&self) -> Result<u64, Failure> {
+        run::progress("delete objects", 0, self.created);
+        let requested_ns = run::now_ns();
+        if self.kind.to_string() == "v1 Namespace" {
+            // The API server does not support deletecollection for namespaces.
+            self.for_each_object(|object| cluster::delete_namespace(&object.name))?;
+        } else {
+            let scope = Scope::namespace(&self.namespace).labels(&self.selector);
+            cluster::delete_all(&Kind::from(&self.kind), &scope)?;
+        }
+        Ok(requested_ns)
+    }
+
+    fn for_each_object(
+        &self,
+        mut visit: impl FnMut(&Tracked) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        crate::tracked_objects::objects(&self.tracker).try_for_each(|object| visit(&object))
+    }
+
+    /// Returns the number of objects that have reached a milestone.
+    pub fn reached(&self, milestone: &str) -> u64 {
+        let counts = self.tracker.counts();
+        let milestone_count = counts
+            .milestones
+            .iter()
+            .find(|count| count.name == milestone);
+        milestone_count.map_or(0, |count| count.reached)
+    }
+
+    /// Waits until all objects are running. Objects that fail or are not ready by the deadline are added to `problems`;
+    /// they do not cause an error.
+    pub fn wait_running(
+        &self,
+        deadline: u64,
+        max_wait_ns: u64,
+        problems: &mut Problems,
+    ) -> Result<(), Failure> {
+        let readiness = &self.readiness;
+        let kind = &self.kind.kind;
+        let expected = self.expected_running();
+        loop {
+            run::progress(
+                &format!("wait for {kind} to run"),
+                self.reached(&readiness.running),
+                expected,
+            );
+            let remaining_ms = ms(deadline.saturating_sub(run::now_ns()));
+            match crate::background_task::wait(
+                &self.tracker,
+                &readiness.running,
+                expected,
+                remaining_ms.min(POLL_INTERVAL_MS),
+            ) {
+                Ok(()) => return Ok(()),
+                Err(failure) if failure.code != "timeout" => return Err(failure),
+                Err(_) => {}
+            }
+            let running = self.reached(&readiness.running);
+            let failed: u64 = readiness.failed.iter().map(|name| self.reached(name)).sum();
+            let message = if failed > 0 && running + failed >= expected {
+                format!("{failed} of {} {kind} failed", expected)
+            } else if run::now_ns() >= deadline {
+                format!(
+                    "only {running} of {} {kind} ran within {} s",
+                    expected,
+                    max_wait_ns / 1_000_000_000
+                )
+            } else {
+                continue;
+            };
+            self.report_not_running();
+            problems.add("creation-timeout", message);
+            return Ok(());
+        }
+    }
+
+    /// Stops waiting for objects that never appeared. Call this after some creations have failed.
+    pub fn exclude_missing(&mut self) -> Result<(), Failure> {
+        match crate::background_task::wait(&self.tracker, "created", self.created, POLL_INTERVAL_MS)
+        {
+            Err(failure) if failure.code == "interrupted" => return Err(failure),
+            _ => self.created = self.created.min(self.reached("created")),
+        }
+        Ok(())
+    }
+
+    /// Excludes the objects that did not start running in time from later waits.
+    pub fn abandon_pending(&mut self) {
+        let running = self.reached(&self.readiness.running);
+        self.abandoned = self.created.saturating_sub(running);
+    }
+
+    fn expected_running(&self) -> u64 {
+        self.created.saturating_sub(self.abandoned)
+    }
+
+    /// Records that objects were deleted, and stops waiting for those that never ran.
+    pub fn record_deletions(&mut self, deleted: u64) -> Result<(), Failure> {
+        self.deleted += deleted;
+        if self.reached(&self.readiness.running) >= self.expected_running() {
+            return Ok(());
+        }
+        match crate::background_task::wait(
+            &self.tracker,
+            "gone",
+            self.deleted,
+            DELETION_EVENT_TIMEOUT_MS,
+        ) {
+            Err(failure) if failure.code != "timeout" => return Err(failure),
+            // Some objects were created and deleted while the watch was interrupted.
+            _ => {}
+        }
+        let milestones = &self.readiness.milestones;
+        let running = &self.readiness.running;
+        let running = milestones
+            .iter()
+            .position(|milestone| milestone.name == *running);
+        let gone = milestones
+            .iter()
+            .position(|milestone| milestone.on_deletion);
+        let mut never_ran = 0;
+        self.for_each_object(|object| {
+            let has_reached = |index: Option<usize>| {
+                let timestamp = index.and_then(|index| object.stamps.get(index));
+                timestamp.is_some_and(|timestamp| timestamp.received_ns > 0)
+            };
+            never_ran += u64::from(has_reached(gone) && !has_reached(running));
+            Ok(())
+        })?;
+        let newly_excluded = never_ran.saturating_sub(self.never_ran);
+        self.created = self.created.saturating_sub(newly_excluded);
+        self.abandoned = self.abandoned.saturating_sub(newly_excluded);
+        self.never_ran = never_ran;
+        Ok(())
+    }
+
+    /// Reports the first ten objects that are not running, each with its last milestone.
+    fn report_not_running(&self) {
+        let milestones = &self.readiness.milestones;
+        let Some(running) = milestones
+            .iter()
+            .position(|milestone| milestone.name == self.readiness.running)
+        else {
+            return;
+        };
+        let describe = |object: Tracked| {
+            let has_reached =
+                |index: usize| object.stamps.get(index).is_some_and(|s| s.received_ns > 0);
+            let last = (0..milestones.len())
+                .rev()
+                .find(|&index| has_reached(index))
+                .and_then(|index| milestones.get(index))
+                .map_or("none", |milestone| milestone.name.as_str());
+            (!has_reached(running)).then(|| format!("{} ({last})", object.name))
+        };
+        let descriptions: Vec<String> = crate::tracked_objects::objects(&self.tracker)
+            .filter_map(describe)
+            .take(MAX_LISTED_OBJECTS)
+            .collect();
+        if !descriptions.is_empty() {
+            let mut message = format!(
+                "objects not running (last milestone in parentheses): {}",
+                descriptions.join(", ")
+            );
+            if let Some(reason) = self.first_false_condition() {
+                message.push_str("; ");
+                message.push_str(&reason);
+            }
+            findings::warning("not-running", &message);
+        }
+    }
+
+    /// Returns the message of the first false condition. Pods are checked first, because their conditions are more
+    /// informative than their owners'.
+    fn first_false_condition(&self) -> Option<String> {
+        let scope = Scope::namespace(&self.namespace).labels(&self.selector);
+        [Kind::new("v1", "Pod"), Kind::from(&self.kind)]
+            .iter()
+            .flat_map(|kind| cluster::list(kind, &scope).unwrap_or_default())
+            .find_map(|object| {
+                let object: Value = serde_json::from_str(&object).ok()?;
+                let conditions = object.pointer("/status/conditions")?.as_array()?;
+                let message = conditions
+                    .iter()
+                    .filter(|condition| condition["status"] == "False")
+                    .find_map(|condition| condition["message"].as_str())
+                    .filter(|message| !message.is_empty())?;
+                let name = object.pointer("/metadata/name")?.as_str()?;
+                Some(format!("{name}: {message}"))
+            })
+    }
+
+    /// Waits until all objects are deleted. Objects that remain at the deadline are added to `problems`; they do not
+    /// cause an error.
+    pub fn wait_deleted(
+        &self,
+        deadline: u64,
+        max_wait_ns: u64,
+        problems: &mut Problems,
+    ) -> Result<(), Failure> {
+        run::progress("wait for objects to be deleted", 0, self.created);
+        let remaining_ms = ms(deadline.saturating_sub(run::now_ns()));
+        match crate::background_task::wait(&self.tracker, "present", 0, remaining_ms) {
+            Err(failure) if failure.code == "timeout" => {
+                problems.add(
+                    "deletion-timeout",
+                    format!(
+                        "{} {} not deleted after {} s",
+                        self.tracker.counts().present,
+                        self.kind.kind,
+                        max_wait_ns / 1_000_000_000
+                    ),
+                );
+                Ok(())
+            }
+            result => result,
+        }
+    }
+
+    /// Reports the latency to every milestone except deletion.
+    pub fn report_creation(&self) -> Result<(), Failure> {
+        let milestones = &self.readiness.milestones;
+        for milestone in milestones.iter().filter(|milestone| !milestone.on_deletion) {
+            let name = &milestone.name;
+            if self.latency_origin == name || self.reached(name) == 0 {
+                continue;
+            }
+            self.tracker.report_latency(
+                &format!("{}_to_{name}", self.latency_origin),
+                &self.labels,
+                self.latency_origin,
+                name,
+                clock::RECEIVED,
+            )?;
+            if name != "created" && milestone.api_time.is_some() {
+                let mut labels = self.labels.clone();
+                labels.push(label("clock", "api"));
+                self.tracker.report_latency(
+                    &format!("created_to_{name}"),
+                    &labels,
+                    "created",
+                    name,
+                    clock::API,
+                )?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Reports the number of watch events and reconnects. Milestones reached while the watch was disconnected have no
+    /// exact timestamp.
+    pub fn report_watch(&self) {
+        let counts = self.tracker.counts();
+        run::report_metric("watch_events", counts.events as f64, "events", &self.labels);
+        run::report_metric(
+            "watch_reconnects",
+            counts.reconnects as f64,
+            "connections",
+            &self.labels,
+        );
+    }
+
+    /// Reports deletion latencies, measured from the request that deleted all objects.
+    pub fn report_deletion(&self, requested_ns: u64) -> Result<(), Failure> {
+        let milestones = &self.readiness.milestones;
+        let Some(deleted) = milestones
+            .iter()
+            .position(|milestone| milestone.on_deletion)
+        else {
+            return Ok(());
+        };
+        let mut values = Vec::new();
+        self.for_each_object(|object| {
+            let timestamp = object.stamps.get(deleted);
+            // Objects deleted by churn were gone before this request.
+            let after_request = timestamp
+                .filter(|timestamp| timestamp.exact && timestamp.received_ns >= requested_ns);
+            values.extend(after_request.map(|timestamp| timestamp.received_ns - requested_ns));
+            Ok(())
+        })?;
+        run::report_distribution("deletion", &self.labels, &values);
+        Ok(())
+    }
+    /// Reports every object with its timestamps, and stops the watch.
+    pub fn finish(&self) {
+        self.tracker.report_objects();
+        self.report_watch();
+        self.tracker.stop();
+    }
+}
+
+/// Starts the tracker. Returns it with its namespace, which is empty for cluster-scoped kinds.
+fn start_tracker(options: &GroupOptions<'_>) -> Result<(Tracker, String), Failure> {
+    let start = |namespace: &str| {
+        let kind = Kind::from(options.kind);
+        let scope = Scope::namespace(namespace).labels(options.selector);
+        let tracker_options = TrackerOptions::new(options.name, kind, scope);
+        Tracker::start(&options.readiness.add_to_tracker(tracker_options))
+    };
+    match start(options.namespace) {
+        Ok(tracker) => Ok((tracker, options.namespace.to_owned())),
+        Err(failure) if failure.code == "no-such-kind" => Err(failure.hint(
+            "next",
+            "install the CRD for this kind (for KubeVirt, its operator), or try --sim kubevirt=true",
+        )),
+        // Only the host knows which kinds are cluster-scoped: it rejects a namespaced watch for them.
+        Err(rejection) if rejection.code == "invalid" => match start("") {
+            Ok(tracker) => Ok((tracker, String::new())),
+            Err(failure) if failure.code == "denied" => {
+                let next = format!(
+                    "{}; cluster-scoped objects need a grant for list, watch, create and deletecollection, plus delete for a steady state",
+                    failure.message
+                );
+                Err(rejection.hint("next", next))
+            }
+            Err(failure) if failure.code == "invalid" => Err(rejection),
+            Err(failure) => Err(failure),
+        },
+        Err(failure) if failure.code == "denied" => Err(with_all_verbs(failure)),
+        Err(failure) => Err(failure),
+    }
+}
+
+/// Extends the grant suggested in a denial to all verbs that a group needs. The host names only the verb of the first
+/// request.
+fn with_all_verbs(mut denied: Failure) -> Failure {
+    let full_grant = "--grant 'list,watch,create,delete,deletecollection:";
+    denied.message = denied.message.replace("--grant 'list:", full_grant);
+    denied
+}

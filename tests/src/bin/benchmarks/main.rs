@@ -1,0 +1,195 @@
+//! Benchmarks kperf-host against similar tools and against an earlier build. `compare --help` lists the benchmarks.
+//!
+//!     cargo build --release --workspace && target/release/compare cost
+//!
+//! Costs are CPU time (user + system). Wall time is not compared, because client and server share the machine.
+
+#![allow(
+    clippy::print_stdout,
+    reason = "the program prints its results to stdout"
+)]
+
+use std::{fs, path::PathBuf};
+
+use anyhow::Context as _;
+use clap::{Parser, Subcommand};
+
+mod cpu_per_request;
+mod cpu_profile;
+mod cpu_vs_kperf;
+mod memory_usage;
+mod nginx_server;
+mod pod_latency_accuracy;
+mod regression_accuracy;
+mod resource_usage;
+mod runner_group_overhead;
+mod scalability;
+mod search_accuracy;
+mod timing;
+mod tracking_overhead;
+
+use nginx_server::Server;
+
+#[derive(Parser)]
+struct Cli {
+    /// The binary to measure.
+    #[arg(long, default_value = "target/release/kperf-host")]
+    kperf: PathBuf,
+    /// An earlier build to compare with. `cost` and `kperf` interleave the runs of both builds.
+    #[arg(long)]
+    before: Option<PathBuf>,
+    #[command(subcommand)]
+    benchmark: Benchmark,
+}
+
+#[derive(Subcommand)]
+enum Benchmark {
+    /// CPU time per request, compared with h2load and oha.
+    Cost {
+        /// Requests per run with small bodies. Runs with 64 KiB bodies send a fifth as many.
+        #[arg(long, default_value_t = 200_000)]
+        requests: u64,
+        #[arg(long, default_value_t = 5)]
+        rounds: usize,
+    },
+    /// Resident memory during a run without a rate limit.
+    Memory {
+        #[arg(long, default_value_t = 60)]
+        seconds: u64,
+        /// Number of distinct URLs in the second run, which uses two threads.
+        #[arg(long, default_value_t = 5000)]
+        urls: u32,
+    },
+    /// Wall time of a single-request run, from process start to exit, with a warm plugin cache.
+    Start {
+        #[arg(long, default_value_t = 11)]
+        rounds: usize,
+    },
+    /// Latency percentiles at a fixed rate, with and without coalescing (`--pile-up`) and kernel timestamps.
+    PileUp {
+        #[arg(long, default_value_t = 10_000)]
+        rate: u64,
+        #[arg(long, default_value_t = 10)]
+        seconds: u64,
+        /// Runs per configuration, interleaved. Medians are printed.
+        #[arg(long, default_value_t = 3)]
+        rounds: usize,
+    },
+    /// CPU time per watch event and memory per object of a benchmark that tracks virtual machine instances.
+    Track {
+        #[arg(long, default_value_t = 2000)]
+        objects: u64,
+        #[arg(long, default_value_t = 3)]
+        rounds: usize,
+    },
+    /// CPU time per request, compared with kperf (Go, v0.3.5 or later) on the same profile against a real API server.
+    Kperf {
+        /// The kperf binary. Install it with `go install github.com/Azure/kperf/cmd/kperf@v0.3.5`.
+        program: PathBuf,
+        #[arg(long, default_value_t = 5)]
+        rounds: usize,
+    },
+    /// Pod latencies reported for a workload file, compared with the latencies that kubectl observes. Requires
+    /// KUBECONFIG, as in `control-plane with --kwok-nodes 10 -- compare watch FILE`.
+    Watch {
+        file: PathBuf,
+        /// Extra arguments for `run FILE`.
+        #[arg(last = true)]
+        more: Vec<String>,
+    },
+    /// False positive and detection rates of `kperf-host compare`.
+    Verdicts {
+        /// Number of runs against each server.
+        #[arg(long, default_value_t = 40)]
+        runs: usize,
+        /// Number of comparisons sampled from the runs.
+        #[arg(long, default_value_t = 2000)]
+        comparisons: usize,
+    },
+    /// Accuracy of `kperf-host search` against a server with a known capacity.
+    Search {
+        /// Capacity of the simulator, in requests per second.
+        #[arg(long, default_value_t = 2000.0)]
+        capacity: f64,
+        /// Maximum variation of a request's service time, as a fraction.
+        #[arg(long, default_value_t = 0.0)]
+        noise: f64,
+        /// Fraction of the time during which bursts of other work occupy the server's cores.
+        #[arg(long, default_value_t = 0.0)]
+        busy: f64,
+        #[arg(long, default_value_t = 10)]
+        runs: u32,
+    },
+    /// CPU profile by subsystem, sampled with `perf`.
+    Profile {
+        #[arg(long, default_value_t = 200_000)]
+        requests: u64,
+        /// Also profile against a real API server.
+        #[arg(long)]
+        real: bool,
+    },
+    /// CPU time and memory at 1, 10 and 100 times the base size, for each scalable workload.
+    Scale {
+        /// Run only the workloads whose name contains this text.
+        #[arg(default_value = "")]
+        only: String,
+    },
+    /// Overhead of runner groups on a real API server and on the launcher. The runners are simulated.
+    Runners {
+        #[arg(default_values_t = [10, 100, 1000])]
+        counts: Vec<u32>,
+    },
+}
+
+fn main() -> anyhow::Result<()> {
+    let cli = Cli::parse();
+    let kperf = fs::canonicalize(&cli.kperf).with_context(|| {
+        format!(
+            "{} not found; run `cargo build --release` first",
+            cli.kperf.display()
+        )
+    })?;
+    let before = cli
+        .before
+        .as_deref()
+        .map(|path| ("kperf-host before", path));
+    let builds = Vec::from_iter(before.into_iter().chain([("kperf-host", kperf.as_path())]));
+    match cli.benchmark {
+        Benchmark::Cost { requests, rounds } => {
+            cpu_per_request::cost(&builds, &Server::start()?, requests, rounds)
+        }
+        Benchmark::Memory { seconds, urls } => {
+            memory_usage::memory(&kperf, &Server::start()?, seconds, urls)
+        }
+        Benchmark::Start { rounds } => timing::start(&kperf, &Server::start()?, rounds),
+        Benchmark::PileUp {
+            rate,
+            seconds,
+            rounds,
+        } => timing::pile_up(&kperf, &Server::start()?, rate, seconds, rounds),
+        Benchmark::Track { objects, rounds } => tracking_overhead::track(&kperf, objects, rounds),
+        Benchmark::Kperf { program, rounds } => cpu_vs_kperf::kperf(&builds, &program, rounds),
+        Benchmark::Watch { file, more } => pod_latency_accuracy::watch(&kperf, &file, &more),
+        Benchmark::Verdicts { runs, comparisons } => {
+            regression_accuracy::verdicts(&kperf, runs, comparisons)
+        }
+        Benchmark::Search {
+            capacity,
+            noise,
+            busy,
+            runs,
+        } => {
+            let server = search_accuracy::ServerModel {
+                capacity,
+                noise,
+                busy,
+            };
+            search_accuracy::search(&kperf, &server, runs)
+        }
+        Benchmark::Profile { requests, real } => {
+            cpu_profile::profile(&kperf, &Server::start()?, requests, real)
+        }
+        Benchmark::Scale { only } => scalability::scale(&kperf, &Server::start()?, &only),
+        Benchmark::Runners { counts } => runner_group_overhead::runners(&kperf, &counts),
+    }
+}
