@@ -17,6 +17,6 @@ fuzz_target!(|text: &str| {
             panic!("{error}\n{yaml}");
         }
     }
-    let _ = profile::group(text, file, false);
+    let _ = profile::parse_group(text, file, false);
     let _ = profile::yaml_to_json(text);
 });

@@ -22,7 +22,7 @@ fuzz_target!(|bytes: &[u8]| {
         },
     );
     if let Some(merged) = outcome.merged {
-        render(&merged.judge(&[], 10).report);
+        render(&merged.evaluate(&[], 10).report);
     }
     if let Ok(report) = serde_json::from_slice::<Report>(bytes) {
         render(&report);
