@@ -1,9 +1,9 @@
 //! `kperf:benchmark/load`: background loads that run while the benchmark continues. A load is sent either by a thread
 //! of this process or by a runner group.
 
-mod groups;
 mod handle;
 mod limits;
+mod runner_groups;
 
 use std::{
     path::{Path, PathBuf},
@@ -31,9 +31,9 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use self::{
-    groups::GroupCleanup,
     handle::{RunningLoad, load_outcome},
     limits::{LoadLimits, Senders},
+    runner_groups::GroupCleanup,
 };
 use super::{
     host::{Host, interrupted},
@@ -204,7 +204,7 @@ impl Host {
 
     /// Stops the loads that are still running, waits for them, and deletes their runners. Returns whether a runner
     /// group has unintended leftovers.
-    pub(super) fn finish_loads(&self, waiter: &BlockingRuntime, live: &LiveView) -> bool {
+    pub(super) fn finish_loads(&self, runtime: &BlockingRuntime, live: &LiveView) -> bool {
         let threads = std::mem::take(&mut *self.loads.threads.lock());
         for (stop, _) in &threads {
             stop.abort();
@@ -214,7 +214,7 @@ impl Host {
             thread.join().ok();
         }
         let placement = self.benchmark.runners.as_ref();
-        placement.is_some_and(|placement| waiter.block_on(self.finish_groups(placement, live)))
+        placement.is_some_and(|placement| runtime.block_on(self.finish_groups(placement, live)))
     }
 }
 

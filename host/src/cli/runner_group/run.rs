@@ -12,8 +12,8 @@ use super::{
     results::{self, PendingGroups},
 };
 use crate::{
-    cli::{affinity, cluster::ClusterConnection, config::parse_each},
-    driver::{access, preview::countdown, target},
+    cli::{cluster_access::ClusterConnection, node_affinity, plugin_config::parse_each},
+    driver::{preview::countdown, required_grants, target},
     input::profile::GroupFile,
     output::live::LiveView,
     plugins::Plugins,
@@ -82,15 +82,15 @@ fn prepare_groups(
     plugins: &mut Plugins,
     live: &LiveView,
 ) -> Result<Vec<Group>, ExitError> {
-    let waiter = BlockingRuntime::new().or_exit(Exit::Failure)?;
-    let (waiter, cluster) = match connection {
-        Some(connection) => (&connection.waiter, Some(&connection.cluster)),
-        None => (&waiter, None),
+    let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
+    let (runtime, cluster) = match connection {
+        Some(connection) => (&connection.runtime, Some(&connection.cluster)),
+        None => (&runtime, None),
     };
-    let affinity: Vec<_> = affinity::to_map(&args.affinity).into_iter().collect();
+    let affinity: Vec<_> = node_affinity::to_map(&args.affinity).into_iter().collect();
     let mut groups: Vec<Group> = Vec::with_capacity(uris.len());
     for (uri, text) in uris.iter().zip(&args.groups) {
-        let file = waiter.block_on(uri.read(cluster, args.lenient));
+        let file = runtime.block_on(uri.read(cluster, args.lenient));
         let file = file.or_exit(Exit::Usage)?;
         if matches!(uri, SpecUri::ConfigMap { .. }) {
             check_untrusted_file(&file, args)
@@ -144,8 +144,8 @@ fn run_locally(
         timeout: wait_timeout(args),
         observer,
     };
-    let waiter = BlockingRuntime::new().or_exit(Exit::Failure)?;
-    results::wait(pending, &args.output, plugins, &waiter, &stop, live)
+    let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
+    results::wait(pending, &args.output, plugins, &runtime, &stop, live)
 }
 
 fn run_in_cluster(
@@ -157,7 +157,7 @@ fn run_in_cluster(
 ) -> Result<Exit, ExitError> {
     let namespace = &args.place.namespace;
     let ClusterConnection {
-        waiter,
+        runtime,
         cluster,
         resolved,
     } = connection;
@@ -169,7 +169,7 @@ fn run_in_cluster(
         .iter()
         .flat_map(|group| &group.grants)
         .any(|grant| grant.namespace().is_none());
-    waiter.block_on(check_permissions(cluster, namespace, is_cluster_wide))?;
+    runtime.block_on(check_permissions(cluster, namespace, is_cluster_wide))?;
     let stop = signals::new_stop();
     let mut observer = if args.wait {
         Observer::start(&resolved.server, false, args.server.scrape_schedule()?)
@@ -183,7 +183,7 @@ fn run_in_cluster(
         let (cluster, namespace, stop) = (cluster.clone(), namespace.clone(), stop.clone());
         async move { start_in_cluster(&group, &cluster, &namespace, &stop).await }
     });
-    let started = waiter.block_on(join_ordered(starting));
+    let started = runtime.block_on(join_ordered(starting));
     let running = report_started(groups, started, namespace, live)?;
     if !args.wait {
         return Ok(Exit::Success);
@@ -193,7 +193,7 @@ fn run_in_cluster(
         timeout: wait_timeout(args),
         observer,
     };
-    results::wait(pending, &args.output, plugins, waiter, &stop, live)
+    results::wait(pending, &args.output, plugins, runtime, &stop, live)
 }
 
 /// Prints the groups that were created. Fails if any group could not be created.
@@ -213,7 +213,7 @@ fn report_started(
 group.name,
 kperf_text::count(group.bundle.plan.count, "runner"),
 group.run(),
-access::format_grants(&group.grants).unwrap_or_else(|| "none".to_owned())
+required_grants::format_grants(&group.grants).unwrap_or_else(|| "none".to_owned())
 ));
                 running.push((group.name.clone(), started));
             }
@@ -248,7 +248,7 @@ fn check_untrusted_file(file: &GroupFile, args: &RunArgs) -> anyhow::Result<()> 
     let missing: Vec<&Grant> = requested.filter(|grant| !granted.contains(grant)).collect();
     let mut flags = Vec::new();
     if !missing.is_empty() {
-        flags.push(access::format_flags(missing));
+        flags.push(required_grants::format_flags(missing));
     }
     if let Some(image) = file.image.as_ref().filter(|_| args.runner_image.is_none()) {
         flags.push(kperf_text::flag("--runner-image", image));

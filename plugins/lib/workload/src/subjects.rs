@@ -5,7 +5,7 @@ use std::cell::RefCell;
 use kperf_formats::finding_subjects::{self, Subjects};
 use kperf_sdk::benchmark::{findings, run};
 
-use crate::calls::MAX_DOCUMENT_BYTES;
+use crate::exec_and_fetch::MAX_DOCUMENT_BYTES;
 
 thread_local! {
     static SUBJECTS: RefCell<Subjects> = const { RefCell::new(Subjects::new()) };

@@ -7,9 +7,9 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::ms;
 
 use super::{StepError, StepRunner};
-use crate::cl2::objects::{manifest_kind, to_merge_patch};
+use crate::cl2::loaded_test::TestPhase;
+use crate::cl2::object_templates::{manifest_kind, to_merge_patch};
 use crate::cl2::reconcile::{BundleAction, Reconciler, Verb};
-use crate::cl2::test::TestPhase;
 use crate::measurements::MeasurementState;
 use crate::plan::StepPlan;
 
@@ -52,17 +52,13 @@ impl<'a> BulkQueue<'a> {
 impl StepRunner<'_> {
     /// Creates, patches and deletes the objects of a step. All paced phases share one bulk operation, because only a
     /// common schedule starts every action on time. Each parallelism-limited phase has its own bulk operation.
-    pub(super) fn run_phases(
-        &mut self,
-        name: &str,
-        run_phases: &[TestPhase],
-    ) -> Result<(), StepError> {
-        count_existing_objects(&mut self.plan.reconciler, run_phases)?;
+    pub(super) fn run_phases(&mut self, name: &str, phases: &[TestPhase]) -> Result<(), StepError> {
+        count_existing_objects(&mut self.plan.reconciler, phases)?;
         let plan = self
             .plan
-            .plan_step(run_phases, run::now_ns())
+            .plan_step(phases, run::now_ns())
             .map_err(StepError::Failed)?;
-        let result = self.run_plan(name, run_phases, &plan);
+        let result = self.run_plan(name, phases, &plan);
         if !plan.only_creates() {
             self.shared.may_terminate.set(true);
         }
