@@ -1,4 +1,4 @@
-//! CPU time per request, compared with h2load and oha.
+//! CPU time per request, compared with h2load, oha and a minimal hyper client.
 
 use std::path::Path;
 
@@ -47,6 +47,7 @@ impl Case {
 
 pub(crate) fn cost(
     builds: &[(&str, &Path)],
+    hyper: Option<&Path>,
     server: &Server,
     requests: u64,
     rounds: usize,
@@ -71,6 +72,13 @@ pub(crate) fn cost(
             let mut oha = to_strings(&["oha", "-n", &n, "-c", &c, "-p", &m, &url]);
             oha.extend(to_strings(&["--http2", "--insecure", "--no-tui"]));
             clients.push(("oha", oha));
+        }
+        if let Some(hyper) = hyper {
+            let [program, ca_file] =
+                [hyper, &server.certificate_path()].map(|path| path.display().to_string());
+            // The plugin `quorum_get` sends the same query.
+            let url = format!("{url}?timeout=1m0s");
+            clients.push(("hyper", to_strings(&[&program, &url, &ca_file, &n, &c, &m])));
         }
         for (name, kperf) in builds {
             clients.push((name, case.command(kperf, server)));

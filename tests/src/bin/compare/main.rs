@@ -44,13 +44,16 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Benchmark {
-    /// CPU time per request, compared with h2load and oha.
+    /// CPU time per request, compared with h2load, oha and a minimal hyper client.
     Cost {
         /// Requests per run with small bodies. Runs with 64 KiB bodies send a fifth as many.
         #[arg(long, default_value_t = 200_000)]
         requests: u64,
         #[arg(long, default_value_t = 5)]
         rounds: usize,
+        /// Also measure this build of the hyper client. host/engine/examples/hyper_client.rs has the build command.
+        #[arg(long, value_name = "PROGRAM")]
+        hyper: Option<PathBuf>,
     },
     /// Resident memory during a run without a rate limit.
     Memory {
@@ -155,9 +158,17 @@ fn main() -> anyhow::Result<()> {
         .map(|path| ("kperf-host before", path));
     let builds = Vec::from_iter(before.into_iter().chain([("kperf-host", kperf.as_path())]));
     match cli.benchmark {
-        Benchmark::Cost { requests, rounds } => {
-            cost::cost(&builds, &Server::start()?, requests, rounds)
-        }
+        Benchmark::Cost {
+            requests,
+            rounds,
+            hyper,
+        } => cost::cost(
+            &builds,
+            hyper.as_deref(),
+            &Server::start()?,
+            requests,
+            rounds,
+        ),
         Benchmark::Memory { seconds, urls } => {
             memory::memory(&kperf, &Server::start()?, seconds, urls)
         }

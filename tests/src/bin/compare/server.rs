@@ -3,7 +3,7 @@
 use std::{
     fs,
     net::TcpListener,
-    path::Path,
+    path::{Path, PathBuf},
     process::{Child, Stdio},
     time::{Duration, Instant},
 };
@@ -85,6 +85,11 @@ impl Server {
             "-g".to_owned(),
             "user root;".to_owned(),
         ])
+    }
+
+    /// The server's self-signed certificate, in PEM format.
+    pub(crate) fn certificate_path(&self) -> PathBuf {
+        self.dir.path().join("cert.pem")
     }
 
     pub(crate) fn url(&self) -> String {
