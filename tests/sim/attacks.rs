@@ -1,5 +1,5 @@
-//! Attacks by malicious plugins, run through the real binary. No attack causes damage, and the user is told why it was
-//! denied. The table in SECURITY.md is generated from this file.
+//! Attacks by malicious plugins, run through the real binary. No attack causes damage, and the error explains why it was
+//! denied. The table in attacks.md is generated from this file.
 
 use std::io::Write as _;
 
@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 /// An attack by a plugin on a server that the run does not own.
 struct Attack {
-    /// The description in SECURITY.md.
+    /// The description in attacks.md.
     description: &'static str,
     /// Runs the attack.
     run: fn(&Fixture<'_>) -> ProcessOutput,
@@ -612,8 +612,8 @@ fn plugin_attacks_are_harmless_and_reported() {
 
 /// The table is generated from `ATTACKS`. Set `KPERF_WRITE=1` to regenerate it.
 #[test]
-fn security_md_attack_table_is_up_to_date() {
-    let path = repo_root().join("SECURITY.md");
+fn documented_attack_table_is_up_to_date() {
+    let path = repo_root().join("tests/sim/attacks.md");
     let text = std::fs::read_to_string(&path).unwrap();
     let (start, end) = ("<!-- attacks -->\n", "<!-- end of attacks -->");
     let (before, rest) = text.split_once(start).unwrap();
@@ -635,7 +635,7 @@ fn security_md_attack_table_is_up_to_date() {
     }
     assert!(
         text == expected,
-        "the table in SECURITY.md does not match tests/sim/attacks.rs; regenerate it with KPERF_WRITE=1 cargo test --release -p kperf-tests --test sim attacks"
+        "the table in attacks.md does not match tests/sim/attacks.rs; regenerate it with KPERF_WRITE=1 cargo test --release -p kperf-tests --test sim attacks"
     );
 }
 

@@ -9,8 +9,11 @@ use kperf_tests::kperf;
 
 /// Reads the pages in `docs/` and all READMEs, except those of test data and `plugin new` templates.
 fn read_pages() -> Vec<(PathBuf, String)> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let mut pending = vec![root.canonicalize().unwrap()];
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("..")
+        .canonicalize()
+        .unwrap();
+    let mut pending = vec![root.clone()];
     let mut pages = Vec::new();
     while let Some(directory) = pending.pop() {
         for entry in fs::read_dir(&directory).unwrap() {
@@ -20,7 +23,7 @@ fn read_pages() -> Vec<(PathBuf, String)> {
                 || ["target", "template", "node_modules", "samples"].contains(&&*name);
             if path.is_dir() && !is_skipped {
                 pending.push(path);
-            } else if name == "README.md" || path.parent().unwrap().ends_with("docs") {
+            } else if name == "README.md" || path.starts_with(root.join("docs")) {
                 let text = fs::read_to_string(&path).unwrap();
                 pages.push((path, text));
             }

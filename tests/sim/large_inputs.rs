@@ -1,4 +1,4 @@
-//! Inputs ten times larger than typical ones, each of which is read in about a second. `docs/limits.md` lists the
+//! Inputs ten times larger than typical ones, each of which is read in about a second. `docs/reference/input-limits.md` lists the
 //! limits.
 
 use std::fmt::Write as _;

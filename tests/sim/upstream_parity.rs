@@ -89,7 +89,7 @@ fn compare(file: &Path) -> Vec<String> {
 #[test]
 fn manual_lists_every_accepted_difference_from_original_tools() {
     let read_page = |name: &str| fs::read_to_string(repo_root().join("docs").join(name)).unwrap();
-    let manual = read_page("kube-burner.md") + &read_page("files.md");
+    let manual = read_page("migrating/kube-burner.md") + &read_page("migrating/clusterloader2.md");
     for reason in AcceptedDifferences::read().unwrap().reasons() {
         assert!(manual.contains(reason), "{reason}");
     }
