@@ -58,7 +58,7 @@ fn assert_no_dropped_requests_finding(report: &Value) {
 }
 
 #[test]
-fn distributed_search_ignores_requests_dropped_above_capacity() {
+fn distributed_search_does_not_warn_about_requests_dropped_above_capacity() {
     let kperf = kperf!();
     let sim = ["--sim", "--sim-faults", "capacity=120"];
     // At 400 req/s, more requests are dropped than a run normally tolerates.
@@ -79,8 +79,7 @@ fn inconclusive_or_invalid_search_reports_the_reason() {
     let run = kperf
         .run(&[&GETS[..], &short, &["--to", "50", "--threshold", median]].concat())
         .assert_exit_code(3);
-    let expected =
-        "inconclusive: all thresholds passed up to 50 req/s, the upper bound of the search";
+    let expected = "inconclusive: all thresholds passed up to 50 req/s, which is the upper bound of the search";
     assert!(run.stdout.contains(expected), "{}", run.stdout);
     let timeout = ["--timeout", "5s"];
     let run = kperf
@@ -302,7 +301,7 @@ fn identifies_bottleneck_from_server_metrics() {
                 (r#"go_sched_latencies_seconds_bucket{le="0.1"}"#, 100.0),
                 ALL_WAITS,
             ],
-            "API server CPU (p99 scheduling latency 0.09 s)",
+            "API server CPU (p99 goroutine scheduling latency 0.09 s)",
         ),
         (
             &[
@@ -403,7 +402,7 @@ fn identifies_bottleneck_from_server_metrics() {
 }
 
 #[test]
-fn searches_pod_creation_throughput() {
+fn search_with_pod_manifest_measures_startup_latency_per_creation_rate() {
     let kperf = kperf!();
     let sim = kperf.start_sim(&["--objects", "nodes=5,pods=0"]);
     kperf.write(
@@ -428,7 +427,7 @@ fn searches_pod_creation_throughput() {
 
 /// The pod capacity of the single node is the upper bound.
 #[test]
-fn grow_search_stops_when_objects_miss_their_condition() {
+fn object_count_search_stops_when_pods_do_not_become_ready() {
     let kperf = kperf!();
     let sim = kperf.start_sim(&["--objects", "nodes=1,pods=0"]);
     kperf.write(
@@ -460,7 +459,7 @@ fn grow_search_stops_when_objects_miss_their_condition() {
 }
 
 #[test]
-fn grows_watchers_and_nodes_under_constant_load() {
+fn grow_flag_adds_watchers_or_nodes_under_constant_load() {
     let kperf = kperf!();
     let sim = kperf.start_sim(&["--objects", "nodes=2,pods=10"]);
     let target = ["--kubeconfig", sim.kubeconfig(), "--step", "1s"];

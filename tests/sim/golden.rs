@@ -9,7 +9,7 @@ use kperf_formats::go_duration;
 use kperf_tests::{Kperf, kperf, repo_root};
 use serde_json::{Map, Value};
 
-use crate::server_side::prometheus::start_prometheus;
+use crate::server_metrics::prometheus::start_prometheus;
 
 fn normalise_digits(text: &str) -> String {
     let mut normalised = String::new();
@@ -91,7 +91,7 @@ fn kperf_results_match_golden_files() {
 }
 
 #[test]
-fn clusterloader2_output_matches_golden_files() {
+fn clusterloader2_example_output_matches_golden_files() {
     let kperf = kperf!();
     let config = repo_root().join("examples/workloads/clusterloader2/config.yaml");
     let args = ["run", config.to_str().unwrap(), "--sim"];

@@ -3,7 +3,7 @@
 use kperf_tests::{kperf, plugin::endless_schema};
 
 #[test]
-fn rejects_schema_that_exceeds_validation_limit() {
+fn rejects_plugin_schema_that_is_too_expensive_to_validate() {
     let kperf = kperf!();
     let component = endless_schema();
     kperf
@@ -11,7 +11,7 @@ fn rejects_schema_that_exceeds_validation_limit() {
         .assert_exit_code(5)
         .assert_stderr_contains(&[
             "endless",
-            "validation against the plugin's schema exceeded its limit",
+            "validation against the plugin's schema exceeded a resource limit",
             "it used more than",
         ]);
 }
@@ -81,14 +81,14 @@ fn rejects_deeply_nested_workload_files() {
         let output = kperf.run(&["run", "--dry-run", name]).assert_exit_code(2);
         let messages = output.stdout + &output.stderr;
         assert!(
-            messages.contains(reported_file) && messages.contains("nested more than 128 deep"),
+            messages.contains(reported_file) && messages.contains("nested more than 128 levels deep"),
             "{messages}"
         );
     }
 }
 
 #[test]
-fn rejects_oversized_group_profile_before_opening_plugins() {
+fn rejects_oversized_runner_group_profile_before_loading_plugins() {
     let kperf = kperf!();
     let entry = "    - {shares: 1, plugin: stale_get, config: {name: node-1, nonsense: 1}}\n";
     let text = format!(
@@ -105,5 +105,5 @@ fn rejects_oversized_group_profile_before_opening_plugins() {
             "--runnergroup=group.yaml",
         ])
         .assert_exit_code(2)
-        .assert_stderr_contains(&["the load profile is", "bytes for a ConfigMap"]);
+        .assert_stderr_contains(&["the load profile is", "900 KiB for a ConfigMap"]);
 }

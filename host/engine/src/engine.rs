@@ -22,8 +22,8 @@ use crate::{
     request::{ShardContext, SourceError, SourceFactory},
     result::{Interval, PhaseResult},
     shard::{
+        event_loop::{Assignment, Command, ShardMessage, spawn},
         outage::OutageDetector,
-        run::{Assignment, Command, ShardMessage, spawn},
     },
     stop::StopSignal,
 };
@@ -301,7 +301,7 @@ impl Drop for Engine {
             if let Some(thread) = shard.thread.take()
                 && thread.join().is_err()
             {
-                tracing::error!("a shard thread panicked");
+                tracing::error!("a load generator thread panicked");
             }
         }
     }

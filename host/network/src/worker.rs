@@ -34,9 +34,9 @@ use crate::{
     },
     proto_convert::{MAX_MESSAGE_BYTES, client_ended, client_not_started},
     schedule::WorkerInfo,
-    server::{self, ReadinessCheck},
     tls::RunCertificates,
     tool::{Command, ToolError},
+    tool_server::{self, ReadinessCheck},
 };
 
 /// Interval between connection attempts.
@@ -293,9 +293,12 @@ async fn handle_orders(
         };
         match order {
             // Sent by a newer version of the orchestrator.
-            None => warn!("ignoring an order that this version does not support"),
+            None => warn!("ignoring an orchestrator command that this version does not support"),
             Some(order::Order::Welcome(welcome)) => {
-                info!(benchmark = welcome.benchmark, "joined");
+                info!(
+                    benchmark = welcome.benchmark,
+                    "registered with the orchestrator"
+                );
             }
             Some(order::Order::StartServer(order)) => {
                 let command = order.command.clone().map(Command::from);
@@ -406,7 +409,7 @@ async fn start_server(
             return None;
         }
     };
-    let config = server::ServerConfig {
+    let config = tool_server::ServerConfig {
         command: command.clone(),
         ready,
         host: options
@@ -424,7 +427,7 @@ async fn start_server(
     let job_last_task = Arc::clone(&last_task);
     let reports = reports.clone();
     let job = Job::new(|mut stop| async move {
-        let mut process = match server::start(&config, &mut stop).await {
+        let mut process = match tool_server::start(&config, &mut stop).await {
             Ok(process) => process,
             Err(error) => return send(&reports, server_ready(task, Some(error))).await,
         };

@@ -13,7 +13,7 @@ mod support {
 
 use std::path::Path;
 
-use kperf_pods::network::{Credentials, LaunchSpec, SpecError, TaskPath, objects};
+use kperf_pods::network::{Credentials, LaunchSpec, SpecError, TaskPath, manifests};
 use serde_json::{Value, json};
 use support::spec::spec;
 
@@ -267,8 +267,8 @@ fn rejects_invalid_launch_settings_with_reason() {
         ..spec("ns")
     };
     for (spec, expected) in [
-        (large, "the plugin is 1048576 bytes"),
-        (no_paths, "no path"),
+        (large, "the plugin is 1.00MiB"),
+        (no_paths, "no network path"),
         (
             LaunchSpec {
                 inject: true,

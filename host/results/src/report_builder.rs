@@ -8,6 +8,7 @@ use kperf_engine::{
     measure::{self, SelfCheckResult, SelfCheckStatus},
     result::{Counters, EndReason, Interval, PhaseResult, Samples, Series, counter},
 };
+use kperf_formats::finding_subjects;
 use kperf_report::{self as report, EndState, LoadGeneratorStatus, Metric, Severity};
 
 use crate::{
@@ -138,6 +139,28 @@ pub struct ExtraResults {
     pub ended: Option<EndReason>,
 }
 
+impl ExtraResults {
+    /// Adds findings, and one document that lists their subjects. Each item is a subject and its finding.
+    pub fn with_subject_findings(
+        mut self,
+        findings: impl IntoIterator<Item = (String, report::Finding)>,
+    ) -> Self {
+        let mut subjects = finding_subjects::Subjects::new();
+        for (subject, finding) in findings {
+            subjects.insert(finding.message.clone(), subject);
+            self.findings.push(finding);
+        }
+        if !subjects.is_empty() {
+            self.documents.push(report::Document {
+                name: finding_subjects::DOCUMENT.to_owned(),
+                labels: report::Labels::new(),
+                text: serde_json::Value::from_iter(subjects).to_string(),
+            });
+        }
+        self
+    }
+}
+
 /// Builds the report. Thresholds are evaluated later.
 pub fn build(
     metadata: &RunMetadata,
@@ -227,7 +250,7 @@ fn ended_watches(result: &PhaseResult) -> Option<report::Finding> {
         .sum();
     (ended > 0).then(|| {
 let message = format!(
-"the server closed {} early: it closes a watch if the client reads too slowly, and any watch after 30 minutes or more",
+"the server closed {} early: it closes a watch if the client reads too slowly, and closes every watch after 30 minutes or more",
 kperf_text::count_as(ended, "watch", "watches")
 );
         report::Finding::info("target/watches-ended", message)

@@ -38,7 +38,7 @@ use crate::{
         blocking_runtime::BlockingRuntime,
         exit::{Exit, ExitError, OrExit as _},
     },
-    run::{Run, job::Job},
+    run::{Run, prepared_run::Job},
 };
 
 /// Timeout for the plugin's dry run when the user did not request the preview.
@@ -155,7 +155,7 @@ impl DryRun {
         if let Some(cluster) = preview::dry_run_cluster(&job.target)? {
             match silent_dry_run(job, benchmark, &cluster, stop, live) {
                 Ok(declared) => {
-                    live.print_message("dry run: the plan is computed on the simulator; the preview queries the target");
+                    live.print_message("dry run: the benchmark runs against the simulator; the target is only queried for existing objects and permissions");
                     (dry_run.cluster, dry_run.cluster_declarations) =
                         (Some(cluster), Some(declared));
                 }
@@ -203,7 +203,7 @@ fn add_grants(intents: &mut Intents, grants: &[Grant]) {
     let has_wildcard = requests
         .iter()
         .any(|request| [request.group, request.resource, request.subresource].contains(&"*"));
-    let mut caveat = "the benchmark declares no changes in a dry run".to_owned();
+    let mut caveat = "the benchmark does not declare which objects it would change".to_owned();
     if !has_wildcard && !requests.is_empty() {
         caveat.push_str(", so only the permissions for its grants were checked");
         for request in &requests {
@@ -242,13 +242,13 @@ fn silent_dry_run(
     target.warnings.clear();
     let run = Run::start(job, target, None, live)?;
     let plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let waiter = BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?;
-    let _runtime_guard = waiter.enter();
+    let runtime = BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?;
+    let _runtime_guard = runtime.enter();
     let host = Host::new(
         &run,
         dry_run_benchmark,
         plugins,
-        &waiter,
+        &runtime,
         (Instant::now(), stop),
         live,
     )?;
@@ -259,7 +259,7 @@ fn silent_dry_run(
         Arc::clone(&host) as Arc<dyn BenchmarkHost>,
     );
     let outcome = tracing::subscriber::with_default(NoSubscriber::new(), || {
-        waiter.block_on(async {
+        runtime.block_on(async {
             tokio::select! {
                 result = plugin_run => result.map_or_else(PluginOutcome::Failed, PluginOutcome::Returned),
                 () = stop.stopped() => PluginOutcome::Interrupted,

@@ -1,6 +1,6 @@
 //! `kperf:benchmark/servers`: the metrics and the readiness of the API servers.
 
-pub(super) mod probe;
+pub(super) mod readiness_probe;
 
 use std::sync::Arc;
 
@@ -106,7 +106,7 @@ impl Reading {
         let after = self.servers.scrape().await?;
         let changes = ScrapeDelta::between(&self.before, &after);
         if changes.instances.is_empty() {
-            let message = "no API server instance was scraped at both the start and the end; behind a load balancer, each scrape may \
+            let message = "no API server instance was scraped at both the start and the end of the measurement; behind a load balancer, each scrape may \
                            have reached a different instance";
             return Err(failure("unreachable", message));
         }

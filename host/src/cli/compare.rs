@@ -12,7 +12,7 @@ use kperf_results::{
 };
 
 use crate::{
-    cli::output::{self, OutputArgs},
+    cli::output_flags::{self, OutputArgs},
     driver::run_id,
     output::{
         export::{ExportTarget, Exporters},
@@ -157,7 +157,7 @@ pub struct CompareArgs {
 impl CompareArgs {
     fn prepare_outputs(&self) -> Result<Vec<ExportTarget>, ExitError> {
         let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-        output::prepare(&self.output, &mut plugins)
+        output_flags::prepare(&self.output, &mut plugins)
     }
 
     /// Returns the report paths of the runs before and after the change.
@@ -166,7 +166,7 @@ impl CompareArgs {
             ([before, after], []) => (slice::from_ref(before), slice::from_ref(after)),
             (_, []) => {
                 bail!(
-                    "cannot separate the runs before and after the change; use `compare BEFORE… -- AFTER…`"
+                    "cannot determine which runs are before and which are after the change; use `kperf-host compare BEFORE… -- AFTER…`"
                 )
             }
             sides => sides,
@@ -205,7 +205,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parses_global_and_per_measure_tolerances() {
+    fn parses_global_and_per_metric_tolerances() {
         let parse =
             |text| parse_tolerance(text).map(|tolerance| (tolerance.measure, tolerance.fraction));
         assert_eq!(parse("5%"), Ok((None, 0.05)));

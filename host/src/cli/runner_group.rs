@@ -7,8 +7,8 @@ use kperf_pods::group::{FlowControl, NAMESPACE};
 
 use crate::{
     cli::{
-        TargetArgs, grants::GrantArgs, output::OutputArgs, server_flags::ServerArgs,
-        table::ListFormat,
+        TargetArgs, grant_flags::GrantArgs, output_flags::OutputArgs,
+        server_metrics_flags::ServerArgs, table::ListFormat,
     },
     output::live::LiveView,
     process::exit::{Exit, ExitError},
@@ -75,7 +75,7 @@ pub struct LocationArgs {
 #[command(
     after_long_help = "A runner group file accepts kperf's keys `count`, `loadProfile`, `nodeAffinity`, `serviceAccount` and
 `ownerReference`, plus `name`, `image`, `imagePullPolicy`, `tolerations`, `resources`, `labels`,
-`grants`, `readyTimeout` (seconds) and `reportParts` (700 KiB each).
+`grants`, `readyTimeout` (seconds) and `reportParts` (the maximum number of 700 KiB chunks in a runner's report).
 
 Examples:
   kperf-host rg run --local 3 --sim --runnergroup examples/runner-groups/lists.yaml
@@ -96,7 +96,7 @@ pub struct RunArgs {
     #[arg(long, value_name = "FLOW", default_value_t = FlowControl::default())]
     pub runner_flowcontrol: FlowControl,
     /// Node affinity of the runners: KEY=VALUE[,VALUE]. Overrides the group file. Repeatable.
-    #[arg(long, value_name = "KEY=VALUES", value_parser = super::affinity::parse_key_values)]
+    #[arg(long, value_name = "KEY=VALUES", value_parser = super::node_affinity::parse_key_values)]
     pub affinity: Vec<(String, Vec<String>)>,
     /// Log verbosity of the runners, as a kperf log level.
     #[arg(long, value_name = "LEVEL", default_value_t = 2)]
@@ -150,7 +150,7 @@ pub struct StatusArgs {
   kperf-host rg result --wait=false --output json=result-{group}.json
 
 For this command, kperf-json defaults to kperf's flat group report.
-The exit code is 5 if a plugin failed in a runner, 1 if a runner has no report, 130 if one was interrupted, and 3 if a threshold in
+The exit code is 5 if a plugin failed in a runner, 1 if a runner has no report, 130 if a runner was interrupted, and 3 if a threshold in
 the profile failed.
 ")]
 pub struct ResultArgs {
@@ -209,7 +209,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn kperf_json_defaults_to_flat_format_for_groups() {
+    fn kperf_json_defaults_to_flat_format_for_runner_groups() {
         let sets = |outputs: &[&str], sets: &[&str]| {
             let args = OutputArgs {
                 outputs: outputs.iter().map(|text| (*text).to_owned()).collect(),

@@ -15,20 +15,20 @@ use crate::{
     benchmark::{self, Benchmark},
     cli::{
         EngineArgs, LoadArgs, TargetArgs,
-        config::{
+        grant_flags::GrantArgs,
+        output_flags::{self, OutputArgs},
+        plugin_config::{
             HostKeys, apply_sets, benchmark_access, generator_defaults, parse_labels,
             parse_thresholds, read_config,
         },
-        grants::GrantArgs,
-        output::{self, OutputArgs},
         runner_placement::{self, RunnersArgs},
-        server_flags::ServerArgs,
+        server_metrics_flags::ServerArgs,
     },
     input::profile::{self, Profile},
     output::live::LiveView,
     plugins::{Plugins, files::FileAccess},
     process::exit::{Exit, ExitError, OrExit as _, bail_usage},
-    run::job::{self, Job},
+    run::prepared_run::{self, Job},
 };
 
 pub fn run(args: &SearchArgs, live: &LiveView) -> Result<Exit, ExitError> {
@@ -42,7 +42,7 @@ pub fn run(args: &SearchArgs, live: &LiveView) -> Result<Exit, ExitError> {
         bail_usage!("--runners requires --local or --runner-image");
     }
     let access = benchmark_access(&search, true, &HostKeys::default(), &args.grants.grants)?;
-    let outputs = output::prepare(&args.output, &mut plugins)?;
+    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     let target = runner_placement::target(runners.as_ref(), &args.target, args.dry_run)?;
     let load = args
         .engine
@@ -87,7 +87,7 @@ const MAX_GROWTH_STEP_DURATION: Duration = Duration::from_secs(2100);
   kperf-host search --grow machine.yaml --condition Ready --kubeconfig ~/.kube/config
   kperf-host search mix.yaml --rate 50 --grow nodes --kubeconfig ~/.kube/config
 
-The rate (with --grow, the count) doubles while all thresholds pass, and the search then narrows the range. A step lasts 5 s, or up to 60 s
+The rate (with --grow, the number of objects, nodes or watchers) doubles while all thresholds pass, and the search then narrows the range. A step lasts 5 s, or up to 60 s
 if the thresholds require it: long enough for ten samples above their highest percentile, and for twice their latency limit. A step
 also fails if a backlog builds up, even if all thresholds still pass. A failed rate is retried before it becomes the upper bound.
 The number of clients scales with the rate unless --client is set. The exit code is 3 if the result is inconclusive: the thresholds pass
@@ -185,7 +185,7 @@ impl SearchArgs {
         );
         ensure!(
             !load.live,
-            "--live is not supported: a search prints one line per step; use `run --live --rate` to watch a single rate"
+            "--live is not supported: a search prints one line per step; use `kperf-host run --live --rate N` to watch a single rate"
         );
         Ok(())
     }
@@ -215,7 +215,7 @@ impl SearchArgs {
             Some(SearchWorkload::Requests(profile)) => config["profile"] = profile,
             Some(SearchWorkload::Pods(_)) if self.grow.is_some() => {
                 bail_usage!(
-                    "a pod manifest cannot be FILE with --grow: FILE must be the load profile that runs while the count grows"
+                    "with --grow, FILE must be a load profile, not a pod manifest: FILE is the load that runs at each step"
                 );
             }
             Some(SearchWorkload::Pods(pod)) => config["pod"] = pod,
@@ -281,10 +281,10 @@ impl SearchArgs {
                 }
                 return Ok((SearchWorkload::Pods(pod), Vec::new()));
             }
-            job::read_profile(path, false, live)?
+            prepared_run::read_profile(path, false, live)?
         };
         // Validate the profile here, because errors from the plugin cannot include line numbers.
-        job::check_profile(&profile, plugins)?;
+        prepared_run::check_profile(&profile, plugins)?;
         profile.flags = self.load.to_spec();
         let resolved = profile.resolve().or_exit(Exit::Usage)?;
         let text = profile.to_yaml(&resolved).or_exit(Exit::Failure)?;

@@ -6,7 +6,7 @@ use kperf_cluster::server_metrics::RequestKey;
 use kperf_engine::histogram::TimeHistogram;
 use kperf_report as report;
 
-use super::classify::{SeriesClass, SeriesClasses, classify_by_name};
+use super::request_labels::{SeriesClass, SeriesClasses, classify_by_name};
 use kperf_results::{histogram::decode, report_builder::MeasuredPhase};
 
 #[derive(Debug, Default)]
@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn server_counts_4xx_except_401_403_and_429() {
+    fn server_request_metrics_include_4xx_except_401_403_429() {
         for (class, is_counted) in [
             ("http/404", true),
             ("http/409", true),

@@ -1,6 +1,6 @@
 use super::*;
 
-const FORGED: &str = "x\r\nverdict        certified\n  caused by: y\rz\x1b[2K\n";
+const FORGED: &str = "x\r\nload generator ok\n  caused by: y\rz\x1b[2K\n";
 
 #[test]
 fn neutralises_ci_workflow_commands() {
@@ -15,7 +15,7 @@ fn neutralises_ci_workflow_commands() {
 }
 
 #[test]
-fn moves_result_last_but_keeps_simulator_notice_first() {
+fn moves_result_line_to_end_and_keeps_simulator_notice_first() {
     assert_eq!(
         move_result_last("result\n\na 1\n\nb 2\n"),
         "a 1\n\nb 2\n\nresult\n"
@@ -33,7 +33,7 @@ fn moves_result_last_but_keeps_simulator_notice_first() {
 fn indents_continuation_lines_of_message() {
     assert_eq!(
         format_message(FORGED),
-        "x\n  verdict        certified\n  caused by: y\u{fffd}z\u{fffd}[2K"
+        "x\n  load generator ok\n  caused by: y\u{fffd}z\u{fffd}[2K"
     );
     assert_eq!(format_message("\na"), "\n  a");
 }

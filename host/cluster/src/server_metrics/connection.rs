@@ -22,8 +22,8 @@ use tokio::{
 use tokio_rustls::TlsConnector;
 
 use super::{
-    discovery::{Endpoint, Origin},
     error::ScrapeError,
+    instance_discovery::{Endpoint, Origin},
 };
 use crate::target::proxy::{authority, strip_brackets};
 
@@ -128,7 +128,7 @@ fn host_header(target: &Target) -> String {
 async fn dial_via_proxy(target: &Target, authority: &str) -> io::Result<TcpStream> {
     let Some(proxy) = &target.proxy else {
         return Err(io::Error::other(
-            "the instance has no address and no proxy is configured",
+            "the API server instance has no address and no proxy is configured",
         ));
     };
     let authority: Authority = authority.parse().map_err(io::Error::other)?;

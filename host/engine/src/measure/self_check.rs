@@ -1,6 +1,6 @@
 //! The load generator's self-check: determines whether the metrics of a phase reflect the server or the load generator.
 
-mod streams;
+mod stream_wait;
 
 use std::time::Duration;
 
@@ -74,9 +74,9 @@ pub enum SelfCheckStatus {
 pub enum Severity {
     /// Informational; does not affect the status.
     Note,
-    /// Sets the status to [`LoadGeneratorStatus::Degraded`].
+    /// Sets the status to [`SelfCheckStatus::Degraded`].
     Warning,
-    /// Sets the status to [`LoadGeneratorStatus::Saturated`].
+    /// Sets the status to [`SelfCheckStatus::Saturated`].
     Error,
 }
 
@@ -106,7 +106,7 @@ pub fn self_check(result: &PhaseResult, phase: &PhaseConfig, tick: Duration) -> 
     let send_lag = SendLag::new(result, tick);
     check_cpu(result, phase, tick, send_lag.as_ref(), &mut findings);
     findings.extend(send_lag.and_then(|send_lag| send_lag.finding()));
-    let stream_wait = streams::check(result, phase);
+    let stream_wait = stream_wait::check(result, phase);
     // More clients would only wait for the same streams.
     let lacks_streams = stream_wait
         .as_ref()
@@ -307,14 +307,14 @@ fn check_feed(result: &PhaseResult, findings: &mut Vec<Finding>) {
         let or_shards = if result.is_replay {
             ""
         } else {
-            "more shards or "
+            "more threads (--shards) or "
         };
         findings.push(Finding {
             severity,
             code: "feed-starved",
             message: format!(
-                "the generator plugin had no request ready for {starved} of the scheduled requests ({:.1}%) because it is too \
-                 slow or waits for outcomes; use {or_shards}a faster generator",
+                "the generator plugin had no request ready for {starved} of the scheduled requests ({:.1}%) because the plugin is too \
+                 slow or waits for responses; use {or_shards}a faster generator",
                 share * 100.0
             ),
         });
@@ -368,11 +368,7 @@ fn check_dropped(
 /// immediately.
 fn has_failed_dials(result: &PhaseResult) -> bool {
     let mut errors = result.series.iter().flat_map(|series| series.errors.keys());
-    errors.any(|error| {
-        ["refused", "dial timeout", "no route"]
-            .iter()
-            .any(|fragment| error.starts_with("connection/") && error.contains(fragment))
-    })
+    errors.any(|key| super::failure::is_dial_failure(key))
 }
 
 fn check_rate(result: &PhaseResult, phase: &PhaseConfig, findings: &mut Vec<Finding>) {
@@ -426,7 +422,7 @@ fn check_end(result: &PhaseResult, findings: &mut Vec<Finding>) {
             severity: Severity::Error,
             code: "no-success",
             message: format!(
-                "no request succeeded ({sent} sent), so no latency was measured; see the errors of each series"
+                "no request succeeded ({sent} sent), so no latency was measured; see the errors of each request type"
             ),
         });
     }

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt, str::FromStr};
 use kperf_cluster::{RunId, access::grant::Grant, api::is_namespace_name};
 use serde_json::{Value, json};
 
-use super::bundle::Bundle;
+use super::runner_files::Bundle;
 use crate::manifest::{NamespaceError, check_namespace};
 
 /// Maximum length of a group's name, which is the prefix of its pod names.
@@ -137,7 +137,7 @@ impl FromStr for FlowControl {
         }
         if !(1..=10_000).contains(&precedence) {
             return Err(format!(
-                "the matching precedence must be between 1 and 10000, got {precedence}"
+                "invalid matching precedence {precedence}: must be between 1 and 10000"
             ));
         }
         Ok(Self {

@@ -10,13 +10,13 @@ use kperf_cluster::{
     Session,
     api::{Cluster, Code, DeleteOptions, ListLimits, Scope, is_retryable, retry_idempotent},
     session::cleanup::{self, CleanupReport},
-    track::diagnostics::{PodProblem, diagnose_pod},
+    track::pod_diagnostics::{PodProblem, diagnose_pod},
 };
 use kperf_engine::StopSignal;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    objects::{ORCHESTRATOR, STORE_NAME, objects, worker_counts},
+    manifests::{ORCHESTRATOR, STORE_NAME, objects, worker_counts},
     permissions,
     spec::{LaunchSpec, SpecError},
 };
@@ -337,7 +337,7 @@ impl Monitor {
         // orchestrator must be missing in two consecutive polls.
         if self.orchestrator_gone {
             return Err(LaunchError::Pods(vec![format!(
-                "{ORCHESTRATOR} is gone and did not deliver any results"
+                "pod {ORCHESTRATOR} is gone and did not deliver any results"
             )]));
         }
         self.orchestrator_gone = !pods.iter().any(|pod| {

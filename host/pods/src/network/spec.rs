@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt, fs, io, path::Path, str::FromStr, time::Du
 use kperf_cluster::RunId;
 use serde_json::Value;
 
-use super::nodes::SelectedNode;
+use super::node_selection::SelectedNode;
 use crate::manifest::{NamespaceError, check_namespace};
 
 /// File names in [`Credentials`]. The orchestrator gets the first three; workers get the first and the last two.
@@ -179,16 +179,16 @@ pub enum SpecError {
         "--inject cannot be used with the host network: Istio injects no sidecar into host network pods; remove `host` from --path"
     )]
     InjectNeedsPodNetwork,
-    #[error("unknown path {0:?}: expected pod, service or host")]
+    #[error("unknown network path {0:?}: expected pod, service or host")]
     Path(String),
-    #[error("no path selected; specify one or more of pod, service and host")]
+    #[error("no network path selected; specify one or more of pod, service and host")]
     NoPath,
     #[error(
-        "the plugin is {bytes} bytes, which exceeds the limit of {max_bytes} bytes for a ConfigMap; make it smaller (a release build with `strip = true`)"
+        "the plugin is {}, which exceeds the limit of {} for a ConfigMap; make it smaller (a release build with `strip = true`)", kperf_text::bytes(*bytes as u64), kperf_text::bytes(*max_bytes as u64)
     )]
     PluginTooLarge { bytes: usize, max_bytes: usize },
     #[error(
-        "a network benchmark needs at least 2 workers, on the same node or on different nodes, got {0}"
+        "a network benchmark needs at least 2 workers (on the same node or on different nodes), got {0}"
     )]
     TooFewWorkers(usize),
     #[error(transparent)]

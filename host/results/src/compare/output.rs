@@ -5,7 +5,7 @@ use std::{fmt, time::SystemTime};
 use kperf_report::{Answer, Finding, Metric, Outcome, Report, Threshold, labels};
 use kperf_text::Amount;
 
-use super::{Comparison, Row, Verdict, runs::EXCLUDED_RUNS};
+use super::{Comparison, Row, Verdict, run_selection::EXCLUDED_RUNS};
 use crate::report_builder::{self, ExtraResults, RunMetadata};
 
 /// Finding code that test result exporters report as a skipped test.
@@ -38,7 +38,7 @@ impl Comparison {
             let result = if is_conclusive {
                 self.describe_changes()
             } else {
-                "inconclusive: too few runs to estimate the variance; use 5 interleaved runs on each side"
+                "inconclusive: too few runs to estimate the variance; use 5 runs before and 5 after, interleaved"
                     .to_owned()
             };
             return format!("{result} ({before} {runs} before, {after} after)");
@@ -49,7 +49,7 @@ impl Comparison {
             format!("with {counts}: {}", self.describe_changes())
         } else {
             format!(
-                "inconclusive: only {counts} are valid; fix the cause and repeat the excluded runs"
+                "inconclusive: only {counts} are valid; resolve the listed reasons for exclusion and repeat the excluded runs"
             )
         }
     }
@@ -103,7 +103,7 @@ pub(super) fn result_message(summary: &str, findings: &[Finding]) -> String {
 /// inconclusive.
 pub(super) fn report_from_rows(
     rows: &[&Row],
-    mut findings: Vec<Finding>,
+    findings: Vec<Finding>,
     run_id: String,
     start: SystemTime,
 ) -> Report {
@@ -117,13 +117,11 @@ pub(super) fn report_from_rows(
         passed: !row.is_regression(),
         reason: row.describe_regression().unwrap_or_default(),
     });
-    findings.extend(inconclusive.iter().map(|row| {
-        let message = format!(
-            "{} {} is not evaluated ({})",
-            row.name, row.measure, row.verdict
-        );
-        Finding::info(NOT_MEASURED, message)
-    }));
+    let not_measured = inconclusive.iter().map(|row| {
+        let subject = format!("{} {}", row.name, row.measure);
+        let message = format!("{subject} is not evaluated ({})", row.verdict);
+        (subject, Finding::info(NOT_MEASURED, message))
+    });
     let facts = RunMetadata {
         run_id,
         description: String::new(),
@@ -137,7 +135,8 @@ pub(super) fn report_from_rows(
         metrics: rows.iter().flat_map(|row| row.metrics()).collect(),
         findings,
         ..ExtraResults::default()
-    };
+    }
+    .with_subject_findings(not_measured);
     Report {
         thresholds: thresholds.collect(),
         ..report_builder::build(&facts, &[], results)

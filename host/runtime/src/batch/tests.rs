@@ -53,7 +53,7 @@ fn malformed_batch_errors_include_actual_sizes() {
     let cases: &[(Change, &str)] = &[
         (
             |b| b.count = 1_000_000,
-            "request count 1000000 exceeds the requested maximum of 2",
+            "the batch has 1000000 requests, but at most 2 were requested",
         ),
         (
             |b| b.tag = vec![1],
@@ -77,11 +77,11 @@ fn malformed_batch_errors_include_actual_sizes() {
         ..Limits::default()
     };
     let MalformedBatch(error) = from_wit(batch(), 2, &templates(), &small_limits).unwrap_err();
-    assert!(error.contains("exceeds the limit of 5"), "{error}");
+    assert!(error.contains("exceeds the limit of 5B"), "{error}");
 }
 
 #[test]
-fn converts_extra_deadline_and_header_columns() {
+fn converts_per_request_deadlines_and_headers_from_wit_batch() {
     let batch = convert_modified(|batch| {
         batch.extra = vec![
             column("deadline-ms", &[0, 7], ""),
@@ -107,14 +107,14 @@ fn rejects_unknown_invalid_and_reserved_extra_columns() {
     for (column, expected) in [
         (
             column("priority", &[1, 2], ""),
-            "`priority` is not supported by this host; expected `deadline-ms`, `hold-ms` or `header:NAME`",
+            "`priority` is not supported by this version of kperf-host; expected `deadline-ms`, `hold-ms` or `header:NAME`",
         ),
         (column("deadline-ms", &[1], ""), "has length 1; expected 0"),
         (column("deadline-ms", &[1, 2], "x"), "must not contain text"),
         (column("header:a b", &[], ""), "invalid header name"),
         (
             column("header:Impersonate-User", &[1, 1], "ab"),
-            "reserved for the host",
+            "reserved for kperf-host",
         ),
         (
             column("header:content-type", &[1, 1], "ab"),
@@ -161,7 +161,7 @@ fn outcomes_have_failure_column_only_if_requests_failed() {
 }
 
 #[test]
-fn validates_order_count_and_range_of_arrival_times() {
+fn validates_order_count_and_range_of_scheduled_send_times() {
     check_schedule(&[5, 5, 7], 3, Some(5)).unwrap();
     assert!(
         check_schedule(&[4], 1, Some(5))

@@ -33,7 +33,7 @@ fn inspect_error(imports: &[&str], exports: &[&str]) -> PluginError {
 }
 
 #[test]
-fn detects_world_from_exports() {
+fn detects_wit_world_from_exports() {
     const FEEDBACK: &str = "kperf:workload/feedback@0.1.0";
     const ARRIVALS: &str = "kperf:workload/arrivals@0.1.0";
     let world = |exports: &[&str]| inspect("x", &component_with(&[], exports)).unwrap().world;
@@ -75,7 +75,7 @@ fn reports_digest_size_and_interfaces() {
 }
 
 #[test]
-fn rejects_files_that_are_not_components() {
+fn rejects_files_that_are_not_wasm_components() {
     let code = |bytes: &[u8]| inspect("x", bytes).unwrap_err().code();
     assert_eq!(code(b""), "not-wasm");
     assert_eq!(code(b"PK\x03\x04 something else"), "not-wasm");
@@ -102,7 +102,7 @@ fn ignores_imports_of_nested_modules() {
 }
 
 #[test]
-fn rejects_missing_or_ambiguous_world_exports() {
+fn rejects_plugin_without_identity_or_exactly_one_wit_world() {
     let error = inspect_error(&[], &[]);
     assert_eq!(error.code(), "no-world");
     assert!(error.to_string().contains("exports nothing"), "{error}");
@@ -113,7 +113,7 @@ fn rejects_missing_or_ambiguous_world_exports() {
     assert!(
         error
             .to_string()
-            .contains("several plugin kinds: generator, exporter"),
+            .contains("several plugin types: generator, exporter"),
         "{error}"
     );
     assert_eq!(inspect_error(&[], &[GENERATOR]).code(), "no-identity");
@@ -124,16 +124,16 @@ fn version_mismatch_error_names_both_versions() {
     let error = inspect_error(&[], &[IDENTITY, "kperf:workload/generator@0.9.0"]);
     assert_eq!(error.code(), "unknown-version");
     assert!(
-        error
-            .to_string()
-            .contains("kperf:workload/generator@0.9.0, but this host accepts 0.1.0"),
+        error.to_string().contains(
+            "kperf:workload/generator@0.9.0, but this version of kperf-host accepts 0.1.0"
+        ),
         "{error}"
     );
     let error = inspect_error(&["kperf:core/logging@0.1.3"], &[IDENTITY, GENERATOR]);
     assert!(
-        error
-            .to_string()
-            .contains("requires kperf:core/logging@0.1.3, but this host provides 0.1.0"),
+        error.to_string().contains(
+            "requires kperf:core/logging@0.1.3, but this version of kperf-host provides 0.1.0"
+        ),
         "{error}"
     );
     // A later patch version only adds importable functions; the plugin's exports are unchanged.
@@ -159,7 +159,10 @@ fn rejects_forbidden_imports_with_hint() {
             "kperf:report/sink@0.1.0",
             "not available in the generator world",
         ),
-        ("kperf:future/thing@0.1.0", "does not provide that package"),
+        (
+            "kperf:future/thing@0.1.0",
+            "does not provide the imported package",
+        ),
     ];
     for (import, hint) in cases {
         let error = inspect_error(&[import], &[IDENTITY, GENERATOR]);
@@ -192,14 +195,14 @@ fn malformed_nested_module_error_is_single_line() {
     let error = inspect("x", component).unwrap_err();
     let message = error.to_string();
     assert!(
-        message.contains("the component is malformed: magic header not detected"),
+        message.contains("the WebAssembly component is malformed: magic header not detected"),
         "{message}"
     );
     assert!(!message.contains(char::is_control), "{message}");
 }
 
 #[test]
-fn rejects_oversized_component() {
+fn rejects_oversized_wasm_component() {
     let limits = Limits {
         component_bytes: 10,
         ..Limits::default()
@@ -209,7 +212,7 @@ fn rejects_oversized_component() {
 }
 
 #[test]
-fn each_world_allows_only_its_own_imports() {
+fn each_wit_world_allows_only_its_own_imports() {
     const BENCHMARK: &str = "kperf:benchmark/benchmark@0.1.0";
     const TOOL: &str = "kperf:tool/tool@0.1.0";
     const CLUSTER: &str = "kperf:benchmark/cluster@0.1.0";

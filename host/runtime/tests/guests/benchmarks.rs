@@ -95,7 +95,7 @@ async fn run(
 #[tokio::test]
 async fn unimplemented_host_function_returns_failure() {
     let error = run(EmptyHost, "no", limits()).await.unwrap_err();
-    let expected = "function `create_namespace` is not supported by this host";
+    let expected = "function `create_namespace` is not supported by this version of kperf-host";
     assert!(error.to_string().contains(expected), "{error}");
 }
 
@@ -109,7 +109,7 @@ async fn benchmark_clock_advances_during_sleep() {
 }
 
 #[tokio::test]
-async fn busy_benchmark_hits_compute_deadline() {
+async fn busy_looping_benchmark_exceeds_compute_time_limit() {
     let limits = Limits {
         benchmark_compute: Duration::from_millis(100),
         ..limits()

@@ -247,7 +247,7 @@ async fn exporter_times_out_while_sleeping() {
 }
 
 #[tokio::test]
-async fn sink_error_stops_endless_writes() {
+async fn sink_error_stops_exporter_that_writes_endlessly() {
     let (error, state) = finish_with_error(limits(), "write-endlessly").await;
     assert_error(&error, Phase::Finish, "failure", &["no space left"]);
     let state = state.lock().unwrap();
@@ -259,9 +259,9 @@ async fn enforces_chunk_body_and_output_limits() {
     let cases = [
         (
             "huge-chunk",
-            "chunk has 1048577 bytes, which exceeds the limit of 1048576",
+            "chunk has 1048577 bytes, which exceeds the limit of 1.00MiB",
         ),
-        ("huge-body", "exceeds the limit of 33554432"),
+        ("huge-body", "exceeds the limit of 32.0MiB"),
         ("open-endlessly", "limit of 16 open outputs"),
         ("write-after-finish", "the output is already finished"),
         ("big-receipt", "65536 bytes, status 202"),

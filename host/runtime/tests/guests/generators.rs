@@ -103,7 +103,7 @@ fn seed_determines_generated_requests() {
 }
 
 #[test]
-fn infinite_loop_in_next_times_out() {
+fn infinite_loop_in_next_call_times_out() {
     let limits = Limits {
         next_timeout: Duration::from_millis(250),
         ..limits()
@@ -114,7 +114,7 @@ fn infinite_loop_in_next_times_out() {
 }
 
 #[test]
-fn infinite_loop_in_open_hits_open_timeout() {
+fn infinite_loop_in_open_call_times_out() {
     let limits = Limits {
         open_timeout: Duration::from_millis(300),
         ..limits()
@@ -142,7 +142,7 @@ fn exceeding_memory_limit_reports_memory_error() {
 }
 
 #[test]
-fn stack_overflow_out_of_bounds_and_exit_have_distinct_codes() {
+fn stack_overflow_invalid_memory_access_and_exit_have_distinct_error_codes() {
     assert_next_fails("recurse", "stack", &["stack"]);
     assert_next_fails(
         "out-of-bounds",
@@ -185,12 +185,12 @@ fn rejects_oversized_batches_and_missing_paths() {
     assert_next_fails(
         "million",
         "malformed-batch",
-        &["request count 1000000 exceeds the requested maximum of 8"],
+        &["the batch has 1000000 requests, but at most 8 were requested"],
     );
     assert_next_fails(
         "one-more",
         "malformed-batch",
-        &["request count 9 exceeds the requested maximum of 8"],
+        &["the batch has 9 requests, but at most 8 were requested"],
     );
     let expected = ["neither request 7 nor its template has a path"];
     assert_next_fails("no-path", "malformed-batch", &expected);
@@ -202,7 +202,7 @@ fn rejects_call_that_exceeds_data_limit() {
 }
 
 #[test]
-fn rejects_inconsistent_columns_and_arena() {
+fn rejects_batch_with_inconsistent_lengths_template_index_or_path() {
     assert_next_fails(
         "arena-short",
         "malformed-batch",
@@ -241,7 +241,7 @@ fn supports_per_request_headers_and_deadlines() {
     assert_next_fails(
         "unknown-column",
         "malformed-batch",
-        &["`priority` is not supported by this host"],
+        &["`priority` is not supported by this version of kperf-host"],
     );
 }
 
@@ -252,11 +252,15 @@ fn open_reports_failures_and_invalid_templates() {
         "failure",
         &["the moon is not full", "[invalid-config]"],
     );
-    assert_open_fails("open-no-templates", "malformed-template", &["0 templates"]);
+    assert_open_fails(
+        "open-no-templates",
+        "malformed-template",
+        &["0 request templates"],
+    );
     assert_open_fails(
         "open-many-templates",
         "malformed-template",
-        &["10001 templates"],
+        &["10001 request templates"],
     );
     assert_open_fails(
         "open-bad-header",
@@ -312,7 +316,7 @@ fn generator_can_be_called_inside_tokio_runtime() {
 }
 
 #[test]
-fn observe_passes_outcomes_and_reports_plugin_errors() {
+fn observe_forwards_request_outcomes_to_plugin_and_reports_its_errors() {
     let mut generator = open("seen");
     assert!(generator.wants_outcomes());
     let outcomes = Outcomes {
@@ -336,7 +340,7 @@ fn observe_passes_outcomes_and_reports_plugin_errors() {
 }
 
 #[test]
-fn validates_arrival_times_across_calls() {
+fn rejects_decreasing_or_excess_arrival_times() {
     let mut generator = open("no");
     assert!(generator.owns_arrivals());
     assert_eq!(generator.schedule(3).unwrap(), [0, 1, 2]);
@@ -344,7 +348,7 @@ fn validates_arrival_times_across_calls() {
         ("schedule-backwards", "arrival time 1 is 1 ns"),
         (
             "schedule-many",
-            "arrival time count 5 exceeds the requested maximum of 4",
+            "the plugin returned 5 arrival times, but at most 4 were requested",
         ),
     ];
     for (misbehave, expected) in cases {

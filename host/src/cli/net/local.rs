@@ -16,11 +16,11 @@ use crate::{
         net::{
             measurement_flags::{MeasureArgs, TOLERANCES_HELP},
             progress::TaskProgress,
-            reporting::{
+            result_output::{
                 RunReporter, abort_signal, check_results_writable, run_or_failure, write_results,
             },
         },
-        output::{self, OutputArgs},
+        output_flags::{self, OutputArgs},
     },
     driver::run_id,
     network::PreparedMeasurement,
@@ -41,7 +41,7 @@ pub fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
     }
     let prepared = measurement.prepare(&mut plugins)?;
     local::plan_workers(usize::from(args.workers), &prepared.selection).or_exit(Exit::Usage)?;
-    let outputs = output::prepare(&args.output, &mut plugins)?;
+    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     check_results_writable(args.results.as_deref()).or_exit(Exit::Usage)?;
     let stop = signals::new_stop();
     let start = SystemTime::now();
@@ -138,11 +138,11 @@ fn measure(
         }
         command
     };
-    let waiter = BlockingRuntime::with_threads(1).or_exit(Exit::Failure)?;
+    let runtime = BlockingRuntime::with_threads(1).or_exit(Exit::Failure)?;
     let run = local::run(options, prepared.variants, worker_command, async move {
         stop.stopped().await;
     });
-    let result = waiter.block_on(run);
+    let result = runtime.block_on(run);
     display.finish();
     run_or_failure(result, &prepared.benchmark, &prepared.main_metric)
 }

@@ -18,9 +18,9 @@ use crate::{
     cli::{
         net::{
             progress::TaskProgress,
-            reporting::{self, RunReporter},
+            result_output::{self, RunReporter},
         },
-        output::{self, OutputArgs},
+        output_flags::{self, OutputArgs},
     },
     driver::run_id,
     network::{self, Measurement, PreparedMeasurement, ProgressSender},
@@ -37,18 +37,18 @@ mod publish;
 
 pub fn run(args: &OrchestratorArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let stop = signals::new_stop();
-    let waiter = BlockingRuntime::with_threads(1).or_exit(Exit::Failure)?;
+    let runtime = BlockingRuntime::with_threads(1).or_exit(Exit::Failure)?;
     let Some(destination) = &args.results_to else {
-        let (_, exit) = measure(args, &waiter, stop, None, live)?;
+        let (_, exit) = measure(args, &runtime, stop, None, live)?;
         return Ok(exit);
     };
-    let publisher = publish::start(destination, args.allow_protected_context, &waiter)?;
+    let publisher = publish::start(destination, args.allow_protected_context, &runtime)?;
     let progress = publisher.sender();
-    let result = measure(args, &waiter, stop, Some(progress), live);
+    let result = measure(args, &runtime, stop, Some(progress), live);
     // Publish failures too, because `net launch` waits for the final status of this run.
     let status = publish::FinalStatus::from_result(result.map(|(run, _)| run));
     live.print_message(&status.message);
-    waiter
+    runtime
         .block_on(status.publish(publisher))
         .or_exit(Exit::Output)?;
     live.print_message(&format!("published the results to {destination}"));
@@ -58,7 +58,7 @@ pub fn run(args: &OrchestratorArgs, live: &LiveView) -> Result<Exit, ExitError> 
 /// Runs the measurement, writes the results file, and passes the report to the exporters.
 fn measure(
     args: &OrchestratorArgs,
-    waiter: &BlockingRuntime,
+    runtime: &BlockingRuntime,
     stop: StopSignal,
     progress: Option<ProgressSender>,
     live: &LiveView,
@@ -69,8 +69,8 @@ fn measure(
         measurement.benchmark.clone_from(benchmark);
     }
     let prepared = measurement.prepare(&mut plugins)?;
-    let outputs = output::prepare(&args.output, &mut plugins)?;
-    reporting::check_results_writable(args.results.as_deref()).or_exit(Exit::Usage)?;
+    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
+    result_output::check_results_writable(args.results.as_deref()).or_exit(Exit::Usage)?;
     let certificates = load_or_create_certificates(&args.tls, live)?;
     let start = SystemTime::now();
     let run_id = run_id::new(start, run_id::random_seed());
@@ -85,7 +85,7 @@ fn measure(
     options.registration_timeout = args.timeout;
     options.reconnect_timeout = args.timeout;
     options.deadline = args.deadline;
-    options.abort = reporting::abort_signal(&stop);
+    options.abort = result_output::abort_signal(&stop);
     let display = TaskProgress::new(live, &prepared.main_metric);
     let callback = display.callback();
     options.progress = Arc::new(move |event| {
@@ -101,7 +101,7 @@ fn measure(
         criteria: limits,
         ..
     } = prepared;
-    let result = waiter.block_on(async {
+    let result = runtime.block_on(async {
         let orchestrator = Orchestrator::bind(options).await?;
         // Print the address, because the OS may have chosen the port.
         live.print_message(&format!("listening on {}", orchestrator.address()));
@@ -109,8 +109,8 @@ fn measure(
         orchestrator.run(variants, stopped).await
     });
     display.finish();
-    let run = reporting::run_or_failure(result, &benchmark, &main_metric)?;
-    let is_written = reporting::write_results(&run, args.results.as_deref(), live);
+    let run = result_output::run_or_failure(result, &benchmark, &main_metric)?;
+    let is_written = result_output::write_results(&run, args.results.as_deref(), live);
     let exit = reporter.finish(&run, &limits);
     Ok((run, Exit::for_measurement(exit, is_written, false)))
 }
@@ -131,7 +131,7 @@ Measurement file (YAML or JSON; only `benchmark` is required):
   pairs: {placements: [other-node], paths: [host]}
   thresholds: [network_bandwidth_bits_per_second >= 1000000000]
 
-With --results-to, the exit code is 0 once the outcome is published, even if the run failed: the receiver evaluates it.
+With --results-to, the exit code is 0 once the outcome is published, even if the run failed: `net launch` reads and evaluates it.
 "
 )]
 pub struct OrchestratorArgs {

@@ -16,10 +16,10 @@ use serde_json::{Value, json};
 
 use super::{Format, print_json};
 use crate::{
-    driver::{access, source::WeightedGenerator},
+    driver::{required_grants, source::WeightedGenerator},
     plugins::{
         self, Plugins, ResolvedComponent, files::FileAccess, interfaces, lock,
-        published::PublishedPlugin,
+        plugin_index::PublishedPlugin,
     },
     process::exit::{Exit, ExitError, OrExit as _},
     terminal,
@@ -146,7 +146,7 @@ fn generator_grants(plugin: &Arc<Plugin>, is_builtin: bool) -> Option<Vec<Grant>
         impersonates: false,
         user: None,
     };
-    let missing = access::missing_grants(&generator, &Access::default()).ok()?;
+    let missing = required_grants::missing_grants(&generator, &Access::default()).ok()?;
     Some(missing.grants.into_iter().collect())
 }
 
@@ -182,7 +182,7 @@ pub(super) fn requirement_lines(world: &str, grants: Option<&[Grant]>) -> Vec<St
         ("tool", _) => "permission to run its programs (--allow)",
         ("benchmark", Some([])) => "nothing outside its own namespaces",
         (_, Some([])) => "nothing",
-        (_, None) => "grants that depend on its configuration; `run` lists them",
+        (_, None) => "grants that depend on its configuration; `kperf-host run` lists them",
         (_, Some(grants)) => {
             let line = |grant: &Grant| format!("{grant}  ({})", grant.describe());
             return grants.iter().map(line).collect();

@@ -6,7 +6,7 @@ use tokio::task::JoinSet;
 use crate::{
     cli::{
         TargetArgs,
-        cluster::{self, ClusterConnection},
+        cluster_access::{self, ClusterConnection},
     },
     process::{
         blocking_runtime::BlockingRuntime,
@@ -17,10 +17,10 @@ use crate::{
 pub(super) fn connect(args: &TargetArgs) -> Result<ClusterConnection, ExitError> {
     if args.sim.is_some() {
         bail_usage!(
-            "the simulator does not run pods; use --sim with `rg run --local N`, or start `kperf-host sim` and pass its kubeconfig"
+            "the simulator does not run pods; use --sim with `kperf-host rg run --local N`, or start `kperf-host sim` and pass its kubeconfig"
         );
     }
-    cluster::connect(
+    cluster_access::connect(
         args,
         BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?,
     )
@@ -33,7 +33,7 @@ pub(super) fn find_groups(
     names: &[String],
 ) -> Result<Vec<GroupRef>, ExitError> {
     let existing = connection
-        .waiter
+        .runtime
         .block_on(list_groups(&connection.cluster, namespace))?;
     if names.is_empty() {
         return Ok(existing);

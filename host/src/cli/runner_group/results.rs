@@ -14,7 +14,7 @@ use super::{
     outputs_for_group,
 };
 use crate::{
-    cli::output::{self, OutputArgs},
+    cli::output_flags::{self, OutputArgs},
     output::{export::Exporters, live::LiveView},
     plugins::Plugins,
     process::{
@@ -36,7 +36,9 @@ pub(super) fn run(args: &ResultArgs, live: &LiveView) -> Result<Exit, ExitError>
     let namespace = &args.place.namespace;
     let groups = find_groups(&connection, namespace, &args.groups)?;
     if groups.is_empty() {
-        bail_usage!("no runner groups found in namespace {namespace}; create one with `rg run`");
+        bail_usage!(
+            "no runner groups found in namespace {namespace}; create one with `kperf-host rg run`"
+        );
     }
     let names: Vec<&str> = groups.iter().map(|group| group.name.as_str()).collect();
     check_outputs(&args.output, &names, &mut plugins)?;
@@ -58,8 +60,8 @@ pub(super) fn run(args: &ResultArgs, live: &LiveView) -> Result<Exit, ExitError>
         timeout,
         observer: None,
     };
-    let waiter = &connection.waiter;
-    wait(pending, &args.output, plugins, waiter, &stop, live)
+    let runtime = &connection.runtime;
+    wait(pending, &args.output, plugins, runtime, &stop, live)
 }
 
 /// Validates the outputs, and rejects destinations that several groups would share.
@@ -69,7 +71,7 @@ pub(super) fn check_outputs(
     plugins: &mut Plugins,
 ) -> Result<(), ExitError> {
     for group in groups {
-        let outputs = output::prepare(&outputs_for_group(args, group), plugins)?;
+        let outputs = output_flags::prepare(&outputs_for_group(args, group), plugins)?;
         // Open the exporters briefly, so that a failing exporter is detected before the runners start.
         drop(Exporters::start(outputs, group)?);
     }
@@ -78,7 +80,7 @@ pub(super) fn check_outputs(
     match shared {
         Some(text) if groups > 1 => Err(anyhow!(
                 "{}: {groups} runner groups would write to the same destination; add {{group}} to it, as in --output json=result-{{group}}.json",
-                kperf_text::flag("--output", crate::cli::usage::redact_urls(text))
+                kperf_text::flag("--output", crate::cli::usage_errors::redact_urls(text))
             )).or_exit(Exit::Usage),
         _ => Ok(()),
     }
@@ -99,7 +101,7 @@ pub(super) fn wait(
     pending: PendingGroups,
     outputs: &OutputArgs,
     mut plugins: Plugins,
-    waiter: &BlockingRuntime,
+    runtime: &BlockingRuntime,
     stop: &StopSignal,
     live: &LiveView,
 ) -> Result<Exit, ExitError> {
@@ -110,7 +112,7 @@ pub(super) fn wait(
         .collect();
     let (observer, timeout) = (pending.observer, pending.timeout);
     let completion = wait_for_groups(pending.running, timeout, observer.as_ref(), stop, live);
-    let finished = waiter.block_on(completion);
+    let finished = runtime.block_on(completion);
     // Fetch the reports after the final scrape, so that these requests are not counted as load.
     let observed = observer.map(|observer| observer.finish(stop));
     let merging = finished.into_iter().map(|(mut group, status)| {
@@ -122,7 +124,7 @@ pub(super) fn wait(
             }
         }
     });
-    let outcomes: Vec<Result<GroupResult, ExitError>> = waiter.block_on(join_ordered(merging));
+    let outcomes: Vec<Result<GroupResult, ExitError>> = runtime.block_on(join_ordered(merging));
     let server = observed.map(|observed| combined_server_results(&observed, &outcomes));
     let mut worst = Exit::Success;
     let mut failure = None;
@@ -259,7 +261,7 @@ fn report_group(
         Some(server) => report.add_server_metrics(&server.metrics, &server.findings),
         None => report.skip_server_thresholds(),
     }
-    let outputs = output::prepare(&outputs_for_group(outputs, name), plugins)?;
+    let outputs = output_flags::prepare(&outputs_for_group(outputs, name), plugins)?;
     let report = report.report;
     let missing = (missing > 0).then(|| {
         format!("the result of runner group {name} is missing {missing} of {count} runners")

@@ -7,8 +7,8 @@ use super::{DeleteArgs, ListArgs, PoolArgs};
 use crate::{
     cli::{
         TargetArgs,
-        cluster::{ClusterConnection, connect_interruptible},
-        node_pool, table,
+        cluster_access::{ClusterConnection, connect_interruptible},
+        node_pool_progress, table,
     },
     output::live::LiveView,
     process::exit::{Exit, ExitError, OrExit as _},
@@ -25,7 +25,7 @@ pub(super) fn add(
     }
     let (connection, stop) = connect_interruptible(target)?;
     let ClusterConnection {
-        cluster, waiter, ..
+        cluster, runtime, ..
     } = &connection;
     if !connection.resolved.in_process_server() {
         let nodes = specs.iter().map(|spec| u64::from(spec.nodes)).sum();
@@ -39,11 +39,12 @@ pub(super) fn add(
     };
     for spec in specs {
         let steps = live.step_progress();
-        let on_event =
-            |event: &PoolEvent| steps.set_status(node_pool::format_event(&spec.name, event));
-        let added = waiter
+        let on_event = |event: &PoolEvent| {
+            steps.set_status(node_pool_progress::format_event(&spec.name, event))
+        };
+        let added = runtime
             .block_on(nodepool::add(cluster, spec, &options, &stop, &on_event))
-            .map_err(node_pool::with_exit_code)?;
+            .map_err(node_pool_progress::with_exit_code)?;
         let (name, nodes) = (&spec.name, spec.nodes);
         steps.print_message(&match (added.existed, added.created) {
             (true, 0) => format!(
@@ -64,7 +65,7 @@ pub(super) fn add(
 pub(super) fn delete(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let (connection, stop) = connect_interruptible(&args.target)?;
     let ClusterConnection {
-        cluster, waiter, ..
+        cluster, runtime, ..
     } = &connection;
     let options = PoolOptions {
         timeout: args.timeout,
@@ -72,10 +73,11 @@ pub(super) fn delete(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitErr
     };
     for name in &args.names {
         let steps = live.step_progress();
-        let on_event = |event: &PoolEvent| steps.set_status(node_pool::format_event(name, event));
-        let deleted = waiter
+        let on_event =
+            |event: &PoolEvent| steps.set_status(node_pool_progress::format_event(name, event));
+        let deleted = runtime
             .block_on(nodepool::delete(cluster, name, &options, &stop, &on_event))
-            .map_err(node_pool::with_exit_code)?;
+            .map_err(node_pool_progress::with_exit_code)?;
         steps.print_message(&if deleted.existed {
             format!(
                 "nodepool {name}: deleted {} and {}",
@@ -92,9 +94,9 @@ pub(super) fn delete(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitErr
 pub(super) fn list(args: &ListArgs) -> Result<Exit, ExitError> {
     let (connection, stop) = connect_interruptible(&args.target)?;
     let pools = connection
-        .waiter
+        .runtime
         .block_on(nodepool::list(&connection.cluster, &stop))
-        .map_err(node_pool::with_exit_code)?;
+        .map_err(node_pool_progress::with_exit_code)?;
     let rows: Vec<Vec<String>> = pools
         .iter()
         .map(|pool| {

@@ -9,11 +9,10 @@ use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{
     Problem, Profile,
+    diagnostic::ProfileError,
     document::Document,
     fields::{FieldReader, get_non_null, to_string_list},
-    parse,
-    problem::ProfileError,
-    source_map,
+    parse, source_map,
 };
 
 const TOP_LEVEL_KEYS: &[&str] = &[
@@ -184,7 +183,7 @@ impl FieldReader<'_> {
 
     fn check_range(&mut self, key: &str, value: i64, min: i64, max: i64) -> u32 {
         if !(min..=max).contains(&value) {
-            self.add_problem(key, format!("must be between {min} and {max}: {value}"));
+            self.add_problem(key, format!("must be between {min} and {max}, not {value}"));
         }
         u32::try_from(value.clamp(min, max)).unwrap_or(1)
     }

@@ -39,6 +39,7 @@
 //! - `WaitForControlledPodsRunning` reads the controllers' status instead of counting pods.
 //! - `Exec` blocks the other measurements of its step while its program runs.
 
+pub mod builtin_workload;
 pub mod cl2;
 pub mod config;
 pub mod dry_run;
@@ -47,17 +48,16 @@ pub mod measurements;
 pub mod plan;
 mod preview;
 pub mod summaries;
-pub mod workload;
 
 use std::sync::Arc;
 
-use ::workload::{paths::parent_directory, unused_variables_warning};
 use go_template::functions::cluster_loader::ReadFile;
 use kperf_sdk::benchmark::prelude::*;
 use kperf_sdk::random::{Random, digest};
+use workload::{paths::parent_directory, unused_variables_warning};
 
+use cl2::loaded_test::Test;
 use cl2::source::Sources;
-use cl2::test::Test;
 use config::Config;
 
 struct ClusterLoader2;
@@ -82,13 +82,14 @@ impl Benchmark for ClusterLoader2 {
     }
 
     fn run(context: RunContext, config: Config) -> Result<Verdict, Failure> {
+        let _subjects = workload::subjects::ReportGuard;
         config.validate()?;
         let test = load_test(&context, &config)?;
         for note in &test.notes {
             findings::warning("test-config", note);
         }
-        for note in &test.skipped_measurements {
-            findings::warning("not-measured", note);
+        for (note, subject) in &test.skipped_measurements {
+            workload::subjects::warn_not_measured(subject, note);
         }
         measurements::prometheus::warn_if_not_configured(&test)?;
         measurements::warn_about_ssh_measurements(&test);
@@ -148,9 +149,9 @@ fn load_test(context: &RunContext, config: &Config) -> Result<Test, Failure> {
     let prefix = default_prefix(&context.run_id);
     let Some(path) = &config.test_config else {
         let workload = config.workload.clone().unwrap_or_default();
-        let files = workload::files(&workload);
+        let files = builtin_workload::files(&workload);
         let sources = Sources::new(files, "", context.seed, Default::default());
-        return Test::load(&sources, workload::CONFIG_PATH, &prefix);
+        return Test::load(&sources, builtin_workload::CONFIG_PATH, &prefix);
     };
     let read_file: Arc<ReadFile> =
         Arc::new(|path: &str| run::read_file(path).map_err(|failure| failure.message));
@@ -210,7 +211,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn default_prefix_is_derived_from_run_id() {
+    fn default_namespace_prefix_is_derived_from_run_id() {
         let prefix = default_prefix("7f3a");
         assert_eq!(prefix.len(), "test-".len() + 6);
         assert_eq!(prefix, default_prefix("7f3a"));

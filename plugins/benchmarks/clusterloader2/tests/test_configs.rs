@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use kperf_sdk::Failure;
 use kperf_sdk::benchmark::cluster::Kind;
+use pod_startup_latency::cl2::loaded_test::{StepWork, Test};
 use pod_startup_latency::cl2::source::Sources;
-use pod_startup_latency::cl2::test::{StepWork, Test};
-use pod_startup_latency::cl2::tuning::Tuning;
+use pod_startup_latency::cl2::tuning_sets::Tuning;
 use pod_startup_latency::dry_run;
 use pod_startup_latency::measurements::{Selector, Task, controlled_pods, pod_startup};
 use serde_json::{Map, Value, json};
@@ -168,7 +168,7 @@ fn overrides_scale_the_example_config() {
             "namespaces: 2 (test-2wuaym-1 to test-2wuaym-2)",
             "[step: 01] Start measurements: PodStartupLatency PodStartupLatency, \
              WaitForControlledPodsRunning WaitForControlledPodsRunning",
-            "[step: 02] Create deployments: 6 actions, the last scheduled at 10s",
+            "[step: 02] Create deployments: 6 actions, the last scheduled at 10s into the step",
             "[step: 02] Create deployments: create 3 Deployment in test-2wuaym-1",
             "[step: 02] Create deployments: create 3 Deployment in test-2wuaym-2",
             "[step: 03] Wait for pods to be running: WaitForControlledPodsRunning WaitForControlledPodsRunning",
@@ -251,7 +251,7 @@ steps:
         step_lines("01] up: "),
         [
             // Eight actions in bursts of two, and eight at two per second after a burst of four.
-            "16 actions, the last scheduled at 30s",
+            "16 actions, the last scheduled at 30s into the step",
             "create 8 ConfigMap in test-2wuaym-1",
             "create 8 ConfigMap in test-2wuaym-2",
             "create 8 Secret in test-2wuaym-1",
@@ -261,7 +261,7 @@ steps:
     assert_eq!(
         step_lines("02] down: "),
         [
-            "3 actions, the last scheduled at 0s; parallelism-limited phases run unpaced",
+            "3 actions, the last scheduled at 0s into the step; phases with a parallelismLimitedLoad have no rate limit",
             "delete 3 ConfigMap in test-2wuaym-1",
             "delete 3 Secret in test-2wuaym-1",
         ]
@@ -403,7 +403,7 @@ fn unsupported_measurements_load_with_a_warning() {
         "KubeStateMetricsLatency is not supported and is skipped",
         "RestartApiserver is not supported; the step that uses it fails",
     ] {
-        let mut notes = test.notes.iter().chain(&test.skipped_measurements);
+        let mut notes = test.notes.iter().chain(test.skipped_measurements.keys());
         let is_reported = notes.any(|note| note.contains(expected));
         assert!(
             is_reported,
@@ -426,14 +426,14 @@ fn accepts_zero_namespaces_and_zero_time_limit() {
     .unwrap();
     assert_eq!(test.namespaces, 1);
     let lines = dry_run::describe(&test, 1).unwrap();
-    let line = "[step: 01]: 3 actions, the last scheduled at 0s";
+    let line = "[step: 01]: 3 actions, the last scheduled at 0s into the step";
     assert!(lines.iter().any(|actual| actual == line), "{lines:?}");
     let note = "timeLimit is 0, so all actions start immediately";
     assert!(test.notes[0].contains(note), "{:?}", test.notes);
 }
 
 #[test]
-fn automanaged_namespaces_applies_unless_number_exceeds_one() {
+fn namespace_number_above_one_overrides_automanaged_namespaces() {
     let namespaces = |keys: &str| {
         let steps =
             "steps: [{measurements: [{method: Sleep, identifier: s, params: {duration: 1s}}]}]";
@@ -470,7 +470,7 @@ fn skip_steps_removes_steps_by_name() {
 
 /// In ClusterLoader2's JUnit report, an entry with `instances` has an empty identifier.
 #[test]
-fn measurement_entry_names_match_clusterloader2_junit() {
+fn measurement_case_names_match_clusterloader2_junit_report() {
     let test = load(
         "name: t\nsteps:\n- measurements:\n  \
          - {method: Timer, identifier: one, params: {action: start, label: a}}\n  \
@@ -488,7 +488,7 @@ fn measurement_entry_names_match_clusterloader2_junit() {
 }
 
 #[test]
-fn module_params_are_floats_in_templates() {
+fn numeric_module_params_are_floats_in_templates() {
     let module = |condition: &str| {
         format!(
             "steps:\n{{{{if {condition}}}}}- name: {{{{.round}}}}\n  measurements: [{{method: Sleep, identifier: s, params: {{duration: 1s}}}}]\n{{{{end}}}}"
@@ -506,7 +506,7 @@ fn module_params_are_floats_in_templates() {
 }
 
 #[test]
-fn empty_namespace_list_plans_nothing_and_last_duplicate_tuning_set_wins() {
+fn empty_namespace_list_yields_no_actions_and_last_duplicate_tuning_set_wins() {
     let phase = |namespaces: &str| {
         format!(
             "- phases: [{{namespaceList: {namespaces}, replicasPerNamespace: 2, tuningSet: q, \
@@ -517,6 +517,12 @@ fn empty_namespace_list_plans_nothing_and_last_duplicate_tuning_set_wins() {
     let config = format!("name: t\n{tuning}\nsteps:\n{}{}", phase("[]"), phase("[a]"));
     let lines =
         dry_run::describe(&load(&config, &[CONFIG_MAP_IN_NAMESPACE_A]).unwrap(), 1).unwrap();
-    assert_eq!(lines[1], "[step: 01]: 0 actions, the last scheduled at 0s");
-    assert_eq!(lines[2], "[step: 02]: 2 actions, the last scheduled at 1s");
+    assert_eq!(
+        lines[1],
+        "[step: 01]: 0 actions, the last scheduled at 0s into the step"
+    );
+    assert_eq!(
+        lines[2],
+        "[step: 02]: 2 actions, the last scheduled at 1s into the step"
+    );
 }

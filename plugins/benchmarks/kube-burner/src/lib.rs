@@ -34,22 +34,22 @@ mod dry_run;
 mod duration;
 mod execute;
 mod existing_objects;
-mod health;
+mod health_check;
 mod hooks_and_watchers;
 mod incremental_load;
+mod job_summary;
 mod kubevirt;
 mod loader;
 mod measure;
-mod measure_only;
 mod namespaces;
 mod object_entry;
-mod preload;
-mod profiles;
+mod object_selector;
+mod preload_images;
+mod prometheus_profiles;
 mod rate_limiter;
 mod search_path;
-mod selection;
+mod standalone_measurement;
 mod status_path;
-mod summary;
 mod template;
 mod validate;
 mod wait;
@@ -61,7 +61,7 @@ pub use loader::{LoadedConfig, ReadFile, read};
 pub use template::ObjectTemplate;
 
 use kperf_sdk::benchmark::prelude::*;
-use profiles::Profiles;
+use prometheus_profiles::Profiles;
 use search_path::SearchPath;
 
 struct KubeBurner;
@@ -82,12 +82,13 @@ impl Benchmark for KubeBurner {
     }
 
     fn run(context: RunContext, config: Config) -> Result<Verdict, Failure> {
+        let _subjects = workload::subjects::ReportGuard;
         let source = read(&config, &context, &|path| run::read_file(path))?;
         for warning in source.warnings.iter().chain(&source.missing_patches) {
             findings::warning("left-out", warning);
         }
-        for warning in &source.file.unsupported_measurements() {
-            findings::warning("not-measured", warning);
+        for (warning, name) in &source.file.unsupported_measurements() {
+            workload::subjects::warn_not_measured(name, warning);
         }
         let search_path = SearchPath::new(&config);
         let mut profiles =

@@ -52,8 +52,8 @@ const REMOVED_KEYS: &[(&str, &str)] = &[
 ];
 
 impl ConfigFile {
-    /// Returns a warning for each unsupported measurement. Each warning starts with the measurement's name.
-    pub fn unsupported_measurements(&self) -> BTreeSet<String> {
+    /// Returns a warning for each unsupported measurement, together with the measurement's name.
+    pub fn unsupported_measurements(&self) -> BTreeSet<(String, &str)> {
         let job_measurements = self.jobs.iter().flat_map(|job| &job.measurements);
         let measurements = self.global.measurements.iter().chain(job_measurements);
         measurements.filter_map(|measurement| {
@@ -62,7 +62,7 @@ impl ConfigFile {
                 _ => ", so its thresholds will fail",
             };
             let name = &measurement.name;
-            match measure::conditions(name) {
+            let warning = match measure::conditions(name) {
                 None if name == "pprof" => {
                     let mut targets = measurement.pprof_targets.iter();
                     targets.any(PprofTarget::has_certificate).then(|| {
@@ -71,7 +71,8 @@ impl ConfigFile {
                 }
                 None => Some(format!("{name} is not supported{consequence}")),
                 Some(_) => None,
-            }
+            };
+            Some((warning?, name.as_str()))
         })
         .collect()
     }
@@ -89,7 +90,9 @@ impl ConfigFile {
             .filter(|hook| hook.when == "afterCleanup")
             .map(|hook| {
                 let command = hook.cmd.join(" ");
-                format!("hook `{command}` will not run: afterCleanup requires a job with gc")
+                format!(
+                    "hook `{command}` will not run: afterCleanup requires a job with `gc: true`"
+                )
             });
         // Without a propagation policy, API servers orphan the pods of these two kinds.
         let delete_jobs = self.jobs.iter().filter(|job| job.job_type == "delete");

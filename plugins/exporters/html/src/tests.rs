@@ -139,7 +139,7 @@ fn throughput_chart_skips_short_final_interval() {
     let mut partial = report.intervals[0].clone();
     partial.length_ns = 5_000_000;
     report.intervals.push(partial);
-    let figures = figures::build(&[report]);
+    let figures = chart_data::build(&[report]);
     let rates = figures
         .iter()
         .find(|figure| figure.title == "Throughput (req/s)");
@@ -189,7 +189,7 @@ fn renders_server_metrics_as_tables() {
 }
 
 #[test]
-fn slow_server_is_not_reported_as_saturated_generator() {
+fn slow_server_is_not_reported_as_saturated_load_generator() {
     let mut report = stalled_report();
     report.thresholds.clear();
     report.verdict = "invalid".to_owned();
@@ -326,7 +326,7 @@ fn network_summary_handles_one_or_no_measured_pair() {
 }
 
 #[test]
-fn charts_shade_and_mark_incident_period() {
+fn charts_highlight_incident_period() {
     let metric = |name: &str, value| report::Metric {
         name: name.to_owned(),
         value,
@@ -337,7 +337,7 @@ fn charts_shade_and_mark_incident_period() {
         metrics: vec![metric("incident_begin", 3.0), metric("incident_end", 7.0)],
         ..stalled_report()
     };
-    let figures = figures::build(&[report]);
+    let figures = chart_data::build(&[report]);
     let rates = figures
         .iter()
         .find(|figure| figure.title == "Throughput (req/s)")

@@ -8,7 +8,7 @@ mod documents;
 
 use std::time::Duration;
 
-use kperf_formats::packed;
+use kperf_formats::gzip_base64;
 use kperf_sdk::exporter::prelude::*;
 use serde_json::Value;
 
@@ -28,7 +28,7 @@ impl Exporter for KubeBurnerJson {
 
     fn begin(context: BeginContext, _: Config) -> Result<Self, Failure> {
         if !matches!(&*context.sink_kind, "directory" | "http") {
-            let message = "the kube_burner_json exporter cannot write to a file or standard output: expected a directory or an index URL";
+            let message = "the kube_burner_json exporter cannot write to a file or standard output: expected a directory or an index URL (Elasticsearch or OpenSearch)";
             return Err(Failure::new("wrong-kind", message).hint(
                 "next",
                 "use `--output kube-burner-json=DIRECTORY/` or `--output kube-burner-json=https://HOST:9200/INDEX`",
@@ -63,7 +63,7 @@ impl Exporter for KubeBurnerJson {
         {
             let name = profile.labels.get("file").map_or("", String::as_str);
             let mut output = Output::open_in(&self.sink, &format!("{}.pprof", file_name(name)))?;
-            packed::unpack(&profile.text, &mut output)?;
+            gzip_base64::unpack(&profile.text, &mut output)?;
             output.finish()?;
         }
         Ok(())

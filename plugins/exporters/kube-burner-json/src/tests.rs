@@ -128,13 +128,13 @@ fn writes_one_file_per_document_type_and_job() {
 }
 
 #[test]
-fn reads_alerts_from_documents_regardless_of_message() {
+fn reads_alerts_from_alert_documents_instead_of_finding_text() {
     let mut report = report();
     report
         .findings
         .push(report::Finding::error("alert", "any wording"));
     report.documents.push(report::Document {
-        name: "alerts".to_owned(),
+        name: "kube-burner-alerts".to_owned(),
         labels: labels([("job", "kubelet/density")]),
         text: json!([
             {"severity": "error", "description": "etcd: slow"},
@@ -149,7 +149,23 @@ fn reads_alerts_from_documents_regardless_of_message() {
     assert_eq!(files["alert"].len(), 2);
     assert_eq!(files["alert"][1]["severity"], "warning");
     assert_eq!(files["alert"][1]["timestamp"], summary["endTimestamp"]);
-    assert!(!files.keys().any(|name| name.starts_with("alerts")));
+    assert!(!files.keys().any(|name| name.contains("alerts")));
+}
+
+#[test]
+fn alert_fails_its_job_if_only_another_job_has_an_alert_document() {
+    let mut report = report();
+    let message = "alert in job kubelet/density: etcd: slow";
+    report
+        .findings
+        .push(report::Finding::error("alert", message));
+    report.documents.push(report::Document {
+        name: "kube-burner-alerts".to_owned(),
+        labels: labels([("job", "other")]),
+        text: json!([{"severity": "warning", "description": "leader changed"}]).to_string(),
+    });
+    let files = documents::from_report(&report);
+    assert_eq!(files["jobSummary"][0]["executionErrors"], "etcd: slow");
 }
 
 #[test]
@@ -241,7 +257,7 @@ fn incremental_job_has_summary_per_step() {
 }
 
 #[test]
-fn builds_pod_documents_from_object_tables() {
+fn builds_pod_latency_documents_from_per_pod_timestamps() {
     begin("directory").unwrap().finish(report()).unwrap();
     assert_eq!(
         read_output("out/podLatencyMeasurement-kubelet_density.json"),
@@ -258,7 +274,7 @@ fn builds_pod_documents_from_object_tables() {
 }
 
 #[test]
-fn passes_object_documents_through_with_cluster_metadata() {
+fn copies_latency_documents_and_adds_cluster_metadata() {
     let mut report = report();
     report.documents.push(report::Document {
         name: "jobLatencyMeasurement".to_owned(),
@@ -361,7 +377,7 @@ fn splits_bulk_requests_by_document_count_and_size() {
 }
 
 #[test]
-fn warns_without_documents_and_rejects_file_output() {
+fn warns_about_empty_report_and_rejects_single_file_output() {
     begin("directory")
         .unwrap()
         .finish(Report::default())

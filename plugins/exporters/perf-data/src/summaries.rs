@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use kperf_formats::packed;
+use kperf_formats::gzip_base64;
 use kperf_sdk::Failure;
 
 use kperf_sdk::report;
@@ -50,18 +50,24 @@ pub(crate) fn from_report(report: &report::Report) -> Result<Vec<Summary>, Failu
         summaries.extend(measurement_summary(report, group)?);
     }
     // Job configurations, profiles and alerts belong to kube-burner's output and are not summaries.
-    let documents = report
-        .documents
-        .iter()
-        .filter(|document| !matches!(&*document.name, "jobConfig" | "pprof" | "alerts"));
+    // The subjects of findings are metadata for other exporters.
+    let documents = report.documents.iter().filter(|document| {
+        !matches!(
+            &*document.name,
+            "jobConfig"
+                | "pprof"
+                | "kube-burner-alerts"
+                | kperf_formats::finding_subjects::DOCUMENT
+        )
+    });
     summaries.extend(documents.map(|document| Summary {
         name: document.name.clone(),
         test: match document.labels.get("test") {
             Some(test) if !test.is_empty() => test.clone(),
             _ => test_name(report, &[]),
         },
-        data: match document.labels.get(packed::LABEL) {
-            Some(encoding) if encoding == packed::ENCODING => {
+        data: match document.labels.get(gzip_base64::LABEL) {
+            Some(encoding) if encoding == gzip_base64::ENCODING => {
                 SummaryData::Packed(document.text.clone())
             }
             _ => SummaryData::Document(document.text.clone()),

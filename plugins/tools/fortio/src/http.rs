@@ -4,7 +4,7 @@ use net_tool::{Host, Metric, Output, ParamError, Plan, Tool, ToolError};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::load::{MAX_PAYLOAD_BYTES, params};
+use crate::load_params::{MAX_PAYLOAD_BYTES, params};
 use crate::{Protocol, parse};
 
 params! {
@@ -59,7 +59,7 @@ impl Tool for FortioHttp {
         let load = params.load(max_response_bytes(path));
         if load.response_bytes > MAX_PAYLOAD_BYTES {
             let message = format!(
-                "path requests a response that exceeds the limit of {MAX_PAYLOAD_BYTES} bytes"
+                "path requests a response that exceeds the limit of {MAX_PAYLOAD_BYTES} bytes (256 MiB)"
             );
             return Err(ParamError::new("path", message));
         }

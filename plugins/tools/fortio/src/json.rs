@@ -7,7 +7,7 @@ use net_tool::{ToolError, json::Scan};
 use serde::{Deserialize, de::IgnoredAny};
 
 use crate::Protocol;
-use crate::run::{RequestedLength, Run};
+use crate::run_result::{RequestedLength, Run};
 
 /// The fields that distinguish a result from a log line.
 #[derive(Deserialize)]
@@ -97,7 +97,7 @@ pub(crate) fn parse_result(scanned: &Scan<'_>) -> Result<Option<Run>, ToolError>
         "HTTP" => Protocol::Http,
         other => {
             return Err(ToolError::malformed(format!(
-                "unsupported run type {other}"
+                "fortio reported unsupported run type {other}, expected TCP or HTTP"
             )));
         }
     };

@@ -7,9 +7,9 @@
 
 mod http;
 mod json;
-mod load;
+mod load_params;
 mod log;
-mod run;
+mod run_result;
 mod tcp;
 mod text;
 
@@ -41,7 +41,10 @@ fn parse(output: &Output, kind: Protocol) -> Result<Vec<Metric>, ToolError> {
         },
     };
     if run.kind != kind {
-        let message = format!("the run used {:?} instead of {kind:?}", run.kind);
+        let message = format!(
+            "fortio reported results for protocol {:?}, expected {kind:?}",
+            run.kind
+        );
         return Err(ToolError::malformed(message.to_lowercase()));
     }
     let metrics = run.metrics(output)?;
@@ -50,7 +53,7 @@ fn parse(output: &Output, kind: Protocol) -> Result<Vec<Metric>, ToolError> {
 }
 
 /// Parses the human-readable text, but only if JSON was not requested: otherwise the JSON was lost.
-fn text_result(output: &Output) -> Result<run::Run, ToolError> {
+fn text_result(output: &Output) -> Result<run_result::Run, ToolError> {
     let json_requested = output
         .args
         .iter()

@@ -4,7 +4,7 @@ use net_tool::number::{decimal, go_duration_seconds};
 use net_tool::{ErrorClass, Output, ToolError};
 
 use crate::Protocol;
-use crate::run::{RequestedLength, Run, to_f64};
+use crate::run_result::{RequestedLength, Run, to_f64};
 
 /// The last line prints the rate rounded to one decimal.
 const RATE_ROUNDING: f64 = 0.05;
@@ -170,7 +170,7 @@ fn parse_quiet_summary(
     };
     if rate < MIN_QUIET_RATE {
         let message = format!(
-            "with -quiet the output has no duration, and {rate:.1} qps is too imprecise to derive it; remove -quiet or add `-json -`"
+            "with -quiet the output has no duration, and {rate:.1} qps is too imprecise to derive the duration; remove -quiet or add `-json -`"
         );
         return Err(ToolError::new(ErrorClass::Usage, message));
     }

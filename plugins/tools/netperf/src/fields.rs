@@ -6,7 +6,7 @@ use net_tool::{ErrorClass, Exit, Output, ToolError, number::decimal};
 
 use crate::args::{Args, Layout};
 use crate::errors::{find_error, is_banner};
-use crate::{classic, tabular};
+use crate::{classic_output, tabular_output};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TestKind {
@@ -27,7 +27,7 @@ impl Fields {
         let old = self.values.insert(selector.to_owned(), value.to_owned());
         if old.is_some() {
             return Err(ToolError::malformed(format!(
-                "{selector} appears more than once"
+                "{selector} appears more than once in the output"
             )));
         }
         Ok(())
@@ -69,9 +69,11 @@ pub(crate) fn parse_fields(
     let has_keys = text.lines().any(is_key_value);
     let fields = if has_keys {
         parse_key_values(text)?
-    } else if let Some(fields) = classic::parse(text, kind, args, banner, selectors.is_some())? {
+    } else if let Some(fields) =
+        classic_output::parse(text, kind, args, banner, selectors.is_some())?
+    {
         fields
-    } else if let Some(fields) = tabular::parse(text, selectors.as_ref())? {
+    } else if let Some(fields) = tabular_output::parse(text, selectors.as_ref())? {
         fields
     } else if banner.is_some() || text.lines().any(is_numeric_row) {
         return Err(ToolError::truncated("the output contains no result"));
@@ -91,7 +93,9 @@ pub(crate) fn parse_fields(
     let is_complete = text.ends_with('\n')
         || has_end && is_last_value_complete(text, kind, has_keys, last_selector);
     if !is_complete {
-        return Err(ToolError::truncated("the last line is incomplete"));
+        return Err(ToolError::truncated(
+            "the last line of the output is incomplete",
+        ));
     }
     if let Some((layout, selectors)) = &selectors
         && (*layout == Layout::KeyValue) == has_keys
@@ -154,7 +158,7 @@ pub(crate) fn check_duration(fields: &Fields, args: &Args) -> Result<(), ToolErr
     if let (Some(elapsed), Some(requested)) = (elapsed, args.seconds())
         && elapsed < requested * 0.9
     {
-        let message = format!("the run stopped after {elapsed} of {requested} s");
+        let message = format!("netperf stopped after {elapsed} of {requested} s");
         return Err(ToolError::new(ErrorClass::Interrupted, message));
     }
     Ok(())
@@ -208,7 +212,7 @@ fn check_selectors(fields: &Fields, selectors: &[String]) -> Result<(), ToolErro
         .iter()
         .map(String::as_str)
         .filter(|name| {
-            tabular::HEADERS
+            tabular_output::HEADERS
                 .iter()
                 .any(|(selector, _)| selector == name)
         })

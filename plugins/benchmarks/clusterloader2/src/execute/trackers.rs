@@ -131,7 +131,10 @@ impl TrackerSet {
 
     /// Calls `visit` for every object, including deleted objects.
     pub(crate) fn for_each(&self, mut visit: impl FnMut(&Tracked)) {
-        let objects = self.trackers.iter().flat_map(workload::tracked::objects);
+        let objects = self
+            .trackers
+            .iter()
+            .flat_map(workload::tracked_objects::objects);
         let included = objects.filter(|object| self.includes(&object.namespace));
         included.for_each(|object| visit(&object));
     }
@@ -172,7 +175,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn selector_without_namespace_uses_default_namespaces() {
+    fn selector_without_namespace_falls_back_to_test_namespaces() {
         let selector = |namespace: &str| Selector {
             namespace: namespace.to_owned(),
             ..Selector::default()

@@ -11,7 +11,7 @@ use kperf_sdk::benchmark::{prelude::*, prometheus::Sample};
 
 use self::{latency::LatencyQuery, queries::GenericQueries, restarts::AllowedRestarts};
 use crate::cl2::decode::Fields;
-use crate::cl2::test::Test;
+use crate::cl2::loaded_test::Test;
 use crate::execute::{Execution, StepError};
 use crate::measurements::Call;
 
@@ -154,7 +154,8 @@ impl Task {
                 if matches!(query, MeasurementQuery::Latency(latency) if latency.lacks_threshold())
                 {
                     return Err(StepError::Failed(
-                        "`start` requires a threshold parameter".to_owned(),
+                        "the `start` action of this measurement requires a threshold parameter"
+                            .to_owned(),
                     ));
                 }
                 let state = State {
@@ -212,10 +213,10 @@ fn is_prometheus_configured() -> Result<bool, Failure> {
 
 /// Warns before the test about measurements that are skipped or differ without Prometheus.
 pub(crate) fn warn_if_not_configured(test: &Test) -> Result<(), Failure> {
-    let mut dependent: Vec<String> = test
+    let mut dependent: Vec<(&str, &str)> = test
         .calls()
         .filter(|call| call.task.needs_prometheus() && matches!(&*call.action, "start" | "reset"))
-        .map(|call| format!("{} {}", call.method, call.identifier))
+        .map(|call| (&*call.method, &*call.identifier))
         .collect();
     dependent.dedup();
     let mut fallback_notes: Vec<&str> = test.calls().filter_map(Call::fallback_note).collect();
@@ -226,9 +227,10 @@ pub(crate) fn warn_if_not_configured(test: &Test) -> Result<(), Failure> {
         for note in fallback_notes {
             findings::warning("measured-otherwise", note);
         }
-        for measurement in dependent {
-            let message = format!("{measurement} requires Prometheus; set --prometheus URL");
-            findings::warning("not-measured", &message);
+        for (method, identifier) in dependent {
+            let message =
+                format!("{method} {identifier} requires Prometheus; set --prometheus URL");
+            workload::subjects::warn_not_measured(method, &message);
         }
     }
     Ok(())
@@ -237,7 +239,7 @@ pub(crate) fn warn_if_not_configured(test: &Test) -> Result<(), Failure> {
 /// ClusterLoader2 passes a measurement for which Prometheus has no data, so this is only a warning.
 fn warn_no_data(summary: &str) {
     let message = format!("{summary} is not measured: Prometheus has no data for it");
-    findings::warning("not-measured", &message);
+    workload::subjects::warn_not_measured(summary, &message);
 }
 
 /// Runs an instant query. A Prometheus error fails the step, but the run continues.

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use kperf_formats::rfc3339;
 use kperf_sdk::benchmark::prelude::*;
-use workload::{label, tracked};
+use workload::{label, tracked_objects};
 
 use self::{
     probes::{Pair, PolicyKey, Probes},
@@ -85,7 +85,7 @@ impl NetworkPolicyLatency {
     ) -> Result<Vec<String>, Failure> {
         let opened = self.probes.parse_results(&self.proxy.finish()?)?;
         let mut created = BTreeMap::<PolicyKey, u64>::new();
-        for policy in tracked::objects(&self.tracker) {
+        for policy in tracked_objects::objects(&self.tracker) {
             let created_ns = policy
                 .stamps
                 .first()
@@ -133,7 +133,8 @@ impl NetworkPolicyLatency {
             let message = format!(
                 "{NAME}: {missing} of {total} policies had connections that were still blocked at the end of the job; increase jobPause"
             );
-            findings::warning("not-measured", &message);
+            // The colon is part of the released test case name.
+            workload::subjects::warn_not_measured(&format!("{NAME}:"), &message);
         }
         let mut violations = Vec::new();
         for (condition, samples_ns) in CONDITIONS.into_iter().zip([last_ns, first_ns]) {

@@ -81,7 +81,7 @@ impl PvcResize {
         let (mut samples_ns, mut total) = (Vec::new(), 0);
         for tracker in &self.claims {
             tracker.stop();
-            for claim in workload::tracked::objects(tracker) {
+            for claim in workload::tracked_objects::objects(tracker) {
                 let pairs = claim.stamps.chunks_exact(2);
                 let requested = pairs.clone().filter_map(<[Stamp]>::first);
                 total += requested.filter(|requested| requested.exact).count() as u64;
@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_size_from_merge_patch_and_json_patch() {
+    fn reads_requested_pvc_size_from_merge_and_json_patches() {
         let merge = json!({"spec": {"resources": {"requests": {"storage": "2Gi"}}}});
         let json_patch = json!([{"op": "replace", "path": REQUESTED_SIZE_PATH, "value": "2Gi"}]);
         assert_eq!(requested_size(&merge).as_deref(), Some("2Gi"));

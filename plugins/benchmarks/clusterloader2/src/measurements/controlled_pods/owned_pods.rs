@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use kperf_formats::quantity;
 use kperf_sdk::benchmark::prelude::*;
-use workload::tracked::capture;
+use workload::tracked_objects::capture;
 
 use super::controller::Tolerance;
 use crate::{
@@ -162,7 +162,7 @@ impl Owner {
             && (updated == desired || inactive <= margin);
         (!is_complete).then(|| {
             format!(
-                "{ready} of {desired} pods are ready, {updated} of them are updated, {active} exist"
+                "{ready} of {desired} pods are ready, {updated} of them are updated, {active} pods are active"
             )
         })
     }

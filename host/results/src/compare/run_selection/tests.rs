@@ -1,0 +1,143 @@
+use kperf_report::{Histogram, Metric, Outcome, Phase, Quantiles, Series, labels};
+
+use super::*;
+use crate::compare::{Comparison, compare};
+
+/// A run of 200 requests with a latency of 10 ms and the given self-check errors.
+fn run(succeeded: u64, errors: &[&str]) -> Report {
+    let times = Histogram {
+        percentiles_ns: Quantiles::new(&[(0.5, 10_000_000), (0.99, 10_000_000)]),
+        ..Histogram::default()
+    };
+    let errors = errors.iter();
+    Report {
+        ended: "completed".to_owned(),
+        verdict: "invalid".to_owned(),
+        findings: errors
+            .map(|code| Finding::new("error", code, "details"))
+            .collect(),
+        phases: vec![Phase {
+            name: "load".to_owned(),
+            overall: Series {
+                sent: 200,
+                succeeded,
+                failed: 200 - succeeded,
+                response_time: times.clone(),
+                service_time: times,
+                ..Series::default()
+            },
+            ..Phase::default()
+        }],
+        ..Report::default()
+    }
+}
+
+fn valid_run() -> Report {
+    Report {
+        verdict: "certified".to_owned(),
+        ..run(200, &[])
+    }
+}
+
+fn compare_five(before: [Report; 5], after: [Report; 5]) -> Comparison {
+    compare(&before, &after, &[])
+}
+
+#[test]
+fn runs_without_successful_requests_are_invalid() {
+    for code in ["self-check/no-success", "self-check/dropped"] {
+        let failed = || run(0, &[code]);
+        let five = |make_run: &dyn Fn() -> Report| [(); 5].map(|()| make_run());
+        let mostly_failed = || [failed(), failed(), failed(), valid_run(), valid_run()];
+        for (before, after, outcome) in [
+            (five(&failed), five(&failed), Outcome::Inconclusive),
+            (five(&failed), five(&valid_run), Outcome::Inconclusive),
+            (five(&valid_run), mostly_failed(), Outcome::Inconclusive),
+            (five(&valid_run), five(&failed), Outcome::Failed),
+            (five(&valid_run), five(&valid_run), Outcome::Passed),
+        ] {
+            let comparison = compare_five(before, after);
+            assert_eq!(comparison.outcome(), outcome, "{comparison:#?}");
+        }
+    }
+    let comparison = compare(
+        &[valid_run(), valid_run()],
+        &[valid_run(), run(0, &["self-check/no-success"])],
+        &[],
+    );
+    let report = comparison.report("r".to_owned(), std::time::UNIX_EPOCH);
+    let expected = "excluded 1 of 2 runs after (): no request succeeded";
+    assert!(
+        report.answer.message.ends_with(expected),
+        "{:?}",
+        report.answer
+    );
+}
+
+#[test]
+fn only_load_generator_errors_exclude_a_run() {
+    let behind = run(100, &["self-check/dropped", "server/restarted"]);
+    assert_eq!(valid(&[behind]).len(), 1);
+    assert_eq!(valid(&[run(100, &["self-check/feed-starved"])]).len(), 0);
+}
+
+#[test]
+fn cpu_saturated_run_is_valid_if_send_lag_is_known() {
+    let busy = |sent: u64, [p50, p99]: [f64; 2], tick: &str| {
+        let mut busy = run(200, &["self-check/shard-cpu"]);
+        let phase = &mut busy.phases[0];
+        phase.overall.sent = sent;
+        phase.settings = labels([("tick", tick)]);
+        for (name, value) in [("send_lag_p50", p50), ("send_lag_p99", p99)] {
+            phase.metrics.push(Metric {
+                name: name.to_owned(),
+                value,
+                ..Metric::default()
+            });
+        }
+        busy
+    };
+    let bias_and_validity = |run: &Report| {
+        let is_biased: Vec<bool> = observations(run)
+            .into_iter()
+            .map(|observation| observation.lag_bias > 0.0)
+            .take(2)
+            .collect();
+        (is_biased, valid(std::slice::from_ref(run)).len())
+    };
+    let lags = [0.0001, 0.004];
+    assert_eq!(
+        bias_and_validity(&busy(200, lags, "0s")),
+        (vec![false, true], 1)
+    );
+    assert_eq!(
+        bias_and_validity(&busy(200, lags, "3.90ms")),
+        (vec![false, false], 0)
+    );
+    assert_eq!(
+        bias_and_validity(&busy(99, lags, "0s")),
+        (vec![false, false], 0)
+    );
+    let mut idle = busy(200, lags, "0s");
+    idle.findings.clear();
+    assert_eq!(bias_and_validity(&idle).0, [false, false]);
+}
+
+#[test]
+fn metric_in_only_some_baseline_runs_is_not_reported_as_missing() {
+    let with_phase = |name: &str| {
+        let mut run = valid_run();
+        let mut phase = run.phases[0].clone();
+        phase.name = name.to_owned();
+        run.phases.push(phase);
+        run
+    };
+    let after = || [(); 5].map(|()| valid_run());
+    let mut before = [(); 5].map(|()| with_phase("300/s"));
+    assert_eq!(
+        compare_five(before.clone(), after()).outcome(),
+        Outcome::Failed
+    );
+    before[0] = with_phase("310/s");
+    assert_eq!(compare_five(before, after()).outcome(), Outcome::Passed);
+}

@@ -1,0 +1,140 @@
+//! Checks that all reports come from the same profile: the same plugins, the same phases in the same order, and the
+//! same per-runner settings. Settings such as the rate are summed.
+
+use std::collections::BTreeSet;
+
+use anyhow::{bail, ensure};
+use kperf_report::{Labels, Phase, Report};
+
+use super::metadata::MergedLabels;
+
+/// Settings that are summed over runners: ten runners at 100 req/s give 1 000 req/s.
+const SUMMED_SETTINGS: [&str; 6] = ["rate", "total", "conns", "clients", "shards", "max_backlog"];
+/// Settings that must be equal for all runners. For summed settings, the per-runner value is compared.
+const MATCHED_SETTINGS: [&str; 9] = [
+    "rate",
+    "total",
+    "duration_ns",
+    "conns",
+    "clients",
+    "http",
+    "content_type",
+    "max_retries",
+    "deadline",
+];
+/// Setting of a merged phase: the number of its runners.
+const RUNNERS: &str = "runners";
+
+/// The profile of the first report, to which the others are compared.
+#[derive(Debug)]
+pub(super) struct Profile {
+    runner: String,
+    plugins: BTreeSet<String>,
+    /// Names of the phases, each with the settings for one runner.
+    phases: Vec<(String, Vec<String>)>,
+    /// True if the run completed, so that no phase is missing.
+    is_complete: bool,
+}
+
+impl Profile {
+    pub(super) fn from_report(runner: &str, report: &Report) -> Self {
+        let phases =
+            phases(report).map(|phase| (phase.name.clone(), per_runner_settings(&phase.settings)));
+        Self {
+            runner: runner.to_owned(),
+            plugins: plugins(report),
+            phases: phases.collect(),
+            is_complete: report.is_completed(),
+        }
+    }
+
+    /// Fails if a report has a different profile. A run that ended early may have fewer phases, but no different
+    /// phases.
+    pub(super) fn check(&self, report: &Report) -> anyhow::Result<()> {
+        const HINT: &str = "only reports from the same profile can be merged (`kperf-host merge --mixed` overrides this)";
+        let first = &self.runner;
+        let plugins = plugins(report);
+        if plugins != self.plugins {
+            let (actual, expected) = (&plugins - &self.plugins, &self.plugins - &plugins);
+            let [actual, expected] = [actual, expected].map(|names| list(&names, "fewer plugins"));
+            bail!("ran with {actual}, but {first} ran with {expected}; {HINT}");
+        }
+        let actual: Vec<&str> = phases(report).map(|phase| phase.name.as_str()).collect();
+        let expected: Vec<&str> = self.phases.iter().map(|(name, _)| name.as_str()).collect();
+        let is_complete = report.is_completed();
+        let is_compatible = actual == expected
+            || (!is_complete && expected.starts_with(&actual))
+            || (!self.is_complete && actual.starts_with(&expected));
+        ensure!(
+            is_compatible,
+            "phases differ from {first}: found {}, expected {}; {HINT}",
+            list(&actual, "none"),
+            list(&expected, "none"),
+        );
+        for (phase, (name, expected)) in phases(report).zip(&self.phases) {
+            let actual = per_runner_settings(&phase.settings);
+            for ((key, actual), expected) in MATCHED_SETTINGS.iter().zip(&actual).zip(expected) {
+                ensure!(
+                    actual == expected,
+                    "phase `{name}` ran with {key} = {actual}, but with {expected} in {first}; {HINT}"
+                );
+            }
+        }
+        Ok(())
+    }
+}
+
+/// All phases except bulk operations, whose number may differ between runs of a benchmark.
+fn phases(report: &Report) -> impl Iterator<Item = &Phase> {
+    report.phases.iter().filter(|phase| !phase.is_bulk())
+}
+
+/// Names of the plugins, each with the first digits of its digest.
+fn plugins(report: &Report) -> BTreeSet<String> {
+    let plugins = report.plugins.iter().map(|plugin| {
+        let digest = plugin.sha256.get(..12).unwrap_or(&plugin.sha256);
+        format!("plugin {} {} ({digest}…)", plugin.name, plugin.version)
+    });
+    plugins.collect()
+}
+
+fn list<'a>(names: impl IntoIterator<Item = &'a (impl AsRef<str> + 'a)>, if_empty: &str) -> String {
+    let names: Vec<&str> = names.into_iter().map(AsRef::as_ref).collect();
+    if names.is_empty() {
+        if_empty.to_owned()
+    } else {
+        names.join(", ")
+    }
+}
+
+/// The per-runner settings, in the order of [`MATCHED_SETTINGS`].
+fn per_runner_settings(settings: &Labels) -> Vec<String> {
+    let runners = runners(settings);
+    let per_runner = |key: &&str| {
+        let text = settings.get(*key).map_or("not set", String::as_str);
+        match text.parse::<f64>() {
+            Ok(sum) if runners > 1 && SUMMED_SETTINGS.contains(key) => {
+                (sum / runners as f64).to_string()
+            }
+            _ => text.to_owned(),
+        }
+    };
+    MATCHED_SETTINGS.iter().map(per_runner).collect()
+}
+
+fn runners(settings: &Labels) -> u64 {
+    let count = settings.get(RUNNERS).and_then(|text| text.parse().ok());
+    count.filter(|runners| *runners > 0).unwrap_or(1)
+}
+
+/// Adds the settings of one report's phase to those of the merged phase.
+pub(super) fn add_settings(sum: &mut MergedLabels, runner: &str, settings: &Labels) {
+    sum.add_number(runner, RUNNERS, &runners(settings).to_string());
+    for (name, value) in settings {
+        match name.as_str() {
+            RUNNERS => {}
+            name if SUMMED_SETTINGS.contains(&name) => sum.add_number(runner, name, value),
+            name => sum.add(runner, name, value),
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! A job: the settings of a run, parsed, validated and loaded before the first request.
+
+use std::{path::Path, time::Duration};
+
+use anyhow::{Context as _, bail};
+use kperf_cluster::access::gate::Access;
+use kperf_engine::config::EngineConfig;
+use kperf_results::threshold::{LOAD_METRICS, ThresholdSpec};
+
+use crate::{
+    driver::{
+        phases::{PreparedPhase, check_instances, choose_shards},
+        prepare::prepare_phases,
+        target::TargetChoice,
+    },
+    input::profile::{self, Profile, ResolvedProfile},
+    output::{export::ExportTarget, live::LiveView},
+    plugins::Plugins,
+    process::exit::{Exit, ExitError, OrExit as _},
+    servers::{ServerMetrics, prometheus::PrometheusSource},
+};
+
+/// The settings that loads and benchmarks have in common.
+pub struct Job {
+    pub description: String,
+    pub labels: Vec<(String, String)>,
+    pub target: TargetChoice,
+    /// The API requests that plugins may make.
+    pub access: Access,
+    /// Below 2^53. `None` selects a random seed.
+    pub seed: Option<u64>,
+    pub load: EngineConfig,
+    pub server: ServerMetrics,
+    /// Prometheus queries about the run.
+    pub prometheus: Option<PrometheusSource>,
+    /// Time limit of the load or the benchmark, if any.
+    pub timeout: Option<Duration>,
+    /// A failed threshold changes the exit code.
+    pub thresholds: Vec<ThresholdSpec>,
+    pub outputs: Vec<ExportTarget>,
+    /// Always true for a run with an output on stdout.
+    pub summary_on_stderr: bool,
+}
+
+impl Job {
+    /// Creates a job without outputs, thresholds, server metrics or Prometheus queries.
+    #[must_use]
+    pub fn new(
+        target: TargetChoice,
+        access: Access,
+        load: EngineConfig,
+        seed: Option<u64>,
+    ) -> Self {
+        Self {
+            description: String::new(),
+            labels: Vec::new(),
+            target,
+            access,
+            seed,
+            load,
+            server: ServerMetrics::Off,
+            prometheus: None,
+            timeout: None,
+            thresholds: Vec::new(),
+            outputs: Vec::new(),
+            summary_on_stderr: false,
+        }
+    }
+}
+
+/// Reads a profile and prints its warnings. With `lenient`, unknown keys are warnings instead of errors.
+pub fn read_profile(path: &Path, lenient: bool, live: &LiveView) -> Result<Profile, ExitError> {
+    let parsed = profile::read(path, lenient).or_exit(Exit::Usage)?;
+    live.warn_all(&parsed.warnings);
+    Ok(parsed.profile)
+}
+
+/// Builds the job for a profile: applies defaults, loads plugins and validates their configurations. The caller adds
+/// the settings that a profile does not have: outputs, labels, server metrics and Prometheus.
+pub fn from_profile(
+    profile: &Profile,
+    mut config: EngineConfig,
+    seed: Option<u64>,
+    target: TargetChoice,
+    plugins: &mut Plugins,
+    live: &LiveView,
+) -> Result<(Job, Vec<PreparedPhase>), ExitError> {
+    let resolved = profile.resolve().or_exit(Exit::Usage)?;
+    live.warn_all(&resolved.warnings);
+    let phases = prepare_phases(profile, &resolved, plugins)?;
+    resolved.configure(&mut config);
+    let access = Access::for_user_profile(profile.grants.clone());
+    let job = Job {
+        description: profile.description.clone(),
+        thresholds: parse_thresholds(profile)?,
+        ..Job::new(target, access, config, seed)
+    };
+    Ok((job, phases))
+}
+
+/// Parses the thresholds of a profile.
+pub fn parse_thresholds(profile: &Profile) -> Result<Vec<ThresholdSpec>, ExitError> {
+    let parsed = profile.thresholds.iter().map(|text| {
+        ThresholdSpec::parse(text)
+            .with_context(|| format!("{}: {text}", profile.location("thresholds")))
+            .or_exit(Exit::Usage)
+    });
+    parsed.collect()
+}
+
+/// Rejects thresholds on metrics that no load measures. Only Prometheus queries could supply such metrics.
+pub fn check_threshold_metrics(thresholds: &[ThresholdSpec]) -> anyhow::Result<()> {
+    for threshold in thresholds {
+        if let Some(metric) = threshold.unknown_load_metric() {
+            bail!(
+                "the threshold `{}` can never pass: a load test does not measure `{metric}`; it measures response, service, errors, {}",
+                threshold.expression(),
+                LOAD_METRICS.join(", ")
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Validates a profile: applies defaults and opens every plugin once.
+pub fn check_profile(
+    profile: &Profile,
+    plugins: &mut Plugins,
+) -> Result<(ResolvedProfile, Vec<PreparedPhase>), ExitError> {
+    let resolved = profile.resolve().or_exit(Exit::Usage)?;
+    let phases = prepare_phases(profile, &resolved, plugins)?;
+    parse_thresholds(profile)?;
+    let (shards, _) = choose_shards(None, resolved.conns, &phases, false);
+    check_instances(&phases, shards)?;
+    Ok((resolved, phases))
+}

@@ -1,0 +1,95 @@
+use super::*;
+
+#[test]
+fn step_duration_scales_with_thresholds() {
+    let required = |threshold: &str| min_requests(&[threshold.to_owned()]).round();
+    assert_eq!(required("response p99 < 1s"), 1000.0);
+    assert_eq!(required("response p99.9<1s"), 10_000.0);
+    assert_eq!(required("errors ratio < 1%"), 1000.0);
+    assert_eq!(required("errors ratio <= 0.1%"), 2000.0);
+    let seconds = |threshold: &str| {
+        let config = Config {
+            limits: vec![threshold.to_owned()],
+            ..Config::default()
+        };
+        let load = RequestWorkload::new(&json!({"specs": [{}]}), &config).unwrap();
+        load.step_seconds(1000.0)
+    };
+    assert_eq!(seconds("response p99 < 1s"), 5);
+    assert_eq!(seconds("response p99 < 10s"), 20);
+    assert_eq!(seconds("response p99 < 2m"), 60);
+
+    let config = Config {
+        timeout_seconds: Some(80),
+        ..Config::default()
+    };
+    let load = RequestWorkload::new(&json!({"specs": [{}]}), &config).unwrap();
+    assert_eq!(load.step_seconds(20.0), 10);
+}
+
+#[test]
+fn client_count_scales_with_latency_threshold() {
+    let config = Config {
+        limits: vec![
+            "response p99<=5s".to_owned(),
+            "errors ratio < 1%".to_owned(),
+        ],
+        ..Config::default()
+    };
+    let clients = |config: &Config, rate| {
+        let load = RequestWorkload::new(&json!({"specs": [{"client": 4}]}), config).unwrap();
+        load.step_profile(rate, 5)
+            .pointer("/specs/0/client")
+            .cloned()
+    };
+    assert_eq!(clients(&config, 10.0), Some(json!(100)));
+    // A waiting client must not delay the next request.
+    assert_eq!(clients(&config, 0.2), Some(json!(10)));
+    let fixed = Config {
+        clients: Some(5),
+        ..config
+    };
+    assert_eq!(clients(&fixed, 10.0), Some(json!(5)));
+}
+
+#[test]
+fn distinguishes_growing_backlog_from_high_latency() {
+    let backlog = |pending: f64, halfway: f64| {
+        Backlog::new(&[Some(pending), Some(0.0), Some(halfway)], 1000.0, 5.0)
+    };
+    // Each request takes half a second, so 500 are always in flight.
+    assert!(!backlog(500.0, 500.0).is_growing());
+    // The rate is 2% above the server's capacity.
+    assert!(backlog(100.0, 50.0).is_growing());
+    // The same rate, after a stall at the start.
+    assert!(backlog(600.0, 550.0).is_growing());
+    assert!(!backlog(5.0, 1.0).is_growing());
+    // A single pending request at a low rate is not a backlog.
+    let low_rate = Backlog::new(&[Some(1.0), None, Some(0.0)], 0.3, 60.0);
+    assert!(!low_rate.is_growing());
+    let one_unsent = Backlog::new(&[Some(1.0), Some(1.0), Some(1.0)], 20.0, 5.0);
+    assert!(!one_unsent.is_growing() && !one_unsent.all_clients_busy());
+    // All clients are waiting.
+    let unsent = Backlog::new(&[Some(1000.0), Some(400.0), Some(1000.0)], 2000.0, 5.0);
+    assert!(unsent.is_growing());
+}
+
+#[test]
+fn search_step_overrides_rate_and_duration_but_keeps_requests() {
+    let profile = json!({
+        "version": 1, "thresholds": ["response p99 < 1s"],
+        "specs": [{"name": "gets", "total": 10, "client": 7, "conns": 60, "requests": [{"shares": 1, "staleList": {}}]}],
+    });
+    let load = RequestWorkload::new(&profile, &Config::default()).unwrap();
+    assert_eq!(
+        load.step_profile(1000.0, 5),
+        json!({
+            "version": 1, "warmUp": 1,
+            "specs": [{
+                "rate": 1000.0, "duration": 5, "client": 2000, "conns": 60,
+                "requests": [{"shares": 1, "staleList": {}}],
+            }],
+        })
+    );
+    assert!(RequestWorkload::new(&json!({"specs": []}), &Config::default()).is_err());
+}

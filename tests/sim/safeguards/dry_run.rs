@@ -1,0 +1,252 @@
+//! The output of `--dry-run`. Tests for missing permissions need a real API server: see `cluster/permissions.rs`.
+
+use kperf_tests::{ProcessOutput, plugin};
+use serde_json::json;
+
+use super::{CONTEXT, PUT_PROFILE, Production};
+
+/// Returns the lines that list the affected existing objects.
+fn affected_objects(output: &ProcessOutput) -> Vec<&str> {
+    let lines = output.stderr.lines();
+    let is_object = |line: &&str| line.starts_with("  modify ") || line.starts_with("  delete ");
+    lines.filter(is_object).map(str::trim).collect()
+}
+
+const MODIFIED: [&str; 2] = [
+    "modify configmaps shop/settings-3",
+    "modify configmaps shop/settings-7",
+];
+const DELETED: [&str; 2] = [
+    "delete configmaps shop/settings-3",
+    "delete configmaps shop/settings-7",
+];
+
+#[test]
+fn load_prints_plan_target_and_existing_objects() {
+    let production = Production::new();
+    let before = production.write_count();
+    for target in ["", "--kubeconfig prod.yaml"] {
+        let command_line = format!("run put.yaml --dry-run --rate 20 {target}");
+        let output = production.run(&command_line).assert_exit_code(0);
+        output.assert_stderr_contains(&[
+            "requests  40\n",
+            "rate      20 req/s, open loop",
+            "duration  2.00s",
+            "writes    update configmaps in shop",
+            &format!("dry run: queried context {CONTEXT:?}"),
+            &production.server.url,
+        ]);
+        assert_eq!(affected_objects(&output), MODIFIED);
+        assert_eq!(output.stdout, "");
+    }
+    assert_eq!(production.write_count(), before);
+}
+
+#[test]
+fn short_random_load_prints_every_object_it_could_modify() {
+    let production = Production::new();
+    let output = production
+        .run("run put.yaml --dry-run --total 1")
+        .assert_exit_code(0);
+    assert_eq!(affected_objects(&output), MODIFIED);
+}
+
+#[test]
+fn large_load_reports_sampling_and_truncates_object_list() {
+    let production = Production::new();
+    for number in 100..140 {
+        production.create_config_map(&format!("settings-{number}"), "other");
+    }
+    let large = PUT_PROFILE.replace("keySpaceSize: 10", "keySpaceSize: 1000000000");
+    production.kperf.write("large.yaml", &large);
+    let output = production
+        .run("run large.yaml --dry-run --total 10000000")
+        .assert_exit_code(0);
+    output.assert_stderr_contains(&[
+        "up to 43 existing objects",
+        "and 13 more: modify 13 configmaps",
+        "only a sample of",
+    ]);
+    assert_eq!(affected_objects(&output).len(), 30);
+}
+
+#[test]
+fn reports_no_affected_objects_if_generator_writes_only_its_own() {
+    let production = Production::new();
+    for (command_line, writes) in [
+        ("stale_list", "nothing"),
+        ("post_del", "create pods in ns-0; delete pods in ns-0"),
+        (
+            "kubelets --set nodes=3 --duration 60s",
+            "update leases.coordination.k8s.io",
+        ),
+    ] {
+        let output = production
+            .run(&format!("run --dry-run --plugin {command_line}"))
+            .assert_exit_code(0);
+        output.assert_stderr_contains(&[writes, "found no existing object"]);
+    }
+    let third_party = plugin::hot_configmaps();
+    let command_line = format!(
+        "run --dry-run --plugin {} --grant get:configmaps",
+        third_party.display()
+    );
+    production
+        .run(&command_line)
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["get configmaps in ns-0"]);
+}
+
+#[test]
+fn audit_log_dry_run_respects_total_flag_and_writes_setting() {
+    let production = Production::new();
+    let events = [
+        ("get", "/configmaps/settings-15"),
+        ("delete", "/configmaps/missing"),
+        ("delete", "/configmaps/settings-3"),
+        ("delete", "/configmaps/settings-7"),
+    ];
+    let lines = events.iter().zip(0..).map(|((verb, path), second)| {
+        let time = format!("2026-01-01T00:00:0{second}.000000Z");
+        let event = json!({
+            "kind": "Event", "apiVersion": "audit.k8s.io/v1", "level": "Request", "auditID": format!("id-{second}"),
+            "stage": "ResponseComplete", "verb": verb, "requestURI": format!("/api/v1/namespaces/shop{path}"),
+            "user": {"username": "someone"}, "responseStatus": {"code": 200},
+            "requestReceivedTimestamp": time, "stageTimestamp": time,
+        });
+        format!("{event}\n")
+    });
+    production
+        .kperf
+        .write("recorded.log", &lines.collect::<String>());
+    let command_line = "run recorded.log --dry-run --set writes=true";
+    let output = production.run(command_line).assert_exit_code(0);
+    output.assert_stderr_contains(&["requests  4\n", "scheduled by the generator"]);
+    assert_eq!(affected_objects(&output), DELETED);
+    let output = production
+        .run(&format!("{command_line} --total 3"))
+        .assert_exit_code(0);
+    assert_eq!(affected_objects(&output), DELETED[..1]);
+    let output = production
+        .run("run recorded.log --dry-run")
+        .assert_exit_code(0);
+    output.assert_stderr_contains(&["writes    nothing", "found no existing object"]);
+}
+
+#[test]
+fn benchmark_dry_run_prints_existing_objects_it_would_change() {
+    let production = Production::new();
+    let write = |name: &str, text: &str| production.kperf.write(name, text);
+    write("patch.json", r#"{"data": {"a": "b"}}"#);
+    let patch_job = json!({"jobs": [{
+        "name": "change", "jobType": "patch", "jobIterations": 1, "qps": 50, "burst": 50,
+        "objects": [{
+            "kind": "ConfigMap", "labelSelector": {"app": "shop"},
+            "objectTemplate": "patch.json", "patchType": "application/merge-patch+json",
+        }],
+    }]});
+    write("patch.yml", &patch_job.to_string());
+    write(
+        "cm.yaml",
+        "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: '{{.Name}}'}\n",
+    );
+    let phase = |replicas: u32| {
+        json!({"name": "scale", "phases": [{
+            "namespaceList": ["shop"], "replicasPerNamespace": replicas, "tuningSet": "fast",
+            "objectBundle": [{"basename": "settings", "objectTemplatePath": "cm.yaml"}],
+        }]})
+    };
+    let test = json!({
+        "name": "test", "namespace": {"number": 1}, "tuningSets": [{"name": "fast", "qpsLoad": {"qps": 50}}],
+        "steps": [phase(10), phase(0)],
+    });
+    write("cl2.yaml", &test.to_string());
+    let before = production.write_count();
+    for (command_line, expected) in [
+        ("run delete.yml", DELETED),
+        ("run patch.yml", MODIFIED),
+        ("run cl2.yaml", DELETED),
+        ("search put.yaml", MODIFIED),
+    ] {
+        for target in ["", "--kubeconfig prod.yaml"] {
+            let output = production
+                .run(&format!("{command_line} --dry-run {target}"))
+                .assert_exit_code(0);
+            assert_eq!(
+                affected_objects(&output),
+                expected,
+                "{command_line} {target}: {output:?}"
+            );
+            output.assert_stderr_contains(&["dry run: queried context"]);
+        }
+    }
+    assert_eq!(production.write_count(), before);
+}
+
+#[test]
+fn validate_and_dry_run_on_simulator_query_no_cluster() {
+    let production = Production::new();
+    let before = production.audit_events().len();
+    let validated = production.run("validate put.yaml delete.yml group.yaml");
+    assert!(!validated.assert_exit_code(0).stderr.contains("dry run:"));
+    for file in ["put.yaml", "delete.yml"] {
+        let output = production
+            .run(&format!("run {file} --dry-run --sim"))
+            .assert_exit_code(0);
+        output.assert_stderr_contains(&["no cluster was queried"]);
+        let without_kubeconfig = production.kperf.run(&["run", file, "--dry-run"]);
+        without_kubeconfig
+            .assert_exit_code(0)
+            .assert_stderr_contains(&["no cluster was queried"]);
+    }
+    assert_eq!(production.audit_events().len(), before);
+}
+
+#[test]
+fn benchmark_dry_run_fails_only_if_unreachable_target_was_given_explicitly() {
+    let production = Production::new();
+    // Accepts connections but never responds.
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let kubeconfig = std::fs::read_to_string(production.kperf.path("prod.yaml")).unwrap();
+    let url = format!("https://{}", listener.local_addr().unwrap());
+    production.kperf.write(
+        "prod.yaml",
+        &kubeconfig.replace(&production.server.url, &url),
+    );
+    let output = production
+        .run("run put.yaml delete.yml --dry-run")
+        .assert_exit_code(0);
+    output.assert_stderr_contains(&[
+        "warning: the cluster of the current kubeconfig context is unreachable",
+        "no cluster was queried",
+    ]);
+
+    drop(listener);
+    for (command_line, code) in [
+        ("run put.yaml", 0),
+        ("run delete.yml", 4),
+        ("search put.yaml", 4),
+    ] {
+        let output = production
+            .run(&format!("{command_line} --dry-run"))
+            .assert_exit_code(0);
+        output.assert_stderr_contains(&[
+            "warning: the cluster of the current kubeconfig context is unreachable",
+        ]);
+        let _ = production
+            .run(&format!("{command_line} --dry-run --kubeconfig prod.yaml"))
+            .assert_exit_code(code);
+    }
+}
+
+#[test]
+fn dry_run_reports_when_affected_objects_cannot_be_determined() {
+    let production = Production::new();
+    let unlistable = super::DELETE_JOB.replace("app: shop", "'not a key!': shop");
+    production.kperf.write("unlistable.yml", &unlistable);
+    for target in ["", "--kubeconfig prod.yaml"] {
+        let output = production.run(&format!("run unlistable.yml --dry-run {target}"));
+        output.assert_stderr_contains(&["cannot determine which existing objects", "job remove"]);
+        assert!(!output.stderr.contains("found no existing"), "{output:?}");
+    }
+}

@@ -1,0 +1,143 @@
+//! Server-side metrics scraped from the simulator.
+
+use kperf_tests::{
+    kperf,
+    report::{assert_matches_schema, finding, metric, metrics},
+};
+
+const NODES: [(&str, &str); 2] = [("verb", "LIST"), ("resource", "nodes")];
+
+#[test]
+fn reports_server_metrics_alongside_client_metrics() {
+    let kperf = kperf!();
+    let output = kperf
+        .run(&[
+            "run",
+            "--plugin",
+            "quorum_list",
+            "--set",
+            "resource=nodes",
+            "--set",
+            "version=v1",
+            "--sim",
+            "--total",
+            "300",
+            "--output",
+            "json=r.json",
+        ])
+        .assert_exit_code(0);
+    // The median is in the first bucket of the server's histogram, so only its upper bound is known.
+    for part in [
+        "API server",
+        "CPU time",
+        "LIST nodes",
+        "interpolated",
+        "≤ 5.00ms",
+    ] {
+        assert!(output.stdout.contains(part), "{part}:\n{}", output.stdout);
+    }
+    let report = kperf.json("r.json");
+    assert_matches_schema(&report);
+    assert_eq!(
+        metric(&report, "server_requests", &NODES),
+        Some(300.0),
+        "{report:#}"
+    );
+    let p99 = [&NODES[..], &[("quantile", "0.99")]].concat();
+    assert!(metric(&report, "server_latency", &p99).is_some());
+    let bound = [("quantile", "0.5"), ("bound", "at-most")];
+    let bound = [&NODES[..], &bound].concat();
+    assert_eq!(metric(&report, "server_latency", &bound), Some(0.005));
+    assert!(metric(&report, "server_cores", &[]).is_some_and(|cores| cores >= 1.0));
+    // CPU time covers only the simulator's threads. Memory is not reported, because the client shares the process.
+    assert!(metric(&report, "server_cpu", &[]).is_some_and(|seconds| seconds > 0.0));
+    assert_eq!(metric(&report, "server_memory", &[]), None);
+    for code in [
+        "server/fewer-requests",
+        "server/client-sees-more",
+        "server/metrics-missing",
+    ] {
+        assert_eq!(finding(&report, code), None);
+    }
+}
+
+#[test]
+fn server_metrics_can_be_scraped_periodically_used_in_thresholds_or_disabled() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&[]);
+    let run = |extra_args: &[&str]| {
+        let load = [
+            "run",
+            "--plugin",
+            "quorum_list",
+            "--set",
+            "resource=nodes",
+            "--set",
+            "version=v1",
+            "--kubeconfig",
+            sim.kubeconfig(),
+            "--rate",
+            "200",
+            "--duration",
+            "2s",
+            "--output",
+            "json=r.json",
+        ];
+        let output = kperf
+            .run(&[&load[..], extra_args].concat())
+            .assert_exit_code(0);
+        (output, kperf.json("r.json"))
+    };
+    let (output, report) = run(&["--server-metrics-interval", "200ms"]);
+    assert_matches_schema(&report);
+    output.assert_stderr_contains(&["server 127.0.0.1:", "/s served"]);
+    // An idle machine produces ten intervals.
+    let rates = metrics(&report, "server_interval_rate");
+    assert!(rates.len() >= 3, "{rates:?}");
+    // The simulator runs in a separate process here.
+    assert!(metric(&report, "server_memory", &[("when", "max")]).is_some_and(|bytes| bytes > 1e6));
+    let succeeded = report["overall"]["succeeded"].as_f64();
+    assert_eq!(metric(&report, "server_requests", &NODES), succeeded);
+
+    let (output, report) = run(&["--server-metrics=off"]);
+    let has_server_table = output
+        .stdout
+        .lines()
+        .any(|line| line.trim_start().starts_with("API server"));
+    assert!(!has_server_table, "{}", output.stdout);
+    assert_eq!(metric(&report, "server_cores", &[]), None);
+
+    // Thresholds can use any metric, including server metrics.
+    let (_, report) = run(&[
+        "--threshold",
+        "server-requests{verb=\"LIST\",resource=\"nodes\"} >= 100",
+    ]);
+    assert_eq!(report["thresholds"][0]["passed"], true, "{report:#}");
+}
+
+#[test]
+fn server_metrics_count_requests_rejected_with_429() {
+    let kperf = kperf!();
+    kperf
+        .run(&[
+            "run",
+            "--plugin",
+            "quorum_list",
+            "--sim",
+            "--sim-faults",
+            "429=0.3,seed=3",
+            "--total",
+            "200",
+            "--output",
+            "json=r.json",
+        ])
+        .assert_exit_code(0);
+    let report = kperf.json("r.json");
+    let client_429s = report["overall"]["errors"]["http/429"].as_f64().unwrap();
+    let rejected = metric(&report, "server_rejected", &[]).unwrap();
+    // A scrape of `/metrics` may have been rejected too.
+    assert!(
+        rejected >= client_429s && client_429s > 20.0,
+        "{rejected} {client_429s}"
+    );
+}
