@@ -4,9 +4,7 @@
 use std::{fs, path::Path, thread, time::Duration};
 
 use kperf_control_plane::Client;
-use kperf_originals::{
-    AcceptedDifferences, Timing, Tool, Trace, differences, files, trace_builder,
-};
+use kperf_originals::{AcceptedDifferences, Timing, Tool, Trace, differences, files, observe};
 use kperf_sim::{Lifecycle, Seed, Sim, SimConfig};
 use kperf_tests::{kperf, repo_root};
 

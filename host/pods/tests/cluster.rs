@@ -18,7 +18,7 @@ use kperf_cluster::{TargetSource, api::Cluster, resolve};
 use kperf_control_plane::{Client, Component, ControlPlane, Options};
 use kperf_engine::StopSignal;
 use kperf_kubelet::{Kubelet, Nodes};
-use kperf_pods::network::{check_permissions, find_nodes, launch, manifests};
+use kperf_pods::network::{check_permissions, find_nodes, launch, objects};
 use kperf_test_support::{eventually, skip};
 use serde_json::{Value, json};
 use support::spec::spec;

@@ -10,7 +10,7 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use kperf_control_plane::{ControlPlane, GoModule, Options, Seed};
-use kperf_originals::{Tool, Trace, trace_builder};
+use kperf_originals::{Tool, Trace, observe};
 use kperf_test_support::ChildProcess;
 use serde_json::{Value, json};
 

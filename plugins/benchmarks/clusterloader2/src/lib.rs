@@ -51,10 +51,10 @@ pub mod summaries;
 
 use std::sync::Arc;
 
-use ::builtin_workload::{paths::parent_directory, unused_variables_warning};
 use go_template::functions::cluster_loader::ReadFile;
 use kperf_sdk::benchmark::prelude::*;
 use kperf_sdk::random::{Random, digest};
+use workload::{paths::parent_directory, unused_variables_warning};
 
 use cl2::loaded_test::Test;
 use cl2::source::Sources;
