@@ -187,7 +187,7 @@ pub fn inspect_with_limits(
             "too-large",
             format!(
                 "the plugin file has {size_bytes} bytes, which exceeds the limit of {}",
-                kperf_text::bytes(limits.component_bytes as u64)
+                kperf_text::bytes(limits.component_bytes)
             ),
         ));
     }

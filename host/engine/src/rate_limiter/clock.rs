@@ -14,12 +14,12 @@ impl PhaseClock {
     }
 
     /// Converts an instant to phase time; zero if it is before the start.
-    pub(crate) fn to_ns(&self, instant: Instant) -> u64 {
+    pub(crate) fn to_ns(self, instant: Instant) -> u64 {
         as_ns(instant.saturating_duration_since(self.start))
     }
 
     /// Converts phase time to an instant.
-    pub(crate) fn to_instant(&self, ns: u64) -> Instant {
+    pub(crate) fn to_instant(self, ns: u64) -> Instant {
         self.start + Duration::from_nanos(ns)
     }
 }
