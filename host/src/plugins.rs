@@ -86,7 +86,7 @@ impl Plugins {
         let component = resolve(name)?;
         if !component.is_builtin && kperf_plugins::find(&component.label).is_some() {
             terminal::print_message(format_args!(
-                "plugin {}: using the file with this name instead of the built-in plugin",
+                "plugin {}: using the local file instead of the built-in plugin of the same name",
                 component.label
             ));
         }

@@ -261,7 +261,7 @@ fn runs_two_groups_and_reports_killed_runner() {
     result.assert_stderr_contains(&[
         &format!("runner {}", killed.name),
         "is missing: exited without a report",
-        "runner group mixed is missing 1 of 5 runners",
+        "runner group mixed is incomplete: no report from 1 of 5 runners",
     ]);
     assert!(
         result.stdout.contains("4 runners, start skew"),

@@ -441,7 +441,7 @@ fn object_count_search_stops_when_pods_do_not_become_ready() {
     let run = kperf.run(&[&grow[..], &steps, &threshold, &target].concat());
     let run = run.assert_exit_code(0);
     kperf.assert_no_leftovers(sim.kubeconfig(), Some(&run.run_id()));
-    let expected = "capacity is between 60 and 120 objects: at 120, ";
+    let expected = "capacity is between 60 and 120 objects: at 120 objects, ";
     assert!(run.stdout.contains(expected), "{}", run.stdout);
     let report = kperf.json("r.json");
     assert_eq!(metric(&report, "highest_count", &[]), Some(60.0));

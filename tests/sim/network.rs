@@ -43,7 +43,8 @@ fn net_parse_reports_usage_errors() {
         kperf.run(&arguments).assert_exit_code(code)
     };
     parse("iperf9", &[file], 5).assert_stderr_contains(&["iperf9", "iperf3_tcp"]);
-    parse("quorum-list", &[file], 2).assert_stderr_contains(&["is a generator, not a tool"]);
+    parse("quorum-list", &[file], 2)
+        .assert_stderr_contains(&["is a generator, not a network tool"]);
     parse("iperf3-tcp", &["none.txt"], 2).assert_stderr_contains(&["none.txt"]);
     parse("iperf3-tcp", &["--command", "iperf3 'x", file], 2)
         .assert_stderr_contains(&["unterminated quote"]);
@@ -110,11 +111,11 @@ fn net_run_and_report_reject_invalid_arguments() {
     kperf.write("words.json", "words");
     report(&["words.json"], 2).assert_stderr_contains(&["words.json", "invalid results file"]);
     kperf.write("empty.json", "{\"results\": []}");
-    report(&["empty.json"], 2).assert_stderr_contains(&["empty.json", "no tasks"]);
+    report(&["empty.json"], 2).assert_stderr_contains(&["empty.json", "no measurements"]);
     kperf
         .run(&["net", "run", "--benchmark", "quorum-list"])
         .assert_exit_code(2)
-        .assert_stderr_contains(&["not a tool"]);
+        .assert_stderr_contains(&["not a network tool"]);
 }
 
 /// After Ctrl-C while waiting for workers, the report has no measurements and the results file records the stop.

@@ -42,7 +42,7 @@ fn requests_scheduled_by_generator_are_not_duplicated_across_threads() {
 fn plugin_test_detects_requests_duplicated_across_threads() {
     let kperf = with_bursts();
     let output = run(&kperf, "plugin test bursts_shared.wasm").assert_exit_code(5);
-    let expected = "two threads send 2000 requests while one thread sends 1000; make each";
+    let expected = "two threads send 2000 requests while one thread sends 1000; make the generator on each thread";
     assert!(output.stdout.contains(expected), "{}", output.stdout);
     run(&kperf, "plugin test bursts_shared.wasm --set divide=true").assert_exit_code(0);
 }

@@ -40,7 +40,12 @@ impl Inspector {
         &self,
         call: impl Future<Output = Result<T, ApiFailure>>,
     ) -> Result<T, ApiFailure> {
-        let timed_out = || ApiFailure::new(Code::Timeout, "the preview timed out".to_owned());
+        let timed_out = || {
+            ApiFailure::new(
+                Code::Timeout,
+                "the dry run timed out while querying the API server".to_owned(),
+            )
+        };
         if Instant::now() >= self.deadline {
             return Err(timed_out());
         }

@@ -34,7 +34,7 @@ impl AllowList {
             check_program_name(program)?;
             if ALLOWED_PROGRAMS.contains(&program.as_str()) {
                 return Err(denied(format!(
-                    "`{program}` is already allowed, with a restricted set of options"
+                    "`{program}` is already allowed by default, with a restricted set of options that cannot be extended"
                 )));
             }
         }
@@ -182,7 +182,7 @@ fn check_single_host(program: &str, hosts: &[&str], server: &str) -> Result<(), 
             "{program}: the command must specify the server address {server}"
         ))),
         [host] => Err(denied(format!(
-            "{program}: host `{host}` is not the server {server}"
+            "{program}: host `{host}` is not allowed: the client may only connect to the benchmark server {server}"
         ))),
         _ => Err(denied(format!("{program}: only one host is allowed"))),
     }

@@ -23,7 +23,7 @@ pub enum NetworkError {
     },
     #[error("{0}")]
     NothingToMeasure(String),
-    #[error("stopped before enough workers had registered")]
+    #[error("the run was stopped before enough workers had registered")]
     Stopped,
     #[error("lost the connection to the orchestrator at {address}: {reason}")]
     LostOrchestrator { address: String, reason: String },
@@ -36,7 +36,7 @@ pub enum NetworkError {
     #[error("the orchestrator at {address} rejected this worker: {reason}")]
     Rejected { address: String, reason: String },
     #[error(
-        "the worker exceeded its deadline of {seconds} s without a shutdown command from the orchestrator"
+        "the worker stopped at its deadline of {seconds} s: the orchestrator had not sent a shutdown command"
     )]
     Deadline { seconds: u64 },
     #[error("worker {name} exited before the first task ({status}); check its output")]

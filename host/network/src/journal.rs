@@ -61,15 +61,26 @@ pub(crate) struct RunIdentity {
 
 impl RunIdentity {
     fn mismatch_message(&self, other: &Self) -> String {
-        let plan = self.plans.iter().find(|plan| !other.plans.contains(plan));
+        let difference = if self.benchmark != other.benchmark {
+            format!("benchmark {}", self.benchmark)
+        } else if self.variants != other.variants {
+            format!("the variants {:?}", self.variants)
+        } else if self.samples != other.samples {
+            kperf_text::count(self.samples, "sample")
+        } else if self.workers != other.workers {
+            kperf_text::count(self.workers, "worker")
+        } else if self.selection != other.selection {
+            format!(
+                "a different selection of workers or network paths ({})",
+                self.selection
+            )
+        } else if let Some(plan) = self.plans.iter().find(|plan| !other.plans.contains(plan)) {
+            format!("the commands `{plan}`")
+        } else {
+            "different commands".to_owned()
+        };
         format!(
-            "the journal belongs to another run ({}, {}, {}, {}; {}{}); choose another directory or remove the file",
-            self.benchmark,
-            kperf_text::count(self.variants.len(), "variant"),
-            kperf_text::count(self.samples, "sample"),
-            kperf_text::count(self.workers, "worker"),
-            self.selection,
-            plan.map(|plan| format!("; `{plan}`")).unwrap_or_default(),
+            "the journal belongs to another run, which used {difference}; choose another directory or remove the file"
         )
     }
 }

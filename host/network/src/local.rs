@@ -165,7 +165,7 @@ async fn wait_for_first_exit(workers: &mut [(String, Child)]) -> (String, ExitSt
 pub fn plan_workers(count: usize, selection: &Selection) -> Result<Vec<WorkerInfo>, NetworkError> {
     if count > MAX_WORKERS {
         return Err(NetworkError::Options(format!(
-            "{count} workers exceed the limit of {MAX_WORKERS} on one machine"
+            "too many workers for a local run: {count} exceeds the limit of {MAX_WORKERS}"
         )));
     }
     let local_paths = [LOOPBACK, LOOPBACK6];
@@ -175,7 +175,7 @@ pub fn plan_workers(count: usize, selection: &Selection) -> Result<Vec<WorkerInf
         .find(|path| !local_paths.contains(&&***path))
     {
         return Err(NetworkError::NothingToMeasure(format!(
-            "no worker has the network path `{path}`: a local run supports {}",
+            "network path `{path}` is not available: a local run supports only {}",
             local_paths.join(" and ")
         )));
     }

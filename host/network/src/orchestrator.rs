@@ -415,7 +415,7 @@ impl ActiveRun {
                 RunEnd::Complete => ToolError::new(
                     "worker_lost",
                     format!(
-                        "{} disconnected and did not reconnect",
+                        "cannot complete the task: {} disconnected and did not reconnect",
                         self.disconnected_worker_names(&key)
                     ),
                 ),

@@ -81,15 +81,18 @@ impl TryFrom<proto::Registration> for WorkerInfo {
             &info.network_namespace,
         ];
         let paths = info.addresses.iter().map(|address| &address.path);
-        if fields
-            .into_iter()
-            .chain(paths.clone())
-            .any(|field| field.len() > MAX_FIELD_BYTES || field.chars().any(char::is_control))
-        {
-            return Err(
-                "a name in the worker's registration is too long or contains control characters"
-                    .to_owned(),
-            );
+        for field in fields.into_iter().chain(paths.clone()) {
+            if field.len() > MAX_FIELD_BYTES {
+                return Err(format!(
+                    "a name in the worker's registration is too long: {} bytes exceeds the limit of {MAX_FIELD_BYTES}",
+                    field.len()
+                ));
+            }
+            if field.chars().any(char::is_control) {
+                return Err(format!(
+                    "the name {field:?} in the worker's registration contains control characters"
+                ));
+            }
         }
         if info.name.is_empty() {
             return Err("the worker has no name".to_owned());

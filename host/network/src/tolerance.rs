@@ -76,7 +76,9 @@ impl FromStr for Tolerance {
             .ok_or_else(|| error(format!("`{number}` is not a non-negative number")))?
             / 100.0;
         if path == reference {
-            return Err(error(format!("`{path}` is compared with itself")));
+            return Err(error(format!(
+                "network path `{path}` is compared with itself"
+            )));
         }
         Ok(Self {
             path: (*path).to_owned(),
@@ -188,7 +190,7 @@ impl Tolerance {
         let unmeasured: Vec<_> = [(&self.path, candidate), (&self.reference, reference)]
             .into_iter()
             .filter(|(_, tasks)| tasks.is_empty())
-            .map(|(path, _)| format!("nothing was measured on path {path}"))
+            .map(|(path, _)| format!("no samples for network path `{path}`"))
             .collect();
         if !unmeasured.is_empty() {
             return vec![self.not_measured(run, ("", "", ""), unmeasured.join(", and "))];
@@ -234,7 +236,7 @@ impl Tolerance {
         // With a tolerance of 100 % or more, every result would pass.
         if higher_is_better && self.ratio >= 1.0 {
             let reason = format!(
-                "higher is better for {metric}, so it cannot be worse by 100 % or more; use a smaller tolerance"
+                "higher is better for {metric}, so a tolerance of 100 % or more would always pass; use a smaller tolerance"
             );
             return self.not_measured(run, pair, reason);
         }
@@ -340,10 +342,10 @@ fn collect_samples<'a>(
     metric: &str,
 ) -> Result<Samples<'a>, String> {
     let Some(tasks) = tasks else {
-        return Err(format!("not measured on path {path}"));
+        return Err(format!("no samples for this pair on network path `{path}`"));
     };
     if metric.is_empty() {
-        return Err("no metric is specified, and the tool's main metric is unknown".to_owned());
+        return Err("the tolerance names no metric, and the benchmark's main metric is unknown; name a metric".to_owned());
     }
     let readings: Vec<_> = tasks
         .iter()
@@ -355,8 +357,13 @@ fn collect_samples<'a>(
             unit: &first.unit,
             values: readings.iter().map(|reading| reading.value).collect(),
         }),
-        (None, Some(error)) => Err(format!("path {path}: {}: {}", error.class, error.message)),
-        (None, None) => Err(format!("the tool reports no {metric} on path {path}")),
+        (None, Some(error)) => Err(format!(
+            "network path {path}: {}: {}",
+            error.class, error.message
+        )),
+        (None, None) => Err(format!(
+            "the benchmark reports no {metric} on network path `{path}`"
+        )),
     }
 }
 

@@ -80,7 +80,7 @@ pub(crate) async fn start(
         () = process.exited() => "exited before it was ready",
         ready = timeout(config.ready_timeout, readiness) => match ready {
             Ok(()) => return Ok(process),
-            Err(_) => "was not ready in time",
+            Err(_) => "was not ready before the readiness timeout",
         },
         _ = stop => "was stopped before it was ready",
     };

@@ -191,7 +191,7 @@ impl Selection {
                 .map(|(count, placement)| format!("{count} {placement}"))
                 .collect();
             return Some(format!(
-                "no pair of workers matches the selection ({self}); the {} ordered pairs of {} are: {}",
+                "no pair of workers matches the selection ({self}); the {} client/server pairs of {} are: {}",
                 pairs().count(),
                 kperf_text::count(workers.len(), "worker"),
                 if placement_counts.is_empty() {
@@ -221,10 +221,10 @@ impl Selection {
                 )
             });
             return Some(format!(
-                "no network path to measure: no selected pair ({} in total) has {} at both ends{}",
+                "no network path to measure: no selected worker pair ({} in total) has {} at both ends{}",
                 selected_pairs.len(),
                 if self.paths.is_empty() {
-                    "the same path".to_owned()
+                    "the same network path".to_owned()
                 } else {
                     self.paths.join(" or ")
                 },

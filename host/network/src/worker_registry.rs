@@ -129,7 +129,7 @@ impl WorkerRegistry {
     fn check_admission(&self, info: &WorkerInfo) -> Result<(), Status> {
         match self.member(&info.name) {
             Some(member) if member.busy => Err(Status::already_exists(format!(
-                "{} is busy with a task",
+                "a worker named {} is already registered and is busy with a task",
                 info.name
             ))),
             Some(member) if paths(&member.info) != paths(info) && !self.registration_open => {

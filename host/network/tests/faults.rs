@@ -139,7 +139,7 @@ async fn server_exit_or_readiness_timeout_fails_task() {
         assert_eq!(error.class, "server_failed");
         let expected = match &*task.key.server {
             "worker-1" => "exited with code 9: no port",
-            _ => "not ready in time",
+            _ => "not ready before the readiness timeout",
         };
         assert!(error.message.contains(expected), "{error:?}");
     }

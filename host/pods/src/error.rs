@@ -43,7 +43,7 @@ pub enum LaunchError {
     Pods(Vec<String>),
     #[error(transparent)]
     Store(#[from] StoreError),
-    #[error("{subject} did not finish in time: {last_status}")]
+    #[error("{subject} did not finish before the timeout: {last_status}")]
     TimedOut {
         subject: String,
         last_status: String,

@@ -80,7 +80,7 @@ pub(crate) enum ProposalOutcome {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DeliverError {
     #[error(
-        "the compressed report is {bytes} bytes and needs {parts} chunks, which exceeds the limit of {max_parts}"
+        "the compressed report is too large to store: {bytes} bytes need {parts} chunks, which exceeds the limit of {max_parts}"
     )]
     TooLarge {
         bytes: usize,

@@ -167,7 +167,8 @@ impl Batch {
         }
         if count > 0 && template_count == 0 {
             return Err(MalformedBatch(
-                "the batch has requests, but no templates are declared".to_owned(),
+                "the batch has requests, but the generator declared no request templates"
+                    .to_owned(),
             ));
         }
         let is_unknown = |template: &&u32| **template as usize >= template_count;

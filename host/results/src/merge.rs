@@ -158,7 +158,10 @@ impl Merger {
     /// Returns the merged report; `None` if no report was added.
     pub fn finish(mut self) -> Option<Merged> {
         if self.unlisted_missing > 0 {
-            let message = format!("and {} more missing", self.unlisted_missing);
+            let message = format!(
+                "missing reports not listed individually: {}",
+                self.unlisted_missing
+            );
             self.missing.push(missing_finding(message));
         }
         (self.report_count() > 0)

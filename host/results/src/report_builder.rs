@@ -250,7 +250,7 @@ fn ended_watches(result: &PhaseResult) -> Option<report::Finding> {
         .sum();
     (ended > 0).then(|| {
 let message = format!(
-"the server closed {} early: it closes a watch if the client reads too slowly, and closes every watch after 30 minutes or more",
+"the server closed {} early: either the client read too slowly, or the server's watch timeout (30 minutes or more) expired",
 kperf_text::count_as(ended, "watch", "watches")
 );
         report::Finding::info("target/watches-ended", message)
@@ -336,7 +336,7 @@ fn error_ratio_finding(overall: &report::Series) -> Option<report::Finding> {
     let advice = if overall.failed > overall.succeeded {
         "so latency thresholds cannot pass; check the errors"
     } else {
-        "except for timeouts; check the errors, and set a threshold such as `errors ratio <= 1%`"
+        "but include timeouts; check the errors, and set a threshold such as `errors ratio <= 1%`"
     };
     (ratio >= HIGH_ERROR_RATIO && overall.succeeded > 0).then(|| {
         let message = format!(

@@ -234,7 +234,10 @@ impl ThresholdSpec {
             .is_some_and(|measurement| self.operator.holds(measurement.value, self.limit));
         let reason = match (&measured, other_unit) {
             (None, Some(other)) => {
-                format!("the metric's unit is {other}, not {}", self.unit.as_str())
+                format!(
+                    "the metric's unit is {other}, but the threshold's unit is {}",
+                    self.unit.as_str()
+                )
             }
             (Some(_), _) if passed => self.missing_samples_reason(report).unwrap_or_default(),
             _ => String::new(),

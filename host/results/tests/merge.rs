@@ -282,7 +282,7 @@ fn reports_worst_load_generator_status_and_end_reason_with_runner_name() {
         "the load generator status `invalid` was reported by runner-2"
     );
     assert!(
-        messages[1].starts_with("interrupted: runner-2"),
+        messages[1].starts_with("runner-2 did not complete (interrupted)"),
         "{messages:?}"
     );
     assert_eq!(merged.report.phases[0].ended, "interrupted");

@@ -141,7 +141,9 @@ impl PluginIdentity {
         let (code, message) = self.classify(error, guest, deadline);
         let hint = match code {
             "stack" => Some("probably infinite recursion"),
-            "memory" => Some("if this usage is expected, raise the limit with --plugin-memory"),
+            "memory" => {
+                Some("if the plugin needs this much memory, raise the limit with --plugin-memory")
+            }
             _ => None,
         };
         // The causes of a trap only add the stack trace, which is meant for the plugin's author, so they are logged
@@ -190,7 +192,7 @@ impl PluginIdentity {
                 }
                 Trap::CannotEnterComponent => (
                     "spent",
-                    "the plugin instance cannot be reused after a call that did not return"
+                    "the plugin instance cannot be reused after an earlier call crashed or was interrupted"
                         .to_owned(),
                 ),
                 other => ("trap", format!("the plugin trapped: {other}")),

@@ -112,7 +112,7 @@ impl DataState {
         let Some(files) = &self.files else {
             return Err(failure(
                 "denied",
-                "data files are not available in this context",
+                "this plugin instance has no access to data files",
             ));
         };
         let is_next = |reader: &PrefetchReader| reader.path == path && reader.offset == offset;

@@ -257,7 +257,7 @@ fn extend_deadline_while_reading(store: &mut Store<Guest>, plugin: String, epoch
         }
         previous_bytes = read_bytes;
         tracing::warn!(
-            "plugin {plugin} is still reading a large file before it starts: {} MiB so far",
+            "plugin {plugin} is still initialising: it has read {} MiB of a large data file so far",
             read_bytes >> 20
         );
         Ok(UpdateDeadline::Continue(epochs))

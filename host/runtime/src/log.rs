@@ -90,7 +90,7 @@ impl LogState {
             Level::Error => tracing::error!(target: "plugin", plugin, "{line}"),
         }
         if self.messages_left == 0 {
-            tracing::warn!(target: "plugin", plugin, "log message limit reached; further messages are dropped");
+            tracing::warn!(target: "plugin", plugin, "the plugin reached its log message limit; its further messages are dropped");
         }
     }
 }

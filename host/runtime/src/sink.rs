@@ -58,7 +58,10 @@ impl sink::Host for Guest {
             )));
         }
         let Some(sinks) = &self.sinks else {
-            return Ok(Err(failure("no-such-sink", "no sinks are available")));
+            return Ok(Err(failure(
+                "no-such-sink",
+                "no sinks (output destinations) are available to this plugin",
+            )));
         };
         match sinks.open(&name, &file) {
             Ok(output) => {
@@ -89,7 +92,10 @@ impl sink::Host for Guest {
             )));
         }
         let Some(sinks) = self.sinks.clone() else {
-            return Ok(Err(failure("no-such-sink", "no sinks are available")));
+            return Ok(Err(failure(
+                "no-such-sink",
+                "no sinks (output destinations) are available to this plugin",
+            )));
         };
         let mut receipt = sinks.send(&name, request).await;
         if let Ok(receipt) = &mut receipt {

@@ -64,11 +64,13 @@ pub(crate) fn validate_all(
 fn validate(template: wit::Template) -> Result<Template, String> {
     if template.series.trim().is_empty() || template.series.len() > MAX_SERIES_BYTES {
         return Err(format!(
-            "the series name must be 1 to {MAX_SERIES_BYTES} bytes long"
+            "the series name (the request type in reports) must be 1 to {MAX_SERIES_BYTES} bytes long"
         ));
     }
     if template.series.chars().any(char::is_control) {
-        return Err("the series name contains control characters".to_owned());
+        return Err(
+            "the series name (the request type in reports) contains control characters".to_owned(),
+        );
     }
     let method = Method::from_bytes(template.method.as_bytes())
         .ok()
@@ -76,7 +78,7 @@ fn validate(template: wit::Template) -> Result<Template, String> {
         .filter(|method| *method != Method::CONNECT)
         .ok_or_else(|| {
             format!(
-                "`{}` is not an HTTP method in upper case",
+                "invalid method `{}`: expected an HTTP method in upper case, other than CONNECT",
                 one_line(&template.method, 40)
             )
         })?;
@@ -173,7 +175,7 @@ fn parse_kind(template: &wit::Template) -> Result<ExchangeKind, String> {
 fn parse_captures(pointers: Vec<String>) -> Result<Vec<String>, String> {
     if pointers.len() > MAX_CAPTURES {
         return Err(format!(
-            "{} captured values exceed the limit of {MAX_CAPTURES}",
+            "the template captures {} response values, which exceeds the limit of {MAX_CAPTURES}",
             pointers.len()
         ));
     }

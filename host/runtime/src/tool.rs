@@ -152,18 +152,26 @@ fn check_plan(plan: &ToolPlan) -> Result<(), String> {
             ));
         }
         let has_nul = |text: &str| text.contains('\0');
-        if command.arguments.iter().any(|argument| has_nul(argument))
-            || command.environment.iter().any(|label| {
-                has_nul(&label.key) || has_nul(&label.value) || label.key.contains('=')
-            })
-        {
+        if command.arguments.iter().any(|argument| has_nul(argument)) {
             return Err(format!(
-                "the {side} arguments or environment contain a NUL byte, or a variable name contains `=`"
+                "an argument of the {side} program contains a NUL byte"
             ));
+        }
+        for label in &command.environment {
+            if has_nul(&label.key) || has_nul(&label.value) {
+                return Err(format!(
+                    "an environment variable of the {side} program contains a NUL byte"
+                ));
+            }
+            if label.key.contains('=') {
+                return Err(format!(
+                    "an environment variable name of the {side} program contains `=`"
+                ));
+            }
         }
     }
     if plan.ports.iter().any(|port| port.number == 0) {
-        return Err("the plugin's plan contains the invalid port 0".to_owned());
+        return Err("the plugin declared the invalid port 0".to_owned());
     }
     let ready_is_valid = plan.ready.is_empty()
         || plan
@@ -199,15 +207,19 @@ fn check_readings(readings: &[ToolReading]) -> Result<(), String> {
             .iter()
             .flat_map(|label| [&label.key, &label.value])
             .chain([&reading.name, &reading.unit]);
-        if reading.name.is_empty() || texts.clone().any(|text| text.len() > MAX_NAME_BYTES) {
-            return Err(
-                "the plugin returned a measurement with an empty name, or with a name, unit or label that is too long"
-                    .to_owned(),
-            );
+        if reading.name.is_empty() {
+            return Err("the plugin returned a measurement with an empty name".to_owned());
+        }
+        if let Some(text) = texts.clone().find(|text| text.len() > MAX_NAME_BYTES) {
+            return Err(format!(
+                "the plugin returned a measurement whose name, unit or label is too long: \
+                 {} bytes exceeds the limit of {MAX_NAME_BYTES}",
+                text.len()
+            ));
         }
         if !reading.value.is_finite() || reading.value < 0.0 {
             return Err(format!(
-                "the plugin returned the invalid value {} for {}",
+                "the plugin returned the invalid value {} for {}: expected a finite, non-negative number",
                 reading.value,
                 one_line(&reading.name, MAX_NAME_BYTES)
             ));

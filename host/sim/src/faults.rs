@@ -80,7 +80,7 @@ pub enum FaultsError {
         "unknown fault {0:?}; expected latency, jitter, capacity, stall, 429, 5xx, reset, goaway, truncate or seed"
     )]
     UnknownKey(String),
-    #[error("the fault {0} is specified more than once")]
+    #[error("the fault `{0}` is specified more than once")]
     Duplicate(String),
     #[error("invalid fault {key}={value}: expected the form {form}")]
     InvalidValue {

@@ -141,7 +141,7 @@ impl PluginOutcome {
                 {
                     let flags = required_grants::format_flags(&requested_grants);
                     let message =
-                        format!("{name} declares that it needs these grants in total: {flags}");
+                        format!("to give {name} all the access that it declares, use {flags}");
                     add_finding(Severity::Info, "access/wanted", message);
                 }
                 failed(details.code, message)

@@ -85,7 +85,8 @@ impl Host {
         if declared.loads.len() < MAX_LOADS {
             declared.loads.push((name, specs));
         } else {
-            let caveat = format!("only the first {MAX_LOADS} loads were examined");
+            let caveat =
+                format!("the dry run examined only the benchmark's first {MAX_LOADS} loads");
             declared.intents.add_caveat(caveat);
         }
     }
@@ -205,7 +206,7 @@ fn add_grants(intents: &mut Intents, grants: &[Grant]) {
         .any(|request| [request.group, request.resource, request.subresource].contains(&"*"));
     let mut caveat = "the benchmark does not declare which objects it would change".to_owned();
     if !has_wildcard && !requests.is_empty() {
-        caveat.push_str(", so only the permissions for its grants were checked");
+        caveat.push_str(", so only the RBAC permissions for its grants were checked");
         for request in &requests {
             intents.add_permission(request);
         }
@@ -270,9 +271,10 @@ fn silent_dry_run(
     let reason = match &outcome {
         // The run itself reports an invalid configuration.
         PluginOutcome::Failed(error) if !outcome.is_invalid_config() => Some(error.to_string()),
-        PluginOutcome::TimedOut(timeout) => {
-            Some(format!("timed out after {} s", timeout.as_secs()))
-        }
+        PluginOutcome::TimedOut(timeout) => Some(format!(
+            "the benchmark timed out after {} s",
+            timeout.as_secs()
+        )),
         _ => None,
     };
     let mut declared = host.take_declared();

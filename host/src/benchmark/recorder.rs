@@ -352,8 +352,8 @@ impl Recorder {
             state.results.findings.push(report::Finding::warning(
                 "report/left-out",
                 format!(
-                    "the benchmark exceeded the size limits of the report; dropped {}",
-                    kperf_text::count_as(state.dropped, "entry", "entries")
+                    "the benchmark's results exceed the size limits of the report; dropped {}",
+                    kperf_text::count_as(state.dropped, "report entry", "report entries")
                 ),
             ));
         }

@@ -89,7 +89,9 @@ fn print_findings(findings: &[Finding], live: &LiveView) {
 }
 
 fn no_metrics_error() -> anyhow::Error {
-    anyhow!("the reports have no comparable metrics")
+    anyhow!(
+        "the reports have no comparable metrics; compare runs of the same load profile or benchmark"
+    )
 }
 
 /// Prints the result, then passes the comparison report and the compared runs to the exporters.

@@ -276,7 +276,7 @@ impl SearchArgs {
             {
                 if let Some(flag) = self.load.first_set_flag() {
                     bail_usage!(
-                        "{flag} applies only to request loads; this file is a pod manifest, so the search varies the pod creation rate"
+                        "{flag} applies only to load profiles and generators; this file is a pod manifest, so the search varies the pod creation rate"
                     );
                 }
                 return Ok((SearchWorkload::Pods(pod), Vec::new()));

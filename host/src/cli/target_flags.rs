@@ -227,7 +227,9 @@ impl TargetArgs {
             // in-cluster.
             if let Some(context) = &self.context {
                 let flag = kperf_text::flag("--context", context);
-                bail!("{flag}: contexts are not supported with the pod's service account");
+                bail!(
+                    "{flag}: contexts are not supported with the pod's service account; specify a kubeconfig file with --kubeconfig"
+                );
             }
             return Ok(TargetSource::InCluster);
         }

@@ -15,7 +15,7 @@ pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Cli, Exit>
         // The URL would be treated as an input file, whose name appears in many messages.
         let flag = kperf_text::flag("--output", format!("{}=URL", redact_urls(name)));
         terminal::print_message(format_args!(
-            "error: join the exporter and its URL with `=`: {flag}"
+            "error: unexpected URL argument; join the exporter and its URL with `=`: {flag}"
         ));
         return Err(Exit::Usage);
     }

@@ -250,7 +250,7 @@ impl WarmupResult {
             ),
             (false, _) => writeln!(
                 text,
-                "not ready: the API server did not reach {threshold} cores; a control plane of fixed size does not scale up"
+                "not ready: the API server did not reach {threshold} cores; warm-up works only on a control plane that scales automatically"
             ),
         }
         text.into_text()

@@ -42,7 +42,7 @@ pub fn prepare_phases(
         if let Some(entry) = self_scheduled.filter(|_| generators.len() > 1) {
             let (location, name) = (&entry.location, &entry.plugin.info().name);
             return Err(anyhow!(
-                "{location}: {name} schedules its own requests and cannot be mixed with other generators; move it to a separate spec"
+                "{location}: plugin `{name}` schedules its own requests and cannot be mixed with other generators; move it to a separate spec"
             ))
             .or_exit(Exit::Usage);
         }
@@ -80,8 +80,8 @@ fn load_generator(
     }
     if !plugin.world().is_generator() {
         return Err(Exit::Usage.with_error(anyhow!(
-                "{location}: `{name}` is {}, but a load needs a generator (use exporters with --output, benchmarks with --plugin, \
-                 and tools with `kperf-host net`)",
+                "{location}: `{name}` is {}, but a load test needs a generator plugin (use exporters with --output, benchmarks with --plugin, \
+                 and network tools with `kperf-host net`)",
                 plugin.world().with_article()
             )));
     }

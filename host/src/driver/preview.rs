@@ -172,7 +172,9 @@ pub fn print_dry_run(preview: Option<&Preview>, intents: &Intents) {
     }
     match &preview.missing_permissions {
         Ok(_) if intents.is_empty() => {
-            warn("RBAC permissions were not checked: the requests of the run are unknown");
+            warn(
+                "RBAC permissions were not checked: the dry run could not determine which API requests the run would send",
+            );
         }
         Ok(missing) if missing.is_empty() => print_message("found no missing RBAC permission"),
         Ok(missing) => warn(format_list(

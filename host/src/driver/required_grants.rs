@@ -183,7 +183,7 @@ pub fn simulator_access_finding(missing: &MissingGrants) -> Option<report::Findi
     Some(report::Finding::info(
         "access/simulator",
         format!(
-            "all requests were allowed because the simulator was started for this run; on another server the plugin {}",
+            "grants are not enforced with --sim; on another server the plugin {}",
             needs.join(", and ")
         ),
     ))

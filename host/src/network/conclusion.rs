@@ -118,7 +118,7 @@ fn describe_outcome(check: &net::ToleranceCheck) -> String {
             ..
         } => {
             let change = check.measured_ratio().map_or_else(
-                || "no ratio".to_owned(),
+                || "relative change undefined".to_owned(),
                 |ratio| format!("{:+.1} %", (ratio - 1.0) * 100.0),
             );
             let confidence = match difference.ci95 {

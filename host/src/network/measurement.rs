@@ -216,7 +216,7 @@ impl Measurement {
                 .find(|path| !paths.is_empty() && !paths.contains(path));
             if let Some(path) = unmeasured {
                 bail!(
-                    "{}: `{path}` is not among the paths to measure ({}); add it to --path",
+                    "{}: `{path}` is not among the network paths to measure ({}); add it to --path",
                     flag("--tolerance", tolerance),
                     paths.join(", ")
                 );
@@ -231,7 +231,10 @@ impl Measurement {
         for Axis { parameter, values } in &self.vary {
             let flag = flag("--vary", parameter);
             let is_varied = axes.iter().any(|(name, _)| name == parameter);
-            ensure!(!is_varied, "{flag}: the parameter is varied twice");
+            ensure!(
+                !is_varied,
+                "{flag}: the parameter is varied twice; list all its values in one --vary"
+            );
             let is_set = self.parameters.contains_key(parameter);
             ensure!(
                 !is_set,
@@ -314,7 +317,7 @@ pub fn load_tool(plugins: &mut Plugins, name: &str) -> Result<Arc<Plugin>, ExitE
         .or_exit(Exit::Plugin)?;
     if plugin.world() != World::Tool {
         bail_usage!(
-            "{flag}: the plugin is {}, not a tool; `kperf-host plugin list` shows the tools",
+            "{flag}: the plugin is {}, not a network tool; `kperf-host plugin list` shows the available tools",
             plugin.world().with_article()
         );
     }

@@ -202,7 +202,9 @@ impl Sinks for ExporterSink {
                 Ok(Box::new(file::OutputFile::create(&path, &self.policy)?))
             }
             (other @ (Destination::Stdout | Destination::File(_)), file) => {
-                let message = format!("cannot create file {file:?} in {other}: not a directory");
+                let message = format!(
+                    "cannot create file {file:?} in {other}: not a directory; specify a directory (ending in /)"
+                );
                 Err(failure("wrong-kind", message))
             }
             (Destination::Http(http), _) => {

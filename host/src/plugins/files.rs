@@ -198,7 +198,7 @@ impl FileAccess {
         Err(failure(
             "denied",
             format!(
-                "`{name}` may not be fetched: a third-party benchmark must refer to its plugins by file path"
+                "plugin `{name}` may not be pulled from a registry: a third-party benchmark must refer to its plugins by file path"
             ),
         ))
     }

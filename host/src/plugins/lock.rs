@@ -117,7 +117,7 @@ impl Lock {
         let path = self.path.display();
         let Some(locked) = plugins.get(name) else {
             bail!(
-                "{path} has no entry for plugin {name}; run `kperf-host plugin lock FILE` to add the plugins that FILE names"
+                "{path} has no entry for plugin {name}; run `kperf-host plugin lock FILE` to add every plugin that FILE uses"
             );
         };
         if locked.matches(plugin.sha256()) {

@@ -43,7 +43,7 @@ fn parse(text: &str) -> anyhow::Result<Vec<PublishedPlugin>> {
         let reference: Reference = entry.reference.parse().context(entry.name.clone())?;
         ensure!(
             reference.digest.is_some(),
-            "{}: the reference has no digest; `kperf-host plugin inspect --entry {reference}` writes an entry with one",
+            "{}: the reference has no digest; `kperf-host plugin inspect --entry {reference}` writes a list entry that includes the digest",
             entry.name
         );
     }

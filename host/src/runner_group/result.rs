@@ -204,8 +204,8 @@ fn describe_clock_skew(clocks: &[(String, i64)]) -> Option<String> {
     (skew > MAX_CLOCK_SKEW_MS).then(|| {
         let seconds = |ms: i64| ms as f64 / 1000.0;
         format!(
-            "the clocks of the runners differ by about {:.1} s, and so do their start times: relative to the API server's clock, \
-             {leading} is {:+.1} s and {behind} is {:+.1} s; synchronise the clocks of their nodes",
+            "the clocks of the runners differ by about {:.1} s, so the runners do not start at the same time; offset from the API server's clock: \
+             {leading} {:+.1} s, {behind} {:+.1} s; synchronise the clocks of their nodes",
             skew as f64 / 1000.0,
             seconds(*max_offset),
             seconds(*min_offset)

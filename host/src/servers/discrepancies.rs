@@ -43,7 +43,7 @@ pub(super) fn scrape_findings(observations: &Observations) -> Vec<report::Findin
         .flat_map(|scrape| &scrape.samples)
         .any(|sample| sample.truncated)
     {
-        let message = "the API server's metrics have too many time series, so some request types were dropped";
+        let message = "the API server's metrics have too many time series, so some request types are missing from the server-side metrics";
         findings.push(finding(
             Severity::Warning,
             "metrics-cut",
@@ -51,7 +51,7 @@ pub(super) fn scrape_findings(observations: &Observations) -> Vec<report::Findin
         ));
     }
     if observations.includes_setup && !observations.before.samples.is_empty() {
-        let message = "the API server could not be scraped just before the load started, so its metrics include the setup of the runners";
+        let message = "the API server could not be scraped just before the load started, so its metrics also count the requests sent while the runners were starting";
         findings.push(finding(
             Severity::Info,
             "window-begins-early",
@@ -76,7 +76,7 @@ fn failure_findings(observations: &Observations) -> Vec<report::Finding> {
         // The cluster may list addresses that are only reachable from inside it.
         if failure.origin == Origin::Cluster && !failure.error.is_http_error() {
             let message = format!(
-                "the cluster also lists the API server instance {}, which is unreachable from here, so its metrics are missing ({})",
+                "the cluster has another API server instance, {}, which is unreachable from this machine, so its metrics are missing ({})",
                 failure.instance, failure.error
             );
             if !reported.contains(&failure.instance) {
@@ -140,7 +140,7 @@ fn instance_findings(observations: &Observations) -> Vec<report::Finding> {
             .filter(|instance| both_have_samples && !failed(instance))
         {
             let message = format!(
-                "the API server instance at {instance} {presence}, so its metrics are missing; it was added or removed, or a load balancer alternates between instances"
+                "the API server instance at {instance} {presence}, so its metrics are missing; the instance was added or removed, or a load balancer alternates between instances"
             );
             findings.push(finding(Severity::Warning, "instance-changed", message));
         }
@@ -197,7 +197,7 @@ pub(super) fn compare_with_client(
                 Severity::Warning,
                 "fewer-requests",
                 format!(
-                    "{label}: the client's response count is {}, but the server's is only {}; some API server instances behind {} may not have been scraped, or a proxy may have responded instead",
+                    "{label}: the client counted more responses ({}) than the API server's metrics show ({}); some API server instances behind {} may not have been scraped, or a proxy may have responded instead",
                     client.responses,
                     server.count(),
                     observations
@@ -255,7 +255,7 @@ fn compare_latency(
                 Severity::Warning,
                 "server-sees-more",
                 format!(
-                    "{label}: {name} latency is {} on the client, but more than {} on the server, so they did not measure the same requests",
+                    "{label}: {name} latency is {} on the client, but more than {} on the server, so the client and the server did not measure the same requests",
                     seconds(client_seconds),
                     seconds(estimate.lower_bound)
                 ),

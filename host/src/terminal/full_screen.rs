@@ -39,7 +39,7 @@ impl FullScreen {
         static HOOK: Once = Once::new();
         // The terminal would stop a background process that changes its settings.
         if unistd::tcgetpgrp(io::stderr())? != unistd::getpgrp() {
-            return Err(io::Error::other("the process runs in the background"));
+            return Err(io::Error::other("kperf-host is running in the background"));
         }
         let screen = Terminal::new(CrosstermBackend::new(io::stderr()))?;
         let settings = termios::tcgetattr(io::stderr())?;

@@ -146,7 +146,7 @@ impl<'t> Loader<'t> {
         self.copied_nodes += node.count();
         if self.copied_nodes > MAX_COPIED_NODES {
             return Err(error(
-                "the document is too large after expanding its aliases",
+                "the document is too large after expanding its YAML aliases (`*name`)",
             ));
         }
         Ok(node.clone())

@@ -88,7 +88,7 @@ fn net_run_and_net_report_evaluate_tolerances_between_network_paths() {
     assert!(
         report_output
             .stdout
-            .contains("not measured: nothing was measured on path pod"),
+            .contains("not measured: no samples for network path `pod`"),
         "{}",
         report_output.stdout
     );

@@ -110,7 +110,7 @@ fn pending_runner_does_not_block_the_group() {
     let result = rg(&["result", "--timeout=0", "--output", "json=merged.json"]).assert_exit_code(1);
     result.assert_stderr_contains(&[
         "runner pending-0 is missing: never became ready",
-        "the result of runner group pending is missing 1 of 2 runners",
+        "the result of runner group pending is incomplete: no report from 1 of 2 runners",
     ]);
     assert_eq!(kperf.json("merged.json")["overall"]["sent"], 40);
     rg(&["result", "--raw-data"])

@@ -168,7 +168,7 @@ fn runs_two_groups_concurrently() {
     }
     run_with_output("json=one.json")
         .assert_exit_code(2)
-        .assert_stderr_contains(&["same destination; add {group} to it"]);
+        .assert_stderr_contains(&["same destination; add {group} to the destination"]);
 }
 
 /// The directory through which local runners coordinate.
@@ -214,7 +214,7 @@ fn reports_killed_runner_as_missing() {
     output.assert_stderr_contains(&[
         &format!("runner {name}-1"),
         "is missing: exited without a report: signal: 9",
-        &format!("the result of runner group {name} is missing 1 of 3 runners"),
+        &format!("the result of runner group {name} is incomplete: no report from 1 of 3 runners"),
     ]);
     let merged = kperf.json("merged.json");
     assert_eq!(merged["overall"]["sent"], 320);

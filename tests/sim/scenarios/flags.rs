@@ -177,7 +177,7 @@ fn runs_third_party_scenario_within_its_grants() {
         .run(&simulated)
         .assert_exit_code(0)
         .assert_stderr_contains(&[
-            "all requests were allowed",
+            "grants are not enforced with --sim",
             "on another server the plugin needs",
             "--grant 'create:nodes'",
         ]);
@@ -194,7 +194,7 @@ fn runs_third_party_scenario_within_its_grants() {
         .assert_exit_code(5)
         .assert_stderr_contains(&[
             "add --grant 'create:nodes'",
-            "needs these grants in total",
+            "all the access that it declares, use",
             "--grant 'list:pods'",
         ]);
     let granted = [

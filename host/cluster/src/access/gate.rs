@@ -251,7 +251,7 @@ impl Gate {
         };
         match request.verb {
             Verb::Create if policy.ownership.is_some() && !is_review(request) => deny(
-                "a load may create objects only in namespaces that the run created, because its objects are not labelled for \
+                "a load may create objects only in namespaces that the run created, because objects created by a load are not labelled for \
                  cleanup; create a namespace first, or create the objects with `create` or a bulk operation",
             ),
             Verb::Update | Verb::Patch if policy.ownership.is_some() => deny(

@@ -98,7 +98,7 @@ pub fn check_not_owned_by_run(namespace: &Value) -> Result<(), ApiFailure> {
     Err(ApiFailure::new(
         Code::Denied,
         format!(
-            "namespace {} was created by run {run}, whose benchmark has full access to it; delete it first: kperf-host \
+            "cannot use namespace {}: it was created by run {run}, whose benchmark has full access to it; delete it first: kperf-host \
              cleanup {}",
             metadata["name"].as_str().unwrap_or_default(),
             kperf_text::flag("--run", run)

@@ -98,13 +98,11 @@ impl Cluster {
         scope: &Scope,
         limits: ListLimits,
     ) -> Result<Vec<Value>, ApiFailure> {
-        let too_large = || {
+        let too_large = |limit: String| {
             ApiFailure::new(
                 Code::TooLarge,
                 format!(
-                    "the list exceeds the limit of {} {resource} or {}; narrow it with a namespace or selector, or use a tracker",
-                    limits.max_objects,
-                    kperf_text::bytes(limits.max_bytes as u64)
+                    "the list of {resource} exceeds the limit of {limit}; narrow it with a namespace or selector, or use a tracker"
                 ),
             )
         };
@@ -112,7 +110,9 @@ impl Cluster {
         let (mut objects, mut bytes_left) = (Vec::new(), limits.max_bytes);
         while let Some(request) = pager.next_request() {
             let response = match self.transport.send(request, bytes_left).await {
-                Err(failure) if failure.code == Code::TooLarge => return Err(too_large()),
+                Err(failure) if failure.code == Code::TooLarge => {
+                    return Err(too_large(kperf_text::bytes(limits.max_bytes as u64)));
+                }
                 response => response.map(|(_, body)| body),
             };
             bytes_left = bytes_left.saturating_sub(response.as_ref().map_or(0, Bytes::len));
@@ -122,7 +122,7 @@ impl Cluster {
             };
             objects.extend(page);
             if objects.len() > limits.max_objects {
-                return Err(too_large());
+                return Err(too_large(kperf_text::count(limits.max_objects, "object")));
             }
         }
         // The server omits these fields from list items of built-in kinds.

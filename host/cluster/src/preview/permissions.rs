@@ -56,7 +56,7 @@ impl Inspector {
             if scopes.len() > MAX_NAMESPACES {
                 let unchecked = scopes.len() - MAX_NAMESPACES;
                 missing.push(format!(
-                    "{request} cluster-wide ({} not checked)",
+                    "{request} cluster-wide (checked individually in {MAX_NAMESPACES} namespaces; {} not checked)",
                     kperf_text::count(unchecked, "more namespace")
                 ));
             }

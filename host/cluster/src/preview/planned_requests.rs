@@ -146,7 +146,7 @@ impl Intents {
         let unclassified = self
             .unclassified
             .iter()
-            .map(|write| format!("the effect of `{write}` is unknown"));
+            .map(|write| format!("cannot determine which objects `{write}` would change"));
         let overflow = (self.items >= MAX_ITEMS)
             .then(|| format!("only the first {MAX_ITEMS} object names were examined"));
         let caveats = self.caveats.iter().cloned();
@@ -373,7 +373,7 @@ impl Intents {
     fn add_selector(&mut self, intent: Intent, selector: (String, String)) {
         if selector.0.len() + selector.1.len() > MAX_SELECTOR_BYTES {
             let kind = kperf_text::one_line(&intent.kind, MAX_NAME_BYTES);
-            self.add_caveat(format!("a selector for {kind} is too long to be examined"));
+            self.add_caveat(format!("a selector for {kind} was not examined: it exceeds the limit of {MAX_SELECTOR_BYTES} bytes"));
             return;
         }
         let has_capacity = self.items < MAX_ITEMS;

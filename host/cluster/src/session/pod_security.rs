@@ -116,7 +116,7 @@ impl Session {
         }
         ApiFailure {
             message: format!(
-                "{}; to create namespaces for such pods, add --grant '{PRIVILEGED_NAMESPACE_GRANT}'",
+                "{}; to let the run create namespaces that admit this pod, add --grant '{PRIVILEGED_NAMESPACE_GRANT}'",
                 failure.message
             ),
             ..failure

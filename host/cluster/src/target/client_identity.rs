@@ -44,7 +44,7 @@ pub(crate) fn from_pem(
         .map_err(|_| "the client certificate is not valid PEM")?;
     let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| "the client key is not valid PEM")?;
     let key = rustls::crypto::ring::sign::any_supported_type(&key).map_err(|_| {
-        "unsupported client key type, such as ECDSA P-521; request a certificate for an RSA or ECDSA P-256 key"
+        "the type of the client key is not supported (for example, ECDSA P-521); request a certificate for an RSA or ECDSA P-256 key"
     })?;
     let identity = CertifiedKey::new(chain, key);
     // For some certificates it cannot be determined whether the key matches, so only a definite mismatch is rejected.

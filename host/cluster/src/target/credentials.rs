@@ -107,7 +107,8 @@ fn build_auth_service(config: &kube::Config) -> Result<Option<AuthService>, kube
     Ok(layer.map(|layer| BoxCloneService::new(layer.layer(echo()))))
 }
 
-const INVALID_TOKEN: &str = "the returned token cannot be sent as a header";
+const INVALID_TOKEN: &str =
+    "the returned token contains characters that are not valid in an HTTP header";
 const NO_TOKEN: &str = "the credential plugin returned no token";
 
 type AuthService = BoxCloneService<Request<Body>, Response<()>, BoxError>;
@@ -269,7 +270,7 @@ fn from_auth_error(info: &AuthInfo, origin: &str, error: &AuthError) -> TargetEr
         AuthError::AuthExec(message) if info.exec.is_none() => {
             // Use kube's messages about a provider, except those that quote its output.
             if message.starts_with("Failed to query") || message.starts_with("Target") {
-                "its command did not print the expected token".into()
+                "the auth provider's command did not print the expected token".into()
             } else {
                 message.clone()
             }

@@ -9,7 +9,7 @@ use crate::target::{
 pub(crate) fn load(environment: &Environment) -> Result<LoadedConfig, TargetError> {
     let origin = "service account of this pod".to_owned();
     let required_variable = |key: &str, value: &Option<String>| {
-        let reason = "is not set: not running in a pod; pass --kubeconfig FILE or --server URL";
+        let reason = "is not set, so this process is not running in a pod; pass --kubeconfig FILE or --server URL";
         value
             .clone()
             .ok_or_else(|| TargetError::setting(&origin, key, reason))

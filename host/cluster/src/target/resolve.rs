@@ -126,7 +126,7 @@ async fn resolve_loaded(
             || user.password.is_some())
     {
         loaded.warnings.push(format!(
-            "{}: credentials are not sent over plain http",
+            "{}: credentials are not sent over plain http; use an https:// server URL to authenticate",
             loaded.cluster_origin
         ));
     }

@@ -41,7 +41,7 @@ pub enum TrackError {
     #[error("tracker {name:?}: cannot start: {reason}")]
     Start { name: String, reason: String },
     #[error(
-        "milestone index {index} is out of range: indices start at 0 and must be less than {count}"
+        "milestone index {index} is out of range: it must be less than the number of milestones ({count})"
     )]
     UnknownMilestone { index: usize, count: usize },
     #[error("the tracker thread exited unexpectedly; please report this bug with the log")]

@@ -80,7 +80,7 @@ impl DataSpec {
             "size must be greater than 0".to_owned()
         } else if self.size > MAX_SIZE {
             format!(
-                "size {} bytes is too large: the limit is {} MiB, because the API server rejects much larger objects",
+                "an object size of {} bytes is too large: the limit is {} MiB",
                 self.size,
                 MAX_SIZE >> 20
             )
@@ -130,7 +130,7 @@ fn check_namespace(namespace: &str) -> Result<(), DataError> {
         Ok(())
     } else {
         Err(DataError::Invalid(format!(
-            "invalid namespace name {namespace:?}"
+            "invalid namespace name {namespace:?}: use 1 to 63 lower-case letters, digits and '-', starting and ending with a letter or digit"
         )))
     }
 }

@@ -347,7 +347,7 @@ fn check_dropped(
     };
     if let Some(severity) = severity {
         let reason = if has_failed_dials(result) {
-            "the server was temporarily unreachable (see the errors), or all clients were busy"
+            "the server was temporarily unreachable (see the connection errors); busy clients may also have contributed"
         } else if lacks_streams {
             "clients were waiting for HTTP/2 streams; raise --conns, or lower the rate"
         } else {
@@ -441,7 +441,7 @@ fn check_abandoned(result: &PhaseResult, findings: &mut Vec<Finding>) {
             code: "given-up",
             message: format!(
                 "requests still in flight at the end of the load were abandoned ({abandoned} in total); they count as failures, \
-                 with the time waited as their response time{advice}"
+                 and their response time is the time until they were abandoned{advice}"
             ),
         });
     }

@@ -242,7 +242,7 @@ fn is_out_of_files(error: &io::Error) -> bool {
 fn describe_file_limit(error: &io::Error) -> String {
     match getrlimit(Resource::RLIMIT_NOFILE) {
         Ok((soft, _)) => format!(
-            "{error}: each connection needs a file descriptor, and this process is limited to {soft}; use fewer connections, \
+            "{error}: each connection needs a file descriptor, and this process is limited to {soft} open files; use fewer connections, \
              or raise the limit (`ulimit -Hn`)"
         ),
         Err(_) => error.to_string(),

@@ -354,7 +354,7 @@ impl Feed {
                 "the generator returned {count} arrival times, but at most {MAX_BATCH_SIZE} were requested"
             )
         } else if !replay.extend(&times) {
-            "arrival times must be in ascending order across all calls to `schedule`".to_owned()
+            "the generator returned arrival times out of order: they must be in ascending order across all calls to `schedule`".to_owned()
         } else {
             return Ok(!times.is_empty());
         };

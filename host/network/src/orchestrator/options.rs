@@ -97,10 +97,11 @@ pub(super) fn validate(
             options.workers
         ));
     }
-    if options.samples == 0 || variants.is_empty() {
-        return invalid(
-            "nothing to measure: at least 1 sample and 1 variant are required".to_owned(),
-        );
+    if options.samples == 0 {
+        return invalid("nothing to measure: at least 1 sample is required".to_owned());
+    }
+    if variants.is_empty() {
+        return invalid("nothing to measure: the benchmark has no variants".to_owned());
     }
     let mut names: Vec<_> = variants.iter().map(|variant| &variant.name).collect();
     names.sort();

@@ -65,7 +65,9 @@ impl ActiveRun {
         let reserved = self.registry.reserve_pair(&key.client, &key.server);
         let (Some((client, server)), true) = (connections, reserved) else {
             // Unreachable: tasks run one at a time, and only with connected workers.
-            return Err(NetworkError::Options(format!("{key}: a worker is busy")));
+            return Err(NetworkError::Options(format!(
+                "cannot start task {key}: a worker is unavailable, which is a bug in kperf-host"
+            )));
         };
         let mut task = ActiveTask {
             number: self.task_number,
@@ -91,7 +93,7 @@ impl ActiveRun {
                 task.record.finish(TaskState::Cancelled, Some(error));
             }
             Err(TaskInterruption::Unresponsive(worker)) => {
-                let message = format!("{worker} did not respond in time");
+                let message = format!("timed out waiting for worker {worker} to respond");
                 task.record.finish(
                     TaskState::TimedOut,
                     Some(ToolError::new("timed_out", message)),
@@ -304,7 +306,7 @@ impl ActiveRun {
                         (&key.server, task.server_connection),
                     ] {
                         if self.registry.connection(name) != Some(connection) {
-                            let message = format!("{name} disconnected during the task");
+                            let message = format!("worker {name} disconnected during the task");
                             return Err(TaskInterruption::WorkerLost(ToolError::new(
                                 "worker_lost",
                                 message,
@@ -387,7 +389,7 @@ pub(super) async fn call_blocking<T: Send + 'static>(
     tokio::task::spawn_blocking(move || call(&*tool))
         .await
         .unwrap_or_else(|error| {
-            let message = format!("the tool plugin failed: {error}");
+            let message = format!("the network benchmark plugin failed: {error}");
             Err(ToolError::new("malformed", message))
         })
 }

@@ -190,11 +190,11 @@ fn unmeasured_network_path_fails_tolerance_check() {
     };
     let pod_only = run(workers(), vec![task("a", "b", "pod", 1, Some(1.0))]);
     let message = reason(tolerance("pod within 10% of host").evaluate(&pod_only));
-    assert_eq!(message, "nothing was measured on path host");
+    assert_eq!(message, "no samples for network path `host`");
     let message = reason(tolerance("x within 10% of y").evaluate(&pod_only));
     assert_eq!(
         message,
-        "nothing was measured on path x, and nothing was measured on path y"
+        "no samples for network path `x`, and no samples for network path `y`"
     );
     let failed = run(
         workers(),
@@ -204,7 +204,7 @@ fn unmeasured_network_path_fails_tolerance_check() {
         ],
     );
     let message = reason(tolerance("pod within 10% of host").evaluate(&failed));
-    assert_eq!(message, "path pod: connection_refused: no listener");
+    assert_eq!(message, "network path pod: connection_refused: no listener");
     let other = both_paths(&[1.0], &[1.0]);
     let message = reason(tolerance("pod jitter within 10% of host").evaluate(&other));
     assert!(message.contains("reports no jitter"), "{message}");

@@ -50,10 +50,13 @@ async fn startup_errors_report_exit_timeout_and_port_in_use() {
             shell_server("echo cannot bind >&2; exit 1", line(), 60_000),
             "exited with code 1: cannot bind",
         ),
-        (shell_server("sleep 1000", line(), 200), "not ready in time"),
+        (
+            shell_server("sleep 1000", line(), 200),
+            "not ready before the readiness timeout",
+        ),
         (
             shell_server("exec >&-; sleep 1000", line(), 200),
-            "not ready in time",
+            "not ready before the readiness timeout",
         ),
         (
             shell_server("sleep 1000", port, 60_000),

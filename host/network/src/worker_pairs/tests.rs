@@ -98,13 +98,16 @@ fn explains_unknown_names_and_empty_selections() {
         "{message}"
     );
     assert!(
-        message.contains("the 20 ordered pairs of 5 workers are: 2 same-node"),
+        message.contains("the 20 client/server pairs of 5 workers are: 2 same-node"),
         "{message}"
     );
     let message = error_for(|selection| {
         selection.client_workers = vec!["d".to_owned()];
     });
-    assert!(message.contains("the same path at both ends"), "{message}");
+    assert!(
+        message.contains("the same network path at both ends"),
+        "{message}"
+    );
     assert!(message.contains("d has host"), "{message}");
     let single_worker = Selection::default()
         .validation_error(&workers[..1])

@@ -32,12 +32,12 @@ const MAX_MARGINS_AHEAD: u32 = 3;
 #[derive(Debug, thiserror::Error)]
 pub enum BarrierError {
     #[error(
-        "the other runners started {} ms ago: this runner read the start time too late, or its clock is ahead of theirs",
+        "the other runners started {} ms ago: this runner received the agreed start time after it had passed, or its clock is ahead of theirs",
         .0.as_millis()
     )]
     Late(Duration),
     #[error(
-        "the other runners start in {} s, but the start is never scheduled more than {} s ahead: this runner's clock is behind theirs",
+        "the agreed start time is {} s away (expected at most {} s): this runner's clock is behind the other runners' clocks; synchronise the node clocks",
         .ahead.as_secs(), .margin.as_secs_f32().ceil()
     )]
     TooFarAhead { ahead: Duration, margin: Duration },

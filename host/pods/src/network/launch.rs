@@ -337,7 +337,7 @@ impl Monitor {
         // orchestrator must be missing in two consecutive polls.
         if self.orchestrator_gone {
             return Err(LaunchError::Pods(vec![format!(
-                "pod {ORCHESTRATOR} is gone and did not deliver any results"
+                "pod {ORCHESTRATOR} no longer exists and did not deliver any results"
             )]));
         }
         self.orchestrator_gone = !pods.iter().any(|pod| {

@@ -89,7 +89,7 @@ impl NodeSelection {
         }
         if self.excluded.len() > MAX_LISTED_NODES {
             message.push_str(&format!(
-                "; and {} more cannot be used",
+                "; other unusable nodes: {}",
                 self.excluded.len() - MAX_LISTED_NODES
             ));
         }

@@ -172,7 +172,7 @@ pub enum SpecError {
     )]
     InjectUnsupported { benchmark: String, reason: String },
     #[error(
-        "{benchmark} cannot be measured through Services: it chooses its ports at run time, so a Service cannot list them; remove `service` from --path"
+        "{benchmark} cannot be measured through Services: the benchmark chooses its ports at run time, but a Service needs fixed ports; remove `service` from --path"
     )]
     ServiceNeedsPorts { benchmark: String },
     #[error(

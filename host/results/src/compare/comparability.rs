@@ -107,7 +107,7 @@ pub(super) fn check_interleaved(before: &[&Report], after: &[&Report]) -> Option
     let precedes = |first: &[u64], second: &[u64]| first.iter().max() < second.iter().min();
     let in_blocks = precedes(&before, &after) || precedes(&after, &before);
     (in_blocks && before.len() + after.len() > 2).then(|| {
-        let message = "the runs were not interleaved, so any drift in the environment is included in the difference";
+        let message = "the runs were not interleaved, so drift in the environment can look like a regression or an improvement; alternate the before and after runs";
         Finding::info("compare/not-in-turns", message)
     })
 }

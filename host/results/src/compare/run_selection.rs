@@ -105,7 +105,7 @@ fn exclusion_reason(report: &Report) -> (&str, &str) {
         None if !has_success(report) => ("no-success", "no request succeeded"),
         None if has_lag_bias(report) => (
             "late",
-            "the send lag is large enough to change the result; free a CPU core for each thread, or lower the rate",
+            "the send lag is large enough to distort the latencies; free a CPU core for each load generator thread, or lower the rate",
         ),
         None => ("invalid", "the load generator was saturated"),
     }

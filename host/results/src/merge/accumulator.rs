@@ -228,7 +228,9 @@ impl Accumulator {
             }
             let (ended, runners) = (self.ended.status, &self.ended.runners);
             if ended != EndState::Completed {
-                let message = format!("{ended}: {runners}; the partial measurements are included");
+                let message = format!(
+                    "{runners} did not complete ({ended}); the partial measurements are included"
+                );
                 findings.push(Finding::warning("merge/ended", message));
             }
             if self.servers.unanimous().is_none() {
@@ -276,7 +278,7 @@ impl Accumulator {
         }
         if self.intervals.dropped > 0 {
             let message = format!(
-                "omitted {} of individual reports: too many intervals",
+                "omitted {} from the merged report: too many intervals",
                 kperf_text::count(self.intervals.dropped, "interval")
             );
             findings.push(Finding::info("merge/intervals", message));
@@ -285,7 +287,7 @@ impl Accumulator {
         let dropped = self.metrics.dropped + dropped_in_phases.sum::<u64>();
         if dropped > 0 {
             let message = format!(
-                "omitted {}: too many distinct metrics",
+                "omitted {} from the merged report: too many distinct metrics",
                 kperf_text::count(dropped, "metric value")
             );
             findings.push(Finding::info("merge/metrics", message));

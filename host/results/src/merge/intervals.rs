@@ -60,7 +60,9 @@ impl Intervals {
                     .or_insert(length_ns);
                 let (short, long) = (length_ns.min(expected), length_ns.max(expected));
                 if long > short.saturating_add(short / 2) {
-                    return Err("the interval lengths differ because some runs were longer");
+                    return Err(
+                        "the reports have different interval lengths because some runs were longer",
+                    );
                 }
             }
             let key = (interval.phase.clone(), *count);

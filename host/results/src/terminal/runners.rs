@@ -67,7 +67,7 @@ pub(super) fn write(report: &report::Report, out: &mut TextBuilder) {
     if !shown.is_empty() && omitted > 0.0 {
         writeln!(
             out,
-            "  and {omitted:.0} more; the runners above have the most failures, highest p99 or latest start"
+            "  and {omitted:.0} more; shown are the runners with the most failures, highest p99 or latest start"
         );
     }
     writeln!(out);

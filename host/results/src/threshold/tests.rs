@@ -221,7 +221,10 @@ fn converts_compatible_units_and_reports_unit_mismatch() {
         );
     }
     let threshold = evaluate_expression("used <= 1s");
-    assert_eq!(threshold.reason, "the metric's unit is cores, not seconds");
+    assert_eq!(
+        threshold.reason,
+        "the metric's unit is cores, but the threshold's unit is seconds"
+    );
     assert!(!threshold.passed);
 }
 

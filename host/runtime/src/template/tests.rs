@@ -38,9 +38,9 @@ fn accepts_valid_template_and_lowercases_header_names() {
 fn rejects_invalid_template_fields() {
     type Change = fn(&mut wit::Template);
     let cases: &[(Change, &str)] = &[
-        (|t| t.method = "get".into(), "`get` is not an HTTP method"),
-        (|t| t.method = "G T".into(), "`G T` is not an HTTP method"),
-        (|t| t.method = "CONNECT".into(), "not an HTTP method"),
+        (|t| t.method = "get".into(), "invalid method `get`"),
+        (|t| t.method = "G T".into(), "invalid method `G T`"),
+        (|t| t.method = "CONNECT".into(), "invalid method `CONNECT`"),
         (|t| t.path = "api".into(), "does not start with `/`"),
         (|t| t.path = "/a b".into(), "is invalid"),
         (|t| t.path = "/a\r\nx: y".into(), "is invalid"),

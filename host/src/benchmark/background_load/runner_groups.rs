@@ -163,7 +163,9 @@ impl Host {
             let cleanup = match task.await {
                 Ok(cleanup) => cleanup,
                 Err(error) => {
-                    live.print_message(&format!("the task of a runner group failed: {error}"));
+                    live.print_message(&format!(
+                        "internal error while managing a runner group: {error}"
+                    ));
                     has_leftovers = true;
                     continue;
                 }
@@ -328,7 +330,7 @@ impl GroupLoad {
         if !missing.is_empty() && EndState::parse(&outcome.ended) == Some(EndState::Completed) {
             outcome.ended = EndState::Failed.to_string();
             outcome.reason = format!(
-                "{} of {count} runners are missing: {}",
+                "no report from {} of {count} runners: {}",
                 missing.len(),
                 missing.join("; ")
             );

@@ -64,7 +64,11 @@ pub(super) fn start(
 ) -> Result<Box<dyn CallHandle>, Failure> {
     if request_size(&request) > MAX_REQUEST_BYTES {
         let message = format!(
-            "the path or command of a call exceeds the limit of {} KiB",
+            "the {} exceeds the limit of {} KiB",
+            match request {
+                RawRequest::Get(_) => "request path",
+                RawRequest::Exec(_) => "exec command",
+            },
             MAX_REQUEST_BYTES >> 10
         );
         return Err(failure("invalid", message));

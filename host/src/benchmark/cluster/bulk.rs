@@ -174,8 +174,8 @@ fn self_check(outcome: &bulk::BulkOutcome) -> SelfCheckResult {
             severity: Severity::Warning,
             code: "bulk-late",
             message: format!(
-                "{:.1} % of the actions started late because the in-flight limit was reached; the server cannot keep up with the rate, \
-                 or the bulk operation needs a higher in-flight limit",
+                "{:.1} % of the bulk operation's actions started late because the in-flight limit was reached; the server cannot keep up with the rate, \
+                 or the limit is too low",
                 late_ratio * 100.0
             ),
         }],

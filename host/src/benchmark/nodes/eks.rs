@@ -20,7 +20,9 @@ pub async fn provider_id(cluster: &Cluster) -> Result<Option<String>, ApiFailure
 
 #[must_use]
 pub fn missing_provider_id_message() -> String {
-    format!("--eks: no node has both the label {INSTANCE_TYPE} and a provider ID")
+    format!(
+        "--eks: no node has both the label {INSTANCE_TYPE} and a provider ID; add such a node, because virtual nodes reuse its provider ID"
+    )
 }
 
 /// The DaemonSets of EKS tolerate every taint, and their pods would never become ready on virtual nodes.

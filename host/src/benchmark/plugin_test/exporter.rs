@@ -57,7 +57,7 @@ pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
     let Some(kind) = writable_kind else {
         checks.skip(
             "full disk",
-            "the exporter writes nothing for a plain load test",
+            "the exporter writes nothing for the sample load test report",
         );
         return;
     };

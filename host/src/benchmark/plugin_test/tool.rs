@@ -43,7 +43,7 @@ pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
             match parsed {
                 Err(error) => Ok(format!("{}: {}", error.code, error.message)),
 Ok(readings) => Err(format!(
-"the tool returns {} for output that contains no result; return an error instead",
+"the plugin returns {} for program output that contains no measurement; return an error instead",
 kperf_text::count(readings.len(), "reading")
 )),
             }

@@ -101,8 +101,12 @@ impl Programs {
         if is_installed(name) {
             return Ok(());
         }
-        let message =
-            format!("the program `{name}` was not found; install it, or check its path and PATH");
+        let hint = if name.contains('/') {
+            "check the file path"
+        } else {
+            "install it, or add its directory to PATH"
+        };
+        let message = format!("the program `{name}` was not found; {hint}");
         Err(failure("not-found", message))
     }
 

@@ -38,7 +38,7 @@ impl PluginTracker {
             ("received", _) => Clock::Received,
             ("api", StartPoint::Milestone(_)) => Clock::Api,
             ("api", _) => {
-                let message = "the clock `api` has no timestamps for `sent` and `answered`, which kperf-host measures; use the clock `received`";
+                let message = "the clock `api` cannot measure from `sent` or `answered`: the API server does not record these times; use the clock `received`";
                 return invalid(message.to_owned());
             }
             _ => {

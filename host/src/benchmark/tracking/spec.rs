@@ -14,7 +14,7 @@ use serde_json::Value;
 const MAX_MILESTONES: usize = 32;
 const MAX_CAPTURES: usize = 16;
 /// These names have a special meaning wherever a milestone name is accepted.
-const RESERVED_NAMES: [&str; 5] = ["", "gone", "present", "sent", "answered"];
+const RESERVED_NAMES: [&str; 4] = ["gone", "present", "sent", "answered"];
 
 pub(super) fn from_options(
     options: &TrackerOptions,
@@ -49,9 +49,12 @@ fn parse_milestones(options: &TrackerOptions) -> Result<Vec<Milestone>, String> 
     let mut milestones: Vec<Milestone> = Vec::with_capacity(count);
     for milestone in &options.milestones {
         let name = &milestone.name;
+        if name.is_empty() {
+            return Err("invalid milestone name: the name is empty".to_owned());
+        }
         if RESERVED_NAMES.contains(&name.as_str()) {
             return Err(format!(
-                "invalid milestone name `{name}`: the name is empty or reserved"
+                "invalid milestone name `{name}`: the name is reserved"
             ));
         }
         if milestones.iter().any(|other| other.name == *name) {

@@ -53,7 +53,7 @@ pub(super) async fn run(
 ) -> Result<Exit, ExitError> {
     let FoundRuns { runs, mut failures } = cleanup::find_runs(cluster, timeout)
         .await
-        .map_err(|error| anyhow!("cannot discover the server's resources: {error}"))
+        .map_err(|error| anyhow!("cannot discover the server's API resources: {error}"))
         .or_exit(Exit::Target)?;
     let mut leftovers: BTreeMap<RunId, RunLeftovers> =
         runs.into_iter().map(|(id, run)| (id, run.into())).collect();

@@ -107,7 +107,7 @@ async fn preflight(
         // A missing permission then surfaces when the first request is denied.
         Err(LaunchError::Api { failure, .. }) if failure.code == Code::NoSuchKind => {
             live.print_message(
-                "skipping the permission check: the server does not support access reviews",
+                "skipping the RBAC permission check: the server does not support access reviews",
             );
         }
         result => result?,

@@ -50,13 +50,13 @@ fn load_run(
     let path = args.results.display();
     let file = ResultsFile::read(&args.results).or_exit(Exit::Usage)?;
     if file.results.is_empty() {
-        bail_usage!("{path}: the results file contains no tasks");
+        bail_usage!("{path}: the results file contains no measurements");
     }
     let mut run = file.to_run();
     let Some(name) = &args.benchmark else {
         if file.is_foreign() {
             bail_usage!(
-                "{path}: the file contains only raw tool output; specify the tool with --benchmark"
+                "{path}: the file contains only raw tool output; specify the measurement tool with --benchmark"
             );
         }
         return Ok((run, None));
@@ -65,7 +65,7 @@ fn load_run(
     let name = result_name(&plugin);
     if !run.benchmark.is_empty() && run.benchmark != name {
         bail_usage!(
-            "{}: {path} contains results of another tool, {}",
+            "{}: {path} contains results of {}, a different measurement tool",
             flag("--benchmark", &name),
             run.benchmark
         );

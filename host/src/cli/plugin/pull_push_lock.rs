@@ -114,7 +114,9 @@ pub(super) fn lock(args: &LockArgs) -> Result<Exit, ExitError> {
 fn lock_argument(name: &str, plugins: &mut Plugins) -> Result<(), ExitError> {
     let component = plugins::resolve(name).or_exit(Exit::Plugin)?;
     if component.is_builtin {
-        terminal::print_message(format_args!("plugin {name} is built in and needs no lock"));
+        terminal::print_message(format_args!(
+            "plugin {name} is built in and does not need to be locked"
+        ));
         return Ok(());
     }
     let plugin = plugins.load(name).or_exit(Exit::Plugin)?;

@@ -69,7 +69,7 @@ impl RunArgs {
         for path in &self.variables {
             let Some(prefix) = &workload.variables else {
                 bail!(
-                    "--variables is not supported for a {}: it has no templates",
+                    "--variables is not supported for a {}: this format has no templates",
                     workload.name
                 );
             };

@@ -79,7 +79,7 @@ pub(super) fn check_outputs(
     let shared = args.outputs.iter().find(|text| !text.contains("{group}"));
     match shared {
         Some(text) if groups > 1 => Err(anyhow!(
-                "{}: {groups} runner groups would write to the same destination; add {{group}} to it, as in --output json=result-{{group}}.json",
+                "{}: {groups} runner groups would write to the same destination; add {{group}} to the destination, as in --output json=result-{{group}}.json",
                 kperf_text::flag("--output", crate::cli::usage_errors::redact_urls(text))
             )).or_exit(Exit::Usage),
         _ => Ok(()),
@@ -264,7 +264,7 @@ fn report_group(
     let outputs = output_flags::prepare(&outputs_for_group(outputs, name), plugins)?;
     let report = report.report;
     let missing = (missing > 0).then(|| {
-        format!("the result of runner group {name} is missing {missing} of {count} runners")
+        format!("the result of runner group {name} is incomplete: no report from {missing} of {count} runners")
     });
     if let Some(missing) = &missing {
         live.print_message(missing);

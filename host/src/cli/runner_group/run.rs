@@ -226,7 +226,7 @@ required_grants::format_grants(&group.grants).unwrap_or_else(|| "none".to_owned(
     match failure {
         None => Ok(running),
         Some(exit) => Err(anyhow!(
-            "cannot create {} of {} runner groups; the groups that were created keep running",
+            "cannot create {} of {} runner groups; any groups that were created keep running",
             groups.len() - running.len(),
             groups.len()
         ))
@@ -239,15 +239,16 @@ required_grants::format_grants(&group.grants).unwrap_or_else(|| "none".to_owned(
 fn check_untrusted_file(file: &GroupFile, args: &RunArgs) -> anyhow::Result<()> {
     if let Some(account) = &file.service_account {
         bail!(
-            "the group file in the ConfigMap requests service account {account}; to allow this, save it as a local file \
-             and pass that file instead"
+            "the runner group file in the ConfigMap requests service account {account}; to allow this, save the file locally \
+             and pass its path to --runnergroup"
         );
     }
     let granted = &args.grants.grants;
     let requested = file.grants.iter().chain(&file.profile.grants);
     let missing: Vec<&Grant> = requested.filter(|grant| !granted.contains(grant)).collect();
     let mut flags = Vec::new();
-    if !missing.is_empty() {
+    let has_missing_grants = !missing.is_empty();
+    if has_missing_grants {
         flags.push(required_grants::format_flags(missing));
     }
     if let Some(image) = file.image.as_ref().filter(|_| args.runner_image.is_none()) {
@@ -256,8 +257,13 @@ fn check_untrusted_file(file: &GroupFile, args: &RunArgs) -> anyhow::Result<()> 
     if flags.is_empty() {
         return Ok(());
     }
+    let unconfirmed = match (has_missing_grants, flags.len()) {
+        (false, _) => "a runner image",
+        (true, 1) => "plugin grants",
+        (true, _) => "plugin grants and a runner image",
+    };
     bail!(
-        "the group file in the ConfigMap requests plugin grants or a runner image; to allow this, add {}",
+        "the runner group file in the ConfigMap requests {unconfirmed}; to allow this, add {}",
         flags.join(" ")
     )
 }

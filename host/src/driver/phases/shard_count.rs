@@ -29,7 +29,7 @@ pub fn choose_shards(
     if let Some(requested) = requested {
         let shards = requested.min(conns);
         let reason = if shards < requested {
-            "fewer than requested: each thread needs a connection"
+            "fewer than --shards: each thread needs its own connection"
         } else {
             "as requested"
         };
@@ -97,7 +97,7 @@ fn check_maps(entries: u64, shards: u32, limit: u64) -> Result<(), ExitError> {
     }
     let max_entries = limit.saturating_sub(OTHER_MAPS) / MAPS_PER_INSTANCE / u64::from(shards);
     Err(Exit::Usage.with_error(anyhow!(
-            "{entries} request entries with third-party plugins exceed the limit of {max_entries}: each entry needs one plugin instance per \
+            "{entries} request entries with third-party plugins exceed the limit of {max_entries}: each entry loads its plugin once per \
              thread (threads: {shards}), and Linux limits the memory maps of a process (vm.max_map_count is {limit}). Let one \
              plugin send several kinds of requests, use fewer threads (--shards), or run `sysctl -w \
              vm.max_map_count={needed}` as root"

@@ -118,7 +118,7 @@ impl Sampler<'_> {
             ));
         }
         if sample.is_reactive && !sample.intents.describe_writes().is_empty() {
-            caveats.push("this generator's requests depend on the server's responses, which were simulated, so the run may send other requests".to_owned());
+            caveats.push("this generator's requests depend on the server's responses; the preview used simulated responses, so the run may send other requests".to_owned());
         }
         if self.entry.impersonates || self.entry.user.is_some() {
             sample.intents.mark_impersonated();

@@ -211,7 +211,7 @@ pub(super) fn to_json(path: &str, value: &Yaml) -> Result<Value, (String, String
         Yaml::Tagged(tagged) => {
             return Err((
                 path.to_owned(),
-                format!("has the tag {}; tags are not supported", tagged.tag),
+                format!("has the YAML tag {}; tags are not supported", tagged.tag),
             ));
         }
     })

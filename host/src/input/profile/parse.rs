@@ -237,7 +237,7 @@ impl FieldReader<'_> {
         let Yaml::Mapping(map) = value else {
             self.add_problem(
                 path,
-                "empty request value; expected `shares` and one request",
+                "empty request value; expected a mapping with `shares` and a request type (such as `staleList`) or `plugin`",
             );
             return None;
         };
@@ -271,7 +271,7 @@ impl FieldReader<'_> {
                 self.add_problem(
                     path,
                     format!(
-                        "{} are in the same entry; use a separate entry for each request",
+                        "{} are in the same item of `requests`; use a separate list item for each",
                         names.join(" and ")
                     ),
                 );

@@ -59,7 +59,7 @@ impl Profile {
     /// line, in kperf's wording.
     pub fn resolve(&self) -> Result<ResolvedProfile, ProfileError> {
         if self.specs.len() > 1 && self.flags != LoadSpec::default() {
-            let message = "CLI flag overrides are not allowed when config has multiple specs";
+            let message = "CLI flag overrides are not allowed when config has multiple specs; remove the load flags and set the values in each spec";
             return Err(self.problem("specs", message).into());
         }
         let mut resolver = Resolver {
@@ -170,7 +170,7 @@ impl Resolver<'_> {
         let is_slower = rate(spec) > max_rate || rate(spec) == 0.0;
         if !self.is_first && first_rate > 0.0 && is_slower {
             let message = format!(
-                "unlike kperf-host, kperf would send at most {max_rate} req/s here, because it limits each connection to the rate of the first spec \
+                "unlike kperf-host, kperf would send at most {max_rate} req/s for this spec, because kperf limits each connection to the rate of the first spec \
                  (conns: {conns})"
             );
             let warning = self.problem(spec, "rate", false, message);

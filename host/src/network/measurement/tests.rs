@@ -134,7 +134,7 @@ fn prepare_rejects_invalid_settings() {
         ("thresholds: [nonsense]", "--threshold nonsense"),
         (
             "pairs: {paths: [pod]}\ntolerances: [pod within 1% of host]",
-            "`host` is not among the paths to measure (pod)",
+            "`host` is not among the network paths to measure (pod)",
         ),
     ] {
         let error = usage_error(&mut plugins, &format!("benchmark: iperf3-tcp\n{settings}"));
@@ -142,5 +142,5 @@ fn prepare_rejects_invalid_settings() {
     }
     let failed = measurement("benchmark: iperf9").prepare(&mut plugins);
     assert_eq!(failed.err().unwrap().exit, Exit::Plugin);
-    assert!(usage_error(&mut plugins, "benchmark: quorum-list").contains("not a tool"));
+    assert!(usage_error(&mut plugins, "benchmark: quorum-list").contains("not a network tool"));
 }

@@ -79,7 +79,7 @@ impl DashboardState {
         for name in [counter::LATE, counter::DROPPED] {
             if let Some(count) = interval.counters.get(name).filter(|count| **count > 0) {
                 self.status
-                    .push_str(&format!(", {count} {name} in the last second"));
+                    .push_str(&format!(", {name} requests in the last second: {count}"));
             }
         }
         let mut has_responses = !summary.response_time.is_empty();

@@ -94,12 +94,12 @@ impl WritePolicy {
             Some(run_id) => insert_run_id(name, run_id),
             None => name.to_owned(),
         });
-        let reason = if name.contains(['/', '\\'])
-            || name.chars().any(char::is_control)
-            || name.len() > MAX_NAME_BYTES
-        {
-            "the name must be a single path component of at most 200 bytes, without control characters"
-                .to_owned()
+        let reason = if name.contains(['/', '\\']) {
+            "the name must not contain a path separator".to_owned()
+        } else if name.chars().any(char::is_control) {
+            "the name must not contain control characters".to_owned()
+        } else if name.len() > MAX_NAME_BYTES {
+            format!("the name exceeds the limit of {MAX_NAME_BYTES} bytes")
         } else if name.starts_with(['.', '-']) || name.is_empty() {
             "the name must not be empty or start with a dot or a dash".to_owned()
         } else if self.untrusted_run_id.is_some()

@@ -65,7 +65,9 @@ fn parse(text: &str) -> anyhow::Result<Reference> {
             "a digest must have 64 lower-case hexadecimal digits"
         );
     }
-    let (host, path) = name.split_once('/').context("the name is missing")?;
+    let (host, path) = name
+        .split_once('/')
+        .context("the repository name is missing")?;
     let (repository, tag) = match path.split_once(':') {
         Some((repository, tag)) => (repository, Some(tag.to_owned())),
         None => (path, None),

@@ -12,7 +12,7 @@ fn clock_skew_warning_names_runners_and_offsets() {
     assert_eq!(clocks(&[]), None);
     assert_eq!(clocks(&[("a", 3_600_000), ("b", 3_599_000)]), None);
     let text = clocks(&[("a", -400), ("b", 9_000), ("c", 100)]).unwrap();
-    for part in ["9.4 s", "b is +9.0 s", "a is -0.4 s"] {
+    for part in ["9.4 s", "b +9.0 s", "a -0.4 s"] {
         assert!(text.contains(part), "{text}");
     }
 }

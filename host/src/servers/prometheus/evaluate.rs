@@ -130,7 +130,7 @@ impl QueryResults {
                 Severity::Warning,
                 "series-cut",
                 format!(
-                    "query {}: the result has {} series; thresholds are evaluated on all of them, but only {MAX_SERIES} are reported; aggregate them with `sum by` or `max by`",
+                    "query {}: Prometheus returned {} time series; thresholds are evaluated on all of them, but only {MAX_SERIES} are reported; aggregate them with `sum by` or `max by`",
                     query.name,
                     series.len()
                 ),
@@ -155,7 +155,7 @@ impl QueryResults {
                 OnEmpty::Silent => return,
                 OnEmpty::Pass => {
                     let message = format!(
-                        "query {}: empty result, which the queries file allows",
+                        "query {}: empty result; not a failure, because the queries file allows this query to be empty",
                         query.name
                     );
                     self.add_finding(Severity::Info, "empty", message);

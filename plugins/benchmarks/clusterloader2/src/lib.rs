@@ -137,7 +137,7 @@ fn warn_about_stale_namespaces() {
             0 => return,
             count => format!("stale namespaces from earlier tests: {count}"),
         },
-        Err(failure) => failure.message,
+        Err(failure) => format!("cannot check for stale namespaces: {}", failure.message),
     };
     let message = format!(
         "namespace.deleteStaleNamespaces is ignored because a run deletes only its own objects; {stale}"

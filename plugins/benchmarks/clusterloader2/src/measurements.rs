@@ -430,7 +430,7 @@ impl Call {
         let method = &self.method;
         match &self.task {
             Task::Unsupported { is_required: true } => Some((
-                format!("{method} is not supported; the step that uses it fails"),
+                format!("{method} is not supported; the step that uses it will fail"),
                 method.clone(),
             )),
             Task::Unsupported { .. } => Some((

@@ -60,7 +60,7 @@ pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdi
             sentences.extend(failed_thresholds);
             let sentences = sentences.join(". ");
             return Ok(Verdict::failed(format!(
-                "inconclusive: the load generator was saturated; run the incident on a machine with idle CPU cores. {sentences}"
+                "inconclusive: the load generator was saturated; run kperf-host on a machine with idle CPU cores. {sentences}"
             )));
         }
         // The API server has no metric for the quota of its database, so check the error messages.

@@ -204,7 +204,8 @@ impl Incident {
 
     fn validate(&self) -> Result<(), Failure> {
         if self.quiet.is_empty() {
-            let message = "must contain at least one load on which to measure the impact";
+            let message =
+                "must contain at least one load on which to measure the impact of the incident";
             return Err(Failure::invalid_config("quiet", message));
         }
         let names: Vec<&String> = self
@@ -234,7 +235,7 @@ impl Incident {
                 && !creates_crd(name)
             {
                 let message = format!(
-                    "{}: `converts` must name a CRD that `objects` creates, because the existing CRD {name} would be unusable after the run",
+                    "{}: `converts` must name a CRD that `objects` creates, because a conversion webhook would leave the existing CRD {name} unusable after the run",
                     disruption.name
                 );
                 return Err(Failure::invalid_config("happens", message));

@@ -36,7 +36,7 @@ pub(crate) fn declare(incident: &Incident) {
                 if !is_in_own_namespace && count > max {
                     let name = &disruption.name;
                     let message =
-                        format!("{name}: the preview covers only {max} of {count} objects");
+                        format!("{name}: the dry run covers only {max} of {count} objects");
                     findings::warning("preview-incomplete", &message);
                 }
             }

@@ -139,7 +139,7 @@ fn check_baseline(load: &QuietLoad) -> Result<(), Failure> {
         return Ok(());
     }
     let reason = if intervals.is_empty() {
-        "an incident can only measure loads that this process sends: remove --local and --runner-image"
+        "the incident benchmark does not support distributed load: remove --local and --runner-image"
     } else {
         "no baseline: no request succeeded before the incident; see the errors of this load in the report"
     };
@@ -210,7 +210,7 @@ fn stop_incident(
                 let outcome = load.stop()?;
                 if outcome.succeeded == 0 || outcome.end_state() == Some(EndState::Failed) {
                     incomplete.push(format!(
-                        "{name}: {} of {} requests succeeded. {}",
+                        "{name}: the disruptive load failed: {} of {} requests succeeded. {}",
                         outcome.succeeded, outcome.sent, outcome.reason
                     ));
                 }
@@ -225,7 +225,7 @@ fn stop_incident(
                     ));
                 } else if exit.exit_code < 0 {
                     let message = format!(
-                        "a command was still running at the end of the incident and was terminated; last output: {last_line}"
+                        "a command in `happens` was still running at the end of the incident and was terminated; last output: {last_line}"
                     );
                     findings::warning("command-ended", &message);
                 }

@@ -72,7 +72,7 @@ pub(crate) fn run(
             break;
         }
         cycles += 1;
-        pause("wait between cycles", churn.delay.ns)?;
+        pause("wait between churn cycles", churn.delay.ns)?;
     }
     let end_ns = run::now_ns();
     execution.churn_ns = Some((start_ns, end_ns));
@@ -165,7 +165,10 @@ fn replace_namespaces(
             group.record_deletions(entry.object.count(&iterations))?;
         }
     }
-    pause("wait before recreating", churn.delete_delay.ns)?;
+    pause(
+        "wait before recreating churned objects",
+        churn.delete_delay.ns,
+    )?;
     creation.create(execution, &iterations, true)?;
     Ok(true)
 }
@@ -209,7 +212,10 @@ fn replace_objects(
     for (selection, deleted) in &replaced {
         wait_for_deletion(execution, plan.job, selection, *deleted)?;
     }
-    pause("wait before recreating", churn.delete_delay.ns)?;
+    pause(
+        "wait before recreating churned objects",
+        churn.delete_delay.ns,
+    )?;
     let total = replaced.iter().map(|(_, deleted)| deleted).sum();
     let mut bulk = PacedBulk::new(format!("create {}", plan.job.name), total);
     let mut oldest_first = Vec::new();

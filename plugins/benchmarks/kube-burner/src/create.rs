@@ -56,7 +56,7 @@ pub(crate) fn run_incremental(
             break;
         }
         report_step(&plan.job.name, iterations, start_ns);
-        pause("pause between steps", steps.step_delay.ns)?;
+        pause("pause between incremental load steps", steps.step_delay.ns)?;
     }
     Ok(())
 }
@@ -350,12 +350,18 @@ impl<'a> CreateJob<'a> {
         };
         let before_ns = groups().map(|group| group.pause_before_gc.ns).max();
         let after_ns = groups().map(|group| group.pause_after_gc.ns).max();
-        pause("pause before deleting a group", before_ns.unwrap_or(0))?;
+        pause(
+            "pause before deleting an object group",
+            before_ns.unwrap_or(0),
+        )?;
         if groups().any(|group| group.gc) {
             let should_delete =
                 |entry: &ObjectEntry<'_>| entry.group_id() == id && entry.object.group.gc;
             self.delete(execution, should_delete, self.plan.job.wait_for_deletion)?;
-            pause("pause after deleting a group", after_ns.unwrap_or(0))?;
+            pause(
+                "pause after deleting an object group",
+                after_ns.unwrap_or(0),
+            )?;
         }
         Ok(())
     }

@@ -134,7 +134,7 @@ pub fn read(
         unused_variables_warning(variable_names(), &template.variables(variable_names())).map(
             |unread| {
                 format!(
-                    "{unread}; to override a value in the file, use its path, such as jobs.0.qps"
+                    "{unread}; to override a value in the file, use its key path, such as jobs.0.qps"
                 )
             },
         ),
@@ -348,7 +348,7 @@ fn read_templates(
             };
             if template.is_none() && !name.is_empty() {
                 missing.push(format!(
-                    "job {}: patch {name} is skipped: file not found",
+                    "job {}: patch template {name} is skipped: file not found",
                     job.name
                 ));
             }

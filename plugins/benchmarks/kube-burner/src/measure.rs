@@ -452,7 +452,7 @@ impl JobMeasurements {
                 let applicable = applicable.iter().filter(|_| *name != "Lost");
                 violations.extend(applicable.map(|threshold| {
                     format!(
-                        "{}: no object reached {name}, so its threshold of {} failed",
+                        "{}: no object reached condition {name}, so its threshold of {} failed",
                         definition.name,
                         go_duration::format(u64::try_from(threshold.threshold.ns).unwrap_or(0))
                     )

@@ -280,7 +280,7 @@ impl Query {
         }
         if samples.len() > MAX_SERIES {
             let message = format!(
-                "{name} has {} time series in job {}; only the first {MAX_SERIES} are reported",
+                "metric {name} has {} time series in job {}; only the first {MAX_SERIES} are reported",
                 samples.len(),
                 window.job
             );

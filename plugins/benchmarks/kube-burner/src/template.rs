@@ -128,7 +128,7 @@ impl ObjectTemplate {
         let name = self.template.name();
         (1..rendered_count).contains(&unrendered_count).then(|| {
             format!(
-                "{name} has {rendered_count} documents when rendered, and all are created; kube-burner creates only {unrendered_count}, because it \
+                "{name} has {rendered_count} documents when rendered, and kperf-host creates all of them; kube-burner creates only {unrendered_count}, because it \
                  counts the documents before rendering and stops at the first empty one"
             )
         })

@@ -246,7 +246,8 @@ fn warns_about_unused_variable() {
         POD,
     )
     .unwrap();
-    let is_unused_warning = |warning: &String| warning.starts_with("no template uses qps; ");
+    let is_unused_warning =
+        |warning: &String| warning.starts_with("variables that no template uses: qps; ");
     assert!(
         source.warnings.iter().any(is_unused_warning),
         "{:?}",

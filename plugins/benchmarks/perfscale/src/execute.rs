@@ -44,7 +44,7 @@ fn report_notices(plan: &Plan) {
         .iter()
         .any(|workload_plan| workload_plan.workload.cleanup)
     {
-        let message = "cleanup deletes all objects in one request, with their own grace period; perfscale-load-generator \
+        let message = "cleanup deletes all objects in one request and respects their termination grace period; perfscale-load-generator \
                        deletes them one by one, without a grace period";
         findings::info("workload", message);
     }
@@ -85,7 +85,7 @@ pub(crate) fn describe(context: &RunContext, plan: &Plan) -> Result<Verdict, Fai
         findings::info("dry-run", &line);
         for object in &workload.objects {
             let line = format!(
-                "  {} {} per iteration, the first in namespace {}; considered running at milestone {}",
+                "  {} {} per iteration, the first in namespace {}; counted as running on reaching the state `{}`",
                 object.object.replicas,
                 object.kind.kind,
                 object.namespace(1),

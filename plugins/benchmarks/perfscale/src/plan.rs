@@ -172,7 +172,7 @@ impl WorkloadPlan {
                     };
                     let message = if previous_key != key {
                         format!(
-                            "creates an object named {name:?}, as {previous_key} does; use different names"
+                            "creates an object named {name:?}, but {previous_key} already uses that name; use different names"
                         )
                     } else if previous_iteration != iteration {
                         format!(

@@ -507,7 +507,7 @@ fn invalid_readiness_errors_name_the_key() {
         (
             readiness(json!({"path": "a", "op": "exists"})),
             "workloads[0].objects[0].readiness[0].path",
-            "is not a path",
+            "is not a field path",
         ),
         (
             readiness(json!({"path": "/a/[b]", "op": "exists"})),
@@ -532,7 +532,7 @@ fn invalid_readiness_errors_name_the_key() {
         (
             readiness(json!({"path": "/a", "op": "equals-field", "value": "b"})),
             "workloads[0].objects[0].readiness[0].value",
-            "is not a path",
+            "is not a field path",
         ),
     ]);
 }

@@ -159,7 +159,7 @@ impl Benchmark for Search {
                 load.validate(config.from)?;
                 if context.dry_run {
                     findings::info("dry-run", &load.describe_plan());
-                    return Ok(Verdict::passed("nothing was sent"));
+                    return Ok(Verdict::passed("no requests were sent"));
                 }
                 search(
                     &config,
@@ -449,7 +449,7 @@ fn conclude(
                     describe_failures(&step)
                 )
             }
-            None => "inconclusive: the time limit was too short for a step".to_owned(),
+            None => "inconclusive: the time limit was reached before the first step of the search finished".to_owned(),
         });
     };
     let Some((rate, step)) = lowest_failed else {
@@ -464,7 +464,7 @@ fn conclude(
     };
     if !is_conclusive {
         return Verdict::failed(format!(
-            "inconclusive: all thresholds passed up to {passed_rate} {unit}; at {rate}, {}{stop_note}",
+            "inconclusive: all thresholds passed up to {passed_rate} {unit}; at {rate} {unit}, {}{stop_note}",
             describe_failures(&step)
         ));
     }
@@ -480,7 +480,7 @@ fn conclude(
         ));
     }
     Verdict::passed(format!(
-        "capacity is between {passed_rate} and {rate} {unit}: at {rate}, {}. Bottleneck: {bottleneck}{stop_note}",
+        "capacity is between {passed_rate} and {rate} {unit}: at {rate} {unit}, {}. Bottleneck: {bottleneck}{stop_note}",
         describe_failures(&step)
     ))
 }

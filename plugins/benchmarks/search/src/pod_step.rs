@@ -96,7 +96,7 @@ impl PodWorkload {
         };
         if self.capacity < MIN_PODS {
             let message = format!(
-                "not enough free pod capacity in the cluster for a search (usable capacity: {:.0} pods); add nodes",
+                "not enough free pod capacity in the cluster for a search (usable capacity: {:.0} pods, required: {MIN_PODS:.0}); add nodes",
                 self.capacity
             );
             return Err(Failure::new("no-room", message));
@@ -206,7 +206,7 @@ impl PodWorkload {
         };
         if failures.is_empty() && backlog.is_growing() {
             failures.push(format!(
-                "the backlog of starting pods is growing ({:.2} s behind after {seconds:.0} s)",
+                "the backlog of starting pods is growing ({:.2} s of added delay after {seconds:.0} s)",
                 backlog.seconds()
             ));
         }

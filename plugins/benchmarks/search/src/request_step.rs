@@ -168,7 +168,7 @@ impl RequestWorkload {
         let mut failures = evaluation.failures;
         if failures.is_empty() && backlog.is_growing() {
             failures.push(format!(
-                "the request backlog is growing ({:.2} s behind after {seconds} s)",
+                "the request backlog is growing ({:.2} s of added delay after {seconds} s)",
                 backlog.seconds()
             ));
         }

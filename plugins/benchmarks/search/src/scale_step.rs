@@ -77,7 +77,8 @@ impl<'c> GrowthWorkload<'c> {
             .map(|profile| RequestWorkload::new(profile, config))
             .transpose()?;
         if load.as_ref().is_some_and(|load| load.profile_rate() <= 0.0) {
-            let message = "must have a `rate`, which stays constant in a search with `grow`";
+            let message =
+                "must have a `rate`: a search with `grow` keeps the request rate constant";
             return Err(Failure::invalid_config("profile", message));
         }
         Ok(Self {
@@ -305,7 +306,7 @@ impl<'c> GrowthWorkload<'c> {
                     let condition = condition.unwrap_or("visibility in a watch");
                     let seconds = wait_ms / 1000;
                     failures.push(format!(
-                        "only {reached} of the objects reached {condition} within {seconds} s"
+                        "only {reached} of {size} objects reached {condition} within {seconds} s"
                     ));
                 }
                 result => result?,

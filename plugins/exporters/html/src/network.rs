@@ -127,7 +127,7 @@ impl<'a> NetworkResults<'a> {
             ),
             _ if failed > 0 => (
                 Status::Failure,
-                format!("{failed} of {total} pairs could not be measured"),
+                format!("{failed} of {total} worker pairs could not be measured"),
             ),
             Some((slowest, _)) => {
                 let rank = match total {
@@ -310,7 +310,7 @@ impl<'a> NetworkResults<'a> {
             })
             .collect();
         let columns = [
-            "placement and path",
+            "placement and network path",
             "pairs",
             "slowest",
             "median",
@@ -397,7 +397,7 @@ impl<'a> NetworkResults<'a> {
             .into_iter()
             .chain(columns.iter().map(String::as_str))
             .collect();
-        table("All pairs, slowest first", &headers, &rows)
+        table("All worker pairs, slowest first", &headers, &rows)
     }
 }
 

@@ -289,7 +289,7 @@ fn network_report_shows_matrix_and_slowest_pair() {
     report.metrics.retain(|metric| metric.value < 2e10);
     let html = render_html(report, Vec::new());
     assert!(
-        html.contains("1 of 3 pairs could not be measured"),
+        html.contains("1 of 3 worker pairs could not be measured"),
         "{html}"
     );
 }

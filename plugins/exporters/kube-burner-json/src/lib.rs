@@ -44,7 +44,7 @@ impl Exporter for KubeBurnerJson {
         let files = documents::from_report(&report);
         if files.is_empty() {
             kperf_sdk::warn!(
-                "kube_burner_json has nothing to write: this is not a kube_burner run, or all its jobs set skipIndexing"
+                "kube_burner_json wrote nothing: it exports only the jobs of a kube_burner run that do not set skipIndexing"
             );
             return Ok(());
         }
@@ -146,7 +146,10 @@ impl KubeBurnerJson {
         if is_success && statuses.len() == documents.len() {
             return Ok(statuses);
         }
-        Err(response_failure("bulk request failed with", &receipt))
+        Err(response_failure(
+            "cannot index the documents: the _bulk request failed with",
+            &receipt,
+        ))
     }
 
     fn post(&self, path: &str, body: String) -> Result<sink::Receipt, Failure> {

@@ -205,7 +205,7 @@ impl Generator for Kubelets {
             .collect();
         if templates_by_user.len() * 4 > MAX_TEMPLATES {
             let message = format!(
-                "a thread can impersonate at most {} nodes, but was assigned {}; use more threads (--shards) or more processes, or disable \
+                "a thread can impersonate at most {} nodes, but one thread was assigned {}; use more threads (--shards) or more processes, or disable \
                  `impersonate`",
                 MAX_TEMPLATES / 4,
                 templates_by_user.len()
@@ -222,7 +222,8 @@ impl Generator for Kubelets {
         }
         if context.shard == 0 && context.shards > config.nodes {
             kperf_sdk::warn!(
-                "there are more threads than nodes, so some threads are idle and do not send their share of the total requests; use `--shards {}`",
+                "there are more threads ({}) than nodes, so fewer requests are sent than configured; use `--shards {}`",
+                context.shards,
                 config.nodes
             );
         }

@@ -245,8 +245,8 @@ impl Generator for Patch {
             && has_fixed_body(&bodies)
         {
             kperf_sdk::warn!(
-                "{}: a patch always sets the same values and no other patch changes them, so each object is modified only once and \
-                 later requests are no-ops, as with kperf; use a `placeholder` in its body to vary the values",
+                "{}: a patch always sets the same values and no other patch changes them, so each object is modified only once; \
+                 later requests are no-ops (as in kperf); set `placeholder` to vary the patch body",
                 target.0
             );
         }

@@ -102,7 +102,9 @@ impl Generator for PostDel {
             return Err(Failure::invalid_config("resource", message));
         }
         if config.namespace.is_empty() {
-            kperf_sdk::warn!("post_del has no namespace; the API server will reject its requests");
+            kperf_sdk::warn!(
+                "post_del: `namespace` is not set, so the API server will reject the requests"
+            );
         }
         let query = base_query(context);
         let collection = resource.path(&config.namespace);

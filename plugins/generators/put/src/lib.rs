@@ -57,8 +57,7 @@ impl Config {
     fn payload_bytes(&self) -> Result<usize, Failure> {
         let (key, size) = match (self.payload_size, self.value_size) {
             (Some(size), Some(alias_size)) if size != alias_size => {
-                let message =
-                    "payloadSize and its deprecated alias valueSize are set to different values";
+                let message = "payloadSize and its deprecated alias valueSize are set to different values; remove valueSize";
                 return Err(Failure::invalid_config("valueSize", message));
             }
             (None, Some(size)) => ("valueSize", size),
@@ -117,7 +116,9 @@ impl Generator for Put {
         )?;
         let payload_bytes = config.payload_bytes()?;
         if config.namespace.is_empty() {
-            kperf_sdk::warn!("put has no namespace; the API server will reject its requests");
+            kperf_sdk::warn!(
+                "put: `namespace` is not set, so the API server will reject the requests"
+            );
         }
         let name = escape_json(&config.name);
         let namespace = escape_json(&config.namespace);

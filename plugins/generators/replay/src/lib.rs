@@ -131,7 +131,7 @@ impl Generator for Replay {
         if log.is_empty() {
             return Err(Failure::invalid_config(
                 "log",
-                format!("nothing to send: {}", log.summary()),
+                format!("no requests to replay: {}", log.summary()),
             ));
         }
         let shapes = log.shapes()?;
@@ -140,7 +140,7 @@ impl Generator for Replay {
             return Err(Failure::invalid_config(
                 "impersonate",
                 format!(
-                    "{path} exceeds the limit of {MAX_SHAPES} distinct combinations of user and request type; replay a shorter part of the log"
+                    "{path} exceeds the limit of {MAX_SHAPES} distinct combinations of user and request type; replay a shorter part of the log, or disable `impersonate`"
                 ),
             ));
         }
@@ -251,7 +251,7 @@ impl ReactiveGenerator for Replay {
                 Some(version) => self.resource_version.current = Some(version.to_owned()),
                 None if self.resource_version.current.is_none() => {
                     kperf_sdk::warn!(
-                        "the server did not return a resource version, so watches start with the existing objects"
+                        "the server did not return a resource version, so each replayed watch first receives an event for every existing object"
                     );
                     self.resource_version.current = Some(String::new());
                 }
@@ -290,7 +290,7 @@ impl Replay {
                 START_DELAY_NS.saturating_add((since_first_ns as f64 / self.speed) as u64);
             if scheduled_ns > MAX_SCHEDULE_NS {
                 kperf_sdk::warn!(
-                    "skipping requests scheduled more than 100 days ahead: the log has an invalid timestamp, or `speed` is too low"
+                    "skipping requests scheduled more than 100 days ahead: check the audit log's timestamps and the `speed` option"
                 );
                 self.is_past_max_schedule = true;
                 break;

@@ -46,7 +46,9 @@ impl NamespaceRenamer {
         {
             return Err(Failure::invalid_config(
                 "namespaces",
-                format!("invalid rename `{from}: {to}`: each side may contain at most one `*`"),
+                format!(
+                    "invalid namespace mapping `{from}: {to}`: each side may contain at most one `*`"
+                ),
             ));
         }
         let patterns = patterns

@@ -144,7 +144,7 @@ fn counts_skipped_requests_by_reason() {
     let failure = open(&log.concat(), json!({})).err().unwrap();
     assert_eq!(failure.find_hint("key"), Some("log"));
     for expected in [
-        "nothing to send",
+        "no requests to replay",
         "1 x write",
         "1 x exec",
         "1 x unreadable line",

@@ -416,7 +416,7 @@ impl Cause {
                 format!("API server CPU ({used:.1} of {total:.0} cores used)")
             }
             Self::SharedCores(used, total) => format!(
-                "API server CPU contention (it used {used:.1} of {total:.0} cores and waited for cores that other processes used)"
+                "API server CPU contention ({used:.1} of {total:.0} cores used; the server waited for cores that other processes occupied)"
             ),
             Self::Throttled(share) => format!(
                 "the API server's CPU limit (throttled in {:.0}% of CFS periods)",
@@ -432,7 +432,7 @@ impl Cause {
                 "requests waited for an HTTP/2 stream (p99 {}): raise --conns",
                 kperf_text::seconds(*seconds)
             ),
-            Self::Restart => "the API server restarted: check its log, or the log of its machine, for an out-of-memory kill"
+            Self::Restart => "the API server restarted: check its log and its host's kernel log for an out-of-memory kill"
                 .to_owned(),
             Self::Memory => "the API server's memory limit (GOMEMLIMIT), which made the server spend its time on garbage collection"
                 .to_owned(),

@@ -45,7 +45,7 @@ pub(crate) fn arity(name: &str) -> Option<Arity> {
 /// Calls a built-in function. The number of arguments must already have been checked. String results are limited to
 /// `max_bytes`.
 pub(crate) fn call(name: &str, arguments: &[&Value], max_bytes: usize) -> Result<Value, String> {
-    let too_long = |TooLong| format!("text longer than {max_bytes} bytes");
+    let too_long = |TooLong| format!("string exceeds the limit of {max_bytes} bytes");
     match (name, arguments) {
         ("eq", [left, rest @ ..]) => {
             if rest.is_empty() {

@@ -120,7 +120,10 @@ impl<'t, 'd> Interpreter<'t, 'd> {
     fn enter(&mut self, offset: usize) -> Result<()> {
         self.depth += 1;
         if self.depth > self.options.max_depth {
-            let message = format!("nested deeper than {} levels", self.options.max_depth);
+            let message = format!(
+                "template is nested deeper than {} levels",
+                self.options.max_depth
+            );
             return Err(OffsetError::new(offset, message));
         }
         Ok(())
@@ -128,7 +131,10 @@ impl<'t, 'd> Interpreter<'t, 'd> {
 
     fn check_output(&self, offset: usize) -> Result<()> {
         if self.out.len() > self.options.max_output_bytes {
-            let message = format!("output longer than {} bytes", self.options.max_output_bytes);
+            let message = format!(
+                "rendered output exceeds the limit of {} bytes",
+                self.options.max_output_bytes
+            );
             return Err(OffsetError::new(offset, message));
         }
         Ok(())

@@ -187,7 +187,7 @@ impl<'t> Parser<'t> {
         if self.depth > MAX_DEPTH {
             return Err(OffsetError::new(
                 offset,
-                format!("nested deeper than {MAX_DEPTH} levels"),
+                format!("template is nested deeper than {MAX_DEPTH} levels"),
             ));
         }
         Ok(())

@@ -101,14 +101,18 @@ fn digits(rest: &mut std::iter::Peekable<std::str::Chars<'_>>) -> Result<Option<
 impl Formatter {
     fn check_length(&self) -> Result<(), String> {
         if self.out.len() > self.max_bytes {
-            return Err(format!("text longer than {} bytes", self.max_bytes));
+            return Err(format!(
+                "string exceeds the limit of {} bytes",
+                self.max_bytes
+            ));
         }
         Ok(())
     }
 
     fn plain(&mut self, value: &Value) -> Result<(), String> {
-        print(&mut self.out, value, self.max_bytes)
-            .map_err(|print::TooLong| format!("text longer than {} bytes", self.max_bytes))
+        print(&mut self.out, value, self.max_bytes).map_err(|print::TooLong| {
+            format!("string exceeds the limit of {} bytes", self.max_bytes)
+        })
     }
 
     /// Writes a value with its type, such as `int=3`; nil becomes `<nil>`.

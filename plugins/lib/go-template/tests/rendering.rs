@@ -155,7 +155,7 @@ fn hostile_templates_hit_resource_limits() {
     for (text, message) in [
         (
             "{{range 1000000000}}x{{end}}".to_owned(),
-            "output longer than 1000 bytes",
+            "rendered output exceeds the limit of 1000 bytes",
         ),
         (
             "{{range 1000000000}}{{end}}".to_owned(),
@@ -176,7 +176,7 @@ fn hostile_templates_hit_resource_limits() {
         ),
         (
             "{{printf \"%900000d\" 1}}".to_owned(),
-            "text longer than 1000 bytes",
+            "string exceeds the limit of 1000 bytes",
         ),
         (
             "{{printf \"%9000000d\" 1}}".to_owned(),
@@ -184,7 +184,7 @@ fn hostile_templates_hit_resource_limits() {
         ),
         (
             "{{$x := \"aaaaaaaaaaaaaaaa\"}}{{range 100}}{{$x = print $x $x}}{{end}}".to_owned(),
-            "text longer than 1000 bytes",
+            "string exceeds the limit of 1000 bytes",
         ),
         (deep("{{if 1}}", "{{end}}"), "nested deeper than 100 levels"),
         (deep("{{if 1}}{{else ", "{{end}}"), "{{else {{"),

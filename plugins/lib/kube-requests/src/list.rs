@@ -47,7 +47,7 @@ macro_rules! config {
                     (selector, seletor) if selector == seletor => selector,
                     _ => {
                         let message =
-                            "selector and its deprecated alias seletor are set to different values";
+                            "selector and its deprecated alias seletor are set to different values; remove seletor";
                         return Err(Failure::invalid_config("seletor", message));
                     }
                 };

@@ -162,7 +162,7 @@ impl ToolError {
             .take(MAX_MESSAGE_CHARS)
             .collect();
         let message = match message.trim() {
-            "" => "the tool printed no error message".to_owned(),
+            "" => "the measurement tool printed no error message".to_owned(),
             message => message.to_owned(),
         };
         Self { class, message }

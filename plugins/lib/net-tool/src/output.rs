@@ -36,24 +36,26 @@ impl Output {
     pub fn check(&self) -> Result<(), ToolError> {
         match &self.exit {
             Exit::TimedOut => {
-                let message = "the tool was killed when it reached its time limit";
+                let message = "the measurement tool timed out and was killed";
                 return Err(ToolError::new(ErrorClass::TimedOut, message));
             }
             Exit::Signal(name) => {
-                let message = format!("the tool was killed by {name}");
+                let message = format!("the measurement tool was killed by {name}");
                 return Err(ToolError::new(ErrorClass::Interrupted, message));
             }
             Exit::Code(_) | Exit::Unknown => {}
         }
         if self.clipped {
-            return Err(ToolError::truncated("the output was truncated"));
+            return Err(ToolError::truncated(
+                "the output of the measurement tool was truncated",
+            ));
         }
         if self.stdout.trim().is_empty() && self.stderr.trim().is_empty() {
             let message = match self.exit {
                 Exit::Code(code) => {
-                    format!("the tool produced no output and exited with status {code}")
+                    format!("the measurement tool produced no output and exited with status {code}")
                 }
-                _ => "the tool produced no output".to_owned(),
+                _ => "the measurement tool produced no output".to_owned(),
             };
             return Err(ToolError::new(ErrorClass::Empty, message));
         }

@@ -78,11 +78,22 @@ pub fn report_packed(
             ];
             run::report_document(name, &labels, &text);
         }
-        _ => {
-            let message = format!(
-                "{name} of {} was omitted: a report holds at most 700 compressed documents, up to 4 MiB each and 64 MiB in total",
-                source_label.value
-            );
+        result => {
+            let reason = match result {
+                Err(error) => format!("cannot compress the document: {error}"),
+                Ok(text) if text.len() > MAX_DOCUMENT_BYTES => format!(
+                    "its compressed size of {:.1} MiB exceeds the limit of {} MiB",
+                    text.len() as f64 / 1_048_576.0,
+                    MAX_DOCUMENT_BYTES >> 20
+                ),
+                Ok(_) if documents == 0 => {
+                    "the report has reached the limit of 700 compressed documents".to_owned()
+                }
+                Ok(_) => {
+                    "the report would exceed the limit of 64 MiB of compressed documents".to_owned()
+                }
+            };
+            let message = format!("{name} of {} was omitted: {reason}", source_label.value);
             crate::subjects::warn_not_measured(name, &message);
         }
     }

@@ -107,7 +107,7 @@ pub fn unused_variables_warning<'v>(
     if unused.is_empty() {
         return None;
     }
-    let mut message = format!("no template uses {}", unused.join(", "));
+    let mut message = format!("variables that no template uses: {}", unused.join(", "));
     if !used.is_empty() {
         let listed: Vec<&str> = used
             .iter()
@@ -156,7 +156,7 @@ mod tests {
         let provided = ["CL2_PODS", "PODS"].map(str::to_owned);
         assert_eq!(
             unused_variables_warning(provided.iter(), &used).unwrap(),
-            "no template uses PODS; variables in use: CL2_PODS, Nodes"
+            "variables that no template uses: PODS; variables in use: CL2_PODS, Nodes"
         );
         assert_eq!(unused_variables_warning(provided[..1].iter(), &used), None);
     }

@@ -290,10 +290,10 @@ impl Group {
                 problems.add(
                     "deletion-timeout",
                     format!(
-                        "{} {} objects were not deleted after {} s",
-                        self.tracker.counts().present,
+                        "timed out after {} s waiting for {} objects to be deleted ({} remaining)",
+                        max_wait_ns / 1_000_000_000,
                         self.kind.kind,
-                        max_wait_ns / 1_000_000_000
+                        self.tracker.counts().present
                     ),
                 );
                 Ok(())
@@ -404,7 +404,7 @@ fn start_tracker(options: &GroupOptions<'_>) -> Result<(Tracker, String), Failur
         // The host suggests a grant only for the verb of the first request.
         Err(failure) if failure.code == "denied" => Err(failure.hint(
             "next",
-            "a grant for these objects needs all of the verbs list,watch,create,delete,deletecollection",
+            "include all of these verbs in --grant: list,watch,create,delete,deletecollection",
         )),
         Err(failure) => Err(failure),
     }

@@ -165,7 +165,7 @@ impl Check {
 fn check_path(path: &str) -> Result<(), String> {
     if !path.starts_with('/') {
         return Err(format!(
-            "{path:?} is not a path: it must start with /, as in /status/phase"
+            "{path:?} is not a field path: it must start with /, as in /status/phase"
         ));
     }
     // A value in brackets may contain slashes.

@@ -51,15 +51,20 @@ impl Tool for FortioHttp {
         let path = &params.path;
         let printable = path.bytes().all(|byte| byte.is_ascii_graphic());
         if !path.starts_with('/') || !printable || path.len() > 1_024 {
-            let message = format!(
-                "path is `{path}`; it must start with / and contain no spaces, such as `/echo?size=1024`"
-            );
+            let rule = if !path.starts_with('/') {
+                "start with /, as in `/echo?size=1024`"
+            } else if !printable {
+                "contain only printable ASCII characters and no spaces"
+            } else {
+                "be at most 1024 bytes long"
+            };
+            let message = format!("path is `{path}`; the URL path must {rule}");
             return Err(ParamError::new("path", message));
         }
         let load = params.load(max_response_bytes(path));
         if load.response_bytes > MAX_PAYLOAD_BYTES {
             let message = format!(
-                "path requests a response that exceeds the limit of {MAX_PAYLOAD_BYTES} bytes (256 MiB)"
+                "the response size requested in `path` exceeds the limit of {MAX_PAYLOAD_BYTES} bytes (256 MiB)"
             );
             return Err(ParamError::new("path", message));
         }

@@ -88,7 +88,7 @@ pub(crate) fn parse_result(scanned: &Scan<'_>) -> Result<Option<Run>, ToolError>
         [(run_type, object)] => (run_type.as_str(), object),
         _ => {
             return Err(ToolError::malformed(
-                "the output contains more than one result",
+                "the output contains more than one fortio run; expected one",
             ));
         }
     };

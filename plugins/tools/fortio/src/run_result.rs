@@ -152,7 +152,7 @@ impl Run {
                 if self.duration_seconds < requested * MIN_DURATION_RATIO =>
             {
                 format!(
-                    "fortio stopped after {}s of {requested}s",
+                    "fortio stopped after {} s of the requested {requested} s",
                     self.duration_seconds
                 )
             }

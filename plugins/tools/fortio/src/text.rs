@@ -91,15 +91,22 @@ impl ParsedLines<'_> {
             None if !self.has_start => parse_quiet_summary(all_done, self.requested_seconds)?,
             ended => ended,
         };
+        let missing = if ended.is_none() {
+            "test duration"
+        } else if self.latencies.is_none() {
+            "latency histogram"
+        } else {
+            "return codes"
+        };
         let (
             Some((duration_seconds, calls, calls_per_second)),
             Some((histogram_calls, latencies)),
             Some(kind),
         ) = (ended, self.latencies, self.kind)
         else {
-            return Err(ToolError::malformed(
-                "the output lacks the duration, the latencies or the return codes",
-            ));
+            return Err(ToolError::malformed(format!(
+                "the fortio output has no {missing}"
+            )));
         };
         if histogram_calls != calls || parse_leading_count(all_done) != Some(calls) {
             return Err(ToolError::malformed(
@@ -131,7 +138,7 @@ impl ParsedLines<'_> {
 fn reject_duplicate<T>(previous: &Option<T>) -> Result<(), ToolError> {
     if previous.is_some() {
         return Err(ToolError::malformed(
-            "the output contains more than one result",
+            "the output contains more than one fortio run; expected one",
         ));
     }
     Ok(())

@@ -62,7 +62,7 @@ pub(crate) fn parse(text: &str) -> Result<Option<Vec<Metric>>, ToolError> {
             metrics(start, end).map(Some)
         }
         _ => Err(ToolError::malformed(
-            "the output contains more than one result",
+            "the output contains more than one iperf3 run; expected one",
         )),
     }
 }

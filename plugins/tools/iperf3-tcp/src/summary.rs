@@ -121,7 +121,7 @@ pub(crate) fn metrics(start: &Start, end: &End) -> Result<Vec<Metric>, ToolError
                 requested_seconds,
             );
         }
-        (None, None) => return Err(ToolError::no_data("iperf3 reported no totals")),
+        (None, None) => return Err(ToolError::no_data("iperf3 reported no total throughput")),
     };
     received.check("sum_received", RATE_TOLERANCE)?;
     check_complete(received, requested_seconds)?;
@@ -235,7 +235,10 @@ fn legacy_udp_metrics(
 fn check_complete(sum: &Sum, requested_seconds: Option<f64>) -> Result<(), ToolError> {
     match requested_seconds {
         Some(requested) if sum.seconds < requested * MIN_DURATION_RATIO => {
-            let message = format!("iperf3 stopped after {} of {requested} s", sum.seconds);
+            let message = format!(
+                "iperf3 stopped after {} s of the requested {requested} s",
+                sum.seconds
+            );
             Err(ToolError::new(ErrorClass::Interrupted, message))
         }
         _ => Ok(()),

@@ -29,7 +29,7 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Metric>, ToolError> {
         );
         if is_start && started || is_end && done {
             return Err(ToolError::malformed(
-                "the output contains more than one result",
+                "the output contains more than one iperf3 run; expected one",
             ));
         }
         started |= is_start;
@@ -109,7 +109,9 @@ fn find_summary_row<'a, 'b>(
         ([sum], [_, _, ..]) => Ok(Some(sum)),
         ([], []) => Ok(None),
         ([], [row]) => Ok(Some(row)),
-        _ => Err(ToolError::malformed("the summary rows are inconsistent")),
+        _ => Err(ToolError::malformed(
+            "iperf3's [SUM] rows do not match its per-stream summary rows",
+        )),
     }
 }
 

@@ -42,7 +42,7 @@ pub(crate) fn parse(
     };
     if results.next().is_some() {
         return Err(ToolError::malformed(
-            "the output contains more than one result",
+            "the output contains more than one netperf run; expected one",
         ));
     }
     let mut fields = Fields::default();

@@ -76,7 +76,9 @@ pub(crate) fn parse_fields(
     } else if let Some(fields) = tabular_output::parse(text, selectors.as_ref())? {
         fields
     } else if banner.is_some() || text.lines().any(is_numeric_row) {
-        return Err(ToolError::truncated("the output contains no result"));
+        return Err(ToolError::truncated(
+            "the netperf output contains no measured values",
+        ));
     } else {
         let first = output
             .lines()
@@ -158,7 +160,7 @@ pub(crate) fn check_duration(fields: &Fields, args: &Args) -> Result<(), ToolErr
     if let (Some(elapsed), Some(requested)) = (elapsed, args.seconds())
         && elapsed < requested * 0.9
     {
-        let message = format!("netperf stopped after {elapsed} of {requested} s");
+        let message = format!("netperf stopped after {elapsed} s of the requested {requested} s");
         return Err(ToolError::new(ErrorClass::Interrupted, message));
     }
     Ok(())
@@ -219,7 +221,8 @@ fn check_selectors(fields: &Fields, selectors: &[String]) -> Result<(), ToolErro
         .chain(last_selector_of_all.into_iter().filter(|_| selects_all));
     match needed.find(|name| fields.text(name).is_none()) {
         Some(missing) => {
-            let message = format!("the requested value {missing} is missing");
+            let message =
+                format!("the output has no value for the netperf output selector {missing}");
             Err(ToolError::truncated(message))
         }
         None => Ok(()),
@@ -233,7 +236,7 @@ fn find_single_banner(text: &str, kind: TestKind) -> Result<Option<&str>, ToolEr
     };
     if banners.next().is_some() {
         return Err(ToolError::malformed(
-            "the output contains more than one result",
+            "the output contains more than one netperf run; expected one",
         ));
     }
     let test = banner.split(" from ").next().unwrap_or_default();
@@ -246,6 +249,6 @@ fn find_single_banner(text: &str, kind: TestKind) -> Result<Option<&str>, ToolEr
         return Ok(Some(banner));
     }
     Err(ToolError::malformed(format!(
-        "unexpected test type: {test}"
+        "the output is from a different netperf test than expected: {test}"
     )))
 }

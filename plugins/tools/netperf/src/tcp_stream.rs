@@ -120,7 +120,7 @@ impl Tool for TcpStream {
         let mut metrics = Metrics::default();
         let throughput = match fields.number("THROUGHPUT")? {
             Some(throughput) if throughput > 0.0 => throughput,
-            Some(_) => return Err(ToolError::no_data("the throughput is 0")),
+            Some(_) => return Err(ToolError::no_data("netperf measured a throughput of 0")),
             None => return Err(ToolError::malformed("the output contains no throughput")),
         };
         let bits = bits_per_unit(&fields, &args)?;
@@ -159,7 +159,9 @@ fn server_sends(fields: &Fields, args: &Args) -> Result<bool, ToolError> {
 fn bits_per_unit(fields: &Fields, args: &Args) -> Result<f64, ToolError> {
     let Some(unit) = fields.text("THROUGHPUT_UNITS") else {
         if !fields.is_classic && !args.available {
-            return Err(ToolError::malformed("the unit of THROUGHPUT is missing"));
+            return Err(ToolError::malformed(
+                "the output has no throughput unit; add the output selector THROUGHPUT_UNITS",
+            ));
         }
         let letter = args.unit().unwrap_or("m");
         let bits = match letter {

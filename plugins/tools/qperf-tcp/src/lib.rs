@@ -55,9 +55,9 @@ impl Tool for QperfTcp {
             let tests = other_tests.join(", ");
             return Err(match other_tests.as_slice() {
                 // `conf` prints settings and `quit` stops the server.
-                ["conf" | "quit", ..] => {
-                    ToolError::no_data(format!("{tests} produces no measurements"))
-                }
+                ["conf" | "quit", ..] => ToolError::no_data(format!(
+                    "qperf ran `{tests}`, which measures nothing; expected tcp_bw or tcp_lat"
+                )),
                 _ => ToolError::malformed(format!("expected tcp_bw or tcp_lat, but found {tests}")),
             });
         }
@@ -153,9 +153,9 @@ fn main_value(
     match block.first_value(&[row], parse_value)? {
         Some(value) if value > 0.0 => Ok(value),
         Some(_) => Err(ToolError::no_data(format!("{}: {row} is 0", block.test))),
-        None if *exit == Exit::Code(0) && block.rows.is_empty() => {
-            Err(ToolError::no_data(format!("{}: no result", block.test)))
-        }
+        None if *exit == Exit::Code(0) && block.rows.is_empty() => Err(ToolError::no_data(
+            format!("qperf printed no values for test {}", block.test),
+        )),
         None => Err(ToolError::truncated(format!(
             "{}: the row `{row}` is missing",
             block.test

@@ -347,8 +347,8 @@ impl ResourceState {
             count => format!(" and {count} more"),
         };
         Some(format!(
-            "skipped objects that have the run label but were not created by the run: {}{more}; remove the label \
-             {RUN_LABEL}, or `kperf-host cleanup --run` will delete them",
+            "skipped objects that have the run label but were not created by the run: {}{more}; to keep them, remove the label \
+             {RUN_LABEL}; otherwise `kperf-host cleanup --run` will delete them",
             named.join(", ")
         ))
     }

@@ -57,7 +57,7 @@ impl Session {
             self.authorize_resource(Verb::Delete, resource, "", namespace, name)
                 .map_err(|denied| ApiFailure {
                     message: format!(
-                        "the write adds an owner reference to {object}, which would then be deleted with that owner: {}",
+                        "adding an owner reference to {object} requires permission to delete the object, because it would be deleted with its owner: {}",
                         denied.message
                     ),
                     ..denied

@@ -279,7 +279,7 @@ fn check_matches_manifest(operation: &Operation, manifest: &Manifest) -> Result<
     ] {
         if !in_operation.is_empty() && in_operation != in_manifest {
             return Err(ApiFailure::invalid(format!(
-                "the operation specifies {in_operation:?}, but its manifest's {field} is {in_manifest:?}"
+                "{field} is {in_manifest:?} in the manifest, but {in_operation:?} in the operation; the two must match"
             )));
         }
     }

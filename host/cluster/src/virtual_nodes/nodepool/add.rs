@@ -207,7 +207,7 @@ impl<'a> PoolCreation<'a> {
             if Instant::now() >= self.deadline {
                 return Err(PoolError::DeletionTimeout {
                     name: self.spec.name.clone(),
-                    remaining: format!("the namespace {NAMESPACE} of earlier node pools"),
+                    remaining: format!("namespace {NAMESPACE}, which earlier node pools used"),
                     timeout: self.options.timeout,
                 });
             }

@@ -76,7 +76,7 @@ impl Phase {
             self.fail(SourceError {
                 code: "no-free-client".to_owned(),
                 message: format!(
-                    "every client of a load generator thread ({} in total) holds a watch until the load ends, so the other requests \
+                    "every client ({} on this load generator thread) holds a watch until the load ends, so the other requests \
                      cannot be sent; add clients (--client), or set --duration",
                     self.clients.len()
                 ),

@@ -27,10 +27,10 @@ pub(super) fn format_event(event: &LaunchEvent<'_>, spec: &LaunchSpec) -> String
             let omitted = nodes.len().saturating_sub(10);
             nodes.truncate(10);
             let mut line = format!(
-                "run {}: created {objects} objects in namespace {}; {} workers on nodes {}",
+                "run {}: created {objects} objects in namespace {}; {} on nodes {}",
                 spec.run.as_str(),
                 spec.namespace,
-                planned_workers(spec).len(),
+                kperf_text::count(planned_workers(spec).len(), "worker"),
                 nodes.join(", ")
             );
             if omitted > 0 {

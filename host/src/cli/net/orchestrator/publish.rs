@@ -78,7 +78,7 @@ impl FinalStatus {
             return delivered;
         };
         let message = format!(
-            "{message}; the tool output is too large to publish, so it is omitted for tasks that were parsed successfully"
+            "{message}; the full results are too large to publish, so the measurement tool's raw output is omitted where it was parsed successfully"
         );
         let reduced = results.without_parsed_outputs().to_bytes();
         match store.finish(state, &message, Some(&reduced)).await {

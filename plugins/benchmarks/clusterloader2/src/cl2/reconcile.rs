@@ -83,7 +83,7 @@ impl Reconciler {
                 let member_count = self.count(namespace, member).unwrap_or(0);
                 if member_count != current {
                     return Err(format!(
-                        "all objects of a bundle must have the same replica count, but namespace {namespace} has {current} of `{}` and \
+                        "all objects of an objectBundle must have the same replica count, but namespace {namespace} has {current} of `{}` and \
                          {member_count} of `{}`",
                         first.basename, member.basename
                     ));

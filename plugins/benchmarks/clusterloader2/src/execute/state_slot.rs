@@ -43,5 +43,7 @@ impl<T> StateSlot<T> {
 }
 
 fn not_started() -> StepError {
-    StepError::Failed("the measurement was not started or failed to start".to_owned())
+    StepError::Failed(
+        "the measurement is not running: its `start` action is missing or failed".to_owned(),
+    )
 }

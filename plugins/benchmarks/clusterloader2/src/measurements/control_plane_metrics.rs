@@ -73,7 +73,7 @@ pub(crate) fn warn_about_ssh_measurements(test: &Test) {
     {
         let message = "TestMetrics skips CPUProfile, MemoryProfile, BlockProfile and EtcdMetrics, which ClusterLoader2 collects \
                        from the control plane over SSH if the provider supports it; the report contains the API servers' \
-                       metrics about themselves and etcd";
+                       own metrics, including their etcd metrics";
         workload::subjects::warn_not_measured("TestMetrics", message);
     }
 }

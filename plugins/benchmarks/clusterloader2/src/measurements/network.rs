@@ -176,7 +176,7 @@ impl TrafficSpec {
             "only {} of {} pod pairs reported metrics: {}",
             results.len(),
             self.pairs,
-            first_error.map_or("the pods of a pair must be on different nodes", |error| {
+            first_error.map_or("the other pairs could not be formed, because the two pods of a pair must be on different nodes", |error| {
                 error
             })
         )))

@@ -209,7 +209,7 @@ impl Execution<'_> {
             findings::warning(
                 "no-scheduler-events",
                 &format!(
-                    "no Scheduled events from {scheduler} found, so the latencies that start or end at scheduling are missing with definition {}; \
+                    "no Scheduled events from {scheduler} found, so latency definition {} cannot measure the latencies that start or end at scheduling; \
                      events expire after an hour; set schedulerName to the scheduler's name, or use definition {}",
                     Definition::Api2024.name(),
                     Definition::Watch2026.name()
@@ -256,7 +256,7 @@ impl Execution<'_> {
         if !incomplete.is_empty() {
             let message = format!(
                 "{identifier}: some of the {} pods are excluded from the percentiles because a timestamp is missing, or two \
-                 events arrived together; excluded pods by latency metric: {}",
+                 watch events arrived too close together to be timed; excluded pods by latency metric: {}",
                 startups.count(PodSet::All),
                 incomplete.join(", ")
             );

@@ -108,7 +108,7 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
     if missing > 0 {
         let message = format!(
             "{identifier}: {missing} of {} ResourceClaims are excluded from the percentiles because a timestamp is missing, \
-             or their creation and allocation events arrived together",
+             or their creation and allocation watch events arrived too close together to be timed",
             stamps.len()
         );
         findings::warning("claims-without-times", &message);

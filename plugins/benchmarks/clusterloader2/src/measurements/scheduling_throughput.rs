@@ -108,7 +108,7 @@ fn gather(
     let rates = interval_rates(&changes, duration_ns, wait_end_ns, state.interval_ns);
     if rates.len() as u64 > duration_ns / state.interval_ns {
         let message = format!(
-            "{identifier}: the incomplete last interval is counted as a full interval because a wait for pods ended during it; \
+            "{identifier}: the incomplete last interval of the throughput sampling is counted as a full interval because a wait for pods ended during it; \
              ClusterLoader2 waits longer and would have completed the interval"
         );
         findings::info("unfinished-interval", &message);

@@ -306,7 +306,7 @@ fn parse_interval_ms(text: &str) -> Result<u64, Failure> {
             Failure::invalid_config(
                 "interval",
                 format!(
-                    "invalid interval `{text}`: expected a positive duration such as 10s, 500ms or 1m"
+                    "invalid value `{text}`: expected a positive duration such as 10s, 500ms or 1m"
                 ),
             )
         })

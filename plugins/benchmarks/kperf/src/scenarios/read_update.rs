@@ -102,7 +102,7 @@ impl Scenario for ReadUpdate {
 
     fn describe(config: &Config) -> Result<String, Failure> {
         Ok(format!(
-            "Environment: the existing cluster. Workload: {} ConfigMaps of {} bytes, each with its own watch; a fraction of {} \
+            "Environment: the existing cluster. Workload: {} ConfigMaps of {} bytes, each with its own watch; a fraction ({}) \
              of the requests list the ConfigMaps, and the rest each patch one ConfigMap",
             config.read_update_configmap_total,
             config.read_update_configmap_size,

@@ -80,7 +80,7 @@ impl Scenario for TimeseriesReplay {
         if matches!(config.duration, Some(1 | 2)) {
             return Err(Failure::invalid_config(
                 "duration",
-                "duration must be at least 3 seconds: 1 second for each of the 3 phases".to_owned(),
+                "must be at least 3 seconds: 1 second for each of the 3 phases".to_owned(),
             ));
         }
         let text = "Environment: the existing cluster. Workload: none; each runner lists pods at 10, then 100, then 25 req/s";

@@ -55,7 +55,7 @@ impl NetworkPolicyLatency {
         };
         if execution.has_probed.replace(true) {
             let message = format!(
-                "kube-burner's proxy and pods support only one job per run, and {} is not the first",
+                "network policy latency can be measured in only one job per run, but job {} is not the first to measure it",
                 job.name
             );
             return Err(Failure::new("invalid", message));
@@ -177,8 +177,8 @@ fn check_enforced(
         }
     }
     let message = format!(
-        "{} of {} connections were open before their policies were created: the network plugin does not enforce \
-         policies, there is no default-deny policy, or the node clocks are behind",
+        "{} of {} connections were open before their policies were created: check that the CNI plugin enforces \
+         policies, that a default-deny policy exists, and that the node clocks are in sync",
         early.len(),
         opened.len()
     );

@@ -70,7 +70,7 @@ impl Pprof {
 
     pub(super) fn collect(&self, stage: &str) -> Result<(), Failure> {
         run::progress(
-            &format!("collect profiles at the {stage} of {}", self.job),
+            &format!("collect pprof profiles at the {stage} of job {}", self.job),
             0,
             0,
         );

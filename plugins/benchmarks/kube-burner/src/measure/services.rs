@@ -96,8 +96,8 @@ impl ServiceLatency {
             .count() as u64;
         let total = prober.probes.len() as u64 + prober.late_count + waiting;
         let mut reason = match waiting {
-            0 => "some probes started too late".to_owned(),
-            _ => format!("{waiting} had no endpoint or no address"),
+            0 => "their probes started more than 1 s after the Service got its endpoint, too late to measure the latency".to_owned(),
+            _ => format!("{waiting} of them had no endpoint or no address"),
         };
         let mut samples_ns = Vec::new();
         for (requested_ns, call) in prober.probes.drain(..) {

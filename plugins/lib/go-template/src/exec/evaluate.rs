@@ -206,7 +206,9 @@ impl<'t, 'd> Interpreter<'t, 'd> {
             }
         };
         if value.as_str().is_some_and(|text| text.len() > max_bytes) {
-            return Err(call_error(format!("text longer than {max_bytes} bytes")));
+            return Err(call_error(format!(
+                "string exceeds the limit of {max_bytes} bytes"
+            )));
         }
         self.charge_steps(offset, cost(&value))?;
         if template.functions.mutates_first_argument(name)

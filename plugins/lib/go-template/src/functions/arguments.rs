@@ -43,7 +43,7 @@ pub(super) fn text(value: &Value) -> Result<String, String> {
 }
 
 pub(super) fn too_long() -> String {
-    format!("text longer than {MAX_LENGTH} bytes")
+    format!("string exceeds the limit of {MAX_LENGTH} bytes")
 }
 
 pub(super) fn from_float(value: f64) -> Result<Value, String> {

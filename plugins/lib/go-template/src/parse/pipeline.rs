@@ -45,7 +45,7 @@ impl Parser<'_> {
             if pipe.commands.len() > 1_000 {
                 return Err(OffsetError::new(
                     token.offset,
-                    "more than 1000 commands in a pipeline",
+                    "pipeline exceeds the limit of 1000 commands",
                 ));
             }
             let command = self.command(context)?;

@@ -162,7 +162,7 @@ impl Owner {
             && (updated == desired || inactive <= margin);
         (!is_complete).then(|| {
             format!(
-                "{ready} of {desired} pods are ready, {updated} of them are updated, {active} pods are active"
+                "{ready} of {desired} pods are ready, {updated} are ready and updated, {active} are active"
             )
         })
     }

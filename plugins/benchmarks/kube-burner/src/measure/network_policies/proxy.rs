@@ -88,7 +88,7 @@ fn wait_for(path: &str, activity: &str) -> Result<(), Failure> {
         }
         run::sleep(POLL_INTERVAL_MS)?;
     }
-    let message = format!("{NAME} could not {activity} within 30 minutes");
+    let message = format!("pod {NAME} could not {activity} within 30 minutes");
     Err(Failure::new("timeout", message))
 }
 

@@ -48,7 +48,17 @@ pub(super) fn length(value: &Value) -> Result<usize, String> {
 fn checked_result(number: Option<i64>) -> Result<Value, String> {
     number
         .map(Value::from)
-        .ok_or_else(|| "integer overflow or division by zero".to_owned())
+        .ok_or_else(|| "integer overflow".to_owned())
+}
+
+fn checked_division(
+    arguments: &[Value],
+    operation: fn(i64, i64) -> Option<i64>,
+) -> Result<Value, String> {
+    if int(argument(arguments, 1)) == 0 {
+        return Err("division by zero".to_owned());
+    }
+    fold(arguments, operation)
 }
 
 fn fold(arguments: &[Value], operation: fn(i64, i64) -> Option<i64>) -> Result<Value, String> {
@@ -193,8 +203,8 @@ pub(super) const TABLE: FunctionTable = &[
     }),
     ("sub", TWO, |args| fold(args, i64::checked_sub)),
     ("mul", AT_LEAST_ONE, |args| fold(args, i64::checked_mul)),
-    ("div", TWO, |args| fold(args, i64::checked_div)),
-    ("mod", TWO, |args| fold(args, i64::checked_rem)),
+    ("div", TWO, |args| checked_division(args, i64::checked_div)),
+    ("mod", TWO, |args| checked_division(args, i64::checked_rem)),
     ("max", AT_LEAST_ONE, |args| {
         fold(args, |a, b| Some(a.max(b)))
     }),
