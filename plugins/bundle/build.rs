@@ -9,8 +9,8 @@
 //! The package on crates.io ships the output in `compiled` and builds nothing. In the repository, `compiled` is a
 //! symlink to the copy that each build leaves in the target directory, and `cargo package` follows that symlink.
 
-#[path = "build/name.rs"]
-mod name;
+#[path = "build/name_slot.rs"]
+mod name_slot;
 #[path = "build/projects.rs"]
 mod projects;
 
@@ -240,18 +240,21 @@ fn discover(root: &Path) -> Result<Vec<Component>> {
 /// Returns the offset at which a multi-plugin component stores the name and summary of the selected plugin.
 fn find_name_offset(wasm: &[u8], plugins: &[(String, String)]) -> Result<usize> {
     let is_too_long =
-        |(name, summary): &&(String, String)| name.len() + summary.len() >= name::TEXT_BYTES;
+        |(name, summary): &&(String, String)| name.len() + summary.len() >= name_slot::TEXT_BYTES;
     if let Some((name, _)) = plugins.iter().find(is_too_long) {
         return Err(format!(
             "the name and summary of {name} exceed the limit of {} bytes",
-            name::TEXT_BYTES
+            name_slot::TEXT_BYTES
         )
         .into());
     }
-    let is_mark = |(_, bytes): &(usize, &[u8])| *bytes == name::MARK;
-    let marks = wasm.windows(name::MARK.len()).enumerate().filter(is_mark);
+    let is_mark = |(_, bytes): &(usize, &[u8])| *bytes == name_slot::MARK;
+    let marks = wasm
+        .windows(name_slot::MARK.len())
+        .enumerate()
+        .filter(is_mark);
     match marks.collect::<Vec<_>>().as_slice() {
-        [(mark, _)] => Ok(mark + name::MARK.len()),
+        [(mark, _)] => Ok(mark + name_slot::MARK.len()),
         marks => Err(format!(
             "expected exactly one plugin name marker in the WebAssembly component, found {}",
             marks.len()

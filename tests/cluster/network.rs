@@ -1,9 +1,9 @@
 //! Local network benchmarks with the real benchmark programs.
 
+pub(crate) mod benchmark_tools;
 mod pairs;
-mod paths;
 mod standalone;
-pub(crate) mod tools;
+mod traffic_paths;
 
 use std::path::Path;
 

@@ -3,8 +3,8 @@
 
 mod cluster;
 mod commands;
-mod components;
 mod files;
+mod plugin_binaries;
 mod prerelease;
 mod reports;
 mod sdk;

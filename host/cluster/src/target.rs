@@ -5,6 +5,7 @@
 //! ```
 
 pub(crate) mod client_identity;
+pub(crate) mod config_source;
 pub(crate) mod credentials;
 pub mod dial;
 pub(crate) mod environment;
@@ -17,6 +18,5 @@ pub mod proxy;
 pub(crate) mod resolve;
 pub mod secrets;
 pub(crate) mod server_flags;
-pub(crate) mod source;
 pub(crate) mod tls;
 pub(crate) mod validation;

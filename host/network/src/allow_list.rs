@@ -5,7 +5,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use crate::tool::{Command, ToolError};
+use crate::benchmark_tool::{Command, ToolError};
 
 mod grammar;
 mod options;

@@ -7,6 +7,7 @@
 //! tool, a worker or the orchestrator fails.
 
 mod allow_list;
+mod benchmark_tool;
 mod error;
 mod grpc;
 mod journal;
@@ -23,13 +24,13 @@ mod schedule;
 mod task;
 mod tls;
 mod tolerance;
-mod tool;
 mod tool_server;
 pub mod worker;
 mod worker_pairs;
 mod worker_registry;
 
 pub use allow_list::{ALLOWED_PROGRAMS, AllowList};
+pub use benchmark_tool::{Command, Output, Plan, Port, Reading, Tool, ToolError};
 pub use error::NetworkError;
 pub use journal::JOURNAL_FILE;
 pub use results::{RESULTS_FILE, ResultsFile, Task, TaskEndpoint, TaskOptions, TaskResult, Vm};
@@ -38,5 +39,4 @@ pub use schedule::{Address, Combination, WorkerInfo, matrix, schedule_tasks, var
 pub use task::{TaskKey, TaskRecord, TaskState};
 pub use tls::RunCertificates;
 pub use tolerance::{Tolerance, ToleranceCheck, ToleranceError, ToleranceOutcome};
-pub use tool::{Command, Output, Plan, Port, Reading, Tool, ToolError};
 pub use worker_pairs::{Placement, Selection};

@@ -28,6 +28,7 @@ use tonic::transport::Server;
 use tracing::{info, warn};
 
 use crate::{
+    benchmark_tool::{Tool, ToolError},
     error::NetworkError,
     grpc::{Event, Service},
     journal::{Journal, RunIdentity},
@@ -37,7 +38,6 @@ use crate::{
     run::{NetworkRun, RunEnd},
     schedule::{WorkerInfo, schedule_tasks},
     task::{TaskKey, TaskRecord, TaskState},
-    tool::{Tool, ToolError},
     worker::{KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT},
     worker_registry::WorkerRegistry,
 };

@@ -23,7 +23,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::tool::{Command, ToolError};
+use crate::benchmark_tool::{Command, ToolError};
 
 mod orphan_cleanup;
 

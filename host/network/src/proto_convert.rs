@@ -2,10 +2,10 @@
 
 use crate::{
     allow_list::is_host,
+    benchmark_tool::{Command, ToolError},
     process::{MAX_CLIENT_OUTPUT_BYTES, ProcessResult},
     proto,
     schedule::{Address, WorkerInfo},
-    tool::{Command, ToolError},
 };
 
 /// Maximum size of a gRPC message: both output streams of a client, plus metadata.

@@ -11,11 +11,11 @@ use kperf_text::file::{self, Kind};
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    benchmark_tool::{Output, Reading, ToolError},
     error::NetworkError,
     run::{NetworkRun, RunEnd, Summary},
     schedule::WorkerInfo,
     task::{TaskRecord, TaskState},
-    tool::{Output, Reading, ToolError},
     worker_pairs::Placement,
 };
 

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::tool::{Reading, ToolError};
+use crate::benchmark_tool::{Reading, ToolError};
 
 /// State of a task. The discriminants are the values stored in results files.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

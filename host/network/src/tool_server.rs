@@ -9,8 +9,8 @@ use tokio::{
 };
 
 use crate::{
+    benchmark_tool::{Command, ToolError},
     process::{MAX_SERVER_OUTPUT_BYTES, Process},
-    tool::{Command, ToolError},
 };
 
 /// Interval between attempts to connect to a port.

@@ -26,6 +26,7 @@ use tracing::{info, warn};
 
 use crate::{
     allow_list::AllowList,
+    benchmark_tool::{Command, ToolError},
     error::NetworkError,
     process::{MAX_CLIENT_OUTPUT_BYTES, Process},
     proto::{
@@ -35,7 +36,6 @@ use crate::{
     proto_convert::{MAX_MESSAGE_BYTES, client_ended, client_not_started},
     schedule::WorkerInfo,
     tls::RunCertificates,
-    tool::{Command, ToolError},
     tool_server::{self, ReadinessCheck},
 };
 

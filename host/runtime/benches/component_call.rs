@@ -16,8 +16,8 @@ use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_m
 use kperf_runtime::{OpenContext, Plugin, Runtime, RuntimeConfig};
 use serde_json::json;
 
-#[path = "../tests/guests/components.rs"]
-mod components;
+#[path = "../tests/guests/misbehaving_plugins.rs"]
+mod misbehaving_plugins;
 
 const BATCH_SIZES: [u32; 6] = [0, 1, 16, 64, 256, 1024];
 
@@ -41,7 +41,7 @@ fn generate_natively(seed: &mut u64, limit: u32) -> (Vec<u32>, Vec<u8>) {
 }
 
 fn next(c: &mut Criterion) {
-    let plugin: Arc<Plugin> = components::load("generator", components::limits());
+    let plugin: Arc<Plugin> = misbehaving_plugins::load("generator", misbehaving_plugins::limits());
     let mut group = c.benchmark_group("next");
     for limit in BATCH_SIZES {
         group.throughput(Throughput::Elements(u64::from(limit.max(1))));
@@ -59,12 +59,12 @@ fn next(c: &mut Criterion) {
 }
 
 fn load(c: &mut Criterion) {
-    let bytes = components::bytes("generator");
+    let bytes = misbehaving_plugins::bytes("generator");
     let directory = tempfile::tempdir().unwrap();
     let runtime = |cache_dir| {
         Runtime::new(RuntimeConfig {
             cache_dir,
-            limits: components::limits(),
+            limits: misbehaving_plugins::limits(),
             ..RuntimeConfig::default()
         })
         .unwrap()

@@ -36,7 +36,7 @@ mod samples;
 mod sink;
 mod subprocess;
 mod template;
-mod tool;
+mod tool_plugin;
 mod v0_1;
 mod wasi;
 
@@ -55,7 +55,9 @@ pub use plugin::{Plugin, PluginInfo, Runtime, RuntimeConfig};
 pub use samples::Reports;
 pub use sink::{BoxFuture, Delivery, OpenFile, Receipt, Sinks};
 pub use subprocess::{ProcessLimits, run_as_child};
-pub use tool::{ParsedOutput, Tool, ToolCommand, ToolOutput, ToolPlan, ToolPort, ToolReading};
+pub use tool_plugin::{
+    ParsedOutput, Tool, ToolCommand, ToolOutput, ToolPlan, ToolPort, ToolReading,
+};
 pub use v0_1::kperf::core::vocabulary::Label;
 pub use wasmtime_wasi::async_trait;
 

@@ -19,7 +19,7 @@ use kperf_engine::{
 use kperf_results::report_builder::MeasuredPhase;
 
 use crate::{
-    driver::source::{self, PhaseContext, WeightedGenerator},
+    driver::generator_source::{self, PhaseContext, WeightedGenerator},
     input::profile::ContentType,
     process::exit::{Exit, ExitError, OrExit as _},
     servers::request_labels::{self, SeriesClasses},
@@ -193,7 +193,7 @@ impl PhaseRunner {
         listener: &mut dyn PhaseListener,
     ) -> MeasuredPhase {
         let phase_config = &phase.config;
-        let mut factory = source::factory(
+        let mut factory = generator_source::factory(
             phase.generators.clone(),
             PhaseContext {
                 run_id: self.run_id.clone(),

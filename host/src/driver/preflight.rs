@@ -15,7 +15,7 @@ use kperf_engine::StopSignal;
 use kperf_runtime::{OpenContext, SharedInstances};
 
 use crate::{
-    driver::{phases::PreparedPhase, source::WeightedGenerator, target::RunTarget},
+    driver::{generator_source::WeightedGenerator, phases::PreparedPhase, target::RunTarget},
     output::live::LiveView,
     process::{
         blocking_runtime::BlockingRuntime,

@@ -7,7 +7,7 @@ use http::HeaderValue;
 use kperf_runtime::{DataFiles, OpenContext, SharedInstances};
 
 use crate::{
-    driver::{phases::PreparedPhase, source::WeightedGenerator},
+    driver::{generator_source::WeightedGenerator, phases::PreparedPhase},
     input::profile::{self, KeyError, Profile, ProfileError, ResolvedProfile},
     plugins::{Plugins, files::FileAccess, lock::Lock},
     process::exit::{Exit, ExitError, OrExit as _},

@@ -17,9 +17,9 @@ use kperf_report as report;
 
 use crate::{
     driver::{
+        generator_source::{self, PhaseContext, WeightedGenerator},
         phases::PreparedPhase,
         run_id,
-        source::{self, PhaseContext, WeightedGenerator},
     },
     process::exit::{Exit, ExitError},
 };
@@ -121,8 +121,8 @@ pub fn missing_grants(
         shard: 0,
         shards: 1,
     };
-    let mut source =
-        source::open(std::slice::from_ref(entry), &context, shard).map_err(to_exit_error)?;
+    let mut source = generator_source::open(std::slice::from_ref(entry), &context, shard)
+        .map_err(to_exit_error)?;
     let started = Instant::now();
     let mut sampled = 0;
     while sampled < SAMPLE_AND_BATCH_SIZE.0 && started.elapsed() < SAMPLE_TIMEOUT {

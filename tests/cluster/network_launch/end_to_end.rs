@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::{Launch, ORCHESTRATOR, count_with_status, result_keys};
 use crate::{
     admin_kubeconfig,
-    network::tools::NUTTCP_LOCK,
+    network::benchmark_tools::NUTTCP_LOCK,
     process_cluster::{TestCluster, lock_shared},
 };
 

@@ -1,6 +1,6 @@
 //! The command line of each component.
 
-use crate::{Component, Options, files::Files};
+use crate::{Component, Options, state_dir::Files};
 
 /// User names of the components, as Kubernetes' default role bindings expect them.
 pub(crate) const CONTROLLER_MANAGER_USER: &str = "system:kube-controller-manager";

@@ -2,7 +2,7 @@
 //! kwok as child processes on loopback, with dedicated certificates and ports.
 //!
 //! `source` selects an existing cluster, an envtest directory, or binaries that `go_module` builds once and stores in
-//! `cache`. `local` starts the binaries in one `process_group` (using `files`, `arguments` and `process`) and waits
+//! `cache`. `local` starts the binaries in one `process_group` (using `state_dir`, `arguments` and `process`) and waits
 //! until they are ready. Tests use the result through `control_plane`.
 //!
 //! ```no_run
@@ -24,7 +24,6 @@ pub mod cli;
 mod client;
 mod component;
 mod control_plane;
-mod files;
 mod go_module;
 mod initial_objects;
 mod kubeconfig;
@@ -35,6 +34,7 @@ mod options;
 mod process;
 mod process_group;
 mod source;
+mod state_dir;
 
 pub use client::{ApiResponse, Client, StreamingResponse};
 pub use component::Component;

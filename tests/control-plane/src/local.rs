@@ -12,8 +12,8 @@ use kperf_test_support::Port;
 use nix::sys::signal::Signal;
 
 use crate::{
-    Client, Component, Options, Programs, arguments, files::Files, kubevirt, nodes,
-    process::Process, process_group::ProcessGroup,
+    Client, Component, Options, Programs, arguments, kubevirt, nodes, process::Process,
+    process_group::ProcessGroup, state_dir::Files,
 };
 
 /// The admin user and its group, which has all permissions.

@@ -6,9 +6,9 @@
 mod accepted_differences;
 mod difference;
 mod normalise;
-mod tool;
 mod trace;
 mod trace_builder;
+mod upstream_tool;
 
 use std::path::PathBuf;
 
@@ -16,9 +16,9 @@ use anyhow::Context as _;
 
 pub use accepted_differences::AcceptedDifferences;
 pub use difference::{Timing, differences};
-pub use tool::Tool;
 pub use trace::{Request, Trace};
 pub use trace_builder::observe;
+pub use upstream_tool::Tool;
 
 /// The directory of the test files, with a subdirectory for each tool.
 pub fn data_directory() -> PathBuf {

@@ -5,8 +5,8 @@ use std::{fmt, sync::Arc};
 use kperf_engine::config::{HeaderProvider, Target};
 
 use crate::target::{
-    credentials, environment::Environment, error::TargetError, in_cluster, kubeconfig,
-    loaded_config::LoadedConfig, proxy, secrets, server_flags, source::TargetSource, tls,
+    config_source::TargetSource, credentials, environment::Environment, error::TargetError,
+    in_cluster, kubeconfig, loaded_config::LoadedConfig, proxy, secrets, server_flags, tls,
     validation::apply_interactive_mode,
 };
 

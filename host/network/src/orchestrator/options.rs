@@ -4,10 +4,10 @@ use std::{future::Future, net::SocketAddr, path::PathBuf, pin::Pin, sync::Arc, t
 
 use super::task_execution::call_blocking;
 use crate::{
+    benchmark_tool::{Command, Tool},
     error::NetworkError,
     task::{TaskKey, TaskRecord},
     tls::RunCertificates,
-    tool::{Command, Tool},
     worker_pairs::Selection,
 };
 

@@ -1,7 +1,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::{results::tests::sample_run, tool::ToolError};
+use crate::{benchmark_tool::ToolError, results::tests::sample_run};
 
 #[test]
 fn run_round_trips_through_results_file() {

@@ -1,9 +1,9 @@
 use super::*;
 use crate::{
+    benchmark_tool::{Reading, ToolError},
     run::RunEnd,
     schedule::{WorkerInfo, tests},
     task::{TaskKey, TaskState},
-    tool::{Reading, ToolError},
 };
 
 fn worker(name: &str, node: &str, paths: &[&str]) -> WorkerInfo {

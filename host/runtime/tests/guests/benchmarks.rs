@@ -13,7 +13,7 @@ use kperf_runtime::{
 };
 use serde_json::json;
 
-use crate::components::{limits, load};
+use crate::misbehaving_plugins::{limits, load};
 
 /// A host that implements no function.
 struct EmptyHost;

@@ -3,8 +3,8 @@
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
 mod benchmarks;
-mod components;
 mod exporters;
 mod generators;
 mod loading;
+mod misbehaving_plugins;
 mod toolchains;

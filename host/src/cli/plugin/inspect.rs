@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 use super::{Format, print_json};
 use crate::{
-    driver::{required_grants, source::WeightedGenerator},
+    driver::{generator_source::WeightedGenerator, required_grants},
     plugins::{
         self, Plugins, ResolvedComponent, files::FileAccess, interfaces, lock,
         plugin_index::PublishedPlugin,

@@ -14,9 +14,9 @@ use kperf_engine::request::{Batch, ExchangeKind, Outcomes, ShardContext, Source,
 use tracing::subscriber::NoSubscriber;
 
 use crate::driver::{
+    generator_source::{self, PhaseContext, WeightedGenerator},
     phases::PreparedPhase,
     run_id,
-    source::{self, PhaseContext, WeightedGenerator},
 };
 
 /// Maximum number of requests to examine for a generator that writes or has its own schedule.
@@ -248,7 +248,7 @@ impl Sampler<'_> {
             shard: 0,
             shards: 1,
         };
-        source::open(std::slice::from_ref(self.entry), &context, shard)
+        generator_source::open(std::slice::from_ref(self.entry), &context, shard)
     }
 }
 

@@ -54,10 +54,10 @@ use std::sync::Arc;
 use go_template::functions::cluster_loader::ReadFile;
 use kperf_sdk::benchmark::prelude::*;
 use kperf_sdk::random::{Random, digest};
-use workload::{paths::parent_directory, unused_variables_warning};
+use workload::{file_paths::parent_directory, unused_variables_warning};
 
+use cl2::config_files::Sources;
 use cl2::loaded_test::Test;
-use cl2::source::Sources;
 use config::Config;
 
 struct ClusterLoader2;

@@ -33,8 +33,8 @@ use kperf_sdk::Failure;
 use serde_json::{Map, Value};
 use workload::ms;
 
+use crate::cl2::config_files::Sources;
 use crate::cl2::decode::{Fields, UnknownKeys, invalid};
-use crate::cl2::source::Sources;
 use crate::execute::{self, Execution, StateSlot, StepError};
 
 pub(crate) use control_plane_metrics::warn_about_ssh_measurements;

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use kperf_sdk::Failure;
 use kperf_sdk::benchmark::cluster::Kind;
+use pod_startup_latency::cl2::config_files::Sources;
 use pod_startup_latency::cl2::loaded_test::{StepWork, Test};
-use pod_startup_latency::cl2::source::Sources;
 use pod_startup_latency::cl2::tuning_sets::Tuning;
 use pod_startup_latency::dry_run;
 use pod_startup_latency::measurements::{Selector, Task, controlled_pods, pod_startup};

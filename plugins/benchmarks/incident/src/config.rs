@@ -5,7 +5,7 @@ use kperf_sdk::benchmark::prelude::*;
 use serde_json::Map;
 
 use crate::{
-    object_entry::Objects,
+    object_spec::Objects,
     variables::{self, Variables},
     webhook::WebhookConfig,
 };

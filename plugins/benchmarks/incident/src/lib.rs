@@ -17,7 +17,7 @@
 mod conclusion;
 mod config;
 mod impact;
-mod object_entry;
+mod object_spec;
 mod preflight;
 mod preview;
 mod provision;

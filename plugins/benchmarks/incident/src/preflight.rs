@@ -6,7 +6,7 @@ use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
     config::{DisruptionKind, Incident},
-    object_entry::Objects,
+    object_spec::Objects,
     provision, timeline,
 };
 

@@ -9,8 +9,8 @@ use crate::{
     config_file::{Churn, Job},
     create::CreateJob,
     execute::{Execution, pause},
+    job_objects::ObjectEntry,
     namespaces,
-    object_entry::ObjectEntry,
     object_selector::{SelectedObject, Selection},
     rate_limiter::PacedBulk,
 };

@@ -9,9 +9,9 @@ use crate::{
     config_file::Hook,
     execute::{Execution, JobPlan, pause},
     health_check,
+    job_objects::ObjectEntry,
     measure::JobMeasurements,
     namespaces,
-    object_entry::ObjectEntry,
     object_selector::Selection,
     rate_limiter::PacedBulk,
 };

@@ -3,7 +3,7 @@
 //! ```text
 //! loader (Go template → YAML) → config_file (jobs with kube-burner's defaults) → validate, warnings → execute (job by
 //! job)
-//!   create jobs: create, object_entry, wait, churn; delete, patch, read and kubevirt jobs: existing_objects
+//!   create jobs: create, job_objects, wait, churn; delete, patch, read and kubevirt jobs: existing_objects
 //!   preload: pulls images before the first job; measure_only: files without jobs
 //!   hooks_and_watchers; measure: latencies; rate_limiter: one token bucket per job; profiles: alerts and metrics
 //! ```
@@ -37,12 +37,12 @@ mod existing_objects;
 mod health_check;
 mod hooks_and_watchers;
 mod incremental_load;
+mod job_objects;
 mod job_summary;
 mod kubevirt;
 mod loader;
 mod measure;
 mod namespaces;
-mod object_entry;
 mod object_selector;
 mod preload_images;
 mod prometheus_profiles;

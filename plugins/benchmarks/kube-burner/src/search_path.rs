@@ -1,7 +1,7 @@
 //! Finds the files that a configuration references: templates, alert profiles and metrics profiles.
 
 use kperf_sdk::Failure;
-use workload::paths;
+use workload::file_paths;
 
 use crate::{config::Config, loader::ReadFile};
 
@@ -17,7 +17,7 @@ pub(crate) struct SearchPath {
 impl SearchPath {
     pub(crate) fn new(config: &Config) -> Self {
         Self {
-            directory: paths::parent_directory(&config.config).to_owned(),
+            directory: file_paths::parent_directory(&config.config).to_owned(),
             working_directory: config.working_directory.clone(),
         }
     }
@@ -27,7 +27,7 @@ impl SearchPath {
         if name.starts_with('/') {
             return read_file(name);
         }
-        let mut failure = match read_file(&paths::join(&self.directory, name)) {
+        let mut failure = match read_file(&file_paths::join(&self.directory, name)) {
             Ok(text) => return Ok(text),
             Err(failure) => failure,
         };
@@ -51,7 +51,7 @@ impl SearchPath {
         if self.working_directory.is_none() || name.is_empty() || name.starts_with('/') {
             return None;
         }
-        let used = read_file(&paths::join(&self.directory, name)).ok()?;
+        let used = read_file(&file_paths::join(&self.directory, name)).ok()?;
         let other = self.in_working_directory(name);
         (read_file(&other).ok()? != used).then(|| {
             format!(
@@ -62,7 +62,7 @@ impl SearchPath {
     }
 
     pub(crate) fn in_working_directory(&self, name: &str) -> String {
-        paths::join(self.working_directory.as_deref().unwrap_or_default(), name)
+        file_paths::join(self.working_directory.as_deref().unwrap_or_default(), name)
     }
 
     /// Some of kube-burner's own examples omit `templates/`. Other paths start in a parent of the configuration's directory.
@@ -74,6 +74,6 @@ impl SearchPath {
             .map(|(_, rest)| rest.to_owned());
         std::iter::once(format!("templates/{name}"))
             .chain(from_parent)
-            .map(|path| paths::join(&self.directory, &path))
+            .map(|path| file_paths::join(&self.directory, &path))
     }
 }

@@ -7,14 +7,14 @@
 pub mod get;
 mod keys;
 pub mod list;
-mod path;
 mod query;
 mod resource;
+mod url_path;
 
 pub use keys::KeySpace;
-pub use path::{encode_path, join_path};
 pub use query::Query;
 pub use resource::Resource;
+pub use url_path::{encode_path, join_path};
 
 use kperf_formats::go_duration;
 use kperf_sdk::generator::{OpenContext, Template};

@@ -7,7 +7,6 @@
 //! Every tool follows two rules. Output that is invalid, truncated, interleaved or malicious yields an error, never a
 //! panic or a metric. Only measured values are reported: a 0 or -1 that means "unknown" is omitted.
 
-mod component;
 mod error;
 pub mod json;
 mod metric;
@@ -16,13 +15,14 @@ pub mod number;
 mod output;
 mod plan;
 mod server_address;
+mod wit_adapter;
 
-pub use component::Component;
 pub use error::{ErrorClass, ToolError};
 pub use metric::{Metric, Metrics};
 pub use output::{Exit, Output, option_value};
 pub use plan::{Command, Mesh, ParamError, Plan, Port, Purpose, Ready};
 pub use server_address::Host;
+pub use wit_adapter::Component;
 
 use schemars::JsonSchema;
 use serde::Serialize;

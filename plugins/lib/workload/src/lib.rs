@@ -9,11 +9,11 @@
 pub mod background_task;
 mod duration;
 mod exec_and_fetch;
+pub mod file_paths;
 pub mod manifest;
 pub mod namespaces;
 mod object_group;
 pub mod operations;
-pub mod paths;
 pub mod preview;
 pub mod readiness;
 pub mod subjects;

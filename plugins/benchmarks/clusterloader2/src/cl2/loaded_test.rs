@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use kperf_sdk::Failure;
 use serde_json::Map;
 
+use super::config_files::Sources;
 use super::decode::{UnknownKeys, invalid, with_location};
 use super::model::{
     Namespaces, Phase, Step, StepSource, TestConfig, Work, decode_module, skip_steps,
 };
 use super::object_templates::ObjectTemplate;
 use super::reconcile::ObjectSetKey;
-use super::source::Sources;
 use super::tuning_sets::Tuning;
 use crate::measurements::Call;
 

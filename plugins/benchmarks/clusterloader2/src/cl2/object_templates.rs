@@ -6,8 +6,8 @@ use kperf_sdk::benchmark::cluster::Kind;
 use serde_json::{Map, Value};
 use workload::manifest::documents;
 
+use super::config_files::{Sources, duplicate_key_warning, render};
 use super::model::ObjectSpec;
-use super::source::{Sources, duplicate_key_warning, render};
 
 /// The template of one object of a bundle.
 #[derive(Clone, Debug)]

@@ -9,8 +9,8 @@ use serde_json::Map;
 use workload::label;
 
 use super::control_plane_metrics::warn_not_measured;
+use crate::cl2::config_files::Sources;
 use crate::cl2::decode::{Fields, invalid};
-use crate::cl2::source::Sources;
 use crate::execute::{Execution, StepError};
 
 pub(super) use kubelets::KubeletScraper;

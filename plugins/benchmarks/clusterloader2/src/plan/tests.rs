@@ -1,6 +1,6 @@
 use super::*;
+use crate::cl2::config_files::Sources;
 use crate::cl2::loaded_test::{StepWork, Test};
-use crate::cl2::source::Sources;
 use std::sync::Arc;
 
 const SEC: u64 = 1_000_000_000;

@@ -7,7 +7,7 @@ use go_template::functions::cluster_loader::{self, ReadFile};
 use go_template::{Functions, RenderOptions, Template};
 use kperf_sdk::Failure;
 use serde_json::{Map, Value};
-use workload::{manifest::documents, paths::join};
+use workload::{file_paths::join, manifest::documents};
 
 /// Reads the files of a test and renders their templates.
 #[derive(Clone)]

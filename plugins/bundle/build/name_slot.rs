@@ -1,0 +1,1 @@
+../../lib/multi-plugin/src/name_slot.rs
