@@ -388,7 +388,7 @@ fn reports_unreadable_files_and_accepts_bom() {
         profile::read(&path, false)
             .unwrap_err()
             .to_string()
-            .contains("p.yaml: is UTF-16, but cut or damaged")
+            .contains("p.yaml: is UTF-16, but truncated or corrupt")
     );
     fs::write(
         &path,

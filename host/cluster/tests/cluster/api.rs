@@ -158,7 +158,7 @@ async fn unknown_kind_error_suggests_alternatives() {
         ("v1", "pod", "spelt Pod"),
         ("v1", "Deployment", "Deployment in apps/v1"),
         ("apps/v1", "Nonsense", "apps/v1 has"),
-        ("nowhere/v1", "Nonsense", "serves no nowhere/v1"),
+        ("nowhere/v1", "Nonsense", "does not serve nowhere/v1"),
     ] {
         let failure = test
             .cluster

@@ -73,7 +73,7 @@ async fn deleting_namespace_revokes_access_to_it() {
         .create(&configmap("mine", "x").to_string())
         .await
         .unwrap_err();
-    assert!(denied.message.contains("no longer its own"), "{denied}");
+    assert!(denied.message.contains("no longer owns it"), "{denied}");
     session
         .wait_for_namespace_deletion(&["mine".to_owned()], std::time::Duration::from_secs(30))
         .await
@@ -202,14 +202,14 @@ async fn load_requests_may_write_only_in_own_namespaces() {
         (
             "PUT",
             "/api/v1/namespaces/ns-0/configmaps/x",
-            "may change objects only",
+            "may modify objects only",
         ),
         (
             "PATCH",
             "/api/v1/namespaces/mine",
-            "may change objects only",
+            "may modify objects only",
         ),
-        ("PATCH", "/api/v1/nodes/n", "may change objects only"),
+        ("PATCH", "/api/v1/nodes/n", "may modify objects only"),
         ("GET", "/metrics", "no grant can allow"),
         ("GET", "/api/v1/nodes#", "no grant can allow"),
     ] {

@@ -600,11 +600,11 @@ fn reports_protocol_violations_and_reconnects() {
     for (response, key) in [
         (
             &[0xff; 64][..],
-            "http2-protocol/FRAME_SIZE_ERROR: frame exceeds 16 KiB",
+            "http2-protocol/FRAME_SIZE_ERROR: a frame of more than 16 KiB",
         ),
         (
             b"HTTP/1.1 200 OK\r\n\r\n",
-            "http2-protocol/FRAME_SIZE_ERROR: frame exceeds 16 KiB",
+            "http2-protocol/FRAME_SIZE_ERROR: a frame of more than 16 KiB",
         ),
         // HEADERS on stream 1 that refer to the dynamic table, which the client has not allowed.
         (

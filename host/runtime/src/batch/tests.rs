@@ -176,7 +176,7 @@ fn validates_order_count_and_range_of_scheduled_send_times() {
     assert!(
         check_schedule(&[1, 2], 1, None)
             .unwrap_err()
-            .contains("maximum of 1")
+            .contains("at most 1 were requested")
     );
     assert!(
         check_schedule(&[1 << 53], 1, None)

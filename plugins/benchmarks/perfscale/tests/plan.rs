@@ -502,7 +502,7 @@ fn invalid_readiness_errors_name_the_key() {
         (
             readiness(json!({"path": "/a", "op": "is"})),
             "workloads[0].objects[0].readiness[0].op",
-            "is none of exists",
+            "expected one of exists",
         ),
         (
             readiness(json!({"path": "a", "op": "exists"})),
@@ -517,7 +517,7 @@ fn invalid_readiness_errors_name_the_key() {
         (
             readiness(json!({"path": "/a", "op": "exists", "value": 1})),
             "workloads[0].objects[0].readiness[0].value",
-            "left out",
+            "must be omitted",
         ),
         (
             readiness(json!({"path": "/a", "op": "one-of", "value": 1})),

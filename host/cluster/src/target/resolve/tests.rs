@@ -406,10 +406,10 @@ async fn exec_plugin_failures_name_command_and_cause() {
     for (plugin, expected) in [
         (fails, "please log in"),
         (silent, "exit status: 4"),
-        (leaks, "not an ExecCredential"),
+        (leaks, "did not print a valid ExecCredential"),
         (empty, "without status"),
-        (expiry, "not RFC 3339"),
-        (broken, "cannot be sent as a header"),
+        (expiry, "not in RFC 3339 format"),
+        (broken, "not valid in an HTTP header"),
         (no_credentials, "neither a token nor a certificate"),
         (missing, "get-it-here"),
     ] {
@@ -675,7 +675,7 @@ async fn selects_context_by_name_and_reports_unknown_names() {
         .await
         .unwrap_err();
     assert!(
-        message.contains("context \"four\" does not exist; there is \"one\", \"two\""),
+        message.contains("context \"four\" does not exist; available: \"one\", \"two\""),
         "{message}"
     );
     let message = home
@@ -683,7 +683,7 @@ async fn selects_context_by_name_and_reports_unknown_names() {
         .await
         .unwrap_err();
     assert!(
-        message.contains("context \"two\": cluster \"gone\" does not exist; there is \"c\""),
+        message.contains("context \"two\": cluster \"gone\" does not exist; available: \"c\""),
         "{message}"
     );
     home.resolve_kubeconfig(text, Some("one")).await.unwrap();

@@ -553,8 +553,8 @@ fn splits_large_headers_into_continuation_frames() {
 fn stream_errors_do_not_close_the_connection() {
     let max_increment = 0x7fff_ffff_u32.to_be_bytes();
     for (frames, expected) in [
-        (frame(kind::DATA, 0, 1, b"early"), "DATA before"),
-        (frame(kind::DATA, END_STREAM, 1, b""), "ended before"),
+        (frame(kind::DATA, 0, 1, b"early"), "a body before"),
+        (frame(kind::DATA, END_STREAM, 1, b""), "an end before"),
         (
             frame(kind::HEADERS, END_HEADERS, 1, &[0x0f, 13, 1, b'1']),
             "without a status",
@@ -576,7 +576,7 @@ fn stream_errors_do_not_close_the_connection() {
             .concat(),
             "trailers",
         ),
-        (frame(kind::WINDOW_UPDATE, 0, 1, &[0; 4]), "zero increment"),
+        (frame(kind::WINDOW_UPDATE, 0, 1, &[0; 4]), "by nothing"),
         (frame(kind::WINDOW_UPDATE, 0, 1, &max_increment), "2^31"),
     ] {
         let mut machine = machine(&[]);
@@ -629,7 +629,7 @@ fn connection_errors_report_the_right_code() {
         (
             frame(kind::CONTINUATION, END_HEADERS, 1, &[OK]),
             1,
-            "continuation without headers",
+            "of nothing",
         ),
         (
             frame(kind::HEADERS, END_HEADERS, 1, &[0xbe]),
