@@ -209,7 +209,7 @@ fn print_start(run: &Run, benchmark: &Benchmark, live: &LiveView) {
     live.print_message(&format!("run {}: {}", run.id, benchmark.plugin.info().name));
     if let Some(granted) = &run.granted {
         live.print_message(&format!(
-            "run {}: grants outside the run's namespaces: {granted}",
+            "run {}: the plugin has these grants outside the run's namespaces: {granted}",
             run.id
         ));
     }

@@ -219,7 +219,9 @@ fn resolve_local(name: &str) -> anyhow::Result<ResolvedComponent> {
         });
     }
     if path.is_file() {
-        bail!("unknown built-in plugin `{name}`; to use the file, write ./{name}");
+        bail!(
+            "unknown built-in plugin `{name}`; to use the local file of that name, specify ./{name}"
+        );
     }
     if let Some(suggestion) = suggest::similar_component(path) {
         let suggestion = Path::new(".")

@@ -96,7 +96,7 @@ impl Tool for Nuttcp {
             } else {
                 "malformed"
             };
-            return Err(Failure::new(class, "no result line in the output"));
+            return Err(Failure::new(class, "the output has no result line (a line that starts with `megabytes=`)"));
         };
         let field = |name: &str| {
             let text = line

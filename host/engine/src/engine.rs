@@ -346,7 +346,7 @@ fn validate(phase: &PhaseConfig) -> Result<(), SourceError> {
         && !(rate_per_sec.is_finite() && rate_per_sec > 0.0)
     {
         return invalid(
-            "the rate must be a finite number greater than 0; use a closed loop for unlimited load",
+            "the rate must be a finite number greater than 0; for unlimited load (a closed loop), set no rate",
         );
     }
     Ok(())

@@ -34,7 +34,7 @@ impl AllowList {
             check_program_name(program)?;
             if ALLOWED_PROGRAMS.contains(&program.as_str()) {
                 return Err(denied(format!(
-                    "`{program}` is already allowed by default, with a restricted set of options that cannot be extended"
+                    "`{program}` is already allowed by default, with a restricted set of options that cannot be extended; omit --allow for this program"
                 )));
             }
         }
@@ -233,7 +233,7 @@ fn check_netperf_client(args: &[String], server: &str) -> Result<(), ToolError> 
     {
         None => Ok(()),
         Some(file) => Err(denied(format!(
-            "netperf: `{file}` is not a list of output selectors"
+            "netperf: `{file}` is not a list of output selectors; -k, -o and -O may not name a file"
         ))),
     }
 }

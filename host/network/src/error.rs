@@ -36,7 +36,7 @@ pub enum NetworkError {
     #[error("the orchestrator at {address} rejected this worker: {reason}")]
     Rejected { address: String, reason: String },
     #[error(
-        "the worker stopped at its deadline of {seconds} s: the orchestrator had not sent a shutdown command"
+        "the worker stopped at its deadline of {seconds} s (--deadline): the orchestrator had not sent a shutdown command"
     )]
     Deadline { seconds: u64 },
     #[error("worker {name} exited before the first task ({status}); check its output")]

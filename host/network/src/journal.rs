@@ -80,7 +80,7 @@ impl RunIdentity {
             "different commands".to_owned()
         };
         format!(
-            "the journal belongs to another run, which used {difference}; choose another directory or remove the file"
+            "the journal belongs to another run, which used {difference}; choose another --state directory, or remove the journal file"
         )
     }
 }
@@ -109,7 +109,7 @@ fn open_locked(path: &Path) -> Result<(File, Vec<u8>), NetworkError> {
     file.try_lock().map_err(|error| match error {
         std::fs::TryLockError::WouldBlock => NetworkError::file(
             path,
-            "locked by another orchestrator; stop that orchestrator or choose another directory",
+            "locked by another orchestrator; stop that orchestrator or choose another --state directory",
         ),
         std::fs::TryLockError::Error(error) => file_error(error),
     })?;

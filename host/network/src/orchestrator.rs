@@ -419,7 +419,9 @@ impl ActiveRun {
                         self.disconnected_worker_names(&key)
                     ),
                 ),
-                RunEnd::Deadline => ToolError::new("cancelled", "the run exceeded its deadline"),
+                RunEnd::Deadline => {
+                    ToolError::new("cancelled", "the run exceeded its deadline (--deadline)")
+                }
                 RunEnd::Stopped => ToolError::new("cancelled", "the run was stopped"),
             };
             let mut record = TaskRecord::pending(key);

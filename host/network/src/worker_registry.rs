@@ -140,13 +140,16 @@ impl WorkerRegistry {
             }
             Some(_) => Ok(()),
             None if !self.registration_open => Err(Status::failed_precondition(format!(
-                "registration is closed, and {} does not belong to this run",
+                "the run has already started without worker {}, and new workers cannot join",
                 info.name
             ))),
             // Only connected workers count here: the others disconnected before the run started.
-            None if self.connected_count() >= self.expected => Err(Status::failed_precondition(
-                format!("all {} workers have already registered", self.expected),
-            )),
+            None if self.connected_count() >= self.expected => {
+                Err(Status::failed_precondition(format!(
+                    "all {} expected workers (--workers) have already registered",
+                    self.expected
+                )))
+            }
             None => Ok(()),
         }
     }

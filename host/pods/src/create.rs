@@ -34,7 +34,9 @@ pub(crate) async fn create_all(
                 None => break,
                 Some(Ok(result)) => result?,
                 // A task can only fail by panicking.
-                Some(Err(error)) => tracing::error!(%error, "task that creates an object panicked"),
+                Some(Err(error)) => {
+                    tracing::error!(%error, "panic while creating an object, which is a bug in kperf-host")
+                }
             }
         }
     }

@@ -159,7 +159,7 @@ impl Merger {
     pub fn finish(mut self) -> Option<Merged> {
         if self.unlisted_missing > 0 {
             let message = format!(
-                "missing reports not listed individually: {}",
+                "number of additional missing reports, not listed individually: {}",
                 self.unlisted_missing
             );
             self.missing.push(missing_finding(message));

@@ -334,7 +334,7 @@ pub(crate) const HIGH_ERROR_RATIO: f64 = 0.01;
 fn error_ratio_finding(overall: &report::Series) -> Option<report::Finding> {
     let ratio = overall.failed as f64 / overall.sent.max(1) as f64;
     let advice = if overall.failed > overall.succeeded {
-        "so latency thresholds cannot pass; check the errors"
+        "and latency thresholds cannot pass when most requests fail; check the errors"
     } else {
         "but include timeouts; check the errors, and set a threshold such as `errors ratio <= 1%`"
     };

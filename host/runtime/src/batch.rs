@@ -104,7 +104,10 @@ fn add_extra_column(
         return invalid("sets a header that is reserved for kperf-host".to_owned());
     }
     if TEMPLATE_ONLY_HEADERS.contains(&name.as_str()) {
-        return invalid("sets a header that only templates may set".to_owned());
+        return invalid(
+            "sets a header that only templates may set; set the header in the request template"
+                .to_owned(),
+        );
     }
     if batch.headers.iter().any(|existing| existing.name == name) {
         return invalid("appears more than once".to_owned());
@@ -138,7 +141,7 @@ fn add_extra_column(
     }
     if start != text.len() {
         return invalid(format!(
-            "has text of length {}, but its value lengths add up to {start}",
+            "has text of length {}, but the lengths in `numbers` add up to {start}",
             text.len()
         ));
     }

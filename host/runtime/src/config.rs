@@ -404,7 +404,7 @@ fn error_message(kind: &ErrorKind<'_, '_>) -> String {
             "does not match any alternative that the schema allows".to_owned()
         }
         ErrorKind::Contains | ErrorKind::MinContains { .. } => {
-            "does not contain an item that the schema requires".to_owned()
+            "has too few items that match the schema's `contains` rule".to_owned()
         }
         _ => "is not allowed".to_owned(),
     }

@@ -349,7 +349,7 @@ impl Generator {
         if limit > 0 && is_stalled && !self.warned_empty_batch {
             self.warned_empty_batch = true;
             tracing::warn!(
-                "plugin {} returned an empty batch without marking it as done, so it is polled repeatedly; the plugin may be \
+                "plugin {} returned an empty batch without setting `done`, so it is polled repeatedly; the plugin may be \
                  missing a call to `finish` (logged only once)",
                 self.plugin.info().name
             );

@@ -213,7 +213,7 @@ pub fn inspect_with_limits(
             "no-identity",
             format!(
                 "the {world} does not export kperf:core/identity, which provides the plugin's name; \
-                 every world of kperf:plugin includes this interface"
+                 build the plugin against a WIT world of kperf:plugin, each of which includes this interface"
             ),
         ));
     }
@@ -404,7 +404,7 @@ fn check_version(
             format!("the plugin {plugin_verb} {requested}, but this version of kperf-host {host_verb} {supported}"),
         )
         .with_hint(
-            "build the plugin against the WIT files of this kperf-host version, or use a version that supports the plugin's interface",
+            "build the plugin against the WIT files of this kperf-host version, or use a kperf-host version that supports the plugin's interface",
         ))
 }
 

@@ -116,7 +116,7 @@ impl sink::HostOutput for Guest {
             return Ok(Err(failure(
                 "too-large",
                 format!(
-                    "the chunk has {} bytes, which exceeds the limit of {}",
+                    "the written chunk has {} bytes, which exceeds the limit of {}",
                     chunk.len(),
                     kperf_text::bytes(limit as u64)
                 ),

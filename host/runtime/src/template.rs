@@ -117,7 +117,7 @@ fn path(path: &str) -> Result<PathAndQuery, String> {
     }
     if path.contains('#') {
         return Err(format!(
-            "the path `{}` must not contain a fragment",
+            "the path `{}` must not contain `#` (a URL fragment)",
             display_path()
         ));
     }
@@ -149,7 +149,7 @@ fn parse_kind(template: &wit::Template) -> Result<ExchangeKind, String> {
                 .hints
                 .iter()
                 .find(|hint| hint.key == "hold-ms")
-                .ok_or("the request kind `watch` requires the hint `hold-ms`")?;
+                .ok_or("the request kind `watch` requires the hint `hold-ms` (how long to keep the watch open)")?;
             let hold = hold
                 .value
                 .parse()
@@ -184,12 +184,17 @@ fn parse_captures(pointers: Vec<String>) -> Result<Vec<String>, String> {
         .map(|pointer| match pointer.strip_prefix(HEADER_PREFIX) {
             None if is_json_pointer(&pointer) => Ok(pointer),
             None => Err(format!(
-                "`{}` is neither a JSON pointer (RFC 6901) nor `{HEADER_PREFIX}NAME`",
+                "the capture `{}` is neither a JSON pointer (RFC 6901) nor `{HEADER_PREFIX}NAME`",
                 one_line(&pointer, 100)
             )),
             Some(name) => HeaderName::try_from(name)
                 .map(|name| format!("{HEADER_PREFIX}{name}"))
-                .map_err(|_| format!("`{}` has an invalid header name", one_line(&pointer, 100))),
+                .map_err(|_| {
+                    format!(
+                        "the capture `{}` has an invalid header name",
+                        one_line(&pointer, 100)
+                    )
+                }),
         })
         .collect()
 }

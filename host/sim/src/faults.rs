@@ -119,8 +119,7 @@ impl FromStr for Faults {
                     let rate = rate.parse().ok();
                     let rate = rate.filter(|rate: &f64| rate.is_finite() && *rate > 0.0);
                     let capacity = rate.zip(parse_ratio(noise));
-                    let form =
-                        "capacity=2000:0.1 with requests per second and a fraction from 0 to 1";
+                    let form = "capacity=2000:0.1 (requests per second, then the variation of the service time from 0 to 1)";
                     let (per_second, noise_ratio) = capacity.ok_or_else(|| invalid(form))?;
                     faults.capacity = Some(Capacity {
                         per_second,
@@ -138,7 +137,8 @@ impl FromStr for Faults {
                 }
                 "429" => {
                     let (ratio, retry_after) = value.split_once(':').unwrap_or((value, "1s"));
-                    let form = "429=0.1:1s with a fraction from 0 to 1";
+                    let form =
+                        "429=0.1:1s (fraction of requests from 0 to 1, then the Retry-After delay)";
                     faults.too_many_requests_ratio =
                         parse_ratio(ratio).ok_or_else(|| invalid(form))?;
                     faults.retry_after =
@@ -155,7 +155,7 @@ impl FromStr for Faults {
                 "goaway" => {
                     faults.goaway_every =
                         value.parse().ok().filter(|n| *n > 0).ok_or_else(|| {
-                            invalid("goaway=50 with a request count of at least 1")
+                            invalid("goaway=50 (requests per connection, at least 1)")
                         })?;
                 }
                 "truncate" => {

@@ -299,7 +299,7 @@ fn parse_profile(
     if !parsed.profile.thresholds.is_empty() {
         return Err(invalid_load(
             name,
-            "thresholds apply to the whole run; set them in the benchmark's configuration",
+            "a plugin's profile cannot contain thresholds, because they apply to the whole run; set them in the benchmark's configuration",
         ));
     }
     if !parsed.profile.grants.is_empty() {

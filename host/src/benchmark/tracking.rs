@@ -180,7 +180,7 @@ impl NamedTracker {
         }
         let counts = result.counts;
         let mut message = format!(
-            "tracker `{}`: timed out after {:.1} s waiting for the number of objects at milestone `{milestone}` to reach {count}: {} seen, {} present",
+            "tracker `{}`: timed out after {:.1} s waiting for the number of objects at milestone `{milestone}` to reach {count}; object counts: {} seen in total, {} still present",
             self.name,
             timeout.as_secs_f64(),
             counts.seen,

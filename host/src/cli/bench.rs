@@ -187,7 +187,7 @@ fn prepare_kperf_result(
         && let Some(output) = outputs.iter().find(|output| output.destination.is_stdout())
     {
         bail_usage!(
-            "{}: stdout is already used for the result in kperf's format; write the output to a file (NAME=FILE) or use --result FILE",
+            "{}: stdout is already used for the result in kperf's format; write the output to a file (--output NAME=FILE), or the result (--result FILE)",
             kperf_text::flag("--output", &output.name)
         );
     }

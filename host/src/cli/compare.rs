@@ -128,7 +128,7 @@ fn finish(
   kperf-host compare --history nightly/
 
 Each run is one sample: use five runs per side, interleaved. The exit code is 3 if a metric has a significant regression that
-exceeds its tolerance, or if the result is inconclusive: a side has fewer than two valid runs, or fewer than half of the runs
+exceeds its tolerance, or if the result is inconclusive: BEFORE or AFTER has fewer than two valid runs, or fewer than half of the runs
 are valid. With --history, the exit code is 3 if a metric has not recovered from a regression or is no longer reported.
 "
 )]

@@ -180,7 +180,7 @@ fn check_destinations(outputs: &[ExportTarget]) -> anyhow::Result<()> {
     let on_stdout = outputs.iter().filter(is_stdout).count();
     if on_stdout > 1 {
         bail!(
-            "{on_stdout} outputs write to stdout, but only one may; give the others a destination (NAME=FILE)"
+            "{on_stdout} outputs write to stdout, but only one may; give the others a destination (--output NAME=FILE)"
         );
     }
     if let Some((first, second)) = find_file_conflict(outputs) {

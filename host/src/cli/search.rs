@@ -88,7 +88,7 @@ const MAX_GROWTH_STEP_DURATION: Duration = Duration::from_secs(2100);
   kperf-host search mix.yaml --rate 50 --grow nodes --kubeconfig ~/.kube/config
 
 The rate (with --grow, the number of objects, nodes or watchers) doubles while all thresholds pass, and the search then narrows the range. A step lasts 5 s, or up to 60 s
-if the thresholds require it: long enough for ten samples above their highest percentile, and for twice their latency limit. A step
+if the thresholds require it: long enough to collect ten samples above the highest percentile in a threshold, and at least twice the latency that a threshold allows. A step
 also fails if a backlog builds up, even if all thresholds still pass. A failed rate is retried before it becomes the upper bound.
 The number of clients scales with the rate unless --client is set. The exit code is 3 if the result is inconclusive: the thresholds pass
 at every rate or at none, the load generator was saturated, or the search timed out before finding the highest rate to within 10 %.

@@ -241,7 +241,9 @@ fn describe(object: &AffectedObject) -> String {
     match &object.evidence {
         Evidence::Addressed => line,
         Evidence::SimilarName => {
-            format!("{line} (possibly: its name resembles the names in the sampled requests)")
+            format!(
+                "{line} (possibly affected: its name resembles the names in the sampled requests)"
+            )
         }
         Evidence::Unverified(reason) => format!("{line} (if it exists; cannot check: {reason})"),
     }

@@ -76,7 +76,7 @@ pub fn check_grants(phases: &[PreparedPhase], access: &Access) -> Result<(), Exi
     if !missing.paths.is_empty() {
         let paths: Vec<String> = missing.paths.into_iter().collect();
         message.push_str(&format!(
-            " The plugin also requests {}, which no grant can allow",
+            " The plugin also sends requests to {}, which no grant can allow",
             paths.join(", ")
         ));
     }

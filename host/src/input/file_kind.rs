@@ -113,7 +113,7 @@ pub fn detect_file_kind(path: &Path, plugins: &mut Plugins) -> anyhow::Result<Fi
     // Reading a pipe here would consume the data before the actual parser runs.
     if std::fs::metadata(path).is_ok_and(|metadata| metadata.file_type().is_fifo()) {
         bail!(
-            "{display_path} is a pipe, which can be read only once: write it to a file first, or pass a load profile with --profile"
+            "{display_path} is a pipe, which can be read only once: write it to a file first or, if it is a load profile, pass it with --profile"
         );
     }
     let text = read_head(path).map_err(|problem| FileError {

@@ -40,12 +40,12 @@ pub enum Destination {
 pub enum DestinationError {
     /// Nothing after the `=`.
     #[error(
-        "the destination is empty: expected a file, a directory (ending in /), an http(s) URL, or - for stdout"
+        "the destination is empty: expected a file, a directory (ending in /), an http(s) URL, or `-` for stdout"
     )]
     Empty,
     /// An unsupported URL scheme.
     #[error(
-        "unsupported scheme `{0}://`: expected a file, a directory (ending in /), an http(s) URL, or - for stdout"
+        "unsupported scheme `{0}://`: expected a file, a directory (ending in /), an http(s) URL, or `-` for stdout"
     )]
     Scheme(String),
     /// An invalid URL. The message does not quote the URL, which may contain credentials.
@@ -176,7 +176,7 @@ impl ExporterSink {
             return Ok(&self.destination);
         }
         let message = format!(
-            "unknown destination `{name}`; the only destination is `{}`",
+            "the exporter requested the unknown destination `{name}`; the only destination is `{}`",
             Self::NAME
         );
         Err(failure("no-such-sink", message))
@@ -209,7 +209,7 @@ impl Sinks for ExporterSink {
             }
             (Destination::Http(http), _) => {
                 let message = format!(
-                    "{http} is a URL, but this exporter writes a file; specify a path or - instead"
+                    "{http} is a URL, but this exporter writes a file; specify a path, or `-` for stdout"
                 );
                 Err(failure("wrong-kind", message))
             }

@@ -113,7 +113,7 @@ pub fn check_threshold_metrics(thresholds: &[ThresholdSpec]) -> anyhow::Result<(
     for threshold in thresholds {
         if let Some(metric) = threshold.unknown_load_metric() {
             bail!(
-                "the threshold `{}` can never pass: a load test does not measure `{metric}`; it measures response, service, errors, {}",
+                "the threshold `{}` can never pass: a load test does not measure `{metric}`; available metrics: response, service, errors, {}",
                 threshold.expression(),
                 LOAD_METRICS.join(", ")
             );

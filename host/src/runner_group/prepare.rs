@@ -284,7 +284,7 @@ impl Group {
             image: image
                 .with_context(|| {
                     format!(
-                        "runner group {}: no image is set for its pods; use --runner-image, or set `image` in its file",
+                        "runner group {}: no image is set for its pods; use --runner-image, or set `image` in the runner group file",
                         self.name
                     )
                 })

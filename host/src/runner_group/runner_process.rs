@@ -308,7 +308,7 @@ fn without_raw_data(report: &[u8], reason: &DeliverError) -> Option<Vec<u8>> {
     let finding = Finding::warning(
         "runner-group/raw-data",
         format!(
-            "raw per-request data was omitted from the report: {reason}; increase `reportParts`"
+            "raw per-request data was omitted from the report: {reason}; increase `reportParts` in the runner group file"
         ),
     );
     report["findings"].as_array_mut()?.push(json!(finding));

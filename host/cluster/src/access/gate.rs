@@ -237,7 +237,7 @@ impl Gate {
             let reveals_secrets = targets_secrets(request) && request.verb != Verb::Create;
             return if reveals_secrets && !policy.grants.iter().any(|grant| grant.covers(request)) {
                 deny(
-                    "a load may only create secrets, not update or delete them; use the `delete` function to delete secrets",
+                    "without a grant, a load may only create secrets, not update or delete them; a benchmark can delete secrets with the `delete` function",
                 )
             } else {
                 Ok(())

@@ -86,7 +86,7 @@ impl Cluster {
                 Ok(Some(streams)) => into_stdout(streams, &command.pod),
                 Ok(None) => {
                     let message = format!(
-                        "{request_line}: the command wrote more than {}",
+                        "{request_line}: the command's output exceeds the limit of {}",
                         kperf_text::bytes(max_bytes as u64)
                     );
                     Err(ApiFailure::new(Code::TooLarge, message))

@@ -148,7 +148,7 @@ impl Intents {
             .iter()
             .map(|write| format!("cannot determine which objects `{write}` would change"));
         let overflow = (self.items >= MAX_ITEMS)
-            .then(|| format!("only the first {MAX_ITEMS} object names were examined"));
+            .then(|| format!("the dry run examined only the first {MAX_ITEMS} object names"));
         let caveats = self.caveats.iter().cloned();
         caveats.chain(unclassified).chain(overflow).collect()
     }

@@ -148,7 +148,7 @@ impl Session {
                 return Err(ApiFailure::new(
                     Code::Timeout,
                     format!(
-                        "{} of {} namespaces not deleted after {} s, for example {name}: {reason}",
+                        "{} of {} namespaces still exist after waiting {} s for their deletion, for example {name}: {reason}",
                         remaining.len(),
                         names.len(),
                         timeout.as_secs_f64(),

@@ -265,7 +265,7 @@ fn from_auth_error(info: &AuthInfo, origin: &str, error: &AuthError) -> TargetEr
         }
         AuthError::MissingCommand => "has no command; set exec.command".into(),
         AuthError::UnrefreshableTokenResponse => {
-            "returned an expiring token, but no new token on refresh".into()
+            "returned no new token when it was run again to refresh the expiring token".into()
         }
         AuthError::AuthExec(message) if info.exec.is_none() => {
             // Use kube's messages about a provider, except those that quote its output.

@@ -141,7 +141,7 @@ pub(crate) fn select_context(
             }
             // kubectl also continues without the user.
             Err(_) => warnings.push(format!(
-                "{user_origin}: user {:?} not found; requests are anonymous",
+                "{user_origin}: user {:?} not found; requests are sent without credentials",
                 context_setting("user")
             )),
         }

@@ -197,7 +197,7 @@ fn read_pem(data: Option<&str>, file: Option<&str>) -> Result<Option<Vec<u8>>, S
     match (data, file) {
         (Some(data), _) => decode_base64(data)
             .map(Some)
-            .ok_or_else(|| "the client certificate or its key is not base64".to_owned()),
+            .ok_or_else(|| "the client certificate or its key is not base64-encoded".to_owned()),
         (None, Some(file)) => std::fs::read(file)
             .map(Some)
             .map_err(|error| format!("cannot read {file}: {error}")),

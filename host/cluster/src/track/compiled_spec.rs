@@ -156,7 +156,8 @@ impl Plan {
     fn compile_milestone(&mut self, milestone: &Milestone) -> Result<CompiledMilestone, String> {
         if milestone.deleted && !milestone.checks.is_empty() {
             return Err(
-                "a `deleted` milestone cannot have checks; split it into two milestones".into(),
+                "a `deleted` milestone cannot have checks; move the checks to a separate milestone"
+                    .into(),
             );
         }
         if milestone.checks.len() > MAX_CAPTURES_OR_CHECKS {

@@ -282,7 +282,7 @@ fn check_clients(shards: &[ShardReport], findings: &mut Vec<Finding>) {
         code: "clients-busy",
         message: format!(
             "requests waited up to {max_wait:.1?} because all clients were busy; the wait counts as response time, but the \
-             server saw less concurrency than scheduled; add clients to apply the full load"
+             server saw less concurrency than scheduled; add clients (--client) to apply the full load"
         ),
     });
 }
@@ -351,7 +351,7 @@ fn check_dropped(
         } else if lacks_streams {
             "clients were waiting for HTTP/2 streams; raise --conns, or lower the rate"
         } else {
-            "all clients were busy; add clients, or lower the rate to the server's capacity"
+            "all clients were busy; add clients (--client), or lower the rate to the server's capacity"
         };
         findings.push(Finding {
             severity,

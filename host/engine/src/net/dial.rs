@@ -208,7 +208,7 @@ impl Dialer {
             if error.to_string().contains("NoApplicationProtocol") {
                 let failure = ConnectionFailure::Rejected(ConnectStage::Tls);
                 ConnectError::new(address, ConnectStage::Tls, &error, failure)
-                    .hint("the server supports none of the offered protocols; try --disable-http2")
+                    .hint("the server supports none of the HTTP versions that kperf-host offered (ALPN); try --disable-http2")
             } else {
                 ConnectError::new(
                     address,
@@ -243,7 +243,7 @@ fn describe_file_limit(error: &io::Error) -> String {
     match getrlimit(Resource::RLIMIT_NOFILE) {
         Ok((soft, _)) => format!(
             "{error}: each connection needs a file descriptor, and this process is limited to {soft} open files; use fewer connections, \
-             or raise the limit (`ulimit -Hn`)"
+             or raise the hard limit (`ulimit -Hn` shows it)"
         ),
         Err(_) => error.to_string(),
     }

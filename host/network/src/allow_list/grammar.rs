@@ -67,7 +67,9 @@ impl Grammar {
         let mut args = args.iter().map(String::as_str);
         while let Some(arg) = args.next() {
             if self.style == OptionStyle::Go && !parsed.positionals.is_empty() {
-                return Err(format!("unexpected `{arg}` after the positional argument"));
+                return Err(format!(
+                    "unexpected `{arg}` after the positional argument, which must be the last argument"
+                ));
             }
             if !arg.starts_with('-') {
                 parsed.positionals.push(arg);

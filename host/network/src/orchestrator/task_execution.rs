@@ -103,7 +103,7 @@ impl ActiveRun {
             }
             Err(TaskInterruption::Cancelled) => {
                 let message = match self.end {
-                    RunEnd::Deadline => "the run exceeded its deadline",
+                    RunEnd::Deadline => "the run exceeded its deadline (--deadline)",
                     RunEnd::Complete | RunEnd::Stopped => "the run was stopped",
                 };
                 task.record.finish(

@@ -247,7 +247,10 @@ pub async fn list_groups(cluster: &Cluster, namespace: &str) -> Result<Vec<Group
 
 impl GroupRef {
     pub async fn plan(&self, cluster: &Cluster) -> Result<Plan, LaunchError> {
-        let context = format!("cannot read the plan of runner group {}", self.name);
+        let context = format!(
+            "cannot read the plan (ConfigMap) of runner group {}",
+            self.name
+        );
         let reading = async {
             let config_maps = cluster.resolve_kind("v1", "ConfigMap").await?;
             cluster.get(&config_maps, &self.namespace, &self.name).await

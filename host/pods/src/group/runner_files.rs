@@ -130,7 +130,7 @@ pub fn unpack(from: &Path, to: &Path) -> Result<Plan, BundleError> {
         .map_err(|error| invalid_plan(format!("invalid runner group plan: {error}")))?;
     if plan.schema != SCHEMA {
         return Err(invalid_plan(format!(
-            "unsupported format {:?}, expected {SCHEMA}; use the same version of kperf-host to launch the group and in its runners",
+            "unsupported format {:?}, expected {SCHEMA}; the runner image must have the same kperf-host version as the command that launches the group",
             plan.schema
         )));
     }

@@ -51,7 +51,7 @@ pub enum SpecError {
     Name(String),
     #[error(transparent)]
     Namespace(#[from] NamespaceError),
-    #[error("a runner group needs at least one runner, but count is 0")]
+    #[error("a runner group needs at least one runner, but `count` is 0")]
     NoRunners,
     #[error(
         "cannot grant {0} to runners: the RBAC wildcard * would include subresources such as exec and proxy; list the resources explicitly"
@@ -180,7 +180,7 @@ impl FromStr for Owner {
                 })
             }
             _ => Err(format!(
-                "{text} own reference is not apiVersion:kind:name:uid format"
+                "{text} own reference is not apiVersion:kind:name:uid format (`ownerReference` needs four non-empty parts)"
             )),
         }
     }

@@ -77,7 +77,7 @@ impl NodeSelection {
             format!("with the labels {selector:?}")
         };
         let mut message = format!(
-            "a network benchmark needs at least {}, and {} {qualifier} can be used",
+            "a network benchmark needs at least {}, but {} {qualifier} can be used",
             kperf_text::count(min_nodes, "node"),
             match self.nodes.first() {
                 None => "none".to_owned(),

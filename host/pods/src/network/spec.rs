@@ -184,7 +184,7 @@ pub enum SpecError {
     #[error("no network path selected; specify one or more of pod, service and host")]
     NoPath,
     #[error(
-        "the plugin is {}, which exceeds the limit of {} for a ConfigMap; make it smaller (a release build with `strip = true`)", kperf_text::bytes(*bytes as u64), kperf_text::bytes(*max_bytes as u64)
+        "the plugin's size is {}, which exceeds the limit of {} for a ConfigMap; build it in release mode with `strip = true`", kperf_text::bytes(*bytes as u64), kperf_text::bytes(*max_bytes as u64)
     )]
     PluginTooLarge { bytes: usize, max_bytes: usize },
     #[error(

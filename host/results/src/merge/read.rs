@@ -32,7 +32,7 @@ pub(super) fn parse_report(file: &[u8]) -> anyhow::Result<ValidatedReport> {
     let text = kperf_text::decode(&bytes)?;
     ensure!(
         !text.trim_ascii().is_empty(),
-        "the report is empty; the run ended before writing it"
+        "the report is empty; the run may have ended before writing it"
     );
     let report: Report = match serde_json::from_str(&text) {
         Ok(report) => report,

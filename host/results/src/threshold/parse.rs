@@ -17,7 +17,7 @@ pub struct ParseError {
 
 const MAX_BYTES: usize = 4096;
 
-const STATISTICS: &str = "p50 (or any other percentile), min, max, mean, count or missing";
+const STATISTICS: &str = "p50 (or any other percentile), min, max, mean, count or `missing`";
 
 /// Parses an expression. With `is_limit_optional`, the operator and the limit may be omitted; every value then passes.
 pub(super) fn parse_expression(

@@ -43,7 +43,7 @@ fn python_exception(lines: &[&str]) -> Option<String> {
 fn javascript_exception(location: &str, message: &str) -> Option<String> {
     if location.contains("crates/runtime/src/call.rs") && message.starts_with("expected ") {
         return Some(format!(
-            "{message}: a value returned or thrown by JavaScript is missing or has the wrong type; a u64 is a BigInt, and a failure \
+            "{message}: a value returned or thrown by JavaScript is missing or has the wrong type; a u64 is a BigInt in JavaScript, and a `failure` object \
              needs `code`, `message` and `hints`"
         ));
     }

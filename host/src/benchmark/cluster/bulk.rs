@@ -175,7 +175,7 @@ fn self_check(outcome: &bulk::BulkOutcome) -> SelfCheckResult {
             code: "bulk-late",
             message: format!(
                 "{:.1} % of the bulk operation's actions started late because the in-flight limit was reached; the server cannot keep up with the rate, \
-                 or the limit is too low",
+                 or the in-flight limit is too low",
                 late_ratio * 100.0
             ),
         }],

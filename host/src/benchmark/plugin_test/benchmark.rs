@@ -45,9 +45,9 @@ pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
                 "the plugin is still running after {} s although every cluster call is denied",
                 TIMEOUT.as_secs()
             )),
-            Ok(Err(error)) if error.to_string().contains(DENIAL_MESSAGE) => {
-                Outcome::Passed("terminates and propagates the error".to_owned())
-            }
+            Ok(Err(error)) if error.to_string().contains(DENIAL_MESSAGE) => Outcome::Passed(
+                "terminates and propagates the error when a cluster call is denied".to_owned(),
+            ),
             // A plugin may reject a configuration that its schema allows.
             Ok(Err(error)) if denied_calls == 0 => {
                 Outcome::Skipped(format!("the plugin rejected the configuration: {error}"))
@@ -64,7 +64,7 @@ pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
     });
     checks.skip(
         "full run",
-        "not tested here; use `kperf-host run --sim --plugin FILE`",
+        "not covered by `plugin test`; use `kperf-host run --sim --plugin FILE`",
     );
 }
 

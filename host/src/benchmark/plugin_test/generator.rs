@@ -150,7 +150,7 @@ fn summarise(stats: &SampleStats) -> Result<String, String> {
     }
     let each_ns = stats.total_call_time.as_nanos() as u64 / u64::from(stats.requests);
     let mut summary = format!(
-        "{} generated in {}, {} per request, slowest batch {}",
+        "{} requests generated in {}, {} per request, slowest batch {}",
         stats.requests,
         kperf_text::count_as(stats.batches, "batch", "batches"),
         kperf_text::time(each_ns),

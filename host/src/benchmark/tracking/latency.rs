@@ -38,7 +38,7 @@ impl PluginTracker {
             ("received", _) => Clock::Received,
             ("api", StartPoint::Milestone(_)) => Clock::Api,
             ("api", _) => {
-                let message = "the clock `api` cannot measure from `sent` or `answered`: the API server does not record these times; use the clock `received`";
+                let message = "clock `api` cannot measure latency from the start points `sent` and `answered`: the API server does not record these timestamps; use clock `received`";
                 return invalid(message.to_owned());
             }
             _ => {

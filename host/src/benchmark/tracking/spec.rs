@@ -42,7 +42,7 @@ fn parse_milestones(options: &TrackerOptions) -> Result<Vec<Milestone>, String> 
     }
     if options.capture.len() > MAX_CAPTURES {
         return Err(format!(
-            "{} captured fields exceed the limit of {MAX_CAPTURES}",
+            "too many captured fields: {} (limit: {MAX_CAPTURES})",
             options.capture.len()
         ));
     }

@@ -28,7 +28,7 @@ impl BenchArgs {
                 flag.display()
             ),
             None => format!(
-                "missing scenario name; available scenarios: {} (put --sim after the name)",
+                "missing scenario name; available scenarios: {} (if you use --sim, put it after the scenario name)",
                 SCENARIOS.join(", ")
             ),
         };

@@ -178,9 +178,9 @@ fn describe_json(
 /// Describes the permissions that a plugin needs from the user, one per line.
 pub(super) fn requirement_lines(world: &str, grants: Option<&[Grant]>) -> Vec<String> {
     let line = match (world, grants) {
-        ("exporter", _) => "nothing; writes only to the --output destination",
+        ("exporter", _) => "no permissions; it writes only to the --output destination",
         ("tool", _) => "permission to run its programs (--allow)",
-        ("benchmark", Some([])) => "nothing outside its own namespaces",
+        ("benchmark", Some([])) => "no permissions outside its own namespaces",
         (_, Some([])) => "nothing",
         (_, None) => "grants that depend on its configuration; `kperf-host run` lists them",
         (_, Some(grants)) => {

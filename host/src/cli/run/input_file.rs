@@ -41,7 +41,7 @@ impl RunArgs {
                 Ok(())
             }
             FileKind::RunnerGroup => bail!(
-                "{path} is a runner group file; run it with `kperf-host rg run {}`, and add --local to run it on this machine",
+                "{path} is a runner group file; run it with `kperf-host rg run {}`, and add --local N to run it with N runners on this machine",
                 flag("--runnergroup", &path)
             ),
             FileKind::Suite(_) => bail!("{path} is a suite, and suites cannot be nested"),

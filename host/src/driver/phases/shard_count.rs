@@ -29,7 +29,7 @@ pub fn choose_shards(
     if let Some(requested) = requested {
         let shards = requested.min(conns);
         let reason = if shards < requested {
-            "fewer than --shards: each thread needs its own connection"
+            "--shards is capped at --conns: each thread needs its own connection"
         } else {
             "as requested"
         };

@@ -106,7 +106,7 @@ impl WritePolicy {
             && !extension.is_some_and(|extension| ALLOWED_EXTENSIONS.contains(&extension))
         {
             format!(
-                "the name must end in one of .{}",
+                "the name must end in one of these extensions: .{}",
                 ALLOWED_EXTENSIONS.join(", .")
             )
         } else if path

@@ -83,7 +83,7 @@ fn parse(text: &str) -> anyhow::Result<Reference> {
     };
     if !repository.split('/').all(is_part) {
         bail!(
-            "invalid repository `{repository}`: use lower-case letters, digits, `.`, `_` and `-`"
+            "invalid repository `{repository}`: use lower-case letters, digits, `.`, `_` and `-`, and start each path segment with a letter or digit"
         );
     }
     if let Some(tag) = &tag {

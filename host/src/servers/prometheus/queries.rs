@@ -257,7 +257,7 @@ impl Query {
         if entry.name.is_empty() || !entry.name.chars().all(is_name_char) {
             return Err(EntryError::new(
                 "name",
-                "must consist of letters, digits and `_-.:/`",
+                "must consist of letters, digits and the characters `_-.:/`",
             ));
         }
         if entry.expr.trim().is_empty() {

@@ -70,7 +70,7 @@ impl Config {
         };
         let used: Vec<&str> = used.into_iter().collect();
         let message = format!(
-            "unknown variable `{name}`; this file uses: {}",
+            "unknown variable `{name}`; the file uses only these variables: {}",
             used.join(", ")
         );
         Err(Failure::invalid_config(
@@ -235,7 +235,7 @@ impl Incident {
                 && !creates_crd(name)
             {
                 let message = format!(
-                    "{}: `converts` must name a CRD that `objects` creates, because a conversion webhook would leave the existing CRD {name} unusable after the run",
+                    "{}: `converts` must name a CRD that is created by an entry in `objects`, because a conversion webhook would leave the existing CRD {name} unusable after the run",
                     disruption.name
                 );
                 return Err(Failure::invalid_config("happens", message));
@@ -346,7 +346,7 @@ impl Disruption {
             let key = format!("{key}.webhook");
             let config: WebhookConfig = deserialize_at(&key, webhook)?;
             if config.resources.is_empty() && config.converts.is_none() {
-                let message = "requires `resources` (the resources whose changes call the webhook) or `converts`";
+                let message = "requires `resources` (the resources whose changes call the webhook) or `converts` (the CRD for a conversion webhook)";
                 return Err(Failure::invalid_config(key, message));
             }
             DisruptionKind::Webhook(config)
@@ -355,7 +355,7 @@ impl Disruption {
         {
             DisruptionKind::Command(deserialize_at(&format!("{key}.command"), command)?)
         } else {
-            let message = "expected `requests` (a load), `manifest` (objects to create), or `webhook` or `command` without other keys";
+            let message = "expected one of the keys `requests` (a load), `manifest` (objects to create), `webhook` or `command`; an entry with `webhook` or `command` allows no other key except `name`";
             return Err(Failure::invalid_config(key, message));
         };
         Ok(Self { name, kind })
@@ -380,7 +380,7 @@ fn reject_length_keys(key: &str, spec: &Map<String, Value>) -> Result<(), Failur
     {
         Some(length_key) => Err(Failure::invalid_config(
             format!("{key}.{length_key}"),
-            "not allowed here: `times` sets the duration of all loads",
+            "not allowed here: the duration of all loads is set by `times.before`, `times.during` and `times.after`",
         )),
         None => Ok(()),
     }

@@ -107,7 +107,7 @@ pub(crate) fn run(
         let outcome = load.wait()?;
         if !outcome.is_completed() {
             let message = format!(
-                "a load in `quiet` ended early ({}): {}",
+                "a measured load (`quiet`) ended early ({}): {}",
                 outcome.ended, outcome.reason
             );
             return Err(Failure::new("load", message));

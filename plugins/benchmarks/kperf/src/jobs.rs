@@ -138,7 +138,7 @@ pub fn wait_for_milestone(
     Err(Failure::new(
         "timeout",
         format!(
-            "timed out after {} minutes waiting for the number of {milestone} Jobs to reach {count}",
+            "timed out after {} minutes waiting for the number of Jobs that are {milestone} to reach {count}",
             JOB_TIMEOUT_MS / 60_000
         ),
     ))

@@ -135,7 +135,7 @@ impl Watchers {
 fn warn_on_failures(name: &str, job: &Job, request_type: &str, outcome: &load::Outcome) {
     if outcome.failed > 0 {
         let message = format!(
-            "{name} {}: {} of {} {request_type} failed; see the errors of this phase in the report",
+            "phase `{name} {}`: {} of {} {request_type} failed; see the errors of this phase in the report",
             job.name, outcome.failed, outcome.sent
         );
         findings::warning("watch-failed", &message);

@@ -63,10 +63,10 @@ pub(crate) fn check(object: &Object) -> Result<(), (String, String)> {
         );
     }
     if !["", "disk", "lun"].contains(&string_option(object, "diskType")) {
-        return reject("diskType", "must be disk or lun");
+        return reject("diskType", "must be `disk` or `lun`");
     }
     if !["", "none", "writethrough", "writeback"].contains(&string_option(object, "cache")) {
-        return reject("cache", "must be none, writethrough or writeback");
+        return reject("cache", "must be `none`, `writethrough` or `writeback`");
     }
     Ok(())
 }

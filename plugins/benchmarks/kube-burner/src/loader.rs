@@ -124,8 +124,7 @@ pub fn read(
     validate::check_file(&file).map_err(with_location)?;
     // Without the `jobs` key, the file only measures the activity of other clients.
     if has_jobs_key && file.jobs.is_empty() {
-        let message =
-            "must not be empty; omit the key to only measure the activity of other clients";
+        let message = "must not be empty; add a job, or remove `jobs` to only measure the activity of other clients";
         return Err(with_location(invalid("jobs", message)));
     }
     let mut warnings = file.compatibility_warnings();
@@ -134,7 +133,7 @@ pub fn read(
         unused_variables_warning(variable_names(), &template.variables(variable_names())).map(
             |unread| {
                 format!(
-                    "{unread}; to override a value in the file, use its key path, such as jobs.0.qps"
+                    "{unread}; to override a value in the file, use its key path, such as `--set jobs.0.qps=5`"
                 )
             },
         ),

@@ -115,7 +115,7 @@ fn has_real_nodes(plan: &JobPlan<'_>) -> Result<bool, Failure> {
         Ok(nodes) if nodes.counts().seen == 0 => {
             let job = &plan.job.name;
             run::progress(
-                &format!("job {job}: no real nodes; skipping the image pre-pull"),
+                &format!("job {job}: no real (non-virtual) nodes; skipping the image pre-pull"),
                 0,
                 0,
             );

@@ -35,7 +35,7 @@ impl SearchPath {
             Ok(text) => return Ok(text),
             Err(other) if self.working_directory.is_some() => {
                 failure.message = format!(
-                    "{}; in the working directory: {}",
+                    "{}; also tried in the working directory: {}",
                     failure.message, other.message
                 );
             }

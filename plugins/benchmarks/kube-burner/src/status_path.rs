@@ -37,7 +37,12 @@ pub(crate) fn to_check(status: &StatusPath) -> Result<Check, String> {
             Step::Index(number) => path.push_str(&format!("/{number}")),
             Step::ToString => is_stringified = true,
             Step::Downcase => is_lowercased = true,
-            Step::Select(..) => return Err("jq `select` is supported only after `[]`".to_owned()),
+            Step::Select(..) => {
+                return Err(
+                    "jq `select` is supported only after `[]`, as in `.conditions[] | select(...)`"
+                        .to_owned(),
+                );
+            }
             Step::Each => match (steps.next(), steps.peek()) {
                 (Some(Step::Select(field, value)), _) => {
                     path.push_str(&format!("/[{field}={value}]"));
@@ -53,7 +58,7 @@ pub(crate) fn to_check(status: &StatusPath) -> Result<Check, String> {
                 }
                 _ => {
                     return Err(
-                        "jq `[]` is supported only before `select` or the last field".to_owned(),
+                        "jq `[]` is supported only before `select(...)`, or before a single field that ends the filter, as in `.conditions[].type`".to_owned(),
                     );
                 }
             },

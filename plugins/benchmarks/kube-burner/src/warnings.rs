@@ -91,7 +91,7 @@ impl ConfigFile {
             .map(|hook| {
                 let command = hook.cmd.join(" ");
                 format!(
-                    "hook `{command}` will not run: afterCleanup requires a job with `gc: true`"
+                    "hook `{command}` will not run: `when: afterCleanup` requires `gc: true` in the hook's job"
                 )
             });
         // Without a propagation policy, API servers orphan the pods of these two kinds.

@@ -85,7 +85,7 @@ pub(crate) fn describe(context: &RunContext, plan: &Plan) -> Result<Verdict, Fai
         findings::info("dry-run", &line);
         for object in &workload.objects {
             let line = format!(
-                "  {} {} per iteration, the first in namespace {}; counted as running on reaching the state `{}`",
+                "  {} {} per iteration, starting in namespace {}; an object counts as running once it reaches the state `{}`",
                 object.object.replicas,
                 object.kind.kind,
                 object.namespace(1),

@@ -164,10 +164,16 @@ impl Workload {
     /// Builds the workload of the single-workload format. It always cleans up, whatever its type.
     pub(crate) fn from_single(config: &Config) -> Result<Self, Failure> {
         let Some(object) = &config.object else {
-            return Err(invalid("object", "is required for a single workload"));
+            return Err(invalid(
+                "object",
+                "is required in a file without `workloads`",
+            ));
         };
         let Some(objects) = config.count else {
-            return Err(invalid("count", "is required for a single workload"));
+            return Err(invalid(
+                "count",
+                "is required in a file without `workloads`",
+            ));
         };
         let timeout_ns = match duration_ns("timeout", config.timeout.unwrap_or_default())? {
             0 => 300 * SEC,
@@ -191,7 +197,7 @@ impl Workload {
         let churn = match config.load_type.unwrap_or_default() {
             LoadType::Burst => {
                 if config.churn.is_some_and(|churn| churn != 0) {
-                    warnings.push("churn has no effect without `type: steady-state`".to_owned());
+                    warnings.push("`churn` has no effect without `type: steady-state`".to_owned());
                 }
                 None
             }

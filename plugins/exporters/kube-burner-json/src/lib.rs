@@ -44,7 +44,7 @@ impl Exporter for KubeBurnerJson {
         let files = documents::from_report(&report);
         if files.is_empty() {
             kperf_sdk::warn!(
-                "kube_burner_json wrote nothing: it exports only the jobs of a kube_burner run that do not set skipIndexing"
+                "kube_burner_json wrote nothing: it exports only kube_burner runs, and omits jobs with `skipIndexing: true`"
             );
             return Ok(());
         }

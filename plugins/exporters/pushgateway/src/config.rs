@@ -92,7 +92,7 @@ impl Config {
             let key = format!("grouping.{name}");
             if !is_label_name(name) {
                 let message = format!(
-                    "grouping.{name} is not a valid label name: use letters, digits and _, and do not start with a digit or __"
+                    "grouping.{name} is not a valid label name: use letters, digits and `_`, and do not start with a digit or `__`"
                 );
                 return Err(Failure::invalid_config(key, message));
             }

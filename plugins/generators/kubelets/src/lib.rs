@@ -222,7 +222,7 @@ impl Generator for Kubelets {
         }
         if context.shard == 0 && context.shards > config.nodes {
             kperf_sdk::warn!(
-                "there are more threads ({}) than nodes, so fewer requests are sent than configured; use `--shards {}`",
+                "there are more threads ({}) than simulated nodes, so fewer requests are sent than configured; use `--shards {}`",
                 context.shards,
                 config.nodes
             );

@@ -245,7 +245,7 @@ impl Generator for Patch {
             && has_fixed_body(&bodies)
         {
             kperf_sdk::warn!(
-                "{}: a patch always sets the same values and no other patch changes them, so each object is modified only once; \
+                "{}: the patch body sets the same values in every request and no other patch changes them, so each object is modified only once; \
                  later requests are no-ops (as in kperf); set `placeholder` to vary the patch body",
                 target.0
             );

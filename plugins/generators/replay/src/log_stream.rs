@@ -146,7 +146,7 @@ impl LogStats {
         // No warning for a newest-first log: it is either sorted completely, so that no request is late, or rejected.
         (self.max_out_of_order > OUT_OF_ORDER_THRESHOLD && !self.is_newest_first()).then(|| {
             format!(
-                "log lines are up to {} s out of order; if the log combines several API servers, sort the log by timestamp",
+                "log lines are up to {} s out of order; if the log combines entries from several API servers, sort the log by timestamp",
                 self.max_out_of_order.as_secs()
             )
         })

@@ -152,7 +152,7 @@ impl<'t> Lexer<'t> {
             let Some((length, trims)) = closing_delimiter(self.rest()) else {
                 return Err(OffsetError::new(
                     self.position,
-                    "a comment must be alone between {{ and }}",
+                    "a comment must be followed directly by the closing }}, as in {{/* comment */}}",
                 ));
             };
             self.position += length;

@@ -47,7 +47,7 @@ macro_rules! config {
                     (selector, seletor) if selector == seletor => selector,
                     _ => {
                         let message =
-                            "selector and its deprecated alias seletor are set to different values; remove seletor";
+                            "`selector` and its deprecated, misspelt alias `seletor` are set to different values; remove `seletor`";
                         return Err(Failure::invalid_config("seletor", message));
                     }
                 };
@@ -156,8 +156,7 @@ impl<const STALE: bool> Generator for List<STALE> {
         if config.limit > 0 {
             query.set("limit", config.limit.to_string());
         } else if config.all_pages {
-            let message =
-                "allPages requires a limit; without one, all objects are returned in one response";
+            let message = "allPages requires a `limit` above 0; without one, all objects are returned in one response";
             return Err(Failure::invalid_config("allPages", message));
         }
         if STALE {

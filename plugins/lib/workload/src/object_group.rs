@@ -386,14 +386,14 @@ fn start_tracker(options: &GroupOptions<'_>) -> Result<(Tracker, String), Failur
         Ok(tracker) => Ok((tracker, options.namespace.to_owned())),
         Err(failure) if failure.code == "no-such-kind" => Err(failure.hint(
             "next",
-            "install the CRD for this kind (for KubeVirt, its operator), or try --sim kubevirt=true",
+            "install the CRD for this kind; for KubeVirt kinds, install the KubeVirt operator or simulate it with --sim kubevirt=true",
         )),
         // Only the host knows which kinds are cluster-scoped: it rejects a namespaced watch for them.
         Err(rejection) if rejection.code == "invalid" => match start("") {
             Ok(tracker) => Ok((tracker, String::new())),
             Err(failure) if failure.code == "denied" => {
                 let next = format!(
-                    "{}; cluster-scoped objects need a grant for list, watch, create and deletecollection, plus delete for a steady-state workload",
+                    "{}; cluster-scoped objects need a --grant for list, watch, create and deletecollection, plus delete for a steady-state workload",
                     failure.message
                 );
                 Err(rejection.hint("next", next))

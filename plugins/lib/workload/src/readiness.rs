@@ -113,7 +113,7 @@ impl Check {
             (Op::Exists | Op::Absent, None) | (Op::Equals | Op::NotEquals, Some(_)) => None,
             (Op::Exists | Op::Absent, Some(_)) => Some("must be omitted".to_owned()),
             (Op::OneOf, Some(Value::Array(values))) if !values.is_empty() => None,
-            (Op::OneOf, _) => Some("must be a list of values".to_owned()),
+            (Op::OneOf, _) => Some("must be a non-empty list of values".to_owned()),
             (Op::AtLeast | Op::AtMost, Some(Value::Number(_))) => None,
             (Op::AtLeast | Op::AtMost, _) => Some("must be a number".to_owned()),
             (Op::EqualsField | Op::AtLeastField, Some(Value::String(path))) => {
@@ -180,7 +180,7 @@ fn check_path(path: &str) -> Result<(), String> {
                 .is_none_or(|(key, _)| key.is_empty())
             {
                 return Err(format!(
-                    "{path:?}: a list selector must have the form [key=value]"
+                    "{path:?}: a list element must be selected with [key=value], as in [type=Ready]"
                 ));
             }
             if !after.is_empty() && !after.starts_with('/') {

@@ -217,7 +217,7 @@ impl Load<'_> {
         }
         if self.percentiles.is_empty() || self.percentiles.len() > 100 {
             let message = format!(
-                "percentiles has {} entries; it must have 1 to 100",
+                "percentiles has {} entries; it must have 1 to 100 entries",
                 self.percentiles.len()
             );
             return Err(ParamError::new("percentiles", message));

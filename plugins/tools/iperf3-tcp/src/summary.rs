@@ -279,14 +279,18 @@ impl Sum {
     fn received_rate(&self) -> Result<f64, ToolError> {
         self.check("sum", CROSS_HOST_RATE_TOLERANCE)?;
         let (Some(lost), Some(packets)) = (known_count(self.lost_packets), self.packets) else {
-            return Err(ToolError::no_data("iperf3 reported no received datagrams"));
+            return Err(ToolError::no_data(
+                "iperf3 did not report how many datagrams were received",
+            ));
         };
         if packets <= 0.0 || lost >= packets {
             return Err(ToolError::no_data("0 datagrams received"));
         }
         // Some servers count datagrams, but not their bytes.
         if self.bytes <= 0.0 {
-            let message = format!("iperf3 counted {packets} datagrams and 0 bytes");
+            let message = format!(
+                "iperf3 counted {packets} datagrams and 0 bytes, so the throughput is unknown"
+            );
             return Err(ToolError::no_data(message));
         }
         Ok(self.bits_per_second * (1.0 - lost / packets))

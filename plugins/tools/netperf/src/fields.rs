@@ -249,6 +249,6 @@ fn find_single_banner(text: &str, kind: TestKind) -> Result<Option<&str>, ToolEr
         return Ok(Some(banner));
     }
     Err(ToolError::malformed(format!(
-        "the output is from a different netperf test than expected: {test}"
+        "the output is from a different netperf test than expected: found {test}"
     )))
 }

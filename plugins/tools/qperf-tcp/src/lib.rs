@@ -172,7 +172,7 @@ fn loop_label(block: &Block<'_>, repeated: bool) -> Result<Option<String>, ToolE
     let size = size.map(|bytes| format!("{bytes:.0}"));
     size.map(Some).ok_or_else(|| {
         ToolError::malformed(format!(
-            "{} appears more than once without msg_size (-vu), so its iterations cannot be distinguished",
+            "{} appears more than once without msg_size, so its iterations cannot be distinguished; run qperf with -vu to print msg_size",
             block.test
         ))
     })

@@ -122,7 +122,8 @@ impl Params {
         }
         let has_duplicate = matches!(self.tests.as_slice(), [first, second] if first == second);
         if self.tests.is_empty() || self.tests.len() > 2 || has_duplicate {
-            let message = "tests must contain `bandwidth`, `latency` or both, without duplicates";
+            let message =
+                "the `tests` list must contain `bandwidth`, `latency` or both, without duplicates";
             return Err(ParamError::new("tests", message));
         }
         Ok(())

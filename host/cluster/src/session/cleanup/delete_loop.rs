@@ -348,7 +348,7 @@ impl ResourceState {
         };
         Some(format!(
             "skipped objects that have the run label but were not created by the run: {}{more}; to keep them, remove the label \
-             {RUN_LABEL}; otherwise `kperf-host cleanup --run` will delete them",
+             {RUN_LABEL}; otherwise a later `kperf-host cleanup --run ID` deletes them",
             named.join(", ")
         ))
     }

@@ -78,7 +78,9 @@ pub async fn add(
     let namespace = &spec.namespace;
     let context = match (is_new_namespace, done) {
         (false, _) if failure.message.contains(IMMUTABLE_POD_MESSAGE) => {
-            format!("{action}: existing pods are immutable; delete the data set first")
+            format!(
+                "{action}: pods of this data set already exist and cannot be changed; delete the data set first"
+            )
         }
         (false, _) => format!(
             "{action} stopped after {}",

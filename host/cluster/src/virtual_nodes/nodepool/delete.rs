@@ -347,7 +347,7 @@ impl PoolDeletion<'_> {
         PoolError::NotOwned {
             name: self.name.to_owned(),
             object,
-            hint: "delete it with the tool that created it (`kperf vc nodepool delete`)",
+            hint: "delete it with the tool that created it (if that was kperf: `kperf vc nodepool delete`)",
         }
     }
 

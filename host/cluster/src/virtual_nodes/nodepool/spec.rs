@@ -80,7 +80,7 @@ impl PoolSpec {
         }
         if self.nodes > MAX_NODES {
             return invalid(format!(
-                "invalid count={}; a pool can have at most {MAX_NODES} nodes",
+                "invalid node count {}: a pool can have at most {MAX_NODES} nodes",
                 self.nodes
             ));
         }
@@ -88,10 +88,12 @@ impl PoolSpec {
             return invalid(format!("required max pods > 0, but got {}", self.max_pods));
         }
         if self.nodes_per_controller == 0 {
-            return invalid("nodes per controller must be at least 1, but got 0".to_owned());
+            return invalid(
+                "the number of nodes per KWOK controller must be at least 1, but got 0".to_owned(),
+            );
         }
         if self.kwok_image.is_empty() {
-            return invalid("the controller image must not be empty".to_owned());
+            return invalid("the KWOK controller image must not be empty".to_owned());
         }
         for (key, value) in &self.node_labels {
             check_label(key, value).map_err(|reason| {

@@ -67,7 +67,7 @@ async fn bind_address(address: &str, server: &Target) -> io::Result<(String, Tcp
     // The address may be that of a router or a tunnel that forwards to this machine.
     let listener = TcpListener::bind((unspecified(host.starts_with('[')), port)).await?;
     tracing::warn!(
-        "webhook: {host} is not an address of this machine, so port {} is open on all interfaces until the run ends; give a local \
+        "webhook: {host} is not an address of this machine, so port {} is open on all interfaces until the run ends; set the webhook's address to a local \
          address to listen on only one interface",
         listener.local_addr()?.port()
     );

@@ -78,7 +78,7 @@ impl FinalStatus {
             return delivered;
         };
         let message = format!(
-            "{message}; the full results are too large to publish, so the measurement tool's raw output is omitted where it was parsed successfully"
+            "{message}; the full results are too large to publish, so the measurement tool's raw output is kept only for samples that could not be parsed"
         );
         let reduced = results.without_parsed_outputs().to_bytes();
         match store.finish(state, &message, Some(&reduced)).await {

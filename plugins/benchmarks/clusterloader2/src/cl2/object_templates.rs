@@ -27,7 +27,7 @@ impl ObjectTemplate {
             return Err(Failure::invalid_config(
                 "testConfig",
                 format!(
-                    "{}: no document has a literal `apiVersion` and `kind`; both are required to delete the objects",
+                    "{}: no document has a literal (not templated) `apiVersion` and `kind`; both are required so that the objects can be deleted later",
                     spec.template_path
                 ),
             ));
@@ -108,7 +108,7 @@ impl ObjectTemplate {
             .unwrap_or_default();
         if !declared.is_empty() && !namespace.is_empty() && declared != namespace {
             let message = format!(
-                "{}: the manifest sets namespace {declared}, but its phase creates it in {namespace}; use {{{{.Namespace}}}}",
+                "{}: the manifest sets namespace {declared}, but its phase creates it in {namespace}; set metadata.namespace to {{{{.Namespace}}}}",
                 self.template.name()
             );
             return Err(Failure::invalid_config("testConfig", message));

@@ -266,8 +266,8 @@ impl SchedulingState {
             }
             Ok(None) => {
                 let message = format!(
-                    "{identifier}: {METHOD} is skipped because the cluster has no control plane node, as in ClusterLoader2 \
-                     without SSH; use --prometheus URL to measure it"
+                    "{identifier}: {METHOD} is skipped because the cluster has no control plane node (ClusterLoader2 \
+                     without SSH skips it too); use --prometheus URL to measure it"
                 );
                 findings::info("no-schedulers", &message);
                 Ok(false)

@@ -143,7 +143,7 @@ impl WaitParams {
                     done: reached.into(),
                     total: min_count.into(),
                     reason: format!(
-                        "{description}: {total} found, {successful} successful, {failed} failed; expected at least {min_count}"
+                        "{description}: {total} found, {successful} successful, {failed} failed; expected at least {min_count} successful or failed (or found, if no conditions are configured)"
                     ),
                 }))
             })

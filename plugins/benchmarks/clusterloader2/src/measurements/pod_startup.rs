@@ -210,7 +210,7 @@ impl Execution<'_> {
                 "no-scheduler-events",
                 &format!(
                     "no Scheduled events from {scheduler} found, so latency definition {} cannot measure the latencies that start or end at scheduling; \
-                     events expire after an hour; set schedulerName to the scheduler's name, or use definition {}",
+                     the events may have expired (after an hour), or `schedulerName` may not match the scheduler; correct the name, or use --set definition={}",
                     Definition::Api2024.name(),
                     Definition::Watch2026.name()
                 ),

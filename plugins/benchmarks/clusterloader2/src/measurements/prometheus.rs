@@ -154,7 +154,7 @@ impl Task {
                 if matches!(query, MeasurementQuery::Latency(latency) if latency.lacks_threshold())
                 {
                     return Err(StepError::Failed(
-                        "the `start` action of this measurement requires a latency threshold in `params`"
+                        "the `start` action of this measurement requires a latency threshold in `params.threshold`"
                             .to_owned(),
                     ));
                 }

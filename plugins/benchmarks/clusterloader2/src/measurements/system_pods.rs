@@ -233,8 +233,11 @@ fn gather(
     state: State,
     execution: &mut Execution<'_>,
 ) -> Result<(), StepError> {
-    let not_started =
-        |parameter: &str| format!("`{parameter}: true` must also be set in the `start` action");
+    let not_started = |parameter: &str| {
+        format!(
+            "`{parameter}: true` is set in the `gather` action, so it must also be set in the `start` action"
+        )
+    };
     match (oom_policy, state.ooms) {
         (Some(oom_policy), Some(ooms)) => oom_policy.gather(ooms, execution)?,
         // As in ClusterLoader2, the other parts are still gathered.

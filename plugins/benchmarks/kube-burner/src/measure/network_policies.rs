@@ -55,7 +55,7 @@ impl NetworkPolicyLatency {
         };
         if execution.has_probed.replace(true) {
             let message = format!(
-                "network policy latency can be measured in only one job per run, but job {} is not the first to measure it",
+                "network policy latency can be measured in only one job per run; job {} cannot measure it because an earlier job already did",
                 job.name
             );
             return Err(Failure::new("invalid", message));

@@ -55,7 +55,7 @@ const FUNCTIONS: [(&str, usize, FunctionPtr); 6] = [
             });
         let out_of_range = || {
             format!(
-                "address range is out of bounds for a list of length {}",
+                "the iteration and count select addresses outside the address list of length {}",
                 addresses.len()
             )
         };
