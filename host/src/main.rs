@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use kperf_host::{
     cli::{dispatch, usage_errors},
     plugins,
-    process::open_files,
+    process::open_file_limit,
     terminal,
 };
 
@@ -17,7 +17,7 @@ fn main() -> ExitCode {
     if let Some(exit) = plugins::run_as_child() {
         return exit;
     }
-    open_files::raise_limit();
+    open_file_limit::raise_limit();
     match usage_errors::parse(std::env::args_os()).map_or_else(Ok, dispatch) {
         Ok(exit) => exit.into(),
         Err(error) => {

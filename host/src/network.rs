@@ -10,13 +10,13 @@ use kperf_results::report_builder::RunMetadata;
 use kperf_runtime as runtime;
 
 mod conclusion;
-mod measurement;
+mod measurement_config;
 mod progress;
 mod publisher;
 mod table;
 
 pub use conclusion::{Conclusion, conclude};
-pub use measurement::{
+pub use measurement_config::{
     Axis, Measurement, MeasurementError, PassCriteria, PreparedMeasurement, load_tool, result_name,
 };
 pub use progress::progress_line;

@@ -22,7 +22,7 @@ mod suggest;
 
 use self::registry::Reference;
 use crate::{
-    process::regular_file,
+    process::untrusted_file,
     terminal::{self, suggest::closest_match},
 };
 
@@ -196,7 +196,7 @@ fn resolve_local(name: &str) -> anyhow::Result<ResolvedComponent> {
         let max_bytes = Limits::default().component_bytes;
         let bytes = path
             .canonicalize()
-            .and_then(|path| regular_file::read(&path, max_bytes))
+            .and_then(|path| untrusted_file::read(&path, max_bytes))
             .with_context(|| format!("cannot read plugin file {name}"))?;
         return Ok(ResolvedComponent {
             label: name.to_owned(),

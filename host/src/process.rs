@@ -3,6 +3,6 @@
 pub mod atomic_file;
 pub mod blocking_runtime;
 pub mod exit;
-pub mod open_files;
-pub(crate) mod regular_file;
+pub mod open_file_limit;
 pub mod shutdown;
+pub(crate) mod untrusted_file;

@@ -10,8 +10,8 @@
 //! `kperf_pods` defines the messages between runners and their Kubernetes objects. All functions here may be called
 //! from async code, except [`prepare`], which compiles plugins, and [`runner_process`], which is a separate process.
 
+mod generator_permissions;
 mod local;
-mod permissions;
 mod placement;
 mod prepare;
 mod result;

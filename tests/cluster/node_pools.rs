@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, process::Command};
 
 use kperf_tests::{
-    ChildProcess, ClusterCli, eventually, kperf, object_sets::assert_add_list_delete_for_all_kinds,
-    skip_without,
+    ChildProcess, ClusterCli, data_command_checks::assert_add_list_delete_for_all_kinds,
+    eventually, kperf, skip_without,
 };
 use serde_json::{Value, json};
 

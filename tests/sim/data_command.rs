@@ -1,6 +1,6 @@
 //! The `data` command, which creates and deletes sets of objects.
 
-use kperf_tests::{ClusterCli, kperf, object_sets::assert_add_list_delete_for_all_kinds};
+use kperf_tests::{ClusterCli, data_command_checks::assert_add_list_delete_for_all_kinds, kperf};
 
 #[test]
 fn adds_lists_and_deletes_object_sets_of_every_resource_kind() {

@@ -12,8 +12,8 @@
 
 pub mod attack_checks;
 mod cluster_cli;
+pub mod data_command_checks;
 pub mod memory;
-pub mod object_sets;
 pub mod public_interface;
 pub mod report;
 pub mod runner_group;

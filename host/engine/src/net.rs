@@ -24,7 +24,7 @@ mod http1_socket;
 pub(crate) mod http2;
 mod http2_socket;
 mod keepalive;
-mod metadata;
+mod metadata_extraction;
 pub(crate) mod prepared_request;
 mod proxy;
 pub(crate) mod socket;

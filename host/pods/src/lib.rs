@@ -13,7 +13,7 @@
 mod create;
 mod error;
 pub mod group;
-mod manifest;
+mod manifest_fragments;
 mod messages;
 pub mod network;
 mod permissions;

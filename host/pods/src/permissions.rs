@@ -5,7 +5,7 @@ use kperf_cluster::{
     api::Cluster,
 };
 
-use crate::{error::LaunchError, manifest::RBAC};
+use crate::{error::LaunchError, manifest_fragments::RBAC};
 
 /// Verbs needed for all kinds of objects. The cleanup lists objects by label, and deletes them as a collection.
 pub(crate) const LIFECYCLE_VERBS: &[&str] = &["create", "list", "deletecollection"];

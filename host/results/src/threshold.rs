@@ -30,9 +30,9 @@ use self::{
 };
 use crate::{histogram, report_builder::WATCH_DELIVERY};
 
+mod errors_under_saturation;
 mod parse;
 mod selector;
-mod server_errors;
 mod unit;
 
 pub use parse::ParseError;

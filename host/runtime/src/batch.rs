@@ -7,7 +7,7 @@ use kperf_text::one_line;
 
 use crate::{
     limits::Limits,
-    template::is_reserved_header,
+    template_validation::is_reserved_header,
     v0_1::kperf::workload::requests::{self as wit, Column},
 };
 

@@ -21,7 +21,7 @@ pub(crate) fn new_engine() -> Result<Engine, wasmtime::Error> {
     Ok(engine)
 }
 
-/// Compiles a component to code for [`crate::cache::load_code`].
+/// Compiles a component to code for [`crate::compilation_cache::load_code`].
 pub(crate) fn compile(engine: &Engine, component: &[u8]) -> Result<Vec<u8>, String> {
     engine
         .precompile_component(component)

@@ -10,11 +10,11 @@ use wasmtime::{Store, Trap};
 use crate::{
     Label,
     error::{Phase, PluginError},
+    exporter_data::Reports,
     failure::Failure,
     guest::Guest,
     inspect::World,
     plugin::Plugin,
-    samples::Reports,
     sink::Sinks,
     v0_1::exports::kperf::report::exporter,
 };

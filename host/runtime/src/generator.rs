@@ -26,7 +26,7 @@ use crate::{
     failure::Failure,
     guest::Guest,
     plugin::Plugin,
-    template,
+    template_validation,
     v0_1::{
         exports::kperf::workload::{arrivals, feedback, generator},
         kperf::workload::requests as wit,
@@ -223,7 +223,7 @@ impl Instance {
         limit_cpu_time(store, limits.next_timeout);
         let opened =
             identity.map_call_result(Phase::Open, opened, store.data(), limits.open_timeout)?;
-        let templates = template::validate_all(opened.templates, limits)
+        let templates = template_validation::validate_all(opened.templates, limits)
             .map_err(|reason| identity.error(Phase::Open, "malformed-template", reason))?;
         Ok(OpenSource {
             source: opened.requests,
@@ -295,7 +295,7 @@ impl Generator {
     #[must_use]
     pub fn impersonates(&self) -> bool {
         self.templates().iter().any(|template| {
-            template::ALLOWED_IMPERSONATION_HEADERS
+            template_validation::ALLOWED_IMPERSONATION_HEADERS
                 .iter()
                 .any(|name| template.headers.contains_key(*name))
         })

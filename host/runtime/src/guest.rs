@@ -12,10 +12,10 @@ use crate::{
     benchmark,
     data_files::DataState,
     denied_imports,
+    exporter_data::Reports,
     inspect::{Inspection, World},
     limits::Limits,
     log::Log,
-    samples::Reports,
     sink::Sinks,
     v0_1::{
         exports::kperf::{

@@ -17,14 +17,15 @@
 
 mod batch;
 pub mod benchmark;
-mod cache;
 mod call_error;
-mod config;
+mod compilation_cache;
+mod config_schema;
 mod data_files;
 mod denied_imports;
 mod engine;
 mod error;
 mod exporter;
+mod exporter_data;
 mod failure;
 mod generator;
 mod guest;
@@ -32,19 +33,19 @@ mod inspect;
 mod limits;
 mod log;
 mod plugin;
-mod samples;
 mod sink;
 mod subprocess;
-mod template;
+mod template_validation;
 mod tool_plugin;
 mod v0_1;
 mod wasi;
 
-pub use cache::evict_oldest;
-pub use config::{ConfigError, ConfigProblem, choices};
+pub use compilation_cache::evict_oldest;
+pub use config_schema::{ConfigError, ConfigProblem, choices};
 pub use data_files::DataFiles;
 pub use error::{Phase, PluginError, PluginErrorDetails};
 pub use exporter::{BeginContext, Exporter};
+pub use exporter_data::Reports;
 pub use failure::{Failure, failure};
 pub use generator::{Generator, OpenContext, SharedInstances};
 pub use inspect::{
@@ -52,7 +53,6 @@ pub use inspect::{
 };
 pub use limits::Limits;
 pub use plugin::{Plugin, PluginInfo, Runtime, RuntimeConfig};
-pub use samples::Reports;
 pub use sink::{BoxFuture, Delivery, OpenFile, Receipt, Sinks};
 pub use subprocess::{ProcessLimits, run_as_child};
 pub use tool_plugin::{

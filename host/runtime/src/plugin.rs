@@ -11,9 +11,9 @@ use wasmtime::{
 };
 
 use crate::{
-    cache::{Cache, load_code},
     call_error::PluginIdentity,
-    config::{ConfigError, ConfigProblem, Schema},
+    compilation_cache::{Cache, load_code},
+    config_schema::{ConfigError, ConfigProblem, Schema},
     denied_imports,
     engine::{compile, new_engine, to_epochs},
     error::{Phase, PluginError, PluginErrorDetails},

@@ -15,7 +15,7 @@ use std::{
 use nix::sys::resource::{UsageWho, getrusage};
 
 use crate::{
-    config::Schema,
+    config_schema::Schema,
     engine::{compile, new_engine},
 };
 

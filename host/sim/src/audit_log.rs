@@ -18,7 +18,7 @@ use crate::{
     body::Body,
     cbor,
     handler::request_verb,
-    names::new_uid,
+    name_generation::new_uid,
     protobuf,
     response::ApiResponse,
     route::{Params, Route, route},

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::{
     faults::mix,
     json::{array_items, ensure_object, object_entries, str_or_empty},
-    names::new_uid,
+    name_generation::new_uid,
     registry::Resource,
     time::now_rfc3339,
 };

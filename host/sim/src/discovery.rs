@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::{
     body::Body,
     handler::SharedState,
-    names::hash,
+    name_generation::hash,
     registry::{Registry, Resource},
     response::{ApiResponse, OBJECT_TYPES},
     status::Status,

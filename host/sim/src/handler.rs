@@ -22,7 +22,7 @@ use crate::{
     faults::{Fault, FaultState},
     gzip::Gzip,
     metrics::{Metrics, RequestLabels},
-    names::new_uid,
+    name_generation::new_uid,
     registry::Resource,
     response::{Accept, ApiResponse},
     route::{Params, ResourcePath, Route, route},

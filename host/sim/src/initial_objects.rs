@@ -6,7 +6,7 @@
 use serde_json::{Value, json};
 
 use crate::{
-    config::Seed, defaults, json::str_or_empty, lifecycle, names::new_uid, store::Store,
+    config::Seed, defaults, json::str_or_empty, lifecycle, name_generation::new_uid, store::Store,
     time::now_rfc3339, verbs, version::Version,
 };
 

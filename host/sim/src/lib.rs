@@ -29,7 +29,7 @@ mod json;
 mod lifecycle;
 pub mod limitations;
 mod metrics;
-mod names;
+mod name_generation;
 mod patch;
 mod pod_security;
 mod protobuf;

@@ -49,7 +49,7 @@ use crate::{
     config::Lifecycle,
     faults::mix,
     json::str_or_empty,
-    names::hash,
+    name_generation::hash,
     store::{ChangeNotification, EventKind, Object, Store},
 };
 

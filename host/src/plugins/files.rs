@@ -20,7 +20,7 @@ use kperf_text::{
 };
 
 use self::secret_guard::{SecretGuard, denial_message};
-use crate::{plugins, process::regular_file};
+use crate::{plugins, process::untrusted_file};
 
 /// Maximum size of a file that is read in one piece.
 const MAX_BYTES: u64 = Kind::WORKLOAD.max_bytes();
@@ -95,7 +95,7 @@ impl FileAccess {
     fn open_file(&self, path: &str) -> Result<(PathBuf, File), Failure> {
         let resolved = self.resolve(Path::new(path), &path.escape_debug().to_string())?;
         let open = || {
-            let file = regular_file::open(&resolved)?;
+            let file = untrusted_file::open(&resolved)?;
             let metadata = file.metadata()?;
             io::Result::Ok((file, metadata))
         };
@@ -314,7 +314,7 @@ fn read_failure(path: &Path, error: &io::Error) -> Failure {
 }
 
 fn read_text(path: &Path, file: File) -> Result<String, Failure> {
-    let bytes = regular_file::read_limited(file, MAX_BYTES);
+    let bytes = untrusted_file::read_limited(file, MAX_BYTES);
     let bytes = bytes.map_err(|error| read_failure(path, &error))?;
     let text = kperf_text::decode(&bytes);
     text.map(Cow::into_owned)

@@ -13,7 +13,7 @@ use kperf_cluster::{
 };
 use kperf_pods::group::{Bundle, Component, FlowControl, GroupSpec, Plan};
 
-use super::permissions;
+use super::generator_permissions;
 use kperf_results::threshold::ThresholdSpec;
 
 use crate::{
@@ -233,7 +233,7 @@ fn service_account_grants(
         grants.push("impersonate:users".parse().or_exit(Exit::Usage)?);
     }
     for entry in entries.filter(|entry| entry.is_builtin) {
-        match permissions::required_grant(&entry.plugin.info().name, &entry.config) {
+        match generator_permissions::required_grant(&entry.plugin.info().name, &entry.config) {
             Some(grant) => grants.push(
                 grant
                     .with_context(|| entry.location.clone())

@@ -21,8 +21,8 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::{
-    address::AddressBlock,
     api,
+    ip_allocation::AddressBlock,
     node::{self, Node, Nodes},
     pod,
     watch::{self, Event},

@@ -41,13 +41,13 @@
 //!
 //! Logs are files that outlive their pods (see [`Kubelet::log`]). They are not available through the API server.
 
-mod address;
 mod api;
 mod container;
 mod environment;
+mod ip_allocation;
 mod kubelet;
-mod mounts;
 mod node;
+mod path_rewriting;
 mod pod;
 mod service_dns;
 mod status;

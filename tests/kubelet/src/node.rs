@@ -13,8 +13,8 @@ use kperf_control_plane::Client;
 use serde_json::{Value, json};
 
 use crate::{
-    address::AddressBlock,
     api::{self, PatchType},
+    ip_allocation::AddressBlock,
 };
 
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";

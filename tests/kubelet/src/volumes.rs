@@ -13,7 +13,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kperf_control_plane::Client;
 use serde_json::{Value, json};
 
-use crate::{api, environment::downward_api_field, mounts::Mounts};
+use crate::{api, environment::downward_api_field, path_rewriting::Mounts};
 
 const DEFAULT_MODE: u32 = 0o644;
 

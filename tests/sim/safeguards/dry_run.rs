@@ -1,4 +1,5 @@
-//! The output of `--dry-run`. Tests for missing permissions need a real API server: see `cluster/permissions.rs`.
+//! The output of `--dry-run`. Tests for missing permissions need a real API server: see
+//! `cluster/dry_run_permissions.rs`.
 
 use kperf_tests::{ProcessOutput, plugin};
 use serde_json::json;

@@ -1,12 +1,12 @@
-//! Checks WIT compatibility ([`check`]) and builds the generated files ([`generated`]).
+//! Checks WIT compatibility ([`check`]) and builds the generated files ([`code_generation`]).
 //!
 //! [`check`] compares a release's WIT with the current WIT, package by package, under the rules in `wit/VERSIONING.md`. A
 //! breaking change needs a minor version bump (major from 1.0), and an addition needs at least a patch bump. Parameter names,
 //! documentation and item order are ignored; the order of fields and cases matters.
 
-pub mod generated;
-mod rustdoc;
+pub mod code_generation;
 mod optional_exports;
+mod rustdoc;
 mod signature;
 
 use std::{

@@ -5,7 +5,7 @@
 
 use std::{env, fs, path::Path, process::ExitCode};
 
-use kperf_wit_check::{check, generated};
+use kperf_wit_check::{check, code_generation};
 
 fn main() -> anyhow::Result<ExitCode> {
     let arguments = env::args().skip(1).collect::<Vec<_>>();
@@ -26,7 +26,7 @@ fn main() -> anyhow::Result<ExitCode> {
             }));
         }
     }
-    for (name, contents) in generated::files(&root)? {
+    for (name, contents) in code_generation::files(&root)? {
         let file = root.join(&name);
         if fs::read(&file).is_ok_and(|existing| existing == contents) {
             continue;

@@ -20,14 +20,14 @@
 //! `rbac.authorization.k8s.io`, the verb `impersonate`, and subresources other than `status` and `scale` must be named
 //! explicitly.
 
-mod http;
+mod request_classification;
 mod syntax;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-pub use http::RequestClass;
+pub use request_classification::RequestClass;
 pub use syntax::GrantError;
 
 use crate::api::is_namespace_name;

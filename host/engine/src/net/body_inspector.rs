@@ -7,7 +7,7 @@ use super::{
     capture::Capture,
     gzip::{GzipDecoder, GzipError},
     http2::Step,
-    metadata::{MetadataField, MetadataScanner},
+    metadata_extraction::{MetadataField, MetadataScanner},
     prepared_request::PreparedRequest,
     watch_event_counter::WatchScanner,
 };

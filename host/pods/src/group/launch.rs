@@ -25,7 +25,7 @@ use super::{
 use crate::{
     create::{create_all, create_one},
     error::LaunchError,
-    manifest::RBAC_V1,
+    manifest_fragments::RBAC_V1,
     store::StoreError,
 };
 

@@ -22,7 +22,7 @@ use super::{
     spec::GroupSpec,
 };
 use crate::{
-    manifest::{self, Pod, RBAC_V1, Volume, env_from_field},
+    manifest_fragments::{self, Pod, RBAC_V1, Volume, env_from_field},
     store::{STATE_LABEL, report_config_map_name, start_config_map_name},
 };
 
@@ -97,7 +97,7 @@ fn unowned_object(
     namespace: Option<&str>,
     name: &str,
 ) -> Value {
-    let mut object = manifest::object(&spec.run, api_version, kind, namespace, name);
+    let mut object = manifest_fragments::object(&spec.run, api_version, kind, namespace, name);
     object["metadata"]["labels"][GROUP_LABEL] = json!(spec.name);
     object
 }
@@ -175,7 +175,7 @@ fn store_role(spec: &GroupSpec) -> [Value; 2] {
     let mut role = object(spec, RBAC_V1, "Role", &spec.name);
     role["rules"] = rules;
     let mut binding = object(spec, RBAC_V1, "RoleBinding", &spec.name);
-    manifest::bind(
+    manifest_fragments::bind(
         &mut binding,
         "Role",
         &spec.name,
@@ -207,7 +207,7 @@ fn load_roles(spec: &GroupSpec) -> Vec<Value> {
             let mut role = object(role_kind);
             role["rules"] = json!(rules);
             let mut binding = object(binding_kind);
-            manifest::bind(
+            manifest_fragments::bind(
                 &mut binding,
                 role_kind,
                 &name,

@@ -6,7 +6,7 @@ use kperf_cluster::{access::permissions::Permission, api::Cluster};
 use super::plan::PermissionScope;
 use crate::{
     error::LaunchError,
-    manifest::RBAC,
+    manifest_fragments::RBAC,
     permissions::{self, CONFIG_MAPS, LIFECYCLE_VERBS, ROLE_BINDINGS, ROLES, SERVICE_ACCOUNTS},
 };
 

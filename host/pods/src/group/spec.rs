@@ -6,7 +6,7 @@ use kperf_cluster::{RunId, access::grant::Grant, api::is_namespace_name};
 use serde_json::{Value, json};
 
 use super::runner_files::Bundle;
-use crate::manifest::{NamespaceError, check_namespace};
+use crate::manifest_fragments::{NamespaceError, check_namespace};
 
 /// Maximum length of a group's name, which is the prefix of its pod names.
 const MAX_NAME_LEN: usize = 40;

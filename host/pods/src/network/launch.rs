@@ -23,7 +23,7 @@ use super::{
 use crate::{
     create::{create_all, create_one},
     error::LaunchError,
-    manifest::{NamespaceError, TERMINATION_GRACE_SECONDS},
+    manifest_fragments::{NamespaceError, TERMINATION_GRACE_SECONDS},
     messages::StatusMessage,
     store::{ClusterStore, Store, StoreError},
 };

@@ -22,7 +22,7 @@ use super::{
     spec::{LaunchSpec, TaskPath},
 };
 use crate::{
-    manifest::{self, Pod, RBAC_V1, Volume, env_from_field},
+    manifest_fragments::{self, Pod, RBAC_V1, Volume, env_from_field},
     store::report_config_map_name,
 };
 
@@ -120,11 +120,12 @@ pub(crate) fn worker_counts(spec: &LaunchSpec) -> Vec<(&'static str, usize)> {
 }
 
 fn object(spec: &LaunchSpec, kind: &str, name: &str) -> Value {
-    manifest::object(&spec.run, "v1", kind, Some(&spec.namespace), name)
+    manifest_fragments::object(&spec.run, "v1", kind, Some(&spec.namespace), name)
 }
 
 fn namespace(spec: &LaunchSpec) -> Value {
-    let mut object = manifest::object(&spec.run, "v1", "Namespace", None, &spec.namespace);
+    let mut object =
+        manifest_fragments::object(&spec.run, "v1", "Namespace", None, &spec.namespace);
     // The level `restricted` forbids Istio's containers, which change the pod's network, and host network pods.
     let level = if spec.inject || spec.has_host_network() {
         "privileged"
@@ -162,7 +163,7 @@ fn role_binding(spec: &LaunchSpec) -> Value {
     let mut object = object(spec, "RoleBinding", ORCHESTRATOR);
     object["apiVersion"] = json!(RBAC_V1);
     let account = (spec.namespace.as_str(), ORCHESTRATOR);
-    manifest::bind(&mut object, "Role", ORCHESTRATOR, account);
+    manifest_fragments::bind(&mut object, "Role", ORCHESTRATOR, account);
     object
 }
 

@@ -6,7 +6,7 @@ use kperf_cluster::RunId;
 use serde_json::Value;
 
 use super::node_selection::SelectedNode;
-use crate::manifest::{NamespaceError, check_namespace};
+use crate::manifest_fragments::{NamespaceError, check_namespace};
 
 /// File names in [`Credentials`]. The orchestrator gets the first three; workers get the first and the last two.
 const CREDENTIAL_FILES: [&str; 5] = [

@@ -1,5 +1,5 @@
 use super::*;
-use crate::template::validate_all;
+use crate::template_validation::validate_all;
 
 fn templates() -> Vec<Template> {
     let template = |headers| wit::Template {

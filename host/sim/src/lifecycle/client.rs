@@ -11,7 +11,7 @@ use super::{
     queue::{Step, Task},
 };
 use crate::{
-    names::{hash, letters, random_name},
+    name_generation::{hash, letters, random_name},
     pod_security,
     registry::Resource,
     store::{Change, Object, UpdateOutcome},

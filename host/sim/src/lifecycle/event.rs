@@ -6,7 +6,9 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::Worker;
-use crate::{names::new_uid, store::Object, time::now_rfc3339, verbs::delete_immediately};
+use crate::{
+    name_generation::new_uid, store::Object, time::now_rfc3339, verbs::delete_immediately,
+};
 
 /// Default value of kube-apiserver's `--event-ttl`.
 const TIME_TO_LIVE: Duration = Duration::from_secs(3600);

@@ -8,7 +8,7 @@ use crate::{
     defaults,
     handler::ApiCall,
     json::{ensure_object, object_field_mut, str_or_empty},
-    names::{hash, new_uid, random_name},
+    name_generation::{hash, new_uid, random_name},
     pod_security,
     registry::Resource,
     response::ApiResponse,

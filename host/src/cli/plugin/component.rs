@@ -13,7 +13,7 @@ use crate::{
     plugins::componentize,
     process::{
         exit::{Exit, ExitError, OrExit as _},
-        regular_file,
+        untrusted_file,
     },
     terminal,
 };
@@ -30,7 +30,7 @@ pub struct ComponentArgs {
 
 pub(super) fn run(args: &ComponentArgs) -> Result<Exit, ExitError> {
     let module = args.module.display();
-    let bytes = regular_file::read(&args.module, Limits::default().component_bytes)
+    let bytes = untrusted_file::read(&args.module, Limits::default().component_bytes)
         .with_context(|| format!("cannot read {module}"))
         .or_exit(Exit::Usage)?;
     let project = args.module.parent().unwrap_or(Path::new(""));

@@ -11,7 +11,7 @@ use kperf_runtime::evict_oldest;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use super::Reference;
-use crate::process::regular_file;
+use crate::process::untrusted_file;
 
 /// Size limit of all blobs together. The oldest blobs are evicted first.
 const MAX_BYTES: u64 = 1 << 30;
@@ -65,7 +65,7 @@ impl Cache {
 
 /// Reads a file if its content matches `digest`.
 fn read_verified(path: &Path, digest: &str, max_bytes: u64) -> Option<Vec<u8>> {
-    let bytes = regular_file::read(path, max_bytes).ok()?;
+    let bytes = untrusted_file::read(path, max_bytes).ok()?;
     (super::digest(&bytes) == digest).then_some(bytes)
 }
 

@@ -24,7 +24,7 @@ mod resource_usage;
 mod running_pods;
 mod scheduling_throughput;
 mod services;
-mod system_pods;
+mod test_metrics;
 pub mod thresholds;
 mod timer;
 mod volumes;
@@ -87,7 +87,7 @@ pub enum Task {
     Sleep {
         ns: u64,
     },
-    SystemPods(system_pods::Task),
+    SystemPods(test_metrics::Task),
     Timer(timer::Task),
     Volumes(volumes::WaitParams),
 }
@@ -111,7 +111,7 @@ pub(crate) struct MeasurementState {
     scheduling: StateSlot<control_plane_metrics::SchedulingState>,
     scheduling_throughput: StateSlot<scheduling_throughput::State>,
     services: StateSlot<services::ServiceTracker>,
-    system_pods: StateSlot<system_pods::State>,
+    system_pods: StateSlot<test_metrics::State>,
     timer: timer::Timers,
 }
 
@@ -207,7 +207,7 @@ impl Task {
                 ns: fields.required("duration", Fields::duration_ns)?,
             }),
             "ClusterOOMsTracker" | "ResourceUsageSummary" | "SystemPodMetrics" | "TestMetrics" => {
-                system_pods::Task::read(method, action, fields)?.map(Self::SystemPods)
+                test_metrics::Task::read(method, action, fields)?.map(Self::SystemPods)
             }
             "Timer" => timer::Task::read(action, fields)?.map(Self::Timer),
             "WaitForAvailablePVs" => Some(Self::Volumes(volumes::WaitParams::for_volumes(fields)?)),
@@ -273,7 +273,7 @@ impl Task {
         notes: &mut Vec<String>,
     ) -> Result<(), Failure> {
         match self {
-            Self::SystemPods(system_pods::Task::Start {
+            Self::SystemPods(test_metrics::Task::Start {
                 usage: Some(usage), ..
             }) => usage.read_constraints(sources, notes),
             _ => Ok(()),

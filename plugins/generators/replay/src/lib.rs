@@ -13,7 +13,7 @@
 //! configuration enables them, and writes of secrets are always skipped. An update becomes a merge patch if its kind
 //! cannot be updated without the current resource version. Each shard sends every n-th request.
 
-mod embedded_events;
+mod audit_event_extraction;
 mod line_reader;
 mod log_stream;
 mod namespace_mapping;

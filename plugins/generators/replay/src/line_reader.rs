@@ -5,7 +5,7 @@ use std::{io::BufRead as _, vec::IntoIter};
 use kperf_sdk::{Failure, data::File};
 use memchr::{memchr2, memmem};
 
-use crate::embedded_events::{BodyLineDetector, Events, starts_with_object};
+use crate::audit_event_extraction::{BodyLineDetector, Events, starts_with_object};
 
 /// Maximum number of bytes retained per line: more than an API server accepts for an object, but small relative to a
 /// plugin's memory.

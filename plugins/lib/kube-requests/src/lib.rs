@@ -5,13 +5,13 @@
 //! error messages, and inputs that make kperf panic return an error.
 
 pub mod get;
-mod keys;
+mod key_space;
 pub mod list;
 mod query;
 mod resource;
 mod url_path;
 
-pub use keys::KeySpace;
+pub use key_space::KeySpace;
 pub use query::Query;
 pub use resource::Resource;
 pub use url_path::{encode_path, join_path};

@@ -6,12 +6,12 @@
 //! checked.
 
 mod http;
-mod json;
+mod json_output;
 mod load_params;
 mod log;
 mod run_result;
 mod tcp;
-mod text;
+mod text_output;
 
 pub use http::{FortioHttp, HttpParams};
 pub use tcp::{FortioTcp, TcpParams};
@@ -32,7 +32,7 @@ fn parse(output: &Output, kind: Protocol) -> Result<Vec<Metric>, ToolError> {
         return Err(error);
     }
     let scanned = scan(&output.stdout);
-    let run = match json::parse_result(&scanned)? {
+    let run = match json_output::parse_result(&scanned)? {
         Some(run) => run,
         // If its first calls fail, fortio exits with a message instead of a result.
         None => match log::abort_error(output) {
@@ -66,7 +66,7 @@ fn text_result(output: &Output) -> Result<run_result::Run, ToolError> {
         );
         return Err(ToolError::malformed(message));
     }
-    text::parse_result(output)
+    text_output::parse_result(output)
 }
 
 struct Fortio;

@@ -3,10 +3,10 @@
 //! The result is the JSON object of `-J`, the lines of `--json-stream` or, without either flag, the human-readable
 //! text, which has only three significant digits. Versions 3.7 to 3.21 are supported. UDP runs are parsed as well.
 
-mod json;
+mod json_output;
 mod params;
 mod summary;
-mod text;
+mod text_output;
 
 pub use params::{Direction, Params};
 
@@ -37,9 +37,9 @@ impl Tool for Iperf3Tcp {
         }
         // With `--get-server-output`, the client's text may be followed by the server's JSON.
         let client_output = output.stdout.split("\nServer JSON output:").next();
-        let metrics = match json::parse(client_output.unwrap_or_default())? {
+        let metrics = match json_output::parse(client_output.unwrap_or_default())? {
             Some(metrics) => metrics,
-            None => text::parse(&output.stdout)?,
+            None => text_output::parse(&output.stdout)?,
         };
         output.check_exit_code()?;
         Ok(metrics)

@@ -8,7 +8,7 @@ mod args;
 mod classic_output;
 mod errors;
 mod fields;
-mod server;
+mod shared_plan;
 mod tabular_output;
 mod tcp_rr;
 mod tcp_stream;

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::args::Args;
 use crate::fields::{Fields, TestKind, check_duration, check_exit_status, parse_fields};
-use crate::server::base_plan;
+use crate::shared_plan::base_plan;
 
 /// Measures the bandwidth between two hosts over one TCP connection with netperf.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]

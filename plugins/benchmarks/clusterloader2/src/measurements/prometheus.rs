@@ -1,15 +1,15 @@
 //! Measurements that query Prometheus for the period between `start` and `gather`.
 
-mod endpoint_groups;
+mod generic_query;
 mod latency;
-mod queries;
+mod neg_latency;
 mod restarts;
 pub(super) mod scheduler;
-mod windows;
+mod windows_nodes;
 
 use kperf_sdk::benchmark::{prelude::*, prometheus::Sample};
 
-use self::{latency::LatencyQuery, queries::GenericQueries, restarts::AllowedRestarts};
+use self::{generic_query::GenericQueries, latency::LatencyQuery, restarts::AllowedRestarts};
 use crate::cl2::decode::Fields;
 use crate::cl2::loaded_test::Test;
 use crate::execute::{Execution, StepError};
@@ -43,7 +43,7 @@ pub enum MeasurementQuery {
         min_throughput: f64,
     },
     Latency(LatencyQuery),
-    EndpointGroups(endpoint_groups::NegSlos),
+    EndpointGroups(neg_latency::NegSlos),
     Windows,
 }
 
@@ -75,7 +75,7 @@ impl MeasurementQuery {
             "SchedulingThroughputPrometheus" => Self::Throughput {
                 min_throughput: fields.non_negative("threshold")?,
             },
-            "NegLatency" => Self::EndpointGroups(endpoint_groups::NegSlos::read(fields)?),
+            "NegLatency" => Self::EndpointGroups(neg_latency::NegSlos::read(fields)?),
             "WindowsResourceUsagePrometheus" => Self::Windows,
             _ => Self::Latency(LatencyQuery::read(method, fields)?),
         };
@@ -109,7 +109,7 @@ impl MeasurementQuery {
                 execution,
             )?),
             Self::EndpointGroups(thresholds) => Some(thresholds.evaluate(window, execution)?),
-            Self::Windows => Some(windows::report(execution).map(|()| Vec::new())?),
+            Self::Windows => Some(windows_nodes::report(execution).map(|()| Vec::new())?),
             Self::Latency(latency) => {
                 Some(latency.evaluate(method, identifier, window, execution)?)
             }

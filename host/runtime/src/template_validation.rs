@@ -204,5 +204,5 @@ fn is_json_pointer(text: &str) -> bool {
 }
 
 #[cfg(test)]
-#[path = "template/tests.rs"]
+#[path = "template_validation/tests.rs"]
 mod tests;

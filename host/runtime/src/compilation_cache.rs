@@ -241,5 +241,5 @@ fn compatibility_hash(engine: &Engine) -> String {
 }
 
 #[cfg(test)]
-#[path = "cache/tests.rs"]
+#[path = "compilation_cache/tests.rs"]
 mod tests;

@@ -9,7 +9,7 @@ use wit_bindgen_rust::Opts;
 use wit_component::StringEncoding;
 use wit_parser::{PackageId, Resolve};
 
-use crate::{rustdoc, optional_exports};
+use crate::{optional_exports, rustdoc};
 
 /// A world with every interface, so that all plugins share one set of types. The export macro selects a plugin's actual world.
 const COMBINED_WORLD: &str = "
