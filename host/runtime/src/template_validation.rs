@@ -209,5 +209,5 @@ fn is_json_pointer(text: &str) -> bool {
 }
 
 #[cfg(test)]
-#[path = "template/tests.rs"]
+#[path = "template_validation/tests.rs"]
 mod tests;
