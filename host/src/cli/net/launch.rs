@@ -226,7 +226,7 @@ pub struct DeploymentArgs {
     #[arg(long)]
     pub inject: bool,
     /// Run workers only in the host network; same as --path host.
-    #[arg(long, conflicts_with = "resolve_paths")]
+    #[arg(long, conflicts_with = "paths")]
     pub host_network: bool,
     /// Taint that the pods tolerate: KEY[=VALUE][:EFFECT], or * for all taints. Repeatable.
     #[arg(long = "toleration", value_name = "TAINT")]
