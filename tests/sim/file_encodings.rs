@@ -118,7 +118,7 @@ fn parse_errors_name_cause_line_and_key() {
         (
             "latin1.yaml",
             &b"# M\xfcller\nversion: 1\n"[..],
-            "latin1.yaml: is not UTF-8: byte 0xfc in line 1; it looks like Latin-1",
+            "latin1.yaml: is not UTF-8: byte 0xfc in line 1 looks like Latin-1",
         ),
         (
             "nbsp.yaml",

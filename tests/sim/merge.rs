@@ -94,7 +94,7 @@ fn merge_sums_counters_and_combines_percentiles() {
         "c.json.gz",
         "all phases",
         "270 sent",
-        "multiple servers",
+        "different servers",
         "threshold      PASS",
     ] {
         assert!(

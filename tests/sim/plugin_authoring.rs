@@ -172,7 +172,7 @@ fn plugin_search_finds_published_and_built_in_plugins() {
     }
     assert!(!output.stdout.contains(['\x1b']) && !output.stdout.contains("built-in"));
 
-    let output = run(&kperf, "plugin search spreadsheets --output json").assert_exit_code(0);
+    let output = run(&kperf, "plugin search intervals --output json").assert_exit_code(0);
     let results: Value = serde_json::from_str(&output.stdout).unwrap();
     assert_eq!(results["bundled"][0]["name"], "csv");
 

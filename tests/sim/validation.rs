@@ -101,7 +101,7 @@ fn validate_rejects_oversized_or_invalid_runner_group() {
     kperf.write("group.yaml", &group(1 << 20).to_string());
     assert_rejected(&kperf, &["validate", "group.yaml"], "group.yaml:1");
     let run = ["rg", "run", "--local", "1", "--sim", "--runnergroup"];
-    assert_rejected(&kperf, &[&run[..], &["group.yaml"]].concat(), "921600");
+    assert_rejected(&kperf, &[&run[..], &["group.yaml"]].concat(), "900 KiB");
 
     let mut with_owner = group(10);
     with_owner["ownerReference"] = "not-a-reference".into();

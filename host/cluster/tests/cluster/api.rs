@@ -155,9 +155,9 @@ async fn discovers_kind_after_its_crd_is_created() {
 async fn unknown_kind_error_suggests_alternatives() {
     let test = TestCluster::start().await;
     for (api_version, kind, expected) in [
-        ("v1", "pod", "spelt Pod"),
-        ("v1", "Deployment", "Deployment in apps/v1"),
-        ("apps/v1", "Nonsense", "apps/v1 has"),
+        ("v1", "pod", "did you mean Pod?"),
+        ("v1", "Deployment", "Deployment is served in apps/v1"),
+        ("apps/v1", "Nonsense", "apps/v1 serves"),
         ("nowhere/v1", "Nonsense", "does not serve nowhere/v1"),
     ] {
         let failure = test

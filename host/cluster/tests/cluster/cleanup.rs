@@ -158,7 +158,7 @@ async fn reports_object_stuck_on_finalizer_and_deletes_others() {
     assert_eq!(report.leftover_count, 1);
     assert_eq!(
         report.leftovers[0].to_string(),
-        "configmaps ns-0/held: waits for finalizer example.io/guard"
+        "configmaps ns-0/held: waiting for finalizer example.io/guard"
     );
     assert_eq!(
         json!(report.deleted),

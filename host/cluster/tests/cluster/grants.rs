@@ -279,7 +279,7 @@ async fn creating_namespace_that_is_still_terminating_fails_with_conflict() {
     session.delete_namespace("mine").await.unwrap();
     let conflict = session.create_namespace("mine", &[]).await.unwrap_err();
     assert_eq!(conflict.code, Code::Conflict);
-    assert!(conflict.message.contains("is being deleted"), "{conflict}");
+    assert!(conflict.message.contains("is terminating"), "{conflict}");
     session
         .patch(
             "v1",

@@ -609,7 +609,7 @@ fn reports_protocol_violations_and_reconnects() {
         // HEADERS on stream 1 that refer to the dynamic table, which the client has not allowed.
         (
             &[0, 0, 1, 1, 5, 0, 0, 0, 1, 0xbe],
-            "http2-protocol/COMPRESSION_ERROR: cannot decode the header block",
+            "http2-protocol/COMPRESSION_ERROR: a header block that cannot be read",
         ),
     ] {
         let mut engine =

@@ -485,7 +485,7 @@ fn invalid_object_errors_name_the_key() {
         (
             json!({"workloads": [{"objects": [object, object]}]}),
             "workloads[0].objects[1]",
-            "as workloads[0].objects[0] does",
+            "workloads[0].objects[0] already uses that name",
         ),
         (
             json!({"workloads": [{"iterationCount": 2, "objects": [object]}]}),

@@ -15,7 +15,11 @@ fn oci_manifest_must_have_exactly_one_wasm_layer() {
         "{error}"
     );
     let two = read(json!({ "layers": [layer(COMPONENT_MEDIA_TYPE), layer(COMPONENT_MEDIA_TYPE)] }));
-    assert!(two.unwrap_err().to_string().contains("2 components"));
+    assert!(
+        two.unwrap_err()
+            .to_string()
+            .contains("2 WebAssembly components")
+    );
 }
 
 #[test]

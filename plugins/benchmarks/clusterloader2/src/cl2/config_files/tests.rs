@@ -25,7 +25,7 @@ fn renders_template_and_parses_first_yaml_document() {
     assert_eq!(document["b"]["c"], 2);
     assert_eq!(
         notes[1],
-        "twice.yaml, when rendered: line 2, column 11: b: the key \"c\" stands there twice; the last value is used"
+        "twice.yaml, when rendered: line 2, column 11: b: duplicate key \"c\"; the last value is used"
     );
     let (document, _) = sources
         .document("two.yaml", &extra_variables, &mut notes)

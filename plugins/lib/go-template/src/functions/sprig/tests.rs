@@ -50,7 +50,7 @@ fn random_functions_are_reproducible_and_vary_between_calls() {
 fn rejects_invalid_arguments_and_unsupported_functions() {
     for (template, expected) in [
         ("{{randInt 3 3}}", "empty range"),
-        ("{{repeat 3000000 \"ab\"}}", "longer"),
+        ("{{repeat 3000000 \"ab\"}}", "exceeds the limit"),
         ("{{until 9000000000}}", "exceeds the limit"),
         ("{{genCA \"a\" 1}}", "\"genCA\" is not supported"),
         (

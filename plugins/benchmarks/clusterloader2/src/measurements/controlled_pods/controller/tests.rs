@@ -31,7 +31,7 @@ fn deployment_requires_updated_ready_replicas() {
         None
     );
     for (key, value, word) in [
-        ("observedGeneration", 1, "generation"),
+        ("observedGeneration", 1, "observedGeneration is 1"),
         ("readyReplicas", 2, "ready"),
         ("updatedReplicas", 1, "updated"),
         ("replicas", 4, "too many pods"),
