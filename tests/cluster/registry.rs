@@ -247,7 +247,7 @@ fn rejects_tag_whose_digest_differs_from_lock_file() {
     run(&["run", "load.yaml", "--sim"]).assert_exit_code(0);
     run(&["plugin", "lock", "load.yaml"])
         .assert_exit_code(0)
-        .assert_stderr_contains(&["kperf-plugins.lock: 1 plugin"]);
+        .assert_stderr_contains(&["kperf-plugins.lock: pinned 1 third-party plugin"]);
     run(&["run", "load.yaml", "--sim"]).assert_exit_code(0);
 
     push("quorum_list");
