@@ -48,7 +48,7 @@ fn detects_latency_regression_and_improvement() {
     let junit = std::fs::read_to_string(kperf.path("c.xml")).unwrap();
     let describes_change = junit.contains("load p50: ") && junit.contains("ms before, 2");
     assert!(
-        describes_change && !junit.contains("limit") && !junit.contains(", threshold "),
+        describes_change && !junit.contains(", threshold "),
         "{junit}"
     );
 

@@ -10,6 +10,8 @@
 pub mod config;
 pub mod content_type;
 mod engine;
+#[cfg(test)]
+mod fake_request_source;
 pub mod histogram;
 pub mod measure;
 pub mod mix;
@@ -18,8 +20,6 @@ mod rate_limiter;
 pub mod result;
 mod shard;
 mod stop;
-#[cfg(test)]
-mod test_source;
 
 pub use engine::{ConnectReport, Engine};
 pub use kperf_request as request;

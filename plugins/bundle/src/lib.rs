@@ -3,13 +3,13 @@
 //! The build script compiles every plugin in `plugins/` for `wasm32-wasip2`. This crate embeds the components, so that
 //! the binary is self-contained. It does not run them.
 
-mod project;
+mod scaffold;
 
 use std::io::Read as _;
 
 use flate2::read::DeflateDecoder;
 
-pub use project::{Template, templates, world, world_file};
+pub use scaffold::{Template, templates, world, world_file};
 
 #[derive(Clone, Copy)]
 pub struct BuiltinPlugin {

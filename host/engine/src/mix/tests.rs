@@ -1,5 +1,5 @@
 use super::*;
-use crate::test_source::{FixedSource, template};
+use crate::fake_request_source::{FixedSource, template};
 
 fn entry(name: &str, count: u64) -> Box<dyn Source> {
     Box::new(FixedSource::new(vec![template(name)], count))

@@ -132,7 +132,7 @@ fn classify_paths(paths: &[&str]) -> SeriesClasses {
 }
 
 #[test]
-fn request_series_spanning_several_resources_has_no_single_classification() {
+fn series_that_mixes_resources_is_not_matched_to_one_server_metric() {
     let uniform = classify_paths(&["/api/v1/pods", "/api/v1/namespaces/a/pods"]);
     assert!(
         matches!(uniform.get("GET /"), Some(SeriesClass::Uniform(key)) if key.qualified_resource() == "pods")

@@ -4,7 +4,7 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::{manifest, preview};
 
 use crate::{
-    config_file::Object, execute::JobPlan, existing_objects, kubevirt, loader::LoadedConfig,
+    config_file::Object, config_loader::LoadedConfig, execute::JobPlan, existing_objects, kubevirt,
     namespaces, object_selector::Selection, preload_images, standalone_measurement,
 };
 

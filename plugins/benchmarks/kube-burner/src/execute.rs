@@ -8,11 +8,11 @@ use workload::{Problems, ms, operations};
 use crate::{
     churn,
     config_file::{Hook, Job},
+    config_loader::LoadedConfig,
     create::{self, CreateJob},
     existing_objects, health_check,
     hooks_and_watchers::{Hooks, Watchers},
     job_summary,
-    loader::LoadedConfig,
     measure::{self, JobMeasurements},
     namespaces::Namespaces,
     preload_images,

@@ -1,7 +1,7 @@
 //! The `kube_burner` benchmark: runs unmodified kube-burner configuration files.
 //!
 //! ```text
-//! loader (Go template → YAML) → config_file (jobs with kube-burner's defaults) → validate, warnings → execute (job by
+//! config_loader (Go template → YAML) → config_file (jobs with kube-burner's defaults) → validate, warnings → execute (job by
 //! job)
 //!   create jobs: create, job_objects, wait, churn; delete, patch, read and kubevirt jobs: existing_objects
 //!   preload: pulls images before the first job; measure_only: files without jobs
@@ -29,6 +29,7 @@
 mod churn;
 mod config;
 mod config_file;
+mod config_loader;
 mod create;
 mod dry_run;
 mod duration;
@@ -40,7 +41,6 @@ mod incremental_load;
 mod job_objects;
 mod job_summary;
 mod kubevirt;
-mod loader;
 mod measure;
 mod namespaces;
 mod object_selector;
@@ -57,7 +57,7 @@ mod warnings;
 
 pub use config::Config;
 pub use config_file::{Churn, ConfigFile, Job, Object};
-pub use loader::{LoadedConfig, ReadFile, read};
+pub use config_loader::{LoadedConfig, ReadFile, read};
 pub use template::ObjectTemplate;
 
 use kperf_sdk::benchmark::prelude::*;

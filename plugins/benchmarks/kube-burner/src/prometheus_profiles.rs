@@ -9,7 +9,7 @@ use go_template::{Functions, RenderOptions, Template};
 use kperf_sdk::{benchmark::prelude::*, report::Severity};
 use workload::{Problems, invalid, label, manifest};
 
-use crate::{config_file::ConfigFile, loader::ReadFile, search_path::SearchPath};
+use crate::{config_file::ConfigFile, config_loader::ReadFile, search_path::SearchPath};
 
 /// kube-burner's default step of range queries.
 const DEFAULT_STEP_S: u64 = 30;

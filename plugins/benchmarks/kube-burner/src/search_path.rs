@@ -3,7 +3,7 @@
 use kperf_sdk::Failure;
 use workload::file_paths;
 
-use crate::{config::Config, loader::ReadFile};
+use crate::{config::Config, config_loader::ReadFile};
 
 /// The directories against which relative paths are resolved.
 #[derive(Clone, Debug, Default)]

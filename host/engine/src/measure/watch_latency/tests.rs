@@ -1,5 +1,5 @@
 use super::*;
-use crate::test_source::template;
+use crate::fake_request_source::template;
 
 const WATCH: ExchangeKind = ExchangeKind::Watch {
     hold: Duration::from_secs(1),

@@ -1,7 +1,7 @@
 use super::*;
 use crate::{
+    fake_request_source::{FixedSource, template},
     request::{Batch, Template},
-    test_source::{FixedSource, template},
 };
 
 struct ScriptedSource(
