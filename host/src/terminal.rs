@@ -4,7 +4,7 @@
 //! control the terminal or forge a line of this program:
 //!
 //! * control characters, and invisible characters that reorder text, are replaced;
-//! * text within a line of a [`kperf_text::Page`] cannot end the line;
+//! * text within a line of a [`kperf_text::TextBuilder`] cannot end the line;
 //! * all lines of a message after the first are indented;
 //! * a line starts with this program's own text or a space, never with an external name;
 //! * CI workflow commands, which a CI job would execute from its log, are neutralised.

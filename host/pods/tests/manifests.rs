@@ -267,7 +267,7 @@ fn rejects_invalid_launch_settings_with_reason() {
         ..spec("ns")
     };
     for (spec, expected) in [
-        (large, "the plugin is 1.00MiB"),
+        (large, "the plugin's size is 1.00MiB"),
         (no_paths, "no network path"),
         (
             LaunchSpec {

@@ -5,7 +5,7 @@
 //! `namespace`, which `cleanup` deletes. `run` starts either server, runs the cases and reports the results.
 //!
 //! The real server is the reference: every case must pass there. A different response from the simulator is either a
-//! simulator bug or a known limitation, which is declared on the case and listed in [`kperf_sim::limit::ALL`].
+//! simulator bug or a known limitation, which is declared on the case and listed in [`kperf_sim::limitations::ALL`].
 
 mod api;
 mod case;

@@ -48,7 +48,7 @@ fn unpack_rejects_corrupt_or_invalid_bundles() {
         let text = fs::read_to_string(path(PLAN_FILE)).unwrap();
         fs::write(path(PLAN_FILE), text.replace("group/v3", "group/v2")).unwrap();
     });
-    assert!(message.contains("same version"), "{message}");
+    assert!(message.contains("same kperf-host version"), "{message}");
     let message = unpack_error(&|| {
         let text = fs::read_to_string(path(PLAN_FILE)).unwrap();
         fs::write(path(PLAN_FILE), text.replace("\"a.wasm\"", "\"../a.wasm\"")).unwrap();
