@@ -522,7 +522,7 @@ fn invalid_readiness_errors_name_the_key() {
         (
             readiness(json!({"path": "/a", "op": "one-of", "value": 1})),
             "workloads[0].objects[0].readiness[0].value",
-            "a list",
+            "list of values",
         ),
         (
             readiness(json!({"path": "/a", "op": "at-least"})),
