@@ -401,11 +401,15 @@ fn start_tracker(options: &GroupOptions<'_>) -> Result<(Tracker, String), Failur
             Err(failure) if failure.code == "invalid" => Err(rejection),
             Err(failure) => Err(failure),
         },
-        // The host suggests a grant only for the verb of the first request.
-        Err(failure) if failure.code == "denied" => Err(failure.hint(
-            "next",
-            "include all of these verbs in --grant: list,watch,create,delete,deletecollection",
-        )),
+        Err(failure) if failure.code == "denied" => Err(with_all_verbs(failure)),
         Err(failure) => Err(failure),
     }
+}
+
+/// Extends the grant suggested in a denial to all verbs that a group needs, so that it can be pasted. The host names only
+/// the verb of the first request. This depends on the syntax of the flag, not on the wording around it.
+fn with_all_verbs(mut denied: Failure) -> Failure {
+    let full_grant = "--grant 'list,watch,create,delete,deletecollection:";
+    denied.message = denied.message.replace("--grant 'list:", full_grant);
+    denied
 }
