@@ -9,10 +9,10 @@
 //! The package on crates.io ships the output in `compiled` and builds nothing. In the repository, `compiled` is a
 //! symlink to the copy that each build leaves in the target directory, and `cargo package` follows that symlink.
 
-#[path = "build/name_slot.rs"]
-mod name_slot;
-#[path = "build/projects.rs"]
-mod projects;
+#[path = "build/plugin_name_placeholder.rs"]
+mod plugin_name_placeholder;
+#[path = "build/project_templates.rs"]
+mod project_templates;
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -74,7 +74,7 @@ fn watch_sources(root: &Path) -> Result<()> {
     let mut paths = [
         "sdk",
         "wit",
-        projects::LANGUAGES_DIR,
+        project_templates::LANGUAGES_DIR,
         "Cargo.toml",
         "Cargo.lock",
     ]
@@ -132,7 +132,7 @@ fn compile(root: &Path, target_dir: &Path) -> Result<Artifacts> {
     let bundled = format!("{{\n{statics}&[\n{bundled}]\n}}");
     compiled.insert("bundled.rs".to_owned(), bundled.into_bytes());
 
-    let projects = serde_json::to_vec(&projects::file_sets(root)?)?;
+    let projects = serde_json::to_vec(&project_templates::file_sets(root)?)?;
     compiled.insert("projects.json.z".to_owned(), compress(&projects)?);
     Ok(compiled)
 }
@@ -239,22 +239,23 @@ fn discover(root: &Path) -> Result<Vec<Component>> {
 
 /// Returns the offset at which a multi-plugin component stores the name and summary of the selected plugin.
 fn find_name_offset(wasm: &[u8], plugins: &[(String, String)]) -> Result<usize> {
-    let is_too_long =
-        |(name, summary): &&(String, String)| name.len() + summary.len() >= name_slot::TEXT_BYTES;
+    let is_too_long = |(name, summary): &&(String, String)| {
+        name.len() + summary.len() >= plugin_name_placeholder::TEXT_BYTES
+    };
     if let Some((name, _)) = plugins.iter().find(is_too_long) {
         return Err(format!(
             "the name and summary of {name} exceed the limit of {} bytes",
-            name_slot::TEXT_BYTES
+            plugin_name_placeholder::TEXT_BYTES
         )
         .into());
     }
-    let is_mark = |(_, bytes): &(usize, &[u8])| *bytes == name_slot::MARK;
+    let is_mark = |(_, bytes): &(usize, &[u8])| *bytes == plugin_name_placeholder::MARK;
     let marks = wasm
-        .windows(name_slot::MARK.len())
+        .windows(plugin_name_placeholder::MARK.len())
         .enumerate()
         .filter(is_mark);
     match marks.collect::<Vec<_>>().as_slice() {
-        [(mark, _)] => Ok(mark + name_slot::MARK.len()),
+        [(mark, _)] => Ok(mark + plugin_name_placeholder::MARK.len()),
         marks => Err(format!(
             "expected exactly one plugin name marker in the WebAssembly component, found {}",
             marks.len()

@@ -78,14 +78,18 @@ pub mod benchmark;
 #[doc(hidden)]
 pub mod bindings;
 pub mod config;
+#[path = "data_files.rs"]
 pub mod data;
 pub mod exporter;
 pub mod failure;
 pub mod generator;
+#[path = "plugin_metadata.rs"]
 pub mod identity;
 pub mod log;
 pub mod random;
+#[path = "request_samples.rs"]
 pub mod samples;
+#[path = "output_destinations.rs"]
 pub mod sink;
 pub mod testing;
 pub mod tool;

@@ -11,5 +11,5 @@ pub use in_memory_host::{answer, deliveries, file, logs, reset, sink};
 #[cfg(not(target_arch = "wasm32"))]
 pub(crate) use in_memory_host::{host_data, host_samples, host_sink, record_log};
 
-mod requests;
-pub use requests::{Answer, Opened, Request, context, open, open_with};
+mod generator_harness;
+pub use generator_harness::{Answer, Opened, Request, context, open, open_with};

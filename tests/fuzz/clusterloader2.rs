@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use libfuzzer_sys::fuzz_target;
 use pod_startup_latency::{
-    cl2::{loaded_test::Test, source::Sources},
     dry_run,
+    test_config::{file_loader::Sources, resolved::Test},
 };
 use serde_json::json;
 

@@ -1,13 +1,13 @@
 //! Sends results as OpenTelemetry metrics to an OTLP/HTTP endpoint: running totals during the run, and the full results at its
 //! end.
 
-mod metrics;
-mod totals;
+mod cumulative_totals;
+mod otlp_metrics;
 
 use kperf_sdk::exporter::prelude::*;
 
-use metrics::{TimeRange, document};
-use totals::Totals;
+use cumulative_totals::Totals;
+use otlp_metrics::{TimeRange, document};
 
 /// The service that the metrics are attributed to.
 #[derive(Deserialize, JsonSchema)]
@@ -53,8 +53,8 @@ impl Exporter for Otlp {
         Ok(Self {
             sink: context.sink,
             resource: vec![
-                metrics::attribute("service.name", &config.service),
-                metrics::attribute("service.instance.id", &context.run_id),
+                otlp_metrics::attribute("service.name", &config.service),
+                otlp_metrics::attribute("service.instance.id", &context.run_id),
             ],
             running_totals: Totals::default(),
             start_ns: None,
@@ -75,7 +75,7 @@ impl Exporter for Otlp {
         self.end_ns = end_ns;
         let start_ns = self.start_ns.unwrap_or(end_ns);
         let request_metrics =
-            metrics::request_metrics(&self.running_totals, TimeRange { start_ns, end_ns });
+            otlp_metrics::request_metrics(&self.running_totals, TimeRange { start_ns, end_ns });
         if let Err(failure) = self.send(request_metrics) {
             kperf_sdk::warn!("cannot send intermediate results: {}", failure.message);
         }
@@ -93,8 +93,8 @@ impl Exporter for Otlp {
             // Prometheus rejects the whole request unless each point is at least a millisecond later than the previous one.
             end_ns: (begin_ns + report.length_ns).max(self.end_ns + 1_000_000),
         };
-        let mut all_metrics = metrics::request_metrics(&totals, range);
-        all_metrics.extend(metrics::run_metrics(&report, range)?);
+        let mut all_metrics = otlp_metrics::request_metrics(&totals, range);
+        all_metrics.extend(otlp_metrics::run_metrics(&report, range)?);
         self.send(all_metrics)
     }
 }

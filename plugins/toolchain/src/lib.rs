@@ -20,7 +20,9 @@ pub const TARGET: &str = "wasm32-wasip2";
 /// precompiled plugins, so they do not need [`TARGET`].
 #[must_use]
 pub fn is_in_repository(crate_dir: &Path) -> bool {
-    crate_dir.join("../bundle/build/projects.rs").is_file()
+    crate_dir
+        .join("../bundle/build/project_templates.rs")
+        .is_file()
 }
 
 /// Installs the standard library for [`TARGET`] into the active toolchain if it is missing.

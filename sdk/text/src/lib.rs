@@ -4,22 +4,22 @@
 //! Control characters can move the cursor, change the window title or write to the clipboard, and invisible characters
 //! can reorder the displayed text. Both are replaced by `�`, so that readers can see that something was removed.
 
-mod amount;
 mod encoding;
 pub mod file;
 mod markdown;
+mod number_format;
 mod plural;
-mod shell;
+mod shell_quoting;
 
 use std::{error::Error, fmt};
 
 use serde_json::Value;
 
-pub use amount::{Amount, bytes, seconds, time};
 pub use encoding::{EncodingError, decode};
 pub use markdown::markdown;
+pub use number_format::{Amount, bytes, seconds, time};
 pub use plural::{count, count_as};
-pub use shell::{flag, shell_quote};
+pub use shell_quoting::{flag, shell_quote};
 
 /// Replaces invisible characters, and control characters except for newlines and tabs.
 pub fn printable(text: &str) -> String {

@@ -8,7 +8,7 @@ use kperf_sdk::schemars::{self, JsonSchema};
 use kperf_sdk::serde::Deserialize;
 use serde_json::{Map, Value};
 
-use crate::measurements::pod_startup::timestamps::Definition;
+use crate::measurements::pod_startup::transition_latencies::Definition;
 
 /// Measures pod startup latency, like ClusterLoader2's PodStartupLatency.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]

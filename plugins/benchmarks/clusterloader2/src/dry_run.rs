@@ -3,9 +3,9 @@
 use kperf_formats::go_duration;
 use kperf_sdk::Failure;
 
-use crate::cl2::loaded_test::{StepWork, Test, TestPhase};
 use crate::measurements::Task;
-use crate::plan::{Planner, StepPlan};
+use crate::phase_plan::{Planner, StepPlan};
+use crate::test_config::resolved::{StepWork, Test, TestPhase};
 
 /// Maximum number of a step's namespaces that are listed by name.
 const MAX_LISTED: usize = 10;

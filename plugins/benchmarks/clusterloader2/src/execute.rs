@@ -1,10 +1,10 @@
 //! Runs a test step by step.
 
-mod executor;
+mod cooperative_executor;
+mod measurement_state;
+mod object_trackers;
 mod phases;
-mod state_slot;
-mod trackers;
-mod wait;
+mod wait_for_objects;
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
@@ -13,16 +13,16 @@ use kperf_formats::go_json;
 use kperf_sdk::benchmark::prelude::*;
 use workload::{Problems, label};
 
-use crate::cl2::loaded_test::{StepWork, Test};
 use crate::config::Config;
 use crate::measurements::{Call, MeasurementState};
-use crate::plan::Planner;
-use executor::{Executor, Task};
+use crate::phase_plan::Planner;
+use crate::test_config::resolved::{StepWork, Test};
+use cooperative_executor::{Executor, Task};
 
+pub(crate) use measurement_state::StateSlot;
+pub(crate) use object_trackers::{DefaultNamespaces, TrackerSet};
 pub(crate) use phases::count_existing_objects;
-pub(crate) use state_slot::StateSlot;
-pub(crate) use trackers::{DefaultNamespaces, TrackerSet};
-pub(crate) use wait::WaitProgress;
+pub(crate) use wait_for_objects::WaitProgress;
 
 pub(crate) enum StepError {
     /// The test continues but its result is a failure, as in ClusterLoader2.

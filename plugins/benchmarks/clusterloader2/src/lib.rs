@@ -21,10 +21,10 @@
 //! | metric, `seconds` | `case`: time from the start of a step to the end of one of its measurements, for JUnit | `case` (the JUnit case name), `test` |
 //! | metric, `ratio` and `seconds` | `api_availability`, `api_unavailable` (the maximum outage duration) of `APIAvailability` | `measurement`, `test` |
 //! | distribution | of `JobLifecycleLatency`, `ResourceClaimAllocationLatency` and `ServiceCreationLatency`, named as in ClusterLoader2 | `method`, `measurement`, `test` |
-//! | document | ClusterLoader2's summary file, for each measurement that is not a distribution ([`summaries`]) | `test` |
+//! | document | ClusterLoader2's summary file, for each measurement that is not a distribution ([`summary_files`]) | `test` |
 //!
 //! `measurement` is the identifier in the test config, and `test` is the config's name. `definition` is `api-2024` or
-//! `watch-2026` (see [`measurements::pod_startup::timestamps`]). `set` is `Stateless`, `Stateful`, or empty for all
+//! `watch-2026` (see [`measurements::pod_startup::transition_latencies`]). `set` is `Stateless`, `Stateful`, or empty for all
 //! pods. Together these labels form ClusterLoader2's file name:
 //! `<set>PodStartupLatency_<measurement>_<test>_<time>.json`. An empty set has an empty distribution, which
 //! ClusterLoader2 writes as zeros.
@@ -40,14 +40,14 @@
 //! - `Exec` blocks the other measurements of its step while its program runs.
 
 pub mod builtin_workload;
-pub mod cl2;
 pub mod config;
 pub mod dry_run;
+mod dry_run_preview;
 mod execute;
 pub mod measurements;
-pub mod plan;
-mod preview;
-pub mod summaries;
+pub mod phase_plan;
+pub mod summary_files;
+pub mod test_config;
 
 use std::sync::Arc;
 
@@ -56,9 +56,9 @@ use kperf_sdk::benchmark::prelude::*;
 use kperf_sdk::random::{Random, digest};
 use workload::{file_paths::parent_directory, unused_variables_warning};
 
-use cl2::config_files::Sources;
-use cl2::loaded_test::Test;
 use config::Config;
+use test_config::file_loader::Sources;
+use test_config::resolved::Test;
 
 struct ClusterLoader2;
 
@@ -82,14 +82,14 @@ impl Benchmark for ClusterLoader2 {
     }
 
     fn run(context: RunContext, config: Config) -> Result<Verdict, Failure> {
-        let _subjects = workload::subjects::ReportGuard;
+        let _subjects = workload::finding_subjects::ReportGuard;
         config.validate()?;
         let test = load_test(&context, &config)?;
         for note in &test.notes {
             findings::warning("test-config", note);
         }
         for (note, subject) in &test.skipped_measurements {
-            workload::subjects::warn_not_measured(subject, note);
+            workload::finding_subjects::warn_not_measured(subject, note);
         }
         measurements::prometheus::warn_if_not_configured(&test)?;
         measurements::warn_about_ssh_measurements(&test);
@@ -102,7 +102,7 @@ impl Benchmark for ClusterLoader2 {
                 run::progress(&line, 0, 0);
                 findings::info("dry-run", &line);
             }
-            preview::declare(&context, &test);
+            dry_run_preview::declare(&context, &test);
             return Ok(Verdict::passed("nothing was created"));
         }
         execute::run_test(&context, &config, &test)

@@ -8,38 +8,38 @@ mod control_plane_metrics;
 pub mod controlled_pods;
 mod exec;
 mod finished_jobs;
-mod generic_objects;
 mod job_latency;
-mod latencies;
 mod load_balancer_node_sync;
-mod network;
-mod network_policies;
+mod milestone_latencies;
+mod network_performance;
+mod network_policy_enforcement;
 mod network_probes;
-mod nodes;
 mod oom_tracker;
 pub mod pod_startup;
 pub(crate) mod prometheus;
-mod resource_claims;
+mod resource_claim_latency;
 mod resource_usage;
 mod running_pods;
 mod scheduling_throughput;
-mod services;
-mod test_metrics;
+mod service_creation_latency;
+mod test_metrics_bundle;
 pub mod thresholds;
 mod timer;
-mod volumes;
+mod wait_for_conditions;
+mod wait_for_nodes;
+mod wait_for_volumes;
 
 use kperf_sdk::Failure;
 use serde_json::{Map, Value};
 use workload::ms;
 
-use crate::cl2::config_files::Sources;
-use crate::cl2::decode::{Fields, UnknownKeys, invalid};
 use crate::execute::{self, Execution, StateSlot, StepError};
+use crate::test_config::decode::{Fields, UnknownKeys, invalid};
+use crate::test_config::file_loader::Sources;
 
 pub(crate) use control_plane_metrics::warn_about_ssh_measurements;
-pub(crate) use nodes::is_schedulable;
 pub(crate) use timer::report_timer_difference;
+pub(crate) use wait_for_nodes::is_schedulable;
 
 #[derive(Clone, Debug)]
 pub struct Call {
@@ -60,8 +60,8 @@ pub struct Call {
 pub enum Task {
     ApiCalls(api_responsiveness::Task),
     Availability(api_availability::Task),
-    Claims(resource_claims::Task),
-    Conditions(generic_objects::WaitParams),
+    Claims(resource_claim_latency::Task),
+    Conditions(wait_for_conditions::WaitParams),
     ControlledPods(controlled_pods::Task),
     Exec(exec::Command),
     FinishedJobs(finished_jobs::Task),
@@ -70,9 +70,9 @@ pub enum Task {
     Unsupported {
         is_required: bool,
     },
-    Network(network::Task),
-    NetworkPolicies(network_policies::Task),
-    Nodes(nodes::WaitParams),
+    Network(network_performance::Task),
+    NetworkPolicies(network_policy_enforcement::Task),
+    Nodes(wait_for_nodes::WaitParams),
     NodeSync(load_balancer_node_sync::Task),
     PodStartup(pod_startup::Task),
     Probes(network_probes::Task),
@@ -83,13 +83,13 @@ pub enum Task {
         is_start: bool,
     },
     SchedulingThroughput(scheduling_throughput::Task),
-    Services(services::Task),
+    Services(service_creation_latency::Task),
     Sleep {
         ns: u64,
     },
-    SystemPods(test_metrics::Task),
+    SystemPods(test_metrics_bundle::Task),
     Timer(timer::Task),
-    Volumes(volumes::WaitParams),
+    Volumes(wait_for_volumes::WaitParams),
 }
 
 /// State that a measurement keeps from `start` to `gather`.
@@ -97,12 +97,12 @@ pub enum Task {
 pub(crate) struct MeasurementState {
     api_calls: StateSlot<api_responsiveness::State>,
     availability: StateSlot<api_availability::State>,
-    claims: StateSlot<resource_claims::State>,
+    claims: StateSlot<resource_claim_latency::State>,
     controlled_pods: StateSlot<controlled_pods::ControllerTracker>,
     finished_jobs: StateSlot<Selector>,
     job_latency: StateSlot<execute::TrackerSet>,
-    network: StateSlot<network::TrafficSpec>,
-    network_policies: StateSlot<network_policies::Setup>,
+    network: StateSlot<network_performance::TrafficSpec>,
+    network_policies: StateSlot<network_policy_enforcement::Setup>,
     node_sync: StateSlot<load_balancer_node_sync::SyncLatencies>,
     pod_startup: StateSlot<pod_startup::State>,
     /// When the probes became ready.
@@ -110,8 +110,8 @@ pub(crate) struct MeasurementState {
     prometheus: StateSlot<prometheus::State>,
     scheduling: StateSlot<control_plane_metrics::SchedulingState>,
     scheduling_throughput: StateSlot<scheduling_throughput::State>,
-    services: StateSlot<services::ServiceTracker>,
-    system_pods: StateSlot<test_metrics::State>,
+    services: StateSlot<service_creation_latency::ServiceTracker>,
+    system_pods: StateSlot<test_metrics_bundle::State>,
     timer: timer::Timers,
 }
 
@@ -186,13 +186,15 @@ impl Task {
             "LoadBalancerNodeSyncLatency" => {
                 load_balancer_node_sync::Task::read(action, fields)?.map(Self::NodeSync)
             }
-            "NetworkPerformanceMetrics" => network::Task::read(action, fields)?.map(Self::Network),
+            "NetworkPerformanceMetrics" => {
+                network_performance::Task::read(action, fields)?.map(Self::Network)
+            }
             "NetworkPolicyEnforcement" => {
-                network_policies::Task::read(action, fields)?.map(Self::NetworkPolicies)
+                network_policy_enforcement::Task::read(action, fields)?.map(Self::NetworkPolicies)
             }
             "PodStartupLatency" => pod_startup::Task::read(action, fields)?.map(Self::PodStartup),
             "ResourceClaimAllocationLatency" => {
-                resource_claims::Task::read(action, fields)?.map(Self::Claims)
+                resource_claim_latency::Task::read(action, fields)?.map(Self::Claims)
             }
             "SchedulingMetrics" => {
                 fields.ignore_remaining();
@@ -202,26 +204,32 @@ impl Task {
             "SchedulingThroughput" => {
                 scheduling_throughput::Task::read(action, fields)?.map(Self::SchedulingThroughput)
             }
-            "ServiceCreationLatency" => services::Task::read(action, fields)?.map(Self::Services),
+            "ServiceCreationLatency" => {
+                service_creation_latency::Task::read(action, fields)?.map(Self::Services)
+            }
             "Sleep" => Some(Self::Sleep {
                 ns: fields.required("duration", Fields::duration_ns)?,
             }),
             "ClusterOOMsTracker" | "ResourceUsageSummary" | "SystemPodMetrics" | "TestMetrics" => {
-                test_metrics::Task::read(method, action, fields)?.map(Self::SystemPods)
+                test_metrics_bundle::Task::read(method, action, fields)?.map(Self::SystemPods)
             }
             "Timer" => timer::Task::read(action, fields)?.map(Self::Timer),
-            "WaitForAvailablePVs" => Some(Self::Volumes(volumes::WaitParams::for_volumes(fields)?)),
-            "WaitForBoundPVCs" => Some(Self::Volumes(volumes::WaitParams::for_claims(fields)?)),
+            "WaitForAvailablePVs" => Some(Self::Volumes(
+                wait_for_volumes::WaitParams::for_volumes(fields)?,
+            )),
+            "WaitForBoundPVCs" => Some(Self::Volumes(wait_for_volumes::WaitParams::for_claims(
+                fields,
+            )?)),
             "WaitForControlledPodsRunning" => {
                 controlled_pods::Task::read(action, fields)?.map(Self::ControlledPods)
             }
             "WaitForFinishedJobs" => {
                 finished_jobs::Task::read(action, fields)?.map(Self::FinishedJobs)
             }
-            "WaitForGenericK8sObjects" => {
-                Some(Self::Conditions(generic_objects::WaitParams::read(fields)?))
-            }
-            "WaitForNodes" => Some(Self::Nodes(nodes::WaitParams::read(fields)?)),
+            "WaitForGenericK8sObjects" => Some(Self::Conditions(
+                wait_for_conditions::WaitParams::read(fields)?,
+            )),
+            "WaitForNodes" => Some(Self::Nodes(wait_for_nodes::WaitParams::read(fields)?)),
             "WaitForRunningPods" => {
                 Some(Self::RunningPods(running_pods::WaitParams::read(fields)?))
             }
@@ -273,7 +281,7 @@ impl Task {
         notes: &mut Vec<String>,
     ) -> Result<(), Failure> {
         match self {
-            Self::SystemPods(test_metrics::Task::Start {
+            Self::SystemPods(test_metrics_bundle::Task::Start {
                 usage: Some(usage), ..
             }) => usage.read_constraints(sources, notes),
             _ => Ok(()),

@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use kperf_sdk::Failure;
 use kperf_sdk::benchmark::cluster::Kind;
-use pod_startup_latency::cl2::config_files::Sources;
-use pod_startup_latency::cl2::loaded_test::{StepWork, Test};
-use pod_startup_latency::cl2::tuning_sets::Tuning;
 use pod_startup_latency::dry_run;
 use pod_startup_latency::measurements::{Selector, Task, controlled_pods, pod_startup};
+use pod_startup_latency::test_config::file_loader::Sources;
+use pod_startup_latency::test_config::resolved::{StepWork, Test};
+use pod_startup_latency::test_config::tuning_sets::Tuning;
 use serde_json::{Map, Value, json};
 
 fn variables(value: Value) -> Map<String, Value> {

@@ -6,8 +6,8 @@ use serde_json::Map;
 
 use crate::{
     object_spec::Objects,
-    variables::{self, Variables},
-    webhook::WebhookConfig,
+    slow_webhooks::WebhookConfig,
+    variable_substitution::{self, Variables},
 };
 
 /// Shorter periods have too few samples to distinguish a change from noise.
@@ -60,7 +60,7 @@ impl Config {
             self.disposable
         ]);
         let contents = contents.to_string();
-        let used = variables::used_in(&contents);
+        let used = variable_substitution::used_in(&contents);
         let Some(name) = self
             .variables
             .keys()
@@ -152,7 +152,10 @@ impl Incident {
         let quiet = substitute_all("quiet", &config.quiet)?;
         let disruptions = substitute_all("happens", &config.happens)?;
         let incident = Self {
-            title: variables::to_text(substitute("incident", &config.incident.clone().into())?),
+            title: variable_substitution::to_text(substitute(
+                "incident",
+                &config.incident.clone().into(),
+            )?),
             periods,
             namespace: namespace(context),
             objects: objects

@@ -1,8 +1,8 @@
 //! The `incident` benchmark: measures the impact of an incident on other clients of an API server, and finds the cause.
 //!
 //! ```text
-//! config (keys and variables) → preflight → provision (objects) → timeline (quiet loads throughout, the incident in the middle)
-//! → impact (compares before, during and after) → conclusion (with the cause)
+//! config (keys and variables) → preflight → provision_objects → timeline (quiet loads throughout, the incident in the middle)
+//! → impact (compares before, during and after) → run_result (with the cause)
 //! ```
 //!
 //! The input is a [`Config`]. The output is three phases for each quiet load, one phase for each load of the incident,
@@ -14,16 +14,16 @@
 //! | `incident_slowdown` | times | median latency during the incident, as a multiple of the baseline |
 //! | `incident_recovery` | seconds | time from the end of the incident until the load returned to its baseline |
 
-mod conclusion;
 mod config;
+mod dry_run_preview;
 mod impact;
 mod object_spec;
 mod preflight;
-mod preview;
-mod provision;
+mod provision_objects;
+mod run_result;
+mod slow_webhooks;
 mod timeline;
-mod variables;
-mod webhook;
+mod variable_substitution;
 
 use kperf_sdk::benchmark::prelude::*;
 
@@ -49,7 +49,7 @@ impl Benchmark for IncidentBenchmark {
         run::describe(&incident.title);
         preflight::check(&incident, context.dry_run)?;
         if context.dry_run {
-            preview::declare(&incident);
+            dry_run_preview::declare(&incident);
             for line in describe_plan(&incident) {
                 findings::info("dry-run", &line);
             }
@@ -59,11 +59,14 @@ impl Benchmark for IncidentBenchmark {
         let mut has_created_crd = false;
         for (index, objects) in incident.objects.iter().enumerate() {
             if has_created_crd {
-                provision::wait_until_served(&objects.manifest)?;
+                provision_objects::wait_until_served(&objects.manifest)?;
             }
             has_created_crd |= kind(&objects.manifest) == "CustomResourceDefinition";
-            let created =
-                provision::create(&format!("objects {}", index + 1), objects, objects.count(0))?;
+            let created = provision_objects::create(
+                &format!("objects {}", index + 1),
+                objects,
+                objects.count(0),
+            )?;
             if created.failed > 0 {
                 let reason = created.messages.first().map_or("", String::as_str);
                 let message = format!(
@@ -73,9 +76,9 @@ impl Benchmark for IncidentBenchmark {
                 return Err(Failure::new("objects", message));
             }
         }
-        let webhooks = webhook::register(&incident.disruptions, &incident.namespace)?;
+        let webhooks = slow_webhooks::register(&incident.disruptions, &incident.namespace)?;
         let timeline = timeline::run(&incident, &webhooks)?;
-        conclusion::conclude(&incident, &timeline)
+        run_result::conclude(&incident, &timeline)
     }
 }
 

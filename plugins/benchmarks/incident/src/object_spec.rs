@@ -2,7 +2,7 @@
 
 use kperf_sdk::benchmark::prelude::*;
 
-use crate::variables::{ObjectValues, Variables};
+use crate::variable_substitution::{ObjectValues, Variables};
 
 /// The request size limit of API servers.
 const MAX_PAYLOAD_BYTES: usize = 3 << 20;

@@ -7,7 +7,7 @@ use kperf_sdk::benchmark::prelude::*;
 use crate::{
     config::{DisruptionKind, Incident},
     object_spec::Objects,
-    provision, timeline,
+    provision_objects, timeline,
 };
 
 pub(crate) fn check(incident: &Incident, is_dry_run: bool) -> Result<(), Failure> {
@@ -131,7 +131,7 @@ fn find_unknown_kind(incident: &Incident) -> Option<(String, String)> {
                     || definition.manifest["spec"]["names"]["kind"] == objects.manifest["kind"])
         });
         if !is_defined
-            && let Err(failure) = provision::probe_kind(&objects.manifest)
+            && let Err(failure) = provision_objects::probe_kind(&objects.manifest)
             && failure.code == "no-such-kind"
         {
             return Some((format!("{key}.manifest"), failure.message));

@@ -2,7 +2,7 @@
 
 use diagnosis::{
     METRIC_EXPRESSIONS,
-    thresholds::{evaluate, server_measures},
+    threshold_evaluation::{evaluate, server_measures},
 };
 use kperf_sdk::benchmark::prelude::*;
 use kperf_sdk::report::EndState;
@@ -10,8 +10,8 @@ use serde_json::Map;
 
 use crate::{
     config::{Disruption, DisruptionKind, Incident, Periods, QuietLoad},
-    provision,
-    webhook::ActiveWebhook,
+    provision_objects,
+    slow_webhooks::ActiveWebhook,
 };
 
 const SECOND_NS: u64 = 1_000_000_000;
@@ -179,7 +179,7 @@ fn start_incident<'a>(
             }
             DisruptionKind::Objects(objects) => {
                 let count = objects.count(seconds);
-                let created = provision::create(name, objects, count)?;
+                let created = provision_objects::create(name, objects, count)?;
                 // Outside the incident's namespace, a failed create may mean that the user owns an object of that name,
                 // so do not delete by name. The final cleanup deletes the objects of the run.
                 let is_in_own_namespace =
@@ -232,7 +232,7 @@ fn stop_incident(
             }
             ActiveDisruption::Objects(disruption, count) => {
                 if let DisruptionKind::Objects(objects) = &disruption.kind {
-                    provision::delete(&disruption.name, objects, count)?;
+                    provision_objects::delete(&disruption.name, objects, count)?;
                 }
             }
         }

@@ -3,8 +3,8 @@
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
-    conclusion::{POLL_INTERVAL_MS, WorkloadOutcome},
     node_pool::pod_spec,
+    scenario_result::{POLL_INTERVAL_MS, WorkloadOutcome},
 };
 
 /// The pause between the end of one Job and the start of the next, as in kperf.

@@ -1,18 +1,18 @@
 //! kperf's scenarios. Each is a separate benchmark in `scenarios/`; the other modules contain their shared code.
 //!
 //! A scenario describes itself ([`describe`](run::describe)), prepares the cluster ([`node_pool`], namespaces,
-//! objects), starts the load ([`profile`]) and runs a background workload (for example [`jobs`]) until the load has
-//! ended ([`conclusion`]). The host deletes all objects afterwards.
+//! objects), starts the load ([`load_profile`]) and runs a background workload (for example [`jobs`]) until the load has
+//! ended ([`scenario_result`]). The host deletes all objects afterwards.
 //!
 //! The load matches kperf's: the same requests in the same mix at the same rate, so that results are comparable. All
 //! scenarios fix these defects of kperf: pods are scheduled only on the scenario's own virtual nodes, descriptions
 //! match the actual workload, no objects are left in the cluster, and a name conflict is an error rather than a panic.
 
-pub mod conclusion;
 pub mod config_maps;
 pub mod jobs;
+pub mod load_profile;
 pub mod node_pool;
-pub mod profile;
+pub mod scenario_result;
 mod scenarios;
 
 use std::marker::PhantomData;

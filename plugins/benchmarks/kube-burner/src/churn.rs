@@ -7,7 +7,7 @@ use workload::{label, manifest};
 
 use crate::{
     config_file::{Churn, Job},
-    create::CreateJob,
+    create_job::CreateJob,
     execute::{Execution, pause},
     job_objects::ObjectEntry,
     namespaces,

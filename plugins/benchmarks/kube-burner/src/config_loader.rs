@@ -18,8 +18,8 @@ use yaml::{Node, Rules};
 use crate::{
     config::Config,
     config_file::{ConfigFile, Job},
-    search_path::SearchPath,
-    template::ObjectTemplate,
+    file_lookup::SearchPath,
+    object_template::ObjectTemplate,
     validate,
 };
 

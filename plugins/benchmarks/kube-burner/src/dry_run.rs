@@ -1,11 +1,11 @@
 //! Dry run: describes each action of the jobs in one line, and declares the operations for the host's preview.
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::{manifest, preview};
+use workload::{dry_run_preview, manifest};
 
 use crate::{
-    config_file::Object, config_loader::LoadedConfig, execute::JobPlan, existing_objects, kubevirt,
-    namespaces, object_selector::Selection, preload_images, standalone_measurement,
+    config_file::Object, config_loader::LoadedConfig, execute::JobPlan, existing_object_jobs,
+    kubevirt, namespaces, object_selector::Selection, preload_images, standalone_measurement,
 };
 
 pub(crate) fn run(context: &RunContext, source: &LoadedConfig) -> Result<(), Failure> {
@@ -18,10 +18,13 @@ pub(crate) fn run(context: &RunContext, source: &LoadedConfig) -> Result<(), Fai
         }
         let plan = JobPlan { job, templates };
         if job.job_type == "create" {
-            preview::declare(context, create_operations(&context.run_id, plan)?);
+            dry_run_preview::declare(context, create_operations(&context.run_id, plan)?);
         } else {
             for object in &job.objects {
-                preview::declare(context, selector_operations(&context.run_id, plan, object));
+                dry_run_preview::declare(
+                    context,
+                    selector_operations(&context.run_id, plan, object),
+                );
             }
         }
     }
@@ -39,10 +42,10 @@ fn create_operations(run_id: &str, plan: JobPlan<'_>) -> Result<Vec<Operation>, 
             let mut namespace = template.explicit_namespace(document, first);
             if namespace.is_empty() {
                 namespace = namespaces::name_for_iteration(plan, 0);
-                operations.push(preview::namespace_creation());
+                operations.push(dry_run_preview::namespace_creation());
             }
             let kind = Kind::from(&manifest::Kind::from_manifest(first));
-            operations.push(preview::creation(&kind, &namespace));
+            operations.push(dry_run_preview::creation(&kind, &namespace));
         }
     }
     Ok(operations)
@@ -50,9 +53,11 @@ fn create_operations(run_id: &str, plan: JobPlan<'_>) -> Result<Vec<Operation>, 
 
 /// Returns the requests of a delete, patch, read or kubevirt job for the objects that its selector currently matches.
 fn selector_operations(run_id: &str, plan: JobPlan<'_>, object: &Object) -> Vec<Operation> {
-    let kind = existing_objects::target_kind(plan, object);
+    let kind = existing_object_jobs::target_kind(plan, object);
     let selection = Selection::new(&kind, &object.selector())
-        .inspect_err(|failure| preview::warn_incomplete(&format!("job {}", plan.job.name), failure))
+        .inspect_err(|failure| {
+            dry_run_preview::warn_incomplete(&format!("job {}", plan.job.name), failure)
+        })
         .ok();
     let kind = Kind::from(
         selection

@@ -3,24 +3,24 @@
 use std::{cell::Cell, collections::BTreeSet};
 
 use kperf_sdk::{benchmark::prelude::*, random::Random};
-use workload::{Problems, ms, operations};
+use workload::{Problems, bulk_operations, ms};
 
 use crate::{
     churn,
     config_file::{Hook, Job},
     config_loader::LoadedConfig,
-    create::{self, CreateJob},
-    existing_objects, health_check,
+    create_job::{self, CreateJob},
+    existing_object_jobs, health_check,
     hooks_and_watchers::{Hooks, Watchers},
     job_summary,
     measure::{self, JobMeasurements},
     namespaces::Namespaces,
+    object_template::ObjectTemplate,
     preload_images,
     prometheus_profiles::{JobWindow, Profiles},
     rate_limiter::RateLimiter,
+    readiness_wait::WaitTarget,
     standalone_measurement,
-    template::ObjectTemplate,
-    wait::WaitTarget,
 };
 
 /// Labels set on all objects that jobs create, and on their pods.
@@ -257,8 +257,8 @@ impl<'a> Execution<'a> {
             }
             None => {
                 match &*job.job_type {
-                    "create" => create::run_incremental(self, plan)?,
-                    _ => existing_objects::run(self, plan)?,
+                    "create" => create_job::run_incremental(self, plan)?,
+                    _ => existing_object_jobs::run(self, plan)?,
                 }
                 self.run_hooks(plan, "afterJobExecution")?;
             }
@@ -294,7 +294,7 @@ impl<'a> Execution<'a> {
     /// decides.
     pub(crate) fn report_failed_creations(&mut self, outcome: &BulkOutcome, message: String) {
         // Other conflicts, such as quota update conflicts, have the same HTTP status as AlreadyExists.
-        if operations::error_count(outcome, "already-exists") < outcome.failed {
+        if bulk_operations::error_count(outcome, "already-exists") < outcome.failed {
             self.problems.add("creation-failed", message);
         } else {
             self.warn_once("already-there", message);

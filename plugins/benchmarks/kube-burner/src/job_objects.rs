@@ -8,8 +8,8 @@ use crate::{
     config_file::Object,
     execute::{JOB_LABEL, JobPlan, RUN_LABEL, UUID_LABEL},
     namespaces,
-    template::ObjectTemplate,
-    wait::{WaitSpec, WaitTarget},
+    object_template::ObjectTemplate,
+    readiness_wait::{WaitSpec, WaitTarget},
 };
 
 const INDEX_LABEL: &str = "kube-burner.io/index";

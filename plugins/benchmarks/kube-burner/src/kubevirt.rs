@@ -8,7 +8,7 @@ use crate::{
     config_file::Object,
     execute::{JOB_LABEL, JobPlan, RUN_LABEL, UUID_LABEL},
     object_selector::SelectedObject,
-    wait::WaitTarget,
+    readiness_wait::WaitTarget,
 };
 
 pub(crate) const OPERATIONS: [&str; 8] = [

@@ -1,11 +1,11 @@
 //! The `kube_burner` benchmark: runs unmodified kube-burner configuration files.
 //!
 //! ```text
-//! config_loader (Go template → YAML) → config_file (jobs with kube-burner's defaults) → validate, warnings → execute (job by
+//! config_loader (Go template → YAML) → config_file (jobs with kube-burner's defaults) → validate, unsupported_settings → execute (job by
 //! job)
-//!   create jobs: create, job_objects, wait, churn; delete, patch, read and kubevirt jobs: existing_objects
-//!   preload: pulls images before the first job; measure_only: files without jobs
-//!   hooks_and_watchers; measure: latencies; rate_limiter: one token bucket per job; profiles: alerts and metrics
+//!   create jobs: create_job, job_objects, readiness_wait, churn; delete, patch, read and kubevirt jobs: existing_object_jobs
+//!   preload_images: pulls images before the first job; standalone_measurement: files without jobs
+//!   hooks_and_watchers; measure: latencies; rate_limiter: one token bucket per job; prometheus_profiles: alerts and metrics
 //! ```
 //!
 //! Results reported for each job:
@@ -30,11 +30,13 @@ mod churn;
 mod config;
 mod config_file;
 mod config_loader;
-mod create;
+mod create_job;
+mod custom_status_paths;
 mod dry_run;
 mod duration;
 mod execute;
-mod existing_objects;
+mod existing_object_jobs;
+mod file_lookup;
 mod health_check;
 mod hooks_and_watchers;
 mod incremental_load;
@@ -44,25 +46,23 @@ mod kubevirt;
 mod measure;
 mod namespaces;
 mod object_selector;
+mod object_template;
 mod preload_images;
 mod prometheus_profiles;
 mod rate_limiter;
-mod search_path;
+mod readiness_wait;
 mod standalone_measurement;
-mod status_path;
-mod template;
+mod unsupported_settings;
 mod validate;
-mod wait;
-mod warnings;
 
 pub use config::Config;
 pub use config_file::{Churn, ConfigFile, Job, Object};
 pub use config_loader::{LoadedConfig, ReadFile, read};
-pub use template::ObjectTemplate;
+pub use object_template::ObjectTemplate;
 
+use file_lookup::SearchPath;
 use kperf_sdk::benchmark::prelude::*;
 use prometheus_profiles::Profiles;
-use search_path::SearchPath;
 
 struct KubeBurner;
 
@@ -82,13 +82,13 @@ impl Benchmark for KubeBurner {
     }
 
     fn run(context: RunContext, config: Config) -> Result<Verdict, Failure> {
-        let _subjects = workload::subjects::ReportGuard;
+        let _subjects = workload::finding_subjects::ReportGuard;
         let source = read(&config, &context, &|path| run::read_file(path))?;
         for warning in source.warnings.iter().chain(&source.missing_patches) {
             findings::warning("left-out", warning);
         }
         for (warning, name) in &source.file.unsupported_measurements() {
-            workload::subjects::warn_not_measured(name, warning);
+            workload::finding_subjects::warn_not_measured(name, warning);
         }
         let search_path = SearchPath::new(&config);
         let mut profiles =

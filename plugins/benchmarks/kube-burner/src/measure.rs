@@ -7,29 +7,29 @@ use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 use workload::{label, tracked_objects};
 
-mod documents;
+mod definitions;
 mod helper_pod;
-mod network_policies;
+mod latency_documents;
+mod latency_thresholds;
+mod network_policy_latency;
 mod pprof;
 mod pvc_resize;
-mod services;
-mod threshold;
-mod tracked_fields;
+mod service_latency;
 mod vm_creation;
 
 use crate::{
     config_file::{Job, Measurement, Threshold},
-    create::CreateJob,
+    create_job::CreateJob,
     execute::{Execution, JobPlan},
     namespaces,
 };
-use network_policies::NetworkPolicyLatency;
+use definitions::{MEASUREMENTS, MeasurementDefinition};
+pub(crate) use definitions::{METRICS, conditions};
+use latency_thresholds::{evaluate, latencies_ns};
+use network_policy_latency::NetworkPolicyLatency;
 use pprof::Pprof;
 use pvc_resize::PvcResize;
-use services::ServiceLatency;
-use threshold::{evaluate, latencies_ns};
-use tracked_fields::{MEASUREMENTS, MeasurementDefinition};
-pub(crate) use tracked_fields::{METRICS, conditions};
+use service_latency::ServiceLatency;
 use vm_creation::VmCreationTimes;
 
 const SERVICE_LATENCY: &str = "serviceLatency";
@@ -99,7 +99,7 @@ impl MeasurementTracker {
         if definition.includes_changed_objects() {
             initial_versions.extend(
                 tracked_objects::objects(&tracker)
-                    .map(|object| tracked_fields::resource_version(&object)),
+                    .map(|object| definitions::resource_version(&object)),
             );
         }
         Ok(Self {
@@ -135,8 +135,8 @@ impl MeasurementTracker {
         for (index, object) in tracked_objects::objects(&self.tracker).enumerate() {
             let is_new = index as u64 >= self.preexisting;
             let version = self.initial_versions.get(index);
-            let has_changed = version
-                .is_some_and(|initial| *initial != tracked_fields::resource_version(&object));
+            let has_changed =
+                version.is_some_and(|initial| *initial != definitions::resource_version(&object));
             let mut job = self.namespace_filter.iter();
             let is_in_job = job.all(|job| namespaces::belongs_to_job(job, &object.namespace));
             let was_ready = || {
@@ -179,7 +179,7 @@ fn start_service_probes(
                 "{SERVICE_LATENCY} is not measured, except for its LoadBalancer condition: {}",
                 failure.message
             );
-            workload::subjects::warn_not_measured(SERVICE_LATENCY, &message);
+            workload::finding_subjects::warn_not_measured(SERVICE_LATENCY, &message);
             Ok(None)
         }
         result => result.map(Some),
@@ -197,7 +197,7 @@ fn skip_measurement(
         return Err(failure);
     }
     let message = format!("{name} is not measured: {}", failure.message);
-    workload::subjects::warn_not_measured(name, &message);
+    workload::finding_subjects::warn_not_measured(name, &message);
     Ok(has_thresholds
         .then(|| format!("the thresholds of {name} failed because it could not be measured")))
 }
@@ -225,7 +225,7 @@ pub(crate) fn warn_unevaluated_thresholds(execution: &Execution<'_>) {
             pvc_resize::DISPLAY_NAME => pvc_resize::CONDITION,
             name => name,
         };
-        workload::subjects::warn_not_measured(subject, &message);
+        workload::finding_subjects::warn_not_measured(subject, &message);
     }
 }
 
@@ -274,7 +274,7 @@ impl JobMeasurements {
                     "the thresholds of {name} failed because this measurement is not supported"
                 ));
             }
-            if name == network_policies::NAME {
+            if name == network_policy_latency::NAME {
                 match NetworkPolicyLatency::start(execution, plan, step, &thresholds) {
                     Ok(started) => policies = started,
                     Err(failure) => skipped_thresholds.extend(skip_measurement(
@@ -361,11 +361,13 @@ impl JobMeasurements {
         }
         if let Some(policies) = self.policies.take().filter(|_| is_complete) {
             let has_thresholds = policies.has_thresholds();
-            execution.measured_names.insert(network_policies::NAME);
+            execution
+                .measured_names
+                .insert(network_policy_latency::NAME);
             let violations = match policies.finish(execution, &self) {
                 Ok(violations) => violations,
                 Err(failure) => Vec::from_iter(skip_measurement(
-                    network_policies::NAME,
+                    network_policy_latency::NAME,
                     has_thresholds,
                     failure,
                 )?),
@@ -386,7 +388,7 @@ impl JobMeasurements {
             let vms = VmCreationTimes::from_trackers(&tracked.vm_trackers);
             if execution.source.report_objects {
                 tracked.tracker.report_objects();
-                documents::report(execution, &self, tracked, &vms);
+                latency_documents::report(execution, &self, tracked, &vms);
             }
             // Without objects of this kind, the job had nothing to measure.
             if tracked.count() > 0 {
@@ -441,7 +443,7 @@ impl JobMeasurements {
                 let (samples_ns, total) = services.finish()?;
                 let missing = total as usize - samples_ns.len();
                 workload::report_latencies(definition.distribution, &labels, &samples_ns, missing);
-                let latency = threshold::summarise(&samples_ns, total);
+                let latency = latency_thresholds::summarise(&samples_ns, total);
                 violations.extend(applicable.iter().filter_map(|threshold| {
                     evaluate(SERVICE_LATENCY, threshold, &latency, &samples_ns)
                 }));
@@ -471,7 +473,7 @@ impl JobMeasurements {
                     continue;
                 }
                 run::report_distribution(distribution, &labels, &samples_ns);
-                threshold::summarise(&samples_ns, tracked.count())
+                latency_thresholds::summarise(&samples_ns, tracked.count())
             };
             let to_evaluate = applicable.into_iter();
             violations.extend(to_evaluate.filter_map(|threshold| {

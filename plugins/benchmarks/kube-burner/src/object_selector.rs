@@ -1,7 +1,7 @@
 //! Selects objects by kind and label selector.
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::{Problems, manifest, ms, operations};
+use workload::{Problems, bulk_operations, manifest, ms};
 
 use crate::{
     config_file::Job,
@@ -190,8 +190,8 @@ impl Selection {
                 bulk.finish(limiter)?
             }
             None => {
-                let outcome = operations::run_all(name, None, count, operations.map(Ok))?;
-                let failures = operations::failure_message(name, &outcome);
+                let outcome = bulk_operations::run_all(name, None, count, operations.map(Ok))?;
+                let failures = bulk_operations::failure_message(name, &outcome);
                 (outcome, failures)
             }
         };

@@ -9,7 +9,7 @@ use go_template::{Functions, RenderOptions, Template};
 use kperf_sdk::{benchmark::prelude::*, report::Severity};
 use workload::{Problems, invalid, label, manifest};
 
-use crate::{config_file::ConfigFile, config_loader::ReadFile, search_path::SearchPath};
+use crate::{config_file::ConfigFile, config_loader::ReadFile, file_lookup::SearchPath};
 
 /// kube-burner's default step of range queries.
 const DEFAULT_STEP_S: u64 = 30;
@@ -115,7 +115,7 @@ impl Profiles {
                 let message = format!(
                     "alerts and metrics in {names} are not evaluated; specify a Prometheus server with --prometheus URL"
                 );
-                workload::subjects::warn_not_measured("alerts", &message);
+                workload::finding_subjects::warn_not_measured("alerts", &message);
                 *self = Self::default();
             }
             // Other failures are reported when an expression is evaluated.

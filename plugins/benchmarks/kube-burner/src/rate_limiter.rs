@@ -2,7 +2,7 @@
 //! operations.
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::{background_task, ms, operations};
+use workload::{background_task, bulk_operations, ms};
 
 use crate::config_file::Job;
 
@@ -138,7 +138,7 @@ impl PacedBulk {
             sleep_until(self.last_scheduled_ns).ok();
         }
         let outcome = self.bulk.finish()?;
-        let failures = operations::failure_message(&self.name, &outcome);
+        let failures = bulk_operations::failure_message(&self.name, &outcome);
         Ok((outcome, failures))
     }
 }

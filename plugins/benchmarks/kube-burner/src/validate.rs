@@ -5,7 +5,7 @@ use workload::invalid;
 
 use crate::{
     config_file::{ConfigFile, HOOK_STAGES, Job, Object, Threshold},
-    kubevirt, measure, standalone_measurement, wait,
+    kubevirt, measure, readiness_wait, standalone_measurement,
 };
 
 /// Media types of patches.
@@ -118,7 +118,7 @@ fn check_object(path: &str, job: &Job, object: &Object) -> Result<(), Failure> {
         let to_failure = |(key, reason): (String, String)| invalid(format!("{path}.{key}"), reason);
         kubevirt::check(object).map_err(to_failure)?;
     }
-    match wait::first_unsupported_path(object) {
+    match readiness_wait::first_unsupported_path(object) {
         None => Ok(()),
         Some((index, reason)) => {
             let key = format!("{path}.waitOptions.customStatusPaths[{index}].key");

@@ -23,7 +23,7 @@ use std::collections::BTreeSet;
 use kperf_sdk::benchmark::prelude::*;
 
 use workload::namespaces::{self, wait_deleted};
-use workload::{Problems, RateLimit, ms, preview};
+use workload::{Problems, RateLimit, dry_run_preview, ms};
 
 use crate::plan::{Plan, WorkloadPlan};
 use crate::workload_file::NamespaceNaming;
@@ -94,8 +94,9 @@ pub(crate) fn describe(context: &RunContext, plan: &Plan) -> Result<Verdict, Fai
             findings::info("dry-run", &line);
             let first = object.manifest(1, object.first_replica)?;
             findings::info("dry-run", &format!("  {}", first.object));
-            let creation = preview::creation(&Kind::from(&object.kind), &object.namespace(1));
-            preview::declare(context, [preview::namespace_creation(), creation]);
+            let creation =
+                dry_run_preview::creation(&Kind::from(&object.kind), &object.namespace(1));
+            dry_run_preview::declare(context, [dry_run_preview::namespace_creation(), creation]);
         }
     }
     Ok(Verdict::passed("nothing was created"))

@@ -2,7 +2,7 @@
 //! pass.
 //!
 //! ```text
-//! rate_search (picks the next rate) → step (runs and evaluates a load at that rate) → causes (identifies the bottleneck)
+//! rate_bisection (picks the next rate) → step (runs and evaluates a load at that rate) → causes (identifies the bottleneck)
 //! ```
 //!
 //! Each step is an open-loop load over connections that were warmed up for a second. The rate doubles while all
@@ -18,14 +18,14 @@
 //! | `highest_count`, `lowest_count_missed` | count | the same bounds for `grow`, which increases a count instead of the rate |
 //! | `objects_without_times` | objects | new objects of a step whose latency to their condition is unknown; omitted if 0 |
 
-mod pod_step;
-mod rate_search;
-mod request_step;
+mod pod_rate_step;
+mod rate_bisection;
+mod request_rate_step;
 mod scale_step;
 
 use kperf_sdk::benchmark::prelude::*;
 
-use rate_search::{RateSearch, StepOutcome};
+use rate_bisection::{RateSearch, StepOutcome};
 
 /// The configuration of a capacity search. Set either `profile` or `pod`.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -154,7 +154,7 @@ impl Benchmark for Search {
         }
         match (&config.profile, &config.pod) {
             (Some(profile), None) => {
-                let load = request_step::RequestWorkload::new(profile, &config)?;
+                let load = request_rate_step::RequestWorkload::new(profile, &config)?;
                 validate_thresholds(load.thresholds())?;
                 load.validate(config.from)?;
                 if context.dry_run {
@@ -169,7 +169,7 @@ impl Benchmark for Search {
                 )
             }
             (None, Some(pod)) => {
-                let mut workload = pod_step::PodWorkload::new(&context, pod, &config)?;
+                let mut workload = pod_rate_step::PodWorkload::new(&context, pod, &config)?;
                 validate_thresholds(workload.thresholds())?;
                 if context.dry_run {
                     findings::info("dry-run", &workload.describe_plan());

@@ -4,13 +4,13 @@ use std::cell::{Cell, RefCell};
 
 use diagnosis::{
     METRIC_EXPRESSIONS, Metrics, STREAM_WAIT,
-    thresholds::{evaluate, server_measures},
+    threshold_evaluation::{evaluate, server_measures},
 };
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
     Config, StepResult,
-    request_step::{RequestWorkload, max_latency_seconds},
+    request_rate_step::{RequestWorkload, max_latency_seconds},
 };
 
 /// The concurrency of creates and deletes.

@@ -4,7 +4,7 @@
 //! for the whole run, for each phase or step, and for each threshold. Runs with ClusterLoader2 measurements use
 //! ClusterLoader2's names.
 
-mod cases;
+mod report_to_testcases;
 mod xml;
 
 use kperf_sdk::exporter::prelude::*;
@@ -48,7 +48,7 @@ impl Exporter for JUnit {
     }
 
     fn finish(self, report: Report) -> Result<(), Failure> {
-        let suite = cases::suite(&report, &self.config.suite, &self.config.test);
+        let suite = report_to_testcases::suite(&report, &self.config.suite, &self.config.test);
         let mut output = if self.to_directory {
             Output::open_in(&self.sink, FILE_NAME)?
         } else {

@@ -358,7 +358,7 @@ fn subjects_name_skipped_cases_and_assign_errors() {
         labels: report::Labels::new(),
         text: subjects.to_string(),
     });
-    let suite = crate::cases::suite(&report, "", "t");
+    let suite = crate::report_to_testcases::suite(&report, "", "t");
     assert_eq!(suite.cases[1].failures, ["step-failed: timed out"]);
     assert_eq!(suite.cases[2].name, "t: DnsLookup");
 }
@@ -370,7 +370,7 @@ fn findings_without_subjects_fall_back_to_message_prefix() {
         ("DnsLookup requires Prometheus", "t: DnsLookup"),
     ] {
         let report = report_with_findings("[step: 01] Create: timed out", message);
-        let suite = crate::cases::suite(&report, "", "t");
+        let suite = crate::report_to_testcases::suite(&report, "", "t");
         assert_eq!(
             suite.cases[1].failures,
             ["step-failed: [step: 01] Create: timed out"]

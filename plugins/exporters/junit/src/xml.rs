@@ -5,7 +5,7 @@
 
 use std::fmt::{self, Write};
 
-use crate::cases::{Case, Suite};
+use crate::report_to_testcases::{Case, Suite};
 
 pub(crate) fn document(suite: &Suite) -> String {
     let mut text = String::new();

@@ -5,7 +5,7 @@
 //! output.
 
 mod file_name;
-mod perf_data;
+mod format;
 mod summaries;
 
 use kperf_formats::{go_json, gzip_base64};

@@ -12,7 +12,7 @@ use kperf_sdk::Failure;
 
 use kperf_sdk::report;
 
-use crate::perf_data::{DataItem, PerfData};
+use crate::format::{DataItem, PerfData};
 
 pub(crate) enum SummaryData {
     Latencies(PerfData),

@@ -4,7 +4,7 @@
 //! perfscale-audit's `perf-audit-results.json`, with all values and their threshold results, in a file or on standard
 //! output.
 
-mod values;
+mod metric_conversion;
 
 use kperf_formats::go_json;
 use kperf_sdk::exporter::prelude::*;
@@ -34,7 +34,7 @@ impl Exporter for PerfscaleAudit {
 
     fn finish(self, report: Report) -> Result<(), Failure> {
         let mut output = Output::open(&self.sink)?;
-        go_json::write(&mut output, &values::from_report(&report))?;
+        go_json::write(&mut output, &metric_conversion::from_report(&report))?;
         output.finish()
     }
 }

@@ -9,7 +9,7 @@ use std::{
     fmt::{self, Write},
 };
 
-use crate::latency::Latency;
+use crate::latency_histogram::Latency;
 
 pub(crate) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 

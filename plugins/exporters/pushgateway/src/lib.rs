@@ -9,18 +9,18 @@
 //! exporter.
 
 mod config;
+mod cumulative_totals;
 mod exposition;
 mod grouping_key;
 mod label_collisions;
-mod latency;
+mod latency_histogram;
 mod metrics;
-mod totals;
 
 use kperf_sdk::exporter::prelude::*;
 
 use config::{Config, LatencyType};
+use cumulative_totals::Totals;
 use exposition::Exposition;
-use totals::Totals;
 
 struct Pushgateway {
     sink: String,
@@ -61,7 +61,7 @@ impl Exporter for Pushgateway {
         }
         let bounds = self.bucket_bounds();
         for interval in &batch {
-            totals::add_interval(&mut self.running_totals, interval, &bounds)?;
+            cumulative_totals::add_interval(&mut self.running_totals, interval, &bounds)?;
         }
         let mut exposition = metrics::in_progress(&self.run_id, &self.running_totals, &self.config);
         exposition.rename_colliding_labels(&self.config.grouping);
@@ -80,7 +80,7 @@ impl Exporter for Pushgateway {
                 &grouping_key::with_default(&self.config.grouping, "benchmark", benchmark),
             );
         }
-        let totals = totals::from_phases(&report.phases, &bounds)?;
+        let totals = cumulative_totals::from_phases(&report.phases, &bounds)?;
         let mut exposition = metrics::finished(&report, &totals, &self.config, &bounds)?;
         if self.is_url {
             for (name, renamed) in exposition.rename_colliding_labels(&self.config.grouping) {

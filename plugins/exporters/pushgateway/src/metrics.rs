@@ -15,9 +15,9 @@ use kperf_sdk::report;
 
 use crate::{
     config::{Config, LatencyType},
+    cumulative_totals::{PhaseTotals, SeriesTotals, Totals},
     exposition::{Exposition, Labels, sanitise_name},
-    latency::{Latency, seconds},
-    totals::{PhaseTotals, SeriesTotals, Totals},
+    latency_histogram::{Latency, seconds},
 };
 
 pub(crate) fn in_progress(run_id: &str, totals: &Totals, config: &Config) -> Exposition {

@@ -10,7 +10,7 @@ use kperf_sdk::{
 use kperf_test_support::Pushgateway as RealGateway;
 
 use super::*;
-use crate::latency::tests::report_histogram;
+use crate::latency_histogram::tests::report_histogram;
 
 fn series(name: &str, values_ns: &[u64]) -> report::Series {
     report::Series {

@@ -10,8 +10,8 @@
 //! share a connection if there are as many connections as nodes: the host's n-th client uses connection n modulo the
 //! number of connections.
 
-mod objects;
-mod step;
+mod request_bodies;
+mod request_tag;
 
 use std::{
     cmp::Reverse,
@@ -21,8 +21,8 @@ use std::{
 
 use kperf_sdk::{generator::prelude::*, random::digest};
 
-use objects::ObjectBuilder;
-use step::{Action, Step};
+use request_bodies::ObjectBuilder;
+use request_tag::{Action, Step};
 
 /// The nodes to simulate.
 #[derive(Deserialize, JsonSchema)]
@@ -122,7 +122,7 @@ impl NodeTemplates {
                 .capture("/metadata/resourceVersion")
         };
         let post = write("POST /:node-or-lease", "POST", "application/json");
-        let renewal = format!("PUT {}/:name", objects::LEASES);
+        let renewal = format!("PUT {}/:name", request_bodies::LEASES);
         let patch = "application/strategic-merge-patch+json";
         Self {
             post: add(post
@@ -261,28 +261,28 @@ impl Generator for Kubelets {
             let (template, path, body) = match step.action {
                 Action::Register => (
                     templates.post,
-                    objects::NODES.to_owned(),
+                    request_bodies::NODES.to_owned(),
                     objects.node(&name),
                 ),
-                Action::CreateLease => (templates.post, objects::LEASES.to_owned(), lease()),
+                Action::CreateLease => (templates.post, request_bodies::LEASES.to_owned(), lease()),
                 Action::RenewLease => (
                     templates.put,
-                    format!("{}/{name}", objects::LEASES),
+                    format!("{}/{name}", request_bodies::LEASES),
                     lease(),
                 ),
                 Action::PatchLease => (
                     templates.patch,
-                    format!("{}/{name}", objects::LEASES),
+                    format!("{}/{name}", request_bodies::LEASES),
                     objects.renewal(step.scheduled_ns),
                 ),
                 Action::Status => (
                     templates.patch,
-                    format!("{}/{name}/status", objects::NODES),
+                    format!("{}/{name}/status", request_bodies::NODES),
                     objects.status(step.scheduled_ns),
                 ),
                 Action::Watch(number) => (
                     templates.watch,
-                    objects::watch_path(&name, number),
+                    request_bodies::watch_path(&name, number),
                     String::new(),
                 ),
             };

@@ -46,7 +46,7 @@ fn renews_lease_every_ten_seconds_with_resource_version() {
     let [(time_s, create)] = &create[..] else {
         panic!("{create:?}");
     };
-    assert_eq!((*time_s, &*create.path), (4.0, objects::LEASES));
+    assert_eq!((*time_s, &*create.path), (4.0, request_bodies::LEASES));
     opened.observe(&[created_response(create, "8")]).unwrap();
 
     let renew = drain_requests(&opened);

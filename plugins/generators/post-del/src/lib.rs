@@ -6,15 +6,15 @@
 //! `kubectl delete pods -A -l kperf.io/run=<run id>` removes them.
 
 mod deletion_queue;
-mod names;
-mod pod;
+mod pod_manifest;
+mod pod_names;
 
 use kperf_sdk::generator::prelude::*;
 use kube_requests::{Resource, base_query, encode_path, template};
 
 use deletion_queue::CreatedQueue;
-use names::NameGenerator;
-use pod::PodBody;
+use pod_manifest::PodBody;
+use pod_names::NameGenerator;
 
 /// Which objects to create and delete.
 #[derive(Deserialize, JsonSchema)]

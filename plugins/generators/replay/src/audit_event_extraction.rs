@@ -10,7 +10,7 @@ use std::{
 use memchr::memmem::{self, Finder};
 use serde_json::{Deserializer, value::RawValue};
 
-use crate::record::Record;
+use crate::line_parser::Record;
 
 /// The prefix of every event as kube-apiserver writes it.
 const EVENT_PREFIX: &[u8] = br#"{"kind":"Event","#;

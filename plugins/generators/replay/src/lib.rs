@@ -14,12 +14,12 @@
 //! cannot be updated without the current resource version. Each shard sends every n-th request.
 
 mod audit_event_extraction;
+mod line_parser;
 mod line_reader;
-mod log_stream;
 mod namespace_mapping;
-mod record;
-mod request;
-mod watch_scan;
+mod ordered_requests;
+mod request_rewrite;
+mod watch_lookahead;
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -27,11 +27,11 @@ use std::{
 };
 
 use kperf_sdk::generator::prelude::*;
-use log_stream::{Log, MAX_SHAPES, ReplayRules, TimedRequest};
+pub use line_parser::Record;
 use namespace_mapping::NamespaceRenamer;
-pub use record::Record;
-pub use request::PathInfo;
-use request::RequestShape;
+use ordered_requests::{Log, MAX_SHAPES, ReplayRules, TimedRequest};
+pub use request_rewrite::PathInfo;
+use request_rewrite::RequestShape;
 
 /// Which requests to replay, and how.
 #[derive(Deserialize, JsonSchema)]

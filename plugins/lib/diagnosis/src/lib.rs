@@ -1,6 +1,6 @@
 //! Identifies the bottleneck of an API server from its own metrics and from client-side metrics.
 
-pub mod thresholds;
+pub mod threshold_evaluation;
 
 use std::{fmt::Write as _, mem::discriminant};
 

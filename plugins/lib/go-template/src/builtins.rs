@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use crate::comparison::{equal, integer, is_true, order, type_name};
 use crate::functions::Arity;
-use crate::print::{TooLong, print};
 use crate::printf::printf;
+use crate::value_formatting::{TooLong, print};
 
 /// `and` and `or` short-circuit, so the interpreter evaluates them itself instead of using [`call`].
 const BUILTINS: [(&str, Arity); 17] = [

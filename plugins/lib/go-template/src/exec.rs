@@ -10,8 +10,8 @@ use serde_json::Value;
 use crate::ast::{Branch, Node, Operand, Pipe, Term};
 use crate::comparison::{integer, is_true};
 use crate::error::OffsetError;
-use crate::print::{self, print};
 use crate::printf::quote;
+use crate::value_formatting::{self, print};
 use crate::{MissingKey, RenderOptions, Template};
 
 type Result<T> = std::result::Result<T, OffsetError>;
@@ -228,7 +228,7 @@ impl<'t, 'd> Interpreter<'t, 'd> {
                 }
             }
             Value::Object(entries) => {
-                let keys: Vec<String> = print::sorted(entries)
+                let keys: Vec<String> = value_formatting::sorted(entries)
                     .into_iter()
                     .map(|(key, _)| key.clone())
                     .collect();

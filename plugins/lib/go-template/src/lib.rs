@@ -34,8 +34,8 @@ pub mod functions;
 mod lex;
 mod literal;
 mod parse;
-mod print;
 mod printf;
+mod value_formatting;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::comparison::{float, integer, type_name};
-use crate::print::{self, print};
+use crate::value_formatting::{self, print};
 
 /// As in Go, wider fields are an error.
 const MAX_WIDTH: usize = 1_000_000;
@@ -110,7 +110,7 @@ impl Formatter {
     }
 
     fn plain(&mut self, value: &Value) -> Result<(), String> {
-        print(&mut self.out, value, self.max_bytes).map_err(|print::TooLong| {
+        print(&mut self.out, value, self.max_bytes).map_err(|value_formatting::TooLong| {
             format!("string exceeds the limit of {} bytes", self.max_bytes)
         })
     }
@@ -152,7 +152,9 @@ impl Formatter {
             }
             (Value::Object(entries), _) if verb != 'p' => {
                 self.out.push_str("map[");
-                for (index, (key, item)) in print::sorted(entries).into_iter().enumerate() {
+                for (index, (key, item)) in
+                    value_formatting::sorted(entries).into_iter().enumerate()
+                {
                     if index > 0 {
                         self.out.push(' ');
                     }
@@ -306,7 +308,7 @@ impl Formatter {
             return self.bad_verb(value, verb);
         };
         let verb = if verb == 'v' { 'g' } else { verb };
-        let text = print::float(number.abs(), verb, spec.precision);
+        let text = value_formatting::float(number.abs(), verb, spec.precision);
         let sign = sign(number.is_sign_negative(), spec);
         let width = spec.width.unwrap_or(0).saturating_sub(sign.len());
         let text = if spec.zero {

@@ -5,15 +5,15 @@
 //! error messages, and inputs that make kperf panic return an error.
 
 pub mod get;
+mod group_version_resource;
 mod key_space;
 pub mod list;
-mod query;
-mod resource;
+mod query_string;
 mod url_path;
 
+pub use group_version_resource::Resource;
 pub use key_space::KeySpace;
-pub use query::Query;
-pub use resource::Resource;
+pub use query_string::Query;
 pub use url_path::{encode_path, join_path};
 
 use kperf_formats::go_duration;

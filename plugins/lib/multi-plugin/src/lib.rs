@@ -4,7 +4,7 @@
 //! name and summary. The unpatched component, as cargo builds it, acts as its first plugin.
 
 pub mod benchmark;
-mod name_slot;
+mod plugin_name_placeholder;
 pub mod tool;
 
 use std::hint::black_box;
@@ -13,7 +13,7 @@ use kperf_sdk::{
     bindings::kperf::core::vocabulary::PluginInfo, identity::Identity, serde_json::Value,
 };
 
-use name_slot::{MARK, TEXT_BYTES};
+use plugin_name_placeholder::{MARK, TEXT_BYTES};
 
 static NAME_SLOT: [u8; MARK.len() + TEXT_BYTES] = {
     let mut bytes = [b' '; MARK.len() + TEXT_BYTES];

@@ -7,20 +7,20 @@
 //! Every tool follows two rules. Output that is invalid, truncated, interleaved or malicious yields an error, never a
 //! panic or a metric. Only measured values are reported: a 0 or -1 that means "unknown" is omitted.
 
+mod command_output;
+mod command_plan;
 mod error;
-pub mod json;
+pub mod json_extraction;
 mod metric;
-mod normalise;
-pub mod number;
-mod output;
-mod plan;
+pub mod number_parser;
+mod output_normalisation;
 mod server_address;
 mod wit_adapter;
 
+pub use command_output::{Exit, Output, option_value};
+pub use command_plan::{Command, Mesh, ParamError, Plan, Port, Purpose, Ready};
 pub use error::{ErrorClass, ToolError};
 pub use metric::{Metric, Metrics};
-pub use output::{Exit, Output, option_value};
-pub use plan::{Command, Mesh, ParamError, Plan, Port, Purpose, Ready};
 pub use server_address::Host;
 pub use wit_adapter::Component;
 

@@ -5,7 +5,7 @@ use std::marker::PhantomData;
 use kperf_sdk::failure::{Failure, Label};
 use kperf_sdk::tool as wit;
 
-use crate::normalise::normalise_output;
+use crate::output_normalisation::normalise_output;
 use crate::{Command, Exit, Host, Mesh, Metric, Output, Plan, Purpose, Ready, Tool};
 
 /// The type that `kperf_sdk::export_tool!` needs for a [`Tool`].

@@ -7,22 +7,22 @@
 //! [`readiness`] defines when an object of each kind counts as running. Each benchmark parses its own file format.
 
 pub mod background_task;
+pub mod bulk_operations;
+pub mod dry_run_preview;
 mod duration;
-mod exec_and_fetch;
+mod exec_and_http;
 pub mod file_paths;
+pub mod finding_subjects;
 pub mod manifest;
 pub mod namespaces;
 mod object_group;
-pub mod operations;
-pub mod preview;
 pub mod readiness;
-pub mod subjects;
 pub mod tracked_objects;
 
+pub use bulk_operations::RateLimit;
 pub use duration::GoDuration;
-pub use exec_and_fetch::{IMMEDIATELY, report_packed, wait_for_reply, wait_for_running_pods};
+pub use exec_and_http::{IMMEDIATELY, report_packed, wait_for_reply, wait_for_running_pods};
 pub use object_group::{Group, GroupOptions};
-pub use operations::RateLimit;
 pub use yaml::find_duplicate_key;
 
 use std::collections::BTreeSet;
@@ -49,7 +49,7 @@ impl Problems {
 
     /// Like [`Self::add`], and records the step or measurement that failed as the subject of the finding.
     pub fn add_with_subject(&mut self, subject: &str, code: &str, message: String) {
-        subjects::record(subject, &message);
+        finding_subjects::record(subject, &message);
         self.add(code, message);
     }
 }

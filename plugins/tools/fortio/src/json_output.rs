@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use net_tool::number::go_duration_seconds;
-use net_tool::{ToolError, json::Scan};
+use net_tool::number_parser::go_duration_seconds;
+use net_tool::{ToolError, json_extraction::Scan};
 use serde::{Deserialize, de::IgnoredAny};
 
 use crate::Protocol;

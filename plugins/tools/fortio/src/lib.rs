@@ -8,7 +8,7 @@
 mod http;
 mod json_output;
 mod load_params;
-mod log;
+mod log_parser;
 mod run_result;
 mod tcp;
 mod text_output;
@@ -17,7 +17,7 @@ pub use http::{FortioHttp, HttpParams};
 pub use tcp::{FortioTcp, TcpParams};
 
 use multi_plugin::tool::{Tool, Tools};
-use net_tool::{Component, Metric, Output, ToolError, json::scan};
+use net_tool::{Component, Metric, Output, ToolError, json_extraction::scan};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Protocol {
@@ -28,14 +28,16 @@ pub(crate) enum Protocol {
 /// Parses the metrics of a run that is expected to use the given protocol.
 fn parse(output: &Output, kind: Protocol) -> Result<Vec<Metric>, ToolError> {
     output.check()?;
-    if let Some(error) = log::usage_error(output).or_else(|| log::truncated_payload_error(output)) {
+    if let Some(error) =
+        log_parser::usage_error(output).or_else(|| log_parser::truncated_payload_error(output))
+    {
         return Err(error);
     }
     let scanned = scan(&output.stdout);
     let run = match json_output::parse_result(&scanned)? {
         Some(run) => run,
         // If its first calls fail, fortio exits with a message instead of a result.
-        None => match log::abort_error(output) {
+        None => match log_parser::abort_error(output) {
             Some(error) => return Err(error),
             None => text_result(output)?,
         },

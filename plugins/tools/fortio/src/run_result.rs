@@ -2,7 +2,7 @@
 
 use net_tool::{ErrorClass, Metric, Metrics, Output, ToolError};
 
-use crate::{Protocol, log};
+use crate::{Protocol, log_parser};
 
 #[derive(Debug)]
 pub(crate) struct Run {
@@ -179,7 +179,7 @@ impl Run {
         let (code, calls) = most_frequent.map_or(("", 0), |(code, calls)| (code.as_str(), *calls));
         // For HTTP, fortio reports -1 whenever there is no response. Only its log has the reason.
         let reason = match self.kind {
-            Protocol::Http if code == "-1" => log::first_known_error(output),
+            Protocol::Http if code == "-1" => log_parser::first_known_error(output),
             Protocol::Http => None,
             Protocol::Tcp => {
                 let mut codes = self.return_codes.iter().map(|(code, _)| code.as_str());

@@ -1,6 +1,6 @@
 //! Parses the human-readable output on stderr: a line for each step, a histogram, and the return codes of the calls.
 
-use net_tool::number::{decimal, go_duration_seconds};
+use net_tool::number_parser::{decimal, go_duration_seconds};
 use net_tool::{ErrorClass, Output, ToolError};
 
 use crate::Protocol;

@@ -1,17 +1,17 @@
 //! Parses the output of `-J` and `--json-stream`.
 
-use net_tool::{Metric, ToolError, json};
+use net_tool::{Metric, ToolError, json_extraction};
 use serde::Deserialize;
 
 use crate::classify_error;
-use crate::summary::{self, End, Start, metrics};
+use crate::summary_metrics::{self, End, Start, metrics};
 
 /// The object that `-J` prints. Up to 3.13, `start` repeats some keys for each stream, so only the required keys can be
 /// deserialised.
 #[derive(Debug, Deserialize)]
 struct Document {
     start: Option<Start>,
-    #[serde(default, deserialize_with = "summary::both_directions")]
+    #[serde(default, deserialize_with = "summary_metrics::both_directions")]
     end: Option<End>,
     error: Option<String>,
 }
@@ -26,7 +26,7 @@ struct Event<'a> {
 
 /// Parses the metrics in a text; `None` if it contains no JSON.
 pub(crate) fn parse(text: &str) -> Result<Option<Vec<Metric>>, ToolError> {
-    let scanned = json::scan(text);
+    let scanned = json_extraction::scan(text);
     let objects = match scanned.objects.as_slice() {
         // Some builds of 3.16 and 3.17 print their result twice.
         [first, second] if first == second => std::slice::from_ref(first),

@@ -5,7 +5,7 @@
 
 mod json_output;
 mod params;
-mod summary;
+mod summary_metrics;
 mod text_output;
 
 pub use params::{Direction, Params};

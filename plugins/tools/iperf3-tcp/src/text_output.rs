@@ -2,7 +2,7 @@
 //!
 //! `--timestamps` and `--title` prefix each line with arbitrary text.
 
-use net_tool::{Metric, Metrics, ToolError, number::decimal};
+use net_tool::{Metric, Metrics, ToolError, number_parser::decimal};
 
 /// Maximum number of opening brackets to try as the start of a row: a title or timestamp may contain brackets too.
 const MAX_BRACKETS: usize = 4;

@@ -3,9 +3,9 @@
 
 use net_tool::ToolError;
 
-use crate::args::Args;
-use crate::errors::{is_banner, is_ignored_line};
-use crate::fields::{Fields, TestKind, is_numeric_row};
+use crate::args_parser::Args;
+use crate::error_messages::{is_banner, is_ignored_line};
+use crate::result_fields::{Fields, TestKind, is_numeric_row};
 
 /// Parses the result; `None` if the text has a different layout.
 pub(crate) fn parse(

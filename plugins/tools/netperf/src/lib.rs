@@ -4,11 +4,11 @@
 //! header line (`-o`), columns with headers (`-O`), and the classic table of each test. `-P 0` omits headers and units;
 //! only in that case are the client's arguments used to interpret the values. Version 2.7.1 is supported.
 
-mod args;
+mod args_parser;
+mod base_command_plan;
 mod classic_output;
-mod errors;
-mod fields;
-mod shared_plan;
+mod error_messages;
+mod result_fields;
 mod tabular_output;
 mod tcp_rr;
 mod tcp_stream;

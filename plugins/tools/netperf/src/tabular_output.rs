@@ -3,9 +3,9 @@
 
 use net_tool::ToolError;
 
-use crate::args::Layout;
-use crate::errors::{is_banner, is_ignored_line};
-use crate::fields::Fields;
+use crate::args_parser::Layout;
+use crate::error_messages::{is_banner, is_ignored_line};
+use crate::result_fields::Fields;
 
 /// The selectors that this crate uses and their column headers, which `-O` spreads over several lines.
 pub(crate) const HEADERS: [(&str, &str); 19] = [

@@ -4,9 +4,9 @@ use net_tool::{Host, Metric, Metrics, Output, ParamError, Plan, Tool, ToolError}
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::args::Args;
-use crate::fields::{Fields, TestKind, check_duration, check_exit_status, parse_fields};
-use crate::shared_plan::base_plan;
+use crate::args_parser::Args;
+use crate::base_command_plan::base_plan;
+use crate::result_fields::{Fields, TestKind, check_duration, check_exit_status, parse_fields};
 
 /// Measures the bandwidth between two hosts over one TCP connection with netperf.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]

@@ -2,7 +2,7 @@
 //!
 //! A comma is a thousands separator and appears only in counts; anywhere else it is invalid.
 
-use net_tool::number::{decimal, grouped_count};
+use net_tool::number_parser::{decimal, grouped_count};
 
 /// Parsers for all kinds of values.
 pub(crate) const PARSERS: [fn(&str) -> Option<f64>; 5] =

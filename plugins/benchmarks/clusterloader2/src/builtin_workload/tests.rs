@@ -1,6 +1,6 @@
 use super::*;
-use crate::cl2::config_files::Sources;
-use crate::cl2::loaded_test::{StepWork, Test};
+use crate::test_config::file_loader::Sources;
+use crate::test_config::resolved::{StepWork, Test};
 
 fn load(workload: &Workload) -> Test {
     let sources = Sources::new(files(workload), "", 1, serde_json::Map::new());

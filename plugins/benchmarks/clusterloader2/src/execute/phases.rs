@@ -7,11 +7,11 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::ms;
 
 use super::{StepError, StepRunner};
-use crate::cl2::loaded_test::TestPhase;
-use crate::cl2::object_templates::{manifest_kind, to_merge_patch};
-use crate::cl2::reconcile::{BundleAction, Reconciler, Verb};
 use crate::measurements::MeasurementState;
-use crate::plan::StepPlan;
+use crate::phase_plan::StepPlan;
+use crate::test_config::object_templates::{manifest_kind, to_merge_patch};
+use crate::test_config::reconcile_replicas::{BundleAction, Reconciler, Verb};
+use crate::test_config::resolved::TestPhase;
 
 /// Maximum number of actions submitted to the host in one call.
 const BATCH_SIZE: usize = 50;
@@ -249,7 +249,7 @@ fn bundle_operations(phase: &TestPhase, action: BundleAction) -> Result<Vec<Oper
 /// Returns an error message if operations failed. As in ClusterLoader2, `AlreadyExists` on create is not an error,
 /// because a retried request may have created the object.
 fn failure_message(outcome: &BulkOutcome) -> Option<String> {
-    let existing = workload::operations::error_count(outcome, "already-exists");
+    let existing = workload::bulk_operations::error_count(outcome, "already-exists");
     let failed = outcome.failed.saturating_sub(existing);
     if failed == 0 {
         return None;

@@ -4,9 +4,9 @@ use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 use workload::{label, ms};
 
-use crate::cl2::decode::{Fields, invalid};
 use crate::execute::{Execution, StepError};
-use crate::summaries::{ApiAvailability, Availability};
+use crate::summary_files::{ApiAvailability, Availability};
+use crate::test_config::decode::{Fields, invalid};
 
 /// Warning shown before the run if the test config requests per-host probes.
 pub(super) const HOST_PROBES_NOTE: &str = "APIAvailability probes only the API server URL that the run connects to; individual control plane hosts \

@@ -11,9 +11,9 @@ use self::histograms::{
     ApiCall, ApiCallStats, ApiCallThresholds, PrometheusResults, WATCH_LIST, stats_from_histograms,
 };
 use super::prometheus::{label_value, run_query, window_since};
-use crate::cl2::decode::Fields;
 use crate::execute::{Execution, StepError};
-use crate::summaries;
+use crate::summary_files;
+use crate::test_config::decode::Fields;
 
 /// PromQL label matchers that exclude watches and other streaming requests.
 const NON_STREAMING_FILTER: &str =
@@ -128,14 +128,14 @@ impl Execution<'_> {
             }
             Err(failure) => {
                 let message = format!("{identifier} is not measured: {}", failure.message);
-                workload::subjects::warn_not_measured(identifier, &message);
+                workload::finding_subjects::warn_not_measured(identifier, &message);
                 self.is_skipped = true;
                 return Ok(());
             }
         };
         self.report_document(
             &thresholds.summary_name,
-            &summaries::api_calls_summary(&stats),
+            &summary_files::api_calls_summary(&stats),
         );
         for call_stats in &stats {
             self.report_api_call(&thresholds.summary_name, call_stats);

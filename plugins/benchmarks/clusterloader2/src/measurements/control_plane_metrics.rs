@@ -1,7 +1,7 @@
 //! `MetricsForE2E` and `SchedulingMetrics`, the parts of `TestMetrics` that scrape the control plane through the API
 //! server.
 
-mod exposition;
+mod exposition_parser;
 
 use std::collections::BTreeMap;
 
@@ -9,13 +9,13 @@ use kperf_formats::go_json;
 use kperf_sdk::benchmark::prelude::*;
 use workload::label;
 
-use self::exposition::{Metrics, Sample};
+use self::exposition_parser::{Metrics, Sample};
 use super::Selector;
 use super::api_responsiveness::histograms::quantile_ns;
-use super::prometheus::scheduler::{self, ALGORITHM, E2E, EXTENSION_POINT, PREEMPTION};
-use crate::cl2::loaded_test::Test;
+use super::prometheus::scheduler_latency::{self, ALGORITHM, E2E, EXTENSION_POINT, PREEMPTION};
 use crate::execute::{DefaultNamespaces, Execution, StepError, TrackerSet};
-use crate::summaries::{LatencyMetric, SchedulingMetrics};
+use crate::summary_files::{LatencyMetric, SchedulingMetrics};
+use crate::test_config::resolved::Test;
 
 const CONTROL_PLANE_ROLE: &str = "node-role.kubernetes.io/control-plane";
 
@@ -74,7 +74,7 @@ pub(crate) fn warn_about_ssh_measurements(test: &Test) {
         let message = "TestMetrics skips CPUProfile, MemoryProfile, BlockProfile and EtcdMetrics, which ClusterLoader2 collects \
                        from the control plane over SSH if the provider supports it; the report contains the API servers' \
                        own metrics, including their etcd metrics";
-        workload::subjects::warn_not_measured("TestMetrics", message);
+        workload::finding_subjects::warn_not_measured("TestMetrics", message);
     }
 }
 
@@ -84,7 +84,7 @@ pub(super) fn warn_not_measured(subject: &str, failure: Failure) -> Result<(), F
         return Err(failure);
     }
     let message = format!("{subject} is not measured: {}", failure.message);
-    workload::subjects::warn_not_measured(subject, &message);
+    workload::finding_subjects::warn_not_measured(subject, &message);
     Ok(())
 }
 
@@ -131,15 +131,15 @@ pub(super) fn report_metrics(
     let mut kubelet_metrics = BTreeMap::new();
     for node in nodes.iter().filter(|_| include_kubelets) {
         let text = scrape(&format!("/api/v1/nodes/{}/proxy/metrics", node.name))?;
-        let metrics = exposition::group_by_name(text.as_deref().unwrap_or_default());
+        let metrics = exposition_parser::group_by_name(text.as_deref().unwrap_or_default());
         let selected = KUBELET_METRICS.map(|name| (name, json!(metrics.get(name))));
         kubelet_metrics.insert(&*node.name, selected.into());
     }
     let summary = MetricsForE2E {
-        api_server_metrics: server.as_deref().map(exposition::group_by_name),
-        controller_manager_metrics: controllers.as_deref().map(exposition::group_by_name),
+        api_server_metrics: server.as_deref().map(exposition_parser::group_by_name),
+        controller_manager_metrics: controllers.as_deref().map(exposition_parser::group_by_name),
         kubelet_metrics,
-        scheduler_metrics: scheduler.as_deref().map(exposition::group_by_name),
+        scheduler_metrics: scheduler.as_deref().map(exposition_parser::group_by_name),
         cluster_autoscaler_metrics: (),
     };
     let test = label("test", &execution.shared.test.name);
@@ -173,7 +173,7 @@ impl SchedulerHistograms {
     }
 
     fn add(&mut self, text: &str) {
-        let metrics = exposition::group_by_name(text);
+        let metrics = exposition_parser::group_by_name(text);
         for name in [E2E, ALGORITHM, PREEMPTION, EXTENSION_POINT] {
             let buckets = metrics
                 .get(&*format!("{name}_bucket"))
@@ -245,24 +245,26 @@ impl SchedulingState {
         };
         match snapshots {
             Ok(Some((before, now))) => {
-                let points = scheduler::EXTENSION_POINTS.into_iter().map(|point| {
-                    (
-                        point.to_owned(),
-                        now.latency_since(before, EXTENSION_POINT, point),
-                    )
-                });
+                let points = scheduler_latency::EXTENSION_POINTS
+                    .into_iter()
+                    .map(|point| {
+                        (
+                            point.to_owned(),
+                            now.latency_since(before, EXTENSION_POINT, point),
+                        )
+                    });
                 let summary = SchedulingMetrics {
                     framework_extension_point_duration: points.collect(),
                     preemption_evaluation_latency: now.latency_since(before, PREEMPTION, ""),
                     e2e_scheduling_latency: now.latency_since(before, E2E, ""),
                     scheduling_latency: now.latency_since(before, ALGORITHM, ""),
                 };
-                scheduler::report(METHOD, &summary, identifier, execution);
+                scheduler_latency::report(METHOD, &summary, identifier, execution);
                 Ok(true)
             }
             _ if execution.has_prometheus()? => {
                 let window = super::prometheus::window_since(self.start_ns);
-                scheduler::gather_latencies(METHOD, identifier, &window, execution)
+                scheduler_latency::gather_latencies(METHOD, identifier, &window, execution)
             }
             Ok(None) => {
                 let message = format!(

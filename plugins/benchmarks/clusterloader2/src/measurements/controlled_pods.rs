@@ -1,6 +1,6 @@
 //! `WaitForControlledPodsRunning`: waits until controllers have all their pods running.
 
-mod controller;
+mod controller_status;
 mod owned_pods;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use kperf_sdk::benchmark::prelude::*;
 
 use super::{MINUTE, SEC, Selector};
-use crate::cl2::decode::Fields;
 use crate::execute::{self, Execution, StepError, WaitProgress};
-use controller::{CAPTURES, Controller, Tolerance, is_terminating};
+use crate::test_config::decode::Fields;
+use controller_status::{CAPTURES, Controller, Tolerance, is_terminating};
 use owned_pods::{OwnedPods, Owner};
 
 /// True for the built-in kinds whose status has pod counts. The group is checked because a custom resource may use the

@@ -5,8 +5,8 @@ use kperf_sdk::benchmark::run;
 use workload::ms;
 
 use super::{MINUTE, SEC};
-use crate::cl2::decode::{Fields, invalid};
 use crate::execute::{Execution, StepError};
+use crate::test_config::decode::{Fields, invalid};
 
 #[derive(Clone, Debug)]
 pub struct Command {

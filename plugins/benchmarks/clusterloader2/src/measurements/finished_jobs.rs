@@ -3,9 +3,9 @@
 use kperf_sdk::Failure;
 use kperf_sdk::benchmark::cluster::Kind;
 
-use super::{MINUTE, Selector, generic_objects};
-use crate::cl2::decode::Fields;
+use super::{MINUTE, Selector, wait_for_conditions};
 use crate::execute::{Execution, StepError, TrackerSet, WaitProgress};
+use crate::test_config::decode::Fields;
 
 #[derive(Clone, Debug)]
 pub enum Task {
@@ -48,7 +48,7 @@ impl Task {
                 let (mut total, mut unfinished) = (0, Vec::new());
                 jobs.for_each_present(|job| {
                     total += 1;
-                    if !generic_objects::captured(job)
+                    if !wait_for_conditions::captured(job)
                         .any(|condition| matches!(&*condition, "Complete=True" | "Failed=True"))
                     {
                         unfinished.push(format!("{}/{}", job.namespace, job.name));

@@ -3,9 +3,9 @@
 use kperf_sdk::benchmark::prelude::*;
 use workload::label;
 
-use super::{MINUTE, Selector, latencies, pod_startup::timestamps::Definition};
-use crate::cl2::decode::Fields;
+use super::{MINUTE, Selector, milestone_latencies, pod_startup::transition_latencies::Definition};
 use crate::execute::{Execution, StepError, TrackerSet, WaitProgress};
+use crate::test_config::decode::Fields;
 
 #[derive(Clone, Debug)]
 pub enum Task {
@@ -98,7 +98,7 @@ async fn gather(
     jobs.for_each(|job| {
         let timestamp = match uses_api_timestamps {
             true => |stamp: &Stamp| stamp.api_unix_us * 1_000,
-            false => latencies::exact_receive_ns,
+            false => milestone_latencies::exact_receive_ns,
         };
         stamps.push(job.stamps.iter().map(timestamp).collect());
     });
@@ -106,8 +106,8 @@ async fn gather(
     let labels = [&labels[..], &[label("definition", definition.name())]].concat();
     for (name, from, to) in TRANSITIONS {
         let times = match uses_api_timestamps {
-            true => latencies::from_api_timestamps(&stamps, from, to),
-            false => latencies::from_receive_times(&stamps, from, to),
+            true => milestone_latencies::from_api_timestamps(&stamps, from, to),
+            false => milestone_latencies::from_receive_times(&stamps, from, to),
         };
         workload::report_latencies(name, &labels, &times, stamps.len() - times.len());
     }

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use kperf_sdk::benchmark::prelude::*;
 use workload::tracked_objects::{capture, objects};
 
-use super::{MINUTE, Selector, latencies};
-use crate::cl2::decode::Fields;
+use super::{MINUTE, Selector, milestone_latencies};
 use crate::execute::{Execution, StepError, WaitProgress};
+use crate::test_config::decode::Fields;
 
 const EXCLUDE_LABEL: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
 
@@ -149,7 +149,10 @@ impl UpdateEvents {
             .enumerate()
             .filter_map(|(index, event)| {
                 let seen_ns = match self.initial_counts.get(index) {
-                    None => event.stamps.first().map_or(0, latencies::exact_receive_ns),
+                    None => event
+                        .stamps
+                        .first()
+                        .map_or(0, milestone_latencies::exact_receive_ns),
                     Some(count) if *count != capture(&event, 1) => run::now_ns(),
                     Some(_) => return None,
                 };

@@ -8,8 +8,8 @@ use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 
 use super::{MINUTE, SEC, prometheus};
-use crate::cl2::decode::Fields;
 use crate::execute::{Execution, StepError, WaitProgress};
+use crate::test_config::decode::Fields;
 
 const NAMESPACE: &str = "probes";
 

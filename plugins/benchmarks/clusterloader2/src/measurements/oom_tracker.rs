@@ -2,9 +2,9 @@
 
 use kperf_sdk::benchmark::prelude::*;
 
-use super::{Selector, pod_startup::timestamps::parse_unix_us};
-use crate::cl2::decode::Fields;
+use super::{Selector, pod_startup::transition_latencies::parse_unix_us};
 use crate::execute::{DefaultNamespaces, Execution, StepError, TrackerSet};
+use crate::test_config::decode::Fields;
 
 /// Determines which OOM kills fail the test.
 #[derive(Clone, Debug)]

@@ -1,13 +1,13 @@
 //! `PodStartupLatency`: how long pods take to start.
 
-pub mod timestamps;
+pub mod transition_latencies;
 
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 use kperf_text::time;
 use workload::label;
 
-use self::timestamps::{
+use self::transition_latencies::{
     Definition, Latencies, POD_STARTUP, PodSet, PodStartups, ScheduleTimes, TimestampExtractor,
     is_preexisting, parse_unix_us,
 };
@@ -15,8 +15,8 @@ use super::{
     Selector,
     thresholds::{ResolvedThresholds, Thresholds},
 };
-use crate::cl2::decode::Fields;
 use crate::execute::{self, Execution, StepError};
+use crate::test_config::decode::Fields;
 
 /// Maximum number of pods listed in a finding.
 const MAX_LISTED: usize = 10;
@@ -89,7 +89,7 @@ impl Task {
 }
 
 fn tracker_options(identifier: &str, definition: Definition, scope: Scope) -> TrackerOptions {
-    // The milestones are in the order of `timestamps::CREATE`, `SCHEDULE`, `RUN` and `SUCCEED`. The captures are in the
+    // The milestones are in the order of `transition_latencies::CREATE`, `SCHEDULE`, `RUN` and `SUCCEED`. The captures are in the
     // order of `VOLUMES` and the other capture indices.
     let options = TrackerOptions::new(identifier, Kind::new("v1", "Pod"), scope)
         .milestone(Milestone::new("create").api_time("/metadata/creationTimestamp"))

@@ -1,21 +1,24 @@
 //! Measurements that query Prometheus for the period between `start` and `gather`.
 
+mod container_restarts;
 mod generic_query;
-mod latency;
+mod latency_percentiles;
 mod neg_latency;
-mod restarts;
-pub(super) mod scheduler;
+pub(super) mod scheduler_latency;
 mod windows_nodes;
 
 use kperf_sdk::benchmark::{prelude::*, prometheus::Sample};
 
-use self::{generic_query::GenericQueries, latency::LatencyQuery, restarts::AllowedRestarts};
-use crate::cl2::decode::Fields;
-use crate::cl2::loaded_test::Test;
+use self::{
+    container_restarts::AllowedRestarts, generic_query::GenericQueries,
+    latency_percentiles::LatencyQuery,
+};
 use crate::execute::{Execution, StepError};
 use crate::measurements::Call;
+use crate::test_config::decode::Fields;
+use crate::test_config::resolved::Test;
 
-pub(super) use latency::{perf_data, query_recorded_quantiles, report_quantiles};
+pub(super) use latency_percentiles::{perf_data, query_recorded_quantiles, report_quantiles};
 
 #[derive(Clone, Debug)]
 pub enum Task {
@@ -99,10 +102,10 @@ impl MeasurementQuery {
             Self::Restarts(allowed) => Some(allowed.evaluate(window, execution)?),
             Self::Scheduler => {
                 let is_measured =
-                    scheduler::gather_latencies(method, identifier, window, execution)?;
+                    scheduler_latency::gather_latencies(method, identifier, window, execution)?;
                 is_measured.then(Vec::new)
             }
-            Self::Throughput { min_throughput } => Some(scheduler::evaluate_throughput(
+            Self::Throughput { min_throughput } => Some(scheduler_latency::evaluate_throughput(
                 *min_throughput,
                 identifier,
                 window,
@@ -230,7 +233,7 @@ pub(crate) fn warn_if_not_configured(test: &Test) -> Result<(), Failure> {
         for (method, identifier) in dependent {
             let message =
                 format!("{method} {identifier} requires Prometheus; set --prometheus URL");
-            workload::subjects::warn_not_measured(method, &message);
+            workload::finding_subjects::warn_not_measured(method, &message);
         }
     }
     Ok(())
@@ -239,7 +242,7 @@ pub(crate) fn warn_if_not_configured(test: &Test) -> Result<(), Failure> {
 /// ClusterLoader2 passes a measurement for which Prometheus has no data, so this is only a warning.
 fn warn_no_data(summary: &str) {
     let message = format!("{summary} is not measured: Prometheus has no data for it");
-    workload::subjects::warn_not_measured(summary, &message);
+    workload::finding_subjects::warn_not_measured(summary, &message);
 }
 
 /// Runs an instant query. A Prometheus error fails the step, but the run continues.

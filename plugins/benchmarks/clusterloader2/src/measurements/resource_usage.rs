@@ -1,6 +1,6 @@
 //! `ResourceUsageSummary`: CPU and memory usage of system pods and of the nodes' system containers.
 
-mod kubelets;
+mod kubelet_scraper;
 
 use std::collections::BTreeMap;
 
@@ -9,11 +9,11 @@ use serde_json::Map;
 use workload::label;
 
 use super::control_plane_metrics::warn_not_measured;
-use crate::cl2::config_files::Sources;
-use crate::cl2::decode::{Fields, invalid};
 use crate::execute::{Execution, StepError};
+use crate::test_config::decode::{Fields, invalid};
+use crate::test_config::file_loader::Sources;
 
-pub(super) use kubelets::KubeletScraper;
+pub(super) use kubelet_scraper::KubeletScraper;
 
 /// The namespace whose pods are measured, and their resource constraints.
 #[derive(Clone, Debug)]

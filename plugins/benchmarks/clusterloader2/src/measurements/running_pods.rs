@@ -1,6 +1,6 @@
 //! `WaitForRunningPods`: waits until an exact number of pods are running and ready.
 
-mod states;
+mod state_counts;
 
 use kperf_sdk::Failure;
 use kperf_sdk::benchmark::{
@@ -8,10 +8,10 @@ use kperf_sdk::benchmark::{
     tracking::{Check, Milestone, TrackerOptions},
 };
 
-use self::states::{CAPTURES, PodStates};
+use self::state_counts::{CAPTURES, PodStates};
 use super::{MINUTE, Selector};
-use crate::cl2::decode::Fields;
 use crate::execute::{Execution, StepError, TrackerSet, WaitProgress};
+use crate::test_config::decode::Fields;
 
 #[derive(Clone, Debug)]
 pub struct WaitParams {

@@ -4,9 +4,9 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::label;
 
 use super::{SEC, Selector};
-use crate::cl2::decode::Fields;
 use crate::execute::{self, Execution, StepError};
-use crate::summaries::SchedulingThroughput;
+use crate::summary_files::SchedulingThroughput;
+use crate::test_config::decode::Fields;
 
 #[derive(Clone, Debug)]
 pub enum Task {

@@ -3,8 +3,8 @@
 use kperf_formats::go_duration;
 use kperf_sdk::Failure;
 
-use super::pod_startup::timestamps::Latencies;
-use crate::cl2::decode::Fields;
+use super::pod_startup::transition_latencies::Latencies;
+use crate::test_config::decode::Fields;
 
 /// Thresholds as written in the test config, in nanoseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

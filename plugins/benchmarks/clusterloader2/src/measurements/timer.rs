@@ -6,10 +6,10 @@ use kperf_sdk::Failure;
 use kperf_sdk::benchmark::{findings, run};
 use workload::label;
 
-use crate::cl2::decode::Fields;
-use crate::cl2::loaded_test::Test;
 use crate::execute::{Execution, StepError};
-use crate::summaries::{DataItem, PerfData};
+use crate::summary_files::{DataItem, PerfData};
+use crate::test_config::decode::Fields;
+use crate::test_config::resolved::Test;
 
 #[derive(Clone, Debug)]
 pub enum Task {

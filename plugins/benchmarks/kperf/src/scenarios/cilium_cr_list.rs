@@ -8,8 +8,8 @@ use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
     LoadConfig, Scenario,
-    conclusion::{self, WorkloadOutcome},
-    profile::{ListOptions, Resource, RunnerSize, profile, spec, stale_list},
+    load_profile::{ListOptions, Resource, RunnerSize, profile, spec, stale_list},
+    scenario_result::{self, WorkloadOutcome},
 };
 
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -270,7 +270,7 @@ impl Scenario for CiliumCrList {
             vec![spec(&config.load, SIZE, TOTAL, requests())],
         );
         let phase = config.load.start(&profile, RUNNERS)?;
-        conclusion::conclude(&phase, WorkloadOutcome::Done(String::new()))
+        scenario_result::conclude(&phase, WorkloadOutcome::Done(String::new()))
     }
 }
 

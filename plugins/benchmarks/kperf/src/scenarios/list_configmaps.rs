@@ -6,9 +6,9 @@ use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
     LoadConfig, Scenario,
-    conclusion::{self, WorkloadOutcome},
     config_maps::ConfigMapSet,
-    profile::{CONFIG_MAPS, ListOptions, RunnerSize, profile, quorum_list, spec, stale_list},
+    load_profile::{CONFIG_MAPS, ListOptions, RunnerSize, profile, quorum_list, spec, stale_list},
+    scenario_result::{self, WorkloadOutcome},
 };
 
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -86,7 +86,7 @@ impl Scenario for ListConfigmaps {
         );
         let start_ns = run::now_ns();
         let phase = config.load.start(&profile, RUNNERS)?;
-        let verdict = conclusion::conclude(&phase, WorkloadOutcome::Done(String::new()))?;
+        let verdict = scenario_result::conclude(&phase, WorkloadOutcome::Done(String::new()))?;
         let seconds = run::now_ns().saturating_sub(start_ns) as f64 / 1e9;
         run::report_fact("runningTime", &json!(format!("{seconds:.3}s")).to_string());
         Ok(verdict)

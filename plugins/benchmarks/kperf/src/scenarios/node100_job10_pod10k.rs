@@ -9,10 +9,10 @@ use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
     LoadConfig, Scenario,
-    conclusion::{self, WorkloadOutcome},
     jobs::{self, JobParams},
+    load_profile::{READ_MIX_GRANTS, RunnerSize, profile, read_mix, spec},
     node_pool::NodePoolConfig,
-    profile::{READ_MIX_GRANTS, RunnerSize, profile, read_mix, spec},
+    scenario_result::{self, WorkloadOutcome},
 };
 
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -92,7 +92,7 @@ impl Scenario for Node100Job10Pod10k {
             .load
             .start(&profile("node100-job10-pod10k", vec![spec]), RUNNERS)?;
         let workload = WorkloadOutcome::from_result(wait_for_jobs(&phase, &tracker, config))?;
-        let verdict = conclusion::conclude(&phase, workload)?;
+        let verdict = scenario_result::conclude(&phase, workload)?;
         tracker.report_latency(
             "job_completion",
             &[],

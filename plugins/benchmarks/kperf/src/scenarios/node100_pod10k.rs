@@ -7,9 +7,9 @@ use kperf_sdk::random::Random;
 
 use crate::{
     LoadConfig, Scenario,
-    conclusion::{self, WorkloadOutcome},
+    load_profile::{ListOptions, PODS, RunnerSize, profile, quorum_list, spec, stale_list},
     node_pool::{NodePoolConfig, pod_spec},
-    profile::{ListOptions, PODS, RunnerSize, profile, quorum_list, spec, stale_list},
+    scenario_result::{self, WorkloadOutcome},
 };
 
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -120,7 +120,7 @@ impl Scenario for Node100Pod10k {
             config.deployments,
             interval_ms,
         ))?;
-        conclusion::conclude(&phase, workload)
+        scenario_result::conclude(&phase, workload)
     }
 }
 

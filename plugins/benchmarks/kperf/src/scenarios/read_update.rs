@@ -11,9 +11,9 @@ use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
     LoadConfig, Scenario,
-    conclusion::{self, WorkloadOutcome},
     config_maps::ConfigMapSet,
-    profile::{CONFIG_MAPS, ListOptions, RunnerSize, profile, spec, stale_list},
+    load_profile::{CONFIG_MAPS, ListOptions, RunnerSize, profile, spec, stale_list},
+    scenario_result::{self, WorkloadOutcome},
 };
 
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -148,7 +148,7 @@ impl Scenario for ReadUpdate {
             "{} background watches received {events} events",
             watches.len()
         );
-        conclusion::conclude(&phase, WorkloadOutcome::Done(summary))
+        scenario_result::conclude(&phase, WorkloadOutcome::Done(summary))
     }
 }
 

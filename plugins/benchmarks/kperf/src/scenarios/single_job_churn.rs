@@ -10,10 +10,11 @@
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
-    LoadConfig, Scenario, conclusion,
+    LoadConfig, Scenario,
     jobs::{self, JobParams},
+    load_profile::{READ_MIX_GRANTS, RunnerSize, cluster_wide_list_mix, profile, read_mix, spec},
     node_pool::NodePoolConfig,
-    profile::{READ_MIX_GRANTS, RunnerSize, cluster_wide_list_mix, profile, read_mix, spec},
+    scenario_result,
 };
 
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
@@ -165,6 +166,6 @@ impl<S: OneJob> Scenario for S {
             ttl_seconds: None,
         };
         let workload = jobs::repeat(&phase, &job)?;
-        conclusion::conclude(&phase, workload)
+        scenario_result::conclude(&phase, workload)
     }
 }

@@ -8,8 +8,10 @@ use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
     LoadConfig, Scenario,
-    conclusion::{self, WorkloadOutcome},
-    profile::{ListOptions, PODS, RunnerSize, profile, quorum_list, spec_with_length, stale_list},
+    load_profile::{
+        ListOptions, PODS, RunnerSize, profile, quorum_list, spec_with_length, stale_list,
+    },
+    scenario_result::{self, WorkloadOutcome},
 };
 
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
@@ -96,7 +98,7 @@ impl Scenario for TimeseriesReplay {
         };
         let profile = profile("timeseries-replay", specs(&load));
         let phase = load.start(&profile, RUNNERS)?;
-        conclusion::conclude(&phase, WorkloadOutcome::Done(String::new()))
+        scenario_result::conclude(&phase, WorkloadOutcome::Done(String::new()))
     }
 }
 

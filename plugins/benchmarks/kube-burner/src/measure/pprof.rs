@@ -168,7 +168,7 @@ fn warn_on_error(result: Result<(), Failure>) -> Result<(), Failure> {
     match result {
         Err(failure) if failure.code != "interrupted" => {
             let message = format!("pprof could not collect a profile: {}", failure.message);
-            workload::subjects::warn_not_measured("pprof", &message);
+            workload::finding_subjects::warn_not_measured("pprof", &message);
             Ok(())
         }
         result => result,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use kperf_sdk::benchmark::prelude::*;
 use workload::label;
 
-use super::threshold;
+use super::latency_thresholds;
 use crate::{
     config_file::{Job, Threshold},
     execute::Execution,
@@ -97,11 +97,10 @@ impl PvcResize {
             let labels = [label("job", job), label("condition", "Resize")];
             run::report_distribution("pvc_latency", &labels, &samples_ns);
         }
-        let latency = threshold::summarise(&samples_ns, total);
-        let violations = self
-            .thresholds
-            .iter()
-            .filter_map(|threshold| threshold::evaluate(NAME, threshold, &latency, &samples_ns));
+        let latency = latency_thresholds::summarise(&samples_ns, total);
+        let violations = self.thresholds.iter().filter_map(|threshold| {
+            latency_thresholds::evaluate(NAME, threshold, &latency, &samples_ns)
+        });
         (total > 0).then(|| violations.collect())
     }
 }

@@ -1,7 +1,7 @@
 //! Creates the objects of one workload entry in one iteration, and replaces them during churn.
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::{Group, GroupOptions, Problems, RateLimit, label, manifest, ms, operations};
+use workload::{Group, GroupOptions, Problems, RateLimit, bulk_operations, label, manifest, ms};
 
 use crate::manifest::{ENTRY_LABEL, WORKLOAD_LABEL, entry_name};
 use crate::plan::{ObjectPlan, WorkloadPlan};
@@ -70,7 +70,7 @@ impl<'p> ObjectSet<'p> {
             manifest::default_namespace(&mut object, self.group.namespace());
             Ok(Operation::create(&object))
         });
-        let outcome = operations::run_all(&phase_name, pace, count, creations)?;
+        let outcome = bulk_operations::run_all(&phase_name, pace, count, creations)?;
         self.group.created += outcome.succeeded;
         run::report_metric(
             "creation-rate",
@@ -78,7 +78,7 @@ impl<'p> ObjectSet<'p> {
             "objects-per-second",
             self.group.labels(),
         );
-        if let Some(message) = operations::failure_message(&phase_name, &outcome) {
+        if let Some(message) = bulk_operations::failure_message(&phase_name, &outcome) {
             problems.add("creation-failed", message);
         }
         Ok(())
@@ -119,7 +119,7 @@ impl<'p> ObjectSet<'p> {
                 Ok(Operation::delete(kind, self.group.namespace(), name).grace_seconds(0))
             });
             let phase_name = format!("delete {}", self.plan.kind.kind);
-            operations::run_all(&phase_name, pace, churn.replaced, deletions)?;
+            bulk_operations::run_all(&phase_name, pace, churn.replaced, deletions)?;
             self.create(iteration, next, churn.replaced, pace, problems)?;
             let deadline = run::now_ns().saturating_add(max_wait_ns);
             self.group.wait_running(deadline, max_wait_ns, problems)?;

@@ -3,7 +3,7 @@
 use serde_json::{Map, Number, Value};
 
 use crate::comparison::type_name;
-use crate::print::print;
+use crate::value_formatting::print;
 
 /// Maximum length of a list, or of a string in bytes, that a function may return.
 pub(super) const MAX_LENGTH: usize = 4 * 1024 * 1024;

@@ -16,8 +16,8 @@ use super::{
     random::{Random, seed_from_str},
 };
 use crate::comparison::{integer, type_name};
-use crate::print::print;
 use crate::printf::quote;
+use crate::value_formatting::print;
 
 /// Returns all ClusterLoader2 functions. `read_file` receives the path as written in the template.
 pub fn functions(seed: u64, read_file: Arc<ReadFile>) -> Functions {

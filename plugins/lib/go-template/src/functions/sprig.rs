@@ -4,6 +4,7 @@
 //! the caller's seed, so that runs are reproducible. Time zones must be UTC or a fixed offset. Results that are not
 //! valid UTF-8, such as the bytes of an image, are errors.
 
+mod case_and_wrapping;
 mod dates;
 mod encoding;
 mod lists;
@@ -12,10 +13,9 @@ mod numbers;
 mod paths;
 mod random;
 mod regexes;
+mod semver;
 mod strings;
 mod urls;
-mod versions;
-mod words;
 
 pub(super) use numbers::{byte, int};
 
@@ -63,14 +63,14 @@ const TABLES: [FunctionTable; 10] = [
     regexes::TABLE,
     encoding::TABLE,
     urls::TABLE,
-    versions::TABLE,
+    semver::TABLE,
 ];
 
 /// A named function that maps one string to another.
 type StringFunction = (&'static str, fn(&str) -> String);
 
 const STRING_FUNCTIONS: [&[StringFunction]; 3] = [
-    words::STRING_FUNCTIONS,
+    case_and_wrapping::STRING_FUNCTIONS,
     paths::STRING_FUNCTIONS,
     encoding::STRING_FUNCTIONS,
 ];
@@ -222,7 +222,7 @@ fn add_environment(functions: &mut Functions, context: SprigContext) {
 /// `(semver "1.2.3").Major`.
 pub(crate) fn string_field(value: &Value, key: &str) -> Option<Value> {
     let text = value.as_str()?;
-    dates::field(text, key).or_else(|| versions::field(text, key))
+    dates::field(text, key).or_else(|| semver::field(text, key))
 }
 
 #[cfg(test)]

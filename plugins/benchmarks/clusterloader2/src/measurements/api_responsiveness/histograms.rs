@@ -10,8 +10,8 @@ use kperf_sdk::Failure;
 use kperf_sdk::benchmark::servers::{Answered, Bucket};
 use serde_json::Value;
 
-use crate::cl2::decode::{Fields, invalid};
 use crate::measurements::SEC;
+use crate::test_config::decode::{Fields, invalid};
 
 /// Threshold for calls that involve multiple objects.
 const MULTI_OBJECT_THRESHOLD_NS: u64 = 30 * SEC;

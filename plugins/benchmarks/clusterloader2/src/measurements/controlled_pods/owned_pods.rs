@@ -10,7 +10,7 @@ use kperf_formats::quantity;
 use kperf_sdk::benchmark::prelude::*;
 use workload::tracked_objects::capture;
 
-use super::controller::Tolerance;
+use super::controller_status::Tolerance;
 use crate::{
     execute::{DefaultNamespaces, TrackerSet},
     measurements::Selector,

@@ -6,9 +6,9 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::label;
 
 use super::{label_value, run_query};
-use crate::cl2::decode::Fields;
 use crate::execute::{Execution, StepError};
-use crate::summaries::{DataItem, PerfData};
+use crate::summary_files::{DataItem, PerfData};
+use crate::test_config::decode::Fields;
 
 #[derive(Clone, Debug)]
 pub struct GenericQueries {

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use kperf_sdk::Failure;
 
 use super::{label_value, run_query, warn_no_data};
-use crate::cl2::decode::Fields;
 use crate::execute::{Execution, StepError};
+use crate::test_config::decode::Fields;
 
 /// Each entry has the name in the summary, the histogram, the prefix of its SLO parameters, and the default SLO in
 /// seconds.

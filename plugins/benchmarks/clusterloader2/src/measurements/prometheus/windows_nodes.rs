@@ -2,7 +2,7 @@
 
 use super::{label_value, run_query, warn_no_data};
 use crate::execute::{Execution, StepError};
-use crate::summaries::{DataItem, PerfData};
+use crate::summary_files::{DataItem, PerfData};
 
 const MIB: f64 = 1024.0 * 1024.0;
 

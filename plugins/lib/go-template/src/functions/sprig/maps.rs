@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use super::{ANY, AT_LEAST_ONE, Arity, FunctionTable, ONE, THREE, TWO};
 use crate::comparison::is_true;
 use crate::functions::arguments::{argument, map, string, text};
-use crate::print::sorted;
+use crate::value_formatting::sorted;
 
 fn filter_keys(args: &[Value], should_keep: fn(bool) -> bool) -> Result<Value, String> {
     let mut fields = map(argument(args, 0))?.clone();

@@ -4,9 +4,8 @@ use kperf_formats::go_json;
 use serde_json::Value;
 
 use super::{
-    ANY, AT_LEAST_ONE, FunctionTable, ONE, THREE, TWO,
+    ANY, AT_LEAST_ONE, FunctionTable, ONE, THREE, TWO, case_and_wrapping,
     numbers::{int, length},
-    words,
 };
 use crate::comparison::{is_true, type_name};
 use crate::functions::arguments::{MAX_LENGTH, argument, string, text, too_long};
@@ -152,20 +151,20 @@ pub(super) const TABLE: FunctionTable = &[
     ("substr", THREE, substring),
     ("abbrev", TWO, |args| {
         let text = string(argument(args, 1))?;
-        Ok(words::abbreviate(text, 0, int(argument(args, 0))).into())
+        Ok(case_and_wrapping::abbreviate(text, 0, int(argument(args, 0))).into())
     }),
     ("abbrevboth", THREE, |args| {
         let text = string(argument(args, 2))?;
         let [left, right] = [0, 1].map(|index| int(argument(args, index)));
-        Ok(words::abbreviate(text, left, right).into())
+        Ok(case_and_wrapping::abbreviate(text, left, right).into())
     }),
     ("wrap", TWO, |args| {
         let text = string(argument(args, 1))?;
-        Ok(words::wrap(text, length(argument(args, 0))?, "\n", false).into())
+        Ok(case_and_wrapping::wrap(text, length(argument(args, 0))?, "\n", false).into())
     }),
     ("wrapWith", THREE, |args| {
         let [separator, text] = [1, 2].map(|index| string(argument(args, index)));
-        Ok(words::wrap(text?, length(argument(args, 0))?, separator?, true).into())
+        Ok(case_and_wrapping::wrap(text?, length(argument(args, 0))?, separator?, true).into())
     }),
     ("plural", THREE, |args| {
         let is_one = int(argument(args, 2)) == 1;

@@ -1,0 +1,137 @@
+//! `ResourceClaimAllocationLatency`: the time until resource claims are allocated.
+
+use std::collections::BTreeMap;
+
+use kperf_sdk::benchmark::prelude::*;
+
+use super::{
+    MINUTE, Selector,
+    milestone_latencies::{exact_receive_ns, from_receive_times},
+    pod_startup::transition_latencies::Latencies,
+    thresholds::Thresholds,
+};
+use crate::execute::{self, Execution, StepError};
+use crate::test_config::decode::Fields;
+
+#[derive(Clone, Debug)]
+pub enum Task {
+    /// Start tracking claims and the pods that use them.
+    Start {
+        selector: Selector,
+        thresholds: Thresholds,
+    },
+    Gather,
+}
+
+pub(crate) struct State {
+    claims: execute::TrackerSet,
+    pods: execute::TrackerSet,
+    thresholds: Thresholds,
+}
+
+impl Task {
+    pub(super) fn read(action: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
+        let start = Self::Start {
+            selector: Selector::read(fields)?,
+            thresholds: Thresholds::read(fields)?,
+        };
+        Ok(match action {
+            "start" => Some(start),
+            "gather" => Some(Self::Gather),
+            _ => None,
+        })
+    }
+
+    pub(super) fn run(
+        &self,
+        identifier: &str,
+        execution: &mut Execution<'_>,
+    ) -> Result<(), StepError> {
+        let Self::Start {
+            selector,
+            thresholds,
+        } = self
+        else {
+            return gather(identifier, execution);
+        };
+        let namespaces = &execution.shared.namespaces;
+        execution.state.claims.start(|| {
+            let claims = execute::TrackerSet::start(selector, namespaces, |scope| {
+                let kind = Kind::new("resource.k8s.io/v1", "ResourceClaim");
+                TrackerOptions::new(identifier, kind, scope)
+                    .milestone(Milestone::new("create"))
+                    .milestone(Milestone::new("allocate").when(Check::exists("/status/allocation")))
+                    .capture("/metadata/ownerReferences/[kind=Pod]/uid")
+            })?;
+            let pods = execute::TrackerSet::start(selector, namespaces, |scope| {
+                TrackerOptions::new(identifier, Kind::new("v1", "Pod"), scope)
+                    .milestone(Milestone::new("create"))
+            })?;
+            Ok(State {
+                claims,
+                pods,
+                thresholds: *thresholds,
+            })
+        })
+    }
+}
+
+fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepError> {
+    let state = execution.state.claims.take()?;
+    state.claims.catch_up("allocate")?;
+    state.claims.stop();
+    state.pods.stop();
+    let mut pods = BTreeMap::new();
+    state.pods.for_each(|pod| {
+        pods.insert(
+            pod.uid.clone(),
+            pod.stamps.first().map_or(0, exact_receive_ns),
+        );
+    });
+    // Timestamps of each claim: pod creation, claim creation, allocation.
+    let (mut stamps, mut pod_owned_count) = (Vec::new(), 0);
+    state.claims.for_each(|claim| {
+        let owner: Option<String> = claim
+            .captures
+            .first()
+            .map(String::as_str)
+            .and_then(|uid| serde_json::from_str(uid).ok());
+        pod_owned_count += usize::from(owner.is_some());
+        let pod = owner.and_then(|uid| pods.get(&uid).copied());
+        let claim_stamps = claim.stamps.iter().map(exact_receive_ns);
+        stamps.push([pod.unwrap_or(0)].into_iter().chain(claim_stamps).collect());
+    });
+    let labels = execution.distribution_labels("ResourceClaimAllocationLatency", identifier);
+    let allocation = from_receive_times(&stamps, 1, 2);
+    let missing = stamps.len() - allocation.len();
+    workload::report_latencies("claim_allocation", &labels, &allocation, missing);
+    if missing > 0 {
+        let message = format!(
+            "{identifier}: {missing} of {} ResourceClaims are excluded from the percentiles because a timestamp is missing, \
+             or their creation and allocation watch events arrived too close together to be timed",
+            stamps.len()
+        );
+        findings::warning("claims-without-times", &message);
+    }
+    let after_pod = from_receive_times(&stamps, 0, 1);
+    let without_pod = pod_owned_count - after_pod.len();
+    workload::report_latencies(
+        "pod_create_to_claim_create",
+        &labels,
+        &after_pod,
+        without_pod,
+    );
+    let mut sorted: Vec<(u64, usize)> = allocation.into_iter().zip(0..).collect();
+    sorted.sort_unstable();
+    let latencies = Latencies {
+        transition: "claim_allocation",
+        // Some claims may be allocated too quickly to be timed. They count as missing only if no claim could be timed.
+        missing: if sorted.is_empty() { missing } else { 0 },
+        sorted,
+        missing_upper_bounds_ns: Vec::new(),
+    };
+    for violation in state.thresholds.resolve(5 * MINUTE).violations(&latencies) {
+        execution.report_problem("threshold-exceeded", violation);
+    }
+    Ok(())
+}

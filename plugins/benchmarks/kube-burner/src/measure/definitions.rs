@@ -1,0 +1,501 @@
+//! Definitions of kube-burner's measurements: the objects and the fields that each one tracks.
+
+use kperf_sdk::benchmark::prelude::*;
+
+use super::{
+    latency_documents::{self, CAPTURES, DocumentSchema},
+    network_policy_latency, pvc_resize,
+};
+use crate::config_file::Job;
+
+const CREATION_TIMESTAMP_PATH: &str = "/metadata/creationTimestamp";
+
+/// Defines a measurement and how its objects are tracked.
+pub(super) struct MeasurementDefinition {
+    /// The name in kube-burner's files.
+    pub(super) name: &'static str,
+    /// Name of the distribution in the report.
+    pub(super) distribution: &'static str,
+    api_version: &'static str,
+    pub(super) kind: &'static str,
+    objects: ObjectFilter,
+    /// The job types to which this measurement applies; empty = all.
+    pub(super) job_types: &'static [&'static str],
+    /// Pairs of kube-burner's condition name and the check that detects the condition:
+    ///
+    /// - `Ready`: this status condition is true.
+    /// - `no/MemoryPressure`: this status condition is false.
+    /// - `phase/Running`: the object has reached this phase.
+    /// - `has/status/x`: this field exists.
+    /// - `at/status/x`: this field exists and holds the timestamp.
+    /// - `is/status/x`: this field is true.
+    /// - `seen`: the object exists.
+    /// - empty: only helper pods can detect the condition.
+    pub(super) conditions: &'static [(&'static str, &'static str)],
+    /// The condition that most objects have reached after a job has waited for them; empty if there is none.
+    pub(super) ready_condition: &'static str,
+    /// The schema of the per-object documents, if kube-burner writes them.
+    pub(super) document: Option<DocumentSchema>,
+}
+
+/// Which objects of a kind are measured.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ObjectFilter {
+    /// Objects that jobs create, which have the run's label.
+    Labelled,
+    /// The virt-launcher pods of the labelled VMs.
+    Launchers,
+    /// All objects in the job's namespaces, because controllers create them without labels.
+    InNamespaces,
+    All,
+}
+
+/// The last captured field of an object if [`MeasurementDefinition::includes_changed_objects`] is true.
+const RESOURCE_VERSION_PATH: &str = "/metadata/resourceVersion";
+
+/// Path of the VM name in a virt-launcher pod. It is captured from each pod.
+const OWNER_VMI_PATH: &str = "/metadata/ownerReferences/[kind=VirtualMachineInstance]/name";
+
+const NETWORK_ALLOCATED: &str = "NetworkAllocationSucceededLatency";
+
+pub(super) const MEASUREMENTS: &[MeasurementDefinition] = &[
+    MeasurementDefinition {
+        name: "podLatency",
+        distribution: "pod_latency",
+        api_version: "v1",
+        kind: "Pod",
+        objects: ObjectFilter::Labelled,
+        job_types: &["create", "patch", "delete"],
+        conditions: &[
+            ("PodScheduled", "PodScheduled"),
+            ("PodReadyToStartContainers", "PodReadyToStartContainers"),
+            ("Initialized", "Initialized"),
+            ("ContainersReady", "ContainersReady"),
+            ("Ready", "Ready"),
+            ("ContainersStarted", "phase/Running"),
+        ],
+        ready_condition: "Ready",
+        document: Some(DocumentSchema {
+            document: "podLatencyMeasurement",
+            object: "podName",
+            required: "Ready",
+            fields: &[],
+            latencies: &[
+                ("PodScheduled", "schedulingLatency"),
+                ("PodReadyToStartContainers", "readyToStartContainersLatency"),
+                ("Initialized", "initializedLatency"),
+                ("ContainersReady", "containersReadyLatency"),
+                ("Ready", "podReadyLatency"),
+                ("ContainersStarted", "containersStartedLatency"),
+            ],
+        }),
+    },
+    MeasurementDefinition {
+        name: "vmiLatency",
+        distribution: "vmi_latency",
+        api_version: "kubevirt.io/v1",
+        kind: "VirtualMachineInstance",
+        objects: ObjectFilter::Labelled,
+        job_types: &["create", "kubevirt", "delete"],
+        conditions: &[
+            ("VMICreated", "seen"),
+            ("VMIPending", "phase/Pending"),
+            ("VMIScheduling", "phase/Scheduling"),
+            ("VMIScheduled", "phase/Scheduled"),
+            ("VMIRunning", "phase/Running"),
+            ("VMReady", "Ready"),
+        ],
+        ready_condition: "VMReady",
+        document: Some(DocumentSchema {
+            document: "vmiLatencyMeasurement",
+            object: "vmiName",
+            required: "VMIRunning",
+            fields: &[("nodeName", "/status/nodeName")],
+            latencies: &[
+                ("VMICreated", "vmiCreatedLatency"),
+                ("VMIPending", "vmiPendingLatency"),
+                ("VMIScheduling", "vmiSchedulingLatency"),
+                ("VMIScheduled", "vmiScheduledLatency"),
+                ("VMIRunning", "vmiRunningLatency"),
+                ("VMReady", "vmReadyLatency"),
+            ],
+        }),
+    },
+    MeasurementDefinition {
+        name: "vmiLatency",
+        distribution: "vmi_latency",
+        api_version: "v1",
+        kind: "Pod",
+        objects: ObjectFilter::Launchers,
+        job_types: &["create", "kubevirt", "delete"],
+        conditions: &[
+            ("PodCreated", "seen"),
+            ("PodPodScheduled", "PodScheduled"),
+            ("PodInitialized", "Initialized"),
+            ("PodContainersReady", "ContainersReady"),
+            ("PodPodReadyToStartContainers", "PodReadyToStartContainers"),
+        ],
+        ready_condition: "",
+        document: None,
+    },
+    MeasurementDefinition {
+        name: "vmimLatency",
+        distribution: "vmim_latency",
+        api_version: "kubevirt.io/v1",
+        kind: "VirtualMachineInstanceMigration",
+        objects: ObjectFilter::Labelled,
+        job_types: &["create", "kubevirt", "delete"],
+        conditions: &[
+            ("VirtualMachineInstanceMigrationPending", "phase/Pending"),
+            (
+                "VirtualMachineInstanceMigrationScheduling",
+                "phase/Scheduling",
+            ),
+            (
+                "VirtualMachineInstanceMigrationScheduled",
+                "phase/Scheduled",
+            ),
+            (
+                "VirtualMachineInstanceMigrationPreparingTarget",
+                "phase/PreparingTarget",
+            ),
+            (
+                "VirtualMachineInstanceMigrationTargetReady",
+                "phase/TargetReady",
+            ),
+            ("VirtualMachineInstanceMigrationRunning", "phase/Running"),
+            (
+                "VirtualMachineInstanceMigrationSucceeded",
+                "phase/Succeeded",
+            ),
+        ],
+        ready_condition: "",
+        document: Some(DocumentSchema {
+            document: "vmimLatencyMeasurement",
+            object: "vmimName",
+            required: "VirtualMachineInstanceMigrationSucceeded",
+            fields: &[("vmiName", "/spec/vmiName")],
+            latencies: &[
+                ("VirtualMachineInstanceMigrationPending", "pendingLatency"),
+                (
+                    "VirtualMachineInstanceMigrationScheduling",
+                    "schedulingLatency",
+                ),
+                (
+                    "VirtualMachineInstanceMigrationScheduled",
+                    "scheduledLatency",
+                ),
+                (
+                    "VirtualMachineInstanceMigrationPreparingTarget",
+                    "preparingTargetLatency",
+                ),
+                (
+                    "VirtualMachineInstanceMigrationTargetReady",
+                    "targetReadyLatency",
+                ),
+                ("VirtualMachineInstanceMigrationRunning", "runningLatency"),
+                (
+                    "VirtualMachineInstanceMigrationSucceeded",
+                    "succeededLatency",
+                ),
+            ],
+        }),
+    },
+    MeasurementDefinition {
+        name: "jobLatency",
+        distribution: "job_latency",
+        api_version: "batch/v1",
+        kind: "Job",
+        objects: ObjectFilter::Labelled,
+        job_types: &["create", "patch"],
+        conditions: &[
+            ("StartTime", "at/status/startTime"),
+            ("Complete", "Complete"),
+        ],
+        ready_condition: "Complete",
+        document: Some(DocumentSchema {
+            document: "jobLatencyMeasurement",
+            object: "k8sJobName",
+            required: "Complete",
+            fields: &[],
+            latencies: &[
+                ("StartTime", "startTimeLatency"),
+                ("Complete", "completionLatency"),
+            ],
+        }),
+    },
+    MeasurementDefinition {
+        name: "pvcLatency",
+        distribution: "pvc_latency",
+        api_version: "v1",
+        kind: "PersistentVolumeClaim",
+        objects: ObjectFilter::Labelled,
+        job_types: &["create", "patch", "delete"],
+        conditions: &[
+            ("Pending", "phase/Pending"),
+            ("Bound", "phase/Bound"),
+            ("Lost", "phase/Lost"),
+        ],
+        ready_condition: "Bound",
+        document: Some(DocumentSchema {
+            document: "pvcLatencyMeasurement",
+            object: "pvcName",
+            required: "Bound",
+            fields: &[
+                ("size", "/spec/resources/requests/storage"),
+                ("storageClass", "/spec/storageClassName"),
+            ],
+            latencies: &[
+                ("Pending", "pendingLatency"),
+                ("Bound", "bindingLatency"),
+                ("Lost", "lostLatency"),
+            ],
+        }),
+    },
+    MeasurementDefinition {
+        name: "dataVolumeLatency",
+        distribution: "dv_latency",
+        api_version: "cdi.kubevirt.io/v1beta1",
+        kind: "DataVolume",
+        objects: ObjectFilter::Labelled,
+        job_types: &["create", "patch", "kubevirt"],
+        conditions: &[
+            ("Bound", "Bound"),
+            ("Running", "Running"),
+            ("Ready", "Ready"),
+        ],
+        ready_condition: "Ready",
+        document: Some(DocumentSchema {
+            document: "dvLatencyMeasurement",
+            object: "dvName",
+            required: "Ready",
+            fields: &[],
+            latencies: &[
+                ("Bound", "dvBoundLatency"),
+                ("Running", "dvRunningLatency"),
+                ("Ready", "dvReadyLatency"),
+            ],
+        }),
+    },
+    MeasurementDefinition {
+        name: "cudnLatency",
+        distribution: "cudn_latency",
+        api_version: "k8s.ovn.org/v1",
+        kind: "ClusterUserDefinedNetwork",
+        objects: ObjectFilter::Labelled,
+        job_types: &["create"],
+        conditions: &[(NETWORK_ALLOCATED, "NetworkAllocationSucceeded")],
+        ready_condition: "",
+        document: Some(DocumentSchema {
+            document: "cudnLatencyMeasurement",
+            object: "cudnName",
+            required: NETWORK_ALLOCATED,
+            fields: &[],
+            latencies: &[(NETWORK_ALLOCATED, "networkAllocLatency")],
+        }),
+    },
+    MeasurementDefinition {
+        name: "nodeLatency",
+        distribution: "node_latency",
+        api_version: "v1",
+        kind: "Node",
+        objects: ObjectFilter::All,
+        job_types: &[],
+        conditions: &[
+            ("Ready", "Ready"),
+            ("MemoryPressure", "no/MemoryPressure"),
+            ("DiskPressure", "no/DiskPressure"),
+            ("PIDPressure", "no/PIDPressure"),
+        ],
+        ready_condition: "",
+        document: Some(DocumentSchema {
+            document: "nodeLatencyMeasurement",
+            object: "nodeName",
+            required: "Ready",
+            fields: &[("labels", "/metadata/labels")],
+            latencies: &[
+                ("Ready", "nodeReadyLatency"),
+                ("MemoryPressure", "nodeMemoryPressureLatency"),
+                ("DiskPressure", "nodeDiskPressureLatency"),
+                ("PIDPressure", "nodePIDPressureLatency"),
+            ],
+        }),
+    },
+    MeasurementDefinition {
+        name: "volumeSnapshotLatency",
+        distribution: "vs_latency",
+        api_version: "snapshot.storage.k8s.io/v1",
+        kind: "VolumeSnapshot",
+        objects: ObjectFilter::InNamespaces,
+        job_types: &["create", "patch", "kubevirt"],
+        conditions: &[("Ready", "is/status/readyToUse")],
+        ready_condition: "Ready",
+        document: Some(DocumentSchema {
+            document: "volumeSnapshotLatencyMeasurement",
+            object: "vsName",
+            required: "Ready",
+            fields: &[],
+            latencies: &[("Ready", "vsReadyLatency")],
+        }),
+    },
+    MeasurementDefinition {
+        name: "serviceLatency",
+        distribution: "svc_latency",
+        api_version: "v1",
+        kind: "Service",
+        objects: ObjectFilter::Labelled,
+        job_types: &["create", "patch"],
+        conditions: &[
+            ("Ready", ""),
+            ("LoadBalancer", "has/status/loadBalancer/ingress/0"),
+        ],
+        ready_condition: "",
+        document: None,
+    },
+];
+
+/// The statistics to which a threshold can apply.
+pub(crate) const METRICS: [&str; 6] = ["P99", "P95", "P50", "Min", "Max", "Avg"];
+
+/// Returns the conditions of a measurement, or `None` if the measurement is unknown.
+pub(crate) fn conditions(measurement: &str) -> Option<Vec<&'static str>> {
+    if measurement == network_policy_latency::NAME {
+        return Some(network_policy_latency::CONDITIONS.to_vec());
+    }
+    let definitions = MEASUREMENTS
+        .iter()
+        .filter(|definition| definition.name == measurement);
+    let mut conditions: Vec<&str> = definitions
+        .flat_map(|definition| definition.conditions)
+        .map(|(name, _)| *name)
+        .collect();
+    conditions.extend((measurement == pvc_resize::NAME).then_some(pvc_resize::CONDITION));
+    Some(conditions).filter(|conditions| !conditions.is_empty())
+}
+
+impl MeasurementDefinition {
+    /// Starts tracking the measured objects. `selector` matches the labelled objects.
+    pub(super) fn start_tracker(&self, selector: &str, job: &Job) -> Result<Tracker, Failure> {
+        let (mut scope, mut captures) = (Scope::everywhere(), CAPTURES.to_vec());
+        match self.objects {
+            ObjectFilter::Labelled => scope = scope.labels(selector),
+            ObjectFilter::Launchers => {
+                let launchers = ["kubevirt.io=virt-launcher", selector];
+                let terms = launchers.into_iter().filter(|term| !term.is_empty());
+                scope = scope.labels(terms.collect::<Vec<_>>().join(","));
+                captures.push(OWNER_VMI_PATH);
+            }
+            ObjectFilter::InNamespaces | ObjectFilter::All => {}
+        }
+        let fields = self.document.into_iter().flat_map(|schema| schema.fields);
+        captures.extend(fields.map(|(_, path)| *path));
+        captures.extend(
+            self.includes_changed_objects()
+                .then_some(RESOURCE_VERSION_PATH),
+        );
+        let name = format!("{} of {}", self.name, job.name);
+        let options = TrackerOptions::new(name, Kind::new(self.api_version, self.kind), scope)
+            .milestone(Milestone::new("created").api_time(CREATION_TIMESTAMP_PATH));
+        let options = captures.into_iter().fold(options, TrackerOptions::capture);
+        let conditions = self
+            .conditions
+            .iter()
+            .filter(|(_, condition)| !condition.is_empty());
+        Tracker::start(&conditions.fold(options, |options, (name, condition)| {
+            options.milestone(milestone(name, condition))
+        }))
+    }
+
+    /// Starts tracking the objects from whose creation the latencies are measured, if that is not the measured object
+    /// itself. For a VMI, this is its VirtualMachine. For a pod, it is its VirtualMachine or else its VMI.
+    pub(super) fn start_vm_trackers(
+        &self,
+        selector: &str,
+        job: &Job,
+    ) -> Result<Vec<Tracker>, Failure> {
+        let kinds: &[&str] = match (self.kind, self.objects) {
+            ("VirtualMachineInstance", _) => &["VirtualMachine"],
+            (_, ObjectFilter::Launchers) => &["VirtualMachine", "VirtualMachineInstance"],
+            _ => &[],
+        };
+        let start_tracker = |kind: &&str| {
+            let scope = Scope::everywhere().labels(selector);
+            let name = format!("{kind}s of {}", job.name);
+            let options = TrackerOptions::new(name, Kind::new("kubevirt.io/v1", *kind), scope);
+            Tracker::start(
+                &options.milestone(Milestone::new("created").api_time(CREATION_TIMESTAMP_PATH)),
+            )
+        };
+        kinds.iter().map(start_tracker).collect()
+    }
+
+    /// Returns the name of the VM to which an object belongs.
+    pub(super) fn vm_name(&self, object: &Tracked) -> String {
+        match self.objects {
+            ObjectFilter::Launchers => latency_documents::captured(object, CAPTURES.len()),
+            _ => object.name.clone(),
+        }
+    }
+
+    /// True if objects of earlier jobs are also measured once they have changed. kube-burner's configuration for
+    /// deletion tests relies on this.
+    pub(super) fn includes_changed_objects(&self) -> bool {
+        let kinds = ["Job", "DataVolume", "Node", "VirtualMachineInstance"];
+        self.name == "podLatency" || kinds.contains(&self.kind)
+    }
+
+    /// True if the objects of other jobs must be filtered out by namespace.
+    pub(super) fn filters_by_namespace(&self) -> bool {
+        self.objects == ObjectFilter::InNamespaces
+    }
+}
+
+/// Returns an object's resource version. Requires [`MeasurementDefinition::includes_changed_objects`].
+pub(super) fn resource_version(object: &Tracked) -> String {
+    object.captures.last().cloned().unwrap_or_default()
+}
+
+/// Phases in the order in which objects pass through them.
+const PHASES: [&str; 9] = [
+    "Pending",
+    "Scheduling",
+    "Scheduled",
+    "PreparingTarget",
+    "TargetReady",
+    "Running",
+    "Bound",
+    "Succeeded",
+    "Lost",
+];
+
+fn milestone(name: &str, condition: &str) -> Milestone {
+    if condition == "seen" {
+        return Milestone::new(name).api_time(CREATION_TIMESTAMP_PATH);
+    }
+    if let Some(phase) = condition.strip_prefix("phase/") {
+        // A running object was pending before, even if no watch event showed that phase.
+        let later = PHASES
+            .into_iter()
+            .skip_while(|candidate| *candidate != phase);
+        let stamp = format!("/status/phaseTransitionTimestamps/[phase={phase}]");
+        return Milestone::new(name)
+            .when(Check::one_of("/status/phase", later))
+            .api_time(format!("{stamp}/phaseTransitionTimestamp"));
+    }
+    let condition_path =
+        |kind: &str, field: &str| format!("/status/conditions/[type={kind}]/{field}");
+    let milestone = Milestone::new(name);
+    match condition.split_once('/') {
+        Some(("has", field)) => milestone.when(Check::exists(format!("/{field}"))),
+        Some(("at", field)) => milestone
+            .when(Check::exists(format!("/{field}")))
+            .api_time(format!("/{field}")),
+        Some(("is", field)) => milestone.when(Check::equals(format!("/{field}"), true)),
+        Some((_, condition)) => milestone
+            .when(Check::equals(condition_path(condition, "status"), "False"))
+            .api_time(condition_path(condition, "lastTransitionTime")),
+        None => milestone
+            .when(Check::condition(condition))
+            .api_time(condition_path(condition, "lastTransitionTime")),
+    }
+}

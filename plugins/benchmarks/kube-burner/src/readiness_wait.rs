@@ -1,0 +1,318 @@
+//! Readiness waits: built-in rules for the kinds that kube-burner knows, and custom rules from `waitOptions`.
+
+use std::collections::BTreeSet;
+
+use kperf_sdk::benchmark::prelude::*;
+use workload::{
+    Problems, invalid, manifest,
+    readiness::{Check, Op, Readiness},
+};
+
+use crate::{
+    config_file::{Job, Object, format_selector},
+    custom_status_paths,
+    execute::RUN_LABEL,
+    object_selector::{report_unknown_kind, start_tracker},
+};
+
+/// Interval between readiness checks.
+const POLL_INTERVAL_MS: u64 = 500;
+
+/// The API server omits this field if it is 0.
+const READY_REPLICAS: &str = "/status/readyReplicas";
+
+/// Kinds that kube-burner waits for, with their usual API versions. Objects of other kinds count as ready immediately.
+const KINDS: [(&str, &str); 16] = [
+    ("Build", "build.openshift.io/v1"),
+    ("BuildConfig", "build.openshift.io/v1"),
+    ("DaemonSet", "apps/v1"),
+    ("DataSource", "cdi.kubevirt.io/v1beta1"),
+    ("DataVolume", "cdi.kubevirt.io/v1beta1"),
+    ("Deployment", "apps/v1"),
+    ("Job", "batch/v1"),
+    ("PersistentVolumeClaim", "v1"),
+    ("Pod", "v1"),
+    ("ReplicaSet", "apps/v1"),
+    ("ReplicationController", "v1"),
+    ("StatefulSet", "apps/v1"),
+    ("VirtualMachine", "kubevirt.io/v1"),
+    ("VirtualMachineInstance", "kubevirt.io/v1"),
+    ("VirtualMachineInstanceReplicaSet", "kubevirt.io/v1"),
+    ("VolumeSnapshot", "snapshot.storage.k8s.io/v1"),
+];
+
+fn api_version(kind: &str) -> Option<&'static str> {
+    let known = KINDS.iter().find(|(known, _)| *known == kind);
+    known.map(|(_, api_version)| *api_version)
+}
+
+/// Returns the readiness rule of a kind, or `None` if kube-burner does not wait for it. Like kube-burner, this matches
+/// only the kind's name and ignores its group.
+fn readiness(kind: &str, spec: &Value) -> Option<Readiness> {
+    // kube-burner counts a Deployment's ready pods, not its available pods, so `minReadySeconds` adds no delay.
+    let rule = if kind == "Deployment" {
+        "ReplicaSet"
+    } else {
+        kind
+    };
+    let object = json!({"apiVersion": api_version(kind)?, "kind": rule, "spec": spec});
+    let checks = match kind {
+        "Build" | "BuildConfig" => {
+            let final_phases = json!(["Complete", "Failed", "Error", "Cancelled"]);
+            Some(vec![Check::new("/status/phase", Op::OneOf, final_phases)])
+        }
+        "VolumeSnapshot" => Some(vec![Check::new(
+            "/status/readyToUse",
+            Op::Equals,
+            json!(true),
+        )]),
+        _ => None,
+    };
+    let mut readiness = Readiness::for_object(&object, checks.as_deref());
+    if kind == "VirtualMachineInstance" {
+        "ready".clone_into(&mut readiness.running);
+    }
+    Some(readiness)
+}
+
+/// Returns the checks that a ready object passes.
+fn ready_checks(readiness: &Readiness) -> Vec<Check> {
+    let ready = readiness
+        .milestones
+        .iter()
+        .find(|milestone| milestone.name == readiness.running);
+    let mut checks = ready.map_or_else(Vec::new, |ready| ready.checks.clone());
+    // After a scale-down, kube-burner waits until the surplus pods are gone.
+    for check in &mut checks {
+        if check.path == READY_REPLICAS && check.op == Op::AtLeastField {
+            check.op = Op::EqualsField;
+        }
+    }
+    checks
+}
+
+/// Returns the index of the first unsupported item of an object's `customStatusPaths`, and the reason.
+pub(crate) fn first_unsupported_path(object: &Object) -> Option<(usize, String)> {
+    let mut results = object
+        .wait_options
+        .custom_status_paths
+        .iter()
+        .map(custom_status_paths::to_check)
+        .enumerate();
+    results.find_map(|(index, result)| Some((index, result.err()?)))
+}
+
+fn status_checks(object: &Object) -> Result<Vec<Check>, Failure> {
+    let checks = object
+        .wait_options
+        .custom_status_paths
+        .iter()
+        .map(custom_status_paths::to_check)
+        .collect::<Result<_, _>>();
+    checks.map_err(|reason| invalid("waitOptions.customStatusPaths", reason))
+}
+
+/// Describes how a job waits after it has created an object.
+pub(crate) struct WaitSpec {
+    /// The readiness rule for each created object; `None` if `waitOptions` selects other objects.
+    pub(crate) object_readiness: Option<Readiness>,
+    pub(crate) target: WaitTarget,
+}
+
+impl WaitSpec {
+    /// `first` is the first object to be created. Returns `None` if the job does not wait.
+    pub(crate) fn for_object(
+        object: &Object,
+        first: &Value,
+        run_id: &str,
+    ) -> Result<Option<Self>, Failure> {
+        let (options, kind) = (&object.wait_options, manifest::Kind::from_manifest(first));
+        let Some(mut target) = WaitTarget::for_object(object, kind.clone(), run_id)? else {
+            return Ok(None);
+        };
+        let has_paths = !options.custom_status_paths.is_empty();
+        // In a create job, kube-burner applies `customStatusPaths` to the created kind and ignores `waitOptions.kind`.
+        let waits_for_other_kind = !has_paths && target.kind.kind != kind.kind;
+        let object_readiness = if waits_for_other_kind || !options.label_selector.is_empty() {
+            None
+        } else if has_paths {
+            Some(Readiness::for_object(first, Some(&target.checks)))
+        } else {
+            readiness(&kind.kind, &first["spec"])
+        };
+        if object_readiness.is_some() {
+            target.kind = kind;
+        }
+        Ok(Some(Self {
+            object_readiness,
+            target,
+        }))
+    }
+}
+
+/// The existing objects of the run that must be ready.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct WaitTarget {
+    pub(crate) kind: manifest::Kind,
+    pub(crate) selector: String,
+    /// Only objects in these namespaces count; `None` = all namespaces.
+    pub(crate) namespaces: Option<BTreeSet<String>>,
+    /// Namespaces and names of objects to ignore.
+    pub(crate) excluded: BTreeSet<(String, String)>,
+    /// Number of objects that need not become ready, because their operation failed.
+    pub(crate) tolerated: u64,
+    pub(crate) checks: Vec<Check>,
+    /// The path of a timestamp field, and the earliest value that counts as ready.
+    pub(crate) since: Option<(&'static str, String)>,
+}
+
+impl WaitTarget {
+    /// `default_kind` is the kind of the entry's objects; `waitOptions` may override it. Returns `None` if the job does
+    /// not wait.
+    pub(crate) fn for_object(
+        object: &Object,
+        default_kind: manifest::Kind,
+        run_id: &str,
+    ) -> Result<Option<Self>, Failure> {
+        let options = &object.wait_options;
+        let kind = match &*options.kind {
+            "" => default_kind,
+            kind_name => manifest::Kind {
+                api_version: match &*options.api_version {
+                    "" => api_version(kind_name)
+                        .unwrap_or(&default_kind.api_version)
+                        .to_owned(),
+                    explicit => explicit.to_owned(),
+                },
+                kind: kind_name.to_owned(),
+            },
+        };
+        let mut checks = status_checks(object)?;
+        if checks.is_empty() {
+            // If the manifest has no `replicas`, the server sets 1.
+            let Some(rule) = readiness(&kind.kind, &json!({"replicas": 1})) else {
+                return Ok(None);
+            };
+            checks = ready_checks(&rule);
+        }
+        let labels = if object.kube_virt_op.is_empty() || !options.label_selector.is_empty() {
+            &options.label_selector
+        } else {
+            &object.label_selector
+        };
+        let labels = Some(format_selector(labels)).filter(|labels| !labels.is_empty());
+        let labels = labels.map_or_else(String::new, |labels| format!(",{labels}"));
+        Ok(object.wait.then(|| Self {
+            kind,
+            selector: format!("{RUN_LABEL}={run_id}{labels}"),
+            namespaces: None,
+            excluded: BTreeSet::new(),
+            tolerated: 0,
+            checks,
+            since: None,
+        }))
+    }
+
+    pub(crate) fn wait(&self, job: &Job, problems: &mut Problems) -> Result<(), Failure> {
+        let deadline = run::now_ns().saturating_add(job.max_wait_ns());
+        self.wait_until(deadline, job, problems)
+    }
+
+    /// Waits until all objects are ready at the same time.
+    pub(crate) fn wait_until(
+        &self,
+        deadline: u64,
+        job: &Job,
+        problems: &mut Problems,
+    ) -> Result<(), Failure> {
+        let paths = self.paths();
+        let activity = format!("wait for {} to be ready", self.kind.kind);
+        let tracker = start_tracker(&mut self.kind.clone(), |kind| {
+            let names = self.namespaces.as_ref().filter(|names| names.len() == 1);
+            let namespace = names.and_then(BTreeSet::first).map_or("", String::as_str);
+            let scope = Scope::namespace(namespace).labels(&self.selector);
+            let options = TrackerOptions::new(&activity, kind, scope)
+                .milestone(Milestone::new("deleted").on_deletion());
+            (paths.iter()).fold(options, |options, path| options.capture(*path))
+        });
+        let tracker = match tracker {
+            Ok(tracker) => tracker,
+            Err(failure) if failure.code == "no-such-kind" => {
+                report_unknown_kind(job, &failure, problems);
+                return Ok(());
+            }
+            Err(failure) => return Err(failure),
+        };
+        loop {
+            let (ready, total) = self.count(&tracker, &paths);
+            run::progress(&activity, ready, total);
+            if ready + self.tolerated >= total {
+                return Ok(());
+            }
+            if run::now_ns() >= deadline {
+                let seconds = job.max_wait_ns() / 1_000_000_000;
+                let kind = &self.kind.kind;
+                let message = format!(
+                    "timed out after {seconds} s: {ready} of {total} {kind} objects were ready"
+                );
+                problems.add("wait-timeout", message);
+                return Ok(());
+            }
+            workload::background_task::sleep(POLL_INTERVAL_MS)?;
+        }
+    }
+
+    /// Paths of all fields that the checks need.
+    fn paths(&self) -> Vec<&str> {
+        let compared = self.checks.iter().filter_map(|check| match check.op {
+            Op::EqualsField | Op::AtLeastField => check.value.as_ref()?.as_str(),
+            _ => None,
+        });
+        let fields = self.checks.iter().map(|check| &*check.path);
+        let since = self.since.iter().map(|(path, _)| *path);
+        let mut paths: Vec<&str> = fields.chain(compared).chain(since).collect();
+        paths.sort_unstable();
+        paths.dedup();
+        paths
+    }
+
+    /// Returns the number of ready objects and the total number of objects.
+    fn count(&self, tracker: &Tracker, paths: &[&str]) -> (u64, u64) {
+        let (mut ready, mut total) = (0, 0);
+        let is_deleted = |object: &Tracked| {
+            let deleted = object.stamps.first();
+            deleted.is_some_and(|deleted| deleted.received_ns > 0)
+        };
+        let is_included = |object: &Tracked| {
+            let names = self.namespaces.as_ref();
+            names.is_none_or(|names| names.contains(&object.namespace))
+                && !self
+                    .excluded
+                    .contains(&(object.namespace.clone(), object.name.clone()))
+        };
+        let objects = workload::tracked_objects::objects(tracker);
+        for object in objects.filter(|object| !is_deleted(object) && is_included(object)) {
+            let field = |path: &str| {
+                let index = paths.binary_search(&path).ok()?;
+                serde_json::from_str(object.captures.get(index)?).ok()
+            };
+            total += 1;
+            ready += u64::from(self.is_ready(&field));
+        }
+        (ready, total)
+    }
+
+    fn is_ready(&self, field: &dyn Fn(&str) -> Option<Value>) -> bool {
+        let field = &|path: &str| field(path).or((path == READY_REPLICAS).then(|| 0.into()));
+        let is_recent = |(path, earliest): &(&str, String)| {
+            let changed = field(path);
+            // All API timestamps have the same format, so a string comparison is enough.
+            changed.is_some_and(|changed| changed.as_str() >= Some(&**earliest))
+        };
+        self.since.as_ref().is_none_or(is_recent)
+            && self.checks.iter().all(|check| check.matches(field))
+    }
+}
+
+#[cfg(test)]
+mod tests;

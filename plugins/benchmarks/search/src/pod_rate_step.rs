@@ -1,0 +1,298 @@
+//! A search step that creates pods at a fixed rate and checks their startup latency.
+
+use std::cell::Cell;
+
+use diagnosis::{
+    METRIC_EXPRESSIONS, Metrics,
+    threshold_evaluation::{evaluate, server_measures},
+};
+use kperf_formats::quantity;
+use kperf_sdk::benchmark::prelude::*;
+
+use crate::{Config, StepResult, request_rate_step::Backlog};
+
+const STARTUP_METRIC: &str = "pod_startup";
+/// With fewer pods, percentiles are mostly noise.
+const MIN_PODS: f64 = 20.0;
+/// The number of pods passed to the host in one call.
+const CHUNK_SIZE: usize = 100;
+/// The concurrency limit for creates is this value, or the pods of [`IN_FLIGHT_SECONDS`] if that is more.
+const MIN_IN_FLIGHT_LIMIT: f64 = 200.0;
+const IN_FLIGHT_SECONDS: f64 = 0.5;
+/// A step fails if more than this fraction of the pods is created late.
+const MAX_LATE_RATIO: f64 = 0.05;
+/// A step also fails if creating the pods overruns the planned duration by more than this fraction, plus an allowance
+/// for the last pod. The allowance is a multiple of the baseline create latency plus a fixed margin.
+const MAX_OVERRUN_RATIO: f64 = 0.02;
+const LAST_POD_LATENCY_FACTOR: f64 = 1.5;
+const LAST_POD_MARGIN_SECONDS: f64 = 0.05;
+/// Metric expressions for the creates: the median latency, and the mean latencies from the scheduled and the actual
+/// send time.
+const CREATE_EXPRESSIONS: [&str; 3] = ["response p50", "response mean", "service mean"];
+/// The fraction of the cluster's free pod capacity that is used, because unschedulable pods would distort the result.
+const USABLE_CAPACITY_RATIO: f64 = 0.8;
+/// The timeout for pods to start, and for deleted pods to disappear.
+const WAIT_TIMEOUT_MS: u64 = 120_000;
+/// The default threshold is the Kubernetes SLO for pods without volumes whose images are already on the node.
+const DEFAULT_THRESHOLDS: [&str; 1] = ["pod_startup p99 < 5s"];
+
+/// Creates pods at the rate of each step.
+pub(crate) struct PodWorkload {
+    pod: Value,
+    namespace: String,
+    thresholds: Vec<String>,
+    min_step_seconds: f64,
+    /// The maximum number of pods per step.
+    capacity: f64,
+    /// The lowest median create latency of any step so far.
+    baseline_create_seconds: Cell<f64>,
+}
+
+impl PodWorkload {
+    pub(crate) fn new(context: &RunContext, pod: &Value, config: &Config) -> Result<Self, Failure> {
+        let text = |key: &str| pod.get(key).and_then(Value::as_str);
+        if text("kind") != Some("Pod") || text("apiVersion") != Some("v1") {
+            let message = "must be a Pod manifest, with `apiVersion: v1` and `kind: Pod`";
+            return Err(Failure::invalid_config("pod", message));
+        }
+        Ok(Self {
+            pod: pod.clone(),
+            namespace: context.name("search"),
+            thresholds: if config.limits.is_empty() {
+                DEFAULT_THRESHOLDS.map(str::to_owned).to_vec()
+            } else {
+                config.limits.clone()
+            },
+            min_step_seconds: config.step_seconds as f64,
+            capacity: f64::INFINITY,
+            baseline_create_seconds: Cell::new(f64::INFINITY),
+        })
+    }
+
+    /// Describes the search for a dry run.
+    pub(crate) fn describe_plan(&self) -> String {
+        format!(
+            "creates pods in namespace {} for at least {} s at each rate, until one of these thresholds fails: {}",
+            self.namespace,
+            self.min_step_seconds,
+            self.thresholds.join(", ")
+        )
+    }
+
+    pub(crate) fn thresholds(&self) -> &[String] {
+        &self.thresholds
+    }
+
+    /// Creates the namespace. Returns the highest rate that the cluster has capacity for, because a shortened step
+    /// would not reveal a backlog of pods.
+    pub(crate) fn prepare(&mut self) -> Result<f64, Failure> {
+        cluster::create_namespace(&self.namespace, &[])?;
+        self.capacity = match free_pod_capacity() {
+            Ok(free_pods) => free_pods * USABLE_CAPACITY_RATIO,
+            Err(failure) if matches!(&*failure.code, "denied" | "forbidden" | "too-large") => {
+                f64::INFINITY
+            }
+            Err(failure) => return Err(failure),
+        };
+        if self.capacity < MIN_PODS {
+            let message = format!(
+                "not enough free pod capacity in the cluster for a search (usable capacity: {:.0} pods, required: {MIN_PODS:.0}); add nodes",
+                self.capacity
+            );
+            return Err(Failure::new("no-room", message));
+        }
+        Ok(self.capacity / self.min_step_seconds)
+    }
+
+    /// Returns the duration of a step at `rate`, in seconds.
+    pub(crate) fn step_seconds(&self, rate: f64) -> f64 {
+        self.pod_count(rate) as f64 / rate
+    }
+
+    fn pod_count(&self, rate: f64) -> u64 {
+        let pods = (rate * self.min_step_seconds)
+            .max(MIN_PODS)
+            .min(self.capacity);
+        pods.ceil() as u64
+    }
+
+    /// Creates pods at `rate`, evaluates their startup, and deletes them.
+    pub(crate) fn run_step(&self, rate: f64, name: &str) -> Result<StepResult, Failure> {
+        let pods = self.pod_count(rate);
+        let reading = servers::Reading::start();
+        let kind = Kind::new("v1", "Pod");
+        let scope = Scope::namespace(&self.namespace);
+        let tracker = Tracker::start(
+            &TrackerOptions::new(name, kind.clone(), scope.clone())
+                .milestone(Milestone::new("ready").when(Check::condition("Ready"))),
+        )?;
+        let created = self.create(rate, name, pods)?;
+        let (ready_after_creates, seconds) =
+            (ready_count(&tracker), created.length_ns as f64 / 1e9);
+        let all_started = match tracker.wait("ready", created.succeeded, WAIT_TIMEOUT_MS) {
+            Err(failure) if failure.code == "timeout" => false,
+            result => {
+                result?;
+                true
+            }
+        };
+        let labels = [Label::from(("part", name))];
+        let startup =
+            tracker.report_latency(STARTUP_METRIC, &labels, "sent", "ready", clock::RECEIVED)?;
+        let expressions = [&CREATE_EXPRESSIONS[..], &METRIC_EXPRESSIONS].concat();
+        let evaluation = evaluate(name, &self.thresholds, &expressions, &reading)?;
+        evaluation.ensure_measured(startup.count > 0)?;
+        let mut failures = Vec::new();
+        if created.failed > 0 {
+            let first_error = created.messages.first().map_or("", String::as_str);
+            failures.push(format!(
+                "{} of {pods} pods could not be created: {first_error}",
+                created.failed
+            ));
+        }
+        if created.late as f64 > MAX_LATE_RATIO * pods as f64 {
+            failures.push(format!(
+                "{} of {pods} pods were created later than scheduled",
+                created.late
+            ));
+        }
+        let ([median, response_mean, service_mean], values) = match evaluation.values.as_slice() {
+            [median, response, service, others @ ..] => ([*median, *response, *service], others),
+            _ => ([None; 3], &[][..]),
+        };
+        // If creates were late because they waited for earlier creates, the load generator did not cause the lag.
+        let lag = response_mean
+            .zip(service_mean)
+            .filter(|_| created.late == 0)
+            .map(|(response_mean, service_mean)| response_mean - service_mean);
+        let baseline = self
+            .baseline_create_seconds
+            .get()
+            .min(median.unwrap_or(0.0));
+        self.baseline_create_seconds.set(baseline);
+        let planned = pods as f64 / rate * (1.0 + MAX_OVERRUN_RATIO);
+        if created.late == 0
+            && seconds > planned + baseline * LAST_POD_LATENCY_FACTOR + LAST_POD_MARGIN_SECONDS
+        {
+            failures.push(format!(
+                "pod creation throughput was only {:.1} pods/s",
+                pods as f64 / seconds
+            ));
+        }
+        if !all_started {
+            failures.push(format!(
+                "{} of {pods} pods did not start within {} s; check that the cluster has capacity for them",
+                created.succeeded.saturating_sub(ready_count(&tracker)),
+                WAIT_TIMEOUT_MS / 1000
+            ));
+        }
+        failures.extend(evaluation.failures.iter().cloned());
+        // Even if pods start in time, the creates may be too slow.
+        let is_create_failure = all_started
+            && !failures.is_empty()
+            && !evaluation
+                .failed_thresholds
+                .iter()
+                .any(|threshold| threshold.contains(STARTUP_METRIC));
+        let startup_p99 = (!is_create_failure).then_some(startup.p99_ns as f64 / 1e9);
+        let backlog = Backlog {
+            pending: created.succeeded.saturating_sub(ready_after_creates) as f64,
+            unsent: 0.0,
+            // In a steady state, the pods created within one mean startup latency are still starting. With a steadily
+            // growing backlog there would be twice as many.
+            baseline: 1.5 * startup.mean_ns / 1e9 * rate,
+            rate,
+            step_seconds: seconds,
+        };
+        if failures.is_empty() && backlog.is_growing() {
+            failures.push(format!(
+                "the backlog of starting pods is growing ({:.2} s of added delay after {seconds:.0} s)",
+                backlog.seconds()
+            ));
+        }
+        let measures = if failures.is_empty() {
+            Vec::new()
+        } else {
+            server_measures(&reading)
+        };
+        tracker.stop();
+        self.delete(&kind, &scope)?;
+        Ok(StepResult {
+            is_final: !all_started,
+            failures,
+            metrics: Metrics::new(values, pods as f64)
+                .with_scrape_error(evaluation.scrape_error)
+                .with_send_lag(lag)
+                .with_latency(startup_p99)
+                .with_labels(&measures),
+        })
+    }
+
+    fn create(&self, rate: f64, name: &str, pods: u64) -> Result<BulkOutcome, Failure> {
+        let in_flight = (rate * IN_FLIGHT_SECONDS).max(MIN_IN_FLIGHT_LIMIT) as u32;
+        let bulk = Bulk::new(&BulkOptions::rate(name, rate).in_flight(in_flight));
+        let mut actions = Vec::new();
+        for index in 0..pods {
+            let mut pod = self.pod.clone();
+            pod["metadata"]["name"] = json!(format!("pod-{index}"));
+            pod["metadata"]["namespace"] = json!(self.namespace);
+            actions.push(Action::of(Operation::create(&pod)));
+            if actions.len() == CHUNK_SIZE || index + 1 == pods {
+                bulk.push(&actions)?;
+                actions.clear();
+            }
+        }
+        bulk.finish()
+    }
+
+    /// Deletes all pods, so that the next step starts with an empty namespace.
+    fn delete(&self, kind: &Kind, scope: &Scope) -> Result<(), Failure> {
+        let options = TrackerOptions::new("pods that go", kind.clone(), scope.clone())
+            .milestone(Milestone::new("seen"));
+        let tracker = Tracker::start(&options)?;
+        cluster::delete_all(kind, scope)?;
+        tracker.wait("present", 0, WAIT_TIMEOUT_MS)
+    }
+}
+
+/// Returns the number of additional pods that the cluster's nodes can run.
+fn free_pod_capacity() -> Result<f64, Failure> {
+    let nodes = cluster::list(&Kind::new("v1", "Node"), &Scope::everywhere())?;
+    let nodes = nodes.iter().map(|node| serde_json::from_str(node));
+    let allocatable: f64 = nodes
+        .map(|node| allocatable_pods(&node.unwrap_or_default()))
+        .sum();
+    let existing = cluster::list(&Kind::new("v1", "Pod"), &Scope::everywhere())?;
+    Ok(allocatable - existing.len() as f64)
+}
+
+/// Returns the number of pods that a node can run, or 0 if it is unschedulable.
+fn allocatable_pods(node: &Value) -> f64 {
+    let is_unschedulable = node.pointer("/spec/unschedulable") == Some(&Value::Bool(true));
+    let allocatable = node.pointer("/status/allocatable/pods");
+    let allocatable = allocatable.and_then(quantity::parse_units).unwrap_or(0);
+    if is_unschedulable {
+        0.0
+    } else {
+        allocatable as f64
+    }
+}
+
+fn ready_count(tracker: &Tracker) -> u64 {
+    let milestones = tracker.counts().milestones;
+    milestones.first().map_or(0, |milestone| milestone.reached)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parses_allocatable_pods_and_skips_unschedulable_nodes() {
+        let node = |pods: &str, is_unschedulable: bool| json!({"spec": {"unschedulable": is_unschedulable}, "status": {"allocatable": {"pods": pods}}});
+        assert_eq!(allocatable_pods(&node("110", false)), 110.0);
+        assert_eq!(allocatable_pods(&node("1k", false)), 1000.0);
+        assert_eq!(allocatable_pods(&node("1k", true)), 0.0);
+        assert_eq!(allocatable_pods(&json!({})), 0.0);
+    }
+}

@@ -1,0 +1,305 @@
+//! A search step that sends requests at a fixed rate.
+
+use diagnosis::{
+    METRIC_EXPRESSIONS, Metrics, STREAM_WAIT,
+    threshold_evaluation::{evaluate, server_measures},
+};
+use kperf_formats::go_duration;
+use kperf_sdk::benchmark::prelude::*;
+
+use crate::{Config, StepResult};
+
+/// Warm-up before each step, for connections and caches.
+const WARM_UP_SECONDS: u64 = 1;
+/// The minimum number of samples above a percentile. With fewer, the percentile is mostly noise.
+const MIN_TAIL_SAMPLES: f64 = 10.0;
+/// The minimum number of errors that an error ratio threshold must allow, so that a single error never fails a step.
+const MIN_ALLOWED_ERRORS: f64 = 2.0;
+/// The maximum duration of a step, even if its thresholds need more samples.
+const MAX_STEP_SECONDS: f64 = 60.0;
+/// The minimum number of steps that must fit into the user's time limit.
+const MIN_STEPS: f64 = 8.0;
+/// A step lasts this multiple of the highest latency that the thresholds allow. In a shorter step, more requests are in
+/// flight at the end than at the midpoint even if the server keeps up.
+const STEP_LATENCY_FACTOR: f64 = 2.0;
+/// A step has enough clients for this many seconds of requests, so that clients are not the bottleneck. If the
+/// thresholds allow higher latencies, it has more.
+const CLIENT_HEADROOM_SECONDS: f64 = 2.0;
+const MIN_CLIENTS: u64 = 10;
+const MAX_CLIENTS: u64 = 5000;
+/// The number of streams per connection that API servers handle without queueing.
+const CLIENTS_PER_CONNECTION: u64 = 100;
+const DEFAULT_THRESHOLDS: [&str; 2] = ["response p99 < 1s", "errors ratio < 0.1%"];
+
+/// The metric expressions that [`Backlog::new`] needs.
+const BACKLOG_EXPRESSIONS: [&str; 3] = ["unanswered", "dropped", "unanswered_halfway"];
+/// A step fails if its backlog grows by more than this fraction of its requests, because a threshold would fail in a
+/// longer step.
+const MAX_BACKLOG_RATIO: f64 = 0.004;
+/// A backlog of up to this many requests is ignored.
+const MIN_BACKLOG: f64 = 5.0;
+/// A step also fails if more than this fraction of its requests is never sent because all clients are waiting for
+/// responses.
+const MAX_UNSENT_RATIO: f64 = 0.002;
+
+/// Sends the requests of a profile at the rate of each step.
+pub(crate) struct RequestWorkload {
+    profile: Value,
+    min_clients: u64,
+    min_connections: u64,
+    fixed_clients: Option<u64>,
+    fixed_connections: Option<u64>,
+    thresholds: Vec<String>,
+    min_seconds: u64,
+    /// The maximum duration of a step, unless `min_seconds` is longer.
+    max_seconds: f64,
+    /// The number of requests that the thresholds need as samples.
+    min_requests: f64,
+    /// The highest latency that any threshold allows.
+    max_latency_seconds: f64,
+    runners: u32,
+}
+
+impl RequestWorkload {
+    pub(crate) fn new(profile: &Value, config: &Config) -> Result<Self, Failure> {
+        let specs = profile.get("specs").and_then(Value::as_array);
+        let spec = match specs.map(Vec::as_slice) {
+            Some([spec]) => spec,
+            _ => {
+                let message = "a search requires a profile with exactly one entry in `specs`";
+                return Err(Failure::invalid_config("profile", message));
+            }
+        };
+        let number = |key: &str| spec.get(key).and_then(Value::as_u64).unwrap_or(0);
+        let thresholds = if config.limits.is_empty() {
+            DEFAULT_THRESHOLDS.map(str::to_owned).to_vec()
+        } else {
+            config.limits.clone()
+        };
+        Ok(Self {
+            profile: profile.clone(),
+            min_clients: number("client"),
+            min_connections: number("conns"),
+            fixed_clients: config.clients,
+            fixed_connections: config.connections,
+            min_seconds: config.step_seconds,
+            max_seconds: config.timeout_seconds.map_or(MAX_STEP_SECONDS, |seconds| {
+                (seconds as f64 / MIN_STEPS).min(MAX_STEP_SECONDS)
+            }),
+            min_requests: min_requests(&thresholds),
+            max_latency_seconds: max_latency_seconds(&thresholds),
+            thresholds,
+            runners: config.runners.max(1),
+        })
+    }
+
+    pub(crate) fn thresholds(&self) -> &[String] {
+        &self.thresholds
+    }
+
+    /// Returns the rate in the profile, or 0 if it has none.
+    pub(crate) fn profile_rate(&self) -> f64 {
+        let rate = self.profile.pointer("/specs/0/rate");
+        rate.and_then(Value::as_f64).unwrap_or(0.0)
+    }
+
+    /// Rejects a profile with which a step at this rate could not start.
+    pub(crate) fn validate(&self, rate: f64) -> Result<(), Failure> {
+        let profile = self.step_profile(rate / f64::from(self.runners), self.step_seconds(rate));
+        load::validate("search", &profile.to_string(), self.runners).map_err(|failure| {
+            match &*failure.code {
+                "invalid" => Failure::invalid_config("profile", failure.message),
+                _ => failure,
+            }
+        })
+    }
+
+    /// Describes the search for a dry run.
+    pub(crate) fn describe_plan(&self) -> String {
+        format!(
+            "runs steps of at least {} s and {:.0} requests each, until one of these thresholds fails: {}",
+            self.step_seconds(f64::INFINITY),
+            self.min_requests,
+            self.thresholds.join(", ")
+        )
+    }
+
+    /// Returns the duration of a step at `rate`, in seconds.
+    pub(crate) fn step_seconds(&self, rate: f64) -> u64 {
+        let seconds =
+            (self.min_requests / rate).max(self.max_latency_seconds * STEP_LATENCY_FACTOR);
+        let seconds = seconds.min(self.max_seconds).ceil() as u64;
+        seconds.max(self.min_seconds)
+    }
+
+    /// Sends requests at `rate`, and evaluates the thresholds.
+    pub(crate) fn run_step(&self, rate: f64, name: &str) -> Result<StepResult, Failure> {
+        let seconds = self.step_seconds(rate);
+        let profile = self
+            .step_profile(rate / f64::from(self.runners), seconds)
+            .to_string();
+        let load = load::Phase::start(name, &profile, self.runners)?;
+        // Start reading the server metrics only now: runners may be slow to start, and the server is idle until then.
+        let reading = servers::Reading::start();
+        let outcome = load.wait()?;
+        if !outcome.is_completed() {
+            let message = format!(
+                "the load of step {name} ended early ({}): {}",
+                outcome.ended, outcome.reason
+            );
+            return Err(Failure::new("load", message));
+        }
+        let expressions = [
+            &BACKLOG_EXPRESSIONS[..],
+            &METRIC_EXPRESSIONS,
+            &[STREAM_WAIT],
+        ]
+        .concat();
+        let evaluation = evaluate(name, &self.thresholds, &expressions, &reading)?;
+        let values = &evaluation.values;
+        let (backlog, values) = values.split_at(BACKLOG_EXPRESSIONS.len().min(values.len()));
+        let backlog = Backlog::new(backlog, rate, seconds as f64);
+        let busy_clients = self.fixed_clients.filter(|_| backlog.all_clients_busy());
+        let metrics = Metrics::new(values, rate * seconds as f64)
+            .with_busy_clients(busy_clients.map(|clients| clients * u64::from(self.runners)))
+            .with_stream_wait(values.last().copied().flatten())
+            .with_scrape_error(evaluation.scrape_error.clone());
+        evaluation.ensure_measured(metrics.has_latency())?;
+        let mut failures = evaluation.failures;
+        if failures.is_empty() && backlog.is_growing() {
+            failures.push(format!(
+                "the request backlog is growing ({:.2} s of added delay after {seconds} s)",
+                backlog.seconds()
+            ));
+        }
+        let metrics = if failures.is_empty() {
+            metrics
+        } else {
+            metrics.with_labels(&server_measures(&reading))
+        };
+        Ok(StepResult {
+            failures,
+            is_final: false,
+            metrics,
+        })
+    }
+
+    /// Builds the profile for a step. It gets more clients than configured if the rate needs them, unless the user
+    /// fixed their number.
+    fn step_profile(&self, rate: f64, seconds: u64) -> Value {
+        let clients = self.fixed_clients.unwrap_or_else(|| {
+            let clients = rate * CLIENT_HEADROOM_SECONDS * self.max_latency_seconds.max(1.0);
+            let clients = clients.ceil() as u64;
+            clients
+                .clamp(MIN_CLIENTS, MAX_CLIENTS)
+                .max(self.min_clients)
+        });
+        let connections = self.fixed_connections.unwrap_or_else(|| {
+            let connections = clients.div_ceil(CLIENTS_PER_CONNECTION);
+            connections.max(self.min_connections)
+        });
+        let mut profile = self.profile.clone();
+        if let Some(profile) = profile.as_object_mut() {
+            // These keys belong to the run, not to a load.
+            profile.remove("thresholds");
+            profile.remove("grants");
+            profile.insert("warmUp".to_owned(), json!(WARM_UP_SECONDS));
+        }
+        if let Some(spec) = profile
+            .pointer_mut("/specs/0")
+            .and_then(Value::as_object_mut)
+        {
+            spec.remove("total");
+            // The phase must have exactly the name of its step, because thresholds are evaluated by phase name.
+            spec.remove("name");
+            spec.insert("rate".to_owned(), json!(rate));
+            spec.insert("duration".to_owned(), json!(seconds));
+            spec.insert("client".to_owned(), json!(clients));
+            spec.insert("conns".to_owned(), json!(connections));
+        }
+        profile
+    }
+}
+
+/// Splits a threshold such as `response p99 <= 1s` into `response`, `p99` and `1s`.
+fn tokens(threshold: &str) -> impl Iterator<Item = &str> {
+    let parts = threshold.split(|c: char| c.is_whitespace() || "<>=".contains(c));
+    parts.filter(|word| !word.is_empty())
+}
+
+/// Returns the number of requests that a step needs so that no threshold is decided by noise.
+fn min_requests(thresholds: &[String]) -> f64 {
+    let needed = thresholds.iter().map(|threshold| {
+        let parse_percent = |word: &str| Some(word.strip_suffix('%')?.parse::<f64>().ok()? / 100.0);
+        let parse_tail_ratio =
+            |word: &str| Some(1.0 - word.strip_prefix('p')?.parse::<f64>().ok()? / 100.0);
+        let tail_ratio = tokens(threshold).find_map(parse_tail_ratio).unwrap_or(0.01);
+        let error_ratio = tokens(threshold)
+            .last()
+            .and_then(parse_percent)
+            .unwrap_or(1.0);
+        let samples_for = |min_count: f64, ratio: f64| min_count / ratio.clamp(0.000_1, 1.0);
+        samples_for(MIN_TAIL_SAMPLES, tail_ratio).max(samples_for(MIN_ALLOWED_ERRORS, error_ratio))
+    });
+    needed.fold(0.0, f64::max)
+}
+
+/// Returns the highest latency that any of the thresholds allows, in seconds.
+pub(crate) fn max_latency_seconds(thresholds: &[String]) -> f64 {
+    let latencies = thresholds.iter().filter_map(|threshold| {
+        let latency_ns = go_duration::parse(tokens(threshold).last()?).ok()?;
+        Some(latency_ns as f64 / 1e9)
+    });
+    latencies.fold(0.0, f64::max)
+}
+
+/// How far the server was behind at the end of a step.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Backlog {
+    /// The number of requests without a response at the scheduled time of the last request.
+    pub(crate) pending: f64,
+    /// The number of pending requests that were never sent because all clients were waiting.
+    pub(crate) unsent: f64,
+    /// The expected number of pending requests if the server keeps up.
+    pub(crate) baseline: f64,
+    pub(crate) rate: f64,
+    pub(crate) step_seconds: f64,
+}
+
+impl Backlog {
+    /// `values` holds the values of [`BACKLOG_EXPRESSIONS`].
+    fn new(values: &[Option<f64>], rate: f64, step_seconds: f64) -> Self {
+        let value = |index: usize| values.get(index).copied().flatten().unwrap_or(0.0);
+        Self {
+            pending: value(0) + value(1),
+            unsent: value(1),
+            baseline: value(2),
+            rate,
+            step_seconds,
+        }
+    }
+
+    /// Returns the backlog as seconds of load.
+    pub(crate) fn seconds(&self) -> f64 {
+        self.pending / self.rate
+    }
+
+    /// Returns true if requests were not sent because all clients were waiting for responses.
+    fn all_clients_busy(&self) -> bool {
+        self.unsent > self.tolerance(MAX_UNSENT_RATIO)
+    }
+
+    /// Returns true if the backlog is growing. A server that keeps up has no more requests in flight at the end than
+    /// before.
+    pub(crate) fn is_growing(&self) -> bool {
+        self.all_clients_busy() || self.pending - self.baseline > self.tolerance(MAX_BACKLOG_RATIO)
+    }
+
+    /// Returns the number of requests above which a backlog is significant.
+    fn tolerance(&self, ratio: f64) -> f64 {
+        (ratio * self.rate * self.step_seconds).max(MIN_BACKLOG)
+    }
+}
+
+#[cfg(test)]
+mod tests;

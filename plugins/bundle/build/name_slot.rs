@@ -1,1 +1,0 @@
-../../lib/multi-plugin/src/name_slot.rs

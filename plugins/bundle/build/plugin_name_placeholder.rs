@@ -1,0 +1,1 @@
+../../lib/multi-plugin/src/plugin_name_placeholder.rs
