@@ -7,7 +7,7 @@ use http::Uri;
 use http_body_util::Full;
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::{client::legacy::Client, rt::TokioExecutor};
-use kperf_cluster::target::dial::Dialer;
+use kperf_cluster::target::tcp_connector::Dialer;
 use kperf_text::with_causes;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use rustls::{

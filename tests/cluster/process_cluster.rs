@@ -4,7 +4,7 @@ use std::sync::{LazyLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard
 
 use kperf_control_plane::{Client, Component, ControlPlane, Options, Seed, Source};
 use kperf_kubelet::{Kubelet, Nodes};
-use kperf_pods::network::required_permissions;
+use kperf_pods::network_benchmark::required_permissions;
 use kperf_tests::{eventually, skip, write_runner_wrapper};
 use serde_json::{Value, json};
 

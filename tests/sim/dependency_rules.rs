@@ -200,10 +200,10 @@ const LAYERS: [(&str, &[&str]); 2] = [
     (
         "cluster/src",
         &[
-            "virtual_nodes",
-            "preview",
+            "provisioning",
+            "run_preview",
             "session",
-            "track",
+            "object_tracking",
             "server_metrics",
             "access",
             "api",

@@ -9,7 +9,7 @@ mod delete_options;
 mod discovery;
 mod error;
 mod exec;
-pub mod json;
+pub mod json_accessors;
 mod manifest;
 mod pagination;
 mod request;

@@ -2,10 +2,10 @@
 //!
 //! | module | purpose |
 //! | --- | --- |
-//! | [`virtual_nodes`] | node pools and data sets; both persist until they are deleted |
-//! | [`preview`] | existing objects that a run would modify, and missing RBAC permissions |
+//! | [`provisioning`] | node pools and data sets; both persist until they are deleted |
+//! | [`run_preview`] | existing objects that a run would modify, and missing RBAC permissions |
 //! | [`session`] | the writes of one run: single operations, rate-limited bulk operations, cleanup by run label |
-//! | [`track`] | watches that track objects through milestones |
+//! | [`object_tracking`] | watches that track objects through milestones |
 //! | [`server_metrics`] | scraping of the API server's `/metrics` |
 //! | [`access`] | grants, the gate, and ownership of objects by a run |
 //! | [`api`] | requests, errors, retries, discovery, paginated lists |
@@ -17,17 +17,18 @@
 
 pub mod access;
 pub mod api;
-pub mod preview;
+pub mod object_tracking;
+pub mod provisioning;
+pub mod run_preview;
 pub mod server_metrics;
 pub mod session;
 pub mod target;
-pub mod track;
-pub mod virtual_nodes;
 
 pub use access::run_id::{OUTER_RUN_LABEL, RUN_LABEL, RunId, RunIdError, check_not_owned_by_run};
 pub use api::security_context::set_restricted_security_context;
+pub use object_tracking::request_timing::{RequestTiming, RequestTimings};
 pub use session::Session;
-pub use session::operation::{Operation, OperationType};
+pub use session::object_operation::{Operation, OperationType};
 pub use session::raw_get_and_exec::RawRequest;
 pub use target::config_source::{TargetSource, detect, detect_in};
 pub use target::environment::Environment;
@@ -35,4 +36,3 @@ pub use target::error::TargetError;
 pub use target::kubeconfig_export::to_kubeconfig;
 pub use target::resolve::{LoadedTarget, ResolvedTarget, kube_config, resolve};
 pub use target::server_flags::ServerFlags;
-pub use track::request_timing::{RequestTiming, RequestTimings};

@@ -12,16 +12,16 @@
 //! Each address is dialled separately, with the server's TLS name and the run's credentials. A run does not depend on
 //! these metrics: a server that does not expose them yields a [`ScrapeFailure`] with the reason.
 
-mod connection;
 mod counters;
 mod cpu_times;
 mod delta;
 mod error;
 mod histogram;
+mod http_get;
 mod instance_discovery;
+mod prometheus_parser;
 mod scrape;
 mod snapshot;
-mod text_format;
 
 #[cfg(test)]
 mod tests;
@@ -32,6 +32,6 @@ pub use delta::{InstanceDelta, ScrapeDelta};
 pub use error::ScrapeError;
 pub use histogram::{BoundSide, Buckets, QuantileEstimate};
 pub use instance_discovery::{Origin, Resolve, SystemResolver};
+pub use prometheus_parser::MetricsParseError;
 pub use scrape::{Scrape, ScrapeFailure, Scraper};
 pub use snapshot::{Gauges, InstanceSample};
-pub use text_format::MetricsParseError;

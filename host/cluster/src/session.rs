@@ -7,9 +7,9 @@
 
 pub mod bulk;
 pub mod cleanup;
-mod namespaces;
-pub(crate) mod operation;
-mod pod_security;
+pub(crate) mod object_operation;
+mod owned_namespaces;
+mod pod_security_labels;
 pub(crate) mod raw_get_and_exec;
 mod retry_stats;
 mod run_objects;
@@ -24,7 +24,7 @@ use tokio::sync::{OnceCell, Semaphore};
 
 use crate::{
     access::{
-        gate::{Access, Gate},
+        authorization_gate::{Access, Gate},
         grant::{Grant, Request, Verb},
         run_id::RunId,
     },
@@ -32,7 +32,7 @@ use crate::{
         ApiFailure, Cluster, Resource, RetryPolicy,
         retry::{Idempotent, with_retries},
     },
-    track::request_timing::RequestTimings,
+    object_tracking::request_timing::RequestTimings,
 };
 
 pub use retry_stats::RetryStats;

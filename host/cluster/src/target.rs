@@ -4,10 +4,10 @@
 //! TargetSource → kubeconfig | in-cluster | flags → kube::Config → address, TLS, proxy, credentials → Target
 //! ```
 
-pub(crate) mod client_identity;
+pub(crate) mod client_certificate;
 pub(crate) mod config_source;
+pub mod credential_registry;
 pub(crate) mod credentials;
-pub mod dial;
 pub(crate) mod environment;
 pub(crate) mod error;
 pub(crate) mod in_cluster;
@@ -16,7 +16,7 @@ pub(crate) mod kubeconfig_export;
 pub(crate) mod loaded_config;
 pub mod proxy;
 pub(crate) mod resolve;
-pub mod secrets;
 pub(crate) mod server_flags;
+pub mod tcp_connector;
 pub(crate) mod tls;
 pub(crate) mod validation;

@@ -22,8 +22,8 @@ use kperf_engine::{
     config::{EngineConfig, Pacing, PhaseConfig, Protocol, Target},
     histogram::TimeHistogram,
     measure::self_check,
+    phase_result::counter,
     request::{Batch, ExchangeKind, Source, SourceError, SourceFactory, Template},
-    result::counter,
 };
 
 struct EndlessSource(Vec<Template>);

@@ -3,7 +3,7 @@
 //! All calls block, so make them from a thread without an async runtime. The shards and their connection pools live as
 //! long as the engine and are shared by all phases of a run.
 
-mod merge;
+mod merge_measurements;
 
 use std::{
     collections::BTreeMap,
@@ -18,16 +18,16 @@ use crate::{
     config::{EngineConfig, Pacing, PhaseConfig, Protocol, Target},
     histogram::TimeHistogram,
     net::{ConnectError, ConnectStage},
+    phase_result::{Interval, PhaseResult},
     rate_limiter::clock::as_ns,
     request::{ShardContext, SourceError, SourceFactory},
-    result::{Interval, PhaseResult},
     shard::{
         event_loop::{Assignment, Command, ShardMessage, spawn},
-        outage::OutageDetector,
+        outage_detection::OutageDetector,
     },
-    stop::StopSignal,
+    stop_signal::StopSignal,
 };
-use merge::Merger;
+use merge_measurements::Merger;
 
 #[derive(Debug)]
 pub struct Engine {

@@ -2,24 +2,24 @@
 //!
 //! [`request`] defines the requests, `rate_limiter` schedules them, and `net` sends them over the connection pool.
 //! [`measure`] records the responses, and `shard` is the thread that runs these steps. [`Engine`] merges the
-//! measurements of all shards into one [`result`]; [`mix`] combines several sources into one. README.md traces one
+//! measurements of all shards into one [`phase_result`]; [`weighted_mix`] combines several sources into one. README.md traces one
 //! request through the files.
 //!
 //! This crate has no knowledge of plugins, Kubernetes clients or the command line.
 
 pub mod config;
-pub mod content_type;
 mod engine;
 #[cfg(test)]
 mod fake_request_source;
 pub mod histogram;
 pub mod measure;
-pub mod mix;
 mod net;
+pub mod non_api_response;
+pub mod phase_result;
 mod rate_limiter;
-pub mod result;
 mod shard;
-mod stop;
+mod stop_signal;
+pub mod weighted_mix;
 
 pub use engine::{ConnectReport, Engine};
 pub use kperf_request as request;
@@ -28,7 +28,7 @@ pub use kperf_request as request;
 pub use net::http2::fuzz::receive as fuzz_http2;
 pub use net::{ConnectError, ConnectStage, SUPPORTS_KERNEL_TIMESTAMPS};
 pub use rate_limiter::timer::Timer;
-pub use stop::StopSignal;
+pub use stop_signal::StopSignal;
 
 #[cfg(test)]
 mod tests {

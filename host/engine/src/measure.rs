@@ -3,9 +3,9 @@
 //! Recording never fails and takes constant time. It allocates only when a series has more responses than in any
 //! earlier interval.
 
-mod failure;
+mod failure_classification;
+pub mod generator_self_check;
 pub(crate) mod recorder;
-pub mod self_check;
 pub(crate) mod watch_latency;
 
-pub use self_check::{Finding, SelfCheckResult, SelfCheckStatus, Severity, self_check};
+pub use generator_self_check::{Finding, SelfCheckResult, SelfCheckStatus, Severity, self_check};

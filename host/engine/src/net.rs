@@ -1,7 +1,7 @@
 //! The connection pool, its connections, and the HTTP exchanges on them.
 //!
-//! [`exchange`] is the interface: a client opens a stream on its [`connection::Connection`] with a prepared request,
-//! and receives one [`exchange::Completion`]. This module handles streams, flow control, GOAWAY and reconnects. It does
+//! [`in_flight_request`] is the interface: a client opens a stream on its [`connection::Connection`] with a prepared request,
+//! and receives one [`in_flight_request::Completion`]. This module handles streams, flow control, GOAWAY and reconnects. It does
 //! not know how results are counted or named. All of its code runs on the thread of one shard.
 //!
 //! Invariants:
@@ -12,25 +12,25 @@
 //! - Without a `Retry-After`, a request is resent only if the server has not processed it.
 
 mod body_inspector;
-pub(crate) mod capture;
-mod cbor;
+pub(crate) mod byte_stream;
+mod cbor_lookup;
 pub(crate) mod connection;
 pub(crate) mod connection_pool;
 mod dial;
 pub(crate) mod error;
-pub(crate) mod exchange;
 pub(crate) mod gzip;
 mod http1_socket;
 pub(crate) mod http2;
 mod http2_socket;
+pub(crate) mod in_flight_request;
 mod keepalive;
 mod metadata_extraction;
 pub(crate) mod prepared_request;
 mod proxy;
-pub(crate) mod socket;
-pub(crate) mod stream;
+pub(crate) mod response_capture;
+pub(crate) mod timestamping_socket;
 mod tls;
 mod watch_event_counter;
 
 pub use error::{ConnectError, ConnectStage};
-pub use socket::SUPPORTS_KERNEL_TIMESTAMPS;
+pub use timestamping_socket::SUPPORTS_KERNEL_TIMESTAMPS;

@@ -6,13 +6,13 @@
 //! phase is stopped.
 
 mod client_timers;
-mod coalescing;
 mod credentials;
 mod drain;
 pub(crate) mod event_loop;
-pub(crate) mod intervals;
-pub(crate) mod outage;
+pub(crate) mod measurement_intervals;
+pub(crate) mod outage_detection;
 mod phase;
-mod prefetch;
-mod templates;
-mod thread_time;
+mod read_coalescing;
+mod request_prefetch;
+mod request_templates;
+mod thread_cpu_time;

@@ -1,11 +1,11 @@
 //! Conversions between this crate's types and the gRPC protocol's types.
 
 use crate::{
-    allow_list::is_host,
     benchmark_tool::{Command, ToolError},
-    process::{MAX_CLIENT_OUTPUT_BYTES, ProcessResult},
+    command_allow_list::is_host,
     proto,
-    schedule::{Address, WorkerInfo},
+    task_order::{Address, WorkerInfo},
+    tool_process::{MAX_CLIENT_OUTPUT_BYTES, ProcessResult},
 };
 
 /// Maximum size of a gRPC message: both output streams of a client, plus metadata.

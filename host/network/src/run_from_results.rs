@@ -3,10 +3,10 @@
 use std::collections::HashMap;
 
 use crate::{
-    results::{ResultsFile, TaskEndpoint, TaskResult},
-    run::{NetworkRun, RunEnd},
-    schedule::{Address, WorkerInfo},
+    finished_run::{NetworkRun, RunEnd},
+    results_file::{ResultsFile, TaskEndpoint, TaskResult},
     task::{TaskKey, TaskRecord, TaskState},
+    task_order::{Address, WorkerInfo},
 };
 
 impl ResultsFile {

@@ -10,7 +10,7 @@ use tokio::{
 
 use crate::{
     benchmark_tool::{Command, ToolError},
-    process::{MAX_SERVER_OUTPUT_BYTES, Process},
+    tool_process::{MAX_SERVER_OUTPUT_BYTES, Process},
 };
 
 /// Interval between attempts to connect to a port.

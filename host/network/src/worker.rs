@@ -25,17 +25,17 @@ use tonic::{Code, Status, Streaming, transport::Endpoint};
 use tracing::{info, warn};
 
 use crate::{
-    allow_list::AllowList,
     benchmark_tool::{Command, ToolError},
+    command_allow_list::AllowList,
     error::NetworkError,
-    process::{MAX_CLIENT_OUTPUT_BYTES, Process},
     proto::{
         ClientStarted, Order, Report, RunClient, ServerEnded, ServerReady, StartServer,
         orchestrator_client::OrchestratorClient, order, report,
     },
     proto_convert::{MAX_MESSAGE_BYTES, client_ended, client_not_started},
-    schedule::WorkerInfo,
-    tls::RunCertificates,
+    task_order::WorkerInfo,
+    tls_certificates::RunCertificates,
+    tool_process::{MAX_CLIENT_OUTPUT_BYTES, Process},
     tool_server::{self, ReadinessCheck},
 };
 

@@ -4,9 +4,9 @@ use tonic::Status;
 use tracing::{info, warn};
 
 use crate::{
-    grpc::{JoinRequest, OrderSender},
+    grpc_service::{JoinRequest, OrderSender},
     proto::{Order, Welcome, order},
-    schedule::WorkerInfo,
+    task_order::WorkerInfo,
 };
 
 #[derive(Debug)]

@@ -6,8 +6,8 @@
     reason = "tests"
 )]
 
-#[path = "support/cluster.rs"]
-mod cluster;
+#[path = "support/harness.rs"]
+mod harness;
 #[path = "support/mod.rs"]
 mod support;
 
@@ -23,9 +23,9 @@ use std::{
     time::Duration,
 };
 
-use cluster::{HELPER_BINARY, error_class, is_process_running, run, states};
+use harness::{HELPER_BINARY, error_class, is_process_running, run, states};
 use kperf_network::{
-    JOURNAL_FILE, NetworkError, RESULTS_FILE, ResultsFile, RunEnd, TaskState, local,
+    JOURNAL_FILE, NetworkError, RESULTS_FILE, ResultsFile, RunEnd, TaskState, local_run,
     orchestrator::{Orchestrator, Progress, Variant},
 };
 use serde_json::Value;
@@ -81,7 +81,7 @@ async fn measures_every_pair_one_at_a_time() {
         assert_eq!(task.exit_code, Some(0));
         assert_eq!(task.stderr, "words\n");
         assert!(task.stdout.contains(&format!("host {}", task.server_host)));
-        assert_eq!(task.key.path, local::LOOPBACK);
+        assert_eq!(task.key.path, local_run::LOOPBACK);
         assert!(task.ended_unix_ms >= task.started_unix_ms);
         assert!(task.elapsed_ns.is_some());
     }
@@ -125,14 +125,14 @@ async fn reuses_server_when_workers_have_separate_network_namespaces() {
 async fn summarises_each_network_path_and_parameter_combination_separately() {
     let directory = tempfile::tempdir().unwrap();
     let mut options = options(directory.path(), 2);
-    let certificates = cluster::certificates(directory.path());
+    let certificates = harness::certificates(directory.path());
     options.certificates = Some(certificates.clone());
     let orchestrator = kperf_network::orchestrator::Orchestrator::bind(options)
         .await
         .unwrap();
     for number in [1, 2] {
         let mut options =
-            cluster::worker_options(&certificates, orchestrator.address().port(), number);
+            harness::worker_options(&certificates, orchestrator.address().port(), number);
         options.info.addresses.push(kperf_network::Address {
             path: "name".to_owned(),
             host: "localhost".to_owned(),
@@ -266,7 +266,7 @@ async fn resumed_run_with_missing_workers_keeps_results() {
             .await
             .unwrap();
         // Only one of the three workers reconnects.
-        let worker = cluster::worker_options(&certificates, orchestrator.address().port(), 1);
+        let worker = harness::worker_options(&certificates, orchestrator.address().port(), 1);
         tokio::spawn(kperf_network::worker::run(worker, pending()));
         let variants = Scripts::client("sleep 0.05; echo value=1").variants();
         let resumed = orchestrator
@@ -324,7 +324,7 @@ async fn resuming_completed_local_run_starts_no_workers() {
         pending(),
     )
     .await;
-    let resumed = local::run(
+    let resumed = local_run::run(
         options(directory.path(), 2),
         scripts.variants(),
         |launch| panic!("{} must not be started", launch.info.name),
@@ -345,7 +345,7 @@ async fn abort_does_not_wait_for_running_client() {
     let path = started_file.clone();
     options.abort = Arc::new(move || {
         let path = path.clone();
-        Box::pin(async move { cluster::wait_until(|| path.exists()).await })
+        Box::pin(async move { harness::wait_until(|| path.exists()).await })
     });
     let scripts = Scripts::client(&format!(
         "trap '' TERM; touch {}; while :; do sleep 0.05; done",
@@ -390,13 +390,13 @@ async fn run_fails_with_only_one_worker() {
     let directory = tempfile::tempdir().unwrap();
     let mut options = options(directory.path(), 3);
     options.registration_timeout = Duration::from_millis(1_500);
-    let certificates = cluster::certificates(directory.path());
+    let certificates = harness::certificates(directory.path());
     options.certificates = Some(certificates.clone());
     let orchestrator = kperf_network::orchestrator::Orchestrator::bind(options)
         .await
         .unwrap();
     let port = orchestrator.address().port();
-    let worker = cluster::worker_options(&certificates, port, 1);
+    let worker = harness::worker_options(&certificates, port, 1);
     tokio::spawn(kperf_network::worker::run(worker, pending()));
     let error = orchestrator
         .run(Scripts::client("true").variants(), pending())
@@ -409,7 +409,7 @@ async fn run_fails_with_only_one_worker() {
 async fn local_mode_spawns_workers_and_cleans_up() {
     let directory = tempfile::tempdir().unwrap();
     let certificates = OnceLock::new();
-    let command = |launch: &local::WorkerLaunch| {
+    let command = |launch: &local_run::WorkerLaunch| {
         certificates.get_or_init(|| launch.certificates.directory().to_owned());
         let number = launch.info.name.strip_prefix("worker-").unwrap();
         let mut command = std::process::Command::new(HELPER_BINARY);
@@ -422,7 +422,7 @@ async fn local_mode_spawns_workers_and_cleans_up() {
         command
     };
     let scripts = Scripts::client("echo value=1");
-    let run = local::run(
+    let run = local_run::run(
         options(directory.path(), 3),
         scripts.variants(),
         command,
@@ -466,7 +466,7 @@ async fn run_in_locked_directory_fails_without_writing_files() {
         .unwrap();
     let variants = || Scripts::client("true").variants();
     let first = first.open(variants()).await.unwrap();
-    let error = local::run(
+    let error = local_run::run(
         options(directory.path(), 2),
         variants(),
         |launch| panic!("{} must not be started", launch.info.name),
@@ -485,7 +485,7 @@ async fn run_in_locked_directory_fails_without_writing_files() {
 #[tokio::test(flavor = "multi_thread")]
 async fn local_mode_fails_fast_when_worker_exits() {
     let directory = tempfile::tempdir().unwrap();
-    let error = local::run(
+    let error = local_run::run(
         options(directory.path(), 2),
         Scripts::client("true").variants(),
         |_| std::process::Command::new("false"),
@@ -506,7 +506,7 @@ async fn run_error_does_not_blame_worker_that_exited_normally() {
     let directory = tempfile::tempdir().unwrap();
     let mut options = options(directory.path(), 2);
     options.registration_timeout = Duration::from_secs(1);
-    let error = local::run(
+    let error = local_run::run(
         options,
         Scripts::client("true").variants(),
         |_| std::process::Command::new("true"),

@@ -6,8 +6,8 @@
     reason = "tests"
 )]
 
-#[path = "support/cluster.rs"]
-mod cluster;
+#[path = "support/harness.rs"]
+mod harness;
 #[path = "support/mod.rs"]
 mod support;
 
@@ -19,7 +19,7 @@ use std::{
     time::Duration,
 };
 
-use cluster::{
+use harness::{
     Process, certificates, error_class, is_process_running, run, states, wait_until, worker_options,
 };
 use kperf_network::{
@@ -254,7 +254,7 @@ async fn run_with_worker_processes(
         }
     });
     let result = timeout(
-        cluster::HANG_TIMEOUT,
+        harness::HANG_TIMEOUT,
         orchestrator.run(scripts.variants(), pending()),
     )
     .await
@@ -406,7 +406,7 @@ async fn restarted_orchestrator_resumes_from_journal() {
     fs::write(&gate, "").unwrap();
     let mut orchestrator = Process::start(&arguments);
     for worker in workers {
-        timeout(cluster::HANG_TIMEOUT, worker)
+        timeout(harness::HANG_TIMEOUT, worker)
             .await
             .expect("the run timed out")
             .unwrap()
@@ -474,7 +474,7 @@ async fn rejects_workers_without_valid_certificate() {
         RunCertificates::in_directory(&wrong_kind),
     ] {
         let options = worker_options(&invalid, port, 1);
-        let error = timeout(cluster::HANG_TIMEOUT, worker::run(options, pending()))
+        let error = timeout(harness::HANG_TIMEOUT, worker::run(options, pending()))
             .await
             .expect("the worker timed out")
             .unwrap_err();
@@ -493,7 +493,7 @@ async fn rejects_workers_without_valid_certificate() {
     for number in [1, 2] {
         tokio::spawn(worker::run(worker_options(&ours, port, number), pending()));
     }
-    let result = timeout(cluster::HANG_TIMEOUT, run)
+    let result = timeout(harness::HANG_TIMEOUT, run)
         .await
         .expect("the run timed out")
         .unwrap()

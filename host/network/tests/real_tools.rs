@@ -6,16 +6,16 @@
     reason = "tests"
 )]
 
-#[path = "support/cluster.rs"]
-mod cluster;
+#[path = "support/harness.rs"]
+mod harness;
 #[path = "support/mod.rs"]
 mod support;
 
 use std::{future::pending, sync::Arc, time::Instant};
 
-use cluster::{HELPER_BINARY, error_class, states, wait_until};
+use harness::{HELPER_BINARY, error_class, states, wait_until};
 use kperf_network::{
-    Command, NetworkRun, Output, Plan, Reading, TaskState, Tool, ToolError, local,
+    Command, NetworkRun, Output, Plan, Reading, TaskState, Tool, ToolError, local_run,
     orchestrator::{OrchestratorOptions, Progress, Variant},
 };
 use kperf_test_support::{Port, send_signal, skip_without};
@@ -84,7 +84,7 @@ where
 }
 
 async fn run_local(options: OrchestratorOptions, tool: impl Tool + 'static) -> NetworkRun {
-    let command = |launch: &local::WorkerLaunch| {
+    let command = |launch: &local_run::WorkerLaunch| {
         let number = launch.info.name.strip_prefix("worker-").unwrap();
         let mut command = std::process::Command::new(HELPER_BINARY);
         command
@@ -99,7 +99,7 @@ async fn run_local(options: OrchestratorOptions, tool: impl Tool + 'static) -> N
         name: String::new(),
         tool: Arc::new(tool),
     }];
-    local::run(options, variants, command, pending())
+    local_run::run(options, variants, command, pending())
         .await
         .unwrap()
 }

@@ -1,17 +1,17 @@
 use kperf_cluster::api::{ApiFailure, Code};
 
 use crate::{
-    group::{self, BundleError},
-    network,
-    store::StoreError,
+    network_benchmark,
+    report_store::StoreError,
+    runner_group::{self, BundleError},
 };
 
 #[derive(Debug, thiserror::Error)]
 pub enum LaunchError {
     #[error(transparent)]
-    Group(#[from] group::SpecError),
+    Group(#[from] runner_group::SpecError),
     #[error(transparent)]
-    Network(#[from] network::SpecError),
+    Network(#[from] network_benchmark::SpecError),
     #[error(transparent)]
     Bundle(#[from] BundleError),
     #[error(

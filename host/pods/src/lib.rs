@@ -7,20 +7,20 @@
 //!
 //! There are two kinds of groups:
 //!
-//! - [`group`]: many runners that send the same load, in one Job;
-//! - [`network`]: an orchestrator and workers that measure the network between nodes.
+//! - [`runner_group`]: many runners that send the same load, in one Job;
+//! - [`network_benchmark`]: an orchestrator and workers that measure the network between nodes.
 
-mod create;
+mod create_and_list;
 mod error;
-pub mod group;
 mod manifest_fragments;
-mod messages;
-pub mod network;
+pub mod network_benchmark;
 mod permissions;
-mod store;
+mod report_store;
+pub mod runner_group;
+mod status_messages;
 
 pub use error::LaunchError;
-pub use messages::{AgreedStart, PodState, StatusMessage};
-pub use store::{
+pub use report_store::{
     ClusterStore, DeliverError, DirectoryStore, ParseStoreError, Store, StoreError, StoreLocation,
 };
+pub use status_messages::{AgreedStart, PodState, StatusMessage};

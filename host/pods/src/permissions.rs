@@ -1,7 +1,7 @@
 //! The RBAC permissions that the user needs for all kinds of pods, and the check for them.
 
 use kperf_cluster::{
-    access::permissions::{self, Permission},
+    access::rbac_preflight::{self, Permission},
     api::Cluster,
 };
 
@@ -32,7 +32,7 @@ pub(crate) async fn check(
 ) -> Result<(), LaunchError> {
     let mut missing = Vec::new();
     for (required_here, namespace) in required {
-        let result = permissions::find_missing(cluster, required_here, namespace).await;
+        let result = rbac_preflight::find_missing(cluster, required_here, namespace).await;
         missing.extend(result.map_err(LaunchError::api("cannot check RBAC permissions"))?);
     }
     if missing.is_empty() {

@@ -13,7 +13,7 @@ mod support {
 
 use std::path::Path;
 
-use kperf_pods::network::{Credentials, LaunchSpec, SpecError, TaskPath, objects};
+use kperf_pods::network_benchmark::{Credentials, LaunchSpec, SpecError, TaskPath, objects};
 use serde_json::{Value, json};
 use support::spec::spec;
 

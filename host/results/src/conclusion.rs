@@ -2,7 +2,7 @@
 //!
 //! A threshold that cannot be evaluated never passes: it makes the result inconclusive.
 
-use kperf_engine::result::counter;
+use kperf_engine::phase_result::counter;
 use kperf_report::{Answer, EndState, LoadGeneratorStatus, Outcome, Report, Threshold};
 
 use crate::{

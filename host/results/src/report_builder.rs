@@ -3,10 +3,10 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use kperf_engine::{
-    content_type,
     histogram::TimeHistogram,
     measure::{self, SelfCheckResult, SelfCheckStatus},
-    result::{Counters, EndReason, Interval, PhaseResult, Samples, Series, counter},
+    non_api_response,
+    phase_result::{Counters, EndReason, Interval, PhaseResult, Samples, Series, counter},
 };
 use kperf_formats::finding_subjects;
 use kperf_report::{self as report, EndState, LoadGeneratorStatus, Metric, Severity};
@@ -314,7 +314,7 @@ fn auth_failure_finding(overall: &report::Series) -> Option<report::Finding> {
 fn content_type_finding(overall: &report::Series) -> Option<report::Finding> {
     let types = overall.errors.iter().filter_map(|(key, count)| {
         let (class, media_type) = key.split_once('/')?;
-        (class == content_type::ERROR_CLASS).then_some((*count, media_type))
+        (class == non_api_response::ERROR_CLASS).then_some((*count, media_type))
     });
     let count: u64 = types.clone().map(|(count, _)| count).sum();
     let (_, media_type) = types.max()?;

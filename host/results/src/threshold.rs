@@ -21,7 +21,7 @@
 //!
 //! If several distributions, series or metrics match, the worst value is used.
 
-use kperf_engine::result::counter;
+use kperf_engine::phase_result::counter;
 use kperf_report::{Distribution, Histogram, Phase, Report, Series, Threshold};
 
 use self::{

@@ -15,13 +15,13 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use crate::{
-    body::Body,
     cbor,
     handler::request_verb,
     name_generation::new_uid,
     protobuf,
     response::ApiResponse,
-    route::{Params, Route, route},
+    response_body::Body,
+    url_parsing::{Params, Route, route},
 };
 
 #[derive(Debug)]

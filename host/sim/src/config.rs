@@ -2,7 +2,7 @@
 
 use std::{fmt, net::SocketAddr, path::PathBuf, str::FromStr, time::Duration};
 
-use crate::{faults::Faults, version::Version};
+use crate::{faults::Faults, kubernetes_version::Version};
 
 #[derive(Clone, Debug)]
 pub struct SimConfig {

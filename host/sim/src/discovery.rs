@@ -6,13 +6,13 @@ use http::{HeaderMap, StatusCode, header::ACCEPT};
 use serde_json::{Value, json};
 
 use crate::{
-    body::Body,
     handler::SharedState,
+    kubernetes_version::Version,
     name_generation::hash,
-    registry::{Registry, Resource},
+    resource_registry::{Registry, Resource},
     response::{ApiResponse, OBJECT_TYPES},
-    status::Status,
-    version::Version,
+    response_body::Body,
+    status_errors::Status,
 };
 
 /// Serves the health checks, which need no credentials and are exempt from fault injection.

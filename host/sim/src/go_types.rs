@@ -5,7 +5,7 @@
 //! otherwise its fields, each with its type, protobuf field number and JSON name. `tests/control-plane/go/types`
 //! generates that file.
 
-mod mismatch;
+mod type_errors;
 
 use std::{collections::HashMap, sync::LazyLock};
 
@@ -13,7 +13,7 @@ use base64::Engine as _;
 use kperf_formats::quantity;
 use serde_json::Value;
 
-pub(crate) use self::mismatch::{GoDisplay, TypeMismatch, json_kind};
+pub(crate) use self::type_errors::{GoDisplay, TypeMismatch, json_kind};
 
 static TYPES: LazyLock<TypeTable> = LazyLock::new(|| {
     let lines = include_str!("go_types/kubernetes.txt").lines();

@@ -8,8 +8,8 @@ use http::{HeaderMap, header::ACCEPT_ENCODING};
 use parking_lot::Mutex;
 
 use crate::{
-    body::Body,
     response::{ApiResponse, TEXT},
+    response_body::Body,
 };
 
 /// Only responses larger than this are compressed, as in kube-apiserver.

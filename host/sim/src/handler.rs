@@ -16,19 +16,19 @@ use hyper::body::Incoming;
 use crate::{
     audit_log::AuditLog,
     auth::{Credentials, Identity},
-    body::{AbortMode, Body},
     container_log::ContainerLog,
     discovery,
     faults::{Fault, FaultState},
     gzip::Gzip,
     metrics::{Metrics, RequestLabels},
     name_generation::new_uid,
-    registry::Resource,
+    resource_registry::Resource,
     response::{Accept, ApiResponse},
-    route::{Params, ResourcePath, Route, route},
+    response_body::{AbortMode, Body},
     server::ConnectionState,
-    status::Status,
+    status_errors::Status,
     store::Store,
+    url_parsing::{Params, ResourcePath, Route, route},
     verbs,
 };
 

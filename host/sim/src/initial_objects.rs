@@ -6,8 +6,8 @@
 use serde_json::{Value, json};
 
 use crate::{
-    config::Seed, defaults, json::str_or_empty, lifecycle, name_generation::new_uid, store::Store,
-    time::now_rfc3339, verbs, version::Version,
+    config::Seed, controllers, json_helpers::str_or_empty, kubernetes_version::Version,
+    name_generation::new_uid, object_defaults, store::Store, timestamps::now_rfc3339, verbs,
 };
 
 /// Free pod slots on each node, in addition to the seeded pods. This is the kubelet's default `maxPods`.
@@ -25,7 +25,7 @@ pub(crate) fn seed(store: &Store, seed: &Seed) {
         if resource.namespaced {
             metadata["namespace"] = json!(namespace);
         }
-        defaults::apply(&resource, &mut value);
+        object_defaults::apply(&resource, &mut value);
         let name = str_or_empty(&value["metadata"]["name"]).to_owned();
         // This cannot fail, because all names are unique.
         let _ = store.create(&resource, namespace, &name, value);
@@ -44,7 +44,7 @@ pub(crate) fn seed(store: &Store, seed: &Seed) {
         }),
     );
     if seed.kubevirt {
-        for definition in lifecycle::kubevirt::definitions() {
+        for definition in controllers::kubevirt::definitions() {
             let group = "apiextensions.k8s.io";
             add_in_group(group, "customresourcedefinitions", "", definition);
         }
@@ -237,9 +237,9 @@ fn pod(namespace: &str, namespace_index: u32, i: u32, nodes: u32, now: &str) -> 
     });
     if nodes > 0 {
         let node = i % nodes;
-        lifecycle::bind(&mut value, &format!("node-{node}"), now);
+        controllers::bind(&mut value, &format!("node-{node}"), now);
         let host = namespace_index.wrapping_mul(65_536).wrapping_add(i);
-        lifecycle::mark_running(&mut value, &node_ip(node), &pod_ip(host), now);
+        controllers::mark_running(&mut value, &node_ip(node), &pod_ip(host), now);
     }
     value
 }

@@ -1,8 +1,8 @@
 //! An in-memory Kubernetes API server, for load tests without a cluster and for our own tests.
 //!
-//! A request passes through `server` (socket, TLS, HTTP) → `handle` (faults, authentication) → `route` → `verbs` →
-//! `store`. The response is built by `response` and `body`, and compressed by `gzip` if it is large. `types` rejects
-//! values that Go could not decode. `lifecycle` simulates the controllers, and `seed` creates the initial objects.
+//! A request passes through `server` (socket, TLS, HTTP) → `handler` (faults, authentication) → `url_parsing` → `verbs` →
+//! `store`. The response is built by `response` and `response_body`, and compressed by `gzip` if it is large. `go_types` rejects
+//! values that Go could not decode. `controllers` simulates the controllers, and `initial_objects` creates the initial objects.
 //!
 //! [`limitations`] lists known differences from kube-apiserver.
 //!
@@ -14,37 +14,37 @@
 
 mod audit_log;
 mod auth;
-mod body;
 mod cbor;
 mod config;
 mod container_log;
-mod defaults;
+mod controllers;
+mod crd_schema_validation;
 mod discovery;
 mod faults;
 mod go_types;
 mod gzip;
 mod handler;
 mod initial_objects;
-mod json;
-mod lifecycle;
+mod json_helpers;
+mod kubectl_table;
+mod kubernetes_version;
 pub mod limitations;
 mod metrics;
 mod name_generation;
+mod object_defaults;
 mod patch;
 mod pod_security;
 mod protobuf;
-mod registry;
+mod resource_registry;
 mod response;
-mod route;
-mod schema;
+mod response_body;
 mod selector;
 mod server;
-mod status;
+mod status_errors;
 mod store;
-mod table;
-mod time;
+mod timestamps;
+mod url_parsing;
 mod verbs;
-mod version;
 
 use std::{
     fmt,
@@ -61,11 +61,12 @@ use tokio_rustls::TlsAcceptor;
 
 pub use config::{Lifecycle, Seed, SeedError, SimConfig};
 pub use faults::{Capacity, FaultControl, Faults, FaultsError, Stall};
-pub use version::{Version, VersionError};
+pub use kubernetes_version::{Version, VersionError};
 
 use crate::{
-    audit_log::AuditLog, auth::Credentials, container_log::ContainerLog, faults::FaultState,
-    gzip::Gzip, handler::SharedState, lifecycle::ControllerConfig, metrics::Metrics, store::Store,
+    audit_log::AuditLog, auth::Credentials, container_log::ContainerLog,
+    controllers::ControllerConfig, faults::FaultState, gzip::Gzip, handler::SharedState,
+    metrics::Metrics, store::Store,
 };
 
 #[derive(Debug, thiserror::Error)]
@@ -183,7 +184,7 @@ impl Sim {
         };
         sim.spawn(
             "sim-lifecycle",
-            lifecycle::run(store, controller_config, change_receiver, stopped),
+            controllers::run(store, controller_config, change_receiver, stopped),
         )?;
         Ok(sim)
     }

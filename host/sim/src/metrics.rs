@@ -16,7 +16,7 @@ use http::{HeaderMap, header::CONTENT_TYPE};
 use parking_lot::Mutex;
 
 use self::process::Process;
-use crate::{registry::Resource, route::ResourcePath, store::Store};
+use crate::{resource_registry::Resource, store::Store, url_parsing::ResourcePath};
 
 /// Upper bounds of the duration histogram in seconds, as in kube-apiserver.
 const BUCKETS: [f64; 23] = [

@@ -2,17 +2,17 @@
 //!
 //! Each function takes the current object and a patch, and returns the changed object. None of them accesses the store.
 
-pub(crate) mod apply;
+pub(crate) mod server_side_apply;
 pub(crate) mod strategic;
 
 use serde_json::Value;
 
 use crate::{
     go_types::{GoDisplay, TypeMismatch},
-    status::Status,
+    status_errors::Status,
 };
 
-/// Patches that describe changes. Server-side apply ([`apply`]) describes the desired state instead.
+/// Patches that describe changes. Server-side apply ([`server_side_apply`]) describes the desired state instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Patch {
     /// RFC 6902.

@@ -2,7 +2,9 @@
 
 use serde_json::Value;
 
-use crate::{json::str_or_empty, registry::Resource, status::Status, store::Store};
+use crate::{
+    json_helpers::str_or_empty, resource_registry::Resource, status_errors::Status, store::Store,
+};
 
 const ENFORCE: &str = "pod-security.kubernetes.io/enforce";
 

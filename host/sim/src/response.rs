@@ -4,7 +4,7 @@ use bytes::Bytes;
 use http::{HeaderMap, StatusCode, header::ACCEPT};
 use serde_json::Value;
 
-use crate::{body::Body, cbor, protobuf, status::Status};
+use crate::{cbor, protobuf, response_body::Body, status_errors::Status};
 
 pub(crate) const JSON: &str = "application/json";
 pub(crate) const YAML: &str = "application/yaml";

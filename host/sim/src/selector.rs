@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::{registry::Resource, status::Status};
+use crate::{resource_registry::Resource, status_errors::Status};
 
 /// Label requirements, all of which must be met. An empty selector matches everything.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -28,10 +28,10 @@ pub(crate) use object::Object;
 
 use self::dependents::Dependents;
 use crate::{
-    json::str_or_empty,
-    lifecycle::Kind,
-    registry::{Registry, Resource},
-    version::Version,
+    controllers::Kind,
+    json_helpers::str_or_empty,
+    kubernetes_version::Version,
+    resource_registry::{Registry, Resource},
 };
 
 /// A change that controllers may have to react to.

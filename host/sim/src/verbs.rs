@@ -5,8 +5,8 @@ mod delete;
 mod get;
 pub(crate) mod kubevirt;
 mod list;
-mod log;
 mod patch;
+mod pod_log;
 pub(crate) mod scale;
 mod update;
 pub(crate) mod validate;
@@ -17,18 +17,17 @@ use http::{StatusCode, header::CONTENT_TYPE};
 use serde_json::{Value, json};
 
 use crate::{
-    body::Body,
     cbor,
     go_types::{GoType, TypeMismatch, json_kind},
     handler::ApiCall,
-    json::{object_field_mut, str_or_empty},
-    protobuf,
-    registry::Resource,
+    json_helpers::{object_field_mut, str_or_empty},
+    kubectl_table, protobuf,
+    resource_registry::Resource,
     response::{ApiResponse, Format, JSON, OBJECT_TYPES, Shape, YAML},
-    route::ResourcePath,
-    status::{FieldError, Status},
+    response_body::Body,
+    status_errors::{FieldError, Status},
     store::Object,
-    table,
+    url_parsing::ResourcePath,
 };
 
 pub(crate) use create::prepare;
@@ -45,7 +44,7 @@ pub(crate) fn run(verb: &str, call: &ApiCall<'_>, body: &Bytes) -> Result<ApiRes
             return Err(Status::path_not_found());
         }
         match (call.subresource, verb) {
-            ("log", "get") => return log::run(call),
+            ("log", "get") => return pod_log::run(call),
             ("scale", "get") => return scale::get(call),
             ("scale", "update" | "patch") => return scale::update(call, verb, body),
             ("binding", "create") => return create::binding(call, body),
@@ -134,8 +133,9 @@ fn object_response(code: StatusCode, call: &ApiCall<'_>, object: &Object) -> Api
         Shape::Object => ApiResponse::value(code, &object.value, accept),
         Shape::Table => {
             let objects = std::iter::once(object);
-            let table = table::render(&call.resource, objects, true, &call.params.include_object);
-            let table = table::with_metadata(table, object.revision, None, None);
+            let table =
+                kubectl_table::render(&call.resource, objects, true, &call.params.include_object);
+            let table = kubectl_table::with_metadata(table, object.revision, None, None);
             ApiResponse::value(code, &table, accept)
         }
         Shape::Metadata => ApiResponse::value(code, &partial_metadata(object), accept),

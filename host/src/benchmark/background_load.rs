@@ -20,7 +20,7 @@ use kperf_engine::{
     StopSignal,
     config::{EngineConfig, Pacing, PhaseConfig, Target},
     histogram::TimeHistogram,
-    result::{Interval, counter},
+    phase_result::{Interval, counter},
 };
 use kperf_runtime::{
     Failure, async_trait,

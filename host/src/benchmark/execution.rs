@@ -6,7 +6,7 @@ use std::{
 };
 
 use kperf_cluster::access::grant::Grant;
-use kperf_engine::{StopSignal, request::SourceError, result::EndReason};
+use kperf_engine::{StopSignal, phase_result::EndReason, request::SourceError};
 use kperf_report::Severity;
 use kperf_runtime::{
     PluginError,

@@ -12,7 +12,7 @@ use std::{
 use anyhow::{Context as _, anyhow};
 use kperf_cluster::{
     RunId, Session,
-    access::gate::Access,
+    access::authorization_gate::Access,
     api::{ApiFailure, Cluster, RetryPolicy},
 };
 use kperf_engine::{StopSignal, config::Target};

@@ -10,7 +10,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use kperf_cluster::{
     access::grant::{Request, Verb},
-    virtual_nodes::nodepool::{self, KWOK_IMAGE, PoolError, PoolEvent, PoolOptions, PoolSpec},
+    provisioning::nodepool::{self, KWOK_IMAGE, PoolError, PoolEvent, PoolOptions, PoolSpec},
 };
 use kperf_engine::StopSignal;
 use kperf_report::Severity;

@@ -11,7 +11,7 @@ use std::{
 use kperf_cluster::{
     Operation,
     access::grant::{Grant, Verb},
-    preview::Intents,
+    run_preview::Intents,
 };
 use kperf_engine::StopSignal;
 use kperf_runtime::{

@@ -5,7 +5,7 @@ mod thresholds;
 
 use std::{sync::Arc, time::Duration};
 
-use kperf_engine::result::EndReason;
+use kperf_engine::phase_result::EndReason;
 use kperf_report::{self as report, Severity};
 use kperf_results::report_builder::{self, ExtraResults, MeasuredPhase};
 use kperf_runtime::benchmark::Second;

@@ -1,4 +1,4 @@
-//! `kperf:benchmark/tracking`: starts the trackers of `kperf_cluster::track` for a plugin, and converts their records.
+//! `kperf:benchmark/tracking`: starts the trackers of `kperf_cluster::object_tracking` for a plugin, and converts their records.
 
 mod latency;
 mod spec;
@@ -12,7 +12,7 @@ use kperf_cluster::{
     Session,
     access::grant::Verb,
     api::Resource,
-    track::{self, ObjectRecord, TrackError, TrackOptions, Tracker},
+    object_tracking::{self, ObjectRecord, TrackError, TrackOptions, Tracker},
 };
 use kperf_report::{self as report, Severity};
 use kperf_runtime::{
@@ -161,11 +161,12 @@ impl NamedTracker {
         let tracker = &self.tracker;
         let result = match milestone {
             "present" => {
-                let at_most_present = |counts: &track::Counts| counts.alive <= count;
+                let at_most_present = |counts: &object_tracking::Counts| counts.alive <= count;
                 tracker.wait_for(deadline, at_most_present).await
             }
             "gone" => {
-                let at_least_gone = |counts: &track::Counts| counts.seen - counts.alive >= count;
+                let at_least_gone =
+                    |counts: &object_tracking::Counts| counts.seen - counts.alive >= count;
                 tracker.wait_for(deadline, at_least_gone).await
             }
             name => {
@@ -347,7 +348,7 @@ impl TrackerHandle for PluginTracker {
     }
 }
 
-fn to_plugin_stamp(reached: Option<&track::MilestoneTimestamp>) -> Stamp {
+fn to_plugin_stamp(reached: Option<&object_tracking::MilestoneTimestamp>) -> Stamp {
     let api_unix_us = reached.and_then(|stamp| stamp.api_unix_us);
     Stamp {
         // For the plugin, 0 means that the milestone was not reached.
@@ -355,6 +356,6 @@ fn to_plugin_stamp(reached: Option<&track::MilestoneTimestamp>) -> Stamp {
         api_unix_us: api_unix_us
             .and_then(|micros| u64::try_from(micros).ok())
             .unwrap_or(0),
-        exact: reached.is_some_and(track::MilestoneTimestamp::is_exact),
+        exact: reached.is_some_and(object_tracking::MilestoneTimestamp::is_exact),
     }
 }

@@ -12,7 +12,7 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use anyhow::anyhow;
 use clap::{ArgMatches, Args, Command, FromArgMatches as _};
-use kperf_cluster::virtual_nodes::nodepool::KWOK_IMAGE;
+use kperf_cluster::provisioning::nodepool::KWOK_IMAGE;
 use kperf_runtime::{Plugin, World};
 
 pub use self::{args::BenchArgs, flags::command};

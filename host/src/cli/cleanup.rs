@@ -6,11 +6,11 @@ use clap::Args;
 use kperf_cluster::{
     RunId,
     api::{ApiFailure, Cluster, Code},
+    provisioning::nodepool::{self, ClaimedPool, PoolEvent, PoolOptions},
     session::cleanup,
-    virtual_nodes::nodepool::{self, ClaimedPool, PoolEvent, PoolOptions},
 };
 use kperf_engine::StopSignal;
-use kperf_pods::group::delete_namespace;
+use kperf_pods::runner_group::delete_namespace;
 
 use crate::{
     benchmark::print_cleanup_report,

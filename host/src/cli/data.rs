@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use kperf_cluster::virtual_nodes::dataset::{DataKind, DataSpec};
+use kperf_cluster::provisioning::dataset::{DataKind, DataSpec};
 
 use crate::{
     cli::{TargetArgs, table::ListFormat},

@@ -1,6 +1,6 @@
 //! Progress messages and exit codes for node pool operations.
 
-use kperf_cluster::virtual_nodes::nodepool::{PoolError, PoolEvent};
+use kperf_cluster::provisioning::nodepool::{PoolError, PoolEvent};
 
 use crate::process::exit::{self, Exit, ExitError};
 

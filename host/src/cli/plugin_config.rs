@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context as _, anyhow};
-use kperf_cluster::access::{gate::Access, grant::Grant};
+use kperf_cluster::access::{authorization_gate::Access, grant::Grant};
 use kperf_results::threshold::ThresholdSpec;
 use kperf_runtime::{ConfigError, Plugin};
 use kperf_text::file::{self, Kind};

@@ -3,7 +3,7 @@
 use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, Subcommand};
-use kperf_pods::group::{FlowControl, NAMESPACE};
+use kperf_pods::runner_group::{FlowControl, NAMESPACE};
 
 use crate::{
     cli::{

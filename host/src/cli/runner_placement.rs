@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use clap::{Args, builder::NonEmptyStringValueParser};
-use kperf_pods::group::{FlowControl, NAMESPACE};
+use kperf_pods::runner_group::{FlowControl, NAMESPACE};
 
 use super::{TargetArgs, node_affinity};
 use crate::{

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
 use clap::Args;
-use kperf_cluster::access::gate::Access;
+use kperf_cluster::access::authorization_gate::Access;
 
 use crate::{
     cli::run::dry_run,

@@ -4,7 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use anyhow::ensure;
 use clap::{Args, Subcommand};
-use kperf_cluster::virtual_nodes::nodepool::{KWOK_IMAGE, NODES_PER_CONTROLLER, PoolSpec};
+use kperf_cluster::provisioning::nodepool::{KWOK_IMAGE, NODES_PER_CONTROLLER, PoolSpec};
 
 use crate::{
     cli::{TargetArgs, node_affinity, table::ListFormat},

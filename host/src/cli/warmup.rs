@@ -11,7 +11,7 @@ use std::{
 
 use anyhow::anyhow;
 use clap::Args;
-use kperf_cluster::{server_metrics::Scraper, virtual_nodes::nodepool::KWOK_IMAGE};
+use kperf_cluster::{provisioning::nodepool::KWOK_IMAGE, server_metrics::Scraper};
 use kperf_text::TextBuilder;
 use serde_json::{Value, json};
 

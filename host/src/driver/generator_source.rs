@@ -4,10 +4,10 @@
 use std::{sync::Arc, time::Duration};
 
 use http::HeaderValue;
-use kperf_cluster::access::gate::{Gate, LoadRequest, LoadRequestDenied};
+use kperf_cluster::access::authorization_gate::{Gate, LoadRequest, LoadRequestDenied};
 use kperf_engine::{
-    mix::Mix,
     request::{Batch, Outcomes, ShardContext, Source, SourceError, SourceFactory, Template},
+    weighted_mix::Mix,
 };
 use kperf_runtime::{DataFiles, Generator, OpenContext, Plugin, PluginError, SharedInstances};
 

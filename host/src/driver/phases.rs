@@ -9,12 +9,12 @@ use std::{
 };
 
 use anyhow::{Context as _, anyhow};
-use kperf_cluster::access::gate::Gate;
+use kperf_cluster::access::authorization_gate::Gate;
 use kperf_engine::{
     ConnectError, Engine, StopSignal,
     config::{EngineConfig, PhaseConfig, Protocol, Target},
     measure::self_check,
-    result::Interval,
+    phase_result::Interval,
 };
 use kperf_results::report_builder::MeasuredPhase;
 

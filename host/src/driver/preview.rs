@@ -23,8 +23,8 @@ use std::{
 
 use anyhow::{Context as _, anyhow};
 use kperf_cluster::{
-    api::{Code, json::full_name},
-    preview::{AffectedObject, Effect, Evidence, Inspector, Intents},
+    api::{Code, json_accessors::full_name},
+    run_preview::{AffectedObject, Effect, Evidence, Inspector, Intents},
 };
 use kperf_engine::StopSignal;
 pub use request_sampling::Coverage;

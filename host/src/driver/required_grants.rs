@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::anyhow;
 use kperf_cluster::access::{
-    gate::{Access, Gate, MissingGrants},
+    authorization_gate::{Access, Gate, MissingGrants},
     grant::{Grant, merge_grants},
 };
 use kperf_engine::request::{ShardContext, SourceError};

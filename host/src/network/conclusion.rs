@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use kperf_engine::result::EndReason;
+use kperf_engine::phase_result::EndReason;
 use kperf_network as net;
 use kperf_report::{self as report, Severity};
 

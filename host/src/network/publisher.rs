@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use kperf_pods::{DeliverError, PodState, StatusMessage, Store, network::REPORT_PARTS};
+use kperf_pods::{DeliverError, PodState, StatusMessage, Store, network_benchmark::REPORT_PARTS};
 use tokio::{sync::watch, task::JoinHandle, time::sleep};
 use tracing::warn;
 

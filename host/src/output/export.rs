@@ -6,7 +6,7 @@
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, anyhow};
-use kperf_engine::result::Interval;
+use kperf_engine::phase_result::Interval;
 use kperf_report as report;
 use kperf_results::{intervals::Intervals, report_builder};
 use kperf_runtime::{BeginContext, Exporter, Plugin, Reports};

@@ -7,7 +7,7 @@ use kperf_cluster::server_metrics::BoundSide;
 use kperf_engine::{
     config::PhaseConfig,
     histogram::TimeHistogram,
-    result::{Interval, counter},
+    phase_result::{Interval, counter},
 };
 use kperf_text::{seconds, time};
 

@@ -8,8 +8,8 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use kperf_cluster::access::gate::Gate;
-use kperf_engine::{StopSignal, config::PhaseConfig, result::Interval};
+use kperf_cluster::access::authorization_gate::Gate;
+use kperf_engine::{StopSignal, config::PhaseConfig, phase_result::Interval};
 use kperf_report as report;
 use kperf_results::{
     conclusion::{ConclusionInputs, TIMED_OUT},

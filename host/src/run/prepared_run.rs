@@ -3,7 +3,7 @@
 use std::{path::Path, time::Duration};
 
 use anyhow::{Context as _, bail};
-use kperf_cluster::access::gate::Access;
+use kperf_cluster::access::authorization_gate::Access;
 use kperf_engine::config::EngineConfig;
 use kperf_results::threshold::{LOAD_METRICS, ThresholdSpec};
 

@@ -14,7 +14,7 @@ use std::{
 use anyhow::{Context as _, anyhow};
 use kperf_cluster::TargetSource;
 use kperf_engine::StopSignal;
-use kperf_pods::{DirectoryStore, PodState, Store, group::Plan};
+use kperf_pods::{DirectoryStore, PodState, Store, runner_group::Plan};
 use kperf_sim::Sim;
 use nix::{
     sys::signal::{Signal, kill},

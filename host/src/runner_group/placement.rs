@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use kperf_cluster::api::Cluster;
 use kperf_engine::StopSignal;
-use kperf_pods::group::{FlowControl, check_permissions};
+use kperf_pods::runner_group::{FlowControl, check_permissions};
 
 use super::{Group, GroupOptions, LocalTarget, RunningGroup, start_in_cluster, start_locally};
 use crate::process::exit::ExitError;

@@ -9,9 +9,9 @@ use std::{
 use anyhow::{Context as _, anyhow};
 use kperf_cluster::{
     RunId,
-    access::{gate::Access, grant::Grant, policy::Policy},
+    access::{authorization_gate::Access, grant::Grant, policy::Policy},
 };
-use kperf_pods::group::{Bundle, Component, FlowControl, GroupSpec, Plan};
+use kperf_pods::runner_group::{Bundle, Component, FlowControl, GroupSpec, Plan};
 
 use super::generator_permissions;
 use kperf_results::threshold::ThresholdSpec;

@@ -3,14 +3,14 @@
 use anyhow::{Context as _, anyhow};
 use kperf_pods::{
     AgreedStart,
-    group::{CollectedRunner, Plan, RunnerOutcome},
+    runner_group::{CollectedRunner, Plan, RunnerOutcome},
 };
 use kperf_report::Finding;
 use kperf_results::merge::{DEFAULT_MAX_RUNNERS, EvaluatedReport, Merger, Options};
 use kperf_results::threshold::ThresholdSpec;
 use kperf_text as text;
 
-pub(super) use kperf_pods::group::MissingRunner;
+pub(super) use kperf_pods::runner_group::MissingRunner;
 
 use crate::process::exit::{Exit, ExitError, OrExit as _};
 

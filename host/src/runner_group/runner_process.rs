@@ -14,7 +14,7 @@ use http::HeaderValue;
 use kperf_engine::{StopSignal, config::EngineConfig};
 use kperf_pods::{
     ClusterStore, DeliverError, DirectoryStore, PodState, StatusMessage, Store, StoreLocation,
-    group::{BarrierError, PROFILE_FILE, Plan, agree_on_start, unpack},
+    runner_group::{BarrierError, PROFILE_FILE, Plan, agree_on_start, unpack},
 };
 use kperf_report::Finding;
 use serde_json::{Value, json};

@@ -13,7 +13,7 @@ use kperf_cluster::{
 use kperf_engine::StopSignal;
 use kperf_pods::{
     ClusterStore, LaunchError, Store,
-    group::{
+    runner_group::{
         self, GROUP_LABEL, GroupRef, Plan, RunnerOutcome, create, delete, diagnose_missing_runners,
         wait_until_finished,
     },
@@ -283,7 +283,7 @@ where
     let start = store.read_start().await.map_err(LaunchError::from)?;
     let mut collector = super::result::ReportCollector::new(&plan);
     let mut silent = Vec::new();
-    group::collect(store, &plan, &mut |runner| {
+    runner_group::collect(store, &plan, &mut |runner| {
         if let RunnerOutcome::NoReport { .. } = runner.outcome {
             silent.push(runner);
         } else {

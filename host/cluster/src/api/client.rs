@@ -14,7 +14,7 @@ use kube::client::{Body, middleware::BaseUriLayer};
 use rustls::{ClientConfig, RootCertStore};
 use tower::{BoxError, Layer as _};
 
-use crate::target::{dial::Dialer, tls};
+use crate::target::{tcp_connector::Dialer, tls};
 
 /// The same as in kube's default client.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::{
     error::{ApiFailure, Code},
-    json::{array_items, string_or_empty},
+    json_accessors::{array_items, string_or_empty},
     request::PreparedRequest,
     transport::Transport,
 };

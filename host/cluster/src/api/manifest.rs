@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde_json::Value;
 
-use super::{error::ApiFailure, json::full_name};
+use super::{error::ApiFailure, json_accessors::full_name};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Manifest {

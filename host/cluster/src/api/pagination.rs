@@ -4,7 +4,8 @@ use bytes::Bytes;
 use serde_json::Value;
 
 use super::{
-    ApiFailure, Cluster, Code, PreparedRequest, Resource, Scope, json::string_or_empty, transport,
+    ApiFailure, Cluster, Code, PreparedRequest, Resource, Scope, json_accessors::string_or_empty,
+    transport,
 };
 
 /// Number of objects per page.

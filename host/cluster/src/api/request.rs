@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use bytes::Bytes;
 use http::{Method, Request, header};
-use kperf_engine::content_type::ExpectedContent;
+use kperf_engine::non_api_response::ExpectedContent;
 use kube::client::Body;
 use serde_json::{Value, json};
 

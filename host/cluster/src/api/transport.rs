@@ -7,7 +7,7 @@ use http::{HeaderMap, header::CONTENT_TYPE};
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use kperf_engine::{
     config::Target,
-    content_type::{self, UnexpectedType},
+    non_api_response::{self, UnexpectedType},
 };
 use serde_json::Value;
 
@@ -122,7 +122,7 @@ pub(crate) fn non_api_response_error(
          responded instead of the API server: check the server URL, the proxy and the credentials"
     );
     ApiFailure {
-        class: format!("{}/{unexpected}", content_type::ERROR_CLASS),
+        class: format!("{}/{unexpected}", non_api_response::ERROR_CLASS),
         ..ApiFailure::new(Code::Failed, message)
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use http::StatusCode;
 
-use super::text_format::MetricsParseError;
+use super::prometheus_parser::MetricsParseError;
 
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum ScrapeError {

@@ -6,7 +6,7 @@ use std::{future::Future, io, net::SocketAddr, pin::Pin};
 use kperf_engine::config::Target;
 use serde_json::Value;
 
-use crate::{api::json::array_items, target::proxy::authority};
+use crate::{api::json_accessors::array_items, target::proxy::authority};
 
 /// The EndpointSlice in which instances register themselves.
 pub(crate) const ENDPOINT_SLICE_PATH: &str =

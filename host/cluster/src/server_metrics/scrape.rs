@@ -13,12 +13,12 @@ use kperf_engine::config::Target;
 use tokio::task::JoinSet;
 
 use super::{
-    connection::{connection_error, get, read_json},
     cpu_times,
     error::ScrapeError,
+    http_get::{connection_error, get, read_json},
     instance_discovery::{self, Endpoint, Origin, Resolve, SystemResolver},
+    prometheus_parser::Parser,
     snapshot::{InstanceSample, is_collected},
-    text_format::Parser,
 };
 use crate::target::proxy::authority;
 

@@ -7,7 +7,7 @@ use std::{
 
 use super::{
     counters::{Counters, EtcdKey, RejectedKey, RequestKey, WaitKey, WebhookKey},
-    text_format,
+    prometheus_parser,
 };
 
 /// The metric names that are collected, sorted. Servers since 1.29 expose all of them, except
@@ -120,7 +120,7 @@ impl InstanceSample {
             && self.counters == Counters::default()
     }
 
-    pub(crate) fn record(&mut self, sample: &text_format::Sample<'_>) {
+    pub(crate) fn record(&mut self, sample: &prometheus_parser::Sample<'_>) {
         let value = sample.value;
         if !value.is_finite() {
             return;
@@ -189,7 +189,7 @@ impl InstanceSample {
     }
 
     /// Records a histogram sample.
-    fn record_histogram(&mut self, sample: &text_format::Sample<'_>) {
+    fn record_histogram(&mut self, sample: &prometheus_parser::Sample<'_>) {
         let (counters, truncated) = (&mut self.counters, &mut self.truncated);
         let label = |name: &str| sample.label(name).to_owned();
         let (family, suffix) = sample.name.rsplit_once('_').unwrap_or_default();
@@ -259,7 +259,7 @@ fn add_to_series<K: Ord>(series: &mut BTreeMap<K, f64>, key: K, value: f64, trun
     }
 }
 
-fn request_key(sample: &text_format::Sample<'_>) -> RequestKey {
+fn request_key(sample: &prometheus_parser::Sample<'_>) -> RequestKey {
     let (verb, subresource) = (sample.label("verb"), sample.label("subresource"));
     // Some servers report log requests with the verb CONNECT.
     let verb = match (verb, subresource) {
@@ -275,7 +275,7 @@ fn request_key(sample: &text_format::Sample<'_>) -> RequestKey {
 }
 
 /// Older servers use the label `type="*core.Pod"`; newer servers use `group` and `resource`.
-fn resource_label(sample: &text_format::Sample<'_>) -> String {
+fn resource_label(sample: &prometheus_parser::Sample<'_>) -> String {
     let kind = sample.label("type");
     if !kind.is_empty() {
         return kind.trim_start_matches('*').to_owned();

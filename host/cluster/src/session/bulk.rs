@@ -21,7 +21,7 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use kperf_engine::{StopSignal, Timer, result::PhaseResult};
+use kperf_engine::{StopSignal, Timer, phase_result::PhaseResult};
 use parking_lot::Mutex;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, mpsc},
@@ -30,7 +30,7 @@ use tokio::{
 
 use crate::{
     api::{ApiFailure, Code},
-    session::{ACTION_MEMORY_KIB, Session, operation::Operation},
+    session::{ACTION_MEMORY_KIB, Session, object_operation::Operation},
 };
 
 use pacing::Pacing;
@@ -413,7 +413,7 @@ async fn run_action(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::session::operation::OperationType;
+    use crate::session::object_operation::OperationType;
 
     #[test]
     fn action_memory_size_includes_name_and_body_and_is_capped() {

@@ -18,7 +18,7 @@ use std::{collections::BTreeMap, fmt, time::Duration};
 
 use crate::{
     access::run_id::RunId,
-    api::{Cluster, json::full_name},
+    api::{Cluster, json_accessors::full_name},
 };
 
 pub use crate::session::run_objects::RunObjects;

@@ -5,7 +5,7 @@ use std::{
 
 use serde_json::Value;
 
-use crate::{api::Resource, track::request_timing::RequestTimings};
+use crate::{api::Resource, object_tracking::request_timing::RequestTimings};
 
 /// The kinds that a run created, and in which namespaces. The objects themselves are found by the run label; their UIDs
 /// distinguish them from other objects with that label.

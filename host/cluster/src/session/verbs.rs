@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::{
     Session,
-    operation::{Operation, OperationOutcome, OperationType},
+    object_operation::{Operation, OperationOutcome, OperationType},
 };
 use crate::{
     access::grant::Verb,

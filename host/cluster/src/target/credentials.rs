@@ -20,7 +20,8 @@ use secrecy::ExposeSecret as _;
 use tower::{BoxError, Layer, Service, ServiceExt, util::BoxCloneService};
 
 use crate::target::{
-    client_identity::IdentitySource, error::TargetError, loaded_config::LoadedConfig, secrets,
+    client_certificate::IdentitySource, credential_registry, error::TargetError,
+    loaded_config::LoadedConfig,
 };
 
 /// Returns the provider of the request headers, and the source of the client certificate.
@@ -137,7 +138,7 @@ async fn fetch_authorization(service: &mut AuthService) -> Result<HeaderValue, B
         .remove(AUTHORIZATION)
         .ok_or(NO_TOKEN)?;
     value.set_sensitive(true);
-    secrets::register_header(&value);
+    credential_registry::register_header(&value);
     Ok(value)
 }
 

@@ -10,7 +10,8 @@ use ipnet::IpNet;
 use kperf_engine::config::{Proxy, ProxyKind};
 
 use crate::target::{
-    environment::Environment, error::TargetError, secrets, server_flags::with_default_scheme,
+    credential_registry, environment::Environment, error::TargetError,
+    server_flags::with_default_scheme,
 };
 
 /// Returns the proxy for `server`, and the proxy's URL for kube's own client.
@@ -44,7 +45,7 @@ pub(crate) fn select_proxy(
         .authority()
         .map_or("", |authority| authority.as_str());
     if let Some((userinfo, _)) = authority.rsplit_once('@') {
-        secrets::register_userinfo("the password for the proxy", userinfo);
+        credential_registry::register_userinfo("the password for the proxy", userinfo);
     }
     Ok(Some((proxy, proxy_uri)))
 }

@@ -13,7 +13,7 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject
 use secrecy::ExposeSecret as _;
 
 use crate::target::{
-    client_identity::{self, IdentitySource},
+    client_certificate::{self, IdentitySource},
     error::TargetError,
 };
 
@@ -177,9 +177,9 @@ pub(crate) fn client_config(config: &kube::Config) -> Result<rustls::ClientConfi
         user.client_certificate.as_deref(),
     )?;
     let identity = match certificate.zip(key) {
-        Some((certificate, key)) => Some(client_identity::from_pem(&certificate, &key)?),
+        Some((certificate, key)) => Some(client_certificate::from_pem(&certificate, &key)?),
         None if user.exec.is_some() => {
-            client_identity::from_exec_plugin(config).map_err(to_message)?
+            client_certificate::from_exec_plugin(config).map_err(to_message)?
         }
         None => None,
     };

@@ -10,7 +10,7 @@ use kperf_cluster::{
 };
 use kperf_engine::{
     StopSignal,
-    result::{EndReason, counter},
+    phase_result::{EndReason, counter},
 };
 
 use crate::harness::{TestCluster, configmap};

@@ -1,6 +1,6 @@
 use kperf_cluster::{
     api::{Cluster, Code},
-    virtual_nodes::dataset::{self, DataError, DataKind, DataSet, DataSpec},
+    provisioning::dataset::{self, DataError, DataKind, DataSet, DataSpec},
 };
 use kperf_engine::StopSignal;
 use parking_lot::Mutex;

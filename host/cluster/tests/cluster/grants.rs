@@ -1,6 +1,6 @@
 use kperf_cluster::{
     RUN_LABEL, Session,
-    access::gate::{LoadRequest, LoadRequestDenied},
+    access::authorization_gate::{LoadRequest, LoadRequestDenied},
     api::{Code, PatchType, Scope},
 };
 use serde_json::json;

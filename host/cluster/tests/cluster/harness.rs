@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration, time::Instant};
 
 use kperf_cluster::{
     RunId, Session, TargetSource,
-    access::gate::Access,
+    access::authorization_gate::Access,
     api::{Cluster, RetryPolicy},
     resolve,
 };

@@ -3,11 +3,11 @@ use std::{collections::BTreeSet, time::Duration};
 use kperf_cluster::{
     RunId,
     api::{Cluster, Code, ListLimits, Scope},
-    session::cleanup,
-    virtual_nodes::nodepool::{
+    provisioning::nodepool::{
         self, NAMESPACE, PoolError, PoolEvent, PoolOptions, PoolSpec, PoolStatus, TYPE_LABEL,
         TYPE_VALUE,
     },
+    session::cleanup,
 };
 use kperf_engine::StopSignal;
 use parking_lot::Mutex;

@@ -7,12 +7,12 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use super::{failure::Failure, watch_latency::RecordedVersions};
+use super::{failure_classification::Failure, watch_latency::RecordedVersions};
 use crate::{
     config::EngineConfig,
     histogram::SampleBuffer,
-    net::exchange::Completion,
-    result::{FailedExchange, Samples, Series, count_error, counter},
+    net::in_flight_request::Completion,
+    phase_result::{FailedExchange, Samples, Series, count_error, counter},
 };
 
 /// Maximum number of distinct failures per interval and shard; further failures are recorded as `other`.

@@ -4,11 +4,11 @@
 use std::{cell::Cell, rc::Rc};
 
 use super::{
-    capture::Capture,
     gzip::{GzipDecoder, GzipError},
     http2::Step,
     metadata_extraction::{MetadataField, MetadataScanner},
     prepared_request::PreparedRequest,
+    response_capture::Capture,
     watch_event_counter::WatchScanner,
 };
 use crate::request::ExchangeKind;

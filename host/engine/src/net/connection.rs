@@ -16,13 +16,13 @@ use std::{
 use tokio::task::spawn_local;
 
 use super::{
+    byte_stream::ByteStream,
     dial::Dialer,
     error::ConnectError,
-    exchange::{Clients, Completion, Event, Exchange, ExchangeEnd},
     http1_socket::{Driver, Http1Socket},
     http2_socket::Http2Socket,
+    in_flight_request::{Clients, Completion, Event, Exchange, ExchangeEnd},
     prepared_request::Overrides,
-    stream::ByteStream,
 };
 use crate::config::Protocol;
 

@@ -10,8 +10,8 @@ use super::{
     connection::{Connection, ConnectionCounters},
     dial::Dialer,
     error::{ConnectError, ConnectStage},
-    exchange::Clients,
     http2::Origin,
+    in_flight_request::Clients,
 };
 use crate::config::{EngineConfig, Protocol, Target};
 

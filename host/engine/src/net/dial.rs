@@ -16,10 +16,10 @@ use nix::{
 use tokio::net::TcpStream;
 
 use super::{
+    byte_stream::ByteStream,
     error::{ConnectError, ConnectStage, ConnectionFailure},
     keepalive,
-    socket::{ReceiveTimestamp, TimestampedSocket},
-    stream::ByteStream,
+    timestamping_socket::{ReceiveTimestamp, TimestampedSocket},
 };
 use crate::config::{EngineConfig, Protocol, Target, TlsConfig};
 

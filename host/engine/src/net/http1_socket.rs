@@ -19,13 +19,13 @@ use hyper_util::rt::TokioIo;
 use tokio::{sync::Notify, task::AbortHandle};
 
 use super::{
+    byte_stream::ByteStream,
     dial::Dialer,
     error::{ConnectError, ConnectStage, ConnectionFailure},
-    exchange::{Clients, Event, Exchange, ExchangeEnd},
     http2::Step,
+    in_flight_request::{Clients, Event, Exchange, ExchangeEnd},
     prepared_request::Overrides,
-    socket::ReceiveTimestamp,
-    stream::ByteStream,
+    timestamping_socket::ReceiveTimestamp,
 };
 
 /// Moves data between hyper and the socket while it is polled.

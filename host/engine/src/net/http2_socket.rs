@@ -19,13 +19,13 @@ use http::Method;
 use tokio::io::AsyncWrite as _;
 
 use super::{
+    byte_stream::{ByteStream, MAX_READ_BYTES},
     dial::Dialer,
     error::{ConnectError, ConnectStage, ConnectionFailure},
-    exchange::{Event, Exchange, ExchangeEnd},
     http2::{self, ResponseHandler, ResponseHead, StateMachine, Step},
+    in_flight_request::{Event, Exchange, ExchangeEnd},
     prepared_request::Overrides,
-    socket::ReceiveTimestamp,
-    stream::{ByteStream, MAX_READ_BYTES},
+    timestamping_socket::ReceiveTimestamp,
 };
 
 /// Number of bytes that a task reads before it yields to other connections, so that small responses do not wait behind

@@ -3,8 +3,8 @@
 use std::rc::Rc;
 
 use super::{
-    capture::{Capture, CapturePointers},
-    cbor,
+    cbor_lookup,
+    response_capture::{Capture, CapturePointers},
     watch_event_counter::protobuf,
 };
 
@@ -142,9 +142,10 @@ impl MetadataScanner {
                 value?
             }
             Format::Protobuf(head) => to_utf8(protobuf::metadata(head, field.number())?)?,
-            Format::Cbor(body) => {
-                to_utf8(cbor::text(cbor::find(body, &["metadata", field.name()])?)?)?
-            }
+            Format::Cbor(body) => to_utf8(cbor_lookup::text(cbor_lookup::find(
+                body,
+                &["metadata", field.name()],
+            )?)?)?,
             Format::Yaml {
                 value: field_value, ..
             } => to_utf8(field_value.as_ref()?)?.trim_matches('"').to_owned(),

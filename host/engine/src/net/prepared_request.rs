@@ -5,7 +5,7 @@ use std::{cell::Cell, num::NonZeroU32, rc::Rc};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, uri::PathAndQuery};
 
-use super::{capture::CapturePointers, http2::RequestHead};
+use super::{http2::RequestHead, response_capture::CapturePointers};
 use crate::{measure::watch_latency::VersionLog, request::ExchangeKind};
 
 /// The part that all requests of a template share.

@@ -9,7 +9,7 @@
 
 use memchr::{memchr, memmem};
 
-use super::cbor;
+use super::cbor_lookup;
 
 const INITIAL_EVENTS_END: &str = "k8s.io/initial-events-end";
 /// The type of an event is within this many bytes of its start.
@@ -167,22 +167,24 @@ impl WatchScanner {
         self.head.extend_from_slice(bytes);
         let mut rest = self.head.as_slice();
         while let Some((event, after)) =
-            cbor::value_len(rest).and_then(|length| rest.split_at_checked(length))
+            cbor_lookup::value_len(rest).and_then(|length| rest.split_at_checked(length))
         {
             self.events += 1;
-            match cbor::find(event, &["type"]).and_then(cbor::text) {
+            match cbor_lookup::find(event, &["type"]).and_then(cbor_lookup::text) {
                 Some(b"BOOKMARK") => {
                     let path = ["object", "metadata", "annotations", INITIAL_EVENTS_END];
-                    self.is_initial_end |= cbor::find(event, &path).is_some();
+                    self.is_initial_end |= cbor_lookup::find(event, &path).is_some();
                 }
                 Some(b"ERROR") => {
-                    let code = cbor::find(event, &["object", "code"]).and_then(cbor::number);
+                    let code =
+                        cbor_lookup::find(event, &["object", "code"]).and_then(cbor_lookup::number);
                     self.error_status = Some(code.unwrap_or(0));
                 }
                 _ => {
                     if let Some(versions) = &mut self.versions {
                         let version = ["object", "metadata", "resourceVersion"];
-                        let version = cbor::find(event, &version).and_then(cbor::text);
+                        let version =
+                            cbor_lookup::find(event, &version).and_then(cbor_lookup::text);
                         versions.extend(version.and_then(parse_u64));
                     }
                 }

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use http::HeaderMap;
 
-use super::{phase::Phase, templates::Templates};
+use super::{phase::Phase, request_templates::Templates};
 use crate::net::connection_pool::ConnectionPool;
 
 /// How often to poll for renewed credentials.

@@ -16,22 +16,24 @@ use tokio::{
 };
 
 use super::{
-    coalescing,
     credentials::Credentials,
-    intervals::{IntervalSplitter, ShardInterval},
-    outage::OutageDetector,
+    measurement_intervals::{IntervalSplitter, ShardInterval},
+    outage_detection::OutageDetector,
     phase::{Phase, Progress, Signals, Workload, with_phase},
-    prefetch::{Feed, MAX_PREFETCH, catch_panic},
-    templates::{Templates, base_headers},
-    thread_time::ThreadTime,
+    read_coalescing,
+    request_prefetch::{Feed, MAX_PREFETCH, catch_panic},
+    request_templates::{Templates, base_headers},
+    thread_cpu_time::ThreadTime,
 };
 use crate::{
     config::{EngineConfig, Pacing, PhaseConfig, Target},
     histogram::TimeHistogram,
     measure::recorder::{RawMode, Recorder},
     net::{
-        ConnectError, connection::Connection, connection_pool::ConnectionPool, exchange::Clients,
+        ConnectError, connection::Connection, connection_pool::ConnectionPool,
+        in_flight_request::Clients,
     },
+    phase_result::{EndReason, ShardReport},
     rate_limiter::{
         clock::as_ns,
         limiter::{RateLimiter, ShardLimits},
@@ -39,8 +41,7 @@ use crate::{
         timer::{Timer, reduce_timer_slack},
     },
     request::{ShardContext, SourceError, SourceFactory},
-    result::{EndReason, ShardReport},
-    stop::{StopSignal, StopState},
+    stop_signal::{StopSignal, StopState},
 };
 
 /// Commands from the engine to a shard, between phases.
@@ -123,7 +124,7 @@ fn serve(shard: u32, commands: mpsc::UnboundedReceiver<Command>) {
     reduce_timer_slack();
     let runtime = runtime::Builder::new_current_thread()
         .enable_all()
-        .on_thread_park(coalescing::before_park)
+        .on_thread_park(read_coalescing::before_park)
         .build_local(LocalOptions::default());
     match runtime {
         Ok(runtime) => runtime.block_on(command_loop(commands)),
@@ -208,7 +209,7 @@ async fn run_phase(mut assignment: Assignment, pool: &ConnectionPool) {
     }
     let thread_start = ThreadTime::now();
     let coalescing_window = assignment.config.effective_coalescing_window();
-    coalescing::configure(
+    read_coalescing::configure(
         coalescing_window,
         pool.active_connections(assignment.clients.len()),
     );
@@ -222,7 +223,7 @@ async fn run_phase(mut assignment: Assignment, pool: &ConnectionPool) {
     )
     .await;
     pool.set_clients(None);
-    coalescing::configure(Duration::ZERO, 1);
+    read_coalescing::configure(Duration::ZERO, 1);
     let mut phase = phase.borrow_mut();
     let flushed = phase.feed.flush_outcomes();
     let end_reason = match phase.take_failure().or(flushed.err()) {
@@ -356,12 +357,12 @@ async fn pacer(phase: Rc<RefCell<Phase>>, signals: Rc<Signals>) {
             yield_now().await;
             continue;
         }
-        coalescing::set_next_arrival(next);
+        read_coalescing::set_next_arrival(next);
         tokio::select! {
             () = signals.pacer.notified() => {}
             () = timer.sleep_until(next.unwrap_or_else(Instant::now)), if next.is_some() => {}
         }
-        coalescing::set_next_arrival(None);
+        read_coalescing::set_next_arrival(None);
     }
 }
 

@@ -10,15 +10,15 @@
 //!                  └───── resend, next page, retry ──────┘
 //! ```
 
-mod arrivals;
+mod arrival_dispatch;
 mod clients;
 mod idle_sleep;
-mod lifecycle;
-mod record;
-mod request;
+mod record_outcome;
+mod request_state;
 mod settings;
 mod stream_wait;
 mod termination;
+mod termination_state;
 mod timeouts;
 
 use std::{
@@ -32,28 +32,28 @@ use std::{
 use tokio::sync::Notify;
 
 use self::{
-    arrivals::{ClaimedArrival, PacerState},
+    arrival_dispatch::{ClaimedArrival, PacerState},
     clients::{Client, ClientPool, ClientState},
     idle_sleep::ReadDelay,
-    lifecycle::Lifecycle,
-    record::Totals,
-    request::{ActiveRequest, next_page_path, retry_delay},
+    record_outcome::Totals,
+    request_state::{ActiveRequest, next_page_path, retry_delay},
     settings::PhaseSettings,
+    termination_state::Lifecycle,
 };
 use super::{
     client_timers::ClientTimers,
-    coalescing::{self, Traffic},
     drain::DrainPeriod,
     event_loop::Assignment,
-    prefetch::Feed,
-    templates::Templates,
-    thread_time::ThreadTime,
+    read_coalescing::{self, Traffic},
+    request_prefetch::Feed,
+    request_templates::Templates,
+    thread_cpu_time::ThreadTime,
 };
 use crate::{
     measure::recorder::{RawMode, Recorder},
     net::{
         connection::Connection,
-        exchange::{Clients, Completion, Event, Exchange, ExchangeEnd},
+        in_flight_request::{Clients, Completion, Event, Exchange, ExchangeEnd},
     },
     rate_limiter::{clock::PhaseClock, limiter::RateLimiter},
     request::{ExchangeKind, SourceError},
@@ -390,7 +390,7 @@ impl Phase {
         let Some(previous) = self.clients.set_state(client_id, state) else {
             return ClientState::Idle;
         };
-        coalescing::set_traffic(Traffic {
+        read_coalescing::set_traffic(Traffic {
             in_flight: self.clients.in_flight(),
             connections_in_use: self.clients.connections_in_use(),
             can_delay_reads: self.can_delay_reads(ReadDelay::Short),

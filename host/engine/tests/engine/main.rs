@@ -7,11 +7,11 @@
     reason = "this crate contains only tests, but clippy exempts only functions marked as tests"
 )]
 
-mod bodies;
 mod low_rates;
+mod misbehaving_server;
 mod request_sources;
-mod responses;
-mod server;
+mod response_bodies;
+mod response_validation;
 mod stream_wait;
 
 use std::{
@@ -26,12 +26,12 @@ use kperf_engine::{
     ConnectStage, Engine, StopSignal,
     config::{EngineConfig, Pacing, PhaseConfig, Protocol, Target},
     measure::self_check,
+    phase_result::{EndReason, Interval, PhaseResult, counter},
     request::{
         Batch, ExchangeKind, Outcomes, ShardContext, Source, SourceError, SourceFactory, Template,
     },
-    result::{EndReason, Interval, PhaseResult, counter},
 };
-use server::{Options, Server};
+use misbehaving_server::{Options, Server};
 
 struct RepeatingSource {
     templates: Vec<Template>,

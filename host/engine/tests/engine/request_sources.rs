@@ -9,11 +9,13 @@ use std::{
 use http::{HeaderName, HeaderValue};
 use kperf_engine::{
     config::{EngineConfig, Pacing, PhaseConfig},
+    phase_result::{EndReason, PhaseResult, counter},
     request::{Batch, HeaderColumn, Outcomes, Source, SourceError, SourceFactory, Template},
-    result::{EndReason, PhaseResult, counter},
 };
 
-use crate::{closed_loop, errors, run_with, run_with_config, server::Options, template};
+use crate::{
+    closed_loop, errors, misbehaving_server::Options, run_with, run_with_config, template,
+};
 
 /// A source that provides a single batch and records the outcomes.
 struct SingleBatchSource {

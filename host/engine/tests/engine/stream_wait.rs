@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use kperf_engine::{
     config::PhaseConfig,
+    phase_result::counter,
     request::{ExchangeKind, Template},
-    result::counter,
 };
 
 use crate::{
-    assert_all_succeeded, closed_loop, count, repeat, run_with, server::Options, template,
+    assert_all_succeeded, closed_loop, count, misbehaving_server::Options, repeat, run_with,
+    template,
 };
 
 fn with_streams(max_streams: u32) -> Options {

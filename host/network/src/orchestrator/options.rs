@@ -7,7 +7,7 @@ use crate::{
     benchmark_tool::{Command, Tool},
     error::NetworkError,
     task::{TaskKey, TaskRecord},
-    tls::RunCertificates,
+    tls_certificates::RunCertificates,
     worker_pairs::Selection,
 };
 

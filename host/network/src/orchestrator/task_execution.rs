@@ -8,11 +8,11 @@ use super::{ActiveRun, Progress, Wakeup, unix_ms};
 use crate::{
     benchmark_tool::{Output, Plan, Tool, ToolError},
     error::NetworkError,
-    process::GRACE_PERIOD,
+    finished_run::RunEnd,
     proto::{ClientEnded, RunClient, StartServer, StopClient, StopServer, order, report::Report},
     proto_convert::reported_error,
-    run::RunEnd,
     task::{TaskKey, TaskRecord, TaskState},
+    tool_process::GRACE_PERIOD,
 };
 
 /// Time allowed for a worker to stop a command and send its output, on top of the command's own timeout.

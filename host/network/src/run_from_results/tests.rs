@@ -1,7 +1,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::{benchmark_tool::ToolError, results::tests::sample_run};
+use crate::{benchmark_tool::ToolError, results_file::tests::sample_run};
 
 #[test]
 fn run_round_trips_through_results_file() {

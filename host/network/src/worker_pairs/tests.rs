@@ -1,5 +1,5 @@
 use super::*;
-use crate::schedule::tests::worker;
+use crate::task_order::tests::worker;
 
 fn cluster() -> Vec<WorkerInfo> {
     vec![

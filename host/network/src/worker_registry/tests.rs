@@ -1,7 +1,7 @@
 use tokio::sync::{mpsc, oneshot};
 
 use super::*;
-use crate::schedule::tests::worker;
+use crate::task_order::tests::worker;
 
 fn join(registry: &mut WorkerRegistry, name: &str, connection: u64) -> Result<(), tonic::Code> {
     let (orders, order_receiver) = mpsc::channel(4);

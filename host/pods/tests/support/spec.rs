@@ -2,7 +2,7 @@
 
 use std::{fs, time::Duration};
 
-use kperf_pods::network::{Credentials, LaunchSpec, SelectedNode, TaskPath, ToolPort};
+use kperf_pods::network_benchmark::{Credentials, LaunchSpec, SelectedNode, TaskPath, ToolPort};
 
 /// A benchmark with two nodes and one port.
 pub(crate) fn spec(namespace: &str) -> LaunchSpec {

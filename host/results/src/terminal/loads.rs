@@ -1,6 +1,6 @@
 //! Renders loads and bulk operations: a single load in detail, several loads as a table.
 
-use kperf_engine::result::counter;
+use kperf_engine::phase_result::counter;
 use kperf_report as report;
 use kperf_text::{TextBuilder, bytes, seconds, time};
 

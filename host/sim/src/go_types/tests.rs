@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn every_built_in_kind_has_a_go_type() {
-    for resource in crate::registry::Registry::builtin().resources() {
+    for resource in crate::resource_registry::Registry::builtin().resources() {
         let name = format!("{}.{}", resource.version, resource.kind);
         let go_type = GoType::by_name(&name).expect(&name);
         assert!(matches!(go_type.shape(), Shape::Struct(_)), "{name}");

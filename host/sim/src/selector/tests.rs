@@ -46,7 +46,7 @@ fn invalid_label_selector_returns_400() {
 
 #[test]
 fn field_selector_matches_supported_fields_and_rejects_others() {
-    let registry = crate::registry::Registry::builtin();
+    let registry = crate::resource_registry::Registry::builtin();
     let pods = registry.find("", "v1", "pods").unwrap();
     let configmaps = registry.find("", "v1", "configmaps").unwrap();
     let selector =

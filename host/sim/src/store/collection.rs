@@ -17,7 +17,7 @@ use super::{
     cached_list::{CachedItems, ListChunks},
     object::Object,
 };
-use crate::registry::Resource;
+use crate::resource_registry::Resource;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum EventKind {

@@ -5,16 +5,15 @@ use http::StatusCode;
 use serde_json::{Value, json};
 
 use crate::{
-    defaults,
     handler::ApiCall,
-    json::{ensure_object, object_field_mut, str_or_empty},
+    json_helpers::{ensure_object, object_field_mut, str_or_empty},
     name_generation::{hash, new_uid, random_name},
-    pod_security,
-    registry::Resource,
+    object_defaults, pod_security,
+    resource_registry::Resource,
     response::ApiResponse,
-    status::{FieldError, Status},
+    status_errors::{FieldError, Status},
     store::{Change, Store},
-    time::now_rfc3339,
+    timestamps::now_rfc3339,
 };
 
 pub(super) fn run(call: &ApiCall<'_>, body: &Bytes) -> Result<ApiResponse, Status> {
@@ -93,7 +92,7 @@ pub(crate) fn prepare(resource: &Resource, value: &mut Value) {
             map.insert("status".to_owned(), json!({}));
         }
     }
-    defaults::apply(resource, value);
+    object_defaults::apply(resource, value);
 }
 
 /// True for kinds whose `metadata.generation` counts changes of the spec.
@@ -172,7 +171,7 @@ fn bind(call: &ApiCall<'_>, name: &str, binding: &Value) -> Result<ApiResponse, 
             return Ok(Change::Keep);
         }
         let mut value = pod.value.clone();
-        crate::lifecycle::bind(&mut value, node, &now_rfc3339());
+        crate::controllers::bind(&mut value, node, &now_rfc3339());
         Ok(Change::Replace(value))
     })?;
     outcome

@@ -11,12 +11,12 @@ use super::list::{Selectors, namespace_filter};
 use crate::{
     go_types::GoType,
     handler::ApiCall,
-    json::{array_items, has_items, str_or_empty},
-    registry::Resource,
+    json_helpers::{array_items, has_items, str_or_empty},
+    resource_registry::Resource,
     response::ApiResponse,
-    status::{self, FieldError, Status},
+    status_errors::{self, FieldError, Status},
     store::{Change, Object, Store, UpdateOutcome},
-    time::{now_rfc3339, rfc3339},
+    timestamps::{now_rfc3339, rfc3339},
 };
 
 /// `metav1.DeleteOptions`.
@@ -72,7 +72,7 @@ impl DeleteOptions {
 pub(super) fn run(call: &ApiCall<'_>, body: &Bytes) -> Result<ApiResponse, Status> {
     let (options, dry_run) = DeleteOptions::from_request(call, body)?;
     let deleted = |object: &Object| {
-        let status = status::deleted(&call.resource, call.name, object.uid());
+        let status = status_errors::deleted(&call.resource, call.name, object.uid());
         ApiResponse::value(StatusCode::OK, &status, &call.accept)
     };
     if dry_run {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use http::StatusCode;
 
-use crate::{handler::ApiCall, response::ApiResponse, status::Status, store::Object};
+use crate::{handler::ApiCall, response::ApiResponse, status_errors::Status, store::Object};
 
 pub(super) fn run(call: &ApiCall<'_>) -> Result<ApiResponse, Status> {
     super::list::check_resource_version(call)?;

@@ -9,12 +9,14 @@ use serde_json::{Value, json};
 
 use crate::{
     handler::ApiCall,
-    json::{array_field_mut, array_items, assign, ensure_object, object_field_mut, str_or_empty},
-    registry::Resource,
+    json_helpers::{
+        array_field_mut, array_items, assign, ensure_object, object_field_mut, str_or_empty,
+    },
+    resource_registry::Resource,
     response::ApiResponse,
-    status::Status,
+    status_errors::Status,
     store::{Change, Object},
-    time::now_rfc3339,
+    timestamps::now_rfc3339,
 };
 
 pub(crate) const GROUP: &str = "subresources.kubevirt.io";

@@ -5,14 +5,13 @@ use http::StatusCode;
 use serde_json::{Value, json};
 
 use crate::{
-    body::Body,
     handler::ApiCall,
-    protobuf,
+    kubectl_table, protobuf,
     response::{Accept, ApiResponse, Format, JSON, Shape},
+    response_body::Body,
     selector::{FieldSelector, LabelSelector},
-    status::{FieldError, Status},
+    status_errors::{FieldError, Status},
     store::{ContinueToken, Object, Page, Query},
-    table,
 };
 
 /// The real server's message for an expired continue token. The response contains a new token, which continues the list
@@ -244,8 +243,9 @@ fn render(
     let accept = call.accept;
     let objects = page.items.iter().map(AsRef::as_ref);
     if accept.shape == Shape::Table {
-        let table = table::render(&call.resource, objects, true, &call.params.include_object);
-        let table = table::with_metadata(table, page.revision, continue_token, remaining);
+        let table =
+            kubectl_table::render(&call.resource, objects, true, &call.params.include_object);
+        let table = kubectl_table::with_metadata(table, page.revision, continue_token, remaining);
         return ApiResponse::value(StatusCode::OK, &table, &accept);
     }
     let metadata = list_metadata(page.revision, continue_token, remaining);

@@ -7,7 +7,7 @@ use crate::{
     handler::ApiCall,
     patch::{self, Patch},
     response::ApiResponse,
-    status::{FieldError, Status},
+    status_errors::{FieldError, Status},
 };
 
 const CUSTOM_RESOURCE_PATCH_TYPES: &str =
@@ -50,7 +50,7 @@ fn apply(call: &ApiCall<'_>, body: &Bytes) -> Result<ApiResponse, Status> {
         ));
     }
     if let Err(mismatch) = resource.check_types(&config) {
-        let part = |field: &str| crate::json::str_or_empty(&config["metadata"][field]);
+        let part = |field: &str| crate::json_helpers::str_or_empty(&config["metadata"][field]);
         let (namespace, name) = (part("namespace"), part("name"));
         let version = match resource.group.as_str() {
             "" => format!("/{}", resource.version),
@@ -68,7 +68,7 @@ fn apply(call: &ApiCall<'_>, body: &Bytes) -> Result<ApiResponse, Status> {
     let force = call.params.force.unwrap_or(false);
     let version = resource.api_version();
     let updated = super::update::update_with(call, |object| {
-        patch::apply::apply(&object.value, &config, manager, force, &version)
+        patch::server_side_apply::apply(&object.value, &config, manager, force, &version)
     })?;
     if let Some(response) = updated {
         return Ok(response);
@@ -76,6 +76,7 @@ fn apply(call: &ApiCall<'_>, body: &Bytes) -> Result<ApiResponse, Status> {
     if !call.subresource.is_empty() {
         return Err(Status::not_found(resource, call.name));
     }
-    let new_object = patch::apply::apply(&Value::Null, &config, manager, force, &version)?;
+    let new_object =
+        patch::server_side_apply::apply(&Value::Null, &config, manager, force, &version)?;
     super::create::create(call, new_object)
 }

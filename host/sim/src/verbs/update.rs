@@ -6,12 +6,12 @@ use serde_json::{Map, Value, json};
 
 use super::create::has_generation;
 use crate::{
-    defaults,
     handler::ApiCall,
-    json::{ensure_object, has_items, object_field_mut, str_or_empty},
-    registry::Resource,
+    json_helpers::{ensure_object, has_items, object_field_mut, str_or_empty},
+    object_defaults,
+    resource_registry::Resource,
     response::ApiResponse,
-    status::{FieldError, Status},
+    status_errors::{FieldError, Status},
     store::{Change, Object},
 };
 
@@ -19,7 +19,7 @@ pub(super) fn run(call: &ApiCall<'_>, body: &Bytes) -> Result<ApiResponse, Statu
     let mut submitted = super::decode(call, body)?;
     super::check_identity(call, &mut submitted)?;
     if call.resource.is("", "secrets") {
-        defaults::default_secret(&mut submitted);
+        object_defaults::default_secret(&mut submitted);
     }
     match update_with(call, |_| Ok(submitted.clone()))? {
         Some(response) => Ok(response),
@@ -175,7 +175,7 @@ fn preserve_defaults(resource: &Resource, old: &Value, next: &mut Value) -> Resu
         ("", "pods") => {
             preserve_spec_fields(old, next, &["nodeName"]);
             let status = next["status"].clone();
-            defaults::default_pod(next);
+            object_defaults::default_pod(next);
             next["status"] = status;
             super::validate::pod_update(resource, old, next)
         }
@@ -185,11 +185,11 @@ fn preserve_defaults(resource: &Resource, old: &Value, next: &mut Value) -> Resu
                 next,
                 &["clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"],
             );
-            defaults::apply(resource, next);
+            object_defaults::apply(resource, next);
             Ok(())
         }
         ("apps", _) | ("", "namespaces") => {
-            defaults::apply(resource, next);
+            object_defaults::apply(resource, next);
             Ok(())
         }
         ("", "configmaps") if old["immutable"] == true && next["data"] != old["data"] => {

@@ -3,10 +3,10 @@
 use serde_json::{Value, json};
 
 use crate::{
-    json::{array_items, has_items, object_entries, str_or_empty},
-    registry::Resource,
-    schema,
-    status::{FieldError, Status},
+    crd_schema_validation,
+    json_helpers::{array_items, has_items, object_entries, str_or_empty},
+    resource_registry::Resource,
+    status_errors::{FieldError, Status},
 };
 
 const INVALID_SUBDOMAIN: &str = "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character (e.g. 'example.com', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')";
@@ -45,7 +45,7 @@ pub(crate) fn object(resource: &Resource, value: &Value) -> Result<(), Status> {
             validate_containers("spec.template.spec", &template["spec"], &mut errors)
         }
         ("apiextensions.k8s.io", _) => validate_crd(value, &mut errors),
-        _ => schema::check(&resource.schema, "", value, &mut errors),
+        _ => crd_schema_validation::check(&resource.schema, "", value, &mut errors),
     }
     into_result(resource, value, &errors)
 }

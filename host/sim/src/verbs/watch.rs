@@ -12,17 +12,16 @@ use super::list::{
     reject_invalid_options,
 };
 use crate::{
-    body::{Body, ChunkSource},
     cbor,
     faults::{FaultState, mix},
     gzip,
     handler::ApiCall,
-    protobuf,
-    registry::Resource,
+    kubectl_table, protobuf,
+    resource_registry::Resource,
     response::{Accept, ApiResponse, Format, JSON, Shape},
-    status::{FieldError, Status},
+    response_body::{Body, ChunkSource},
+    status_errors::{FieldError, Status},
     store::{Event, EventKind, Object, Store},
-    table,
 };
 
 /// Time between bookmarks, as in the real server.
@@ -310,13 +309,13 @@ impl Watch {
             Shape::Object => self.write_value(out, kind, &object.value),
             Shape::Metadata => self.write_value(out, kind, &super::partial_metadata(object)),
             Shape::Table => {
-                let table = table::render(
+                let table = kubectl_table::render(
                     &self.resource,
                     std::iter::once(object),
                     !std::mem::replace(&mut self.columns_sent, true),
                     &self.include_object,
                 );
-                let table = table::with_metadata(table, object.revision, None, None);
+                let table = kubectl_table::with_metadata(table, object.revision, None, None);
                 self.write_value(out, kind, &table);
             }
         }

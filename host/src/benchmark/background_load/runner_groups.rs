@@ -11,7 +11,7 @@ use std::{sync::Arc, time::Duration};
 
 use kperf_cluster::{OUTER_RUN_LABEL, RunId, Session, session::cleanup::CleanupReport};
 use kperf_engine::{StopSignal, histogram::TimeHistogram};
-use kperf_pods::group::delete_namespace;
+use kperf_pods::runner_group::delete_namespace;
 use kperf_report::{self as report, EndState, LoadGeneratorStatus, Severity};
 use kperf_results::report_builder::{MeasuredPhase, PLUGIN_FAILURE_PREFIX};
 use kperf_runtime::{

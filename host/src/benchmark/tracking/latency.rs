@@ -1,6 +1,6 @@
 //! Computes the latency of tracked objects from a request or a milestone to another milestone.
 
-use kperf_cluster::track::ObjectRecord;
+use kperf_cluster::object_tracking::ObjectRecord;
 use kperf_runtime::{Failure, failure};
 
 use super::PluginTracker;

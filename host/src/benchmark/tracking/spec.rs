@@ -2,7 +2,7 @@
 
 use kperf_cluster::{
     api::Resource,
-    track::{Check, Milestone, TrackSpec},
+    object_tracking::{Check, Milestone, TrackSpec},
 };
 use kperf_runtime::{
     Failure,

@@ -6,8 +6,8 @@ use anyhow::anyhow;
 use kperf_cluster::{
     RunId,
     api::{ApiFailure, Cluster, Code},
+    provisioning::nodepool::{self, ClaimedPool},
     session::cleanup::{self, FoundRun, FoundRuns},
-    virtual_nodes::nodepool::{self, ClaimedPool},
 };
 use kperf_engine::StopSignal;
 use kperf_text as text;

@@ -1,6 +1,6 @@
 //! Creates, deletes and lists data sets.
 
-use kperf_cluster::virtual_nodes::dataset::{self, DataError, DataKind, DataSpec};
+use kperf_cluster::provisioning::dataset::{self, DataError, DataKind, DataSpec};
 use serde_json::json;
 
 use super::{DeleteArgs, ListArgs};

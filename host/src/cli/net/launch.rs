@@ -14,7 +14,7 @@ use kperf_cluster::{
 use kperf_network::RunCertificates;
 use kperf_pods::{
     LaunchError,
-    network::{Credentials, LaunchSpec, check_permissions, find_nodes, launch, objects},
+    network_benchmark::{Credentials, LaunchSpec, check_permissions, find_nodes, launch, objects},
 };
 
 use crate::{

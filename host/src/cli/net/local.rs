@@ -9,7 +9,7 @@ use std::{
 use anyhow::Context as _;
 use clap::Args;
 use kperf_engine::StopSignal;
-use kperf_network::{NetworkRun, local, orchestrator::OrchestratorOptions};
+use kperf_network::{NetworkRun, local_run, orchestrator::OrchestratorOptions};
 
 use crate::{
     cli::{
@@ -37,10 +37,10 @@ pub fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let mut measurement = args.measure.to_measurement()?;
     if measurement.pairs.paths.is_empty() {
-        measurement.pairs.paths.push(local::LOOPBACK.to_owned());
+        measurement.pairs.paths.push(local_run::LOOPBACK.to_owned());
     }
     let prepared = measurement.prepare(&mut plugins)?;
-    local::plan_workers(usize::from(args.workers), &prepared.selection).or_exit(Exit::Usage)?;
+    local_run::plan_workers(usize::from(args.workers), &prepared.selection).or_exit(Exit::Usage)?;
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     check_results_writable(args.results.as_deref()).or_exit(Exit::Usage)?;
     let stop = signals::new_stop();
@@ -115,7 +115,7 @@ fn measure(
     };
     let extra_programs = prepared.allow.extra_programs;
     let deadline = args.deadline;
-    let worker_command = move |launch: &local::WorkerLaunch| {
+    let worker_command = move |launch: &local_run::WorkerLaunch| {
         let mut command = Command::new(&binary);
         command
             .args(["net", "worker", "--no-rejoin", "--orchestrator"])
@@ -139,7 +139,7 @@ fn measure(
         command
     };
     let runtime = BlockingRuntime::with_threads(1).or_exit(Exit::Failure)?;
-    let run = local::run(options, prepared.variants, worker_command, async move {
+    let run = local_run::run(options, prepared.variants, worker_command, async move {
         stop.stopped().await;
     });
     let result = runtime.block_on(run);

@@ -6,7 +6,7 @@ use anyhow::{Context as _, anyhow};
 use clap::Args;
 use kperf_cluster::{
     access::{
-        gate::Access,
+        authorization_gate::Access,
         grant::{self, Grant, GrantError},
     },
     api::chunked_payload::sha256,

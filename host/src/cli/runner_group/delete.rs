@@ -1,6 +1,6 @@
 //! `rg delete`: deletes runner groups and their objects, and the namespace with the last group.
 
-use kperf_pods::group;
+use kperf_pods::runner_group;
 
 use super::{
     DeleteArgs,
@@ -26,7 +26,7 @@ pub(super) fn run(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitError>
     let deletions = groups.into_iter().map(|runner_group| {
         let (cluster, timeout) = (cluster.clone(), args.timeout);
         async move {
-            let report = group::delete(&cluster, &runner_group, timeout).await;
+            let report = runner_group::delete(&cluster, &runner_group, timeout).await;
             (runner_group.run, report)
         }
     });
@@ -37,7 +37,7 @@ pub(super) fn run(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitError>
     if !reports.iter().all(|(_, report)| report.is_complete()) {
         return Ok(Exit::Leftovers);
     }
-    let deletion = group::delete_namespace(cluster, namespace, args.timeout);
+    let deletion = runner_group::delete_namespace(cluster, namespace, args.timeout);
     if runtime.block_on(deletion).or_exit(Exit::Leftovers)? {
         live.print_message(&format!("deleted namespace {namespace}"));
     }

@@ -1,6 +1,6 @@
 //! Finds runner groups in a cluster.
 
-use kperf_pods::group::{GroupRef, list_groups};
+use kperf_pods::runner_group::{GroupRef, list_groups};
 use tokio::task::JoinSet;
 
 use crate::{

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail};
 use kperf_cluster::access::grant::Grant;
-use kperf_pods::group::check_permissions;
+use kperf_pods::runner_group::check_permissions;
 
 use super::{
     RunArgs,

@@ -1,6 +1,6 @@
 //! `rg status`: prints kperf's status table, or the same data in a machine-readable format.
 
-use kperf_pods::group::{GroupStatus, list_statuses};
+use kperf_pods::runner_group::{GroupStatus, list_statuses};
 use serde_json::json;
 
 use super::{

@@ -1,6 +1,6 @@
 //! Creates, deletes and lists pools of virtual nodes.
 
-use kperf_cluster::virtual_nodes::nodepool::{self, PoolEvent, PoolOptions, PoolSpec};
+use kperf_cluster::provisioning::nodepool::{self, PoolEvent, PoolOptions, PoolSpec};
 use serde_json::json;
 
 use super::{DeleteArgs, ListArgs, PoolArgs};

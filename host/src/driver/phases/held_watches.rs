@@ -10,8 +10,8 @@ use std::{
 
 use kperf_engine::{
     config::{Pacing, PhaseConfig},
-    mix::Mix,
     request::{ExchangeKind, Source},
+    weighted_mix::Mix,
 };
 use kperf_runtime::{OpenContext, SharedInstances};
 use tracing::subscriber::NoSubscriber;

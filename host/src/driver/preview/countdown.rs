@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::anyhow;
-use kperf_cluster::preview::Intents;
+use kperf_cluster::run_preview::Intents;
 use kperf_engine::StopSignal;
 
 use super::{Coverage, UNKNOWN_OBJECTS, inspect, print_caveats, print_objects, request_sampling};

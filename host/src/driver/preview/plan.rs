@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use kperf_cluster::preview::Intents;
+use kperf_cluster::run_preview::Intents;
 use kperf_engine::config::Pacing;
 
 use super::{request_sampling::Sample, truncated};

@@ -7,8 +7,8 @@ use std::{
 };
 
 use kperf_cluster::{
-    access::gate::{Access, Gate},
-    preview::Intents,
+    access::authorization_gate::{Access, Gate},
+    run_preview::Intents,
 };
 use kperf_engine::request::{Batch, ExchangeKind, Outcomes, ShardContext, Source, SourceError};
 use tracing::subscriber::NoSubscriber;

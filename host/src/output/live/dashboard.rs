@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use kperf_engine::{
     config::PhaseConfig,
-    result::{Interval, counter},
+    phase_result::{Interval, counter},
 };
 use kperf_text::{line, time};
 use parking_lot::Mutex;

@@ -16,7 +16,7 @@ use kperf_control_plane::{ControlPlane, Options};
 use kperf_engine::StopSignal;
 use kperf_pods::{
     ClusterStore, PodState, StatusMessage, Store,
-    group::{NAMESPACE, Plan, agree_on_start, list_groups},
+    runner_group::{NAMESPACE, Plan, agree_on_start, list_groups},
 };
 use kperf_tests::Kperf;
 use tokio::{runtime::Runtime, sync::watch, task::JoinSet, time::sleep};

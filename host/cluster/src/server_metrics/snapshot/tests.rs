@@ -4,7 +4,7 @@ use crate::server_metrics::counters::RequestStats;
 /// Parses metrics text into a sample.
 pub(crate) fn sample(instance: &str, text: &str) -> InstanceSample {
     let mut sample = InstanceSample::new(instance.to_owned(), Instant::now(), None);
-    let mut parser = text_format::Parser::default();
+    let mut parser = prometheus_parser::Parser::default();
     parser
         .feed(text.as_bytes(), is_collected, |line| sample.record(line))
         .unwrap();
@@ -138,7 +138,7 @@ fn truncates_scrape_with_too_many_time_series() {
     let mut sample = InstanceSample::new("a".to_owned(), Instant::now(), None);
     for number in 0..=MAX_SERIES {
         let line = format!("apiserver_request_total{{resource=\"r{number}\"}} 1\n");
-        text_format::Parser::default()
+        prometheus_parser::Parser::default()
             .feed(line.as_bytes(), is_collected, |line| sample.record(line))
             .unwrap();
     }

@@ -7,14 +7,14 @@ use std::{
 
 use kperf_engine::{
     histogram::TimeHistogram,
+    phase_result::{Counters, EndReason, PhaseResult, Series, counter},
     request::SourceError,
-    result::{Counters, EndReason, PhaseResult, Series, counter},
 };
 
 use super::{BulkOutcome, pacing::Pacing};
 use crate::{
     api::{ApiFailure, Code},
-    session::operation::OperationOutcome,
+    session::object_operation::OperationOutcome,
 };
 
 /// Maximum number of messages stored per error class.

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use super::{Action, Bulk, BulkOptions, BulkOutcome};
 use crate::{
     api::ApiFailure,
-    session::{Session, operation::Operation},
+    session::{Session, object_operation::Operation},
 };
 
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);

@@ -12,7 +12,10 @@ use super::{
 };
 use crate::{
     access::run_id::{RUN_LABEL, RunId},
-    api::{ApiFailure, Cluster, Code, Resource, Scope, json::string_or_empty, retry_idempotent},
+    api::{
+        ApiFailure, Cluster, Code, Resource, Scope, json_accessors::string_or_empty,
+        retry_idempotent,
+    },
 };
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     access::run_id::RunId,
-    api::{ApiFailure, Cluster, Code, DeleteOptions, Resource, Scope, json::full_name},
+    api::{ApiFailure, Cluster, Code, DeleteOptions, Resource, Scope, json_accessors::full_name},
 };
 
 /// No object has this label, so a selector for its absence matches all objects.

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::api::json::{array_items, string_or_empty};
+use crate::api::json_accessors::{array_items, string_or_empty};
 
 #[derive(Clone, Debug)]
 pub(super) struct ListedObject {

@@ -1,7 +1,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::track::request_timing::RequestTiming;
+use crate::object_tracking::request_timing::RequestTiming;
 
 fn resource(version: &str) -> Arc<Resource> {
     Arc::new(Resource {

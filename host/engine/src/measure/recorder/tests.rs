@@ -1,5 +1,5 @@
 use super::*;
-use crate::result::{MAX_ERROR_KEYS, OTHER_ERRORS};
+use crate::phase_result::{MAX_ERROR_KEYS, OTHER_ERRORS};
 
 #[test]
 fn excess_error_keys_are_counted_as_other() {

@@ -9,7 +9,7 @@ use std::borrow::Cow;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, header};
 
 use super::{Origin, huffman};
-use crate::content_type;
+use crate::non_api_response;
 
 /// The static table (RFC 7541, appendix A). The entry at `i` has the index `i + 1`.
 #[rustfmt::skip]
@@ -230,10 +230,10 @@ impl<'a> ResponseHead<'a> {
     pub(crate) fn content_type(&self) -> Option<Cow<'a, [u8]>> {
         match self.content_type? {
             HeaderString::Huffman(encoded) if encoded == HUFFMAN_JSON => {
-                Some(content_type::JSON.into())
+                Some(non_api_response::JSON.into())
             }
             HeaderString::Huffman(encoded) if encoded == HUFFMAN_PROTOBUF => {
-                Some(content_type::PROTOBUF.into())
+                Some(non_api_response::PROTOBUF.into())
             }
             text => text.decode().ok(),
         }

@@ -2,10 +2,10 @@
 
 use std::{collections::VecDeque, mem, rc::Rc, time::Instant};
 
-use super::{idle_sleep::ReadDelay, request::ActiveRequest};
+use super::{idle_sleep::ReadDelay, request_state::ActiveRequest};
 use crate::net::{
     connection::{Connection, OpenStream},
-    exchange::Completion,
+    in_flight_request::Completion,
 };
 
 /// A client, which sends one request at a time.

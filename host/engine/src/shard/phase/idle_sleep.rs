@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use super::{ActiveRequest, Client, Phase};
 use crate::{
-    net::{exchange::Completion, socket::has_kernel_timestamps},
+    net::{in_flight_request::Completion, timestamping_socket::has_kernel_timestamps},
     request::ExchangeKind,
 };
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::{
     config::{EngineConfig, PhaseConfig, Protocol},
-    measure::self_check::limit,
+    measure::generator_self_check::limit,
     rate_limiter::clock::as_ns,
 };
 

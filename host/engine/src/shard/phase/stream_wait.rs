@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use super::ActiveRequest;
 use crate::{
     histogram::{SampleBuffer, TimeHistogram},
+    phase_result::StreamUsage,
     rate_limiter::clock::as_ns,
-    result::StreamUsage,
 };
 
 /// Collects the [`StreamUsage`] of one shard over a phase.

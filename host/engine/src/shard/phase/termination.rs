@@ -10,8 +10,8 @@
 
 use std::time::{Duration, Instant};
 
-use super::{ClientState, Phase, lifecycle::Cutoff};
-use crate::{net::exchange::ExchangeEnd, request::SourceError, shard::drain::DrainPeriod};
+use super::{ClientState, Phase, termination_state::Cutoff};
+use crate::{net::in_flight_request::ExchangeEnd, request::SourceError, shard::drain::DrainPeriod};
 
 /// Time limit, at the end of a phase, for fetching the remaining arrival times that were scheduled before the end.
 const FINAL_SCHEDULE_TIMEOUT: Duration = Duration::from_secs(1);

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use super::{ActiveRequest, Client, ClientState, Phase};
 use crate::{
-    net::exchange::{Completion, ExchangeEnd},
+    net::in_flight_request::{Completion, ExchangeEnd},
     request::SourceError,
 };
 

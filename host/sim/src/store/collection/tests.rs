@@ -1,8 +1,8 @@
 use serde_json::json;
 
 use super::*;
+use crate::kubernetes_version::Version;
 use crate::store::Store;
-use crate::version::Version;
 
 fn names(page: &Page) -> Vec<String> {
     page.items

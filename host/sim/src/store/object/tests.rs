@@ -2,7 +2,7 @@ use super::*;
 
 #[test]
 fn list_items_omit_kind_and_api_version() {
-    let registry = crate::registry::Registry::builtin();
+    let registry = crate::resource_registry::Registry::builtin();
     let configmaps = registry.find("", "v1", "configmaps").unwrap();
     let object = Object::new(
         &configmaps,

@@ -1,5 +1,5 @@
 use super::*;
-use crate::registry::Registry;
+use crate::resource_registry::Registry;
 
 #[test]
 fn validates_object_names() {

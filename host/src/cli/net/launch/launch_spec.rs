@@ -4,7 +4,7 @@ use anyhow::{anyhow, bail};
 use clap::ValueEnum as _;
 use kperf_cluster::RunId;
 use kperf_network::{Address, Placement, WorkerInfo};
-use kperf_pods::network::{
+use kperf_pods::network_benchmark::{
     Credentials, LaunchSpec, SelectedNode, TaskPath, ToolPort, planned_workers,
 };
 use serde_json::{Value, json};

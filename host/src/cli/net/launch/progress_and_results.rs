@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, anyhow};
 use kperf_network::{NetworkRun, ResultsFile};
-use kperf_pods::network::{LaunchEvent, LaunchOutcome, LaunchSpec, planned_workers};
+use kperf_pods::network_benchmark::{LaunchEvent, LaunchOutcome, LaunchSpec, planned_workers};
 use kperf_text::flag;
 
 use super::with_target_context;

@@ -1,6 +1,6 @@
 use std::time::{Duration, SystemTime};
 
-use kperf_engine::result::{Counters, Series};
+use kperf_engine::phase_result::{Counters, Series};
 use ratatui::{Terminal, backend::TestBackend};
 
 use super::*;

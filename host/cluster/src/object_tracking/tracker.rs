@@ -1,0 +1,234 @@
+//! The handle of a running tracker.
+
+use std::{ops::Range, sync::Arc, time::Instant};
+
+use kperf_engine::config::Target;
+use parking_lot::Mutex;
+use tokio::{
+    sync::watch,
+    time::{timeout, timeout_at},
+};
+
+use super::{
+    error::TrackError,
+    list_watch_request::Collection,
+    object_store::{Counts, ObjectStore},
+    options::TrackOptions,
+    shared_state::{SharedState, TrackerStatus},
+    spec::TrackSpec,
+    tracked_object::ObjectRecord,
+    watcher::Watcher,
+};
+use crate::api::client::{ConnectionMode, connect};
+
+/// A tracker has dedicated connections and a dedicated thread, so that other work does not delay its timestamps.
+///
+/// Dropping a tracker ends its watch. [`Tracker::stop`] ends the watch and retains the records.
+#[derive(Debug)]
+pub struct Tracker {
+    shared: Arc<SharedState>,
+    stop: watch::Sender<bool>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WaitOutcome {
+    /// False if the deadline passed first.
+    pub reached: bool,
+    pub counts: Counts,
+}
+
+/// Publishes that the tracker has stopped, even if its thread panics.
+struct ExitGuard(Arc<SharedState>);
+
+impl Drop for ExitGuard {
+    fn drop(&mut self) {
+        self.0.finish(TrackError::ThreadExited);
+    }
+}
+
+impl Tracker {
+    /// Starts a tracker. Returns once all existing objects are recorded (with [`super::MilestoneTimestamp::initial`])
+    /// and the watch is open, so that every later change is observed. Timestamps are relative to `epoch`. Requires a
+    /// tokio runtime of any kind with the time driver enabled.
+    pub async fn start(
+        target: Target,
+        spec: &TrackSpec,
+        options: &TrackOptions,
+        epoch: Instant,
+    ) -> Result<Self, TrackError> {
+        let collection = Collection::new(spec)?;
+        let path = collection.path.clone();
+        let store = ObjectStore::new(spec, options)?;
+        let (status, mut status_receiver) = watch::channel(TrackerStatus {
+            counts: store.counts().clone(),
+            ready: false,
+            stop_reason: None,
+        });
+        let (stop, stopped) = watch::channel(false);
+        let tracker = Self {
+            shared: Arc::new(SharedState {
+                store: Mutex::new(store),
+                status,
+            }),
+            stop,
+        };
+        tracker.spawn(
+            target,
+            spec.name.clone(),
+            collection,
+            options.clone(),
+            epoch,
+            stopped,
+        )?;
+        let started =
+            status_receiver.wait_for(|status| status.ready || status.stop_reason.is_some());
+        match timeout(options.start_timeout, started).await {
+            Ok(Ok(status)) => {
+                if let Some(error) = &status.stop_reason {
+                    return Err(error.clone());
+                }
+            }
+            Ok(Err(_)) => return Err(TrackError::ThreadExited),
+            Err(_) => {
+                let failure = tracker.counts().last_failure;
+                return Err(TrackError::Unavailable {
+                    name: spec.name.clone(),
+                    path,
+                    seconds: options.start_timeout.as_secs(),
+                    reason: failure.as_deref().unwrap_or("no response yet").to_owned(),
+                });
+            }
+        }
+        Ok(tracker)
+    }
+
+    fn spawn(
+        &self,
+        target: Target,
+        name: String,
+        collection: Collection,
+        options: TrackOptions,
+        epoch: Instant,
+        mut stopped: watch::Receiver<bool>,
+    ) -> Result<(), TrackError> {
+        let start_error = |name: &str, reason: String| TrackError::Start {
+            name: name.to_owned(),
+            reason,
+        };
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .map_err(|error| start_error(&name, error.to_string()))?;
+        let shared = Arc::clone(&self.shared);
+        let thread_name = name.clone();
+        std::thread::Builder::new()
+            .name("track".into())
+            .spawn(move || {
+                let exit_guard = ExitGuard(Arc::clone(&shared));
+                let stop_reason = runtime.block_on(async {
+                    // Connect inside the runtime, because the client spawns tasks.
+                    let client =
+                        match connect(&target, ConnectionMode::KeepAlive(options.ping_interval)) {
+                            Ok(client) => client,
+                            Err(error) => return start_error(&name, error.to_string()),
+                        };
+                    let watcher = Watcher::new(
+                        name,
+                        client,
+                        collection,
+                        options,
+                        Arc::clone(&shared),
+                        epoch,
+                    );
+                    tokio::select! {
+                        error = watcher.run() => error,
+                        // This also completes when the handle is dropped.
+                        _ = stopped.wait_for(|stop| *stop) => TrackError::Stopped,
+                    }
+                });
+                shared.finish(stop_reason);
+                drop(exit_guard);
+                // Do not wait for DNS lookups that are in progress.
+                runtime.shutdown_background();
+            })
+            .map_err(|error| start_error(&thread_name, error.to_string()))?;
+        Ok(())
+    }
+
+    pub fn counts(&self) -> Counts {
+        self.shared.status.borrow().counts.clone()
+    }
+
+    /// Returns the reason why the tracker has stopped, or `None` while it is running.
+    pub fn stop_reason(&self) -> Option<TrackError> {
+        self.shared.status.borrow().stop_reason.clone()
+    }
+
+    /// Waits until `at_least` objects have reached a milestone.
+    pub async fn wait(
+        &self,
+        milestone: usize,
+        at_least: u64,
+        deadline: Instant,
+    ) -> Result<WaitOutcome, TrackError> {
+        let count = self.shared.store.lock().milestone_count();
+        if milestone >= count {
+            return Err(TrackError::UnknownMilestone {
+                index: milestone,
+                count,
+            });
+        }
+        let is_reached = |counts: &Counts| counts.reached.get(milestone) >= Some(&at_least);
+        self.wait_for(deadline, is_reached).await
+    }
+
+    /// Waits until all tracked objects have been deleted.
+    pub async fn wait_all_deleted(&self, deadline: Instant) -> Result<WaitOutcome, TrackError> {
+        self.wait_for(deadline, |counts| counts.alive == 0).await
+    }
+
+    /// Calls `condition` whenever the counts change, until it returns true.
+    pub async fn wait_for(
+        &self,
+        deadline: Instant,
+        mut condition: impl FnMut(&Counts) -> bool,
+    ) -> Result<WaitOutcome, TrackError> {
+        let mut receiver = self.shared.status.subscribe();
+        let mut reached = false;
+        let wait = receiver.wait_for(|status| {
+            reached = condition(&status.counts);
+            reached || status.stop_reason.is_some()
+        });
+        let (counts, stop_reason) = match timeout_at(deadline.into(), wait).await {
+            Ok(Ok(status)) => (status.counts.clone(), status.stop_reason.clone()),
+            Ok(Err(_)) => return Err(TrackError::ThreadExited),
+            Err(_) => (self.counts(), None),
+        };
+        match stop_reason {
+            Some(error) if !reached => Err(error),
+            _ => Ok(WaitOutcome { reached, counts }),
+        }
+    }
+
+    /// Returns records in the order in which the objects were first observed. The range is clamped to the number of
+    /// objects. Request a few thousand at a time, because no events are applied during the call.
+    pub fn objects(&self, range: Range<usize>) -> Vec<ObjectRecord> {
+        self.shared.store.lock().objects(range)
+    }
+
+    /// Like [`Tracker::stop`], but does not wait for the watch to end.
+    pub fn request_stop(&self) {
+        self.stop.send_replace(true);
+    }
+
+    /// Ends the watch and waits until it has ended. Records and counts remain available. Pending waits fail with
+    /// [`TrackError::Stopped`].
+    pub async fn stop(&self) {
+        self.request_stop();
+        let mut receiver = self.shared.status.subscribe();
+        // Cannot fail: the sender lives as long as this handle.
+        let _ = receiver
+            .wait_for(|status| status.stop_reason.is_some())
+            .await;
+    }
+}

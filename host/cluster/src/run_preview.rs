@@ -1,0 +1,84 @@
+//! What a run would do to a cluster, determined without changing anything.
+//!
+//! ```text
+//! requests of a load, calls of a benchmark → Intents → affected objects, missing permissions
+//! ```
+
+mod affected_objects;
+mod missing_permissions;
+mod planned_requests;
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+pub use affected_objects::{AffectedObject, Effect, Evidence};
+pub use planned_requests::Intents;
+use tokio::time::Instant;
+
+use crate::api::{ApiFailure, Cluster, Code, Resource};
+use planned_requests::Intent;
+
+/// Queries a cluster about [`Intents`]. Sends only reads and access reviews, without retries.
+#[derive(Debug)]
+pub struct Inspector {
+    cluster: Cluster,
+    deadline: Instant,
+    /// By API version and kind. Discovery does not cache unknown kinds.
+    resources: BTreeMap<(String, String), Result<Arc<Resource>, ApiFailure>>,
+}
+
+impl Inspector {
+    /// Queries that are not finished within `timeout` from now fail.
+    pub fn new(cluster: Cluster, timeout: Duration) -> Self {
+        Self {
+            cluster,
+            deadline: Instant::now() + timeout,
+            resources: BTreeMap::new(),
+        }
+    }
+
+    async fn query<T>(
+        &self,
+        call: impl Future<Output = Result<T, ApiFailure>>,
+    ) -> Result<T, ApiFailure> {
+        let timed_out = || {
+            ApiFailure::new(
+                Code::Timeout,
+                "the dry run timed out while querying the API server".to_owned(),
+            )
+        };
+        if Instant::now() >= self.deadline {
+            return Err(timed_out());
+        }
+        let response = tokio::time::timeout_at(self.deadline, call).await;
+        response.unwrap_or_else(|_| Err(timed_out()))
+    }
+
+    /// `None` if the server does not serve the kind.
+    async fn resource(&mut self, intent: &Intent) -> Result<Option<Arc<Resource>>, ApiFailure> {
+        let key = (intent.api_version.clone(), intent.kind.clone());
+        let resource = match self.resources.get(&key) {
+            Some(cached) => cached.clone(),
+            None => {
+                let discovered = self.query(self.cluster.resolve_kind(&key.0, &key.1)).await;
+                self.resources.insert(key, discovered.clone());
+                discovered
+            }
+        };
+        match resource {
+            Err(failure) if matches!(failure.code, Code::NoSuchKind | Code::Invalid) => Ok(None),
+            resource => resource.map(Some),
+        }
+    }
+}
+
+/// Returns `in shop`, `in a, b` or `in a and 39 more namespaces`; empty for cluster-wide requests.
+fn describe_namespaces(namespaces: &[&str]) -> String {
+    const MAX_NAMED: usize = 3;
+    match namespaces {
+        _ if namespaces.contains(&"") => String::new(),
+        [first, ..] if namespaces.len() > MAX_NAMED => {
+            format!(" in {first} and {} more namespaces", namespaces.len() - 1)
+        }
+        _ => format!(" in {}", namespaces.join(", ")),
+    }
+}

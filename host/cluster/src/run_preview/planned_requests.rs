@@ -1,0 +1,390 @@
+//! The requests that a run intends to send, grouped by verb, resource and namespace.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use percent_encoding::percent_decode_str;
+
+use super::{affected_objects::Effect, describe_namespaces};
+use crate::{
+    access::grant::{Request, RequestClass, Verb},
+    api::Manifest,
+    session::object_operation::{Operation, OperationType},
+};
+
+/// Bounds the memory that an untrusted plugin can make the host use: groups, names and selectors together.
+const MAX_ITEMS: usize = 250_000;
+/// No valid name is longer.
+const MAX_NAME_BYTES: usize = 253;
+const MAX_SELECTOR_BYTES: usize = 1024;
+/// Names of objects that are only read are needed just to check `resourceNames` in RBAC rules, so a few suffice.
+const MAX_READ_NAMES: usize = 16;
+const MAX_UNCLASSIFIED: usize = 5;
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Intent {
+    pub(super) api_version: String,
+    /// As in manifests (`Pod`) or as in paths (`pods`).
+    pub(super) kind: String,
+    pub(super) subresource: String,
+    pub(super) verb: Verb,
+    /// Empty for cluster-wide requests.
+    pub(super) namespace: String,
+}
+
+impl Intent {
+    fn new(verb: Verb, api_version: &str, kind: &str, namespace: &str) -> Self {
+        Self {
+            api_version: api_version.to_owned(),
+            kind: kind.to_owned(),
+            subresource: String::new(),
+            verb,
+            namespace: namespace.to_owned(),
+        }
+    }
+
+    fn from_request(request: &Request<'_>, version: &str) -> Self {
+        let api_version = match request.group {
+            "" => version.to_owned(),
+            group => format!("{group}/{version}"),
+        };
+        let namespace = request.namespace.unwrap_or_default();
+        Self {
+            subresource: request.subresource.to_owned(),
+            ..Self::new(request.verb, &api_version, request.resource, namespace)
+        }
+    }
+
+    pub(super) fn group(&self) -> &str {
+        self.api_version
+            .split_once('/')
+            .map_or("", |(group, _)| group)
+    }
+
+    /// Returns the effect of the request on an existing object.
+    pub(super) fn effect(&self) -> Option<Effect> {
+        match (self.verb, self.subresource.as_str()) {
+            (Verb::Delete | Verb::DeleteCollection, "") | (Verb::Create, "eviction") => {
+                Some(Effect::Delete)
+            }
+            (Verb::Create, "" | "token") => None,
+            _ => self.is_write().then_some(Effect::Modify),
+        }
+    }
+
+    fn is_write(&self) -> bool {
+        !matches!(
+            self.verb,
+            Verb::Get | Verb::List | Verb::Watch | Verb::Impersonate
+        )
+    }
+}
+
+/// `deployments.apps` or `pods/status`.
+pub(super) fn qualified_name(plural: &str, subresource: &str, group: &str) -> String {
+    let mut name = plural.to_owned();
+    for (separator, part) in [('/', subresource), ('.', group)] {
+        if !part.is_empty() {
+            name.push(separator);
+            name.push_str(part);
+        }
+    }
+    name
+}
+
+/// The objects that the requests of one [`Intent`] address.
+#[derive(Clone, Debug, Default)]
+pub(super) struct TargetObjects {
+    /// Object names, with the number of requests for each.
+    pub(super) names: BTreeMap<String, u64>,
+    /// Label and field selectors of `deletecollection` requests.
+    pub(super) selectors: BTreeSet<(String, String)>,
+    /// True if the run probably addresses more names than these.
+    pub(super) is_partial: bool,
+    /// True if all requests impersonate other users, whose permissions are not checked.
+    pub(super) is_impersonated: bool,
+    /// True if all requests have `dryRun` set.
+    is_dry_run: bool,
+}
+
+/// The requests of a run, as far as they are known before it starts.
+#[derive(Clone, Debug, Default)]
+pub struct Intents {
+    pub(super) groups: BTreeMap<Intent, TargetObjects>,
+    items: usize,
+    /// Method and path of writes that address no resource.
+    unclassified: BTreeSet<String>,
+    caveats: BTreeSet<String>,
+    has_failed: bool,
+}
+
+impl Intents {
+    pub fn is_empty(&self) -> bool {
+        self.groups.is_empty()
+    }
+
+    /// The number of distinct groups, names and selectors.
+    pub fn len(&self) -> usize {
+        self.items
+    }
+
+    /// Records a reason why the preview may be incomplete.
+    pub fn add_caveat(&mut self, caveat: String) {
+        self.caveats.insert(caveat);
+    }
+
+    /// Records a failure after which it is unknown which objects the run affects.
+    pub fn add_failure(&mut self, reason: String) {
+        self.has_failed = true;
+        self.add_caveat(reason);
+    }
+
+    pub fn has_failed(&self) -> bool {
+        self.has_failed
+    }
+
+    pub fn caveats(&self) -> Vec<String> {
+        let unclassified = self
+            .unclassified
+            .iter()
+            .map(|write| format!("cannot determine which objects `{write}` would change"));
+        let overflow = (self.items >= MAX_ITEMS)
+            .then(|| format!("the dry run examined only the first {MAX_ITEMS} object names"));
+        let caveats = self.caveats.iter().cloned();
+        caveats.chain(unclassified).chain(overflow).collect()
+    }
+
+    /// Adds an HTTP request of a load.
+    pub fn add_http(&mut self, method: &str, path_and_query: &str) {
+        let (path, query) = path_and_query
+            .split_once('?')
+            .unwrap_or((path_and_query, ""));
+        let decoded = percent_decode_str(path).decode_utf8_lossy();
+        let class = match RequestClass::parse(method, path_and_query) {
+            RequestClass::Other => RequestClass::parse(method, &decoded),
+            class => class,
+        };
+        let RequestClass::Resource(request) = class else {
+            if !matches!(method, "GET" | "HEAD") && self.unclassified.len() < MAX_UNCLASSIFIED {
+                let path = kperf_text::one_line(path, MAX_NAME_BYTES);
+                self.unclassified.insert(format!("{method} {path}"));
+            }
+            return;
+        };
+        let version_segment = if request.group.is_empty() { 2 } else { 3 };
+        let version = decoded.split('/').nth(version_segment).unwrap_or_default();
+        let parameter = |key: &str| {
+            let mut pairs = form_urlencoded::parse(query.as_bytes());
+            let value = pairs.find_map(|(name, value)| (name == key).then_some(value));
+            value.unwrap_or_default().into_owned()
+        };
+        let intent = Intent::from_request(&request, version);
+        if intent.is_write() && parameter("dryRun") == "All" {
+            // A dry run needs the permission but affects no object.
+            self.entry(intent, |targets| targets.is_dry_run = true);
+        } else if request.verb == Verb::DeleteCollection {
+            self.add_selector(
+                intent,
+                (parameter("labelSelector"), parameter("fieldSelector")),
+            );
+        } else {
+            self.add(intent, request.name.unwrap_or_default(), 1);
+        }
+    }
+
+    /// Adds a change that a benchmark attempted. A malformed manifest is ignored: the run would not send it.
+    pub fn add_operation(&mut self, operation: &Operation) {
+        let verbs: &[Verb] = match operation.op_type {
+            OperationType::Create => &[Verb::Create],
+            OperationType::Apply => &[Verb::Patch, Verb::Create],
+            OperationType::Update => &[Verb::Update],
+            OperationType::Patch(_) => &[Verb::Patch],
+            OperationType::Delete => &[Verb::Delete],
+            OperationType::Get => &[Verb::Get],
+        };
+        let has_manifest = operation.subresource.is_empty()
+            && matches!(
+                operation.op_type,
+                OperationType::Create | OperationType::Apply | OperationType::Update
+            );
+        let manifest = has_manifest.then(|| Manifest::parse(&operation.body).ok());
+        let (api_version, kind, namespace, name) = match &manifest.flatten() {
+            Some(parsed) => (
+                parsed.api_version.clone(),
+                parsed.kind.clone(),
+                parsed.namespace.clone(),
+                parsed.name.clone(),
+            ),
+            None if operation.kind.is_empty() => return,
+            None => (
+                operation.api_version.clone(),
+                operation.kind.clone(),
+                operation.namespace.clone(),
+                operation.name.clone(),
+            ),
+        };
+        for &verb in verbs {
+            let intent = Intent {
+                subresource: operation.subresource.clone(),
+                ..Intent::new(verb, &api_version, &kind, &namespace)
+            };
+            self.add(intent, &name, 1);
+        }
+    }
+
+    /// Adds a request that addresses no particular object. `kind` is spelt as in manifests or as in paths.
+    pub fn add_access(&mut self, verb: Verb, api_version: &str, kind: &str, namespace: &str) {
+        self.add(Intent::new(verb, api_version, kind, namespace), "", 1);
+    }
+
+    /// Adds a request for which only the required permission is known.
+    pub fn add_permission(&mut self, request: &Request<'_>) {
+        // Permissions do not depend on the version.
+        self.add(Intent::from_request(request, "v1"), "", 1);
+    }
+
+    /// Adds the deletion of the namespaces that the run creates.
+    pub fn add_cleanup(&mut self) {
+        let creation = Intent::new(Verb::Create, "v1", "Namespace", "");
+        if self.groups.contains_key(&creation) {
+            self.add_access(Verb::Delete, "v1", "Namespace", "");
+        }
+    }
+
+    /// Marks all requests added so far as impersonating other users.
+    pub fn mark_impersonated(&mut self) {
+        for targets in self.groups.values_mut() {
+            targets.is_impersonated = true;
+        }
+        self.add_access(Verb::Impersonate, "v1", "users", "");
+    }
+
+    /// Marks all requests added so far as a sample. A name that occurs only once suggests that other names were missed:
+    /// the Good-Turing estimate of unseen names is the share of such names.
+    pub fn mark_sampled(&mut self) {
+        for targets in self.groups.values_mut() {
+            targets.is_partial |= targets.names.values().any(|&count| count == 1);
+        }
+    }
+
+    pub fn merge(&mut self, other: &Self) {
+        for (intent, targets) in &other.groups {
+            let merged = self.entry(intent.clone(), |new| {
+                new.is_impersonated = true;
+                new.is_dry_run = true;
+            });
+            let Some(merged) = merged else {
+                continue;
+            };
+            merged.is_partial |= targets.is_partial;
+            merged.is_impersonated &= targets.is_impersonated;
+            merged.is_dry_run &= targets.is_dry_run;
+            for (name, &count) in &targets.names {
+                self.add(intent.clone(), name, count);
+            }
+            for selector in &targets.selectors {
+                self.add_selector(intent.clone(), selector.clone());
+            }
+        }
+        self.unclassified.extend(other.unclassified.iter().cloned());
+        self.caveats.extend(other.caveats.iter().cloned());
+        self.has_failed |= other.has_failed;
+    }
+
+    /// True if a request would modify or delete an object, provided that the object exists.
+    pub fn may_affect_existing(&self) -> bool {
+        self.groups.iter().any(|(intent, targets)| {
+            let is_addressed = !targets.names.is_empty() || !targets.selectors.is_empty();
+            is_addressed && intent.effect().is_some()
+        })
+    }
+
+    /// Returns one description per verb and resource, for example `list pods in shop`.
+    pub fn describe(&self) -> Vec<String> {
+        self.describe_if(|_, _| true)
+    }
+
+    /// Like [`Self::describe`], but only for writes.
+    pub fn describe_writes(&self) -> Vec<String> {
+        let mut writes =
+            self.describe_if(|intent, targets| intent.is_write() && !targets.is_dry_run);
+        writes.extend(self.unclassified.iter().cloned());
+        writes
+    }
+
+    fn describe_if(&self, include: impl Fn(&Intent, &TargetObjects) -> bool) -> Vec<String> {
+        let mut namespaces: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+        for (intent, targets) in &self.groups {
+            if include(intent, targets) {
+                let resource = qualified_name(&intent.kind, &intent.subresource, intent.group());
+                let request = format!("{} {resource}", intent.verb.as_str());
+                let request_namespaces = namespaces.entry(request).or_default();
+                request_namespaces.push(&intent.namespace);
+            }
+        }
+        namespaces
+            .into_iter()
+            .map(|(request, namespaces)| request + &describe_namespaces(&namespaces))
+            .collect()
+    }
+
+    /// Returns the group for an intent, or `None` if a limit is exceeded. Calls `init` for a new group.
+    fn entry(
+        &mut self,
+        intent: Intent,
+        init: impl FnOnce(&mut TargetObjects),
+    ) -> Option<&mut TargetObjects> {
+        if !self.groups.contains_key(&intent) {
+            let texts = [
+                &intent.api_version,
+                &intent.kind,
+                &intent.subresource,
+                &intent.namespace,
+            ];
+            if self.items >= MAX_ITEMS || texts.iter().any(|text| text.len() > MAX_NAME_BYTES) {
+                return None;
+            }
+            let mut targets = TargetObjects::default();
+            init(&mut targets);
+            self.groups.insert(intent.clone(), targets);
+            self.items += 1;
+        }
+        self.groups.get_mut(&intent)
+    }
+
+    fn add(&mut self, intent: Intent, name: &str, count: u64) {
+        let max_names = match (intent.effect(), intent.verb) {
+            _ if self.items >= MAX_ITEMS => 0,
+            (Some(_), _) => usize::MAX,
+            (None, Verb::Create) => 0,
+            (None, _) => MAX_READ_NAMES,
+        };
+        let Some(targets) = self.entry(intent, |_| {}) else {
+            return;
+        };
+        targets.is_dry_run = false;
+        if let Some(total) = targets.names.get_mut(name) {
+            *total += count;
+        } else if (1..=MAX_NAME_BYTES).contains(&name.len()) && targets.names.len() < max_names {
+            targets.names.insert(name.to_owned(), count);
+            self.items += 1;
+        }
+    }
+
+    fn add_selector(&mut self, intent: Intent, selector: (String, String)) {
+        if selector.0.len() + selector.1.len() > MAX_SELECTOR_BYTES {
+            let kind = kperf_text::one_line(&intent.kind, MAX_NAME_BYTES);
+            self.add_caveat(format!("a selector for {kind} was not examined: it exceeds the limit of {MAX_SELECTOR_BYTES} bytes"));
+            return;
+        }
+        let has_capacity = self.items < MAX_ITEMS;
+        if let Some(targets) = self.entry(intent, |_| {}) {
+            targets.is_dry_run = false;
+            if has_capacity && targets.selectors.insert(selector) {
+                self.items += 1;
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,330 @@
+//! A single operation on one object: authorised, labelled, sent with retries, and timed.
+//!
+//! ```text
+//! prepare: authorise → label → dry run (outside the run's namespaces) → send → record timing
+//! ```
+
+mod build_request;
+mod dry_run;
+
+use std::{borrow::Cow, sync::Arc, time::Instant};
+
+use bytes::Bytes;
+use kperf_engine::StopSignal;
+use serde::Deserialize;
+
+use crate::{
+    api::{
+        ApiFailure, Code, PatchType, PreparedRequest, Resource,
+        retry::{Idempotent, RetryOutcome, with_retries},
+    },
+    object_tracking::request_timing::RequestTiming,
+    session::Session,
+};
+
+/// Maximum number of retries after a conflict with another client's write. The API server uses the same number.
+const MAX_CONFLICT_RETRIES: u32 = 5;
+/// For volume changes, KubeVirt passes conflicts with its own controllers on to the client. Its clients make 15
+/// attempts.
+const MAX_VOLUME_CONFLICT_RETRIES: u32 = 14;
+
+/// The type of an operation. All types except `Get` are writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OperationType {
+    /// Fails if the object exists.
+    Create,
+    /// A forced server-side apply.
+    Apply,
+    /// Replaces the whole object.
+    Update,
+    Patch(PatchType),
+    /// Also succeeds if the object does not exist.
+    Delete,
+    Get,
+}
+
+/// One request for one object. If `body` is a manifest, the kind, namespace and name may be empty; if set, they must
+/// match the manifest. For a subresource they are taken from these fields, because its body may be of a different kind.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Operation {
+    pub op_type: OperationType,
+    /// For example `apps/v1`.
+    pub api_version: String,
+    pub kind: String,
+    /// Empty for cluster-scoped kinds.
+    pub namespace: String,
+    pub name: String,
+    /// For `Create`, `Update` and `Patch`; empty for the object itself.
+    pub subresource: String,
+    /// The manifest or patch as JSON. For `Delete`, the options (see [`DeleteOptions::parse`]); empty for `Get`.
+    ///
+    /// [`DeleteOptions::parse`]: crate::api::DeleteOptions::parse
+    pub body: String,
+}
+
+impl Operation {
+    /// Returns the total size of all strings, because a plugin can make any of them large.
+    pub(crate) fn size_bytes(&self) -> usize {
+        let Self {
+            op_type: _,
+            api_version,
+            kind,
+            namespace,
+            name,
+            subresource,
+            body,
+        } = self;
+        let texts = [api_version, kind, namespace, name, subresource, body];
+        texts.into_iter().map(String::len).sum()
+    }
+
+    /// Creates an operation whose kind, namespace and name come from its manifest.
+    pub fn from_manifest(op_type: OperationType, manifest: impl Into<String>) -> Self {
+        Self {
+            body: manifest.into(),
+            ..Self::for_object(op_type, "", "", "", "")
+        }
+    }
+
+    /// Creates an operation without a body.
+    pub fn for_object(
+        op_type: OperationType,
+        api_version: &str,
+        kind: &str,
+        namespace: &str,
+        name: &str,
+    ) -> Self {
+        Self {
+            op_type,
+            api_version: api_version.to_owned(),
+            kind: kind.to_owned(),
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+            subresource: String::new(),
+            body: String::new(),
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct OperationOutcome {
+    /// The series name used in reports.
+    pub(crate) series: String,
+    /// When the first attempt was sent.
+    pub(crate) sent_at: Instant,
+    /// When the last response was read.
+    pub(crate) completed_at: Instant,
+    pub(crate) retries: u32,
+    pub(crate) result: Result<Bytes, ApiFailure>,
+}
+
+#[derive(Default, Deserialize)]
+struct StoredObject<'a> {
+    #[serde(borrow, default)]
+    metadata: StoredMetadata<'a>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct StoredMetadata<'a> {
+    #[serde(borrow)]
+    name: Cow<'a, str>,
+    #[serde(borrow)]
+    uid: Cow<'a, str>,
+}
+
+/// An operation that has been authorised and validated.
+struct PreparedOperation {
+    request: PreparedRequest,
+    resource: Arc<Resource>,
+    namespace: String,
+    name: String,
+    op_type: OperationType,
+    idempotent: Idempotent,
+    /// True if the request may create the object.
+    may_create: bool,
+    /// Whether the request has a resource version precondition, and so must be prepared again after a conflict.
+    is_pinned: bool,
+}
+
+impl PreparedOperation {
+    fn new(
+        request: PreparedRequest,
+        resource: Arc<Resource>,
+        namespace: &str,
+        name: &str,
+        op_type: OperationType,
+    ) -> Self {
+        Self {
+            request,
+            resource,
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+            op_type,
+            idempotent: Idempotent::Yes,
+            may_create: false,
+            is_pinned: false,
+        }
+    }
+}
+
+impl Session {
+    /// Performs an operation. Fails only if no request could be sent, for example because of a malformed manifest, an
+    /// unknown kind or a missing grant. Such a failure does not appear in any report.
+    pub(crate) async fn perform(
+        &self,
+        operation: &Operation,
+    ) -> Result<OperationOutcome, ApiFailure> {
+        let stop = self.stop();
+        let mut conflict_retries = 0;
+        let is_volume_change = matches!(&*operation.subresource, "addvolume" | "removevolume");
+        loop {
+            if stop.is_stopped() {
+                return Err(ApiFailure::interrupted());
+            }
+            let prepared = tokio::select! {
+                biased;
+                () = stop.aborted() => return Err(ApiFailure::interrupted()),
+                prepared = self.prepare(operation) => prepared?,
+            };
+            let mut outcome = self.execute(&prepared).await;
+            let max_retries = match (is_volume_change, prepared.is_pinned) {
+                (true, _) => MAX_VOLUME_CONFLICT_RETRIES,
+                (_, true) => MAX_CONFLICT_RETRIES,
+                _ => 0,
+            };
+            let is_conflict =
+                matches!(&outcome.result, Err(failure) if failure.code == Code::Conflict);
+            if !is_conflict || conflict_retries >= max_retries {
+                outcome.retries += conflict_retries;
+                return Ok(outcome);
+            }
+            conflict_retries += 1;
+            self.retries.add("http/409", 1);
+        }
+    }
+
+    async fn execute(&self, prepared: &PreparedOperation) -> OperationOutcome {
+        let stop = self.stop();
+        let is_recorded = prepared.may_create && !self.is_unmanaged;
+        if is_recorded {
+            // Record the object before sending, so that the cleanup searches for it even if the run ends during the
+            // request.
+            self.record_creation(&prepared.resource, &prepared.namespace, &prepared.name);
+        }
+        let sent_at = Instant::now();
+        let RetryOutcome {
+            result,
+            retries,
+            may_have_executed,
+        } = tokio::select! {
+            biased;
+            () = stop.aborted() => RetryOutcome::interrupted(),
+            outcome = self.send(prepared, stop) => outcome,
+        };
+        let completed_at = Instant::now();
+        let is_outcome_known = match &result {
+            Ok(_) => true,
+            Err(failure) => !may_have_executed && !failure.may_have_executed,
+        };
+        if let Ok(body) = &result
+            && is_recorded
+        {
+            self.record_created(prepared, body, sent_at, completed_at);
+        }
+        if is_recorded && is_outcome_known {
+            let (resource, namespace) = (&prepared.resource, &prepared.namespace);
+            self.objects
+                .lock()
+                .finish_creation(resource, namespace, &prepared.name);
+        }
+        if result.is_ok()
+            && prepared.op_type == OperationType::Delete
+            && prepared.resource.is("", "namespaces")
+        {
+            self.mark_namespace_terminating(&prepared.name);
+        }
+        OperationOutcome {
+            series: prepared.request.series().to_owned(),
+            sent_at,
+            completed_at,
+            retries,
+            result,
+        }
+    }
+
+    async fn send(&self, prepared: &PreparedOperation, stop: &StopSignal) -> RetryOutcome<Bytes> {
+        let series = prepared.request.series();
+        let policy = if prepared.may_create && self.owns_namespace(&prepared.namespace) {
+            self.retry_policy.in_new_namespace()
+        } else {
+            self.retry_policy
+        };
+        let policy = self.retries.policy_for(series, policy);
+        let count_retry = |failure: &ApiFailure| self.retries.add(&failure.class, 1);
+        let mut outcome = with_retries(&policy, prepared.idempotent, stop, count_retry, || {
+            self.cluster().send(&prepared.request)
+        })
+        .await;
+        match &outcome.result {
+            Ok(_) => self.retries.on_success(series),
+            Err(failure)
+                if outcome.retries > 0 && policy.is_retryable(failure, prepared.idempotent) =>
+            {
+                self.retries.on_exhaustion(series);
+            }
+            Err(_) => {}
+        }
+        outcome.result = match outcome.result {
+            Err(failure)
+                if failure.code == Code::NotFound && prepared.op_type == OperationType::Delete =>
+            {
+                Ok(Bytes::new())
+            }
+            // An attempt whose response was lost may have created the object. In that case the object has the run
+            // label.
+            Err(failure)
+                if failure.code == Code::AlreadyExists
+                    && prepared.op_type == OperationType::Create
+                    && outcome.may_have_executed =>
+            {
+                let object =
+                    self.get_stored(&prepared.resource, &prepared.namespace, &prepared.name);
+                match object.await {
+                    Ok(object) if self.is_unmanaged || self.run().owns(&object["metadata"]) => {
+                        Ok(object.to_string().into())
+                    }
+                    _ => Err(failure),
+                }
+            }
+            Err(failure) => Err(self.with_pod_security_hint(failure)),
+            result => result,
+        };
+        outcome
+    }
+
+    fn record_created(
+        &self,
+        prepared: &PreparedOperation,
+        body: &[u8],
+        sent_at: Instant,
+        completed_at: Instant,
+    ) {
+        let StoredObject { metadata } = serde_json::from_slice(body).unwrap_or_default();
+        // A generated name is only available in the response.
+        let name = match prepared.name.as_str() {
+            "" => &*metadata.name,
+            requested => requested,
+        };
+        if prepared.resource.is("", "namespaces") {
+            self.add_owned_namespace(name, &metadata.uid);
+        }
+        let timing = RequestTiming {
+            sent_ns: self.ns_since_start(sent_at),
+            response_ns: self.ns_since_start(completed_at),
+        };
+        let (resource, namespace) = (&prepared.resource, &prepared.namespace);
+        self.timings()
+            .record(resource, namespace, name, &metadata.uid, timing);
+    }
+}

@@ -1,0 +1,126 @@
+//! Records the measurements of each request, and reports its outcome to the source.
+
+use std::time::Instant;
+
+use super::{ActiveRequest, Phase, stream_wait::StreamRecorder};
+use crate::{
+    config::PhaseConfig,
+    net::in_flight_request::{Completion, ExchangeEnd},
+    rate_limiter::{clock::as_ns, limiter::Arrival},
+    shard::{read_coalescing, request_prefetch::Outcome},
+};
+
+/// Measurements that cover the whole phase. The phase's recorder, in contrast, is replaced after each interval.
+#[derive(Default)]
+pub(in crate::shard) struct Totals {
+    /// Number of requests passed to connections, counting every attempt and page.
+    pub(in crate::shard) sends: u64,
+    /// Number of finished requests.
+    pub(super) finished: u64,
+    pub(in crate::shard) last_response_ns: u64,
+    /// Maximum time that an arrival waited for an idle client.
+    pub(in crate::shard) max_client_wait_ns: u64,
+    pub(in crate::shard) streams: StreamRecorder,
+    /// Half of the planned duration; `None` once that time has passed.
+    halfway_ns: Option<u64>,
+}
+
+impl Totals {
+    pub(super) fn new(phase_config: &PhaseConfig) -> Self {
+        Self {
+            halfway_ns: phase_config.duration.map(|duration| as_ns(duration) / 2),
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn count_finished(&mut self, ended_ns: u64) {
+        self.finished += 1;
+        self.last_response_ns = self.last_response_ns.max(ended_ns);
+    }
+}
+
+impl Phase {
+    /// Records the send lag of an arrival that a client claimed at `claimed_at`. The first arrival in the second half
+    /// of the phase also records the number of in-flight requests.
+    pub(super) fn record_start(&mut self, arrival: &Arrival, claimed_at: Instant) {
+        let lag_ns = self
+            .clock
+            .to_ns(claimed_at)
+            .saturating_sub(arrival.earliest_send_ns);
+        self.recorder.send_lag.record(lag_ns);
+        let halfway_ns = &mut self.totals.halfway_ns;
+        if halfway_ns.is_some_and(|halfway_ns| arrival.scheduled_ns >= halfway_ns) {
+            *halfway_ns = None;
+            self.recorder.counters.in_flight_halfway += u64::from(self.clients.busy());
+        }
+    }
+
+    pub(super) fn record_sent(&mut self, series: usize, scheduled_ns: u64, now: Instant) {
+        let delay_ns = self.clock.to_ns(now).saturating_sub(scheduled_ns);
+        if let Some(series) = self.recorder.series.get_mut(series) {
+            series.sent += 1;
+            series.late += u64::from(delay_ns > self.settings.late_after_ns);
+        }
+    }
+
+    /// Records the latencies and the result of a finished request.
+    pub(super) fn record(
+        &mut self,
+        request: &ActiveRequest,
+        completion: &Completion,
+        ended_ns: u64,
+    ) {
+        if request.first_sent_at.is_none() {
+            // A request that got no connection or no stream in time still counts as sent.
+            self.record_sent(request.series, request.scheduled_ns, completion.ended_at);
+        }
+        let sent_at = request.first_sent_at.unwrap_or(completion.ended_at);
+        let service = completion.ended_at.saturating_duration_since(sent_at);
+        let service_ns = as_ns(service.saturating_sub(request.excluded_time));
+        let mut service_ns = request.first_sent_at.is_some().then_some(service_ns);
+        let mut response_ns = ended_ns.saturating_sub(request.scheduled_ns);
+        if completion.has_reached_deadline() {
+            let deadline_ns = request.deadline.map_or(0, as_ns);
+            if !matches!(completion.end, ExchangeEnd::StreamWaitTimeout) {
+                service_ns = service_ns.map(|ns| ns.max(deadline_ns));
+            }
+            response_ns = response_ns.max(deadline_ns);
+        }
+        if let Some(service_ns) = service_ns.filter(|_| completion.status != 0) {
+            read_coalescing::on_response(service_ns);
+        }
+        let (series, scheduled_ns) = (request.series, request.scheduled_ns);
+        let (recorder, streams) = (&mut self.recorder, &mut self.totals.streams);
+        streams.max_service_ns = streams.max_service_ns.max(service_ns.unwrap_or_default());
+        if request.stream_wait_ns > 0
+            && let Some(series) = recorder.series.get_mut(series)
+        {
+            series.stream_waits += 1;
+            streams.waits.record(request.stream_wait_ns);
+        }
+        recorder.counters.abandoned += u64::from(matches!(completion.end, ExchangeEnd::Abandoned));
+        let failure = recorder.record(series, scheduled_ns, response_ns, service_ns, completion);
+        if !self.feed.wants_outcomes() {
+            return;
+        }
+        let outcome = Outcome {
+            tag: request.fetched.tag,
+            template: request.fetched.template,
+            status: u32::from(completion.status),
+            failure,
+            service_ns: service_ns.unwrap_or_default(),
+            size: completion.bytes,
+        };
+        let was_pending = self.feed.is_pending();
+        let body = completion.body.as_ref();
+        let write_captured =
+            |arena: &mut Vec<u8>| body.map_or(0, |body| body.write_captured(arena));
+        self.feed.push_outcome(&outcome, write_captured);
+        if was_pending
+            || self.feed.is_outcome_buffer_full()
+            || self.rate_limiter.needs_replay_times()
+        {
+            self.signals.pacer.notify_one();
+        }
+    }
+}

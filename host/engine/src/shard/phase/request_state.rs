@@ -1,0 +1,105 @@
+//! The state of one request across its retries, resends and pages.
+
+use std::{
+    rc::Rc,
+    time::{Duration, Instant},
+};
+
+use bytes::Bytes;
+use http::uri::PathAndQuery;
+
+use super::idle_sleep::ReadDelay;
+use crate::{
+    net::{in_flight_request::Completion, prepared_request::PreparedRequest},
+    request::ExchangeKind,
+    shard::request_prefetch::FetchedRequest,
+};
+
+/// A watch with at least this hold duration is held for the whole phase.
+const WHOLE_PHASE_HOLD: Duration = Duration::from_secs(24 * 3600);
+
+/// A request that is being handled, with all its attempts.
+pub(super) struct ActiveRequest {
+    pub(super) fetched: FetchedRequest,
+    pub(super) template: Rc<PreparedRequest>,
+    pub(super) series: usize,
+    pub(super) deadline: Option<Duration>,
+    pub(super) scheduled_ns: u64,
+    /// When the request was first sent. The service time includes all retries.
+    pub(super) first_sent_at: Option<Instant>,
+    /// Time since the first send that does not count as service time: `Retry-After` delays and stream waits.
+    pub(super) excluded_time: Duration,
+    /// Set while the request waits because all streams of its connection are in use.
+    pub(super) stream_wait_since: Option<Instant>,
+    /// Total duration of the stream waits.
+    pub(super) stream_wait_ns: u64,
+    pub(super) read_delay: ReadDelay,
+    pub(super) resends: u32,
+    pub(super) retries: u32,
+}
+
+impl ActiveRequest {
+    /// The shorter of `deadline` and the request's own deadline applies.
+    pub(super) fn new(
+        fetched: FetchedRequest,
+        template: Rc<PreparedRequest>,
+        series: usize,
+        deadline: Option<Duration>,
+        scheduled_ns: u64,
+    ) -> Self {
+        let deadlines = [deadline, fetched.deadline];
+        let mut request = Self {
+            fetched,
+            template,
+            series,
+            deadline: deadlines.into_iter().flatten().min(),
+            scheduled_ns,
+            first_sent_at: None,
+            excluded_time: Duration::ZERO,
+            stream_wait_since: None,
+            stream_wait_ns: 0,
+            read_delay: ReadDelay::None,
+            resends: 0,
+            retries: 0,
+        };
+        request.read_delay = request.allowed_read_delay();
+        request
+    }
+
+    /// How long to hold a watch open; `None` if the request is not a held watch.
+    pub(super) fn hold_duration(&self) -> Option<Duration> {
+        let ExchangeKind::Watch { hold } = self.template.kind else {
+            return None;
+        };
+        Some(self.fetched.hold.unwrap_or(hold))
+    }
+
+    /// True for a watch that is held for the whole phase.
+    pub(super) fn is_whole_phase_watch(&self) -> bool {
+        self.hold_duration()
+            .is_some_and(|hold| hold >= WHOLE_PHASE_HOLD)
+    }
+}
+
+/// Builds the path of a list's next page. The server rejects a continue token together with a resource version.
+pub(super) fn next_page_path(path: &PathAndQuery, token: &str) -> Option<PathAndQuery> {
+    let query = path.query().unwrap_or_default().as_bytes();
+    let retained = form_urlencoded::parse(query).filter(|(key, _)| {
+        !matches!(
+            key.as_ref(),
+            "continue" | "resourceVersion" | "resourceVersionMatch"
+        )
+    });
+    let path = format!("{}?", path.path());
+    let query_start = path.len();
+    let mut next = form_urlencoded::Serializer::for_suffix(path, query_start);
+    next.extend_pairs(retained).append_pair("continue", token);
+    PathAndQuery::from_maybe_shared(Bytes::from(next.finish())).ok()
+}
+
+/// The delay before a retry. As in kperf, 429 and 5xx are retried if the response has a `Retry-After` header.
+pub(super) fn retry_delay(completion: &Completion) -> Option<Duration> {
+    let is_retryable = completion.status == 429 || (500..600).contains(&completion.status);
+    let seconds = completion.retry_after.filter(|_| is_retryable)?;
+    Some(Duration::from_secs(seconds))
+}

@@ -1,0 +1,157 @@
+//! Runs the orchestrator and workers in one process, or workers as separate processes.
+#![allow(
+    dead_code,
+    missing_docs,
+    unreachable_pub,
+    clippy::unwrap_used,
+    clippy::expect_used,
+    reason = "shared by several test crates, each of which uses a subset"
+)]
+
+use std::{
+    future::{Future, pending},
+    path::Path,
+    process::{Child, Command, Stdio},
+    time::Duration,
+};
+
+use kperf_network::{
+    AllowList, NetworkError, NetworkRun, RunCertificates, TaskRecord, local_run,
+    orchestrator::{Orchestrator, OrchestratorOptions},
+    worker::{self, WorkerOptions},
+};
+use tokio::{task::JoinHandle, time::timeout};
+
+use super::support::Scripts;
+
+/// Generous, because it only detects hangs.
+pub const HANG_TIMEOUT: Duration = Duration::from_secs(240);
+
+pub const HELPER_BINARY: &str = env!("CARGO_BIN_EXE_kperf-network-node");
+
+pub fn certificates(directory: &Path) -> RunCertificates {
+    RunCertificates::create(&directory.join("tls")).unwrap()
+}
+
+pub fn worker_options(certificates: &RunCertificates, port: u16, number: usize) -> WorkerOptions {
+    WorkerOptions {
+        host: "127.0.0.1".to_owned(),
+        port,
+        certificates: Some(certificates.clone()),
+        info: local_run::worker_info(number),
+        allow_list: AllowList {
+            extra_programs: vec!["sh".to_owned()],
+        },
+        timeout: Duration::from_secs(120),
+        deadline: Duration::from_secs(600),
+        rejoin: true,
+    }
+}
+
+/// Runs all tasks with `options.workers` in-process workers. Returns the results of the run and of each worker.
+pub async fn run(
+    mut options: OrchestratorOptions,
+    scripts: Scripts,
+    configure_worker: impl Fn(&mut WorkerOptions),
+    stop: impl Future<Output = ()> + Send + 'static,
+) -> (
+    Result<NetworkRun, NetworkError>,
+    Vec<Result<(), NetworkError>>,
+) {
+    let certificates = certificates(&options.directory);
+    options.certificates = Some(certificates.clone());
+    let count = options.workers;
+    let orchestrator = Orchestrator::bind(options).await.unwrap();
+    let workers: Vec<JoinHandle<_>> = (1..=count)
+        .map(|number| {
+            let mut options = worker_options(&certificates, orchestrator.address().port(), number);
+            configure_worker(&mut options);
+            tokio::spawn(worker::run(options, pending()))
+        })
+        .collect();
+    let result = timeout(HANG_TIMEOUT, orchestrator.run(scripts.variants(), stop))
+        .await
+        .expect("the run timed out");
+    let mut worker_results = Vec::new();
+    if result.is_ok() {
+        for worker in workers {
+            worker_results.push(timeout(HANG_TIMEOUT, worker).await.unwrap().unwrap());
+        }
+    } else {
+        workers.iter().for_each(JoinHandle::abort);
+    }
+    (result, worker_results)
+}
+
+/// A process that is killed at the end of the test.
+pub struct Process(pub Child);
+
+impl Process {
+    pub fn start(arguments: &[&str]) -> Self {
+        Self(
+            Command::new(HELPER_BINARY)
+                .args(arguments)
+                .stdin(Stdio::null())
+                .spawn()
+                .unwrap(),
+        )
+    }
+
+    pub fn worker(certificates: &RunCertificates, port: u16, number: usize, rejoin: &str) -> Self {
+        let directory = certificates.directory().to_str().unwrap();
+        Self::start(&[
+            "worker",
+            "127.0.0.1",
+            &port.to_string(),
+            &number.to_string(),
+            directory,
+            rejoin,
+            "sh",
+        ])
+    }
+
+    pub fn kill(&mut self) {
+        self.0.kill().unwrap();
+        self.0.wait().unwrap();
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+pub fn states(run: &NetworkRun) -> Vec<String> {
+    let mut states: Vec<_> = run
+        .tasks
+        .iter()
+        .map(|task| task.state.to_string())
+        .collect();
+    states.sort();
+    states
+}
+
+pub fn error_class(task: &TaskRecord) -> &str {
+    task.error.as_ref().map_or("", |error| &error.class)
+}
+
+/// Returns whether any process has this text in its command line.
+pub fn is_process_running(text: &str) -> bool {
+    std::fs::read_dir("/proc")
+        .unwrap()
+        .filter_map(|entry| std::fs::read(entry.ok()?.path().join("cmdline")).ok())
+        .any(|line| String::from_utf8_lossy(&line).contains(text))
+}
+
+/// Waits until a condition is true.
+pub async fn wait_until(condition: impl Fn() -> bool) {
+    timeout(HANG_TIMEOUT, async {
+        while !condition() {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    })
+    .await
+    .expect("timed out waiting for the condition");
+}

@@ -1,0 +1,122 @@
+//! The file `group.json`, which each runner of a group receives.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use kperf_cluster::access::{authorization_gate::Access, grant::Grant};
+use kperf_splitmix::{GOLDEN_GAMMA, mix64};
+use serde::{Deserialize, Serialize};
+
+/// Name and version of the file's format.
+pub(crate) const SCHEMA: &str = "kperf-host/runner-group/v3";
+
+/// Everything that runners, and readers of their results, need to know in addition to the profile.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Plan {
+    pub(crate) schema: String,
+    pub name: String,
+    pub run: String,
+    pub count: u32,
+    /// Base seed, from which each runner derives its own.
+    pub seed: u64,
+    pub description: String,
+    /// Thresholds for the merged result, as written by the user.
+    pub thresholds: Vec<String>,
+    /// Whether reports include raw per-request data.
+    pub raw_data: bool,
+    /// Maximum number of parts of a runner's report.
+    pub report_parts: u32,
+    /// How long runners that are ready wait for the others, in milliseconds.
+    pub ready_timeout_ms: u64,
+    /// The requests that plugins may send to the API server. Each runner checks every request against this.
+    pub access: Access,
+    pub(crate) profile_sha256: String,
+    /// Plugin components that are not built in.
+    pub components: Vec<PackedComponent>,
+    /// The scope of the runners' RBAC permissions for the load. These permissions are deleted with the group.
+    #[serde(default)]
+    #[serde(rename = "reach")]
+    pub(crate) permission_scope: PermissionScope,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct PermissionScope {
+    pub(crate) namespaces: BTreeSet<String>,
+    /// Whether the permissions are cluster-wide.
+    #[serde(rename = "everywhere")]
+    pub(crate) cluster_wide: bool,
+}
+
+impl PermissionScope {
+    pub(crate) fn from_grants(grants: &[Grant]) -> Self {
+        let namespaces = grants.iter().filter_map(Grant::namespace);
+        Self {
+            namespaces: namespaces.map(str::to_owned).collect(),
+            cluster_wide: grants.iter().any(|grant| grant.namespace().is_none()),
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PackedComponent {
+    /// The file name used in the profile.
+    pub file: String,
+    /// SHA-256 of the component in lower-case hexadecimal.
+    pub sha256: String,
+    pub bytes: u64,
+    /// Number of files into which the component was split.
+    pub parts: u32,
+}
+
+impl Plan {
+    pub fn new(name: impl Into<String>, run: impl Into<String>, count: u32, seed: u64) -> Self {
+        Self {
+            schema: SCHEMA.to_owned(),
+            name: name.into(),
+            run: run.into(),
+            count,
+            seed,
+            description: String::new(),
+            thresholds: Vec::new(),
+            raw_data: false,
+            report_parts: 1,
+            access: Access::default(),
+            ready_timeout_ms: 60_000,
+            profile_sha256: String::new(),
+            components: Vec::new(),
+            permission_scope: PermissionScope::default(),
+        }
+    }
+
+    pub fn to_json(&self) -> String {
+        // This cannot fail, because all fields are strings, numbers or lists.
+        serde_json::to_string_pretty(self).unwrap_or_default()
+    }
+
+    pub fn ready_timeout(&self) -> Duration {
+        Duration::from_millis(self.ready_timeout_ms)
+    }
+
+    /// Returns the seed of one runner. It is unique per runner, reproducible, and below 2^53.
+    pub fn runner_seed(&self, runner: u32) -> u64 {
+        // One step of SplitMix64, so that neighbouring runners have unrelated seeds.
+        let offset = u64::from(runner).wrapping_mul(GOLDEN_GAMMA);
+        mix64(self.seed.wrapping_add(offset)) & ((1 << 53) - 1)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn runner_seeds_are_unique_and_deterministic() {
+        let plan = Plan::new("g", "r", 1000, 7);
+        let mut seeds: Vec<u64> = (0..1000).map(|runner| plan.runner_seed(runner)).collect();
+        assert_eq!(plan.runner_seed(3), seeds[3]);
+        assert_eq!(seeds[3], 6_826_321_073_220_098);
+        assert!(seeds.iter().all(|seed| *seed < 1 << 53));
+        seeds.sort_unstable();
+        seeds.dedup();
+        assert_eq!(seeds.len(), 1000);
+    }
+}
