@@ -6,23 +6,23 @@
 //! Each interface that a benchmark imports is implemented by the submodule of the same name; `background_load`
 //! implements `load`.
 
+mod api_server_monitoring;
 mod background_load;
 mod cleanup;
-mod cluster;
-mod execution;
-mod host;
-mod kperf_result;
-mod nodes;
+mod cluster_operations;
+mod dry_run_preview;
+mod host_state;
+mod kperf_bench_output;
+mod object_tracking;
+mod plugin_execution;
 pub mod plugin_test;
-mod preview;
 mod progress;
 mod prometheus;
-mod recorder;
+mod result_recorder;
 mod retry_report;
-mod run;
+mod run_context;
 mod server_version;
-mod servers;
-mod tracking;
+mod virtual_nodes;
 
 use std::{
     sync::Arc,
@@ -32,7 +32,7 @@ use std::{
 use kperf_cluster::server_metrics::Scraper;
 use kperf_engine::StopSignal;
 use kperf_results::{
-    conclusion::ConclusionInputs,
+    overall_result::ConclusionInputs,
     report_builder::{self, ExtraResults, MeasuredPhase, RunMetadata},
 };
 use kperf_runtime::Plugin;
@@ -40,17 +40,17 @@ use serde_json::Value;
 
 pub use self::{
     cleanup::print_cleanup_report,
-    kperf_result::KperfResult,
-    nodes::{PoolPlacement, eks},
+    kperf_bench_output::KperfResult,
+    virtual_nodes::{PoolPlacement, eks},
 };
-use self::{host::Host, kperf_result::Cores, recorder::RunInfo};
+use self::{host_state::Host, kperf_bench_output::Cores, result_recorder::RunInfo};
 use crate::{
-    driver::required_grants,
-    output::{export, live::LiveView},
-    plugins::{Plugins, files::FileAccess},
+    load_driver::required_grants,
+    output::{live_progress::LiveView, run_exporters},
+    plugins::{Plugins, file_access::FileAccess},
     process::{
         blocking_runtime::BlockingRuntime,
-        exit::{Exit, ExitError, OrExit as _},
+        exit_code::{Exit, ExitError, OrExit as _},
         shutdown,
     },
     run::{
@@ -59,7 +59,7 @@ use crate::{
         signals::{self, CleanupGuard},
     },
     runner_group::Placement,
-    servers::{ClientRequests, Observer},
+    server_metrics::{ClientRequests, Observer},
 };
 
 /// The settings of a benchmark run, in addition to those of its [`Job`].
@@ -118,7 +118,7 @@ pub fn run(
     let stop = StopSignal::new();
     signals::install(&stop);
     let setup = signals::SetupGuard::start();
-    let (target, dry_run) = preview::prepare(&mut job, &benchmark, &stop, live)?;
+    let (target, dry_run) = dry_run_preview::prepare(&mut job, &benchmark, &stop, live)?;
     let epoch = Instant::now();
     let mut run = Run::start(job, target, None, live)?;
     let runtime = BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?;
@@ -132,14 +132,14 @@ pub fn run(
     let cores_before = cores.scrape(&runtime);
     drop(setup);
 
-    let outcome = runtime.block_on(execution::run_plugin(&host, &run, &stop));
+    let outcome = runtime.block_on(plugin_execution::run_plugin(&host, &run, &stop));
     // An in-process simulator loses its objects when the process exits.
     let cleanup_guard = (!run.target.in_process_server()).then(|| CleanupGuard::for_run(&run.id));
     let has_leftover_groups = host.finish_loads(&runtime, live);
     let elapsed = epoch.elapsed();
     // Scrape before the cleanup, whose requests are not part of the benchmark.
     let server = observer.map_or_else(Default::default, |observer| {
-        crate::servers::results(&observer.finish(&stop), &ClientRequests::default())
+        crate::server_metrics::results(&observer.finish(&stop), &ClientRequests::default())
     });
     let window = (run.start, SystemTime::now());
 
@@ -169,7 +169,7 @@ pub fn run(
         let cores = (&cores_before, &cores.scrape(&runtime));
         if let Err(error) = write_kperf_result(&runtime, kperf, &facts, phases, &run_info, cores) {
             live.print_message(&format!("cannot write the kperf result: {error:#}"));
-            live.print_message(&export::save_fallback_report(&report));
+            live.print_message(&run_exporters::save_fallback_report(&report));
             is_kperf_written = false;
         }
     }
@@ -236,8 +236,10 @@ impl CoreCountScraper {
 
     fn scrape(&self, runtime: &BlockingRuntime) -> Cores {
         let scraper = self.0.as_ref()?;
-        let cores =
-            shutdown::with_grace(Duration::from_secs(2), kperf_result::scrape_cores(scraper));
+        let cores = shutdown::with_grace(
+            Duration::from_secs(2),
+            kperf_bench_output::scrape_cores(scraper),
+        );
         runtime.block_on(cores).flatten()
     }
 }

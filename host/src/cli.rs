@@ -14,21 +14,22 @@ pub use self::{
 };
 use crate::{
     input::duration::parse_seconds_or_duration,
-    output::live::LiveView,
-    process::exit::{Exit, ExitError},
+    output::live_progress::LiveView,
+    process::exit_code::{Exit, ExitError},
 };
 
-pub mod audit;
 pub mod bench;
 pub mod benchmark_flags;
+pub mod capacity_search;
 pub mod cleanup;
 pub mod cluster_access;
 pub mod compare;
 pub mod completions_and_man;
-pub mod data;
+pub mod data_command;
 pub mod grant_flags;
+pub mod kperf_runner_command;
 pub mod load_flags;
-mod log;
+mod logging;
 pub mod merge;
 pub mod net;
 pub mod node_affinity;
@@ -36,14 +37,13 @@ pub mod node_pool_progress;
 pub mod output_flags;
 pub mod plugin;
 pub mod plugin_config;
+pub mod prometheus_audit;
 pub mod prometheus_flags;
 pub mod report_files;
 pub mod rewrite_args;
 pub mod run;
-pub mod runner;
 pub mod runner_group;
 pub mod runner_placement;
-pub mod search;
 pub mod server_metrics_flags;
 pub mod sim;
 pub mod table;
@@ -73,16 +73,16 @@ pub enum Command {
     /// Run a load test from a plugin or a profile, or run a benchmark, and report the results.
     Run(Box<run::RunArgs>),
     /// Find the highest request rate at which all thresholds pass, and identify the bottleneck.
-    Search(Box<search::SearchArgs>),
+    Search(Box<capacity_search::SearchArgs>),
     /// Run a kperf scenario or your own benchmark, with kperf-compatible output.
     Bench(bench::BenchArgs),
     /// kperf's runner commands, with kperf-compatible flags and output.
     Runner {
         #[command(subcommand)]
-        command: runner::RunnerCommand,
+        command: kperf_runner_command::RunnerCommand,
     },
     /// Evaluate thresholds on Prometheus queries over a time window.
-    Audit(Box<audit::AuditArgs>),
+    Audit(Box<prometheus_audit::AuditArgs>),
     /// Manage runner groups: distributed load from many pods or local processes, with a synchronised start.
     #[command(name = "runnergroup", alias = "rg")]
     RunnerGroup(runner_group::RunnerGroupArgs),
@@ -106,7 +106,7 @@ pub enum Command {
     /// Populate a cluster with test objects, with kperf-compatible flags.
     Data {
         #[command(subcommand)]
-        command: data::DataCommand,
+        command: data_command::DataCommand,
     },
     /// Warm up a managed control plane so that it scales up before you measure.
     Warmup(Box<warmup::WarmupArgs>),
@@ -127,20 +127,20 @@ pub enum Command {
 
 /// Initialises logging and runs the command.
 pub fn dispatch(cli: Cli) -> Result<Exit, ExitError> {
-    log::init(cli.verbose, cli.plain);
+    logging::init(cli.verbose, cli.plain);
     let live = LiveView::new(cli.plain);
     match cli.command {
         Command::Run(args) => run::run(*args, live),
-        Command::Search(args) => search::run(&args, &live),
+        Command::Search(args) => capacity_search::run(&args, &live),
         Command::Bench(args) => bench::run(&args, &live),
-        Command::Runner { command } => runner::run(command, live),
-        Command::Audit(args) => audit::run(&args),
+        Command::Runner { command } => kperf_runner_command::run(command, live),
+        Command::Audit(args) => prometheus_audit::run(&args),
         Command::RunnerGroup(args) => runner_group::run(args, &live),
         Command::Cleanup(args) => cleanup::run(&args, &live),
         Command::Merge(args) => merge::run(&args, &live),
         Command::Compare(args) => compare::run(&args, &live),
         Command::Net { command } => net::run(command, &live),
-        Command::Data { command } => data::run(command, &live),
+        Command::Data { command } => data_command::run(command, &live),
         Command::Vc { command } => virtual_cluster::run(command, &live),
         Command::Warmup(args) => warmup::run(&args, &live),
         Command::Validate(args) => validate::run(&args, &live),

@@ -1,5 +1,5 @@
 //! User input: file format detection, load profiles and durations.
 
 pub mod duration;
-pub mod file_kind;
+pub mod format_detection;
 pub mod profile;

@@ -6,14 +6,14 @@
 //! | --- | --- |
 //! | [`cli`] | the only module that knows flags; each command turns its flags into one library call |
 //! | [`benchmark`] | host services for benchmark plugins; plugin tests |
-//! | [`runner_group`], [`network`] | distributed load generation; network benchmarks |
+//! | [`runner_group`], [`network_benchmark`] | distributed load generation; network benchmarks |
 //! | [`run`] | the lifecycle that all measurements share: start, execute, finish |
-//! | [`driver`] | builds phases from a profile's specs and runs them on connections |
+//! | [`load_driver`] | builds phases from a profile's specs and runs them on connections |
 //! | [`output`] | exporters, their destinations, live progress |
-//! | [`servers`] | metrics from API servers and Prometheus |
+//! | [`server_metrics`] | metrics from API servers and Prometheus |
 //! | [`input`] | file format detection; load profiles; durations |
 //! | [`plugins`] | loading plugins (built-in, from files, from registries); lock files; file access for plugins |
-//! | [`https`] | HTTP client for requests that are not measured |
+//! | [`http_client`] | HTTP client for requests that are not measured |
 //! | [`terminal`] | all human-readable output |
 //! | [`process`] | exit codes, atomic file writes, blocking on async work |
 //!
@@ -24,14 +24,14 @@
 
 pub mod benchmark;
 pub mod cli;
-pub mod driver;
-mod https;
+mod http_client;
 pub mod input;
-pub mod network;
+pub mod load_driver;
+pub mod network_benchmark;
 pub mod output;
 pub mod plugins;
 pub mod process;
 pub mod run;
 pub mod runner_group;
-pub mod servers;
+pub mod server_metrics;
 pub mod terminal;

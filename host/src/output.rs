@@ -1,5 +1,5 @@
 //! Output of results: exporters, their destinations, and the live view of a run.
 
-pub mod export;
-pub mod live;
+pub mod live_progress;
+pub mod run_exporters;
 pub mod sink;

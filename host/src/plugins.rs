@@ -14,16 +14,16 @@ use kperf_runtime::{Limits, Plugin, Runtime, RuntimeConfig};
 pub use kperf_runtime::run_as_child;
 
 pub mod componentize;
-pub mod files;
-pub mod lock;
+pub mod file_access;
+pub mod lockfile;
+mod path_suggestions;
 pub mod plugin_index;
 pub(crate) mod registry;
-mod suggest;
 
 use self::registry::Reference;
 use crate::{
     process::untrusted_file,
-    terminal::{self, suggest::closest_match},
+    terminal::{self, did_you_mean::closest_match},
 };
 
 /// Resolves and loads plugins. Each component is loaded once.
@@ -109,7 +109,7 @@ impl Plugins {
         let unpinned_name = strip_digest(name);
         // Any other name selects a built-in plugin, regardless of the files that exist.
         if unpinned_name.contains('/') || unpinned_name.ends_with(".wasm") {
-            lock::check_argument(name, plugin.sha256())?;
+            lockfile::check_argument(name, plugin.sha256())?;
         }
         Ok(plugin)
     }
@@ -223,7 +223,7 @@ fn resolve_local(name: &str) -> anyhow::Result<ResolvedComponent> {
             "unknown built-in plugin `{name}`; to use the local file of that name, specify ./{name}"
         );
     }
-    if let Some(suggestion) = suggest::similar_component(path) {
+    if let Some(suggestion) = path_suggestions::similar_component(path) {
         let suggestion = Path::new(".")
             .join(suggestion)
             .components()

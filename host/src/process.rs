@@ -2,7 +2,7 @@
 
 pub mod atomic_file;
 pub mod blocking_runtime;
-pub mod exit;
+pub mod exit_code;
 pub mod open_file_limit;
 pub mod shutdown;
 pub(crate) mod untrusted_file;

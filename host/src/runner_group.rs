@@ -11,17 +11,17 @@
 //! from async code, except [`prepare`], which compiles plugins, and [`runner_process`], which is a separate process.
 
 mod generator_permissions;
-mod local;
+mod local_processes;
 mod placement;
-mod prepare;
+mod prepare_group;
 mod result;
 pub mod runner_process;
 mod running_group;
 mod spec_uri;
 
-pub use local::{LocalTarget, start_locally};
+pub use local_processes::{LocalTarget, start_locally};
 pub use placement::Placement;
-pub use prepare::{Group, GroupOptions, prepare};
+pub use prepare_group::{Group, GroupOptions, prepare};
 pub use result::{GroupResult, RunnerStatus};
 pub use running_group::{RunningGroup, start_in_cluster};
 pub use spec_uri::{SpecUri, SpecUriError};

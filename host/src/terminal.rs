@@ -24,14 +24,14 @@ use std::{
 
 use anyhow::Context as _;
 use kperf_report::Severity;
-use kperf_results::terminal::SIMULATOR_NOTICE;
+use kperf_results::terminal_summary::SIMULATOR_NOTICE;
 use kperf_text as text;
 use nix::libc;
 
-use crate::process::exit::{Exit, ExitError, OrExit as _};
+use crate::process::exit_code::{Exit, ExitError, OrExit as _};
 
+pub(crate) mod did_you_mean;
 pub mod full_screen;
-pub(crate) mod suggest;
 
 /// Returns whether standard error may show progress bars and colours. `plain` and `NO_COLOR` disable them.
 pub fn has_colours(plain: bool) -> bool {

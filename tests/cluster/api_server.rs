@@ -1,11 +1,11 @@
 //! Load tests against a real control plane: all request kinds, all credential types, and the ways in which a real API
 //! server rejects requests.
 
+mod audit_log_replay;
 mod authentication;
 mod outage;
 mod overload;
 mod pods;
-mod replay;
 mod request_kinds;
 mod server_metrics;
 

@@ -1,13 +1,13 @@
 //! Benchmarks on a real control plane. Their measurements must agree with independent observations, and they must leave
 //! no objects behind, however they end.
 
-mod event_recorder;
-mod in_cluster;
+mod in_cluster_manifests;
 mod interruptions;
-mod isolation;
 mod kubevirt_density;
 mod pod_startup;
+mod reference_pod_latency;
 mod resource_claims;
+mod tenant_isolation;
 
 use kperf_control_plane::ControlPlane;
 

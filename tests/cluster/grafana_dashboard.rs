@@ -3,7 +3,9 @@
 
 use std::{env, fs, process::Command};
 
-use kperf_tests::{ChildProcess, Kperf, Port, Pushgateway, kperf, plugin, repo_root, skip_without};
+use kperf_tests::{
+    ChildProcess, Kperf, Port, Pushgateway, kperf, plugin_build, repo_root, skip_without,
+};
 use serde_json::Value;
 
 /// The environment variable with the path of a Prometheus 3 binary. Debian builds its Prometheus without the OTLP
@@ -102,7 +104,7 @@ fn every_dashboard_query_returns_data() {
         vec![format!("--output={}", gateway.output_arg())],
     );
     if env::var(OTLP_PROMETHEUS_ENV).is_ok() {
-        let otlp = plugin::build(&repo_root().join("examples/exporter-third-party"), "otlp");
+        let otlp = plugin_build::build(&repo_root().join("examples/exporter-third-party"), "otlp");
         outputs.push(format!(
             "--output={}={}/api/v1/otlp",
             otlp.display(),

@@ -2,7 +2,7 @@
 //! run with `KPERF_TESTS=all` (see the README). Without it, each test prints a line saying that it was skipped.
 //!
 //! The tests share two control planes. In `kwok_cluster`, kwok simulates the nodes and their pods. In
-//! `process_cluster`, pods run as local processes. The two cannot be merged, because kwok manages every node of a
+//! `local_pod_cluster`, pods run as local processes. The two cannot be merged, because kwok manages every node of a
 //! cluster. Tests that stop, kill or pause a server, or start it with other flags, use a dedicated control plane.
 #![allow(
     clippy::unwrap_used,
@@ -12,31 +12,31 @@
 )]
 
 mod api_server;
-mod attacks;
 mod benchmarks;
+mod capacity_search;
 mod cleanup_list;
-mod compare;
+mod compare_command;
 mod dry_run_permissions;
 mod existing_cluster;
 mod grafana_dashboard;
 mod html_report;
-mod incidents;
+mod kperf_scenarios;
 mod kubectl;
-mod kubelets;
+mod kubelet_load;
 mod kwok_cluster;
 mod live_view;
-mod network;
+mod local_pod_cluster;
+mod malicious_plugins;
+mod network_benchmarks;
 mod network_launch;
 mod node_pools;
+mod oci_registry;
 mod pod_exec;
-mod process_cluster;
 mod prometheus;
 mod pushgateway;
-mod registry;
 mod runner_groups;
-mod scenarios;
-mod search;
 mod shell_completion;
+mod webhook_apf_incidents;
 
 /// Returns the path of the admin kubeconfig, for use as a command-line argument.
 fn admin_kubeconfig(plane: &kperf_control_plane::ControlPlane) -> String {

@@ -11,7 +11,7 @@ use std::process::Command;
 use kperf_tests::{ChildProcess, Kperf, Port};
 use serde_json::Value;
 
-use crate::{admin_kubeconfig, process_cluster::TestCluster};
+use crate::{admin_kubeconfig, local_pod_cluster::TestCluster};
 
 const ORCHESTRATOR: &str = "kperf-orchestrator";
 

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::{
     admin_kubeconfig,
-    process_cluster::{TestCluster, lock_exclusive},
+    local_pod_cluster::{TestCluster, lock_exclusive},
 };
 
 const NODES: &str = "/api/v1/nodes?labelSelector=type%3Dkperf-virtualnodes";

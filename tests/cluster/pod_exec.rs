@@ -13,7 +13,7 @@ use std::{
 use kperf_control_plane::{ControlPlane, Options};
 use kperf_tests::{
     kperf,
-    report::{distribution, finding},
+    report_assertions::{distribution, finding},
     skip,
 };
 use serde_json::{Value, json};

@@ -4,7 +4,7 @@ use std::{fs, path::Path, process::Command};
 
 use kperf_tests::{
     ChildProcess, Kperf, Port, ProcessOutput, kperf, repo_root,
-    report::{assert_matches_schema, finding, metric},
+    report_assertions::{assert_matches_schema, finding, metric},
     skip_without,
 };
 

@@ -10,14 +10,14 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kperf_control_plane::Client;
 use kperf_tests::{
     Kperf, ProcessOutput, eventually, kperf,
-    runner_group::{assert_start_offsets, find_runner_processes, write_mixed_example},
+    runner_group_helpers::{assert_start_offsets, find_runner_processes, write_mixed_example},
     send_signal,
 };
 use serde_json::{Value, json};
 
 use crate::{
     admin_kubeconfig,
-    process_cluster::{NODE_COUNT, TestCluster, lock_exclusive},
+    local_pod_cluster::{NODE_COUNT, TestCluster, lock_exclusive},
 };
 
 const NAMESPACE: &str = "runnergroups-kperf-io";

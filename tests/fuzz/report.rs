@@ -5,7 +5,7 @@ use kperf_report::Report;
 use kperf_results::{
     compare::compare,
     merge::{Options, merge_all},
-    terminal::render,
+    terminal_summary::render,
 };
 use libfuzzer_sys::fuzz_target;
 

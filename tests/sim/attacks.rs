@@ -7,7 +7,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use flate2::write::GzEncoder;
 use kperf_tests::{
     Kperf, ProcessOutput, SimServer, kperf,
-    plugin::{build, endless_schema, hostile, scripted},
+    plugin_build::{build, endless_schema, hostile, scripted},
     repo_root,
 };
 use serde_json::{Value, json};

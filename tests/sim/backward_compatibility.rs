@@ -1,9 +1,9 @@
 //! Backward compatibility of the current binary with released versions. `tests/data/released` has a directory for each
 //! release, and its README describes the contents. Additions are allowed; removals are not.
 
-mod cluster;
+mod cluster_objects;
 mod commands;
-mod files;
+mod input_files;
 mod plugin_binaries;
 mod prerelease;
 mod reports;

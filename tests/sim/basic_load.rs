@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use kperf_tests::{kperf, repo_root, report::assert_matches_schema};
+use kperf_tests::{kperf, repo_root, report_assertions::assert_matches_schema};
 use serde_json::Value;
 
 #[test]

@@ -1,8 +1,8 @@
 //! Benchmarks against the simulator: their measurements, their permissions, and cleanup however they end.
 
 mod file_access;
-mod isolation;
 mod kubevirt_density;
 mod permissions;
 mod pod_startup;
+mod tenant_isolation;
 mod termination;

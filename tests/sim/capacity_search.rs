@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kperf_tests::{kperf, report::metric};
+use kperf_tests::{kperf, report_assertions::metric};
 use serde_json::Value;
 
 /// Repeated GETs of one node. The simulator sustains a higher rate than any of these tests needs.

@@ -11,7 +11,7 @@ use std::{
 
 use kperf_tests::{
     ChildProcess, kperf,
-    report::{distribution, metric},
+    report_assertions::{distribution, metric},
 };
 
 use crate::server_metrics::prometheus::start_prometheus;

@@ -1,6 +1,6 @@
 //! Watches on Kubernetes 1.37, which compresses them as one gzip member per flush.
 
-use kperf_tests::{kperf, report::distribution};
+use kperf_tests::{kperf, report_assertions::distribution};
 
 #[test]
 fn watch_lists_count_the_same_events_with_and_without_compression() {

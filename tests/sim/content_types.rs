@@ -1,6 +1,6 @@
 //! Requests and response parsing for each content type that API servers support.
 
-use kperf_tests::{kperf, report::metric};
+use kperf_tests::{kperf, report_assertions::metric};
 
 const PODS: [(&str, &str); 2] = [("verb", "LIST"), ("resource", "pods")];
 

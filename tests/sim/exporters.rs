@@ -9,7 +9,7 @@ use std::{
 
 use kperf_tests::{
     kperf,
-    plugin::{self, hostile, scripted},
+    plugin_build::{self, hostile, scripted},
     repo_root,
 };
 use serde_json::{Value, json};
@@ -381,7 +381,7 @@ fn retries_bulk_items_rejected_with_429() {
 fn third_party_exporter_sends_otlp_metrics() {
     let (address, bodies) = start_recording_server(|_| json!({}));
     let project = repo_root().join("examples/exporter-third-party");
-    let exporter = plugin::build(&project, "otlp");
+    let exporter = plugin_build::build(&project, "otlp");
     let output = format!("{}=http://{address}", exporter.display());
     let load = "run --plugin stale_get --set name=node-1 --sim --total 50 --output";
     let arguments: Vec<&str> = load.split(' ').chain([&*output]).collect();

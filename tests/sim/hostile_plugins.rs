@@ -1,7 +1,7 @@
 //! Misbehaving plugins, run through the real binary: the error message is clear, the exit code is correct, and the
 //! report keeps the earlier measurements.
 
-use kperf_tests::{kperf, plugin::hostile};
+use kperf_tests::{kperf, plugin_build::hostile};
 
 #[test]
 fn misbehaving_generator_fails_run_but_partial_results_are_kept() {

@@ -1,6 +1,6 @@
 //! Untrusted input that would exhaust time or memory is rejected quickly, with an error that names the input.
 
-use kperf_tests::{kperf, plugin::endless_schema};
+use kperf_tests::{kperf, plugin_build::endless_schema};
 
 #[test]
 fn rejects_plugin_schema_that_is_too_expensive_to_validate() {

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use kperf_control_plane::Client;
-use kperf_tests::{Kperf, ProcessOutput, SimServer, kperf, report::metric};
+use kperf_tests::{Kperf, ProcessOutput, SimServer, kperf, report_assertions::metric};
 use serde_json::{Value, json};
 
 use crate::server_metrics::prometheus::start_prometheus;

@@ -1,6 +1,8 @@
 //! Stopping a load with requests in flight or at extreme rates.
 
-use kperf_tests::{Kperf, ProcessOutput, kperf, report::assert_matches_schema, send_signal};
+use kperf_tests::{
+    Kperf, ProcessOutput, kperf, report_assertions::assert_matches_schema, send_signal,
+};
 use serde_json::json;
 
 const BASE_COMMAND: &str = "run --plugin=stale_get --sim --server-metrics=off --output=json=r.json";

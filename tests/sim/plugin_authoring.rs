@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use kperf_tests::{Kperf, ProcessOutput, kperf, plugin, repo_root};
+use kperf_tests::{Kperf, ProcessOutput, kperf, plugin_build, repo_root};
 use serde_json::Value;
 
 fn run(kperf: &Kperf, args: &str) -> ProcessOutput {
@@ -13,7 +13,7 @@ fn run(kperf: &Kperf, args: &str) -> ProcessOutput {
 fn with_bursts() -> Kperf {
     let kperf = kperf!();
     for name in ["bursts", "bursts_shared"] {
-        let built = plugin::build(&repo_root().join("tests/fixture-plugins"), name);
+        let built = plugin_build::build(&repo_root().join("tests/fixture-plugins"), name);
         fs::copy(built, kperf.path(&format!("{name}.wasm"))).unwrap();
     }
     kperf
@@ -64,7 +64,11 @@ fn suggests_speed_flag_only_if_plugin_supports_it() {
 #[test]
 fn validate_and_run_reject_the_same_profiles() {
     let kperf = with_bursts();
-    fs::copy(plugin::hostile("generator"), kperf.path("hostile.wasm")).unwrap();
+    fs::copy(
+        plugin_build::hostile("generator"),
+        kperf.path("hostile.wasm"),
+    )
+    .unwrap();
     let self_scheduling = "{shares: 1, plugin: ./bursts.wasm}";
     let list = "{shares: 1, staleList: {version: v1, resource: nodes}}";
     let panics = "{shares: 1, plugin: ./hostile.wasm, config: {misbehave: panic}}";

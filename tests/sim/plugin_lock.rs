@@ -2,7 +2,7 @@
 
 use std::{fs, io::Write as _};
 
-use kperf_tests::{Kperf, ProcessOutput, kperf, plugin};
+use kperf_tests::{Kperf, ProcessOutput, kperf, plugin_build};
 
 const MISMATCH: [&str; 2] = ["does not match the lock file", "kperf-plugins.lock"];
 
@@ -38,7 +38,7 @@ fn commands_reject_plugin_that_differs_from_lock_file() {
         ("tool", &["net run --benchmark ./p.wasm"]),
     ] {
         let kperf = kperf!();
-        fs::copy(plugin::scripted(kind), kperf.path("p.wasm")).unwrap();
+        fs::copy(plugin_build::scripted(kind), kperf.path("p.wasm")).unwrap();
         run(&kperf, "plugin lock --plugin ./p.wasm").assert_exit_code(0);
         modify(&kperf, "p.wasm");
         for command in commands {
@@ -60,7 +60,11 @@ fn lock_applies_to_equivalent_plugin_paths() {
     let kperf = kperf!();
     let profile = "version: 1\nspecs:\n- {total: 1, requests: [{shares: 1, plugin: p.wasm}]}\n";
     kperf.write("sub/load.yaml", profile);
-    fs::copy(plugin::scripted("generator"), kperf.path("sub/p.wasm")).unwrap();
+    fs::copy(
+        plugin_build::scripted("generator"),
+        kperf.path("sub/p.wasm"),
+    )
+    .unwrap();
     run(&kperf, "plugin lock sub/load.yaml").assert_exit_code(0);
     let load = |name: &str| {
         let requests = r#"requests=[{"path":"/version"}]"#;

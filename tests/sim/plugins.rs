@@ -1,6 +1,6 @@
 //! Plugin workflows for authors and users: listing, inspecting, creating, building, configuring and mixing plugins.
 
-use kperf_tests::{kperf, plugin};
+use kperf_tests::{kperf, plugin_build};
 use serde_json::{Value, json};
 
 #[test]
@@ -209,7 +209,7 @@ fn inspect_and_config_errors_list_allowed_values() {
 #[test]
 fn third_party_generator_runs_alone_and_in_weighted_request_mix() {
     let kperf = kperf!();
-    let component = plugin::hot_configmaps();
+    let component = plugin_build::hot_configmaps();
     let component = component.to_str().unwrap();
     kperf
         .run(&[
@@ -277,7 +277,7 @@ fn third_party_generator_runs_alone_and_in_weighted_request_mix() {
 #[test]
 fn generator_receives_status_and_cause_of_failed_requests() {
     let kperf = kperf!();
-    let component = plugin::scripted("generator");
+    let component = plugin_build::scripted("generator");
     let captures = ["/details/name", "header:content-type"];
     let config = json!({"tell": true, "requests": [
         {"path": "/api/v1/namespaces/default/pods/none", "capture": captures},
@@ -309,7 +309,7 @@ fn projects_created_by_plugin_new_build_and_run() {
     kperf
         .run(&["plugin", "new", "my-generator", "--world", "generator"])
         .assert_exit_code(0);
-    let component = plugin::build(&kperf.path("my-generator"), "my_generator");
+    let component = plugin_build::build(&kperf.path("my-generator"), "my_generator");
     kperf
         .run(&[
             "run",
@@ -327,7 +327,7 @@ fn projects_created_by_plugin_new_build_and_run() {
     kperf
         .run(&["plugin", "new", "my-tool", "--world", "tool"])
         .assert_exit_code(0);
-    let component = plugin::build(&kperf.path("my-tool"), "my_tool");
+    let component = plugin_build::build(&kperf.path("my-tool"), "my_tool");
     let args = ["plugin", "test", component.to_str().unwrap()];
     let _ = kperf.run(&args).assert_exit_code(0);
 
@@ -427,12 +427,12 @@ fn plugin_test_reports_plugin_defects() {
 
     for (component, set, expected) in [
         (
-            plugin::scripted("generator"),
+            plugin_build::scripted("generator"),
             r#"requests=[{"own": "/a b"}]"#,
             "`/a b`",
         ),
         (
-            plugin::hostile("exporter"),
+            plugin_build::hostile("exporter"),
             "misbehave=no-finish",
             "call `finish` on every output",
         ),
@@ -446,7 +446,7 @@ fn plugin_test_reports_plugin_defects() {
 #[test]
 fn dry_run_samples_generator_and_lists_required_grants() {
     let kperf = kperf!();
-    let third_party = plugin::hot_configmaps();
+    let third_party = plugin_build::hot_configmaps();
     let args = [
         "run",
         "--dry-run",
@@ -462,7 +462,7 @@ fn dry_run_samples_generator_and_lists_required_grants() {
         .run(&[&args[..], &unreachable_server].concat())
         .assert_exit_code(2)
         .assert_stderr_contains(&["add --grant"]);
-    let hostile = plugin::hostile("generator");
+    let hostile = plugin_build::hostile("generator");
     let hostile_args = [
         "run",
         "--dry-run",
@@ -480,7 +480,7 @@ fn dry_run_samples_generator_and_lists_required_grants() {
 #[test]
 fn plugin_stderr_is_logged_only_when_verbose() {
     let kperf = kperf!();
-    let hostile = plugin::hostile("generator");
+    let hostile = plugin_build::hostile("generator");
     let args = [
         "run",
         "--sim",
@@ -509,7 +509,7 @@ fn cache_eviction_does_not_delete_user_files() {
         .unwrap();
     let private = std::os::unix::fs::PermissionsExt::from_mode(0o700);
     std::fs::set_permissions(kperf.path("cache"), private).unwrap();
-    let component = plugin::scripted("tool");
+    let component = plugin_build::scripted("tool");
     let mut command = kperf.command(&["plugin", "inspect", component.to_str().unwrap()]);
     command.env("KPERF_CACHE_DIR", kperf.path("cache"));
     kperf_tests::ChildProcess::start(command)
@@ -528,7 +528,7 @@ fn cache_eviction_does_not_delete_user_files() {
 #[test]
 fn lock_file_is_not_written_through_symlink() {
     let kperf = kperf!();
-    let component = plugin::scripted("generator");
+    let component = plugin_build::scripted("generator");
     let entry = json!({"shares": 1, "plugin": component});
     let profile = json!({"version": 1, "specs": [{"total": 1, "requests": [entry]}]});
     kperf.write("theirs/load.yaml", &profile.to_string());

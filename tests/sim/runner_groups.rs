@@ -1,4 +1,4 @@
 //! Runner groups without a cluster: as local processes, and through the simulator's API.
 
-mod api;
-mod local;
+mod api_coordination;
+mod local_processes;

@@ -3,7 +3,7 @@
 
 mod countdown;
 mod dry_run;
-mod target;
+mod protected_contexts;
 
 use std::process::Command;
 

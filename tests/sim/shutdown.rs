@@ -11,7 +11,9 @@ use std::{
     thread,
 };
 
-use kperf_tests::{ChildProcess, Kperf, eventually, kperf, report::finding, send_signal};
+use kperf_tests::{
+    ChildProcess, Kperf, eventually, kperf, report_assertions::finding, send_signal,
+};
 use serde_json::json;
 
 /// A mock Prometheus that responds to a fixed number of requests and then hangs.

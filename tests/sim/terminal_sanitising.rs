@@ -5,7 +5,7 @@ use std::{
     net::TcpListener,
 };
 
-use kperf_tests::{ProcessOutput, kperf, plugin::scripted};
+use kperf_tests::{ProcessOutput, kperf, plugin_build::scripted};
 use serde_json::{Value, json};
 
 /// Imitates the load generator status, forges a threshold line, sets the window title, writes to the clipboard, clears

@@ -1,9 +1,9 @@
 //! Files and servers of other tools behave as they do with the original tool.
 
-mod controlled_pods;
 mod http_mock;
 mod kube_burner_paths;
 mod kubevirt_operations;
 mod prometheus_versions;
 mod pushgateway_grouping;
 mod retries;
+mod wait_controlled_pods;

@@ -3,7 +3,7 @@
 
 use std::{fs, net::Ipv4Addr};
 
-use kperf_tests::{Kperf, kperf, plugin};
+use kperf_tests::{Kperf, kperf, plugin_build};
 use serde_json::json;
 
 const GRANT: &str = "create:validatingwebhookconfigurations.admissionregistration.k8s.io";
@@ -19,7 +19,10 @@ struct Listener {
 
 fn start_webhook(kperf: &Kperf, address: &str, target: &[&str]) -> Listener {
     let steps = json!([{"op": "webhook", "address": address}, {"op": "sleep", "ms": 600_000}]);
-    let (plugin, steps) = (plugin::scripted("benchmark"), format!("steps={steps}"));
+    let (plugin, steps) = (
+        plugin_build::scripted("benchmark"),
+        format!("steps={steps}"),
+    );
     kperf.write("empty.yaml", "{}");
     let run = [
         "run",

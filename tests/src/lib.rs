@@ -10,22 +10,22 @@
     reason = "test support: any error here is a test failure"
 )]
 
-pub mod attack_checks;
-mod cluster_cli;
+mod cluster_command_runner;
 pub mod data_command_checks;
-pub mod memory;
+pub mod process_memory;
 pub mod public_interface;
-pub mod report;
-pub mod runner_group;
+pub mod report_assertions;
+pub mod runner_group_helpers;
+pub mod tenant_isolation_checks;
 
 use std::{
     path::{Path, PathBuf},
     process::{Command, Stdio},
 };
 
-pub use cluster_cli::ClusterCli;
+pub use cluster_command_runner::ClusterCli;
 pub use kperf_test_support::{
-    ChildProcess, Port, ProcessOutput, Pushgateway, dirs::repo_root, eventually, plugin,
+    ChildProcess, Port, ProcessOutput, Pushgateway, dirs::repo_root, eventually, plugin_build,
     send_signal, skip, skip_without,
 };
 use serde_json::Value;

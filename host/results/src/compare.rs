@@ -11,18 +11,18 @@
 
 mod change_points;
 mod comparability;
+mod formatting;
 mod history;
 mod metric_extraction;
-mod output;
 mod run_selection;
 mod significance;
 
 use kperf_report::{Finding, Report};
 
 pub use self::{
+    formatting::percent,
     history::{Change, History, Run, Trend, history},
     metric_extraction::Measure,
-    output::percent,
 };
 use self::{
     metric_extraction::{Observation, observations},

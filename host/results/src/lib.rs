@@ -4,25 +4,25 @@
 //! | --- | --- |
 //! | [`histogram`] | converts between engine histograms and report histograms |
 //! | [`report_builder`] | builds the report from the measurements of the engine and of benchmarks |
-//! | [`intervals`] | stores the intervals of a run of any length |
-//! | [`aggregate`] | aggregates series |
+//! | [`interval_buffer`] | stores the intervals of a run of any length |
+//! | [`series_aggregation`] | aggregates series |
 //! | [`merge`] | merges the reports of many runners |
 //! | [`threshold`] | parses thresholds and evaluates them on a report |
-//! | [`conclusion`] | determines the overall result of a run, for the exit code and all outputs |
+//! | [`overall_result`] | determines the overall result of a run, for the exit code and all outputs |
 //! | [`compare`] | detects regressions between runs before and after a change |
 //! | [`statistics`] | computes confidence intervals for small samples |
-//! | [`terminal`] | renders the terminal summary |
+//! | [`terminal_summary`] | renders the terminal summary |
 //!
 //! The report types are defined in `sdk/report`, which exporters use too.
 
-pub mod aggregate;
 pub mod compare;
-pub mod conclusion;
 pub mod histogram;
-pub mod intervals;
+pub mod interval_buffer;
 pub mod merge;
 mod ordered_map;
+pub mod overall_result;
 pub mod report_builder;
+pub mod series_aggregation;
 pub mod statistics;
-pub mod terminal;
+pub mod terminal_summary;
 pub mod threshold;

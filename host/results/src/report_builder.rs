@@ -12,8 +12,8 @@ use kperf_formats::finding_subjects;
 use kperf_report::{self as report, EndState, LoadGeneratorStatus, Metric, Severity};
 
 use crate::{
-    aggregate::{self, SeriesSum},
     histogram::histogram,
+    series_aggregation::{self, SeriesSum},
 };
 
 /// A phase in the report's format, with its findings.
@@ -168,7 +168,8 @@ pub fn build(
     results: ExtraResults,
 ) -> report::Report {
     let phases_length_ns: u64 = phases.iter().map(|phase| phase.report.length_ns).sum();
-    let series = aggregate::sum_by_name(phases.iter().flat_map(|phase| &phase.report.series));
+    let series =
+        series_aggregation::sum_by_name(phases.iter().flat_map(|phase| &phase.report.series));
     let overall = SeriesSum::total("overall", &series);
     let mut findings = results.findings;
     findings.extend(auth_failure_finding(&overall));

@@ -18,28 +18,29 @@ use wasmtime::{
 };
 
 #[macro_use]
-mod common;
-mod cluster;
+mod binding_helpers;
+mod api_server_bindings;
+mod cluster_bindings;
 mod load_bindings;
-mod nodes;
-mod prometheus;
-mod run;
-mod servers;
-mod tracking;
+mod node_bindings;
+mod object_tracking_bindings;
+mod prometheus_bindings;
+mod run_context_bindings;
 
 pub use self::{
-    cluster::*, common::UnsupportedCalls, load_bindings::*, nodes::*, prometheus::*, run::*,
-    servers::*, tracking::*,
+    api_server_bindings::*, binding_helpers::UnsupportedCalls, cluster_bindings::*,
+    load_bindings::*, node_bindings::*, object_tracking_bindings::*, prometheus_bindings::*,
+    run_context_bindings::*,
 };
-pub use crate::v0_1::exports::kperf::benchmark::benchmark::{RunContext, Verdict};
+pub use crate::bindings_v0_1::exports::kperf::benchmark::benchmark::{RunContext, Verdict};
 use crate::{
-    engine::to_epochs,
+    bindings_v0_1::{exports::kperf::benchmark::benchmark, kperf::benchmark as interfaces},
     error::{Phase, PluginError},
-    guest::Guest,
     inspect::World,
-    plugin::Plugin,
-    v0_1::{exports::kperf::benchmark::benchmark, kperf::benchmark as interfaces},
+    instance_state::Guest,
+    plugin_loader::Plugin,
     wasi::Seed,
+    wasmtime_engine::to_epochs,
 };
 
 /// All interfaces that a benchmark may import. Any call may be cancelled by dropping its future.

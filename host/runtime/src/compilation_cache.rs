@@ -174,7 +174,7 @@ fn is_entry(path: &Path) -> bool {
         && start == MAGIC_PREFIX
 }
 
-/// Loads compiled code. `code` must come from [`crate::engine::compile`], run in this process or a child, or from the cache.
+/// Loads compiled code. `code` must come from [`crate::wasmtime_engine::compile`], run in this process or a child, or from the cache.
 pub(crate) fn load_code(engine: &Engine, code: &[u8]) -> wasmtime::Result<Component> {
     // SAFETY: wasmtime requires unmodified bytes that it produced itself. There are three possible sources. First, code
     // compiled in this process. Second, code compiled by a child process: it runs this same program, was started by

@@ -10,7 +10,7 @@ use kperf_text::one_line;
 use percent_encoding::percent_decode_str;
 use serde_json::{Map, Value, json};
 
-use crate::subprocess::{ProcessLimits, SubprocessError, SubprocessRunner, Task};
+use crate::limited_subprocess::{ProcessLimits, SubprocessError, SubprocessRunner, Task};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigError {

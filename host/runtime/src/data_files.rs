@@ -12,9 +12,9 @@ use std::{
 };
 
 use crate::{
-    failure::{Failure, failure},
-    guest::Guest,
-    v0_1::kperf::workload::data,
+    bindings_v0_1::kperf::workload::data,
+    host_call_failure::{Failure, failure},
+    instance_state::Guest,
 };
 
 const PAGE_BYTES: u64 = 256 << 10;

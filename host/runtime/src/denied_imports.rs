@@ -13,7 +13,7 @@ use wasmtime::{
     },
 };
 
-use crate::guest::Guest;
+use crate::instance_state::Guest;
 
 pub(crate) const ALWAYS_DENIED: &[&str] = &["wasi:filesystem/", "wasi:sockets/"];
 pub(crate) const DENIED_IN_DESCRIBE: &[&str] = &[

@@ -2,7 +2,7 @@
 
 use std::{error::Error, fmt};
 
-mod stderr;
+mod stderr_parsing;
 
 /// The step in which a plugin failed: inspection, compilation or a call of one of its functions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -146,7 +146,7 @@ impl fmt::Display for PluginError {
         }
         // Messages from libraries may span several lines.
         write!(f, ": {}", kperf_text::line(&details.message))?;
-        if let Some(reason) = stderr::reason(&details.stderr) {
+        if let Some(reason) = stderr_parsing::reason(&details.stderr) {
             write!(f, "; stderr: {}", kperf_text::one_line(&reason, 1000))?;
         }
         if let Some(hint) = &details.hint {

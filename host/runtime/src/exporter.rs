@@ -9,14 +9,14 @@ use wasmtime::{Store, Trap};
 
 use crate::{
     Label,
+    bindings_v0_1::exports::kperf::report::exporter,
     error::{Phase, PluginError},
     exporter_data::Reports,
-    failure::Failure,
-    guest::Guest,
+    exporter_sink::Sinks,
+    host_call_failure::Failure,
     inspect::World,
-    plugin::Plugin,
-    sink::Sinks,
-    v0_1::exports::kperf::report::exporter,
+    instance_state::Guest,
+    plugin_loader::Plugin,
 };
 
 #[derive(Clone, Debug, Default)]

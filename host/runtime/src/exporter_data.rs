@@ -4,8 +4,8 @@
 use kperf_report::{Exchanges, Report};
 
 use crate::{
-    guest::Guest,
-    v0_1::kperf::report::samples::{self, FailedExchange, Page},
+    bindings_v0_1::kperf::report::samples::{self, FailedExchange, Page},
+    instance_state::Guest,
 };
 
 const PAGE_SIZE: usize = 65_536;

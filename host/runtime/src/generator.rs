@@ -19,19 +19,19 @@ use wasmtime::{Store, Trap, UpdateDeadline, component::ResourceAny};
 
 use crate::{
     Label,
-    batch::{self, check_schedule},
-    data_files::DataFiles,
-    engine::to_epochs,
-    error::{Phase, PluginError},
-    failure::Failure,
-    guest::Guest,
-    plugin::Plugin,
-    template_validation,
-    v0_1::{
+    bindings_v0_1::{
         exports::kperf::workload::{arrivals, feedback, generator},
         kperf::workload::requests as wit,
     },
+    data_files::DataFiles,
+    error::{Phase, PluginError},
+    host_call_failure::Failure,
+    instance_state::Guest,
+    plugin_loader::Plugin,
+    request_batch::{self, check_schedule},
+    template_validation,
     wasi::Seed,
+    wasmtime_engine::to_epochs,
 };
 
 #[derive(Clone, Debug, Default)]
@@ -336,7 +336,7 @@ impl Generator {
             let source = instance.generator.source();
             let batch = source.call_next(&mut instance.store, opened.source, limit);
             let batch = instance.map_call_result(plugin, Phase::Next, batch)?;
-            batch::from_wit(batch, limit, &opened.templates, &plugin.limits).map_err(
+            request_batch::from_wit(batch, limit, &opened.templates, &plugin.limits).map_err(
                 |MalformedBatch(reason)| {
                     plugin
                         .identity
@@ -363,7 +363,7 @@ impl Generator {
             let Some(feedback) = &instance.feedback else {
                 return Ok(());
             };
-            let outcomes = batch::outcomes_to_wit(outcomes);
+            let outcomes = request_batch::outcomes_to_wit(outcomes);
             let observed = feedback.call_observe(&mut instance.store, opened.source, &outcomes);
             instance.map_call_result(plugin, Phase::Observe, observed)
         })

@@ -15,50 +15,50 @@
 //! Generators and tools are called synchronously, also from within a tokio runtime; exporters and benchmarks
 //! asynchronously.
 
-mod batch;
 pub mod benchmark;
-mod call_error;
+mod bindings_v0_1;
 mod compilation_cache;
 mod config_schema;
 mod data_files;
 mod denied_imports;
-mod engine;
 mod error;
 mod exporter;
 mod exporter_data;
-mod failure;
+mod exporter_sink;
 mod generator;
-mod guest;
+mod host_call_failure;
 mod inspect;
+mod instance_state;
+mod limited_subprocess;
 mod limits;
-mod log;
-mod plugin;
-mod sink;
-mod subprocess;
+mod plugin_loader;
+mod plugin_log;
+mod request_batch;
 mod template_validation;
 mod tool_plugin;
-mod v0_1;
 mod wasi;
+mod wasmtime_engine;
+mod wasmtime_errors;
 
+pub use bindings_v0_1::kperf::core::vocabulary::Label;
 pub use compilation_cache::evict_oldest;
 pub use config_schema::{ConfigError, ConfigProblem, choices};
 pub use data_files::DataFiles;
 pub use error::{Phase, PluginError, PluginErrorDetails};
 pub use exporter::{BeginContext, Exporter};
 pub use exporter_data::Reports;
-pub use failure::{Failure, failure};
+pub use exporter_sink::{BoxFuture, Delivery, OpenFile, Receipt, Sinks};
 pub use generator::{Generator, OpenContext, SharedInstances};
+pub use host_call_failure::{Failure, failure};
 pub use inspect::{
     Inspection, InterfaceUse, SUPPORTED_PACKAGES, World, inspect, inspect_with_limits,
 };
+pub use limited_subprocess::{ProcessLimits, run_as_child};
 pub use limits::Limits;
-pub use plugin::{Plugin, PluginInfo, Runtime, RuntimeConfig};
-pub use sink::{BoxFuture, Delivery, OpenFile, Receipt, Sinks};
-pub use subprocess::{ProcessLimits, run_as_child};
+pub use plugin_loader::{Plugin, PluginInfo, Runtime, RuntimeConfig};
 pub use tool_plugin::{
     ParsedOutput, Tool, ToolCommand, ToolOutput, ToolPlan, ToolPort, ToolReading,
 };
-pub use v0_1::kperf::core::vocabulary::Label;
 pub use wasmtime_wasi::async_trait;
 
 impl From<Label> for (String, String) {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::subprocess::ProcessLimits;
+use crate::limited_subprocess::ProcessLimits;
 
 /// Limits of a plugin instance, and of each call.
 ///

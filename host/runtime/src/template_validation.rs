@@ -6,7 +6,7 @@ use http::{HeaderName, HeaderValue, Method, uri::PathAndQuery};
 use kperf_request::{ExchangeKind, HEADER_PREFIX, Template};
 use kperf_text::one_line;
 
-use crate::{Label, limits::Limits, v0_1::kperf::workload::requests as wit};
+use crate::{Label, bindings_v0_1::kperf::workload::requests as wit, limits::Limits};
 
 /// Headers that only the host may set: connection management, body length and encoding, and credentials.
 const FORBIDDEN_HEADERS: [&str; 14] = [

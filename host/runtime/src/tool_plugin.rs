@@ -5,21 +5,21 @@ use std::{fmt, sync::Arc};
 
 use serde_json::Value;
 
-pub use crate::v0_1::exports::kperf::tool::tool::{
+pub use crate::bindings_v0_1::exports::kperf::tool::tool::{
     Command as ToolCommand, Output as ToolOutput, Port as ToolPort, Reading as ToolReading,
     RunPlan as ToolPlan,
 };
 use kperf_text::one_line;
 
 use crate::{
-    engine::to_epochs,
+    bindings_v0_1::exports::kperf::tool::tool::{self, PlanContext},
     error::{Phase, PluginError},
-    failure::{Failure, failure},
-    guest::Guest,
+    host_call_failure::{Failure, failure},
     inspect::World,
-    plugin::Plugin,
-    v0_1::exports::kperf::tool::tool::{self, PlanContext},
+    instance_state::Guest,
+    plugin_loader::Plugin,
     wasi::Seed,
+    wasmtime_engine::to_epochs,
 };
 
 /// Maximum number of readings per output; only a faulty plugin returns more.

@@ -13,15 +13,15 @@ use wasmtime_wasi::{
     random::WasiRandom,
 };
 
-use crate::guest::Guest;
+use crate::instance_state::Guest;
 
-mod clock;
 mod nonblocking_io;
 mod stdio;
+mod virtual_clock;
 
 pub(crate) use self::{
-    clock::Clock,
     stdio::{CapturedStream, Tail},
+    virtual_clock::Clock,
 };
 
 /// Seed for the random numbers of an instance. It is different for each instance of a run.

@@ -36,18 +36,18 @@ use self::{
     runner_groups::GroupCleanup,
 };
 use super::{
-    host::{Host, interrupted},
-    recorder::{LoadInfo, Recorder},
+    host_state::{Host, interrupted},
+    result_recorder::{LoadInfo, Recorder},
 };
 use crate::{
-    driver::{
-        phases::{PhaseListener, PhaseRunner, PreparedPhase},
-        prepare::prepare_phases,
-    },
     input::profile::{self, PluginRef, Profile, ResolvedProfile},
-    output::{export::IntervalSender, live::LiveView},
+    load_driver::{
+        phases::{PhaseListener, PhaseRunner, PreparedPhase},
+        prepare_phases::prepare_phases,
+    },
+    output::{live_progress::LiveView, run_exporters::IntervalSender},
     plugins::Plugins,
-    process::{blocking_runtime::BlockingRuntime, exit::Exit},
+    process::{blocking_runtime::BlockingRuntime, exit_code::Exit},
     run::Run,
 };
 

@@ -6,8 +6,8 @@ use kperf_cluster::{
 };
 use kperf_report::Severity;
 
-use super::host::Host;
-use crate::{output::live::LiveView, process::blocking_runtime::BlockingRuntime};
+use super::host_state::Host;
+use crate::{output::live_progress::LiveView, process::blocking_runtime::BlockingRuntime};
 
 impl Host {
     /// Deletes the run's objects and node pools. Returns whether there are unintended leftovers.

@@ -12,8 +12,8 @@ use indicatif::MultiProgress;
 use kperf_text::one_line;
 use parking_lot::Mutex;
 
-use super::tracking::NamedTracker;
-use crate::{output::live::Bar, terminal};
+use super::object_tracking::NamedTracker;
+use crate::{output::live_progress::Bar, terminal};
 
 /// Interval between redraws on a terminal.
 const REDRAW_INTERVAL: Duration = Duration::from_millis(200);

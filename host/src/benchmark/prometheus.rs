@@ -9,8 +9,8 @@ use kperf_runtime::{
     failure,
 };
 
-use super::host::Host;
-use crate::servers::prometheus::{ClientError, Window};
+use super::host_state::Host;
+use crate::server_metrics::prometheus::{ClientError, Window};
 
 /// Maximum number of samples in one query result.
 const MAX_SAMPLES: usize = 100_000;

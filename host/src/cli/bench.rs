@@ -6,7 +6,7 @@
 //! `{description, loadSpec, result, info}`.
 
 mod args;
-mod flags;
+mod schema_flags;
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
@@ -15,7 +15,7 @@ use clap::{ArgMatches, Args, Command, FromArgMatches as _};
 use kperf_cluster::provisioning::nodepool::KWOK_IMAGE;
 use kperf_runtime::{Plugin, World};
 
-pub use self::{args::BenchArgs, flags::command};
+pub use self::{args::BenchArgs, schema_flags::command};
 use crate::{
     benchmark::{self, Benchmark, KperfResult, PoolPlacement},
     cli::{
@@ -29,9 +29,9 @@ use crate::{
         runner_placement::{self, RunnersArgs},
         server_metrics_flags::ServerArgs,
     },
-    output::{export::ExportTarget, live::LiveView, sink::Destination},
+    output::{live_progress::LiveView, run_exporters::ExportTarget, sink::Destination},
     plugins::Plugins,
-    process::exit::{Exit, ExitError, OrExit as _, bail_usage},
+    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::prepared_run::Job,
 };
 
@@ -53,7 +53,7 @@ pub fn run(args: &BenchArgs, live: &LiveView) -> Result<Exit, ExitError> {
         Ok(matches) => matches,
         Err(error) => return Ok(super::usage_errors::print(&error)),
     };
-    for flag in flags::ignored_flags(&matches) {
+    for flag in schema_flags::ignored_flags(&matches) {
         live.warn(format_args!("--{flag} has no effect on {name}"));
     }
     run_scenario(&plugin, &matches, plugins, live)
@@ -69,7 +69,7 @@ fn run_scenario(
     common.target.treat_empty_kubeconfig_as_in_cluster();
     let file = common.config.as_deref();
     let (config, keys) = plugin_config::benchmark_config(plugin, file, &common.sets, |config| {
-        flags::apply_overrides(plugin, config, matches)
+        schema_flags::apply_overrides(plugin, config, matches)
     })?;
     let is_builtin = plugins.is_builtin(plugin);
     let access = plugin_config::benchmark_access(plugin, is_builtin, &keys, &common.grants.grants)?;

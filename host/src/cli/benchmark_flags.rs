@@ -10,7 +10,7 @@ use clap::Args;
 use kperf_runtime::Plugin;
 use serde_json::Value;
 
-use crate::{benchmark::Benchmark, plugins::files::FileAccess};
+use crate::{benchmark::Benchmark, plugins::file_access::FileAccess};
 
 /// Benchmark flags.
 #[derive(Clone, Debug, Args)]

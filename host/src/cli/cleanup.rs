@@ -19,10 +19,10 @@ use crate::{
         cluster_access::{ClusterConnection, connect},
         node_pool_progress,
     },
-    output::live::LiveView,
+    output::live_progress::LiveView,
     process::{
         blocking_runtime::BlockingRuntime,
-        exit::{Exit, ExitError, OrExit as _},
+        exit_code::{Exit, ExitError, OrExit as _},
     },
 };
 

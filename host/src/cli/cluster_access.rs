@@ -5,10 +5,10 @@ use kperf_engine::StopSignal;
 
 use crate::{
     cli::TargetArgs,
-    driver::target::{self, RunTarget},
+    load_driver::target::{self, RunTarget},
     process::{
         blocking_runtime::BlockingRuntime,
-        exit::{Exit, ExitError, OrExit as _},
+        exit_code::{Exit, ExitError, OrExit as _},
     },
     run::signals,
 };

@@ -8,18 +8,18 @@ use clap::Args;
 use kperf_report::{Finding, Outcome, Report, SIMULATOR_KEY};
 use kperf_results::{
     compare::{Tolerance, compare, history},
-    terminal::SIMULATOR_NOTICE,
+    terminal_summary::SIMULATOR_NOTICE,
 };
 
 use crate::{
     cli::output_flags::{self, OutputArgs},
-    driver::run_id,
+    load_driver::run_id,
     output::{
-        export::{ExportTarget, Exporters},
-        live::LiveView,
+        live_progress::LiveView,
+        run_exporters::{ExportTarget, Exporters},
     },
     plugins::Plugins,
-    process::exit::{Exit, ExitError, OrExit as _},
+    process::exit_code::{Exit, ExitError, OrExit as _},
     terminal,
 };
 

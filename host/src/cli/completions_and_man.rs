@@ -9,7 +9,7 @@ use clap_complete::Shell;
 
 use crate::{
     cli::Cli,
-    process::exit::{Exit, ExitError, OrExit as _},
+    process::exit_code::{Exit, ExitError, OrExit as _},
     terminal,
 };
 

@@ -16,9 +16,9 @@ use crate::{
         duration::{parse_duration, parse_seconds_or_duration},
         profile::{ContentType, LoadSpec},
     },
-    output::live::LiveView,
-    process::exit::{Exit, ExitError, OrExit as _},
-    servers::ServerMetrics,
+    output::live_progress::LiveView,
+    process::exit_code::{Exit, ExitError, OrExit as _},
+    server_metrics::ServerMetrics,
 };
 
 /// kperf's load flags. Each overrides the value in the profile.

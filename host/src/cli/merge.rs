@@ -17,9 +17,9 @@ use crate::{
         plugin_config::parse_thresholds,
         report_files::expand_paths,
     },
-    output::{export::Exporters, live::LiveView},
+    output::{live_progress::LiveView, run_exporters::Exporters},
     plugins::Plugins,
-    process::exit::{Exit, ExitError, OrExit as _},
+    process::exit_code::{Exit, ExitError, OrExit as _},
     run,
 };
 

@@ -2,7 +2,7 @@
 
 use kperf_cluster::provisioning::nodepool::{PoolError, PoolEvent};
 
-use crate::process::exit::{self, Exit, ExitError};
+use crate::process::exit_code::{self, Exit, ExitError};
 
 /// Formats an event as a progress line.
 pub fn format_event(pool: &str, event: &PoolEvent) -> String {
@@ -29,7 +29,7 @@ pub fn with_exit_code(error: PoolError) -> ExitError {
     let exit = match &error {
         error if error.is_usage() => Exit::Usage,
         error if error.is_interrupted() => Exit::Interrupted,
-        PoolError::Api { source, .. } => exit::for_api_failure(source),
+        PoolError::Api { source, .. } => exit_code::for_api_failure(source),
         _ => Exit::Failure,
     };
     exit.with_error(error)

@@ -10,9 +10,9 @@ use serde_json::{Map, Value};
 
 use crate::{
     cli::usage_errors::{is_url, redact_urls},
-    output::{export::ExportTarget, sink::Destination},
+    output::{run_exporters::ExportTarget, sink::Destination},
     plugins::Plugins,
-    process::exit::{Exit, ExitError, OrExit as _, bail_usage},
+    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
 
 /// Output destinations in addition to the terminal.

@@ -1,18 +1,18 @@
 //! `kperf-host plugin`: lists, searches, inspects, tests and creates plugins, and distributes them through registries.
 
-mod component;
+mod componentize;
 pub(super) mod inspect;
 mod list;
-mod new;
+mod new_project;
 mod pull_push_lock;
 mod search;
-mod test;
+mod test_command;
 
 use clap::{Subcommand, ValueEnum};
 use serde_json::Value;
 
 use crate::{
-    process::exit::{Exit, ExitError},
+    process::exit_code::{Exit, ExitError},
     terminal,
 };
 
@@ -21,9 +21,9 @@ pub fn run(command: &PluginCommand) -> Result<Exit, ExitError> {
         PluginCommand::List(args) => list::run(args),
         PluginCommand::Search(args) => search::run(args),
         PluginCommand::Inspect(args) => inspect::run(args),
-        PluginCommand::Test(args) => test::run(args),
-        PluginCommand::New(args) => new::run(args),
-        PluginCommand::Component(args) => component::run(args),
+        PluginCommand::Test(args) => test_command::run(args),
+        PluginCommand::New(args) => new_project::run(args),
+        PluginCommand::Component(args) => componentize::run(args),
         PluginCommand::Pull(args) => pull_push_lock::pull(args),
         PluginCommand::Push(args) => pull_push_lock::push(args),
         PluginCommand::Lock(args) => pull_push_lock::lock(args),
@@ -39,11 +39,11 @@ pub enum PluginCommand {
     /// Show a plugin's identity, world, interfaces and configuration.
     Inspect(inspect::InspectArgs),
     /// Test a plugin without a server, to find problems before a run.
-    Test(test::TestArgs),
+    Test(test_command::TestArgs),
     /// Create a plugin project that is ready to build.
-    New(new::NewArgs),
+    New(new_project::NewArgs),
     /// Convert a core WebAssembly module from a C or Go compiler into a plugin component.
-    Component(component::ComponentArgs),
+    Component(componentize::ComponentArgs),
     /// Download a plugin from a registry, for offline use or to save it as a file.
     Pull(pull_push_lock::PullArgs),
     /// Publish a plugin to a registry.

@@ -11,8 +11,8 @@ use serde_json::{Map, Value};
 
 use crate::{
     cli::{output_flags, run::read_yaml},
-    input::{file_kind::uses_kubernetes_yaml_rules, profile},
-    process::exit::{Exit, ExitError, OrExit as _, bail_usage},
+    input::{format_detection::uses_kubernetes_yaml_rules, profile},
+    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
 
 /// Keys in a benchmark's configuration file that the host reads instead of the plugin.

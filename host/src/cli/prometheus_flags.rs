@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use clap::Args;
 
 use crate::{
-    process::exit::{Exit, ExitError, OrExit as _},
-    servers::prometheus::{ClientConfig, PrometheusSource, Queries},
+    process::exit_code::{Exit, ExitError, OrExit as _},
+    server_metrics::prometheus::{ClientConfig, PrometheusSource, Queries},
 };
 
 /// The Prometheus server and the queries to run.

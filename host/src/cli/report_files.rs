@@ -7,7 +7,7 @@ use std::{
 
 use anyhow::Context as _;
 
-use crate::process::exit::{Exit, ExitError, OrExit as _, bail_usage};
+use crate::process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
 
 /// Returns the report paths in argument order. The files of a directory are sorted by name.
 pub fn expand_paths(arguments: &[PathBuf]) -> Result<Vec<PathBuf>, ExitError> {

@@ -17,15 +17,15 @@ use crate::{
         server_metrics_flags::ServerArgs,
     },
     input::profile::Profile,
-    output::live::LiveView,
+    output::live_progress::LiveView,
     plugins::Plugins,
-    process::exit::{Exit, ExitError, OrExit as _},
+    process::exit_code::{Exit, ExitError, OrExit as _},
     run::prepared_run,
 };
 
 mod benchmark;
 mod input_file;
-mod load_command;
+mod load_test;
 mod multiple_runs;
 mod template_env_vars;
 
@@ -45,7 +45,7 @@ pub fn run(mut args: RunArgs, live: LiveView) -> Result<Exit, ExitError> {
     }
     let Some(name) = &args.plugin else {
         let profile = args.read_profile(&live)?;
-        return load_command::run(args, profile, false, plugins, live);
+        return load_test::run(args, profile, false, plugins, live);
     };
     let plugin = plugins
         .load_argument(name)
@@ -55,7 +55,7 @@ pub fn run(mut args: RunArgs, live: LiveView) -> Result<Exit, ExitError> {
         return benchmark::run(args, &plugin, plugins, &live);
     }
     let profile = args.generator_profile(name, &plugin)?;
-    load_command::run(args, profile, plugin.inspection().arrivals, plugins, live)
+    load_test::run(args, profile, plugin.inspection().arrivals, plugins, live)
 }
 
 #[derive(Clone, Debug, Args)]

@@ -10,8 +10,8 @@ use crate::{
         TargetArgs, grant_flags::GrantArgs, output_flags::OutputArgs,
         server_metrics_flags::ServerArgs, table::ListFormat,
     },
-    output::live::LiveView,
-    process::exit::{Exit, ExitError},
+    output::live_progress::LiveView,
+    process::exit_code::{Exit, ExitError},
 };
 
 mod delete;

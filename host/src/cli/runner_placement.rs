@@ -7,8 +7,8 @@ use kperf_pods::runner_group::{FlowControl, NAMESPACE};
 
 use super::{TargetArgs, node_affinity};
 use crate::{
-    driver::target::TargetChoice,
-    process::exit::{ExitError, bail_usage},
+    load_driver::target::TargetChoice,
+    process::exit_code::{ExitError, bail_usage},
     runner_group::Placement,
 };
 

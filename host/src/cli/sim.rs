@@ -10,7 +10,7 @@ use crate::{
     process::{
         atomic_file::write_private,
         blocking_runtime::BlockingRuntime,
-        exit::{Exit, ExitError, OrExit as _},
+        exit_code::{Exit, ExitError, OrExit as _},
     },
     run::signals,
     terminal,

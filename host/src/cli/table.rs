@@ -5,7 +5,7 @@ use kperf_text::TextBuilder;
 use serde_json::Value;
 
 use crate::{
-    process::exit::{Exit, ExitError, OrExit as _},
+    process::exit_code::{Exit, ExitError, OrExit as _},
     terminal,
 };
 

@@ -16,8 +16,8 @@ use kperf_cluster::TargetSource;
 
 use crate::{
     cli::sim,
-    driver::target::{ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
-    process::exit::{Exit, ExitError, OrExit as _},
+    load_driver::target::{ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
+    process::exit_code::{Exit, ExitError, OrExit as _},
     runner_group::LocalTarget,
     terminal::warn,
 };

@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use clap::Parser as _;
 
 use super::{Cli, rewrite_args::normalise_args};
-use crate::{process::exit::Exit, terminal};
+use crate::{process::exit_code::Exit, terminal};
 
 /// Parses the command line. If there is nothing to run, prints the help or the usage error and returns the exit code.
 pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Cli, Exit> {

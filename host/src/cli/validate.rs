@@ -8,17 +8,17 @@ use kperf_cluster::access::authorization_gate::Access;
 
 use crate::{
     cli::run::dry_run,
-    driver::required_grants,
     input::{
-        file_kind::{FileKind, detect_file_kind},
+        format_detection::{FileKind, detect_file_kind},
         profile::{self, Profile, ResolvedProfile},
     },
-    output::live::LiveView,
-    plugins::{Plugins, files::FileAccess},
-    process::exit::{Exit, ExitError, OrExit as _},
+    load_driver::required_grants,
+    output::live_progress::LiveView,
+    plugins::{Plugins, file_access::FileAccess},
+    process::exit_code::{Exit, ExitError, OrExit as _},
     run::prepared_run::{self, read_profile},
     runner_group::{GroupOptions, prepare},
-    servers::prometheus::Queries,
+    server_metrics::prometheus::Queries,
     terminal,
 };
 

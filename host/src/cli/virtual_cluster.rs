@@ -8,8 +8,8 @@ use kperf_cluster::provisioning::nodepool::{KWOK_IMAGE, NODES_PER_CONTROLLER, Po
 
 use crate::{
     cli::{TargetArgs, node_affinity, table::ListFormat},
-    output::live::LiveView,
-    process::exit::{Exit, ExitError, OrExit as _},
+    output::live_progress::LiveView,
+    process::exit_code::{Exit, ExitError, OrExit as _},
 };
 
 mod pools;

@@ -8,14 +8,14 @@
 //! its requests; [`Profile::key_errors`] maps the plugin's errors to lines.
 
 mod diagnostic;
-mod document;
-mod fields;
-mod group_file;
+mod flags_and_defaults;
 mod parse;
 mod request_kind;
-mod resolve;
+mod runner_group_spec;
+mod serialize;
 mod source_map;
-mod write;
+mod yaml_document;
+mod yaml_fields;
 
 use std::{
     path::{Path, PathBuf},
@@ -23,17 +23,17 @@ use std::{
 };
 
 pub use diagnostic::{KeyError, Problem, ProfileError};
-use document::Document;
-pub use document::{from_yaml, yaml_to_json};
-pub use group_file::{GroupFile, parse_group, read_group};
+pub use flags_and_defaults::{MAX_CLIENTS, MAX_CONNS, ResolvedProfile};
 use http::HeaderValue;
 use jiff::SignedDuration;
 use kperf_cluster::access::grant::Grant;
 use kperf_text::file::{self, Kind};
-pub use resolve::{MAX_CLIENTS, MAX_CONNS, ResolvedProfile};
+pub use runner_group_spec::{GroupFile, parse_group, read_group};
 use serde_json::Value;
+use yaml_document::Document;
+pub use yaml_document::{from_yaml, yaml_to_json};
 
-use crate::plugins::{files::FileAccess, lock::Lock};
+use crate::plugins::{file_access::FileAccess, lockfile::Lock};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ContentType {

@@ -4,13 +4,13 @@ use kperf_engine::StopSignal;
 
 use super::prepared_run::Job;
 use crate::{
-    driver::{
+    load_driver::{
+        dry_run_preview::{self, Preview},
         phases::{PreparedPhase, check_instances, choose_shards},
-        preview::{self, Preview},
         required_grants,
     },
-    output::export::ExportTarget,
-    process::exit::{Exit, ExitError},
+    output::run_exporters::ExportTarget,
+    process::exit_code::{Exit, ExitError},
     terminal::warn,
 };
 
@@ -29,7 +29,7 @@ pub fn validate_load(job: &Job, phases: &[PreparedPhase]) -> Result<(), ExitErro
 
 /// Prints the plan and the preview. None of the load's requests are sent.
 pub fn preview_load(job: &Job, phases: &[PreparedPhase]) -> Result<(), ExitError> {
-    let cluster = match preview::dry_run_cluster(&job.target) {
+    let cluster = match dry_run_preview::dry_run_cluster(&job.target) {
         // Only warn, because scripts check a load offline with the command line of the real run.
         Err(error) if error.exit == Exit::Target => {
             warn(format_args!("the target is unreachable: {error}"));
@@ -37,8 +37,8 @@ pub fn preview_load(job: &Job, phases: &[PreparedPhase]) -> Result<(), ExitError
         }
         cluster => cluster?,
     };
-    let intents = preview::print_plan("plan:", phases, cluster.is_some());
+    let intents = dry_run_preview::print_plan("plan:", phases, cluster.is_some());
     let preview = cluster.map(|cluster| Preview::query(&cluster, &intents, &StopSignal::new()));
-    preview::print_dry_run(preview.transpose()?.as_ref(), &intents);
+    dry_run_preview::print_dry_run(preview.transpose()?.as_ref(), &intents);
     Ok(())
 }

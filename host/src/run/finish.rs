@@ -4,13 +4,13 @@ use std::time::SystemTime;
 
 use kperf_engine::StopSignal;
 use kperf_report::{Metric, Report};
-use kperf_results::conclusion::{self, ConclusionInputs};
+use kperf_results::overall_result::{self, ConclusionInputs};
 
 use super::{Run, evaluate_thresholds};
 use crate::{
-    output::{export::Exporters, live::LiveView},
-    process::exit::Exit,
-    servers::prometheus::QueryThresholds,
+    output::{live_progress::LiveView, run_exporters::Exporters},
+    process::exit_code::Exit,
+    server_metrics::prometheus::QueryThresholds,
     terminal,
 };
 
@@ -39,7 +39,7 @@ impl Run {
                 )),
                 ..ConclusionInputs::default()
             };
-            conclusion::conclude(&mut report, &inputs);
+            overall_result::conclude(&mut report, &inputs);
             report
         });
     }
@@ -82,8 +82,8 @@ pub fn conclude_and_export(
     exporters: Exporters,
     on_stderr: bool,
 ) -> Exit {
-    let exit = Exit::from(conclusion::conclude(&mut report, inputs));
-    let text = kperf_results::terminal::render(&report);
+    let exit = Exit::from(overall_result::conclude(&mut report, inputs));
+    let text = kperf_results::terminal_summary::render(&report);
     let export_result = exporters.finish(report);
     let is_printed = terminal::print_summary(&text, on_stderr);
     let is_exported = export_result.print_failures();

@@ -12,23 +12,24 @@ use kperf_cluster::access::authorization_gate::Gate;
 use kperf_engine::{StopSignal, config::PhaseConfig, phase_result::Interval};
 use kperf_report as report;
 use kperf_results::{
-    conclusion::{ConclusionInputs, TIMED_OUT},
+    overall_result::{ConclusionInputs, TIMED_OUT},
     report_builder::{self, ExtraResults, MeasuredPhase, RunMetadata},
 };
 
 use super::Run;
 use crate::{
-    driver::{
+    load_driver::{
+        dry_run_preview::countdown,
         phases::{PhaseListener, PhaseRunner, PreparedPhase},
-        preflight,
-        preview::countdown,
-        required_grants,
+        preflight, required_grants,
         target::{self, TargetChoice},
     },
-    output::{export::IntervalSender, live::LiveView},
-    process::exit::{Exit, ExitError},
+    output::{live_progress::LiveView, run_exporters::IntervalSender},
+    process::exit_code::{Exit, ExitError},
     run::{prepared_run::Job, signals},
-    servers::{self, ClientRequests, Observer, ServerResults, request_labels::SeriesClasses},
+    server_metrics::{
+        self, ClientRequests, Observer, ServerResults, request_labels::SeriesClasses,
+    },
 };
 
 /// Returns an error only if nothing was measured.
@@ -125,7 +126,7 @@ pub fn run_load_with(
     let server = observer.map_or_else(Default::default, |observer| {
         let mut sent = ClientRequests::default();
         sent.add_phases(&measured_phases, &classes);
-        servers::results(&observer.finish(stop), &sent)
+        server_metrics::results(&observer.finish(stop), &sent)
     });
 
     run.start = common_start.unwrap_or(run.start);

@@ -8,16 +8,16 @@ use kperf_engine::config::EngineConfig;
 use kperf_results::threshold::{LOAD_METRICS, ThresholdSpec};
 
 use crate::{
-    driver::{
+    input::profile::{self, Profile, ResolvedProfile},
+    load_driver::{
         phases::{PreparedPhase, check_instances, choose_shards},
-        prepare::prepare_phases,
+        prepare_phases::prepare_phases,
         target::TargetChoice,
     },
-    input::profile::{self, Profile, ResolvedProfile},
-    output::{export::ExportTarget, live::LiveView},
+    output::{live_progress::LiveView, run_exporters::ExportTarget},
     plugins::Plugins,
-    process::exit::{Exit, ExitError, OrExit as _},
-    servers::{ServerMetrics, prometheus::PrometheusSource},
+    process::exit_code::{Exit, ExitError, OrExit as _},
+    server_metrics::{ServerMetrics, prometheus::PrometheusSource},
 };
 
 /// The settings that loads and benchmarks have in common.

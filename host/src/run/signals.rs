@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::{
-    process::{blocking_runtime::BlockingRuntime, exit::Exit, shutdown},
+    process::{blocking_runtime::BlockingRuntime, exit_code::Exit, shutdown},
     terminal::{self, print_message},
 };
 

@@ -7,9 +7,9 @@ use kperf_results::report_builder::RunMetadata;
 use kperf_runtime::Plugin;
 
 use crate::{
-    driver::{required_grants, run_id, target::RunTarget},
-    output::{export::Exporters, live::LiveView},
-    process::exit::ExitError,
+    load_driver::{required_grants, run_id, target::RunTarget},
+    output::{live_progress::LiveView, run_exporters::Exporters},
+    process::exit_code::ExitError,
     run::prepared_run::Job,
 };
 

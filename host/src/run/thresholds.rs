@@ -3,7 +3,7 @@
 use kperf_report::{Finding, Report};
 use kperf_results::threshold::{self, ThresholdSpec};
 
-use crate::servers::prometheus::QueryThresholds;
+use crate::server_metrics::prometheus::QueryThresholds;
 
 /// Evaluates the run's thresholds and the thresholds of its Prometheus queries, and stores the results in `report`. A failed
 /// warn-only threshold becomes a finding.

@@ -7,7 +7,7 @@ use kperf_engine::StopSignal;
 use kperf_pods::runner_group::{FlowControl, check_permissions};
 
 use super::{Group, GroupOptions, LocalTarget, RunningGroup, start_in_cluster, start_locally};
-use crate::process::exit::ExitError;
+use crate::process::exit_code::ExitError;
 
 #[derive(Clone)]
 pub enum Placement {

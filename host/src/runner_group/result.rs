@@ -12,7 +12,7 @@ use kperf_text as text;
 
 pub(super) use kperf_pods::runner_group::MissingRunner;
 
-use crate::process::exit::{Exit, ExitError, OrExit as _};
+use crate::process::exit_code::{Exit, ExitError, OrExit as _};
 
 /// Clock offsets are measured to half a second, so a larger difference than this is real skew.
 const MAX_CLOCK_SKEW_MS: u64 = 2_000;

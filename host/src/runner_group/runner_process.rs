@@ -19,17 +19,17 @@ use kperf_pods::{
 use kperf_report::Finding;
 use serde_json::{Value, json};
 
-use super::local::TEMP_DIR_PREFIX;
+use super::local_processes::TEMP_DIR_PREFIX;
 use crate::{
-    driver::{
+    load_driver::{
         phases::PreparedPhase,
         target::{self, TargetChoice},
     },
-    output::{export::ExportTarget, live::LiveView, sink::Destination},
+    output::{live_progress::LiveView, run_exporters::ExportTarget, sink::Destination},
     plugins::Plugins,
     process::{
         blocking_runtime::BlockingRuntime,
-        exit::{Exit, ExitError, OrExit as _, bail_usage},
+        exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
     run::{
         self, GroupMember,

@@ -19,9 +19,9 @@ use kperf_pods::{
     },
 };
 
-use super::{Group, GroupResult, local::LocalGroup, result::MissingRunner};
+use super::{Group, GroupResult, local_processes::LocalGroup, result::MissingRunner};
 use crate::{
-    process::exit::{Exit, ExitError},
+    process::exit_code::{Exit, ExitError},
     terminal::warn,
 };
 

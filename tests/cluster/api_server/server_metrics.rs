@@ -8,7 +8,7 @@ use std::{
 use kperf_control_plane::{Client, ControlPlane, Options};
 use kperf_tests::{
     Kperf, kperf,
-    report::{assert_matches_schema, finding, metric},
+    report_assertions::{assert_matches_schema, finding, metric},
 };
 use serde_json::{Value, json};
 

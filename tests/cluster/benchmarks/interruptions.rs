@@ -6,7 +6,9 @@ use std::{
 };
 
 use kperf_control_plane::ControlPlane;
-use kperf_tests::{ChildProcess, Kperf, kperf, plugin::watch_propagation, report::distribution};
+use kperf_tests::{
+    ChildProcess, Kperf, kperf, plugin_build::watch_propagation, report_assertions::distribution,
+};
 use serde_json::Value;
 
 use super::{

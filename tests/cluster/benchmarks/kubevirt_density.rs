@@ -1,6 +1,6 @@
 //! The `kubevirt_density` benchmark, with VirtualMachineInstances that kwok simulates.
 
-use kperf_tests::{Kperf, ProcessOutput, kperf, report::distribution};
+use kperf_tests::{Kperf, ProcessOutput, kperf, report_assertions::distribution};
 use serde_json::Value;
 
 use super::assert_no_leftovers;

@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use super::{
     assert_no_leftovers,
-    event_recorder::{Pod, Pods, Recording, percentile},
     kubevirt_density::column_values,
+    reference_pod_latency::{Pod, Pods, Recording, percentile},
 };
 use crate::{admin_kubeconfig, kwok_cluster};
 

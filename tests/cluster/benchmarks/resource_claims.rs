@@ -1,6 +1,6 @@
 //! Dynamic resource allocation: the real scheduler allocates devices to the pods' claims.
 
-use kperf_tests::{kperf, repo_root, report::distribution};
+use kperf_tests::{kperf, repo_root, report_assertions::distribution};
 use serde_json::json;
 
 use crate::{admin_kubeconfig, kwok_cluster};

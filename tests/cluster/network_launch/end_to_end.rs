@@ -3,14 +3,14 @@
 use std::{fs, sync::PoisonError};
 
 use kperf_control_plane::Client;
-use kperf_tests::{ProcessOutput, eventually, kperf, plugin, skip_without};
+use kperf_tests::{ProcessOutput, eventually, kperf, plugin_build, skip_without};
 use serde_json::{Value, json};
 
 use super::{Launch, ORCHESTRATOR, count_with_status, result_keys};
 use crate::{
     admin_kubeconfig,
-    network::benchmark_tools::NUTTCP_LOCK,
-    process_cluster::{TestCluster, lock_shared},
+    local_pod_cluster::{TestCluster, lock_shared},
+    network_benchmarks::benchmark_tools::NUTTCP_LOCK,
 };
 
 /// Checks all traffic paths, the objects during the run, the results and the cleanup. Also checks that no log contains
@@ -274,7 +274,7 @@ fn launches_third_party_tool_plugin() {
     let Some(cluster) = lock_shared() else { return };
     let kperf = kperf!();
     let _guard = NUTTCP_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
-    let component = plugin::nuttcp();
+    let component = plugin_build::nuttcp();
     let namespace = "net-third";
     let launch = Launch::new(&cluster, kperf, namespace, component.to_str().unwrap()).with_args(&[
         "--allow",

@@ -3,7 +3,7 @@
 use kperf_tests::{ProcessOutput, kperf};
 
 use super::{Launch, ORCHESTRATOR, count_with_status, result_keys};
-use crate::{admin_kubeconfig, process_cluster::lock_shared};
+use crate::{admin_kubeconfig, local_pod_cluster::lock_shared};
 
 #[test]
 fn ctrl_c_saves_partial_results_and_cleans_up() {

@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::{Launch, ORCHESTRATOR};
 use crate::{
     admin_kubeconfig,
-    process_cluster::{TestCluster, lock_shared},
+    local_pod_cluster::{TestCluster, lock_shared},
 };
 
 /// A TCP proxy between the launcher and the API server that can simulate an outage.

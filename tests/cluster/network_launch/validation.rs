@@ -3,7 +3,7 @@
 use kperf_tests::kperf;
 
 use super::Launch;
-use crate::process_cluster::lock_shared;
+use crate::local_pod_cluster::lock_shared;
 
 #[test]
 fn rejects_invalid_arguments_before_creating_objects() {

@@ -1,6 +1,6 @@
 //! The definition of a conformance case.
 
-use crate::api::Api;
+use crate::api_client::Api;
 
 /// A check of one API behaviour.
 #[derive(Clone, Copy)]

@@ -11,7 +11,7 @@ use std::{
 
 use serde_json::json;
 
-use crate::api::{Api, items};
+use crate::api_client::{Api, items};
 
 /// How long to wait for all deleted objects to disappear.
 const DELETION_TIMEOUT: Duration = Duration::from_secs(120);
@@ -127,7 +127,7 @@ impl Api {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{api::configmap, run::start_simulator};
+    use crate::{api_client::configmap, case_runner::start_simulator};
 
     fn failing_case(api: &Api, created_path: &mut String) -> anyhow::Result<()> {
         let ns = api.namespace("fails")?;

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::api::Api;
+use crate::api_client::Api;
 
 /// A namespace that is deleted, with all its objects, when dropped.
 pub(crate) struct Namespace<'a> {

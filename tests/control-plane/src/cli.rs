@@ -18,7 +18,7 @@ use anyhow::{Context as _, bail};
 use clap::{Parser, Subcommand};
 use nix::sys::signal::{SigSet, Signal};
 
-use crate::{Component, ControlPlane, Options, Seed, go_module::GoModule, kubeconfig};
+use crate::{Component, ControlPlane, Options, Seed, go_build::GoModule, kubeconfig};
 
 #[derive(Parser)]
 #[command(

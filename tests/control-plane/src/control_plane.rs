@@ -10,9 +10,9 @@ use nix::sys::signal::Signal;
 
 use crate::{
     Client, Component, Options, Source,
+    component_process::log_file,
     kubeconfig::Target,
-    local::{LocalControlPlane, admin_kubeconfig},
-    process::log_file,
+    local_supervisor::{LocalControlPlane, admin_kubeconfig},
 };
 
 /// A Kubernetes control plane to test against. Its child processes are killed when it is dropped or when this process

@@ -10,8 +10,8 @@ use tempfile::TempDir;
 
 use crate::{
     certificates::{CertificateAuthority, signing_key_pem},
+    fake_kubevirt,
     kubeconfig::{Credentials, Target, write_private},
-    kubevirt,
 };
 
 /// The files that the components use. They are deleted on drop.
@@ -47,7 +47,7 @@ impl Files {
         }
         if options.kubevirt {
             stages.push_str("---\n");
-            stages.push_str(kubevirt::STAGES);
+            stages.push_str(fake_kubevirt::STAGES);
         }
         let pod_log: String = (0..200)
             .map(|line| {

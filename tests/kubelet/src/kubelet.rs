@@ -21,11 +21,11 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::{
-    api,
+    api_helpers,
     ip_allocation::AddressBlock,
     node::{self, Node, Nodes},
     pod,
-    watch::{self, Event},
+    pod_watch::{self, Event},
 };
 
 /// Interval between renewals of the node leases.
@@ -106,7 +106,7 @@ impl Kubelet {
         let watch_shared = Arc::clone(&shared);
         // The watch thread is not joined: it owns no processes, and exits at the latest when its current watch ends.
         let kubelet_events = events.clone();
-        thread::spawn(move || watch::watch_pods(&watch_shared, &events));
+        thread::spawn(move || pod_watch::watch_pods(&watch_shared, &events));
         let mut dispatcher = Dispatcher {
             shared: Arc::clone(&shared),
             nodes: registered.clone(),
@@ -225,7 +225,7 @@ impl Dispatcher {
     }
 
     fn on_change(&mut self, pod: &Value) {
-        let name = api::text(&pod["spec"]["nodeName"]);
+        let name = api_helpers::text(&pod["spec"]["nodeName"]);
         let Some(node) = self.nodes.iter().find(|node| node.name == name) else {
             return;
         };
@@ -243,7 +243,7 @@ impl Dispatcher {
     fn spawn_worker(&self, pod: &Value, node: Ipv4Addr) -> PodWorker {
         let (commands, inbox) = mpsc::channel();
         let (shared, pod) = (Arc::clone(&self.shared), pod.clone());
-        let text = |key: &str| api::text(&pod["metadata"][key]).to_owned();
+        let text = |key: &str| api_helpers::text(&pod["metadata"][key]).to_owned();
         let name = (text("namespace"), text("name"));
         let thread = thread::spawn(move || pod::run(&shared, pod, node, &inbox));
         PodWorker {
@@ -261,5 +261,5 @@ impl Dispatcher {
 }
 
 fn uid(pod: &Value) -> &str {
-    api::text(&pod["metadata"]["uid"])
+    api_helpers::text(&pod["metadata"]["uid"])
 }

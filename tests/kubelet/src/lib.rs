@@ -1,9 +1,9 @@
 //! A minimal kubelet for tests. It registers nodes with a real control plane and runs the containers of their pods as
 //! local processes.
 //!
-//! `watch` streams the pods of all nodes, and `kubelet` starts a thread for each pod. `pod` drives the pod's lifecycle
-//! using `volumes` (files), `environment` (variables) and `container` (processes), and reports it to the API server
-//! through `status`. `node` registers the nodes and renews their leases.
+//! `pod_watch` streams the pods of all nodes, and `kubelet` starts a thread for each pod. `pod` drives the pod's
+//! lifecycle using `volumes` (files), `container_env` (variables) and `container` (processes), and reports it to the
+//! API server through `status`. `node` registers the nodes and renews their leases.
 //!
 //! ```no_run
 //! use kperf_control_plane::{Component, ControlPlane, Options};
@@ -41,18 +41,18 @@
 //!
 //! Logs are files that outlive their pods (see [`Kubelet::log`]). They are not available through the API server.
 
-mod api;
+mod api_helpers;
 mod container;
-mod environment;
+mod container_env;
 mod ip_allocation;
 mod kubelet;
 mod node;
 mod path_rewriting;
 mod pod;
+mod pod_watch;
 mod service_dns;
 mod status;
 mod volumes;
-mod watch;
 
 pub use kubelet::Kubelet;
 pub use node::Nodes;

@@ -15,9 +15,9 @@ use anyhow::Context as _;
 use serde_json::{Value, json};
 
 use crate::{
-    api::{self, PatchType},
+    api_helpers::{self, PatchType},
     container::{Container, Invocation},
-    environment::{self, Variables},
+    container_env::{self, Variables},
     kubelet::{POLL_INTERVAL, PodCommand, Shared},
     service_dns,
     status::{self, Placement},
@@ -85,7 +85,7 @@ impl<'a> Pod<'a> {
         object["status"]["podIP"] = json!(address);
         object["status"]["hostIP"] = json!(node);
         let containers = |key: &str| {
-            api::list(&object["spec"][key])
+            api_helpers::list(&object["spec"][key])
                 .iter()
                 .map(Container::new)
                 .collect()
@@ -95,15 +95,15 @@ impl<'a> Pod<'a> {
             placement: Placement {
                 host_ip: node,
                 pod_ip: address,
-                started: api::now(),
+                started: api_helpers::now(),
             },
-            directory: shared.pod_directory(api::text(&object["metadata"]["uid"])),
+            directory: shared.pod_directory(api_helpers::text(&object["metadata"]["uid"])),
             volumes: None,
             init: containers("initContainers"),
             main: containers("containers"),
             reported_status: Value::Null,
             already_finished: matches!(
-                api::text(&object["status"]["phase"]),
+                api_helpers::text(&object["status"]["phase"]),
                 "Succeeded" | "Failed"
             ),
             object,
@@ -113,8 +113,8 @@ impl<'a> Pod<'a> {
     fn name(&self) -> (&str, &str) {
         let metadata = &self.object["metadata"];
         (
-            api::text(&metadata["namespace"]),
-            api::text(&metadata["name"]),
+            api_helpers::text(&metadata["namespace"]),
+            api_helpers::text(&metadata["name"]),
         )
     }
 
@@ -279,13 +279,13 @@ impl<'a> Pod<'a> {
             fs::write(&kubeconfig, self.kubeconfig(&service_account))?;
             base.insert("KUBECONFIG".to_owned(), kubeconfig.display().to_string());
         }
-        let variables = environment::variables(client, &self.object, container, base)?;
+        let variables = container_env::variables(client, &self.object, container, base)?;
         let localise =
             |text: &str| service_dns::resolve(client, &self.object, &mounts.rewrite(text));
         let argv = ["command", "args"]
             .into_iter()
-            .flat_map(|key| api::list(&container[key]))
-            .map(|word| localise(&environment::expand(api::text(word), &variables)))
+            .flat_map(|key| api_helpers::list(&container[key]))
+            .map(|word| localise(&container_env::expand(api_helpers::text(word), &variables)))
             .collect::<anyhow::Result<_>>()?;
         // Only values from the manifest contain container paths. The base variables already have host paths.
         let base = self.base_variables();
@@ -357,7 +357,7 @@ impl<'a> Pod<'a> {
             return;
         }
         let path = format!("{}/status", self.path());
-        let result = api::patch(&self.shared.client, &path, PatchType::Strategic, &status)
+        let result = api_helpers::patch(&self.shared.client, &path, PatchType::Strategic, &status)
             .and_then(kperf_control_plane::ApiResponse::error_for_status);
         match result {
             Ok(_) => self.reported_status = comparable,
@@ -403,7 +403,7 @@ impl<'a> Pod<'a> {
                 "kind": "DeleteOptions", "apiVersion": "v1", "gracePeriodSeconds": 0,
                 "preconditions": {"uid": self.object["metadata"]["uid"]},
             });
-            match api::delete(&self.shared.client, &self.path(), &options) {
+            match api_helpers::delete(&self.shared.client, &self.path(), &options) {
                 // The pod is already gone, or another pod now has its name.
                 Ok(response) if matches!(response.status, 404 | 409) => return,
                 Ok(response) if response.status < 300 => return,

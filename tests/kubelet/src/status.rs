@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use serde_json::{Value, json};
 
 use crate::{
-    api,
+    api_helpers,
     container::{Container, Exit, State},
 };
 
@@ -69,7 +69,7 @@ pub(crate) fn status(
             "type": kind,
             "status": if is_true { "True" } else { "False" },
             "reason": reason,
-            "lastTransitionTime": api::now(),
+            "lastTransitionTime": api_helpers::now(),
         })
     };
     json!({"status": {
@@ -129,13 +129,15 @@ mod tests {
         let to_container = |state: &Option<i32>| {
             let mut container = Container::new(&json!({"name": "c", "image": "i"}));
             container.state = match state {
-                None => State::Running { since: api::now() },
+                None => State::Running {
+                    since: api_helpers::now(),
+                },
                 Some(code) => State::Terminated(Exit {
                     code: *code,
                     reason: String::new(),
                     message: String::new(),
-                    started: api::now(),
-                    finished: api::now(),
+                    started: api_helpers::now(),
+                    finished: api_helpers::now(),
                 }),
             };
             container

@@ -13,7 +13,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kperf_control_plane::Client;
 use serde_json::{Value, json};
 
-use crate::{api, environment::downward_api_field, path_rewriting::Mounts};
+use crate::{api_helpers, container_env::downward_api_field, path_rewriting::Mounts};
 
 const DEFAULT_MODE: u32 = 0o644;
 
@@ -23,8 +23,8 @@ pub(crate) type Volumes = BTreeMap<String, PathBuf>;
 /// Creates all volumes of a pod in a directory, overwriting existing files.
 pub(crate) fn create(client: &Client, pod: &Value, directory: &Path) -> anyhow::Result<Volumes> {
     let mut volumes = Volumes::new();
-    for volume in api::list(&pod["spec"]["volumes"]) {
-        let name = api::text(&volume["name"]);
+    for volume in api_helpers::list(&pod["spec"]["volumes"]) {
+        let name = api_helpers::text(&volume["name"]);
         let host_path = directory.join(name);
         fs::create_dir_all(&host_path)?;
         populate(client, pod, volume, &host_path).with_context(|| format!("volume {name:?}"))?;
@@ -35,15 +35,17 @@ pub(crate) fn create(client: &Client, pod: &Value, directory: &Path) -> anyhow::
 
 /// Resolves a container's volume mounts.
 pub(crate) fn mounts(container: &Value, volumes: &Volumes) -> anyhow::Result<Mounts> {
-    let mounts = api::list(&container["volumeMounts"]).iter().map(|mount| {
-        let name = api::text(&mount["name"]);
-        let volume = volumes
-            .get(name)
-            .with_context(|| format!("volume {name:?} not found"))?;
-        let host_path = safe_join(volume, api::text(&mount["subPath"]))?;
-        let path = api::text(&mount["mountPath"]).trim_end_matches('/');
-        Ok((path.to_owned(), host_path))
-    });
+    let mounts = api_helpers::list(&container["volumeMounts"])
+        .iter()
+        .map(|mount| {
+            let name = api_helpers::text(&mount["name"]);
+            let volume = volumes
+                .get(name)
+                .with_context(|| format!("volume {name:?} not found"))?;
+            let host_path = safe_join(volume, api_helpers::text(&mount["subPath"]))?;
+            let path = api_helpers::text(&mount["mountPath"]).trim_end_matches('/');
+            Ok((path.to_owned(), host_path))
+        });
     Ok(Mounts::new(mounts.collect::<anyhow::Result<_>>()?))
 }
 
@@ -53,7 +55,7 @@ fn populate(client: &Client, pod: &Value, volume: &Value, host_path: &Path) -> a
     }
     if volume["projected"].is_object() {
         let mode = mode(&volume["projected"]["defaultMode"]);
-        return api::list(&volume["projected"]["sources"])
+        return api_helpers::list(&volume["projected"]["sources"])
             .iter()
             .try_for_each(|source| project(client, pod, source, mode, host_path));
     }
@@ -83,7 +85,7 @@ fn project(
     mode: u32,
     host_path: &Path,
 ) -> anyhow::Result<()> {
-    let namespace = api::text(&pod["metadata"]["namespace"]);
+    let namespace = api_helpers::text(&pod["metadata"]["namespace"]);
     for (kind, resource) in [("configMap", "configmaps"), ("secret", "secrets")] {
         let source = &source[kind];
         if source.is_object() {
@@ -97,7 +99,7 @@ fn project(
     }
     let token = &source["serviceAccountToken"];
     if token.is_object() {
-        let path = safe_join(host_path, api::text(&token["path"]))?;
+        let path = safe_join(host_path, api_helpers::text(&token["path"]))?;
         let seconds = token["expirationSeconds"].as_u64().unwrap_or(3600);
         return write(
             &path,
@@ -106,9 +108,9 @@ fn project(
         );
     }
     if source["downwardAPI"].is_object() {
-        for item in api::list(&source["downwardAPI"]["items"]) {
-            let path = safe_join(host_path, api::text(&item["path"]))?;
-            let value = downward_api_field(pod, api::text(&item["fieldRef"]["fieldPath"]))?;
+        for item in api_helpers::list(&source["downwardAPI"]["items"]) {
+            let path = safe_join(host_path, api_helpers::text(&item["path"]))?;
+            let value = downward_api_field(pod, api_helpers::text(&item["fieldRef"]["fieldPath"]))?;
             write(&path, value.as_bytes(), mode)?;
         }
         return Ok(());
@@ -119,8 +121,8 @@ fn project(
 /// Writes the keys of a ConfigMap or Secret as files: all keys, or those that `items` selects.
 fn write_keys(data: &Data, source: &Value, mode: u32, host_path: &Path) -> anyhow::Result<()> {
     if source["items"].is_array() {
-        for item in api::list(&source["items"]) {
-            let key = api::text(&item["key"]);
+        for item in api_helpers::list(&source["items"]) {
+            let key = api_helpers::text(&item["key"]);
             let bytes = data
                 .get(key)
                 .with_context(|| format!("key {key:?} not found"))?;
@@ -129,7 +131,7 @@ fn write_keys(data: &Data, source: &Value, mode: u32, host_path: &Path) -> anyho
                 .and_then(|mode| u32::try_from(mode).ok())
                 .unwrap_or(mode);
             write(
-                &safe_join(host_path, api::text(&item["path"]))?,
+                &safe_join(host_path, api_helpers::text(&item["path"]))?,
                 bytes,
                 mode,
             )?;
@@ -162,7 +164,7 @@ pub(crate) fn read_data(
     let entries = |key: &str| object[key].as_object().cloned().unwrap_or_default();
     let mut data = Data::new();
     for (key, value) in entries("data") {
-        let text = api::text(&value);
+        let text = api_helpers::text(&value);
         let bytes = if resource == "secrets" {
             STANDARD.decode(text)?
         } else {
@@ -171,7 +173,7 @@ pub(crate) fn read_data(
         data.insert(key, bytes);
     }
     for (key, value) in entries("binaryData") {
-        data.insert(key, STANDARD.decode(api::text(&value))?);
+        data.insert(key, STANDARD.decode(api_helpers::text(&value))?);
     }
     Ok(data)
 }
@@ -183,8 +185,8 @@ fn request_token(
     seconds: u64,
 ) -> anyhow::Result<String> {
     let metadata = &pod["metadata"];
-    let namespace = api::text(&metadata["namespace"]);
-    let service_account = api::text(&pod["spec"]["serviceAccountName"]);
+    let namespace = api_helpers::text(&metadata["namespace"]);
+    let service_account = api_helpers::text(&pod["spec"]["serviceAccountName"]);
     let mut request = json!({
         "apiVersion": "authentication.k8s.io/v1",
         "kind": "TokenRequest",

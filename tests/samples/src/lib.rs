@@ -10,12 +10,12 @@
     reason = "test support: any error here is a test failure, and tests print how many inputs they checked"
 )]
 
-mod check;
 mod fuzz;
 mod mutate;
+mod parser_assertions;
 
-pub use check::{assert_parses_samples, assert_rejects_other_benchmarks};
 pub use fuzz::{assert_handles_mutations, assert_rejects_large_repetitive_input};
+pub use parser_assertions::{assert_parses_samples, assert_rejects_other_benchmarks};
 
 use std::collections::BTreeMap;
 use std::fs;

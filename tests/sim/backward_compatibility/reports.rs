@@ -4,7 +4,7 @@
 use std::{fs, path::PathBuf};
 
 use kperf_report::Report;
-use kperf_tests::{Kperf, kperf, report::assert_matches_schema_file};
+use kperf_tests::{Kperf, kperf, report_assertions::assert_matches_schema_file};
 use serde_json::{Value, json};
 
 use super::{assert_superset, read_json, read_text, release_files, release_paths};

@@ -1,6 +1,6 @@
 //! A benchmark can read only the files that the user allows, and never credentials.
 
-use kperf_tests::{kperf, plugin::scripted};
+use kperf_tests::{kperf, plugin_build::scripted};
 
 #[test]
 fn untrusted_benchmark_reads_only_allowed_files() {

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use kperf_tests::{kperf, report::distribution};
+use kperf_tests::{kperf, report_assertions::distribution};
 use serde_json::json;
 
 /// Runs the upstream example, unchanged except for its final wait. Checks the histogram of each phase, and the cleanup.

@@ -2,8 +2,8 @@
 
 use kperf_tests::{
     kperf,
-    plugin::{hostile, scripted, watch_propagation},
-    report::distribution,
+    plugin_build::{hostile, scripted, watch_propagation},
+    report_assertions::distribution,
 };
 use serde_json::json;
 

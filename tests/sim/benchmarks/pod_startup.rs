@@ -2,7 +2,7 @@
 
 use kperf_tests::{
     kperf, repo_root,
-    report::{distribution, finding},
+    report_assertions::{distribution, finding},
 };
 
 /// Runs a ClusterLoader2 test config. File names, units and labels must match those of ClusterLoader2.

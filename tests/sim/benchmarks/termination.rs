@@ -5,8 +5,8 @@ use std::{os::fd::OwnedFd, process::Command, thread, time::Duration};
 use kperf_control_plane::Client;
 use kperf_tests::{
     ChildProcess, Kperf, SimServer, eventually, kperf,
-    plugin::{hostile, scripted, watch_propagation},
-    report::distribution,
+    plugin_build::{hostile, scripted, watch_propagation},
+    report_assertions::distribution,
     send_signal,
 };
 use nix::pty::openpty;

@@ -1,7 +1,7 @@
 //! The output of `--dry-run`. Tests for missing permissions need a real API server: see
 //! `cluster/dry_run_permissions.rs`.
 
-use kperf_tests::{ProcessOutput, plugin};
+use kperf_tests::{ProcessOutput, plugin_build};
 use serde_json::json;
 
 use super::{CONTEXT, PUT_PROFILE, Production};
@@ -87,7 +87,7 @@ fn reports_no_affected_objects_if_generator_writes_only_its_own() {
             .assert_exit_code(0);
         output.assert_stderr_contains(&[writes, "found no existing object"]);
     }
-    let third_party = plugin::hot_configmaps();
+    let third_party = plugin_build::hot_configmaps();
     let command_line = format!(
         "run --dry-run --plugin {} --grant get:configmaps",
         third_party.display()

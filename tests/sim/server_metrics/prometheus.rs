@@ -8,7 +8,7 @@ use std::{
 
 use kperf_tests::{
     Kperf, ProcessOutput, kperf,
-    report::{assert_matches_schema, finding, metric},
+    report_assertions::{assert_matches_schema, finding, metric},
 };
 
 /// Starts a mock Prometheus and returns its URL. The query text selects the response; unknown queries return 1. The

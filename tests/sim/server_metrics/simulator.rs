@@ -2,7 +2,7 @@
 
 use kperf_tests::{
     kperf,
-    report::{assert_matches_schema, finding, metric, metrics},
+    report_assertions::{assert_matches_schema, finding, metric, metrics},
 };
 
 const NODES: [(&str, &str); 2] = [("verb", "LIST"), ("resource", "nodes")];

@@ -1,6 +1,6 @@
 //! kube-burner resolves the paths in a configuration against the working directory.
 
-use kperf_tests::{ChildProcess, Kperf, ProcessOutput, kperf, report::finding};
+use kperf_tests::{ChildProcess, Kperf, ProcessOutput, kperf, report_assertions::finding};
 use serde_json::json;
 
 use crate::server_metrics::prometheus::start_prometheus;

@@ -1,6 +1,6 @@
 //! A `kubevirt` job waits only for conditions that its VMs can still reach.
 
-use kperf_tests::{kperf, report::finding};
+use kperf_tests::{kperf, report_assertions::finding};
 use serde_json::{Value, json};
 
 /// Creates two VMs and applies the operations in one job. Returns the report.

@@ -2,7 +2,7 @@
 
 use kperf_tests::{
     kperf,
-    report::{finding, metric},
+    report_assertions::{finding, metric},
 };
 use serde_json::{Value, json};
 

@@ -10,7 +10,7 @@ use std::{
 };
 
 use kperf_sim::{Sim, SimConfig};
-use kperf_tests::{Kperf, eventually, kperf, report::metric, send_signal};
+use kperf_tests::{Kperf, eventually, kperf, report_assertions::metric, send_signal};
 use serde_json::{Value, json};
 
 use super::http_mock::{Action, serve};

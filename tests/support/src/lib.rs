@@ -2,18 +2,18 @@
 //!
 //! - [`skip`] skips tests that need more than Rust, unless they are enabled.
 //! - [`eventually`] polls a condition, and [`ChildProcess`] runs a program and captures its output.
-//! - [`plugin`] builds third-party plugins.
+//! - [`plugin_build`] builds third-party plugins.
 //! - [`Port`] reserves a free port.
 //! - [`Pushgateway`] runs a real Pushgateway.
 
 mod child_process;
 pub mod dirs;
-mod opt_in;
-pub mod plugin;
-mod port;
+pub mod plugin_build;
+mod port_reservation;
 mod pushgateway;
+mod skip_unless_enabled;
 
 pub use child_process::{ChildProcess, ProcessOutput, WAIT_TIMEOUT, eventually, send_signal};
-pub use opt_in::{TESTS_ENV_VAR, skip, skip_without};
-pub use port::Port;
+pub use port_reservation::Port;
 pub use pushgateway::Pushgateway;
+pub use skip_unless_enabled::{TESTS_ENV_VAR, skip, skip_without};

@@ -4,10 +4,10 @@
 //! of the original tools are stored in `tests/data/originals`, in the format that the `replay` generator reads.
 
 mod accepted_differences;
-mod difference;
 mod normalise;
-mod trace;
+mod request_trace;
 mod trace_builder;
+mod trace_diff;
 mod upstream_tool;
 
 use std::path::PathBuf;
@@ -15,9 +15,9 @@ use std::path::PathBuf;
 use anyhow::Context as _;
 
 pub use accepted_differences::AcceptedDifferences;
-pub use difference::{Timing, differences};
-pub use trace::{Request, Trace};
+pub use request_trace::{Request, Trace};
 pub use trace_builder::observe;
+pub use trace_diff::{Timing, differences};
 pub use upstream_tool::Tool;
 
 /// The directory of the test files, with a subdirectory for each tool.

@@ -5,8 +5,8 @@
     reason = "the command reports to the user on stdout"
 )]
 
-mod results;
-mod run;
+mod result_comparison;
+mod run_workload;
 
 use std::{
     fs,
@@ -17,7 +17,7 @@ use std::{
 use anyhow::Context as _;
 use clap::Parser;
 use kperf_originals::{AcceptedDifferences, Timing, Tool, differences};
-use run::{Programs, RunOutput, run};
+use run_workload::{Programs, RunOutput, run};
 
 /// Runs each file with its original tool and with kperf-host, each against a fresh API server, and reports the
 /// differences.
@@ -111,7 +111,10 @@ fn report_file(
         tool.has_random_requests(),
         Timing::Exact,
     );
-    all_differences.extend(results::differences(&original.results, &ours.results));
+    all_differences.extend(result_comparison::differences(
+        &original.results,
+        &ours.results,
+    ));
     let name = file
         .strip_prefix(kperf_originals::data_directory())
         .unwrap_or(file);

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::{
     Tool, Trace,
     normalise::Normaliser,
-    trace::{http_method, parse_record},
+    request_trace::{http_method, parse_record},
 };
 
 /// Builds the trace of a finished run of `file`.

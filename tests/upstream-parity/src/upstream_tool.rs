@@ -4,7 +4,7 @@ use std::{ffi::OsString, fmt, path::Path};
 
 use anyhow::{Context as _, bail};
 
-use crate::trace::Reads;
+use crate::request_trace::Reads;
 
 /// A tool whose files kperf-host runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

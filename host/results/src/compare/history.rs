@@ -4,7 +4,7 @@
 //! reports → one series per metric → candidate change points → significance test → trends
 //! ```
 
-mod output;
+mod formatting;
 
 use std::cmp::Reverse;
 

@@ -13,15 +13,15 @@ use super::{
     intervals::Intervals,
     metadata::{DistinctValues, Findings, MergedLabels, WorstStatus},
     metrics::Metrics,
+    per_run_results::Outcomes,
     phase::PhaseAccumulator,
-    run_results::Outcomes,
     runner_summaries::RunnerSummary,
 };
 use crate::{
-    aggregate::{HistogramSum, SeriesSum, sum_by_name},
     histogram::DecodeCache,
     ordered_map::OrderedMap,
     report_builder::{rates, rfc3339},
+    series_aggregation::{HistogramSum, SeriesSum, sum_by_name},
 };
 
 /// Maximum number of distinct phases, and likewise of distributions, plugins and thresholds. Further entries are

@@ -8,9 +8,9 @@ use std::collections::HashMap;
 use kperf_report::Interval;
 
 use crate::{
-    aggregate::{SumsByName, add_counts},
     histogram::DecodeCache,
     ordered_map::OrderedMap,
+    series_aggregation::{SumsByName, add_counts},
 };
 
 /// Maximum difference between the start times of one interval on different runners, in microseconds. Runners of a group

@@ -10,9 +10,9 @@ use super::{
     raw_samples,
 };
 use crate::{
-    aggregate::{SeriesSum, SumsByName, add_counts},
     histogram::DecodeCache,
     report_builder::{achieved_rate, cpu_per_request},
+    series_aggregation::{SeriesSum, SumsByName, add_counts},
 };
 
 #[derive(Debug, Default)]

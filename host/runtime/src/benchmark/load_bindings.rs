@@ -3,11 +3,11 @@
 use wasmtime::component::Resource;
 use wasmtime_wasi::async_trait;
 
-pub use crate::v0_1::kperf::benchmark::load::Outcome as LoadOutcome;
+pub use crate::bindings_v0_1::kperf::benchmark::load::Outcome as LoadOutcome;
 use crate::{
-    failure::{Failure, failure},
-    guest::Guest,
-    v0_1::kperf::benchmark::load,
+    bindings_v0_1::kperf::benchmark::load,
+    host_call_failure::{Failure, failure},
+    instance_state::Guest,
 };
 
 host_functions! {

@@ -16,7 +16,7 @@ use wasmtime_wasi::p2::{
 };
 
 use super::HasResourceTable;
-use crate::guest::Guest;
+use crate::instance_state::Guest;
 
 type InputHandle = Resource<DynInputStream>;
 type OutputHandle = Resource<DynOutputStream>;

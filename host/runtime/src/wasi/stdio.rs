@@ -12,7 +12,7 @@ use wasmtime_wasi::{
     p2::{OutputStream, Pollable, StreamResult},
 };
 
-use crate::log::Log;
+use crate::plugin_log::Log;
 
 /// Captures stdout or stderr.
 #[derive(Clone)]

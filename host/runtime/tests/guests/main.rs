@@ -5,6 +5,6 @@
 mod benchmarks;
 mod exporters;
 mod generators;
-mod loading;
 mod misbehaving_plugins;
-mod toolchains;
+mod plugin_load_errors;
+mod rust_versions;

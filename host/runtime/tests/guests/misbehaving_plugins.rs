@@ -6,7 +6,7 @@ use kperf_runtime::{Limits, Plugin, Runtime, RuntimeConfig};
 
 /// The component with this name: `generator` or `exporter`.
 pub(crate) fn bytes(kind: &str) -> Vec<u8> {
-    fs::read(kperf_test_support::plugin::hostile(kind)).unwrap()
+    fs::read(kperf_test_support::plugin_build::hostile(kind)).unwrap()
 }
 
 /// Size limits are small, so that they are reached quickly. Time limits are generous, so that tests pass on a busy machine.

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use kperf_cluster::Session;
 use kperf_engine::StopSignal;
 use kperf_report::EndState;
-use kperf_results::{aggregate::SeriesSum, report_builder::MeasuredPhase};
+use kperf_results::{report_builder::MeasuredPhase, series_aggregation::SeriesSum};
 use kperf_runtime::{
     Failure, async_trait,
     benchmark::{LoadHandle, LoadOutcome},
@@ -13,7 +13,7 @@ use kperf_runtime::{
 };
 use tokio::sync::oneshot;
 
-use crate::benchmark::host::interrupted;
+use crate::benchmark::host_state::interrupted;
 
 pub(super) fn load_outcome(phases: &[MeasuredPhase]) -> LoadOutcome {
     let total = SeriesSum::total("all", phases.iter().map(|phase| &phase.report.overall));

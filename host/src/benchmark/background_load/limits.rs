@@ -8,8 +8,8 @@ use kperf_runtime::{Failure, failure};
 use parking_lot::Mutex;
 
 use crate::{
-    driver::phases::PreparedPhase,
     input::profile::{MAX_CLIENTS, MAX_CONNS},
+    load_driver::phases::PreparedPhase,
     runner_group::Placement,
 };
 

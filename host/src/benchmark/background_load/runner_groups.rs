@@ -31,14 +31,14 @@ use super::{
 };
 use crate::{
     benchmark::{
-        host::{Host, to_plugin_failure},
+        host_state::{Host, to_plugin_failure},
         print_cleanup_report,
         progress::ProgressDisplay,
-        recorder::{LoadInfo, Recorder, RunnerGroupInfo},
+        result_recorder::{LoadInfo, Recorder, RunnerGroupInfo},
     },
     input::profile::{self, ResolvedProfile},
-    output::live::LiveView,
-    process::exit::{Exit, ExitError},
+    output::live_progress::LiveView,
+    process::exit_code::{Exit, ExitError},
     runner_group::{Group, GroupOptions, GroupResult, Placement, prepare, to_name_prefix},
 };
 
@@ -68,7 +68,7 @@ impl Host {
         let senders = Senders::for_placement(placement);
         let limits = &self.loads.limits;
         let permit = limits.acquire(&request.name, request.runners, senders)?;
-        let group = self.prepare_group(placement, &request).await?;
+        let group = self.prepare(placement, &request).await?;
         for grant in &group.grants {
             self.session
                 .authorize_grant(grant)
@@ -103,7 +103,7 @@ impl Host {
         .await
     }
 
-    async fn prepare_group(
+    async fn prepare(
         &self,
         placement: &Placement,
         request: &LoadRequest,

@@ -11,7 +11,7 @@ use kperf_runtime::{DataFiles, Generator, Limits, OpenContext, Plugin, PluginErr
 use serde_json::Value;
 
 use super::Checks;
-use crate::driver::phases::supports_sharding;
+use crate::load_driver::phases::supports_sharding;
 
 const MAX_REQUESTS: u32 = 10_000;
 const BATCH_SIZE: u32 = 256;

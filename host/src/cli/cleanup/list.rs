@@ -13,8 +13,8 @@ use kperf_engine::StopSignal;
 use kperf_text as text;
 
 use crate::{
-    output::live::LiveView,
-    process::exit::{Exit, ExitError, OrExit as _},
+    output::live_progress::LiveView,
+    process::exit_code::{Exit, ExitError, OrExit as _},
     terminal,
 };
 

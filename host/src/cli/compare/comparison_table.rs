@@ -2,7 +2,7 @@
 
 use kperf_results::{
     compare::{Comparison, Measure, Row, percent},
-    terminal::format_value,
+    terminal_summary::format_value,
 };
 use kperf_text::TextBuilder;
 

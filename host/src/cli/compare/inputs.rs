@@ -8,7 +8,7 @@ use kperf_text::file::{self, Kind};
 
 use crate::{
     cli::report_files::expand_paths,
-    process::exit::{Exit, ExitError, OrExit as _, bail_usage},
+    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
 
 /// Reads the reports of both sides. Rejects a run that appears twice, on the same side or on both.

@@ -13,8 +13,8 @@ use serde_json::{Map, Value};
 
 use crate::{
     cli::{output_flags, plugin_config::parse_each},
-    network::{Axis, Measurement},
-    process::exit::{Exit, ExitError, OrExit as _},
+    network_benchmark::{Axis, Measurement},
+    process::exit_code::{Exit, ExitError, OrExit as _},
 };
 
 /// Help text for the tolerance syntax.

@@ -22,13 +22,13 @@ use crate::{
         },
         output_flags::{self, OutputArgs},
     },
-    driver::run_id,
-    network::{self, Measurement, PreparedMeasurement, ProgressSender},
-    output::live::LiveView,
+    load_driver::run_id,
+    network_benchmark::{self, Measurement, PreparedMeasurement, ProgressSender},
+    output::live_progress::LiveView,
     plugins::Plugins,
     process::{
         blocking_runtime::BlockingRuntime,
-        exit::{Exit, ExitError, OrExit as _},
+        exit_code::{Exit, ExitError, OrExit as _},
     },
     run::signals,
 };
@@ -90,7 +90,7 @@ fn measure(
     let callback = display.callback();
     options.progress = Arc::new(move |event| {
         callback(event);
-        if let (Some(sender), Some(line)) = (&progress, network::progress_line(event)) {
+        if let (Some(sender), Some(line)) = (&progress, network_benchmark::progress_line(event)) {
             sender.send(&line);
         }
     });

@@ -6,8 +6,8 @@ use kperf_network::{TaskRecord, orchestrator::Progress};
 use kperf_text::Amount;
 
 use crate::{
-    network::progress_line,
-    output::live::{Bar, LiveView},
+    network_benchmark::progress_line,
+    output::live_progress::{Bar, LiveView},
     terminal::print_message,
 };
 

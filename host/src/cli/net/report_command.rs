@@ -20,10 +20,10 @@ use crate::{
         },
         output_flags::{self, OutputArgs},
     },
-    driver::run_id,
-    network::{PassCriteria, PluginTool, load_tool, result_name},
+    load_driver::run_id,
+    network_benchmark::{PassCriteria, PluginTool, load_tool, result_name},
     plugins::Plugins,
-    process::exit::{Exit, ExitError, OrExit as _, bail_usage},
+    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
 
 pub fn run(args: &ReportArgs) -> Result<Exit, ExitError> {

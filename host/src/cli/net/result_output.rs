@@ -9,12 +9,12 @@ use kperf_results::report_builder::RunMetadata;
 use kperf_runtime::Plugin;
 
 use crate::{
-    network::{self, PassCriteria},
+    network_benchmark::{self, PassCriteria},
     output::{
-        export::{ExportTarget, Exporters},
-        live::LiveView,
+        live_progress::LiveView,
+        run_exporters::{ExportTarget, Exporters},
     },
-    process::exit::{Exit, ExitError},
+    process::exit_code::{Exit, ExitError},
     terminal,
 };
 
@@ -35,14 +35,14 @@ impl RunReporter {
         location: &str,
     ) -> Result<Self, ExitError> {
         let exports = Exporters::start(outputs, &run_id)?;
-        let facts = network::run_facts(run_id, start, tool, location);
+        let facts = network_benchmark::run_facts(run_id, start, tool, location);
         Ok(Self { facts, exports })
     }
 
     /// Prints the tables, passes the report to the exporters, and returns the exit code.
     #[must_use]
     pub fn finish(self, run: &NetworkRun, thresholds: &PassCriteria) -> Exit {
-        let conclusion = network::conclude(&self.facts, run, thresholds);
+        let conclusion = network_benchmark::conclude(&self.facts, run, thresholds);
         let is_printed = terminal::print_report(&conclusion.text, self.exports.uses_stdout());
         let is_delivered = self.exports.finish(conclusion.summary).print_failures();
         Exit::for_measurement(conclusion.exit, is_printed && is_delivered, false)

@@ -14,7 +14,7 @@ use crate::{
     cli::plugin_config::parse_each,
     process::{
         blocking_runtime::BlockingRuntime,
-        exit::{Exit, ExitError, OrExit as _},
+        exit_code::{Exit, ExitError, OrExit as _},
     },
     run::signals,
 };

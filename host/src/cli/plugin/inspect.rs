@@ -16,12 +16,12 @@ use serde_json::{Value, json};
 
 use super::{Format, print_json};
 use crate::{
-    driver::{generator_source::WeightedGenerator, required_grants},
+    load_driver::{generator_source::WeightedGenerator, required_grants},
     plugins::{
-        self, Plugins, ResolvedComponent, files::FileAccess, interfaces, lock,
+        self, Plugins, ResolvedComponent, file_access::FileAccess, interfaces, lockfile,
         plugin_index::PublishedPlugin,
     },
-    process::exit::{Exit, ExitError, OrExit as _},
+    process::exit_code::{Exit, ExitError, OrExit as _},
     terminal,
 };
 
@@ -48,7 +48,7 @@ fn load(name: &str) -> Result<(Arc<Plugin>, ResolvedComponent), ExitError> {
     let component = plugins::resolve(name).or_exit(Exit::Plugin)?;
     // Only warn, because users inspect a changed plugin before they lock it again.
     if !component.is_builtin
-        && let Err(error) = lock::check_argument(name, &sha256(&component.bytes))
+        && let Err(error) = lockfile::check_argument(name, &sha256(&component.bytes))
     {
         terminal::warn(format_args!("{error:#}"));
     }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::{Format, print_json};
 use crate::{
-    process::exit::{Exit, ExitError},
+    process::exit_code::{Exit, ExitError},
     terminal,
 };
 

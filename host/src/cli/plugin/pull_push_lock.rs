@@ -11,15 +11,15 @@ use kperf_cluster::api::chunked_payload::sha256;
 
 use crate::{
     input::{
-        file_kind::{FileKind, detect_file_kind},
+        format_detection::{FileKind, detect_file_kind},
         profile,
     },
     plugins::{
         self, Plugins,
-        lock::{self, Lock},
+        lockfile::{self, Lock},
         registry::{self, Reference},
     },
-    process::exit::{Exit, ExitError, OrExit as _},
+    process::exit_code::{Exit, ExitError, OrExit as _},
     terminal,
 };
 
@@ -55,7 +55,7 @@ pub struct LockArgs {
 
 pub(super) fn pull(args: &PullArgs) -> Result<Exit, ExitError> {
     let component = plugins::resolve(&args.reference.to_string()).or_exit(Exit::Plugin)?;
-    lock::check_argument(&component.label, &sha256(&component.bytes)).or_exit(Exit::Plugin)?;
+    lockfile::check_argument(&component.label, &sha256(&component.bytes)).or_exit(Exit::Plugin)?;
     if let Some(path) = &args.output {
         fs::write(path, &component.bytes)
             .with_context(|| format!("cannot write {}", path.display()))
@@ -98,7 +98,7 @@ pub(super) fn lock(args: &LockArgs) -> Result<Exit, ExitError> {
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     for file in &args.files {
         let count = lock_file_plugins(file, &mut plugins)?;
-        let path = file.with_file_name(lock::FILE_NAME);
+        let path = file.with_file_name(lockfile::FILE_NAME);
         terminal::print_message(format_args!(
             "{}: pinned {}",
             path.display(),
@@ -123,7 +123,7 @@ fn lock_argument(name: &str, plugins: &mut Plugins) -> Result<(), ExitError> {
     let mut lock = Lock::in_working_directory().or_exit(Exit::Usage)?;
     lock.pin(name, &plugin, &component);
     lock.write().or_exit(Exit::Failure)?;
-    terminal::print_message(format_args!("{}: pinned {name}", lock::FILE_NAME));
+    terminal::print_message(format_args!("{}: pinned {name}", lockfile::FILE_NAME));
     Ok(())
 }
 

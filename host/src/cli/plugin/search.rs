@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::{Format, inspect, print_json};
 use crate::{
     plugins::plugin_index::{self, PublishedPlugin},
-    process::exit::{Exit, ExitError, OrExit as _},
+    process::exit_code::{Exit, ExitError, OrExit as _},
     terminal,
 };
 

@@ -11,10 +11,10 @@ use crate::{
         output_flags,
         plugin_config::{benchmark_access, benchmark_config, parse_labels, parse_thresholds},
     },
-    driver::target::TargetChoice,
-    output::live::LiveView,
+    load_driver::target::TargetChoice,
+    output::live_progress::LiveView,
     plugins::Plugins,
-    process::exit::{Exit, ExitError, bail_usage},
+    process::exit_code::{Exit, ExitError, bail_usage},
     run::prepared_run::Job,
 };
 

@@ -13,8 +13,8 @@ use yaml::{Node, Rules};
 
 use super::{RunArgs, template_env_vars};
 use crate::{
-    input::file_kind::{Environment, FileKind, Workload, detect_file_kind},
-    plugins::{Plugins, files::parent_dir},
+    input::format_detection::{Environment, FileKind, Workload, detect_file_kind},
+    plugins::{Plugins, file_access::parent_dir},
 };
 
 impl RunArgs {

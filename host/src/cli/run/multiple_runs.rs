@@ -9,11 +9,11 @@ use clap::{Arg, ArgAction, Args as _, Command, FromArgMatches as _};
 
 use super::RunArgs;
 use crate::{
-    input::file_kind::{FileKind, detect_file_kind},
-    output::live::LiveView,
+    input::format_detection::{FileKind, detect_file_kind},
+    output::live_progress::LiveView,
     plugins::Plugins,
     process::{
-        exit::{Exit, ExitError, OrExit as _},
+        exit_code::{Exit, ExitError, OrExit as _},
         shutdown,
     },
 };

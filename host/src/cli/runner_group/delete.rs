@@ -9,8 +9,8 @@ use super::{
 use crate::{
     benchmark::print_cleanup_report,
     cli::cluster_access::ClusterConnection,
-    output::live::LiveView,
-    process::exit::{Exit, ExitError, OrExit as _},
+    output::live_progress::LiveView,
+    process::exit_code::{Exit, ExitError, OrExit as _},
 };
 
 pub(super) fn run(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitError> {

@@ -10,7 +10,7 @@ use crate::{
     },
     process::{
         blocking_runtime::BlockingRuntime,
-        exit::{Exit, ExitError, OrExit as _, bail_usage},
+        exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
 };
 

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant, SystemTime};
 use anyhow::anyhow;
 use kperf_engine::StopSignal;
 use kperf_report as report;
-use kperf_results::conclusion::ConclusionInputs;
+use kperf_results::overall_result::ConclusionInputs;
 use tokio::task::JoinSet;
 
 use super::{
@@ -15,15 +15,15 @@ use super::{
 };
 use crate::{
     cli::output_flags::{self, OutputArgs},
-    output::{export::Exporters, live::LiveView},
+    output::{live_progress::LiveView, run_exporters::Exporters},
     plugins::Plugins,
     process::{
         blocking_runtime::BlockingRuntime,
-        exit::{Exit, ExitError, OrExit as _, bail_usage},
+        exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
     run::{conclude_and_export, signals},
     runner_group::{GroupResult, RunningGroup},
-    servers::{self, ClientRequests, Observations, Observer, ServerResults},
+    server_metrics::{self, ClientRequests, Observations, Observer, ServerResults},
     terminal,
 };
 
@@ -212,7 +212,7 @@ fn combined_server_results(
         .filter_map(|outcome| outcome.as_ref().ok()?.report.as_ref());
     let mut sent = ClientRequests::default();
     reports.for_each(|report| sent.add_report(&report.report));
-    let mut server = servers::results(observed, &sent);
+    let mut server = server_metrics::results(observed, &sent);
     if outcomes.len() > 1 && !server.metrics.is_empty() {
         server.findings.push(report::Finding::info(
             "server/of-all-groups",

@@ -13,19 +13,19 @@ use super::{
 };
 use crate::{
     cli::{cluster_access::ClusterConnection, node_affinity, plugin_config::parse_each},
-    driver::{preview::countdown, required_grants, target},
     input::profile::GroupFile,
-    output::live::LiveView,
+    load_driver::{dry_run_preview::countdown, required_grants, target},
+    output::live_progress::LiveView,
     plugins::Plugins,
     process::{
         blocking_runtime::BlockingRuntime,
-        exit::{Exit, ExitError, OrExit as _, bail_usage},
+        exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
     run::signals,
     runner_group::{
         Group, GroupOptions, RunningGroup, SpecUri, prepare, start_in_cluster, start_locally,
     },
-    servers::Observer,
+    server_metrics::Observer,
 };
 
 pub(super) fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     cli::table,
-    process::exit::{Exit, ExitError},
+    process::exit_code::{Exit, ExitError},
 };
 
 pub(super) fn run(args: &StatusArgs) -> Result<Exit, ExitError> {

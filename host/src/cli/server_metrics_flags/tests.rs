@@ -1,5 +1,5 @@
 use super::*;
-use crate::process::exit::Exit;
+use crate::process::exit_code::Exit;
 
 #[test]
 fn server_metrics_off_conflicts_with_scrape_interval() {

@@ -10,8 +10,8 @@ use crate::{
         cluster_access::{ClusterConnection, connect_interruptible},
         node_pool_progress, table,
     },
-    output::live::LiveView,
-    process::exit::{Exit, ExitError, OrExit as _},
+    output::live_progress::LiveView,
+    process::exit_code::{Exit, ExitError, OrExit as _},
 };
 
 pub(super) fn add(

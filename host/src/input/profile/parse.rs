@@ -10,10 +10,10 @@ use serde_yaml::{Mapping, Value as Yaml};
 use super::{
     ContentType, LoadSpec, ParsedProfile, PluginRef, Profile, RequestSpec,
     diagnostic::ProfileError,
-    document::Document,
-    fields::{FieldReader, get_non_null, to_string_list},
     request_kind::{REQUEST_KINDS, RequestKind},
     source_map,
+    yaml_document::Document,
+    yaml_fields::{FieldReader, get_non_null, to_string_list},
 };
 use crate::plugins;
 

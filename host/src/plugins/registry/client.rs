@@ -1,7 +1,7 @@
 //! The subset of the OCI distribution protocol that plugins need: pulling and pushing manifests and blobs.
 //! <https://github.com/opencontainers/distribution-spec/blob/main/spec.md>
 
-mod authorize;
+mod authentication;
 mod transport;
 
 use bytes::Bytes;
@@ -13,7 +13,7 @@ use thiserror::Error;
 
 use self::transport::{RegistryRequest, RegistryResponse};
 use super::{Reference, ca_certs, digest as digest_of};
-use crate::https::{HttpsClient, Trust, build_client};
+use crate::http_client::{HttpsClient, Trust, build_client};
 
 /// Size limit for manifests, and for responses that carry no blob. The specification recommends that registries accept
 /// manifests of this size.

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::{
-    api::{Api, RequestBuilder, configmap},
+    api_client::{Api, RequestBuilder, configmap},
     case::Case,
     namespace::Namespace,
 };
@@ -158,7 +158,7 @@ fn shared_ownership(api: &Api) -> anyhow::Result<()> {
 fn merges_lists_by_key(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("apply-lists")?;
     let apply = |manager: &str, containers: Value| {
-        let mut body = crate::api::deployment("a");
+        let mut body = crate::api_client::deployment("a");
         body["spec"]["template"]["spec"]["containers"] = containers;
         api.apply(ns.apps("deployments/a"), manager, &body).send()
     };

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::{api::Api, case::Case};
+use crate::{api_client::Api, case::Case};
 
 pub(super) const CASES: &[Case] = &[
     Case::new(

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use crate::{api::Api, case::Case};
+use crate::{api_client::Api, case::Case};
 
 pub(super) const CASES: &[Case] = &[
     Case::new("custom: a CRD serves its resource", serves_resource),

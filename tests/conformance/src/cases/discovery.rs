@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::{
-    api::{Api, Response, configmap, items},
+    api_client::{Api, Response, configmap, items},
     case::Case,
 };
 

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::{
-    api::{Api, configmap, deployment, items},
+    api_client::{Api, configmap, deployment, items},
     case::Case,
 };
 

@@ -6,14 +6,14 @@ mod create;
 mod custom_resources;
 mod delete;
 mod discovery;
-mod encoding;
 mod errors;
-mod initial_events;
 mod list;
 mod pagination;
 mod patch;
 mod resource_version;
+mod response_formats;
 mod selector;
+mod streaming_list;
 mod subresource;
 mod type_mismatch;
 mod update;
@@ -29,7 +29,7 @@ pub(crate) fn all() -> Vec<Case> {
         compaction::CASES,
         selector::CASES,
         watch::CASES,
-        initial_events::CASES,
+        streaming_list::CASES,
         errors::CASES,
         create::CASES,
         type_mismatch::CASES,
@@ -39,7 +39,7 @@ pub(crate) fn all() -> Vec<Case> {
         delete::CASES,
         subresource::CASES,
         discovery::CASES,
-        encoding::CASES,
+        response_formats::CASES,
         custom_resources::CASES,
     ]
     .concat()

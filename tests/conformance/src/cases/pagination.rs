@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::{api::Api, case::Case, namespace::Namespace};
+use crate::{api_client::Api, case::Case, namespace::Namespace};
 
 pub(super) const CASES: &[Case] = &[
     Case::new("pagination: continue tokens walk through a list", pages),
@@ -163,7 +163,7 @@ fn all_namespaces(api: &Api) -> anyhow::Result<()> {
             request = request.query("continue", &token);
         }
         let page = request.expect_status(200)?;
-        for item in crate::api::items(page.at("/items")) {
+        for item in crate::api_client::items(page.at("/items")) {
             let namespace = item["metadata"]["namespace"].as_str().unwrap_or_default();
             secret_count += u32::from(
                 [&first.name, &second.name]

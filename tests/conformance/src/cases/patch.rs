@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::{
-    api::{Api, configmap, deployment},
+    api_client::{Api, configmap, deployment},
     case::Case,
     namespace::Namespace,
 };
@@ -205,7 +205,7 @@ fn strategic(api: &Api) -> anyhow::Result<()> {
     let count = response.at(CONTAINERS).as_array().map_or(0, Vec::len);
     // New items are placed before existing items.
     let actual = json!([count, field("/0/name"), field("/1/name"), field("/2/name")]);
-    let app = crate::api::items(response.at(CONTAINERS))
+    let app = crate::api_client::items(response.at(CONTAINERS))
         .find(|container| container["name"] == "app")
         .cloned()
         .unwrap_or_default();

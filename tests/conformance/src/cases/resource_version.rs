@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::{
-    api::{Api, Response, configmap},
+    api_client::{Api, Response, configmap},
     case::Case,
     namespace::Namespace,
 };

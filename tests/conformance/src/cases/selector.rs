@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::{
-    api::{Api, unscheduled_pod},
+    api_client::{Api, unscheduled_pod},
     case::Case,
     namespace::Namespace,
 };

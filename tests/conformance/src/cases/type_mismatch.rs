@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::{
-    api::{Api, configmap, deployment, unscheduled_pod},
+    api_client::{Api, configmap, deployment, unscheduled_pod},
     case::Case,
 };
 

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::{
-    api::{Api, configmap, deployment},
+    api_client::{Api, configmap, deployment},
     case::Case,
 };
 

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::{
-    api::{Api, configmap},
+    api_client::{Api, configmap},
     case::Case,
 };
 
@@ -266,7 +266,7 @@ fn ends_after_timeout(api: &Api) -> anyhow::Result<()> {
 
 fn objects_include_kind(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("watch-kinds")?;
-    api.post(ns.apps("deployments"), &crate::api::deployment("a"))
+    api.post(ns.apps("deployments"), &crate::api_client::deployment("a"))
         .expect_status(201)?;
     let mut events = api
         .get(ns.apps("deployments"))

@@ -25,7 +25,7 @@ mod resource_usage;
 mod runner_group_overhead;
 mod scalability;
 mod search_accuracy;
-mod timing;
+mod startup_and_latency;
 mod tracking_overhead;
 
 use nginx_server::Server;
@@ -172,12 +172,14 @@ fn main() -> anyhow::Result<()> {
         Benchmark::Memory { seconds, urls } => {
             memory_usage::memory(&kperf, &Server::start()?, seconds, urls)
         }
-        Benchmark::Start { rounds } => timing::start(&kperf, &Server::start()?, rounds),
+        Benchmark::Start { rounds } => {
+            startup_and_latency::start(&kperf, &Server::start()?, rounds)
+        }
         Benchmark::PileUp {
             rate,
             seconds,
             rounds,
-        } => timing::pile_up(&kperf, &Server::start()?, rate, seconds, rounds),
+        } => startup_and_latency::pile_up(&kperf, &Server::start()?, rate, seconds, rounds),
         Benchmark::Track { objects, rounds } => tracking_overhead::track(&kperf, objects, rounds),
         Benchmark::Kperf { program, rounds } => cpu_vs_kperf::kperf(&builds, &program, rounds),
         Benchmark::Watch { file, more } => pod_latency_accuracy::watch(&kperf, &file, &more),

@@ -9,7 +9,7 @@ use std::{
 };
 
 use anyhow::Context as _;
-use kperf_tests::memory::resident_kib;
+use kperf_tests::process_memory::resident_kib;
 
 use crate::{
     nginx_server::Server,

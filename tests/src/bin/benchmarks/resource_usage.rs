@@ -7,7 +7,7 @@ use std::{
 };
 
 use anyhow::{Context as _, bail};
-use kperf_tests::memory::peak_kib;
+use kperf_tests::process_memory::peak_kib;
 use nix::sys::{
     resource::{UsageWho, getrusage},
     time::TimeValLike as _,

@@ -8,7 +8,7 @@ use std::{
 };
 
 use anyhow::Context as _;
-use kperf_tests::{Kperf, report::metric, send_signal};
+use kperf_tests::{Kperf, report_assertions::metric, send_signal};
 
 /// Duration of a server stall. It exceeds the latency threshold of the searches.
 const STALL_DURATION: Duration = Duration::from_millis(1500);

@@ -3,7 +3,7 @@ use clap::Parser as _;
 use super::*;
 use crate::{
     cli::{self, Cli},
-    process::exit::Exit,
+    process::exit_code::Exit,
 };
 
 fn parse(argv: &[&str]) -> BenchArgs {

@@ -12,9 +12,9 @@ use serde_json::{Value, json};
 use super::LaunchArgs;
 use crate::{
     cli::plugin_config::parse_each,
-    network::{Measurement, PreparedMeasurement},
+    network_benchmark::{Measurement, PreparedMeasurement},
     plugins,
-    process::exit::{Exit, ExitError, OrExit as _},
+    process::exit_code::{Exit, ExitError, OrExit as _},
 };
 
 /// Placeholder for private keys until they are generated at launch.

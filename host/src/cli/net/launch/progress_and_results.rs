@@ -11,11 +11,11 @@ use super::with_target_context;
 use crate::{
     benchmark::print_cleanup_report,
     cli::net::result_output::RunReporter,
-    network::PreparedMeasurement,
-    output::live::LiveView,
+    network_benchmark::PreparedMeasurement,
+    output::live_progress::LiveView,
     process::{
         atomic_file::write_private,
-        exit::{Exit, ExitError, OrExit as _},
+        exit_code::{Exit, ExitError, OrExit as _},
     },
 };
 

@@ -7,11 +7,11 @@ use kperf_text::flag;
 
 use crate::{
     cli::TargetArgs,
-    driver::target,
-    network::ProgressPublisher,
+    load_driver::target,
+    network_benchmark::ProgressPublisher,
     process::{
         blocking_runtime::BlockingRuntime,
-        exit::{Exit, ExitError, OrExit as _, bail_usage},
+        exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
 };
 

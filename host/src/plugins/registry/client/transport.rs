@@ -8,7 +8,7 @@ use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
 use kperf_text::with_causes;
 
 use super::{Client, RegistryError};
-use crate::https::is_non_tls_response;
+use crate::http_client::is_non_tls_response;
 
 /// Timeout for a request, including the whole response.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(300);

@@ -1,0 +1,147 @@
+//! Formats a history as text, and converts it to a report for exporters.
+
+use std::time::SystemTime;
+
+use kperf_report::{Answer, Metric, Outcome, Report, labels};
+
+use super::{History, MIN_SEGMENT_LEN, RECENT_RUNS, Run, Trend};
+use crate::compare::{
+    Measure, Row,
+    formatting::{and_more, no_regression_message, report_from_rows, result_message},
+};
+
+impl History {
+    /// The result is inconclusive unless the most recent runs are valid, at least half of all runs are valid, and there
+    /// are enough runs for both sides of a change point.
+    pub fn outcome(&self) -> Outcome {
+        let valid = self.runs.len();
+        if !self.is_current || valid < 2 * MIN_SEGMENT_LEN || 2 * valid < self.input_runs {
+            Outcome::Inconclusive
+        } else if self.trends.iter().any(Trend::is_regression) {
+            Outcome::Failed
+        } else {
+            Outcome::Passed
+        }
+    }
+
+    /// A one-line summary: `regression since 2026-12-20/1: load p99 +12.0 % and 2 more (45 runs)`.
+    pub fn summary(&self) -> String {
+        let (valid, total) = (self.runs.len(), self.input_runs);
+        let runs = if valid == total {
+            kperf_text::count(valid, "run")
+        } else {
+            format!("{valid} of {}", kperf_text::count(total, "run"))
+        };
+        match self.outcome() {
+            Outcome::Inconclusive if valid < 2 * MIN_SEGMENT_LEN => format!(
+                "inconclusive: only {runs} can be used; change point detection needs at least {} valid runs",
+                2 * MIN_SEGMENT_LEN
+            ),
+            Outcome::Inconclusive if !self.is_current => {
+                format!(
+                    "inconclusive: the most recent runs were excluded, leaving {runs}; resolve the listed reasons for exclusion and run again"
+                )
+            }
+            Outcome::Inconclusive => {
+                format!(
+                    "inconclusive: more than half of the runs were excluded, leaving {runs}; resolve the listed reasons for exclusion and run again"
+                )
+            }
+            _ => format!("{} ({runs})", self.describe_changes()),
+        }
+    }
+
+    fn describe_changes(&self) -> String {
+        let regressed = self.trends.iter().filter(|trend| trend.is_regression());
+        let describe = |label: &str, trends: &[&Trend]| {
+            let first = Self::headline_trend(trends)?;
+            let since = self.runs.get(first.changes.last()?.run)?.name_with_date();
+            let more = and_more(trends.len() - 1);
+            Some(format!(
+                "{label} since {since}: {}{more}",
+                first.last.describe_change()
+            ))
+        };
+        if let Some(text) = describe("regression", &regressed.collect::<Vec<_>>()) {
+            return text;
+        }
+        let improved = self.trends.iter().filter(|trend| !trend.changes.is_empty());
+        let improvement = describe("improvement", &improved.collect::<Vec<_>>());
+        let inconclusive = self
+            .trends
+            .iter()
+            .filter(|trend| trend.last.is_inconclusive())
+            .count();
+        let no_regression_text = no_regression_message(inconclusive, self.trends.len());
+        improvement.map_or(no_regression_text.clone(), |improvement| {
+            format!("{no_regression_text}; {improvement}")
+        })
+    }
+
+    /// Returns the trend that changed last. Prefers the overall latency if it changed at about the same time, because
+    /// it locates a change point most reliably.
+    fn headline_trend<'c>(trends: &[&'c Trend]) -> Option<&'c Trend> {
+        let run = |trend: &&Trend| trend.changes.last().map_or(0, |change| change.run);
+        // On a tie, take the first trend.
+        let newest = trends.iter().copied().rev().max_by_key(run)?;
+        let mut candidates = trends.iter().copied();
+        let overall = candidates.find(|trend| {
+            trend.last.measure == Measure::OverallLatency
+                && run(trend) + RECENT_RUNS >= run(&newest)
+        });
+        overall.or(Some(newest))
+    }
+
+    /// Converts the history to a report for exporters. The report has the last change of each metric, and the per-run
+    /// values of the overall latency and of the metrics that changed.
+    pub fn report(&self, run_id: String, start: SystemTime) -> Report {
+        let rows: Vec<&Row> = self.trends.iter().map(|trend| &trend.last).collect();
+        let mut report = report_from_rows(&rows, self.findings.clone(), run_id, start);
+        let notable = self.trends.iter().filter(|trend| trend.is_notable());
+        report
+            .metrics
+            .extend(notable.flat_map(|trend| self.trend(trend)));
+        Report {
+            answer: Answer::new(
+                self.outcome(),
+                result_message(&self.summary(), &self.findings),
+            ),
+            description: self.summary(),
+            ..report
+        }
+    }
+
+    /// Returns one report metric per run. The first run after a change point is labelled with the verdict.
+    fn trend<'c>(&'c self, trend: &'c Trend) -> impl Iterator<Item = Metric> + 'c {
+        let runs = self.runs.iter().zip(&trend.values).enumerate();
+        runs.filter_map(|(index, (run, value))| {
+            let row = &trend.last;
+            let mut metric = Metric::new("history", (*value)?, row.measure.unit());
+            metric.labels = labels([
+                ("number", row.name.clone()),
+                ("measure", row.measure.to_string()),
+                ("run", run.name.clone()),
+                ("index", index.to_string()),
+                ("start", run.start.clone()),
+            ]);
+            let change = trend.changes.iter().find(|change| change.run == index);
+            if let Some(change) = change {
+                let verdict = change.row.verdict.as_label().to_owned();
+                metric.labels.insert("verdict".to_owned(), verdict);
+            }
+            Some(metric)
+        })
+    }
+}
+
+impl Run {
+    /// The name of the run, followed by its date unless the name contains it.
+    pub fn name_with_date(&self) -> String {
+        let date = self.start.get(..10).unwrap_or_default();
+        if date.is_empty() || self.name.contains(date) {
+            self.name.clone()
+        } else {
+            format!("{} ({date})", self.name)
+        }
+    }
+}

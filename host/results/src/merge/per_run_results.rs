@@ -1,0 +1,61 @@
+//! Carries over the results of individual runs that cannot be derived from the merged metrics.
+
+use kperf_report::{Outcome, Report};
+
+use super::metadata::RunnerNames;
+use crate::overall_result::{ConclusionInputs, no_success_outcome};
+
+#[derive(Debug, Default)]
+pub(super) struct Outcomes {
+    unreachable: Option<Runs>,
+    incomplete: Option<Runs>,
+    no_success: Option<Runs>,
+    has_leftovers: bool,
+}
+
+/// The runs with one outcome.
+#[derive(Debug)]
+struct Runs {
+    names: RunnerNames,
+    /// The message of the first run.
+    message: String,
+}
+
+impl Outcomes {
+    /// Failed and interrupted runs, thresholds and the results of benchmarks need no entry here: the merged report has them.
+    /// Reports of the first release have no result, and their runs exited with 0 even without a successful request.
+    pub(super) fn add(&mut self, runner: &str, report: &Report) {
+        let has_outcome = |outcome: Outcome| report.answer.outcome() == Some(outcome);
+        self.has_leftovers |= has_outcome(Outcome::Leftovers);
+        // If a run is inconclusive only because of a threshold, the threshold is evaluated again on the merged metrics.
+        let is_unsuccessful = || {
+            no_success_outcome(report).is_some()
+                || report.thresholds.iter().all(|threshold| threshold.passed)
+        };
+        let runs = if has_outcome(Outcome::Unreachable) {
+            &mut self.unreachable
+        } else if has_outcome(Outcome::Incomplete) {
+            &mut self.incomplete
+        } else if has_outcome(Outcome::Inconclusive) && is_unsuccessful() {
+            &mut self.no_success
+        } else {
+            return;
+        };
+        let runs = runs.get_or_insert_with(|| Runs {
+            names: RunnerNames::default(),
+            message: report.answer.message.clone(),
+        });
+        runs.names.add(runner);
+    }
+
+    pub(super) fn finish(self) -> ConclusionInputs {
+        let describe = |runs: Runs| format!("{}: {}", runs.names, runs.message);
+        ConclusionInputs {
+            unreachable: self.unreachable.map(describe),
+            missing: self.incomplete.map(describe),
+            no_success: self.no_success.map(describe),
+            has_leftovers: self.has_leftovers,
+            is_merged: true,
+        }
+    }
+}

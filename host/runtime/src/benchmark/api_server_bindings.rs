@@ -1,0 +1,86 @@
+//! `kperf:benchmark/servers`: metrics and readiness of API servers.
+
+use wasmtime::component::Resource;
+use wasmtime_wasi::async_trait;
+
+use super::Judged;
+pub use crate::bindings_v0_1::kperf::benchmark::servers::{Answered, Bucket, Measure, Readiness};
+use crate::{
+    bindings_v0_1::kperf::benchmark::servers, host_call_failure::Failure, instance_state::Guest,
+};
+
+host_functions! {
+    ServersHost for servers {}
+    also {
+        read_servers() -> Result<Box<dyn ReadingHandle>, Failure>;
+        probe(every_ms: u64) -> Result<Box<dyn ProbeHandle>, Failure>;
+    }
+}
+
+#[async_trait]
+pub trait ReadingHandle: Send {
+    async fn answered(&self) -> Result<Vec<Answered>, Failure>;
+    async fn measures(&self) -> Result<Vec<Measure>, Failure>;
+    /// Evaluates thresholds like `run.judge`, using the metrics of this reading.
+    async fn judge(&self, part: String, limits: Vec<String>) -> Result<Vec<Judged>, Failure>;
+}
+
+pub type OpenReading = Box<dyn ReadingHandle>;
+
+impl servers::HostReading for Guest {
+    async fn start(&mut self) -> wasmtime::Result<Result<Resource<OpenReading>, Failure>> {
+        let reading = self.host()?.read_servers().await;
+        self.register_resource(reading)
+    }
+
+    async fn answered(
+        &mut self,
+        reading: Resource<OpenReading>,
+    ) -> wasmtime::Result<Result<Vec<Answered>, Failure>> {
+        Ok(self.resource_mut(&reading)?.answered().await)
+    }
+
+    async fn measures(
+        &mut self,
+        reading: Resource<OpenReading>,
+    ) -> wasmtime::Result<Result<Vec<Measure>, Failure>> {
+        Ok(self.resource_mut(&reading)?.measures().await)
+    }
+
+    async fn drop(&mut self, reading: Resource<OpenReading>) -> wasmtime::Result<()> {
+        self.table.delete(reading)?;
+        Ok(())
+    }
+}
+
+/// A probe that is dropped must stop sending requests.
+pub trait ProbeHandle: Send {
+    fn pause(&self, paused: bool);
+    fn found(&self) -> Readiness;
+}
+
+pub type OpenProbe = Box<dyn ProbeHandle>;
+
+impl servers::HostProbe for Guest {
+    async fn start(
+        &mut self,
+        every_ms: u64,
+    ) -> wasmtime::Result<Result<Resource<OpenProbe>, Failure>> {
+        let probe = self.host()?.probe(every_ms).await;
+        self.register_resource(probe)
+    }
+
+    async fn pause(&mut self, probe: Resource<OpenProbe>, paused: bool) -> wasmtime::Result<()> {
+        self.resource_mut(&probe)?.pause(paused);
+        Ok(())
+    }
+
+    async fn found(&mut self, probe: Resource<OpenProbe>) -> wasmtime::Result<Readiness> {
+        Ok(self.resource_mut(&probe)?.found())
+    }
+
+    async fn drop(&mut self, probe: Resource<OpenProbe>) -> wasmtime::Result<()> {
+        self.table.delete(probe)?;
+        Ok(())
+    }
+}

@@ -1,0 +1,118 @@
+//! Code shared by all benchmark interfaces.
+
+use std::sync::{Arc, atomic::Ordering::Relaxed};
+
+use wasmtime::component::Resource;
+
+use super::BenchmarkHost;
+use crate::{
+    host_call_failure::{Failure, failure},
+    instance_state::Guest,
+};
+
+/// Declares the trait that a host implements for an interface, and forwards the plugin's calls to it. Functions are
+/// written as in the WIT. By default, each function is rejected as unsupported.
+///
+/// Functions under `also` are declared but not forwarded. The interface's module calls them from its resources and from
+/// the `impl` section.
+macro_rules! host_functions {
+    (
+        $(#[$attribute:meta])*
+        $host:ident for $interface:ident {
+            $($function:ident($($parameter:ident: $type:ty),* $(,)?) -> $output:ty;)*
+        }
+        $(also {
+            $($declared:ident($($declared_parameter:ident: $declared_type:ty),* $(,)?) -> $declared_output:ty;)*
+        })?
+        $(impl { $($manual_impl:tt)* })?
+    ) => {
+        $(#[$attribute])*
+        #[wasmtime_wasi::async_trait]
+        #[allow(unused_variables, reason = "the default implementations ignore their parameters")]
+        pub trait $host: $crate::benchmark::UnsupportedCalls {
+            $(async fn $function(&self, $($parameter: $type),*) -> $output {
+                $crate::benchmark::binding_helpers::Fallback::fallback(|| self.unsupported(stringify!($function)))
+            })*
+            $($(async fn $declared(&self, $($declared_parameter: $declared_type),*) -> $declared_output {
+                $crate::benchmark::binding_helpers::Fallback::fallback(|| self.unsupported(stringify!($declared)))
+            })*)?
+        }
+
+        impl $interface::Host for $crate::instance_state::Guest {
+            $(async fn $function(&mut self, $($parameter: $type),*) -> wasmtime::Result<$output> {
+                Ok(self.host()?.$function($($parameter),*).await)
+            })*
+            $($($manual_impl)*)?
+        }
+    };
+}
+
+/// Supplies the failure for calls of functions that the host does not implement.
+pub trait UnsupportedCalls: Send + Sync {
+    fn unsupported(&self, function: &str) -> Failure {
+        failure(
+            "failed",
+            format!("function `{function}` is not supported by this version of kperf-host"),
+        )
+    }
+}
+
+/// The return value of an unsupported call. Functions that cannot return a failure return an empty value.
+pub(super) trait Fallback {
+    fn fallback(make_failure: impl FnOnce() -> Failure) -> Self;
+}
+
+impl<T> Fallback for Result<T, Failure> {
+    fn fallback(make_failure: impl FnOnce() -> Failure) -> Self {
+        Err(make_failure())
+    }
+}
+
+impl Fallback for () {
+    fn fallback(_: impl FnOnce() -> Failure) {}
+}
+
+impl<T> Fallback for Vec<T> {
+    fn fallback(_: impl FnOnce() -> Failure) -> Self {
+        Self::new()
+    }
+}
+
+impl Fallback for u64 {
+    fn fallback(_: impl FnOnce() -> Failure) -> Self {
+        0
+    }
+}
+
+impl Guest {
+    /// Returns the benchmark's host. Every host call goes through this method, which resets the compute time.
+    pub(super) fn host(&mut self) -> wasmtime::Result<Arc<dyn BenchmarkHost>> {
+        let Some(benchmark) = &mut self.benchmark else {
+            return Err(wasmtime::Error::msg(
+                "this function is only available to benchmark plugins",
+            ));
+        };
+        benchmark.compute_epochs.store(0, Relaxed);
+        Ok(Arc::clone(&benchmark.host))
+    }
+
+    /// Adds a resource to the table and returns its handle, or passes on the host's failure to open it.
+    pub(super) fn register_resource<T: Send + 'static>(
+        &mut self,
+        result: Result<T, Failure>,
+    ) -> wasmtime::Result<Result<Resource<T>, Failure>> {
+        match result {
+            Ok(resource) => Ok(Ok(self.table.push(resource)?)),
+            Err(failure) => Ok(Err(failure)),
+        }
+    }
+
+    /// Looks up the resource behind a handle. Counts as a host call.
+    pub(super) fn resource_mut<T: 'static>(
+        &mut self,
+        handle: &Resource<T>,
+    ) -> wasmtime::Result<&mut T> {
+        self.host()?;
+        Ok(self.table.get_mut(handle)?)
+    }
+}

@@ -1,0 +1,100 @@
+//! `kperf:benchmark/tracking`: tracks when objects reach milestones.
+
+use wasmtime::component::Resource;
+use wasmtime_wasi::async_trait;
+
+pub use crate::bindings_v0_1::kperf::benchmark::tracking::{
+    Check, Latency, Milestone, MilestoneCount, Stamp, Tracked, TrackerCounts, TrackerOptions,
+};
+use crate::{
+    Label, bindings_v0_1::kperf::benchmark::tracking, host_call_failure::Failure,
+    instance_state::Guest,
+};
+
+host_functions! {
+    TrackingHost for tracking {}
+    also {
+        track(options: TrackerOptions) -> Result<Box<dyn TrackerHandle>, Failure>;
+    }
+}
+
+/// A tracker that is dropped must stop watching.
+#[async_trait]
+pub trait TrackerHandle: Send + Sync {
+    fn counts(&self) -> TrackerCounts;
+    async fn wait(&self, milestone: String, count: u64, timeout_ms: u64) -> Result<(), Failure>;
+    fn objects(&self, offset: u64) -> Vec<Tracked>;
+    fn report_latency(
+        &self,
+        name: String,
+        labels: Vec<Label>,
+        from: &str,
+        to: &str,
+        clock: &str,
+    ) -> Result<Latency, Failure>;
+    fn report_objects(&self);
+    fn stop(&self);
+}
+
+pub type OpenTracker = Box<dyn TrackerHandle>;
+
+impl tracking::HostTracker for Guest {
+    async fn start(
+        &mut self,
+        options: TrackerOptions,
+    ) -> wasmtime::Result<Result<Resource<OpenTracker>, Failure>> {
+        let tracker = self.host()?.track(options).await;
+        self.register_resource(tracker)
+    }
+
+    async fn counts(&mut self, tracker: Resource<OpenTracker>) -> wasmtime::Result<TrackerCounts> {
+        Ok(self.resource_mut(&tracker)?.counts())
+    }
+
+    async fn wait(
+        &mut self,
+        tracker: Resource<OpenTracker>,
+        milestone: String,
+        count: u64,
+        timeout_ms: u64,
+    ) -> wasmtime::Result<Result<(), Failure>> {
+        let tracker = self.resource_mut(&tracker)?;
+        Ok(tracker.wait(milestone, count, timeout_ms).await)
+    }
+
+    async fn objects(
+        &mut self,
+        tracker: Resource<OpenTracker>,
+        offset: u64,
+    ) -> wasmtime::Result<Vec<Tracked>> {
+        Ok(self.resource_mut(&tracker)?.objects(offset))
+    }
+
+    async fn report_latency(
+        &mut self,
+        tracker: Resource<OpenTracker>,
+        name: String,
+        labels: Vec<Label>,
+        from: String,
+        to: String,
+        clock: String,
+    ) -> wasmtime::Result<Result<Latency, Failure>> {
+        let tracker = self.resource_mut(&tracker)?;
+        Ok(tracker.report_latency(name, labels, &from, &to, &clock))
+    }
+
+    async fn report_objects(&mut self, tracker: Resource<OpenTracker>) -> wasmtime::Result<()> {
+        self.resource_mut(&tracker)?.report_objects();
+        Ok(())
+    }
+
+    async fn stop(&mut self, tracker: Resource<OpenTracker>) -> wasmtime::Result<()> {
+        self.resource_mut(&tracker)?.stop();
+        Ok(())
+    }
+
+    async fn drop(&mut self, tracker: Resource<OpenTracker>) -> wasmtime::Result<()> {
+        self.table.delete(tracker)?;
+        Ok(())
+    }
+}

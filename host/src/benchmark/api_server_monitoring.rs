@@ -1,0 +1,172 @@
+//! `kperf:benchmark/servers`: the metrics and the readiness of the API servers.
+
+pub(super) mod readiness_probe;
+
+use std::sync::Arc;
+
+use kperf_cluster::server_metrics::{Scrape, ScrapeDelta, ScrapeError, Scraper};
+use kperf_engine::{StopSignal, config::Target};
+use kperf_report::Severity;
+use kperf_runtime::{
+    Failure, async_trait,
+    benchmark::{Answered, Bucket, Judged, Measure, ProbeHandle, ReadingHandle, ServersHost},
+    failure,
+};
+use tokio::sync::{OnceCell, OwnedSemaphorePermit, Semaphore};
+
+use super::{
+    host_state::{Host, unless_stopped},
+    result_recorder::Recorder,
+};
+use crate::server_metrics;
+
+/// Each open reading holds a copy of all server counters.
+const MAX_READINGS: usize = 16;
+
+#[async_trait]
+impl ServersHost for Host {
+    async fn read_servers(&self) -> Result<Box<dyn ReadingHandle>, Failure> {
+        let permit = acquire_handle_permit(&self.servers.readings, MAX_READINGS, "readings")?;
+        Ok(Box::new(Reading {
+            servers: Arc::clone(&self.servers),
+            before: self.servers.scrape().await?,
+            _permit: permit,
+        }))
+    }
+
+    async fn probe(&self, every_ms: u64) -> Result<Box<dyn ProbeHandle>, Failure> {
+        self.probes.start(every_ms)
+    }
+}
+
+/// Acquires a permit for one of `max` handles. Fails if all permits are in use.
+pub(super) fn acquire_handle_permit(
+    permits: &Arc<Semaphore>,
+    max: usize,
+    handles: &str,
+) -> Result<OwnedSemaphorePermit, Failure> {
+    let permit = Arc::clone(permits).try_acquire_owned();
+    permit.map_err(|_| {
+        let message = format!("too many open {handles}: the limit is {max}");
+        failure("too-many", message)
+    })
+}
+
+pub(super) struct Servers {
+    target: Target,
+    stop: StopSignal,
+    recorder: Arc<Recorder>,
+    /// Empty until the first reading.
+    scraper: OnceCell<Scraper>,
+    readings: Arc<Semaphore>,
+}
+
+impl Servers {
+    pub(super) fn new(target: Target, stop: StopSignal, recorder: Arc<Recorder>) -> Self {
+        Self {
+            target,
+            stop,
+            recorder,
+            scraper: OnceCell::new(),
+            readings: Arc::new(Semaphore::new(MAX_READINGS)),
+        }
+    }
+
+    async fn scrape(&self) -> Result<Scrape, Failure> {
+        let scrape = async {
+            let scraper = self.scraper.get_or_init(|| Scraper::discover(&self.target));
+            Ok(scraper.await.scrape().await)
+        };
+        let scrape = unless_stopped(&self.stop, scrape).await?;
+        match scrape.failures.first() {
+            Some(failed) if scrape.samples.is_empty() => {
+                let code = match failed.error {
+                    ScrapeError::Forbidden { .. } => "forbidden",
+                    _ => "unreachable",
+                };
+                Err(failure(
+                    code,
+                    format!("{}: {}", failed.instance, failed.error),
+                ))
+            }
+            _ => Ok(scrape),
+        }
+    }
+}
+
+/// Measures the servers' activity since the `before` scrape.
+struct Reading {
+    servers: Arc<Servers>,
+    before: Scrape,
+    _permit: OwnedSemaphorePermit,
+}
+
+impl Reading {
+    async fn changes(&self) -> Result<ScrapeDelta, Failure> {
+        let after = self.servers.scrape().await?;
+        let changes = ScrapeDelta::between(&self.before, &after);
+        if changes.instances.is_empty() {
+            let message = "no API server instance was scraped at both the start and the end of the measurement; behind a load balancer, each scrape may \
+                           have reached a different instance";
+            return Err(failure("unreachable", message));
+        }
+        Ok(changes)
+    }
+}
+
+#[async_trait]
+impl ReadingHandle for Reading {
+    async fn judge(&self, part: String, thresholds: Vec<String>) -> Result<Vec<Judged>, Failure> {
+        let metrics = server_metrics::metrics_from_changes(self.changes().await?);
+        self.servers
+            .recorder
+            .evaluate_thresholds(&part, &thresholds, metrics)
+    }
+
+    async fn measures(&self) -> Result<Vec<Measure>, Failure> {
+        let metrics = server_metrics::metrics_from_changes(self.changes().await?);
+        let measures = metrics.into_iter().map(|metric| Measure {
+            name: metric.name,
+            labels: metric.labels.into_iter().map(Into::into).collect(),
+            value: metric.value,
+            unit: metric.unit,
+        });
+        Ok(measures.collect())
+    }
+
+    async fn answered(&self) -> Result<Vec<Answered>, Failure> {
+        let changes = self.changes().await?;
+        if !changes.is_complete() {
+            let message = "server-side request counts are incomplete: API server instances were added, removed, restarted or \
+                           unreachable during the measurement";
+            let recorder = &self.servers.recorder;
+            recorder.add_finding(Severity::Warning, "servers-incomplete", message.to_owned());
+        }
+        Ok(latency_rows(&changes))
+    }
+}
+
+fn latency_rows(changes: &ScrapeDelta) -> Vec<Answered> {
+    let mut rows = Vec::new();
+    for (key, requests) in changes.counters().requests {
+        for (scope, times) in requests.latencies {
+            if times.count() <= 0.0 {
+                continue;
+            }
+            let bounds = times.bounds();
+            let buckets = bounds.iter().map(|&(at_most_seconds, count)| Bucket {
+                at_most_seconds,
+                count: count as u64,
+            });
+            rows.push(Answered {
+                verb: key.verb.clone(),
+                group: key.group.clone(),
+                resource: key.resource.clone(),
+                subresource: key.subresource.clone(),
+                scope,
+                times: buckets.collect(),
+            });
+        }
+    }
+    rows
+}

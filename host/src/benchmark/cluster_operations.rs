@@ -1,0 +1,182 @@
+//! `kperf:benchmark/cluster`: namespaces, single and bulk object operations, webhooks and background calls.
+
+pub(super) mod background_call;
+mod bulk_operation;
+mod dry_run_bulk;
+pub(super) mod webhook;
+
+use std::{sync::Arc, time::Duration};
+
+use kperf_cluster::{
+    Operation, OperationType, RawRequest,
+    access::grant::Verb,
+    api::{ApiFailure, Command, PatchType, Scope as ApiScope},
+};
+use kperf_runtime::{
+    Failure, Label, async_trait,
+    benchmark::{
+        BulkHandle, BulkOptions, CallTimes, ClusterHost, Kind, OpenCall, Scope, WebhookHandle,
+    },
+};
+use serde_json::Value;
+
+use self::dry_run_bulk::DryRunBulk;
+use super::host_state::{Host, to_plugin_failure};
+
+fn to_json_string(object: Result<Value, ApiFailure>) -> Result<String, Failure> {
+    object
+        .map(|object| object.to_string())
+        .map_err(to_plugin_failure)
+}
+
+fn to_api_scope(scope: Scope) -> ApiScope {
+    ApiScope {
+        namespace: scope.namespace,
+        label_selector: scope.label_selector,
+        field_selector: scope.field_selector,
+    }
+}
+
+fn parse_patch_type(text: &str) -> Result<PatchType, Failure> {
+    text.parse().map_err(to_plugin_failure)
+}
+
+#[async_trait]
+impl ClusterHost for Host {
+    async fn create_namespace(&self, name: String, labels: Vec<Label>) -> Result<(), Failure> {
+        self.check_can_perform(|| {
+            Operation::for_object(OperationType::Create, "v1", "Namespace", "", &name)
+        })?;
+        let labels: Vec<(String, String)> = labels.into_iter().map(Into::into).collect();
+        let created = self.session.create_namespace(&name, &labels).await;
+        created.map_err(to_plugin_failure)
+    }
+
+    async fn delete_namespace(&self, name: String) -> Result<(), Failure> {
+        self.check_can_perform(|| {
+            Operation::for_object(OperationType::Delete, "v1", "Namespace", "", &name)
+        })?;
+        let deleted = self.session.delete_namespace(&name).await;
+        deleted.map_err(to_plugin_failure)
+    }
+
+    async fn wait_namespaces_gone(
+        &self,
+        names: Vec<String>,
+        timeout_ms: u64,
+    ) -> Result<(), Failure> {
+        let timeout = Duration::from_millis(timeout_ms);
+        let gone = self
+            .session
+            .wait_for_namespace_deletion(&names, timeout)
+            .await;
+        gone.map_err(to_plugin_failure)
+    }
+
+    async fn create(&self, manifest: String) -> Result<String, Failure> {
+        self.check_can_perform(|| Operation::from_manifest(OperationType::Create, &manifest))?;
+        to_json_string(self.session.create(&manifest).await)
+    }
+
+    async fn apply(&self, manifest: String) -> Result<String, Failure> {
+        self.check_can_perform(|| Operation::from_manifest(OperationType::Apply, &manifest))?;
+        to_json_string(self.session.apply(&manifest).await)
+    }
+
+    async fn get(&self, gvk: Kind, namespace: String, name: String) -> Result<String, Failure> {
+        let (version, kind) = (&gvk.api_version, &gvk.kind);
+        to_json_string(self.session.get(version, kind, &namespace, &name).await)
+    }
+
+    async fn list(&self, gvk: Kind, scope: Scope) -> Result<Vec<String>, Failure> {
+        self.declare_access(&[Verb::List], &gvk, &scope.namespace);
+        let (version, kind) = (&gvk.api_version, &gvk.kind);
+        let listed = self.session.list(version, kind, &to_api_scope(scope)).await;
+        let objects = listed.map_err(to_plugin_failure)?;
+        Ok(objects.iter().map(Value::to_string).collect())
+    }
+
+    async fn patch(
+        &self,
+        gvk: Kind,
+        namespace: String,
+        name: String,
+        patch_type: String,
+        subresource: String,
+        body: String,
+    ) -> Result<String, Failure> {
+        self.check_can_perform(|| {
+            // The preview does not distinguish patch types.
+            let change = OperationType::Patch(PatchType::Merge);
+            Operation {
+                subresource: subresource.clone(),
+                ..Operation::for_object(change, &gvk.api_version, &gvk.kind, &namespace, &name)
+            }
+        })?;
+        let patched = self.session.patch(
+            &gvk.api_version,
+            &gvk.kind,
+            &namespace,
+            &name,
+            &subresource,
+            self::parse_patch_type(&patch_type)?,
+            &body,
+        );
+        to_json_string(patched.await)
+    }
+
+    async fn delete(&self, gvk: Kind, namespace: String, name: String) -> Result<(), Failure> {
+        let (version, kind) = (&gvk.api_version, &gvk.kind);
+        self.check_can_perform(|| {
+            Operation::for_object(OperationType::Delete, version, kind, &namespace, &name)
+        })?;
+        let deleted = self.session.delete(version, kind, &namespace, &name).await;
+        deleted.map_err(to_plugin_failure)
+    }
+
+    async fn delete_all(&self, gvk: Kind, scope: Scope) -> Result<(), Failure> {
+        // Only objects of the run are deleted, so the preview needs only the permission.
+        self.declare_access(&[Verb::DeleteCollection], &gvk, &scope.namespace);
+        self.check_can_modify()?;
+        let (version, kind) = (&gvk.api_version, &gvk.kind);
+        let deleted = self
+            .session
+            .delete_all(version, kind, &to_api_scope(scope))
+            .await;
+        deleted.map_err(to_plugin_failure)
+    }
+
+    async fn bulk(&self, options: BulkOptions) -> Result<Box<dyn BulkHandle>, Failure> {
+        if let Err(denial) = self.check_can_modify() {
+            let declared = Arc::clone(&self.declared);
+            return Ok(Box::new(DryRunBulk { declared, denial }));
+        }
+        Ok(Box::new(bulk_operation::RunningBulk::start(self, options)?))
+    }
+
+    async fn webhook(&self, address: String) -> Result<Box<dyn WebhookHandle>, Failure> {
+        webhook::start(self, &address).await
+    }
+
+    async fn fetch(&self, path: String, times: CallTimes) -> Result<OpenCall, Failure> {
+        background_call::start(self, RawRequest::Get(path), times)
+    }
+
+    async fn exec(
+        &self,
+        namespace: String,
+        pod: String,
+        container: String,
+        argv: Vec<String>,
+        times: CallTimes,
+    ) -> Result<OpenCall, Failure> {
+        self.check_can_modify()?;
+        let command = Command {
+            namespace,
+            pod,
+            container,
+            argv,
+        };
+        background_call::start(self, RawRequest::Exec(command), times)
+    }
+}

@@ -1,0 +1,286 @@
+//! The preview of a benchmark, for its dry run and for the countdown.
+//!
+//! In a dry run a plugin declares a change by attempting it: the host denies the call and records it. The host also
+//! records what the plugin lists and watches, and the loads that it validates.
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use kperf_cluster::{
+    Operation,
+    access::grant::{Grant, Verb},
+    run_preview::Intents,
+};
+use kperf_engine::StopSignal;
+use kperf_runtime::{
+    Failure,
+    benchmark::{BenchmarkHost, Kind},
+};
+use kperf_sim::SimConfig;
+use tracing::subscriber::NoSubscriber;
+
+use super::{
+    Benchmark,
+    host_state::Host,
+    plugin_execution::{self, PluginOutcome},
+};
+use crate::{
+    load_driver::{
+        dry_run_preview::{self, Coverage, Preview, countdown},
+        phases::PreparedPhase,
+        target::{self, RunTarget, TargetChoice},
+    },
+    output::live_progress::LiveView,
+    plugins::Plugins,
+    process::{
+        blocking_runtime::BlockingRuntime,
+        exit_code::{Exit, ExitError, OrExit as _},
+    },
+    run::{Run, prepared_run::Job},
+};
+
+/// Timeout for the plugin's dry run when the user did not request the preview.
+const SILENT_DRY_RUN_TIMEOUT: Duration = Duration::from_secs(60);
+const MAX_LOADS: usize = 32;
+/// The finding code with which a plugin reports that it could not declare all of its changes.
+pub(super) const INCOMPLETE_PREVIEW_CODE: &str = "preview-incomplete";
+/// Bounds the memory that such findings use.
+const MAX_FAILURES: usize = 20;
+
+/// The changes and loads that a plugin has declared in a dry run.
+#[derive(Default)]
+pub(super) struct Declarations {
+    pub(super) intents: Intents,
+    loads: Vec<(String, Vec<PreparedPhase>)>,
+}
+
+impl Host {
+    /// Like [`Host::check_can_modify`], but also records the operation in a dry run.
+    pub(super) fn check_can_perform(
+        &self,
+        operation: impl FnOnce() -> Operation,
+    ) -> Result<(), Failure> {
+        if self.benchmark.dry_run {
+            self.declared.lock().intents.add_operation(&operation());
+        }
+        self.check_can_modify()
+    }
+
+    pub(super) fn declare_access(&self, verbs: &[Verb], gvk: &Kind, namespace: &str) {
+        if self.benchmark.dry_run {
+            let intents = &mut self.declared.lock().intents;
+            for &verb in verbs {
+                intents.add_access(verb, &gvk.api_version, &gvk.kind, namespace);
+            }
+        }
+    }
+
+    pub(super) fn declare_load(&self, name: String, specs: Vec<PreparedPhase>) {
+        if !self.benchmark.dry_run {
+            return;
+        }
+        let mut declared = self.declared.lock();
+        if declared.loads.len() < MAX_LOADS {
+            declared.loads.push((name, specs));
+        } else {
+            let caveat =
+                format!("the dry run examined only the benchmark's first {MAX_LOADS} loads");
+            declared.intents.add_caveat(caveat);
+        }
+    }
+
+    pub(super) fn declare_incomplete(&self, reason: &str) {
+        let intents = &mut self.declared.lock().intents;
+        if !intents.has_failed() || intents.caveats().len() < MAX_FAILURES {
+            intents.add_failure(kperf_text::one_line(reason, 1000));
+        }
+    }
+
+    fn take_declared(&self) -> Declarations {
+        std::mem::take(&mut *self.declared.lock())
+    }
+}
+
+/// Resolves the target of the run. Before a real run, also shows the countdown if it is required.
+pub(super) fn prepare(
+    job: &mut Job,
+    benchmark: &Benchmark,
+    stop: &StopSignal,
+    live: &LiveView,
+) -> Result<(RunTarget, Option<DryRun>), ExitError> {
+    if benchmark.dry_run {
+        let (target, dry_run) = DryRun::prepare(job, benchmark, stop, live)?;
+        return Ok((target, (!benchmark.validate_only).then_some(dry_run)));
+    }
+    let target = target::resolve(&job.target)?;
+    if countdown::is_required(&job.target) {
+        let declared = silent_dry_run(job, benchmark, &target, stop, live)?;
+        let mut intents = declared.intents;
+        for (_, specs) in &declared.loads {
+            intents.merge(&dry_run_preview::sample_intents(specs, Coverage::Writers));
+        }
+        countdown::confirm(&target, &intents, stop)?;
+    }
+    Ok((target, None))
+}
+
+/// The part of a dry run that concerns the cluster.
+pub(super) struct DryRun {
+    cluster: Option<RunTarget>,
+    /// The declarations for `cluster`, if the dry run itself uses a different target.
+    cluster_declarations: Option<Declarations>,
+    grants: Vec<Grant>,
+}
+
+impl DryRun {
+    /// The result of a dry run must not depend on a context that the user did not select explicitly. In that case the
+    /// dry run uses the simulator, and a separate silent dry run queries the context.
+    fn prepare(
+        job: &mut Job,
+        benchmark: &Benchmark,
+        stop: &StopSignal,
+        live: &LiveView,
+    ) -> Result<(RunTarget, Self), ExitError> {
+        let mut dry_run = Self {
+            cluster: None,
+            cluster_declarations: None,
+            grants: job.access.policy.grants.clone(),
+        };
+        if !matches!(&job.target, TargetChoice::Cluster(cluster) if cluster.is_implicit) {
+            let target = target::resolve(&job.target)?;
+            dry_run.cluster = (!target.in_process_server()).then(|| target.clone());
+            return Ok((target, dry_run));
+        }
+        if let Some(cluster) = dry_run_preview::dry_run_cluster(&job.target)? {
+            match silent_dry_run(job, benchmark, &cluster, stop, live) {
+                Ok(declared) => {
+                    live.print_message("dry run: the benchmark runs against the simulator; the target is only queried for existing objects and permissions");
+                    (dry_run.cluster, dry_run.cluster_declarations) =
+                        (Some(cluster), Some(declared));
+                }
+                Err(failed) if failed.exit == Exit::Target => live.warn(failed),
+                Err(failed) => return Err(failed),
+            }
+        }
+        let mut config = Box::<SimConfig>::default();
+        config.seed_objects.kubevirt = true;
+        job.target = TargetChoice::Sim(config);
+        Ok((target::resolve(&job.target)?, dry_run))
+    }
+
+    /// Prints the plans of the declared loads, the affected objects and the missing permissions.
+    pub(super) fn report(self, host: &Host, stop: &StopSignal) -> Result<(), ExitError> {
+        let Declarations { mut intents, loads } = self
+            .cluster_declarations
+            .unwrap_or_else(|| host.take_declared());
+        for (name, specs) in &loads {
+            let heading = format!("plan of load {name}:");
+            intents.merge(&dry_run_preview::print_plan(
+                &heading,
+                specs,
+                self.cluster.is_some(),
+            ));
+        }
+        if !host.benchmark.keep {
+            intents.add_cleanup();
+        }
+        if intents.is_empty() && self.cluster.is_some() {
+            add_grants(&mut intents, &self.grants);
+        }
+        let preview = self
+            .cluster
+            .as_ref()
+            .map(|cluster| Preview::query(cluster, &intents, stop));
+        dry_run_preview::print_dry_run(preview.transpose()?.as_ref(), &intents);
+        Ok(())
+    }
+}
+
+/// For a plugin that declares nothing, its grants are the best estimate. Wildcards show that they are only an upper bound.
+fn add_grants(intents: &mut Intents, grants: &[Grant]) {
+    let requests: Vec<_> = grants.iter().flat_map(Grant::requests).collect();
+    let has_wildcard = requests
+        .iter()
+        .any(|request| [request.group, request.resource, request.subresource].contains(&"*"));
+    let mut caveat = "the benchmark does not declare which objects it would change".to_owned();
+    if !has_wildcard && !requests.is_empty() {
+        caveat.push_str(", so only the RBAC permissions for its grants were checked");
+        for request in &requests {
+            intents.add_permission(request);
+        }
+    }
+    intents.add_caveat(caveat);
+}
+
+/// Runs a silent dry run in a separate plugin instance, with its own run ID and no outputs.
+fn silent_dry_run(
+    job: &Job,
+    benchmark: &Benchmark,
+    target: &RunTarget,
+    stop: &StopSignal,
+    live: &LiveView,
+) -> Result<Declarations, ExitError> {
+    let (access, load) = (job.access.clone(), job.load.clone());
+    let job = Job {
+        labels: job.labels.clone(),
+        ..Job::new(job.target.clone(), access, load, job.seed)
+    };
+    let (plugin, config) = (Arc::clone(&benchmark.plugin), benchmark.config.clone());
+    let dry_run_benchmark = Benchmark {
+        dry_run: true,
+        allowed_programs: benchmark.allowed_programs.clone(),
+        runners: benchmark.runners.clone(),
+        ..Benchmark::new(
+            plugin,
+            config,
+            benchmark.files.clone(),
+            benchmark.is_builtin,
+        )
+    };
+    let mut target = target.clone();
+    target.warnings.clear();
+    let run = Run::start(job, target, None, live)?;
+    let plugins = Plugins::new().or_exit(Exit::Failure)?;
+    let runtime = BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?;
+    let _runtime_guard = runtime.enter();
+    let host = Host::new(
+        &run,
+        dry_run_benchmark,
+        plugins,
+        &runtime,
+        (Instant::now(), stop),
+        live,
+    )?;
+    let host = Arc::new(host);
+    let plugin_run = benchmark.plugin.run_benchmark(
+        plugin_execution::run_context(&run, true),
+        &benchmark.config,
+        Arc::clone(&host) as Arc<dyn BenchmarkHost>,
+    );
+    let outcome = tracing::subscriber::with_default(NoSubscriber::new(), || {
+        runtime.block_on(async {
+            tokio::select! {
+                result = plugin_run => result.map_or_else(PluginOutcome::Failed, PluginOutcome::Returned),
+                () = stop.stopped() => PluginOutcome::Interrupted,
+                () = tokio::time::sleep(SILENT_DRY_RUN_TIMEOUT) => PluginOutcome::TimedOut(SILENT_DRY_RUN_TIMEOUT),
+            }
+        })
+    });
+    let reason = match &outcome {
+        // The run itself reports an invalid configuration.
+        PluginOutcome::Failed(error) if !outcome.is_invalid_config() => Some(error.to_string()),
+        PluginOutcome::TimedOut(timeout) => Some(format!(
+            "the benchmark timed out after {} s",
+            timeout.as_secs()
+        )),
+        _ => None,
+    };
+    let mut declared = host.take_declared();
+    if let Some(reason) = reason {
+        let reason = format!("the preview is incomplete: {reason}");
+        declared.intents.add_failure(reason);
+    }
+    Ok(declared)
+}

@@ -1,0 +1,361 @@
+//! `kperf:benchmark/tracking`: starts the trackers of `kperf_cluster::object_tracking` for a plugin, and converts their records.
+
+mod latency;
+mod spec;
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use kperf_cluster::{
+    Session,
+    access::grant::Verb,
+    api::Resource,
+    object_tracking::{self, ObjectRecord, TrackError, TrackOptions, Tracker},
+};
+use kperf_report::{self as report, Severity};
+use kperf_runtime::{
+    Failure, Label, async_trait,
+    benchmark::{
+        Latency, MilestoneCount, Stamp, Tracked, TrackerCounts, TrackerHandle, TrackerOptions,
+        TrackingHost,
+    },
+    failure,
+};
+
+use super::{
+    host_state::{Host, to_plugin_failure, unless_stopped},
+    progress::ProgressDisplay,
+    result_recorder::Recorder,
+};
+
+/// The number of objects that one call returns, and that are read under one lock.
+const PAGE_SIZE: usize = 1000;
+/// How long pods may be unschedulable before the reason is shown to the user.
+const UNSCHEDULABLE_WARNING_DELAY: Duration = Duration::from_secs(10);
+/// Longer timeouts are clamped to this value, because adding them to an `Instant` could overflow.
+const MAX_TIMEOUT: Duration = Duration::from_secs(30 * 86_400);
+
+#[async_trait]
+impl TrackingHost for Host {
+    async fn track(&self, options: TrackerOptions) -> Result<Box<dyn TrackerHandle>, Failure> {
+        let namespace = &options.within.namespace;
+        self.declare_access(&[Verb::List, Verb::Watch], &options.of, namespace);
+        let resource = self.authorize_watch(&options).await?;
+        let spec = spec::from_options(&options, &resource)?;
+        let track_options = TrackOptions::default();
+        let started = Tracker::start(self.target.clone(), &spec, &track_options, self.epoch);
+        let started = async { started.await.map_err(to_failure) };
+        let tracker = self.unless_stopped(started).await?;
+        self.session
+            .retries()
+            .add("list-watch", tracker.counts().failures);
+        let named = Arc::new(NamedTracker {
+            tracker,
+            milestones: spec
+                .milestones
+                .into_iter()
+                .map(|milestone| milestone.name)
+                .collect(),
+            name: spec.name,
+        });
+        self.progress.add_tracker(&named);
+        Ok(Box::new(PluginTracker {
+            named,
+            resource,
+            session: Arc::clone(&self.session),
+            recorder: Arc::clone(&self.recorder),
+            progress: Arc::clone(&self.progress),
+        }))
+    }
+}
+
+impl Host {
+    /// Resolves the resource and checks the permissions here, because a tracker lists and watches outside the session.
+    async fn authorize_watch(&self, options: &TrackerOptions) -> Result<Arc<Resource>, Failure> {
+        let (version, kind) = (&options.of.api_version, &options.of.kind);
+        let discovered = self.session.resource(version, kind).await;
+        let resource = discovered.map_err(to_plugin_failure)?;
+        for verb in [Verb::List, Verb::Watch] {
+            let namespace = &options.within.namespace;
+            let allowed = self
+                .session
+                .authorize_resource(verb, &resource, "", namespace, "");
+            allowed.map_err(to_plugin_failure)?;
+        }
+        Ok(resource)
+    }
+
+    /// Warns once about unschedulable pods, regardless of how the benchmark waits for them. Never returns.
+    pub(super) async fn warn_if_unschedulable(&self) {
+        let mut since = Instant::now();
+        loop {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            match self.progress.unschedulable_reason() {
+                None => since = Instant::now(),
+                Some(_) if since.elapsed() < UNSCHEDULABLE_WARNING_DELAY => {}
+                Some(reason) => {
+                    self.progress.warn(&reason);
+                    self.recorder
+                        .add_finding(Severity::Warning, "benchmark/no-node", reason);
+                    return std::future::pending().await;
+                }
+            }
+        }
+    }
+}
+
+/// A tracker with the names that the plugin gave to it and to its milestones. Shared by the plugin and the progress
+/// display.
+pub(super) struct NamedTracker {
+    name: String,
+    milestones: Vec<String>,
+    tracker: Tracker,
+}
+
+impl NamedTracker {
+    pub(super) fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Returns the number of objects seen, and a summary such as `created 120, scheduled 100, running 80`.
+    pub(super) fn progress(&self) -> (u64, String) {
+        let counts = self.tracker.counts();
+        let reached = self.milestones.iter().zip(&counts.reached);
+        let reached: Vec<String> = reached
+            .map(|(name, reached)| format!("{name} {reached}"))
+            .collect();
+        (counts.seen, reached.join(", "))
+    }
+
+    pub(super) fn unschedulable_reason(&self) -> Option<String> {
+        self.tracker.counts().unschedulable_summary()
+    }
+
+    fn milestone_index(&self, milestone: &str) -> Result<usize, Failure> {
+        let index = self.milestones.iter().position(|name| name == milestone);
+        index.ok_or_else(|| {
+            let message = format!(
+                "tracker `{}` has no milestone `{milestone}`; its milestones are {}",
+                self.name,
+                self.milestones.join(", ")
+            );
+            failure("invalid", message)
+        })
+    }
+
+    /// Calls `visit` for every object, one page at a time.
+    fn for_each(&self, mut visit: impl FnMut(&ObjectRecord)) {
+        for first in (0..).step_by(PAGE_SIZE) {
+            let page = self.tracker.objects(first..first + PAGE_SIZE);
+            page.iter().for_each(&mut visit);
+            if page.len() < PAGE_SIZE {
+                return;
+            }
+        }
+    }
+
+    async fn wait(&self, milestone: &str, count: u64, timeout: Duration) -> Result<(), Failure> {
+        let deadline = Instant::now() + timeout.min(MAX_TIMEOUT);
+        let tracker = &self.tracker;
+        let result = match milestone {
+            "present" => {
+                let at_most_present = |counts: &object_tracking::Counts| counts.alive <= count;
+                tracker.wait_for(deadline, at_most_present).await
+            }
+            "gone" => {
+                let at_least_gone =
+                    |counts: &object_tracking::Counts| counts.seen - counts.alive >= count;
+                tracker.wait_for(deadline, at_least_gone).await
+            }
+            name => {
+                tracker
+                    .wait(self.milestone_index(name)?, count, deadline)
+                    .await
+            }
+        }
+        .map_err(to_failure)?;
+        if result.reached {
+            return Ok(());
+        }
+        let counts = result.counts;
+        let mut message = format!(
+            "tracker `{}`: timed out after {:.1} s waiting for the number of objects at milestone `{milestone}` to reach {count}; object counts: {} seen in total, {} still present",
+            self.name,
+            timeout.as_secs_f64(),
+            counts.seen,
+            counts.alive
+        );
+        for (name, reached) in self.milestones.iter().zip(&counts.reached) {
+            message.push_str(&format!(", {name} {reached}"));
+        }
+        if let Some(reason) = counts.unschedulable_summary() {
+            message.push_str(&format!("; {reason}"));
+        }
+        if let Some(last) = &counts.last_failure {
+            message.push_str(&format!("; last watch error: {last}"));
+        }
+        Err(failure("timeout", message))
+    }
+}
+
+fn to_failure(error: TrackError) -> Failure {
+    let code = match error {
+        TrackError::InvalidSpec { .. } | TrackError::UnknownMilestone { .. } => "invalid",
+        TrackError::Rejected { status: 401, .. } => "unauthorized",
+        TrackError::Rejected { status: 403, .. } => "forbidden",
+        TrackError::Rejected { status: 404, .. } => "not-found",
+        TrackError::Unavailable { .. } => "unreachable",
+        TrackError::TooManyObjects { .. } => "too-large",
+        TrackError::Stopped => "interrupted",
+        _ => "failed",
+    };
+    failure(code, error.to_string())
+}
+
+/// A tracker owned by the plugin. Its progress is shown until the plugin stops or drops it.
+struct PluginTracker {
+    named: Arc<NamedTracker>,
+    resource: Arc<Resource>,
+    session: Arc<Session>,
+    recorder: Arc<Recorder>,
+    progress: Arc<ProgressDisplay>,
+}
+
+impl PluginTracker {
+    /// Returns the timestamps of the request that created an object, or `None` if the run did not create it.
+    fn creation_timestamps(&self, object: &ObjectRecord) -> Option<kperf_cluster::RequestTiming> {
+        let stamps = self.session.timings();
+        stamps.get(&self.resource, &object.namespace, &object.name, &object.uid)
+    }
+}
+
+impl Drop for PluginTracker {
+    fn drop(&mut self) {
+        self.progress.remove_tracker(&self.named);
+    }
+}
+
+#[async_trait]
+impl TrackerHandle for PluginTracker {
+    fn counts(&self) -> TrackerCounts {
+        let counts = self.named.tracker.counts();
+        let milestones = self.named.milestones.iter().zip(&counts.reached);
+        TrackerCounts {
+            seen: counts.seen,
+            present: counts.alive,
+            milestones: milestones
+                .map(|(name, reached)| MilestoneCount {
+                    name: name.clone(),
+                    reached: *reached,
+                })
+                .collect(),
+            events: counts.events,
+            reconnects: counts.reconnects,
+            relists: counts.relists,
+        }
+    }
+
+    async fn wait(&self, milestone: String, count: u64, timeout_ms: u64) -> Result<(), Failure> {
+        let timeout = Duration::from_millis(timeout_ms);
+        let wait = self.named.wait(&milestone, count, timeout);
+        unless_stopped(self.session.stop(), wait).await
+    }
+
+    fn objects(&self, offset: u64) -> Vec<Tracked> {
+        let first = usize::try_from(offset).unwrap_or(usize::MAX);
+        let page = first..first.saturating_add(PAGE_SIZE);
+        let objects = self.named.tracker.objects(page);
+        let tracked = objects.iter().map(|object| {
+            let created = self.creation_timestamps(object);
+            let captures = object.captures.iter();
+            Tracked {
+                namespace: object.namespace.to_string(),
+                name: object.name.clone(),
+                uid: object.uid.clone(),
+                sent_ns: created.map_or(0, |stamp| stamp.sent_ns),
+                answered_ns: created.map_or(0, |stamp| stamp.response_ns),
+                stamps: object
+                    .timestamps
+                    .iter()
+                    .map(Option::as_ref)
+                    .map(to_plugin_stamp)
+                    .collect(),
+                captures: captures
+                    .map(|value| value.as_deref().unwrap_or_default().to_owned())
+                    .collect(),
+            }
+        });
+        tracked.collect()
+    }
+
+    fn report_latency(
+        &self,
+        name: String,
+        labels: Vec<Label>,
+        from: &str,
+        to: &str,
+        clock: &str,
+    ) -> Result<Latency, Failure> {
+        let (values_ns, missing) = self.latencies(from, to, clock)?;
+        let labels = labels.into_iter().map(Into::into);
+        let distribution = self
+            .recorder
+            .add_distribution(name, labels, values_ns, missing);
+        let times = distribution.times;
+        let quantile = |q| times.quantile_ns(q).unwrap_or(0);
+        Ok(Latency {
+            count: times.count,
+            missing,
+            min_ns: times.min_ns,
+            p50_ns: quantile(0.5),
+            p90_ns: quantile(0.9),
+            p95_ns: quantile(0.95),
+            p99_ns: quantile(0.99),
+            max_ns: times.max_ns,
+            mean_ns: times.mean_ns,
+        })
+    }
+
+    fn report_objects(&self) {
+        let milestone = |name: &String| report::Milestone {
+            name: name.clone(),
+            ..report::Milestone::default()
+        };
+        let mut table = report::ObjectTable {
+            name: self.named.name.clone(),
+            api_version: self.resource.api_version(),
+            kind: self.resource.kind.clone(),
+            milestones: self.named.milestones.iter().map(milestone).collect(),
+            ..report::ObjectTable::default()
+        };
+        self.named.for_each(|object| {
+            table.namespaces.push(object.namespace.to_string());
+            table.names.push(object.name.clone());
+            for (index, milestone) in table.milestones.iter_mut().enumerate() {
+                let stamp = to_plugin_stamp(object.timestamps.get(index).and_then(Option::as_ref));
+                milestone.received_ns.push(stamp.received_ns);
+                milestone.api_unix_us.push(stamp.api_unix_us);
+            }
+        });
+        self.recorder.add_object_table(table);
+    }
+
+    fn stop(&self) {
+        self.named.tracker.request_stop();
+        self.progress.remove_tracker(&self.named);
+    }
+}
+
+fn to_plugin_stamp(reached: Option<&object_tracking::MilestoneTimestamp>) -> Stamp {
+    let api_unix_us = reached.and_then(|stamp| stamp.api_unix_us);
+    Stamp {
+        // For the plugin, 0 means that the milestone was not reached.
+        received_ns: reached.map_or(0, |stamp| stamp.received_ns.max(1)),
+        api_unix_us: api_unix_us
+            .and_then(|micros| u64::try_from(micros).ok())
+            .unwrap_or(0),
+        exact: reached.is_some_and(object_tracking::MilestoneTimestamp::is_exact),
+    }
+}

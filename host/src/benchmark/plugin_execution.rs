@@ -1,0 +1,160 @@
+//! Runs the benchmark plugin and reports how it ended.
+
+use std::{
+    sync::Arc,
+    time::{Duration, UNIX_EPOCH},
+};
+
+use kperf_cluster::access::grant::Grant;
+use kperf_engine::{StopSignal, phase_result::EndReason, request::SourceError};
+use kperf_report::Severity;
+use kperf_runtime::{
+    PluginError,
+    benchmark::{BenchmarkHost, RunContext, Verdict},
+};
+
+use super::host_state::Host;
+use crate::{load_driver::required_grants, run::Run};
+
+/// How long a plugin may take to return after the run is stopped.
+const GRACE_PERIOD: Duration = Duration::from_secs(5);
+
+pub(super) enum PluginOutcome {
+    Returned(Verdict),
+    Failed(PluginError),
+    TimedOut(Duration),
+    Interrupted,
+}
+
+/// Runs the plugin until it returns, times out or is interrupted, then terminates the programs that it started.
+pub(super) async fn run_plugin(host: &Arc<Host>, run: &Run, stop: &StopSignal) -> PluginOutcome {
+    let benchmark = &host.benchmark;
+    let plugin = benchmark.plugin.run_benchmark(
+        run_context(run, benchmark.dry_run),
+        &benchmark.config,
+        Arc::clone(host) as Arc<dyn BenchmarkHost>,
+    );
+    let outcome = tokio::select! {
+        outcome = wait_for_plugin(plugin, stop, run.job.timeout) => outcome,
+        () = host.progress.show() => PluginOutcome::Interrupted,
+        () = host.warn_if_unschedulable() => PluginOutcome::Interrupted,
+    };
+    host.programs.terminate_all().await;
+    outcome
+}
+
+pub(super) fn run_context(run: &Run, dry_run: bool) -> RunContext {
+    let since_epoch = run.start.duration_since(UNIX_EPOCH).unwrap_or_default();
+    RunContext {
+        run_id: run.id.clone(),
+        seed: run.seed,
+        start_unix_us: u64::try_from(since_epoch.as_micros()).unwrap_or(0),
+        dry_run,
+        labels: run.job.labels.iter().cloned().map(Into::into).collect(),
+    }
+}
+
+async fn wait_for_plugin(
+    plugin: impl Future<Output = Result<Verdict, PluginError>>,
+    stop: &StopSignal,
+    timeout: Option<Duration>,
+) -> PluginOutcome {
+    tokio::pin!(plugin);
+    let timer = async {
+        match timeout {
+            Some(timeout) => {
+                tokio::time::sleep(timeout).await;
+                timeout
+            }
+            None => std::future::pending().await,
+        }
+    };
+    let outcome = tokio::select! {
+        result = &mut plugin => return match result {
+            _ if stop.is_stopped() => PluginOutcome::Interrupted,
+            Ok(verdict) => PluginOutcome::Returned(verdict),
+            Err(error) => PluginOutcome::Failed(error),
+        },
+        () = stop.stopped() => PluginOutcome::Interrupted,
+        timeout = timer => {
+            // As after a signal, in-flight requests are awaited and reported.
+            stop.stop();
+            PluginOutcome::TimedOut(timeout)
+        }
+    };
+    tokio::select! {
+        // Ignore the plugin's result, which would only report that the run was stopped.
+        _ = &mut plugin => {}
+        () = stop.aborted() => {}
+        () = tokio::time::sleep(GRACE_PERIOD) => {}
+    }
+    outcome
+}
+
+impl PluginOutcome {
+    pub(super) fn is_pass(&self) -> bool {
+        matches!(self, Self::Returned(verdict) if verdict.passed)
+    }
+
+    /// Returns whether the plugin rejected its configuration, in which case nothing was run.
+    pub(super) fn is_invalid_config(&self) -> bool {
+        matches!(self, Self::Failed(error)
+            if error.details().plugin_code.as_deref() == Some("invalid-config"))
+    }
+
+    /// Adds a finding for this outcome to the report.
+    pub(super) fn report(&self, host: &Host) -> EndReason {
+        let failed = |code: &str, message: String| {
+            EndReason::Failed(SourceError {
+                code: code.to_owned(),
+                message,
+            })
+        };
+        let add_finding =
+            |severity, code, message| host.recorder.add_final_finding(severity, code, message);
+        let info = host.benchmark.plugin.info();
+        let name = &info.name;
+        match self {
+            Self::Returned(verdict) => {
+                let (severity, code, default_message) = match verdict.passed {
+                    true => (Severity::Info, "benchmark/passed", "the benchmark passed"),
+                    false => (Severity::Error, "benchmark/failed", "the benchmark failed"),
+                };
+                let message = match &*verdict.message {
+                    "" => default_message,
+                    message => message,
+                };
+                add_finding(severity, code, format!("{name}: {message}"));
+                EndReason::Completed
+            }
+            Self::Failed(error) => {
+                let message = error.to_string();
+                let details = error.details();
+                let code = format!("plugin/{}", details.code);
+                add_finding(Severity::Error, &code, message.clone());
+                let requested_grants: Vec<Grant> = info
+                    .wanted_grants
+                    .iter()
+                    .filter_map(|text| text.parse().ok())
+                    .collect();
+                if details.plugin_code.as_deref() == Some("denied") && !requested_grants.is_empty()
+                {
+                    let flags = required_grants::format_flags(&requested_grants);
+                    let message =
+                        format!("to give {name} all the access that it declares, use {flags}");
+                    add_finding(Severity::Info, "access/wanted", message);
+                }
+                failed(details.code, message)
+            }
+            Self::TimedOut(timeout) => {
+                let message = format!(
+                    "{name} timed out after {:.0} s (--timeout)",
+                    timeout.as_secs_f64()
+                );
+                add_finding(Severity::Error, "plugin/timeout", message.clone());
+                failed("timeout", message)
+            }
+            Self::Interrupted => EndReason::Interrupted,
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! `kperf:benchmark/run`: the run's files, programs, time, progress and results.
+
+pub(super) mod local_programs;
+
+use std::{sync::atomic::Ordering::Relaxed, time::Duration};
+
+use kperf_report::Severity;
+use kperf_runtime::{
+    Failure, Label, async_trait,
+    benchmark::{Judged, ProgramHandle, RunHost, Second},
+};
+
+use super::{dry_run_preview, host_state::Host};
+
+#[async_trait]
+impl RunHost for Host {
+    async fn read_file(&self, path: String) -> Result<String, Failure> {
+        self.benchmark.files.read(&path)
+    }
+
+    async fn start_program(
+        &self,
+        command: Vec<String>,
+        expand: bool,
+    ) -> Result<Box<dyn ProgramHandle>, Failure> {
+        self.check_can_modify()?;
+        Ok(Box::new(self.programs.start(&command, expand)?))
+    }
+
+    async fn validate_command(&self, command: Vec<String>, expand: bool) -> Result<(), Failure> {
+        self.programs.validate(&command, expand)
+    }
+
+    async fn now_ns(&self) -> u64 {
+        u64::try_from(self.epoch.elapsed().as_nanos()).unwrap_or(u64::MAX)
+    }
+
+    async fn sleep(&self, ms: u64) -> Result<(), Failure> {
+        let sleep = async {
+            tokio::time::sleep(Duration::from_millis(ms)).await;
+            Ok(())
+        };
+        self.unless_stopped(sleep).await
+    }
+
+    async fn progress(&self, step: String, done: u64, total: u64) {
+        self.progress.set_step(&step, done, total);
+    }
+
+    async fn describe(&self, text: String) {
+        self.recorder.set_description(text);
+    }
+
+    async fn report_fact(&self, name: String, value: String) {
+        self.recorder.set_fact(name, value);
+    }
+
+    async fn report_metric(&self, name: String, value: f64, unit: String, labels: Vec<Label>) {
+        let labels = labels.into_iter().map(Into::into);
+        self.recorder.add_metric(name, value, unit, labels);
+    }
+
+    async fn report_distribution(&self, name: String, labels: Vec<Label>, values_ns: Vec<u64>) {
+        let labels: Vec<(String, String)> = labels.into_iter().map(Into::into).collect();
+        let missing = self.recorder.missing_samples(&name, &labels);
+        self.recorder
+            .add_distribution(name, labels, values_ns, missing);
+    }
+
+    async fn judge(&self, part: String, thresholds: Vec<String>) -> Result<Vec<Judged>, Failure> {
+        self.recorder
+            .evaluate_thresholds(&part, &thresholds, Vec::new())
+    }
+
+    async fn seconds(&self, part: String) -> Vec<Second> {
+        self.recorder.seconds(&part)
+    }
+
+    async fn conclude_from(&self, part: String) {
+        self.recorder.set_deciding_part(part);
+    }
+
+    async fn report_document(&self, name: String, labels: Vec<Label>, text: String) {
+        let labels = labels.into_iter().map(Into::into);
+        self.recorder.add_document(name, labels, text);
+    }
+
+    async fn report_finding(&self, severity: String, code: String, message: String) {
+        if self.benchmark.dry_run && code == dry_run_preview::INCOMPLETE_PREVIEW_CODE {
+            return self.declare_incomplete(&message);
+        }
+        let severity = Severity::parse(&severity).unwrap_or(Severity::Info);
+        // Print the warning now, so that the user can still stop the run. The summary is only printed afterwards.
+        if severity == Severity::Warning
+            && !self.has_started.load(Relaxed)
+            && !self.benchmark.dry_run
+        {
+            self.progress.warn(&message);
+        }
+        self.recorder.add_finding(severity, &code, message);
+    }
+}

@@ -1,0 +1,294 @@
+//! `kperf-host search`: finds the capacity of a server. The built-in `search` benchmark performs the search; this
+//! module only configures it.
+
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use anyhow::{Context as _, ensure};
+use clap::Args;
+use kperf_text::file::{self, Kind};
+use serde_json::{Value, json};
+
+use crate::{
+    benchmark::{self, Benchmark},
+    cli::{
+        EngineArgs, LoadArgs, TargetArgs,
+        grant_flags::GrantArgs,
+        output_flags::{self, OutputArgs},
+        plugin_config::{
+            HostKeys, apply_sets, benchmark_access, generator_defaults, parse_labels,
+            parse_thresholds, read_config,
+        },
+        runner_placement::{self, RunnersArgs},
+        server_metrics_flags::ServerArgs,
+    },
+    input::profile::{self, Profile},
+    output::live_progress::LiveView,
+    plugins::{Plugins, file_access::FileAccess},
+    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+    run::prepared_run::{self, Job},
+};
+
+pub fn run(args: &SearchArgs, live: &LiveView) -> Result<Exit, ExitError> {
+    let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
+    let search = plugins.load("search").or_exit(Exit::Plugin)?;
+    args.check_load_flags().or_exit(Exit::Usage)?;
+    let config = args.search_config(&mut plugins, live)?;
+    let config = search.resolve_config(Some(config)).or_exit(Exit::Usage)?;
+    let runners = args.runners_at.placement(&args.target)?;
+    if args.runners > 1 && runners.is_none() {
+        bail_usage!("--runners requires --local or --runner-image");
+    }
+    let access = benchmark_access(&search, true, &HostKeys::default(), &args.grants.grants)?;
+    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
+    let target = runner_placement::target(runners.as_ref(), &args.target, args.dry_run)?;
+    let load = args
+        .engine
+        .to_engine_config(args.load.user_agent.as_deref())?;
+    let max_step_duration = if args.grow.is_some() {
+        MAX_GROWTH_STEP_DURATION
+    } else {
+        MAX_STEP_DURATION
+    };
+    let job = Job {
+        labels: parse_labels(&args.labels)?,
+        server: args.server.scrape_schedule()?,
+        timeout: args.timeout.map(|timeout| timeout + max_step_duration),
+        outputs,
+        ..Job::new(target, access, load, args.engine.seed()?)
+    };
+    let files = FileAccess::new(None, args.file.as_deref().or(args.config.as_deref()), true);
+    let benchmark = Benchmark {
+        dry_run: args.dry_run,
+        runners,
+        ..Benchmark::new(search, config, files, true)
+    };
+    benchmark::run(job, benchmark, plugins, live).map(|finished| finished.exit)
+}
+
+/// Upper bound on the duration of a step, including its warm-up and cleanup.
+const MAX_STEP_DURATION: Duration = Duration::from_secs(300);
+/// The same bound with `--grow`, where virtual nodes have 30 minutes to become ready.
+const MAX_GROWTH_STEP_DURATION: Duration = Duration::from_secs(2100);
+
+// Hide the load flags that `search` rejects.
+#[derive(Debug, Args)]
+#[command(mut_args(|arg| {
+    let is_rejected = ["total", "duration", "live"].contains(&arg.get_id().as_str());
+    if is_rejected { arg.hide(true) } else { arg }
+}))]
+#[command(after_long_help = "Examples:
+  kperf-host search examples/profiles/quick-start.yaml --sim --sim-faults capacity=2000
+  kperf-host search mix.yaml --threshold 'response p99 < 1s' --threshold 'errors ratio < 0.1%' --kubeconfig ~/.kube/config
+  kperf-host search --plugin quorum_list --set resource=pods --from 10 --kubeconfig ~/.kube/config
+  kperf-host search pod.yaml --threshold 'pod_startup p99 < 5s' --kubeconfig ~/.kube/config
+  kperf-host search --grow machine.yaml --condition Ready --kubeconfig ~/.kube/config
+  kperf-host search mix.yaml --rate 50 --grow nodes --kubeconfig ~/.kube/config
+
+The rate (with --grow, the number of objects, nodes or watchers) doubles while all thresholds pass, and the search then narrows the range. A step lasts 5 s, or up to 60 s
+if the thresholds require it: long enough to collect ten samples above the highest percentile in a threshold, and at least twice the latency that a threshold allows. A step
+also fails if a backlog builds up, even if all thresholds still pass. A failed rate is retried before it becomes the upper bound.
+The number of clients scales with the rate unless --client is set. The exit code is 3 if the result is inconclusive: the thresholds pass
+at every rate or at none, the load generator was saturated, or the search timed out before finding the highest rate to within 10 %.
+")]
+pub struct SearchArgs {
+    /// Load to send: a load profile with one spec, whose rate is overridden, or a pod manifest, to search for the
+    /// highest pod creation rate.
+    #[arg(value_name = "FILE", required_unless_present_any = ["plugin", "grow"])]
+    pub file: Option<PathBuf>,
+    /// Search for the highest count instead of the highest rate: `nodes` (virtual nodes), `watchers` (of all pods), or
+    /// the manifest of any object, of which more and more copies are created. The load runs at a constant --rate
+    /// meanwhile.
+    #[arg(long, value_name = "WHAT")]
+    pub grow: Option<PathBuf>,
+    /// Status condition that each copy must reach, such as Ready.
+    #[arg(long, value_name = "TYPE", requires = "grow")]
+    pub condition: Option<String>,
+    /// Generator that produces the requests: a path or the name of a built-in plugin (see `plugin list`).
+    #[arg(long, value_name = "PLUGIN", conflicts_with = "file")]
+    pub plugin: Option<String>,
+    /// Set a key of the plugin's configuration. Repeatable.
+    #[arg(long = "set", value_name = "KEY=VALUE", requires = "plugin")]
+    pub sets: Vec<String>,
+    /// Plugin configuration file (YAML or JSON); --set overrides it.
+    #[arg(long, value_name = "FILE", requires = "plugin")]
+    pub config: Option<PathBuf>,
+    /// Threshold that each step must pass, as for `run`, in addition to the profile's thresholds [default:
+    /// `response p99 < 1s` and `errors ratio < 0.1%`; for pods, `pod_startup p99 < 5s`]. Repeatable.
+    #[arg(long = "threshold", value_name = "EXPRESSION")]
+    pub thresholds: Vec<String>,
+    /// Starting rate, in requests or pods per second; with --grow, the starting count.
+    #[arg(long, value_name = "PER_SECOND", default_value_t = 100.0)]
+    pub from: f64,
+    /// Highest rate or count to try.
+    #[arg(long, value_name = "PER_SECOND", default_value_t = 100_000.0)]
+    pub to: f64,
+    /// Required precision of the result, in per cent.
+    #[arg(long, value_name = "PERCENT", default_value_t = 3.0)]
+    pub precision: f64,
+    /// Minimum duration of a step.
+    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = super::parse_seconds_or_duration)]
+    pub step: Duration,
+    /// Maximum duration of the search; a step starts only if it is expected to finish in time.
+    #[arg(long, value_name = "TIME", value_parser = super::parse_seconds_or_duration)]
+    pub timeout: Option<Duration>,
+    /// Number of runners that share the load; requires --local or --runner-image.
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    pub runners: u32,
+    /// Print the plan without running it.
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Label to record in the report. Repeatable.
+    #[arg(long = "label", value_name = "KEY=VALUE")]
+    pub labels: Vec<String>,
+    #[command(flatten)]
+    pub runners_at: RunnersArgs,
+    #[command(flatten)]
+    pub grants: GrantArgs,
+    #[command(flatten)]
+    pub load: LoadArgs,
+    #[command(flatten)]
+    pub target: TargetArgs,
+    #[command(flatten)]
+    pub server: ServerArgs,
+    #[command(flatten)]
+    pub engine: EngineArgs,
+    #[command(flatten)]
+    pub output: OutputArgs,
+}
+
+/// The workload that a search runs at increasing rates.
+enum SearchWorkload {
+    /// A load profile as JSON.
+    Requests(Value),
+    /// A pod manifest.
+    Pods(Value),
+}
+
+impl SearchArgs {
+    /// Rejects load flags for values that the search controls.
+    fn check_load_flags(&self) -> anyhow::Result<()> {
+        let load = &self.load;
+        ensure!(
+            load.rate.is_none() || self.grow.is_some(),
+            "--rate is supported only with --grow: the search varies the rate; use --from and --to to set its range"
+        );
+        ensure!(
+            load.total.is_none(),
+            "--total is not supported: a search sends as many requests as its thresholds need; use --step to set the minimum step duration"
+        );
+        ensure!(
+            load.duration.is_none(),
+            "--duration is not supported: use --step for the minimum step duration, or --timeout to limit the whole search"
+        );
+        ensure!(
+            !load.live,
+            "--live is not supported: a search prints one line per step; use `kperf-host run --live --rate N` to watch a single rate"
+        );
+        Ok(())
+    }
+
+    /// Builds the configuration of the `search` plugin.
+    fn search_config(&self, plugins: &mut Plugins, live: &LiveView) -> Result<Value, ExitError> {
+        // Report invalid thresholds before loading any file or plugin.
+        parse_thresholds("--threshold", &self.thresholds)?;
+        let (workload, mut expressions) = if self.file.is_none() && self.plugin.is_none() {
+            if let Some(flag) = self.load.first_set_flag() {
+                bail_usage!(
+                    "{flag} requires a load: specify a load profile, or a generator with --plugin"
+                );
+            }
+            (None, Vec::new())
+        } else {
+            let (workload, expressions) = self.load_workload(plugins, live)?;
+            (Some(workload), expressions)
+        };
+        expressions.extend(self.thresholds.iter().cloned());
+        let mut config = json!({
+            "limits": expressions, "from": self.from, "to": self.to, "precision": self.precision / 100.0,
+            "stepSeconds": self.step.as_secs().max(1), "runners": self.runners, "clients": self.load.client,
+            "connections": self.load.conns, "timeoutSeconds": self.timeout.map(|timeout| timeout.as_secs()),
+        });
+        match workload {
+            Some(SearchWorkload::Requests(profile)) => config["profile"] = profile,
+            Some(SearchWorkload::Pods(_)) if self.grow.is_some() => {
+                bail_usage!(
+                    "with --grow, FILE must be a load profile, not a pod manifest: FILE is the load that runs at each step"
+                );
+            }
+            Some(SearchWorkload::Pods(pod)) => config["pod"] = pod,
+            None => {}
+        }
+        if let Some(grow) = &self.grow {
+            config["grow"] = self.grow_config(grow)?;
+        }
+        Ok(config)
+    }
+
+    /// Builds the plugin's `grow` configuration.
+    fn grow_config(&self, grow: &Path) -> Result<Value, ExitError> {
+        let is_object = !["nodes", "watchers"].map(Path::new).contains(&grow);
+        if !is_object && self.condition.is_some() {
+            bail_usage!("--condition requires an object manifest as the value of --grow");
+        }
+        if grow == Path::new("nodes") {
+            return Ok(json!({"nodes": {}}));
+        }
+        if grow == Path::new("watchers") {
+            return Ok(json!({"watchers": {"version": "v1", "resource": "pods"}}));
+        }
+        let text = file::read(grow, Kind::PROFILE)
+            .context("--grow: expected `nodes`, `watchers` or an object manifest")
+            .or_exit(Exit::Usage)?;
+        let manifest = profile::yaml_to_json(&text).or_exit(Exit::Usage)?;
+        if !manifest["kind"].is_string() || !manifest["apiVersion"].is_string() {
+            bail_usage!(
+                "{}: expected the manifest of a single object, with `apiVersion` and `kind`",
+                grow.display()
+            );
+        }
+        Ok(json!({"objects": {"manifest": manifest, "condition": self.condition}}))
+    }
+
+    /// Returns the workload and the thresholds of its profile.
+    fn load_workload(
+        &self,
+        plugins: &mut Plugins,
+        live: &LiveView,
+    ) -> Result<(SearchWorkload, Vec<String>), ExitError> {
+        let mut profile = if let Some(name) = &self.plugin {
+            let plugin = plugins
+                .load_argument(name)
+                .with_context(|| kperf_text::flag("--plugin", name))
+                .or_exit(Exit::Plugin)?;
+            let base = match &self.config {
+                Some(path) => read_config(path)?,
+                None => generator_defaults(&plugin, &self.sets),
+            };
+            Profile::for_plugin(name, Some(apply_sets(base, &self.sets)?))
+        } else {
+            let path = self.file.as_deref().unwrap_or_else(|| "".as_ref());
+            let text = file::read(path, Kind::PROFILE).or_exit(Exit::Usage)?;
+            if let Ok(pod) = profile::yaml_to_json(&text)
+                && pod["kind"] == "Pod"
+            {
+                if let Some(flag) = self.load.first_set_flag() {
+                    bail_usage!(
+                        "{flag} applies only to load profiles and generators; this file is a pod manifest, so the search varies the pod creation rate"
+                    );
+                }
+                return Ok((SearchWorkload::Pods(pod), Vec::new()));
+            }
+            prepared_run::read_profile(path, false, live)?
+        };
+        // Validate the profile here, because errors from the plugin cannot include line numbers.
+        prepared_run::check_profile(&profile, plugins)?;
+        profile.flags = self.load.to_spec();
+        let resolved = profile.resolve().or_exit(Exit::Usage)?;
+        let text = profile.to_yaml(&resolved).or_exit(Exit::Failure)?;
+        let value = profile::yaml_to_json(&text).or_exit(Exit::Failure)?;
+        Ok((SearchWorkload::Requests(value), profile.thresholds))
+    }
+}

@@ -1,0 +1,151 @@
+//! `kperf-host runner run`: kperf's command, with compatible flags and output.
+
+use std::{path::PathBuf, time::Duration};
+
+use clap::{Args, Subcommand};
+use kperf_pods::StoreLocation;
+use serde_json::json;
+
+use crate::{
+    cli::{
+        EngineArgs, LoadArgs, TargetArgs, grant_flags::GrantArgs, server_metrics_flags::ServerArgs,
+    },
+    output::{live_progress::LiveView, run_exporters::ExportTarget, sink::Destination},
+    plugins::Plugins,
+    process::exit_code::{Exit, ExitError, OrExit as _},
+    run::prepared_run,
+    runner_group::runner_process,
+};
+
+pub fn run(command: RunnerCommand, mut live: LiveView) -> Result<Exit, ExitError> {
+    let mut args = match command {
+        RunnerCommand::Run(args) => args,
+        RunnerCommand::Pod(args) => return run_pod(*args, live),
+    };
+    args.target.treat_empty_kubeconfig_as_in_cluster();
+    let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
+    let mut profile = prepared_run::read_profile(&args.config, args.lenient, &live)?;
+    profile.flags = args.load.to_spec();
+    let plugin = plugins.load("kperf_json").or_exit(Exit::Plugin)?;
+    let config = plugin
+        .resolve_config(Some(json!({
+            "format": if args.flat { "flat" } else { "envelope" },
+            "errorStats": if args.classic_error_stats { "classic" } else { "map" },
+        })))
+        .or_exit(Exit::Failure)?;
+    let (mut job, specs) = prepared_run::from_profile(
+        &profile,
+        args.engine
+            .to_engine_config(args.load.user_agent.as_deref())?,
+        args.engine.seed()?,
+        args.target.choice().or_exit(Exit::Usage)?,
+        &mut plugins,
+        &live,
+    )?;
+    job.access.policy.grants.extend(args.grants.grants);
+    job.load.raw = args.raw_data;
+    job.server = args.server.scrape_schedule()?;
+    args.load.configure_dashboard(&mut live, &mut job.server);
+    job.summary_on_stderr = true;
+    job.timeout = args.timeout;
+    job.outputs = vec![ExportTarget {
+        name: "kperf-json".to_owned(),
+        plugin,
+        config,
+        destination: args
+            .result
+            .clone()
+            .map_or(Destination::Stdout, Destination::File),
+        is_builtin: true,
+    }];
+    crate::run::run_load(job, &specs, live)
+}
+
+fn run_pod(args: RunnerPodArgs, live: LiveView) -> Result<Exit, ExitError> {
+    let load = args.engine.to_engine_config(None)?;
+    let runner = runner_process::RunnerConfig {
+        bundle_dir: args.from,
+        work_dir: args.work,
+        store: args.store,
+        index: args.index,
+        name: args.name,
+        node: args.node,
+        parent: args.parent,
+        target: args.target.choice().or_exit(Exit::Usage)?,
+        load,
+    };
+    runner_process::run(runner, live)
+}
+
+#[derive(Debug, Subcommand)]
+pub enum RunnerCommand {
+    /// Run a load profile and print the result in kperf's format.
+    Run(Box<RunnerRunArgs>),
+    /// Run as one runner of a group; used by the group's pods and processes.
+    #[command(hide = true)]
+    Pod(Box<RunnerPodArgs>),
+}
+
+#[derive(Debug, Args)]
+pub struct RunnerPodArgs {
+    /// Directory with the runner's input files.
+    #[arg(long, value_name = "DIR")]
+    pub from: PathBuf,
+    /// Working directory of the runner; created if missing.
+    #[arg(long, value_name = "DIR")]
+    pub work: PathBuf,
+    /// Where to publish status and results: kube:NAMESPACE/GROUP or dir:PATH.
+    #[arg(long, value_name = "PLACE")]
+    pub store: StoreLocation,
+    /// Index of the runner, starting at 0.
+    #[arg(long, value_name = "N", env = "JOB_COMPLETION_INDEX")]
+    pub index: u32,
+    /// Name of the runner, also used as its user agent.
+    #[arg(long, value_name = "NAME", default_value = "")]
+    pub name: String,
+    /// Name of the node that the runner runs on.
+    #[arg(long, value_name = "NAME", default_value = "")]
+    pub node: String,
+    /// Parent process to monitor. When it exits, the runner stops and deletes its store directory.
+    #[arg(long, value_name = "PID", hide = true)]
+    pub parent: Option<u32>,
+    #[command(flatten)]
+    pub target: TargetArgs,
+    #[command(flatten)]
+    pub engine: EngineArgs,
+}
+
+#[derive(Debug, Args)]
+pub struct RunnerRunArgs {
+    /// Load profile (YAML).
+    #[arg(long, value_name = "FILE")]
+    pub config: PathBuf,
+    /// Ignore unknown keys in the profile, as kperf does, but print a warning.
+    #[arg(long)]
+    pub lenient: bool,
+    /// File to write the result to; missing directories are created [default: stdout].
+    #[arg(long, value_name = "FILE")]
+    pub result: Option<PathBuf>,
+    /// Maximum duration of the load; after a timeout, partial results are reported.
+    #[arg(long, value_name = "TIME", value_parser = super::parse_seconds_or_duration)]
+    pub timeout: Option<Duration>,
+    /// Include every latency and every error in the result.
+    #[arg(long)]
+    pub raw_data: bool,
+    /// Print one flat report, as kperf did before 0.3.5.
+    #[arg(long)]
+    pub flat: bool,
+    /// Print errorStats in the object format that kperf used until December 2024.
+    #[arg(long)]
+    pub classic_error_stats: bool,
+    #[command(flatten)]
+    pub grants: GrantArgs,
+    #[command(flatten)]
+    pub load: LoadArgs,
+    #[command(flatten)]
+    pub target: TargetArgs,
+    #[command(flatten)]
+    pub engine: EngineArgs,
+    #[command(flatten)]
+    pub server: ServerArgs,
+}

@@ -1,0 +1,148 @@
+//! `kperf-host net run`: runs the orchestrator and the workers as local processes, with real tools and no cluster.
+
+use std::{
+    path::PathBuf,
+    process::Command,
+    time::{Duration, SystemTime},
+};
+
+use anyhow::Context as _;
+use clap::Args;
+use kperf_engine::StopSignal;
+use kperf_network::{NetworkRun, local_run, orchestrator::OrchestratorOptions};
+
+use crate::{
+    cli::{
+        net::{
+            measurement_flags::{MeasureArgs, TOLERANCES_HELP},
+            progress::TaskProgress,
+            result_output::{
+                RunReporter, abort_signal, check_results_writable, run_or_failure, write_results,
+            },
+        },
+        output_flags::{self, OutputArgs},
+    },
+    load_driver::run_id,
+    network_benchmark::PreparedMeasurement,
+    output::live_progress::LiveView,
+    plugins::Plugins,
+    process::{
+        blocking_runtime::BlockingRuntime,
+        exit_code::{Exit, ExitError, OrExit as _},
+    },
+    run::signals,
+};
+
+pub fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
+    let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
+    let mut measurement = args.measure.to_measurement()?;
+    if measurement.pairs.paths.is_empty() {
+        measurement.pairs.paths.push(local_run::LOOPBACK.to_owned());
+    }
+    let prepared = measurement.prepare(&mut plugins)?;
+    local_run::plan_workers(usize::from(args.workers), &prepared.selection).or_exit(Exit::Usage)?;
+    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
+    check_results_writable(args.results.as_deref()).or_exit(Exit::Usage)?;
+    let stop = signals::new_stop();
+    let start = SystemTime::now();
+    let run_id = run_id::new(start, run_id::random_seed());
+    let tool = Some(&*prepared.plugin);
+    let reporter = RunReporter::new(outputs, run_id, start, tool, "this machine")?;
+    let thresholds = prepared.criteria.clone();
+    let run = measure(args, prepared, stop, live)?;
+    let is_written = write_results(&run, args.results.as_deref(), live);
+    let exit = reporter.finish(&run, &thresholds);
+    Ok(Exit::for_measurement(exit, is_written, false))
+}
+
+#[derive(Debug, Args)]
+#[command(after_long_help = format!("Local network paths: loopback (IPv4, the default) and loopback6 (IPv6).
+
+On macOS, killing a worker with SIGKILL leaves its measurement tool running: kill the tool too.
+
+{TOLERANCES_HELP}
+Examples:
+  kperf-host net run --benchmark iperf3-tcp --workers 3 --set durationSeconds=1
+  kperf-host net run --benchmark qperf-tcp --samples 5 --output json=net.json
+  kperf-host net run --benchmark iperf3-tcp --vary streams=1,4 --vary writeSizeBytes=1024,131072
+  kperf-host net run --benchmark iperf3-tcp --path loopback,loopback6 --samples 3 \\
+      --tolerance 'loopback6 within 10% of loopback'
+  kperf-host net run --benchmark ./nuttcp.wasm --allow nuttcp
+"))]
+pub struct RunArgs {
+    /// Number of worker processes; every ordered pair of workers is measured.
+    #[arg(long, value_name = "N", default_value_t = 2, value_parser = clap::value_parser!(u8).range(2..=100))]
+    pub workers: u8,
+    /// Maximum time to wait for workers to register.
+    #[arg(long, value_name = "TIME", default_value = "30s", value_parser = crate::cli::parse_seconds_or_duration)]
+    pub timeout: Duration,
+    /// Maximum duration of the whole run.
+    #[arg(long, value_name = "TIME", default_value = "30m", value_parser = crate::cli::parse_seconds_or_duration)]
+    pub deadline: Duration,
+    /// Directory for the journal and the results; an interrupted run resumes from it.
+    #[arg(long, value_name = "DIR")]
+    pub state: Option<PathBuf>,
+    /// Write a results file at the end, with every task and the full tool output; `net report` reads it. Until then,
+    /// measurements are stored in the journal in --state.
+    #[arg(long, value_name = "FILE")]
+    pub results: Option<PathBuf>,
+    #[command(flatten)]
+    pub measure: MeasureArgs,
+    #[command(flatten)]
+    pub output: OutputArgs,
+}
+
+fn measure(
+    args: &RunArgs,
+    prepared: PreparedMeasurement,
+    stop: StopSignal,
+    live: &LiveView,
+) -> Result<NetworkRun, ExitError> {
+    let temporary = tempfile::tempdir()
+        .context("cannot create a temporary directory for the run")
+        .or_exit(Exit::Failure)?;
+    let directory = args.state.as_deref().unwrap_or(temporary.path());
+    let binary = std::env::current_exe()
+        .context("cannot determine the path of the kperf-host executable")
+        .or_exit(Exit::Failure)?;
+    let display = TaskProgress::new(live, &prepared.main_metric);
+    let options = OrchestratorOptions {
+        registration_timeout: args.timeout,
+        deadline: args.deadline,
+        progress: display.callback(),
+        abort: abort_signal(&stop),
+        ..prepared.options(usize::from(args.workers), directory)
+    };
+    let extra_programs = prepared.allow.extra_programs;
+    let deadline = args.deadline;
+    let worker_command = move |launch: &local_run::WorkerLaunch| {
+        let mut command = Command::new(&binary);
+        command
+            .args(["net", "worker", "--no-rejoin", "--orchestrator"])
+            .arg(launch.orchestrator.to_string())
+            .arg("--name")
+            .arg(&launch.info.name)
+            .arg("--node")
+            .arg(&launch.info.hostname)
+            .arg("--tls")
+            .arg(launch.certificates.directory())
+            .arg("--deadline")
+            .arg(format!("{}s", deadline.as_secs() + 30));
+        for address in &launch.info.addresses {
+            command
+                .arg("--address")
+                .arg(format!("{}={}", address.path, address.host));
+        }
+        for program in &extra_programs {
+            command.arg("--allow").arg(program);
+        }
+        command
+    };
+    let runtime = BlockingRuntime::with_threads(1).or_exit(Exit::Failure)?;
+    let run = local_run::run(options, prepared.variants, worker_command, async move {
+        stop.stopped().await;
+    });
+    let result = runtime.block_on(run);
+    display.finish();
+    run_or_failure(result, &prepared.benchmark, &prepared.main_metric)
+}

@@ -1,0 +1,49 @@
+//! `plugin component`: converts a core module from a C or Go compiler into a plugin component.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use anyhow::Context as _;
+use clap::Args;
+use kperf_runtime::Limits;
+
+use crate::{
+    plugins::componentize,
+    process::{
+        exit_code::{Exit, ExitError, OrExit as _},
+        untrusted_file,
+    },
+    terminal,
+};
+
+#[derive(Debug, Args)]
+pub struct ComponentArgs {
+    /// Core WebAssembly module to convert.
+    #[arg(value_name = "FILE")]
+    pub module: PathBuf,
+    /// File to write the plugin component to.
+    #[arg(long, value_name = "FILE")]
+    pub output: PathBuf,
+}
+
+pub(super) fn run(args: &ComponentArgs) -> Result<Exit, ExitError> {
+    let module = args.module.display();
+    let bytes = untrusted_file::read(&args.module, Limits::default().component_bytes)
+        .with_context(|| format!("cannot read {module}"))
+        .or_exit(Exit::Usage)?;
+    let project = args.module.parent().unwrap_or(Path::new(""));
+    let component = componentize::from_core_module(&bytes, project)
+        .with_context(|| format!("cannot convert {module} into a plugin component"))
+        .or_exit(Exit::Plugin)?;
+    fs::write(&args.output, &component)
+        .with_context(|| format!("cannot write {}", args.output.display()))
+        .or_exit(Exit::Failure)?;
+    terminal::print_message(format_args!(
+        "{}: {}",
+        args.output.display(),
+        kperf_text::bytes(component.len() as u64)
+    ));
+    Ok(Exit::Success)
+}

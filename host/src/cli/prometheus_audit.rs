@@ -1,0 +1,131 @@
+//! `kperf-host audit`: evaluates thresholds on Prometheus queries over a time window.
+
+use std::time::{Duration, SystemTime};
+
+use anyhow::{Context as _, ensure};
+use clap::Args;
+use kperf_report::Report;
+use kperf_results::{
+    overall_result::ConclusionInputs,
+    report_builder::{self, ExtraResults, RunMetadata},
+};
+
+use super::{
+    output_flags::{self, OutputArgs},
+    plugin_config::parse_labels,
+    prometheus_flags::PrometheusArgs,
+};
+use crate::{
+    load_driver::run_id,
+    output::run_exporters::Exporters,
+    plugins::Plugins,
+    process::exit_code::{Exit, ExitError, OrExit as _},
+    run,
+    server_metrics::prometheus::{ClientError, QueryResults, Window},
+};
+
+pub fn run(args: &AuditArgs) -> Result<Exit, ExitError> {
+    let source = args.prometheus.source()?;
+    let source = source
+        .filter(|source| !source.queries.queries.is_empty())
+        .context("audit requires --prometheus and --queries")
+        .or_exit(Exit::Usage)?;
+    let window = args.window().or_exit(Exit::Usage)?;
+    let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
+    let facts = RunMetadata {
+        run_id: run_id::new(window.start, run_id::random_seed()),
+        description: "Prometheus audit of a time window".to_owned(),
+        labels: parse_labels(&args.labels)?,
+        server: source.client_config.url.clone(),
+        environment: run::environment(&format!("Prometheus at {}", source.client_config.url)),
+        plugins: Vec::new(),
+        start: window.start,
+    };
+    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
+    let query_results = source
+        .query_window(&window)
+        .map_err(ClientError::into_failed)?;
+    let exports = Exporters::start(outputs, &facts.run_id)?;
+    let on_stderr = exports.uses_stdout();
+    let (report, inputs) = evaluate(&facts, &window, query_results);
+    Ok(run::conclude_and_export(
+        report, &inputs, exports, on_stderr,
+    ))
+}
+
+fn evaluate(
+    facts: &RunMetadata,
+    window: &Window,
+    query_results: QueryResults,
+) -> (Report, ConclusionInputs) {
+    let is_unreachable = query_results
+        .failures
+        .iter()
+        .any(ClientError::is_unreachable);
+    let is_incomplete = !query_results.failures.is_empty();
+    let results = ExtraResults {
+        length: Some(window.length()),
+        ..ExtraResults::default()
+    };
+    let mut report = report_builder::build(facts, &[], results);
+    let query_thresholds = query_results.add_to_report(&mut report);
+    run::evaluate_thresholds(&mut report, &[], query_thresholds);
+    // In the report, a threshold on a failed query counts as failed. The exit code must reflect why the query failed.
+    let inputs = ConclusionInputs {
+        unreachable: is_unreachable.then(|| "Prometheus is unreachable".to_owned()),
+        missing: is_incomplete.then(|| "some Prometheus queries failed".to_owned()),
+        ..ConclusionInputs::default()
+    };
+    (report, inputs)
+}
+
+#[derive(Debug, Args)]
+#[command(after_long_help = "Examples:
+  kperf-host audit --prometheus http://127.0.0.1:9090 --queries examples/queries/api-server.yaml --last 1h
+  kperf-host audit --prometheus https://prometheus --prometheus-token-file token --queries perf-audit-input.json \\
+      --start 2026-11-28T19:00:00Z --end 2026-11-28T19:10:00Z --output junit=audit.xml
+
+The exit code is 3 if a threshold fails or its query returns no samples, 2 if Prometheus rejects a query,
+and 4 if Prometheus is or becomes unreachable.")]
+pub struct AuditArgs {
+    /// Start of the time window (RFC 3339).
+    #[arg(long, value_name = "TIME", required_unless_present = "last", conflicts_with = "last", value_parser = parse_timestamp)]
+    pub start: Option<SystemTime>,
+    /// End of the time window (RFC 3339) [default: now].
+    #[arg(long, value_name = "TIME", value_parser = parse_timestamp)]
+    pub end: Option<SystemTime>,
+    /// Length of the time window, counted back from --end, for example 1h.
+    #[arg(long, value_name = "TIME", value_parser = super::parse_seconds_or_duration)]
+    pub last: Option<Duration>,
+    #[command(flatten)]
+    pub prometheus: PrometheusArgs,
+    /// Label to record in the report. Repeatable.
+    #[arg(long = "label", value_name = "KEY=VALUE")]
+    pub labels: Vec<String>,
+    #[command(flatten)]
+    pub output: OutputArgs,
+}
+
+impl AuditArgs {
+    fn window(&self) -> anyhow::Result<Window> {
+        let end = self.end.unwrap_or_else(SystemTime::now);
+        let (flag, start) = match (self.start, self.last) {
+            (Some(start), _) => ("--start", Some(start)),
+            (None, last) => ("--last", end.checked_sub(last.unwrap_or_default())),
+        };
+        let start = start
+            .filter(|start| *start >= SystemTime::UNIX_EPOCH)
+            .with_context(|| format!("{flag}: the time window must not start before 1970"))?;
+        ensure!(start < end, "the time window must start before it ends");
+        Ok(Window::new(start, end))
+    }
+}
+
+/// Parses an RFC 3339 timestamp.
+fn parse_timestamp(text: &str) -> Result<SystemTime, String> {
+    text.parse::<jiff::Timestamp>()
+        .map(SystemTime::from)
+        .map_err(|error| {
+            format!("{error}; expected an RFC 3339 timestamp such as 2026-11-28T19:00:00Z")
+        })
+}

@@ -1,0 +1,128 @@
+//! `run` for a load test.
+
+use anyhow::{anyhow, bail};
+
+use super::RunArgs;
+use crate::{
+    cli::{
+        output_flags,
+        plugin_config::{parse_labels, parse_thresholds},
+    },
+    input::profile::Profile,
+    output::live_progress::LiveView,
+    plugins::{Plugins, file_access::FileAccess},
+    process::exit_code::{Exit, ExitError, OrExit as _},
+    run::{
+        self,
+        prepared_run::{self, Job},
+    },
+};
+
+/// Runs a load test. In a replay (`is_replay`), the generator schedules its own requests and runs until it has none
+/// left.
+pub(super) fn run(
+    args: RunArgs,
+    mut profile: Profile,
+    is_replay: bool,
+    mut plugins: Plugins,
+    mut live: LiveView,
+) -> Result<Exit, ExitError> {
+    let labels = parse_labels(&args.labels)?;
+    if let Some(flag) = args.benchmark.benchmark_only_flag() {
+        return Err(anyhow!(
+            "{flag} applies only to benchmarks, not to load tests"
+        ))
+        .or_exit(Exit::Usage);
+    }
+    let source_file = args.profile.as_deref().or(args.config.as_deref());
+    profile.files = Some(FileAccess::new(
+        args.benchmark.files.as_deref(),
+        source_file,
+        true,
+    ));
+    if args.benchmark.files.is_some() {
+        register_credentials(&args);
+    }
+    profile.flags = args.load.to_spec();
+    if is_replay {
+        if args.load.rate.is_some() {
+            return Err(rate_not_supported_error(&args, &mut plugins)).or_exit(Exit::Usage);
+        }
+        // A watch occupies its client for minutes, and servers allow about 100 concurrent streams per connection.
+        profile.flags.client.get_or_insert(1000);
+        profile.flags.conns.get_or_insert(10);
+    }
+    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
+    let (mut job, mut specs) = prepared_run::from_profile(
+        &profile,
+        args.engine
+            .to_engine_config(args.load.user_agent.as_deref())?,
+        args.engine.seed()?,
+        args.target.choice_for(args.benchmark.dry_run)?,
+        &mut plugins,
+        &live,
+    )?;
+    if is_replay && args.load.total.is_none() && args.load.duration.is_none() {
+        for spec in &mut specs {
+            spec.config.total = None;
+        }
+    }
+    job.thresholds
+        .extend(parse_thresholds("--threshold", &args.thresholds)?);
+    job.prometheus = args.prometheus.source()?;
+    check_thresholds(&job).or_exit(Exit::Usage)?;
+    job.access.policy.grants.extend(args.grants.grants);
+    job.labels = labels;
+    job.server = args.server.scrape_schedule()?;
+    args.load.configure_dashboard(&mut live, &mut job.server);
+    job.outputs = outputs;
+    job.load.raw = args.output.raw_data;
+    job.timeout = args.benchmark.timeout;
+    if args.benchmark.dry_run {
+        // Without `--sim`, the load is intended for a real cluster, so its grants must be checked.
+        job.access.targets_simulator = args.target.sim.is_some();
+        run::validate_load(&job, &specs)?;
+        if !args.target.is_offline {
+            run::preview_load(&job, &specs)?;
+        }
+        live.print_message("dry run: the load is valid and was not started");
+        return Ok(Exit::Success);
+    }
+    run::run_load(job, &specs, live)
+}
+
+/// Builds the error for `--rate` on a generator that schedules its own requests, with a hint on how to change its pace.
+fn rate_not_supported_error(args: &RunArgs, plugins: &mut Plugins) -> anyhow::Error {
+    let name = args.plugin.as_deref().unwrap_or_default();
+    let plugin = plugins.load(name);
+    let has_speed =
+        plugin.is_ok_and(|plugin| plugin.info().config_schema["properties"]["speed"].is_object());
+    let hint = if has_speed {
+        "use --speed instead, for example --speed 0.1 for a tenth of the speed".to_owned()
+    } else {
+        format!("see `kperf-host plugin inspect {name}` for its settings")
+    };
+    anyhow!("--rate is not supported: plugin {name} schedules its own requests; {hint}")
+}
+
+/// Registers the run's credentials before the first plugin is opened. Plugins may read files immediately, and files
+/// that contain credentials must be withheld from them. Errors are reported later, when the credentials are used.
+fn register_credentials(args: &RunArgs) {
+    let target = args.target.choice();
+    target.and_then(|target| target.read_credentials()).ok();
+    let prometheus = args.prometheus.access();
+    prometheus.and_then(|access| access.authorization().ok());
+}
+
+/// Rejects thresholds on metrics that the run will not measure, before any load is sent.
+fn check_thresholds(job: &Job) -> anyhow::Result<()> {
+    if let Some(source) = &job.prometheus {
+        if source.queries.queries.is_empty() {
+            bail!(
+                "--prometheus requires --queries FILE for a load test; only benchmarks have their own queries"
+            );
+        }
+        return Ok(());
+    }
+    prepared_run::check_threshold_metrics(&job.thresholds)
+}

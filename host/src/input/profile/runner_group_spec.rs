@@ -1,0 +1,263 @@
+//! kperf's runner group spec files: a load profile, a runner count and placement. Validated as strictly as profiles.
+
+use std::{collections::BTreeMap, path::Path, time::Duration};
+
+use kperf_cluster::access::grant::Grant;
+use kperf_text::file::{self, Kind};
+use serde_json::Value;
+use serde_yaml::{Mapping, Value as Yaml};
+
+use super::{
+    Problem, Profile,
+    diagnostic::ProfileError,
+    parse, source_map,
+    yaml_document::Document,
+    yaml_fields::{FieldReader, get_non_null, to_string_list},
+};
+
+const TOP_LEVEL_KEYS: &[&str] = &[
+    "count",
+    "loadProfile",
+    "nodeAffinity",
+    "serviceAccount",
+    "ownerReference",
+    "name",
+    "image",
+    "imagePullPolicy",
+    "tolerations",
+    "resources",
+    "labels",
+    "grants",
+    "readyTimeout",
+    "reportParts",
+];
+/// The largest Job for which Kubernetes counts failures per index.
+const MAX_COUNT: i64 = 100_000;
+const MAX_REPORT_PARTS: i64 = 64;
+
+/// A runner group spec file, as written. The fields from `name` onwards are not part of kperf's format.
+#[derive(Clone, Debug)]
+pub struct GroupFile {
+    pub count: u32,
+    /// The load that each runner sends.
+    pub profile: Profile,
+    /// Required node labels, each with its allowed values.
+    pub affinity: Vec<(String, Vec<String>)>,
+    /// An existing service account for the runners.
+    pub service_account: Option<String>,
+    /// `apiVersion:kind:name:uid`.
+    pub owner: Option<String>,
+    pub name: Option<String>,
+    /// An image that contains `kperf-host`.
+    pub image: Option<String>,
+    /// `Always`, `IfNotPresent`, `Never`, or empty.
+    pub image_pull_policy: String,
+    /// Tolerations, as in a pod manifest.
+    pub tolerations: Vec<Value>,
+    /// Resource requests and limits, as in a pod manifest. Null if unset.
+    pub resources: Value,
+    /// Labels of the Job and its pods.
+    pub labels: BTreeMap<String, String>,
+    /// The API requests that third-party plugins may make.
+    pub grants: Vec<Grant>,
+    /// How long ready runners wait for the others.
+    pub ready_timeout: Option<Duration>,
+    /// Maximum number of 700 KiB parts per report.
+    pub report_parts: Option<u32>,
+    pub warnings: Vec<Problem>,
+    document: Document,
+}
+
+impl GroupFile {
+    /// Formats the location of a key for messages, such as `group.yaml:3:1: nodeAffinity`.
+    pub fn location(&self, path: &str) -> String {
+        self.document.problem(path, "").location()
+    }
+}
+
+pub fn read_group(path: &Path, lenient: bool) -> Result<GroupFile, ProfileError> {
+    parse_group(&file::read(path, Kind::RUNNER_GROUP)?, path, lenient)
+}
+
+/// Parses a spec file. `file` is used in messages and as the base of plugin paths.
+pub fn parse_group(text: &str, file: &Path, lenient: bool) -> Result<GroupFile, ProfileError> {
+    let document = Document::parse(text, file, lenient)?;
+    let mut reader = FieldReader::new(&document, lenient);
+    let settings = reader.group_settings(&document);
+    let FieldReader {
+        mut problems,
+        mut warnings,
+        ..
+    } = reader;
+    let profile = document
+        .subdocument("loadProfile")
+        .map(|subdocument| parse::from_document(subdocument, lenient));
+    let profile = match profile {
+        Some(Ok(parsed)) => {
+            warnings.extend(parsed.warnings);
+            Some(parsed.profile)
+        }
+        Some(Err(error)) => {
+            problems.extend(error.problems);
+            None
+        }
+        None => None,
+    };
+    match (profile, settings) {
+        (Some(profile), Some(settings)) if problems.is_empty() => Ok(GroupFile {
+            profile,
+            warnings,
+            document: document.clone(),
+            ..settings
+        }),
+        _ => Err(ProfileError::new(problems)),
+    }
+}
+
+impl FieldReader<'_> {
+    /// Reads all fields except the profile.
+    fn group_settings(&mut self, document: &Document) -> Option<GroupFile> {
+        let Yaml::Mapping(top) = &document.value else {
+            self.add_problem(
+                "",
+                "a runner group must be a mapping with `count` and `loadProfile`",
+            );
+            return None;
+        };
+        self.check_keys("", top, TOP_LEVEL_KEYS);
+        if get_non_null(top, "loadProfile").is_none() {
+            self.add_problem("loadProfile", "a runner group needs a load profile");
+        }
+        let count = self.integer("", top, "count");
+        let count = self.check_range("count", count.unwrap_or(0), 1, MAX_COUNT);
+        let ready_timeout = self.number("", top, "readyTimeout").and_then(|seconds| {
+            let timeout = Duration::try_from_secs_f64(seconds).ok();
+            if timeout.is_none() {
+                self.add_problem("readyTimeout", "must be a number of seconds");
+            }
+            timeout
+        });
+        let report_parts = self
+            .integer("", top, "reportParts")
+            .map(|parts| self.check_range("reportParts", parts, 1, MAX_REPORT_PARTS));
+        let image_pull_policy = self.string("", top, "imagePullPolicy").unwrap_or_default();
+        if !["", "Always", "IfNotPresent", "Never"].contains(&image_pull_policy.as_str()) {
+            self.add_problem("imagePullPolicy", "must be Always, IfNotPresent or Never");
+        }
+        Some(GroupFile {
+            count,
+            profile: Profile::for_plugin("", None),
+            affinity: self.affinity(top),
+            service_account: self.string("", top, "serviceAccount"),
+            owner: self.string("", top, "ownerReference"),
+            name: self.string("", top, "name"),
+            image: self.string("", top, "image"),
+            image_pull_policy,
+            tolerations: match self.json_field(top, "tolerations") {
+                Some(Value::Array(tolerations)) => tolerations,
+                None => Vec::new(),
+                Some(_) => {
+                    self.add_problem("tolerations", "must be a list, as in a pod spec");
+                    Vec::new()
+                }
+            },
+            resources: match self.json_field(top, "resources") {
+                Some(resources @ Value::Object(_)) => resources,
+                None => Value::Null,
+                Some(_) => {
+                    self.add_problem(
+                        "resources",
+                        "must be a mapping with `requests` and `limits`, as in a pod spec",
+                    );
+                    Value::Null
+                }
+            },
+            labels: self.labels(top),
+            grants: self.grants(top),
+            ready_timeout,
+            report_parts,
+            warnings: Vec::new(),
+            document: document.clone(),
+        })
+    }
+
+    fn check_range(&mut self, key: &str, value: i64, min: i64, max: i64) -> u32 {
+        if !(min..=max).contains(&value) {
+            self.add_problem(key, format!("must be between {min} and {max}, not {value}"));
+        }
+        u32::try_from(value.clamp(min, max)).unwrap_or(1)
+    }
+
+    fn json_field(&mut self, top: &Mapping, key: &str) -> Option<Value> {
+        self.json(key, get_non_null(top, key)?)
+    }
+
+    fn affinity(&mut self, top: &Mapping) -> Vec<(String, Vec<String>)> {
+        let entries = match get_non_null(top, "nodeAffinity") {
+            None => return Vec::new(),
+            Some(Yaml::Mapping(entries)) => entries,
+            Some(_) => {
+                self.add_problem(
+                    "nodeAffinity",
+                    "must be a mapping from label names to lists of values",
+                );
+                return Vec::new();
+            }
+        };
+        entries
+            .iter()
+            .filter_map(|(key, values)| {
+                let key = key.as_str()?.to_owned();
+                let path = source_map::key_path("nodeAffinity", &key);
+                let values = self.string_list(&path, Some(values));
+                Some((key, values))
+            })
+            .collect()
+    }
+
+    fn labels(&mut self, top: &Mapping) -> BTreeMap<String, String> {
+        let entries = match get_non_null(top, "labels") {
+            None => return BTreeMap::new(),
+            Some(Yaml::Mapping(entries)) => entries,
+            Some(_) => {
+                self.add_problem("labels", "must be a mapping of strings");
+                return BTreeMap::new();
+            }
+        };
+        entries
+            .keys()
+            .filter_map(Yaml::as_str)
+            .filter_map(|key| Some((key.to_owned(), self.string("labels", entries, key)?)))
+            .collect()
+    }
+
+    pub(super) fn grants(&mut self, top: &Mapping) -> Vec<Grant> {
+        let texts = self.string_list("grants", get_non_null(top, "grants"));
+        let mut grants = Vec::with_capacity(texts.len());
+        for (index, text) in texts.iter().enumerate() {
+            match text.parse::<Grant>() {
+                Ok(grant) => grants.push(grant),
+                Err(error) => {
+                    self.add_problem(&source_map::item_path("grants", index), error.to_string())
+                }
+            }
+        }
+        grants
+    }
+
+    fn string_list(&mut self, path: &str, value: Option<&Yaml>) -> Vec<String> {
+        let Some(value) = value else {
+            return Vec::new();
+        };
+        match to_string_list(value) {
+            Some(texts) if !texts.is_empty() => texts,
+            _ => {
+                self.add_problem(path, "must be a non-empty list of strings");
+                Vec::new()
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

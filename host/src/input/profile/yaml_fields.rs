@@ -1,0 +1,178 @@
+//! Reads typed values from a YAML mapping. Strict about key names and types, but accepts the YAML 1.1 forms that kperf
+//! accepts.
+
+use serde_json::Value;
+use serde_yaml::{Mapping, Value as Yaml};
+
+use super::{
+    diagnostic::Problem,
+    source_map,
+    yaml_document::{Document, to_json},
+};
+use crate::terminal::did_you_mean::closest_match;
+
+/// Reads values from mappings and collects problems.
+pub(super) struct FieldReader<'a> {
+    pub(super) document: &'a Document,
+    pub(super) lenient: bool,
+    pub(super) problems: Vec<Problem>,
+    pub(super) warnings: Vec<Problem>,
+}
+
+impl<'a> FieldReader<'a> {
+    pub(super) fn new(document: &'a Document, lenient: bool) -> Self {
+        Self {
+            document,
+            lenient,
+            problems: Vec::new(),
+            warnings: document.warnings.clone(),
+        }
+    }
+
+    /// Converts a value to JSON. Records a problem and returns `None` if JSON cannot represent the value.
+    pub(super) fn json(&mut self, path: &str, value: &Yaml) -> Option<Value> {
+        let json = to_json(path, value);
+        json.map_err(|(path, message)| self.add_problem(&path, message))
+            .ok()
+    }
+    pub(super) fn add_problem(&mut self, path: &str, message: impl Into<String>) {
+        self.problems.push(self.document.problem(path, message));
+    }
+
+    /// Reports unknown keys. Returns whether all keys are known.
+    pub(super) fn check_keys(&mut self, path: &str, map: &Mapping, known: &[&str]) -> bool {
+        let mut all_known = true;
+        for key in map.keys() {
+            let name = match key {
+                Yaml::String(name) => name.clone(),
+                other => serde_yaml::to_string(other)
+                    .unwrap_or_default()
+                    .trim()
+                    .to_owned(),
+            };
+            if known.contains(&name.as_str()) {
+                continue;
+            }
+            all_known = false;
+            let hint = closest_match(&name, known.iter().copied()).map_or_else(
+                || format!("expected one of: {}", known.join(", ")),
+                |suggestion| format!("did you mean `{suggestion}`?"),
+            );
+            let path = source_map::key_path(path, &name);
+            if self.lenient {
+                let warning = self
+                    .document
+                    .problem(&path, format!("unknown key, ignored; {hint}"));
+                self.warnings.push(warning);
+            } else {
+                self.add_problem(&path, format!("unknown key; {hint}"));
+            }
+        }
+        all_known
+    }
+
+    /// Reads a string. As in kperf, an unquoted number or boolean is read as its source text.
+    pub(super) fn string(&mut self, path: &str, map: &Mapping, key: &str) -> Option<String> {
+        let value = get_non_null(map, key)?;
+        let path = source_map::key_path(path, key);
+        match value {
+            Yaml::String(text) => Some(text.clone()),
+            Yaml::Number(_) | Yaml::Bool(_) => {
+                let source_text = self.document.plain_text(&path).map(str::to_owned);
+                source_text.or_else(|| {
+                    serde_yaml::to_string(value)
+                        .ok()
+                        .map(|text| text.trim().to_owned())
+                })
+            }
+            other => {
+                self.add_problem(
+                    &path,
+                    format!("must be a string, not {}", describe_value(other)),
+                );
+                None
+            }
+        }
+    }
+
+    pub(super) fn integer(&mut self, path: &str, map: &Mapping, key: &str) -> Option<i64> {
+        let value = get_non_null(map, key)?;
+        let path = source_map::key_path(path, key);
+        let integer = match value {
+            Yaml::Number(number) => number.as_i64().or_else(|| {
+                // 1e3 is an integer too. Floats are not exact beyond 2^53.
+                let float = number.as_f64()?;
+                (float.fract() == 0.0 && float.abs() < 9_007_199_254_740_992.0)
+                    .then_some(float as i64)
+            }),
+            _ => None,
+        };
+        if integer.is_none() {
+            self.add_problem(
+                &path,
+                format!("must be an integer, not {}", describe_value(value)),
+            );
+        }
+        integer
+    }
+
+    pub(super) fn number(&mut self, path: &str, map: &Mapping, key: &str) -> Option<f64> {
+        let value = get_non_null(map, key)?;
+        let number = match value {
+            Yaml::Number(number) => number.as_f64().filter(|number| number.is_finite()),
+            _ => None,
+        };
+        if number.is_none() {
+            self.add_problem(
+                &source_map::key_path(path, key),
+                format!("must be a finite number, not {}", describe_value(value)),
+            );
+        }
+        number
+    }
+
+    pub(super) fn boolean(&mut self, path: &str, map: &Mapping, key: &str) -> Option<bool> {
+        let value = get_non_null(map, key)?;
+        let path = source_map::key_path(path, key);
+        // kperf reads YAML 1.1, in which these words are booleans too.
+        let source_text = self.document.plain_text(&path).map(str::to_ascii_lowercase);
+        match (value, source_text.as_deref()) {
+            (Yaml::Bool(value), _) => Some(*value),
+            (Yaml::String(_), Some("yes" | "on" | "y")) => Some(true),
+            (Yaml::String(_), Some("no" | "off" | "n")) => Some(false),
+            _ => {
+                self.add_problem(
+                    &path,
+                    format!("must be true or false, not {}", describe_value(value)),
+                );
+                None
+            }
+        }
+    }
+}
+
+/// Returns the value of `key`, treating null as missing.
+pub(super) fn get_non_null<'a>(map: &'a Mapping, key: &str) -> Option<&'a Yaml> {
+    map.get(key).filter(|value| !value.is_null())
+}
+
+/// Returns `None` unless the value is a list of strings.
+pub(super) fn to_string_list(value: &Yaml) -> Option<Vec<String>> {
+    value
+        .as_sequence()?
+        .iter()
+        .map(|item| item.as_str().map(str::to_owned))
+        .collect()
+}
+
+fn describe_value(value: &Yaml) -> String {
+    match value {
+        Yaml::Null => "null".into(),
+        Yaml::Bool(value) => value.to_string(),
+        Yaml::Number(number) => number.to_string(),
+        Yaml::String(text) => format!("the string {:?}", text.chars().take(40).collect::<String>()),
+        Yaml::Sequence(_) => "a list".into(),
+        Yaml::Mapping(_) => "a mapping".into(),
+        Yaml::Tagged(tagged) => format!("a value tagged {}", tagged.tag),
+    }
+}

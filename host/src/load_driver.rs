@@ -1,0 +1,11 @@
+//! The load driver: turns the specs of a profile into phases and runs them on the engine.
+
+pub mod dry_run_preview;
+pub mod generator_source;
+pub mod phases;
+pub mod preflight;
+pub mod prepare_phases;
+mod protected_contexts;
+pub mod required_grants;
+pub mod run_id;
+pub mod target;

@@ -1,0 +1,332 @@
+//! Runs the phases of a load sequentially on the same connections.
+
+use std::{
+    sync::{
+        Arc,
+        mpsc::{self, RecvTimeoutError},
+    },
+    time::{Duration, SystemTime},
+};
+
+use anyhow::{Context as _, anyhow};
+use kperf_cluster::access::authorization_gate::Gate;
+use kperf_engine::{
+    ConnectError, Engine, StopSignal,
+    config::{EngineConfig, PhaseConfig, Protocol, Target},
+    measure::self_check,
+    phase_result::Interval,
+};
+use kperf_results::report_builder::MeasuredPhase;
+
+use crate::{
+    input::profile::ContentType,
+    load_driver::generator_source::{self, PhaseContext, WeightedGenerator},
+    process::exit_code::{Exit, ExitError, OrExit as _},
+    server_metrics::request_labels::{self, SeriesClasses},
+    terminal::{print_message, warn},
+};
+
+mod shard_count;
+mod watch_stream_usage;
+
+pub use shard_count::{check_instances, choose_shards, supports_sharding};
+
+/// A phase that is ready to run: its configuration and its loaded generators.
+#[derive(Clone)]
+pub struct PreparedPhase {
+    pub config: PhaseConfig,
+    /// How long to send the same load before measuring starts.
+    pub warm_up: Option<Duration>,
+    pub generators: Vec<WeightedGenerator>,
+}
+
+/// Receives progress events while phases run.
+pub trait PhaseListener {
+    fn on_start(&mut self, phase: &PhaseConfig);
+    fn on_interval(&mut self, phase: &PhaseConfig, interval: Interval);
+    fn on_end(&mut self);
+}
+
+/// Ignores all events. Used for warm-ups.
+struct NoopListener;
+
+impl PhaseListener for NoopListener {
+    fn on_start(&mut self, _: &PhaseConfig) {}
+
+    fn on_interval(&mut self, _: &PhaseConfig, _: Interval) {}
+
+    fn on_end(&mut self) {}
+}
+
+/// Runs phases on a set of open connections.
+pub struct PhaseRunner {
+    engine: Engine,
+    config: EngineConfig,
+    shards_reason: String,
+    run_id: String,
+    seed: u64,
+    gate: Arc<Gate>,
+    classes: Option<Arc<SeriesClasses>>,
+    start_at: Option<SystemTime>,
+    /// Number of phases started so far.
+    phase_count: u32,
+}
+
+impl PhaseRunner {
+    /// Opens the connections. With `in_process_server`, half of the cores are left to the simulator. `gate` checks the
+    /// requests of untrusted plugins. `stop` cancels the attempt.
+    #[allow(
+        clippy::too_many_arguments,
+        reason = "the arguments are unrelated settings of the run"
+    )]
+    pub fn connect(
+        target: &Target,
+        description: &str,
+        in_process_server: bool,
+        phases: &[PreparedPhase],
+        mut config: EngineConfig,
+        run_id: &str,
+        seed: u64,
+        gate: Arc<Gate>,
+        stop: &StopSignal,
+    ) -> Result<Self, ExitError> {
+        if target.tls.is_none() {
+            // HTTP/2 is only negotiated in the TLS handshake.
+            config.protocol = Protocol::Http1;
+        }
+        let (shards, shards_reason) =
+            choose_shards(config.shards, config.conns, phases, in_process_server);
+        check_instances(phases, shards)?;
+        config.shards = Some(shards);
+        let mut engine = connect(target, &config, stop, description)?;
+        if config.protocol == Protocol::Http2
+            && engine
+                .as_ref()
+                .is_err_and(ConnectError::is_http2_unsupported)
+        {
+            print_message(format_args!(
+                "{description} supports only HTTP/1.1, so each client uses its own connection"
+            ));
+            config.protocol = Protocol::Http1;
+            engine = connect(target, &config, stop, description)?;
+        }
+        let engine = engine
+            .with_context(|| format!("cannot connect to {description}"))
+            .or_exit(Exit::Target)?;
+        if let Some(max_streams) = engine.connections().max_streams {
+            let warnings = phases
+                .iter()
+                .filter_map(|phase| watch_stream_usage::warning(phase, config.conns, max_streams));
+            warnings.for_each(warn);
+        }
+        Ok(Self {
+            engine,
+            config,
+            shards_reason,
+            run_id: run_id.to_owned(),
+            seed,
+            gate,
+            classes: None,
+            start_at: None,
+            phase_count: 0,
+        })
+    }
+
+    /// Records, for each series, the labels under which the API server reports its requests.
+    #[must_use]
+    pub fn with_classes(mut self, classes: Arc<SeriesClasses>) -> Self {
+        self.classes = Some(classes);
+        self
+    }
+
+    /// Starts the next phase at a wall-clock time, or immediately if that time has passed.
+    #[must_use]
+    pub fn starting_at(mut self, start_time: Option<SystemTime>) -> Self {
+        self.start_at = start_time;
+        self
+    }
+
+    /// If a warm-up is configured, sends the load of the first phase and discards the measurements.
+    pub fn warm_up(&mut self, phases: &[PreparedPhase], stop: &StopSignal) {
+        if let Some(first) = phases.first()
+            && first.warm_up.is_some()
+        {
+            let config = PhaseConfig {
+                // Generators name objects after their phase. With the same name, the first phase would find that its
+                // objects already exist.
+                name: "warm-up".to_owned(),
+                total: None,
+                duration: first.warm_up,
+                ..first.config.clone()
+            };
+            let warm_up = PreparedPhase {
+                config,
+                ..first.clone()
+            };
+            self.run_phase(&warm_up, stop, &mut NoopListener);
+        }
+    }
+
+    /// Runs the phases in order, and stops at the first phase that does not complete.
+    pub fn run(
+        &mut self,
+        phases: &[PreparedPhase],
+        stop: &StopSignal,
+        listener: &mut dyn PhaseListener,
+    ) -> Vec<MeasuredPhase> {
+        let mut results = Vec::with_capacity(phases.len());
+        for phase in phases {
+            let result = self.run_phase(phase, stop, listener);
+            let completed = result.report.is_completed();
+            results.push(result);
+            if !completed {
+                break;
+            }
+        }
+        results
+    }
+
+    fn run_phase(
+        &mut self,
+        phase: &PreparedPhase,
+        stop: &StopSignal,
+        listener: &mut dyn PhaseListener,
+    ) -> MeasuredPhase {
+        let phase_config = &phase.config;
+        let mut factory = generator_source::factory(
+            phase.generators.clone(),
+            PhaseContext {
+                run_id: self.run_id.clone(),
+                phase: phase_config.name.clone(),
+                number: self.phase_count,
+                seed: self.seed,
+                deadline: self.config.deadline,
+                gate: Arc::clone(&self.gate),
+            },
+        );
+        if let Some(classes) = &self.classes {
+            factory = request_labels::with_classification(factory, Arc::clone(classes));
+        }
+        self.phase_count += 1;
+        listener.on_start(phase_config);
+        let start_time = self.start_at.take();
+        let result =
+            self.engine
+                .run_at(start_time, phase_config, &factory, stop, &mut |interval| {
+                    listener.on_interval(phase_config, interval);
+                });
+        listener.on_end();
+        let health = self_check(&result, phase_config, self.config.tick);
+        MeasuredPhase::new(
+            &result,
+            &self.settings(phase_config, result.is_replay),
+            &health,
+        )
+    }
+
+    fn settings(&self, phase: &PhaseConfig, is_replay: bool) -> Vec<(String, String)> {
+        let config = &self.config;
+        let format_time = |duration: Duration| {
+            kperf_text::time(u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX))
+        };
+        let content_type = ContentType::ALL
+            .into_iter()
+            .find(|candidate| candidate.accept() == config.accept);
+        let mut settings = vec![
+            (
+                "rate",
+                if is_replay {
+                    "replay".to_owned()
+                } else {
+                    phase.pacing.rate_per_sec().to_string()
+                },
+            ),
+            ("conns", config.conns.to_string()),
+            ("clients", phase.clients.to_string()),
+            ("shards", config.shards.unwrap_or(1).to_string()),
+            ("shards_reason", self.shards_reason.clone()),
+            (
+                "http",
+                match config.protocol {
+                    Protocol::Http2 => "HTTP/2",
+                    Protocol::Http1 => "HTTP/1.1",
+                }
+                .to_owned(),
+            ),
+            (
+                "content_type",
+                content_type.map_or("", ContentType::as_str).to_owned(),
+            ),
+            (
+                "compression",
+                if config.gzip { "gzip" } else { "off" }.to_owned(),
+            ),
+            ("max_retries", phase.max_retries.to_string()),
+            ("max_backlog", config.max_backlog_for(phase).to_string()),
+            (
+                "deadline",
+                config
+                    .deadline
+                    .map_or_else(|| "none".to_owned(), format_time),
+            ),
+            ("tick", format_time(config.tick)),
+            ("pile_up", format_time(config.coalescing_window)),
+            (
+                "receive_stamps",
+                if config.kernel_timestamps {
+                    "kernel"
+                } else {
+                    "read"
+                }
+                .to_owned(),
+            ),
+            ("seed", self.seed.to_string()),
+        ];
+        if let Some(total) = phase.total {
+            settings.push(("total", total.to_string()));
+        }
+        if let Some(duration) = phase.duration {
+            settings.push(("duration_ns", duration.as_nanos().to_string()));
+        }
+        if let Some(drain) = config.drain {
+            settings.push(("drain", format_time(drain)));
+        }
+        settings
+            .into_iter()
+            .map(|(name, value)| (name.to_owned(), value))
+            .collect()
+    }
+}
+
+/// Connects on a separate thread, so that the user can interrupt the wait for an unresponsive server.
+fn connect(
+    target: &Target,
+    config: &EngineConfig,
+    stop: &StopSignal,
+    description: &str,
+) -> Result<Result<Engine, ConnectError>, ExitError> {
+    const STOP_POLL_INTERVAL: Duration = Duration::from_millis(50);
+    let (sender, receiver) = mpsc::channel();
+    let (target, config) = (target.clone(), config.clone());
+    std::thread::Builder::new()
+        .name("connect".to_owned())
+        .spawn(move || sender.send(Engine::connect(target, config)).ok())
+        .context("cannot start the connection thread")
+        .or_exit(Exit::Failure)?;
+    loop {
+        match receiver.recv_timeout(STOP_POLL_INTERVAL) {
+            Ok(engine) => return Ok(engine),
+            Err(RecvTimeoutError::Timeout) if !stop.is_stopped() => {}
+            Err(RecvTimeoutError::Timeout) => {
+                return Err(Exit::Interrupted.with_error(anyhow!(
+                    "interrupted while connecting to {description}; nothing was sent"
+                )));
+            }
+            Err(RecvTimeoutError::Disconnected) => {
+                return Err(Exit::Failure.with_error(anyhow!(
+                    "the thread that connects to {description} panicked"
+                )));
+            }
+        }
+    }
+}

@@ -1,0 +1,190 @@
+//! The user's view of plugin grants. Determines which grants an untrusted generator needs before anything is sent, and
+//! reports the grants once.
+
+use std::{
+    collections::BTreeSet,
+    sync::Arc,
+    time::{Duration, Instant, SystemTime},
+};
+
+use anyhow::anyhow;
+use kperf_cluster::access::{
+    authorization_gate::{Access, Gate, MissingGrants},
+    grant::{Grant, merge_grants},
+};
+use kperf_engine::request::{ShardContext, SourceError};
+use kperf_report as report;
+
+use crate::{
+    load_driver::{
+        generator_source::{self, PhaseContext, WeightedGenerator},
+        phases::PreparedPhase,
+        run_id,
+    },
+    process::exit_code::{Exit, ExitError},
+};
+
+/// The number of requests to sample, and the batch size.
+const SAMPLE_AND_BATCH_SIZE: (u32, u32) = (2048, 128);
+/// Time limit for sampling a slow generator.
+const SAMPLE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Maximum number of namespaces that suggested flags list individually.
+const MAX_NAMESPACES: usize = 5;
+/// Maximum number of flags in a message.
+const MAX_FLAGS: usize = 20;
+
+/// Samples the requests of each generator that needs grants, and rejects the run if a grant is missing. Requests that
+/// do not appear in the sample are still checked by the gate during the run.
+///
+/// # Errors
+/// Fails if a grant is missing, naming the flags to add, or if a generator fails.
+pub fn check_grants(phases: &[PreparedPhase], access: &Access) -> Result<(), ExitError> {
+    let mut missing = MissingGrants::default();
+    let mut locations = BTreeSet::new();
+    for entry in phases.iter().flat_map(|phase| &phase.generators) {
+        if entry.impersonates {
+            let gate = Gate::new(access.clone());
+            gate.check_impersonation().map_err(|denial| {
+                Exit::Usage.with_error(anyhow!("{}: {denial}", entry.location))
+            })?;
+        }
+        if entry.is_builtin && access.trusts_builtin {
+            continue;
+        }
+        let entry_missing = missing_grants(entry, access)?;
+        if entry_missing != MissingGrants::default() {
+            locations.insert(entry.location.clone());
+        }
+        missing.grants.extend(entry_missing.grants);
+        missing.paths.extend(entry_missing.paths);
+    }
+    if locations.is_empty() {
+        return Ok(());
+    }
+    let locations: Vec<String> = locations.into_iter().collect();
+    let mut message = format!(
+        "{}: a third-party plugin needs a grant for every API request that it makes.",
+        locations.join(", ")
+    );
+    if !missing.grants.is_empty() {
+        message.push_str(&format!(
+            " To allow the requests found by sampling the plugin, add {}",
+            format_flags(&missing.grants)
+        ));
+    }
+    if !missing.paths.is_empty() {
+        let paths: Vec<String> = missing.paths.into_iter().collect();
+        message.push_str(&format!(
+            " The plugin also sends requests to {}, which no grant can allow",
+            paths.join(", ")
+        ));
+    }
+    Err(Exit::Usage.with_error(anyhow!(message)))
+}
+
+/// Samples some requests from every generator, without sending them.
+///
+/// # Errors
+/// Fails if a generator cannot be opened or returns an error.
+pub fn sample_generators(phases: &[PreparedPhase]) -> Result<(), ExitError> {
+    let mut entries = phases.iter().flat_map(|phase| &phase.generators);
+    entries.try_for_each(|entry| missing_grants(entry, &Access::default()).map(drop))
+}
+
+/// Samples the requests of a generator, and returns the grants that they need beyond `access`. Nothing is sent.
+///
+/// # Errors
+/// Fails if the generator cannot be opened or returns an error.
+pub fn missing_grants(
+    entry: &WeightedGenerator,
+    access: &Access,
+) -> Result<MissingGrants, ExitError> {
+    let to_exit_error = |error: SourceError| {
+        Exit::Plugin.with_error(anyhow!("{}: {}", entry.location, error.message))
+    };
+    // This gate allows every request, and records the requests that it would have denied.
+    let gate = Arc::new(Gate::new(Access {
+        trusts_builtin: false,
+        targets_simulator: true,
+        ..access.clone()
+    }));
+    let context = PhaseContext {
+        run_id: run_id::new(SystemTime::now(), run_id::random_seed()),
+        phase: "load".to_owned(),
+        number: 0,
+        seed: run_id::random_seed(),
+        deadline: None,
+        gate: Arc::clone(&gate),
+    };
+    let shard = ShardContext {
+        shard: 0,
+        shards: 1,
+    };
+    let mut source = generator_source::open(std::slice::from_ref(entry), &context, shard)
+        .map_err(to_exit_error)?;
+    let started = Instant::now();
+    let mut sampled = 0;
+    while sampled < SAMPLE_AND_BATCH_SIZE.0 && started.elapsed() < SAMPLE_TIMEOUT {
+        let batch = source
+            .next(SAMPLE_AND_BATCH_SIZE.1)
+            .map_err(to_exit_error)?;
+        sampled += batch.count;
+        // A generator that waits for responses receives none here.
+        if batch.done || batch.count == 0 {
+            break;
+        }
+    }
+    Ok(gate.missing_grants())
+}
+
+/// Formats grants as a minimal set of flags to copy. Grants for many namespaces become one grant for all namespaces.
+#[must_use]
+pub fn format_flags<'a>(grants: impl IntoIterator<Item = &'a Grant>) -> String {
+    let grants = merge_grants(grants, MAX_NAMESPACES);
+    let mut grants = grants.iter();
+    let flags: Vec<String> = grants
+        .by_ref()
+        .take(MAX_FLAGS)
+        .map(|grant| format!("--grant '{grant}'"))
+        .collect();
+    let text = flags.join(" ");
+    match grants.count() {
+        0 => text,
+        omitted => format!("{text} and {omitted} more"),
+    }
+}
+
+/// Formats grants as a comma-separated list. Returns `None` if there are no grants.
+#[must_use]
+pub fn format_grants(grants: &[Grant]) -> Option<String> {
+    let texts: Vec<String> = grants.iter().map(ToString::to_string).collect();
+    (!texts.is_empty()).then(|| texts.join(", "))
+}
+
+/// A finding about requests that were allowed only because the target was the run's own simulator. `None` if there were
+/// no such requests.
+#[must_use]
+pub fn simulator_access_finding(missing: &MissingGrants) -> Option<report::Finding> {
+    let mut needs = Vec::new();
+    if !missing.grants.is_empty() {
+        needs.push(format!("needs {}", format_flags(&missing.grants)));
+    }
+    if !missing.paths.is_empty() {
+        let paths: Vec<&str> = missing.paths.iter().map(String::as_str).collect();
+        needs.push(format!(
+            "cannot request {}, which no grant can allow",
+            paths.join(", ")
+        ));
+    }
+    if needs.is_empty() {
+        return None;
+    }
+    Some(report::Finding::info(
+        "access/simulator",
+        format!(
+            "grants are not enforced with --sim; on another server the plugin {}",
+            needs.join(", and ")
+        ),
+    ))
+}

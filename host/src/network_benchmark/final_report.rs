@@ -1,0 +1,344 @@
+//! Concludes a local or cluster network benchmark: builds the report, the text summary and the exit code.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use kperf_engine::phase_result::EndReason;
+use kperf_network as net;
+use kperf_report::{self as report, Severity};
+
+use super::{PassCriteria, result_table::render_tables};
+use kperf_results::{
+    overall_result::{self, ConclusionInputs},
+    report_builder::{self, ExtraResults, RunMetadata},
+    threshold,
+};
+use kperf_text::Amount;
+
+use crate::process::exit_code::Exit;
+
+#[derive(Debug)]
+pub struct Conclusion {
+    pub summary: report::Report,
+    /// The human-readable tables, thresholds and tolerances.
+    pub text: String,
+    /// The exit code, provided that all outputs are delivered.
+    pub exit: Exit,
+}
+
+/// Evaluates a run and builds its report. Each tolerance becomes one threshold per pair, as a ratio to the reference:
+/// `pod within 10% of host` passes at 0.9 and above.
+pub fn conclude(facts: &RunMetadata, run: &net::NetworkRun, criteria: &PassCriteria) -> Conclusion {
+    let mut results = collect_results(facts, run);
+    let checks: Vec<net::ToleranceCheck> = criteria
+        .tolerances
+        .iter()
+        .flat_map(|tolerance| tolerance.evaluate(run))
+        .collect();
+    results
+        .findings
+        .extend(checks.iter().filter_map(to_finding));
+    let mut summary = report_builder::build(facts, &[], results);
+    let main_metric = ("main_metric".to_owned(), run.main_metric.clone());
+    summary.environment.extend([main_metric]);
+    summary.thresholds = threshold::evaluate(&summary, &criteria.thresholds);
+    let mut text = render_tables(run);
+    for threshold in &summary.thresholds {
+        let measured = threshold.measured.map_or_else(
+            || "not measured".to_owned(),
+            |value| Amount::distinct_from(value, threshold.limit, &threshold.unit).to_string(),
+        );
+        writeln!(
+            text,
+            "threshold {}  {}: {measured}",
+            status_label(threshold.passed),
+            threshold.expression
+        );
+    }
+    for check in &checks {
+        writeln!(
+            text,
+            "tolerance {}  {}: {}",
+            status_label(check.passed()),
+            title(check),
+            describe_outcome(check)
+        );
+    }
+    summary.thresholds.extend(checks.iter().map(to_threshold));
+    let failed = run.tasks.is_empty()
+        || run
+            .tasks
+            .iter()
+            .any(|task| task.state != net::TaskState::Done || task.error.is_some());
+    let is_incomplete = failed && run.end != net::RunEnd::Stopped;
+    let mut samples = summary
+        .metrics
+        .iter()
+        .filter(|metric| metric.name == "network_samples");
+    let missing = if run.tasks.is_empty() || samples.any(|metric| metric.value < 1.0) {
+        "some worker pairs could not be measured"
+    } else {
+        "some samples are missing, but each worker pair was measured"
+    };
+    let inputs = ConclusionInputs {
+        missing: is_incomplete.then(|| missing.to_owned()),
+        ..ConclusionInputs::default()
+    };
+    let exit = overall_result::conclude(&mut summary, &inputs).into();
+    Conclusion {
+        summary,
+        text: text.into_text(),
+        exit,
+    }
+}
+
+fn status_label(passed: bool) -> &'static str {
+    if passed { "PASS" } else { "FAIL" }
+}
+
+/// Names the tolerance, with the pair and the parameters for which it was evaluated.
+fn title(check: &net::ToleranceCheck) -> String {
+    let mut title = check.tolerance.clone();
+    if !check.client.is_empty() {
+        title.push_str(&format!(": {} → {}", check.client, check.server));
+    }
+    if !check.variant.is_empty() {
+        title.push_str(&format!(", {}", check.variant));
+    }
+    title
+}
+
+fn describe_outcome(check: &net::ToleranceCheck) -> String {
+    match &check.outcome {
+        net::ToleranceOutcome::NotMeasured { reason } => format!("not measured: {reason}"),
+        net::ToleranceOutcome::Compared {
+            mean,
+            reference,
+            unit,
+            difference,
+            ..
+        } => {
+            let change = check.measured_ratio().map_or_else(
+                || "relative change undefined".to_owned(),
+                |ratio| format!("{:+.1} %", (ratio - 1.0) * 100.0),
+            );
+            let confidence = match difference.ci95 {
+                None => "; no confidence interval with a single sample".to_owned(),
+                Some(half_width) => format!(
+                    "; {} from the limit{}",
+                    Amount::with_interval(difference.value.abs(), Some(half_width), unit),
+                    if difference.is_significant() == Some(true) {
+                        ""
+                    } else {
+                        ": uncertain, increase --samples"
+                    }
+                ),
+            };
+            format!(
+                "{} vs {} ({change}, limit {:+.1} %){confidence}",
+                Amount::new(*mean, unit),
+                Amount::new(*reference, unit),
+                (check.threshold - 1.0) * 100.0
+            )
+        }
+    }
+}
+
+fn to_threshold(check: &net::ToleranceCheck) -> report::Threshold {
+    report::Threshold {
+        expression: title(check),
+        measured: check.measured_ratio(),
+        limit: check.threshold,
+        unit: "ratio".to_owned(),
+        passed: check.passed(),
+        reason: String::new(),
+    }
+}
+
+/// Returns a finding if a tolerance was not measured or its result is not statistically significant.
+fn to_finding(check: &net::ToleranceCheck) -> Option<report::Finding> {
+    let (severity, code) = match &check.outcome {
+        net::ToleranceOutcome::NotMeasured { .. } => {
+            (Severity::Error, "network/tolerance-not-measured")
+        }
+        net::ToleranceOutcome::Compared { difference, .. }
+            if difference.is_significant() == Some(false) =>
+        {
+            (Severity::Warning, "network/tolerance-uncertain")
+        }
+        net::ToleranceOutcome::Compared { .. } => return None,
+    };
+    Some(report::Finding::with_severity(
+        severity,
+        code,
+        format!("{}: {}", title(check), describe_outcome(check)),
+    ))
+}
+
+/// The time from the start of the run to the end of its last task.
+fn run_duration(facts: &RunMetadata, run: &net::NetworkRun) -> Option<Duration> {
+    let last = run.tasks.iter().filter_map(|task| task.ended_unix_ms).max();
+    match last {
+        Some(ms) => (std::time::UNIX_EPOCH + Duration::from_millis(ms))
+            .duration_since(facts.start)
+            .ok(),
+        None => facts.start.elapsed().ok(),
+    }
+}
+
+/// Converts a run to results. Sample means become `network_…` metrics with the labels of their pair. Failures become
+/// findings and `network_error` metrics.
+fn collect_results(facts: &RunMetadata, run: &net::NetworkRun) -> ExtraResults {
+    let mut results = ExtraResults {
+        ended: Some(match run.end {
+            net::RunEnd::Complete => EndReason::Completed,
+            net::RunEnd::Deadline | net::RunEnd::Stopped => EndReason::Interrupted,
+        }),
+        length: run_duration(facts, run),
+        metrics: mean_metrics(run),
+        ..ExtraResults::default()
+    };
+    add_sample_counts(run, &mut results);
+    for worker in &run.lost {
+        results.findings.push(report::Finding::error(
+            "network/worker-lost",
+            format!("worker {worker} disconnected and did not reconnect"),
+        ));
+    }
+    results
+}
+
+fn mean_metrics(run: &net::NetworkRun) -> Vec<report::Metric> {
+    let mut metrics = Vec::new();
+    for summary in run.summaries() {
+        let mut labels = pair_labels(
+            run,
+            &summary.client,
+            &summary.server,
+            &summary.path,
+            &summary.variant,
+        );
+        for (key, value) in &summary.labels {
+            let key = if labels.contains_key(key) {
+                format!("tool_{key}")
+            } else {
+                key.clone()
+            };
+            labels.insert(key, value.clone());
+        }
+        let name = format!("network_{}", summary.metric);
+        metrics.push(metric(&name, summary.estimate.mean, &summary.unit, &labels));
+        if let Some(half_width) = summary.estimate.ci95 {
+            metrics.push(metric(
+                &format!("{name}_ci95"),
+                half_width,
+                &summary.unit,
+                &labels,
+            ));
+        }
+    }
+    metrics
+}
+
+fn metric(name: &str, value: f64, unit: &str, labels: &report::Labels) -> report::Metric {
+    report::Metric {
+        labels: labels.clone(),
+        ..report::Metric::new(name, value, unit)
+    }
+}
+
+/// Adds the sample count and the first error of each pair.
+fn add_sample_counts(run: &net::NetworkRun, results: &mut ExtraResults) {
+    let mut pairs: BTreeMap<_, PairStats<'_>> = BTreeMap::new();
+    for task in &run.tasks {
+        let key = &task.key;
+        let key = (&key.client, &key.server, &key.path, &key.variant);
+        let stats = pairs.entry(key).or_default();
+        stats.tasks += 1;
+        if task.state == net::TaskState::Done && task.error.is_none() {
+            stats.succeeded += 1;
+        }
+        stats.error = stats.error.or(task.error.as_ref());
+    }
+    for ((client, server, path, variant), stats) in pairs {
+        let mut labels = pair_labels(run, client, server, path, variant);
+        let is_success = f64::from(u8::from(stats.succeeded == stats.tasks));
+        results.metrics.extend([
+            metric("network_samples", stats.succeeded.into(), "count", &labels),
+            metric("network_success", is_success, "", &labels),
+        ]);
+        let Some(error) = stats.error else { continue };
+        labels.insert("class".to_owned(), error.class.clone());
+        results
+            .metrics
+            .push(metric("network_error", 1.0, "", &labels));
+        results.findings.push(report::Finding::error(
+            &format!("network/{}", error.class),
+            format!(
+                "{client} → {server}{}: {}: {}",
+                format_path_and_variant(path, variant),
+                error.class,
+                error.message
+            ),
+        ));
+    }
+}
+
+/// Counts the tasks of one pair, for one path and one set of parameters.
+#[derive(Default)]
+struct PairStats<'a> {
+    tasks: u32,
+    succeeded: u32,
+    error: Option<&'a net::ToolError>,
+}
+
+/// Formats a path and its parameters for messages. Either may be empty.
+pub(super) fn format_path_and_variant(path: &str, variant: &str) -> String {
+    let mut text = String::new();
+    if !path.is_empty() {
+        text.push_str(&format!(" by {path}"));
+    }
+    if !variant.is_empty() {
+        text.push_str(&format!(", {variant}"));
+    }
+    text
+}
+
+/// Returns the labels that the metrics of network-tools use, without the addresses. The path is called `traffic_path`,
+/// because some tools have their own `path` label.
+fn pair_labels(
+    run: &net::NetworkRun,
+    client: &str,
+    server: &str,
+    path: &str,
+    variant: &str,
+) -> report::Labels {
+    let host_and_zone = |name: &str| {
+        run.worker(name)
+            .map_or(("", ""), |worker| (&*worker.hostname, &*worker.zone))
+    };
+    let (client_host, client_zone) = host_and_zone(client);
+    let (server_host, server_zone) = host_and_zone(server);
+    let placement = run.placement(client, server);
+    // An unknown placement has no label, rather than `false`.
+    let same_node = placement.map_or("", |placement| match placement {
+        net::Placement::SameNode => "true",
+        _ => "false",
+    });
+    let labels = [
+        ("benchmark", &*run.benchmark),
+        ("client_worker", client),
+        ("client_host", client_host),
+        ("client_zone", client_zone),
+        ("server_worker", server),
+        ("server_host", server_host),
+        ("server_zone", server_zone),
+        ("same_node", same_node),
+        ("placement", placement.map_or("", net::Placement::label)),
+        ("traffic_path", path),
+        ("variant", variant),
+    ];
+    report::labels(labels.into_iter().filter(|(_, text)| !text.is_empty()))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,219 @@
+//! Live progress on standard error: a progress bar on a terminal, a full-screen dashboard with `--live`, or else one
+//! line per interval.
+
+use std::{fmt::Display, time::Duration};
+
+use kperf_cluster::server_metrics::BoundSide;
+use kperf_engine::{
+    config::PhaseConfig,
+    histogram::TimeHistogram,
+    phase_result::{Interval, counter},
+};
+use kperf_text::{seconds, time};
+
+use crate::{
+    server_metrics::Point,
+    terminal::{has_colours, print_message},
+};
+
+mod dashboard;
+mod progress_bar;
+mod step_progress;
+
+use dashboard::Dashboard;
+pub use progress_bar::Bar;
+pub use step_progress::StepProgress;
+
+/// Scrapes that are closer together than this give no meaningful per-second rate.
+const MIN_SCRAPE_GAP_SECONDS: f64 = 0.1;
+
+/// One interval, aggregated over all request kinds.
+#[derive(Debug)]
+struct IntervalSummary {
+    /// Time since the start of the phase.
+    elapsed: Duration,
+    /// Requests per second.
+    rate: f64,
+    sent: u64,
+    response_time: TimeHistogram,
+}
+
+/// Shows the progress of the current phase.
+#[derive(Debug)]
+pub struct LiveView {
+    on_terminal: bool,
+    wants_dashboard: bool,
+    dashboard: Option<Dashboard>,
+    bar: Option<Bar>,
+    sent: u64,
+    failed: u64,
+    elapsed: Duration,
+}
+
+impl LiveView {
+    /// `plain` disables the progress bar.
+    pub fn new(plain: bool) -> Self {
+        Self {
+            on_terminal: has_colours(plain),
+            wants_dashboard: false,
+            dashboard: None,
+            bar: None,
+            sent: 0,
+            failed: 0,
+            elapsed: Duration::ZERO,
+        }
+    }
+
+    /// Shows later phases as a full-screen dashboard, if there is a terminal.
+    pub fn enable_dashboard(&mut self) {
+        self.wants_dashboard = self.on_terminal;
+    }
+
+    /// Returns whether progress bars are disabled.
+    pub fn is_plain(&self) -> bool {
+        !self.on_terminal
+    }
+
+    /// Prints a message, above the progress bar if there is one.
+    pub fn print_message(&self, text: &str) {
+        match &self.bar {
+            Some(bar) => bar.print_message(text),
+            None => print_message(text),
+        }
+    }
+
+    /// Prints a warning, above the progress bar if there is one.
+    pub fn warn(&self, text: impl Display) {
+        self.print_message(&crate::terminal::format_warning(text));
+    }
+
+    pub fn warn_all(&self, warnings: &[impl Display]) {
+        for warning in warnings {
+            self.warn(warning);
+        }
+    }
+
+    pub fn start_phase(&mut self, phase: &PhaseConfig) {
+        self.sent = 0;
+        self.failed = 0;
+        self.elapsed = Duration::ZERO;
+        if !self.on_terminal {
+            return;
+        }
+        if self.wants_dashboard {
+            self.dashboard = Dashboard::open(phase);
+            if self.dashboard.is_some() {
+                return;
+            }
+        }
+        let length = match (phase.total, phase.duration) {
+            (Some(total), _) => Some(total),
+            (None, Some(duration)) => u64::try_from(duration.as_millis()).ok(),
+            (None, None) => None,
+        };
+        let bar = Bar::new("{prefix} [{bar:30}] {percent:>3}% {msg}");
+        if let Some(length) = length {
+            bar.set_total(length);
+        }
+        bar.set_name(&phase.name);
+        self.bar = Some(bar);
+    }
+
+    pub fn show_interval(&mut self, phase: &PhaseConfig, interval: &Interval) {
+        let sent = interval.counters.get(counter::SENT).copied().unwrap_or(0);
+        let failed: u64 = interval.series.iter().map(|series| series.failed).sum();
+        self.sent += sent;
+        self.failed += failed;
+        self.elapsed += interval.length;
+        let mut response_time = TimeHistogram::default();
+        for series in &interval.series {
+            response_time.add(&series.response_time);
+        }
+        let rate = sent as f64 / interval.length.as_secs_f64().max(1e-9);
+        if let Some(dashboard) = &mut self.dashboard {
+            let summary = IntervalSummary {
+                elapsed: self.elapsed,
+                rate,
+                sent,
+                response_time,
+            };
+            dashboard.state.record_interval(interval, &summary);
+            dashboard.draw();
+            return;
+        }
+        let mut text = format!("{rate:>9.0}/s");
+        for (name, q) in [("p50", 0.5), ("p99", 0.99), ("max", 1.0)] {
+            if let Some(ns) = response_time.quantile(q) {
+                text.push_str(&format!("  {name} {:>7}", time(ns)));
+            }
+        }
+        for name in [counter::LATE, counter::DROPPED, counter::GOAWAYS] {
+            if let Some(count) = interval.counters.get(name).filter(|count| **count > 0) {
+                text.push_str(&format!("  {count} {name}"));
+            }
+        }
+        if failed > 0 {
+            text.push_str(&format!("  {failed} failed"));
+        }
+        match &self.bar {
+            Some(bar) => {
+                let done = if phase.total.is_some() {
+                    self.sent
+                } else {
+                    u64::try_from(self.elapsed.as_millis()).unwrap_or(u64::MAX)
+                };
+                bar.set_done(done);
+                bar.set_text(&text);
+            }
+            None => print_message(format_args!(
+                "{} {:>5.0}s  {text}  {} in flight",
+                phase.name,
+                self.elapsed.as_secs_f64(),
+                interval.in_flight
+            )),
+        }
+    }
+
+    /// Shows the activity of each API server instance since the previous scrape.
+    pub fn show_server_metrics(&self, points: &[Point]) {
+        for point in points {
+            let elapsed = point.elapsed.as_secs_f64();
+            // After a stall, a server responds to two scrapes in quick succession.
+            if elapsed < MIN_SCRAPE_GAP_SECONDS {
+                continue;
+            }
+            let mut text = format!("{:>9.0}/s served", point.requests / elapsed);
+            if let Some(cpu) = point.cpu_seconds {
+                text.push_str(&format!("  {:.2} cores", cpu / elapsed));
+            }
+            if let Some(bytes) = point.resident_bytes {
+                text.push_str(&format!("  {}", kperf_text::bytes(bytes as u64)));
+            }
+            if let Some(p99) = point.latency.quantile(0.99) {
+                let sign = match p99.bound_side() {
+                    Some(BoundSide::AtMost) => "≤ ",
+                    Some(BoundSide::Above) => "> ",
+                    None => "",
+                };
+                text.push_str(&format!("  p99 {sign}{}", seconds(p99.value)));
+            }
+            match &self.dashboard {
+                Some(dashboard) => dashboard
+                    .state
+                    .set_server_status(&point.instance, text.trim_start()),
+                None => self.print_message(&format!(
+                    "server {} {:>5.0}s  {text}",
+                    point.instance,
+                    point.offset.as_secs_f64()
+                )),
+            }
+        }
+    }
+
+    pub fn end_phase(&mut self) {
+        self.dashboard = None;
+        if let Some(bar) = self.bar.take() {
+            bar.finish();
+        }
+    }
+}

@@ -1,0 +1,197 @@
+//! Exit codes. The README has a copy of their table.
+
+use std::{fmt, process::ExitCode};
+
+use kperf_cluster::api::{ApiFailure, Code};
+use kperf_pods::LaunchError;
+use kperf_report::Outcome;
+
+/// See [`Exit::TABLE`] for the meaning of each code.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[repr(u8)]
+pub enum Exit {
+    Success = 0,
+    Failure = 1,
+    Usage = 2,
+    NotPassed = 3,
+    Target = 4,
+    Plugin = 5,
+    Output = 6,
+    Leftovers = 7,
+    NoResult = 8,
+    Interrupted = 130,
+}
+
+impl Exit {
+    /// The meaning of each code, for `--help` and the README.
+    pub const TABLE: &[(Exit, &str)] = &[
+        (Exit::Success, "success"),
+        (Exit::Failure, "an error that has no more specific code"),
+        (
+            Exit::Usage,
+            "invalid flags, profile or plugin configuration; nothing was run",
+        ),
+        (
+            Exit::NotPassed,
+            "a threshold failed, a benchmark did not pass, or the result is inconclusive",
+        ),
+        (
+            Exit::Target,
+            "the target could not be resolved, reached or authenticated, or was unreachable for longer than `--max-outage`",
+        ),
+        (
+            Exit::Plugin,
+            "a plugin could not be loaded, or failed; the report has the results so far",
+        ),
+        (
+            Exit::Output,
+            "the run succeeded, but an output could not be written",
+        ),
+        (
+            Exit::Leftovers,
+            "leftover objects could not be deleted; retry with `kperf-host cleanup --run ID`",
+        ),
+        (
+            Exit::NoResult,
+            "`net parse`: the output contains no result; the error class is on standard output",
+        ),
+        (
+            Exit::Interrupted,
+            "interrupted by Ctrl-C, SIGTERM, a closed terminal or the `--timeout` of a load; the report has the results so far",
+        ),
+    ];
+
+    /// Selects the exit code of a measurement that may have several problems. In order of precedence: an error or an
+    /// interruption (`result`); leftover objects, which the user must remove; a failed threshold (`result`); unwritten
+    /// outputs.
+    #[must_use]
+    pub fn for_measurement(result: Exit, is_written: bool, has_leftovers: bool) -> Exit {
+        match result {
+            Exit::Success | Exit::NotPassed if has_leftovers => Exit::Leftovers,
+            Exit::Success if !is_written => Exit::Output,
+            result => result,
+        }
+    }
+
+    /// Creates an error that ends the program with this code.
+    pub fn with_error(self, error: impl Into<anyhow::Error>) -> ExitError {
+        ExitError {
+            exit: self,
+            error: error.into(),
+        }
+    }
+
+    pub fn table() -> String {
+        let mut text = String::from("Exit codes:\n");
+        for (exit, meaning) in Exit::TABLE {
+            text.push_str(&format!("  {:>3}  {meaning}\n", *exit as u8));
+        }
+        text
+    }
+}
+
+impl From<Exit> for ExitCode {
+    fn from(exit: Exit) -> Self {
+        ExitCode::from(exit as u8)
+    }
+}
+
+#[derive(Debug)]
+pub struct ExitError {
+    pub exit: Exit,
+    pub error: anyhow::Error,
+}
+
+impl fmt::Display for ExitError {
+    /// Writes one line, followed by the causes, which are numbered if there are several. A cause that the previous line
+    /// already quotes is omitted.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.error)?;
+        let mut previous = self.error.to_string();
+        let mut causes = Vec::new();
+        for cause in self.error.chain().skip(1) {
+            let cause = cause.to_string();
+            if !previous.ends_with(&cause) {
+                causes.push(cause.clone());
+                previous = cause;
+            }
+        }
+        for (number, cause) in causes.iter().enumerate() {
+            if causes.len() == 1 {
+                write!(f, "\n  caused by: {cause}")?;
+            } else {
+                write!(f, "\n  {}: {cause}", number + 1)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl From<LaunchError> for ExitError {
+    fn from(error: LaunchError) -> Self {
+        let exit = match &error {
+            LaunchError::Group(_)
+            | LaunchError::Network(_)
+            | LaunchError::Bundle(_)
+            | LaunchError::Nodes(_)
+            | LaunchError::ServiceAccountNotFound { .. }
+            | LaunchError::AlreadyExists { .. } => Exit::Usage,
+            LaunchError::MissingPermissions { .. } => Exit::Target,
+            LaunchError::Api { failure, .. } => match failure.code {
+                Code::Forbidden | Code::Timeout | Code::Throttled => Exit::Target,
+                _ if failure.status >= 500 => Exit::Target,
+                _ => for_api_failure(failure),
+            },
+            LaunchError::Stopped => Exit::Interrupted,
+            LaunchError::Pods(_) | LaunchError::Store(_) | LaunchError::TimedOut { .. } => {
+                Exit::Failure
+            }
+        };
+        exit.with_error(error)
+    }
+}
+
+/// Like `anyhow::bail!`, but returns an error with [`Exit::Usage`].
+macro_rules! bail_usage {
+    ($($message:tt)+) => {
+        return Err($crate::process::exit_code::Exit::Usage.with_error(anyhow::anyhow!($($message)+)))
+    };
+}
+pub(crate) use bail_usage;
+
+pub trait OrExit<T> {
+    fn or_exit(self, exit: Exit) -> Result<T, ExitError>;
+}
+
+impl<T, E: Into<anyhow::Error>> OrExit<T> for Result<T, E> {
+    fn or_exit(self, exit: Exit) -> Result<T, ExitError> {
+        self.map_err(|error| exit.with_error(error))
+    }
+}
+
+impl From<Outcome> for Exit {
+    fn from(outcome: Outcome) -> Self {
+        match outcome {
+            Outcome::Completed | Outcome::Passed => Self::Success,
+            Outcome::Failed | Outcome::Inconclusive => Self::NotPassed,
+            Outcome::Leftovers => Self::Leftovers,
+            Outcome::Interrupted => Self::Interrupted,
+            Outcome::Unreachable => Self::Target,
+            Outcome::Incomplete => Self::Failure,
+            // `Outcome::Error`; the enum is non-exhaustive.
+            _ => Self::Plugin,
+        }
+    }
+}
+
+#[must_use]
+pub fn for_api_failure(failure: &ApiFailure) -> Exit {
+    match failure.code {
+        Code::Unreachable | Code::Unauthorized => Exit::Target,
+        Code::Interrupted => Exit::Interrupted,
+        _ => Exit::Failure,
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,319 @@
+//! Turns a spec file into a group that can be started: validates the profile and plugins, bundles the components, and
+//! derives the permissions. Needs no cluster.
+
+use std::{
+    collections::BTreeMap,
+    time::{Duration, SystemTime},
+};
+
+use anyhow::{Context as _, anyhow};
+use kperf_cluster::{
+    RunId,
+    access::{authorization_gate::Access, grant::Grant, policy::Policy},
+};
+use kperf_pods::runner_group::{Bundle, Component, FlowControl, GroupSpec, Plan};
+
+use super::generator_permissions;
+use kperf_results::threshold::ThresholdSpec;
+
+use crate::{
+    input::profile::{GroupFile, Profile},
+    load_driver::{phases::PreparedPhase, prepare_phases::prepare_phases, required_grants, run_id},
+    plugins::{self, Plugins, file_access::FileAccess},
+    process::exit_code::{Exit, ExitError, OrExit as _},
+};
+
+/// Default number of 700 KiB parts for a runner's report: without and with raw per-request data.
+const DEFAULT_REPORT_PARTS: (u32, u32) = (1, 16);
+const DEFAULT_READY_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Settings that override or extend the group's file.
+#[derive(Clone, Debug, Default)]
+pub struct GroupOptions {
+    /// Overrides the file's node affinity, unless empty.
+    pub affinity: Vec<(String, Vec<String>)>,
+    /// Added to the file's grants.
+    pub grants: Vec<Grant>,
+    /// The APF settings for the runners' requests.
+    pub flow: FlowControl,
+    /// Overrides the file's image. A group in a cluster needs an image.
+    pub image: Option<String>,
+    /// The runners' log level, as kperf's `-v`.
+    pub verbosity: u32,
+    /// Whether to record every request.
+    pub raw_data: bool,
+    /// Overrides the file's `readyTimeout`.
+    pub ready_timeout: Option<Duration>,
+    /// Below 2^53. `None` selects a random seed.
+    pub seed: Option<u64>,
+    /// Overrides the file's `count`.
+    pub count: Option<u32>,
+    /// The access of the benchmark that starts the group; the benchmark's host checks [`Group::grants`]. `None` if the
+    /// user starts the group, in which case the user's grants restrict third-party plugins.
+    pub access: Option<Access>,
+    /// Whether the runners target a simulator that is started for them, where every request is allowed.
+    pub is_simulator: bool,
+}
+
+#[derive(Clone, Debug)]
+pub struct Group {
+    pub name: String,
+    /// The files that each runner receives.
+    pub bundle: Bundle,
+    /// The permissions that the runners' requests need.
+    pub grants: Vec<Grant>,
+    /// Warnings for the user. They do not prevent the group from starting.
+    pub warnings: Vec<String>,
+    run: RunId,
+    file: GroupFile,
+    options: GroupOptions,
+}
+
+/// Validates a spec file, and bundles the files that its runners need. Errors name the line; an error about a missing
+/// grant names the flag to add.
+pub fn prepare(
+    mut file: GroupFile,
+    default_name: &str,
+    options: GroupOptions,
+    plugins: &mut Plugins,
+) -> Result<Group, ExitError> {
+    let name = file.name.clone().unwrap_or_else(|| default_name.to_owned());
+    let resolved = file.profile.resolve().or_exit(Exit::Usage)?;
+    let warnings: Vec<String> = file
+        .warnings
+        .iter()
+        .chain(&resolved.warnings)
+        .map(ToString::to_string)
+        .collect();
+    for text in &file.profile.thresholds {
+        ThresholdSpec::parse(text)
+            .with_context(|| format!("{}: {text}", file.profile.location("thresholds")))
+            .or_exit(Exit::Usage)?;
+    }
+    // Check the cheap settings first: opening thousands of generators takes long.
+    let mut profile = file.profile.clone();
+    let components = collect_components(&mut profile, plugins)?;
+    // Thresholds and grants are for the whole group, not for each runner.
+    profile.thresholds.clear();
+    profile.grants.clear();
+    let profile = profile
+        .to_yaml(&resolved)
+        .context("cannot write the load profile for the runners")
+        .or_exit(Exit::Failure)?;
+    Bundle::check_profile(&profile)
+        .with_context(|| file.location("loadProfile"))
+        .or_exit(Exit::Usage)?;
+    file.profile.files = Some(FileAccess::none());
+    let phases = prepare_phases(&file.profile, &resolved, plugins)?;
+    let access = options.access.clone().unwrap_or_else(|| Access {
+        targets_simulator: options.is_simulator,
+        ..Access::for_user_profile(user_grants(&file, &options))
+    });
+    if options.access.is_none() && !access.targets_simulator {
+        required_grants::check_grants(&phases, &access)?;
+    }
+    let grants = service_account_grants(&file, &options, &phases)?;
+
+    let seed = options.seed.unwrap_or_else(run_id::random_seed);
+    let run: RunId = run_id::new(SystemTime::now(), seed)
+        .parse()
+        .or_exit(Exit::Failure)?;
+    let count = options.count.unwrap_or(file.count);
+    let mut plan = Plan::new(&name, run.as_str(), count, seed);
+    plan.description.clone_from(&file.profile.description);
+    plan.thresholds.clone_from(&file.profile.thresholds);
+    plan.access = access;
+    plan.raw_data = options.raw_data;
+    plan.report_parts = file.report_parts.unwrap_or(if options.raw_data {
+        DEFAULT_REPORT_PARTS.1
+    } else {
+        DEFAULT_REPORT_PARTS.0
+    });
+    let ready_timeout = options
+        .ready_timeout
+        .or(file.ready_timeout)
+        .unwrap_or(DEFAULT_READY_TIMEOUT);
+    plan.ready_timeout_ms = u64::try_from(ready_timeout.as_millis()).unwrap_or(u64::MAX);
+    Ok(Group {
+        name,
+        bundle: Bundle::pack(plan, profile, &components).or_exit(Exit::Usage)?,
+        grants,
+        warnings,
+        run,
+        file,
+        options,
+    })
+}
+
+/// Collects each third-party component once, and rewrites the profile to refer to the bundled file.
+fn collect_components(
+    profile: &mut Profile,
+    plugins: &mut Plugins,
+) -> Result<Vec<Component>, ExitError> {
+    // File names by plugin name; `None` for built-in plugins.
+    let mut files: BTreeMap<String, Option<String>> = BTreeMap::new();
+    let mut components: Vec<Component> = Vec::new();
+    for entry in profile.specs.iter().flat_map(|spec| &spec.entries) {
+        let name = entry.plugin.name();
+        // Resolving a plugin may unpack or fetch it, and a profile may name the same plugin in thousands of entries.
+        if files.contains_key(&name) {
+            continue;
+        }
+        let location = || profile.location(&entry.path);
+        let resolved = plugins::resolve(&name)
+            .with_context(location)
+            .or_exit(Exit::Plugin)?;
+        if resolved.is_builtin {
+            files.insert(name, None);
+            continue;
+        }
+        let plugin = plugins
+            .load(&name)
+            .with_context(location)
+            .or_exit(Exit::Plugin)?;
+        let digest = plugin.sha256();
+        let file = format!(
+            "{}-{}.wasm",
+            sanitise_key(&plugin.info().name),
+            digest.get(..12).unwrap_or(digest)
+        );
+        if components.iter().all(|component| component.file != file) {
+            components.push(Component {
+                file: file.clone(),
+                bytes: resolved.bytes,
+            });
+        }
+        files.insert(name, Some(file));
+    }
+    profile.rename_plugins(|entry| {
+        let file = files.get(&entry.plugin.name())?.as_ref()?;
+        Some(format!("./{file}"))
+    });
+    Ok(components)
+}
+
+/// Replaces characters that are not valid in a ConfigMap key.
+fn sanitise_key(name: &str) -> String {
+    name.chars()
+        .map(|c| {
+            if c.is_ascii_alphanumeric() || c == '-' {
+                c
+            } else {
+                '_'
+            }
+        })
+        .take(60)
+        .collect()
+}
+
+/// The user's grants from the group's file, its profile and the flags.
+fn user_grants(file: &GroupFile, options: &GroupOptions) -> Vec<Grant> {
+    let from_file = file.grants.iter().chain(&file.profile.grants);
+    let mut grants: Vec<Grant> = from_file.chain(&options.grants).cloned().collect();
+    grants.sort();
+    grants.dedup();
+    grants
+}
+
+/// The permissions for the runners' service account: the user's grants, plus those that built-in generators need.
+/// Third-party plugins only get the user's grants.
+fn service_account_grants(
+    file: &GroupFile,
+    options: &GroupOptions,
+    phases: &[PreparedPhase],
+) -> Result<Vec<Grant>, ExitError> {
+    let mut grants = user_grants(file, options);
+    // A service account that the user names already has its permissions.
+    if file.service_account.is_some() {
+        return Ok(grants);
+    }
+    let mut others = Vec::new();
+    let entries = phases.iter().flat_map(|phase| &phase.generators);
+    if entries.clone().any(|entry| entry.user.is_some()) {
+        grants.push("impersonate:users".parse().or_exit(Exit::Usage)?);
+    }
+    for entry in entries.filter(|entry| entry.is_builtin) {
+        match generator_permissions::required_grant(&entry.plugin.info().name, &entry.config) {
+            Some(grant) => grants.push(
+                grant
+                    .with_context(|| entry.location.clone())
+                    .or_exit(Exit::Usage)?,
+            ),
+            None => others.push(entry),
+        }
+    }
+    for entry in others {
+        let current_access = Access {
+            policy: Policy {
+                grants: grants.clone(),
+                ..Policy::default()
+            },
+            ..Access::default()
+        };
+        grants.extend(required_grants::missing_grants(entry, &current_access)?.grants);
+    }
+    grants.sort();
+    grants.dedup();
+    Ok(grants)
+}
+
+impl Group {
+    /// The run ID, which is also the label of all objects of the group.
+    pub fn run(&self) -> &RunId {
+        &self.run
+    }
+
+    /// The load of one runner.
+    pub fn phases(&self, plugins: &mut Plugins) -> Result<Vec<PreparedPhase>, ExitError> {
+        let resolved = self.file.profile.resolve().or_exit(Exit::Usage)?;
+        prepare_phases(&self.file.profile, &resolved, plugins)
+    }
+
+    pub(super) fn verbosity(&self) -> u32 {
+        self.options.verbosity
+    }
+
+    /// Builds the spec for creating the group in a cluster.
+    pub fn in_namespace(&self, namespace: &str) -> Result<GroupSpec, ExitError> {
+        let (file, options) = (&self.file, &self.options);
+        let image = options.image.clone().or_else(|| file.image.clone());
+        let spec = GroupSpec {
+            name: self.name.clone(),
+            namespace: namespace.to_owned(),
+            run: self.run.clone(),
+            image: image
+                .with_context(|| {
+                    format!(
+                        "runner group {}: no image is set for its pods; use --runner-image, or set `image` in the runner group file",
+                        self.name
+                    )
+                })
+                .or_exit(Exit::Usage)?,
+            image_pull_policy: file.image_pull_policy.clone(),
+            bundle: self.bundle.clone(),
+            grants: self.grants.clone(),
+            service_account: file.service_account.clone(),
+            owner: file
+                .owner
+                .as_deref()
+                .map(|text| {
+                    text.parse()
+                        .map_err(|error| anyhow!("{}: {error}", file.location("ownerReference")))
+                })
+                .transpose()
+                .or_exit(Exit::Usage)?,
+            affinity: if options.affinity.is_empty() {
+                file.affinity.clone()
+            } else {
+                options.affinity.clone()
+            },
+            tolerations: file.tolerations.clone(),
+            resources: file.resources.clone(),
+            labels: file.labels.clone(),
+            flow: options.flow.clone(),
+            verbosity: options.verbosity,
+        };
+        spec.validate().or_exit(Exit::Usage)?;
+        Ok(spec)
+    }
+}

@@ -1,0 +1,84 @@
+//! Server-side metrics of a run, which complement the client's measurements.
+//!
+//! The inputs are the target and the client's measurements. The outputs are report metrics (`server_…`), a block of the
+//! summary, and findings for discrepancies between client and server.
+//!
+//! ```text
+//! observer (a thread that scrapes /metrics) ─┬→ report_metrics
+//!                                            └─┐
+//! classify → client_requests ──────────────────┴→ discrepancies (findings)
+//! ```
+//!
+//! A scrape is one GET of `/metrics` from every instance. There is one scrape before the first phase and one after the
+//! last, and periodic scrapes in between if the user requests them. Neither a scrape nor its failure changes the result
+//! of a run.
+
+mod client_request_stats;
+mod client_server_mismatch;
+pub mod prometheus;
+mod report_metrics;
+pub mod request_labels;
+mod scraper;
+
+use std::time::Duration;
+
+use kperf_cluster::server_metrics::ScrapeDelta;
+use kperf_report::{self as report, Severity};
+
+pub use client_request_stats::ClientRequests;
+pub use scraper::{Observations, Observer, Point};
+
+/// When to scrape the metrics of the API servers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ServerMetrics {
+    #[default]
+    Off,
+    /// Before and after the run, if the server allows it.
+    BeforeAndAfter {
+        /// Whether the user requested the metrics. If so, missing metrics cause a warning.
+        explicit: bool,
+    },
+    /// Before, after, and at intervals in between.
+    Periodic(Duration),
+}
+
+impl ServerMetrics {
+    pub(crate) fn is_explicit(self) -> bool {
+        !matches!(self, Self::Off | Self::BeforeAndAfter { explicit: false })
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct ServerResults {
+    /// Metrics named `server_…`.
+    pub metrics: Vec<report::Metric>,
+    /// Findings with codes `server/…`.
+    pub findings: Vec<report::Finding>,
+}
+
+/// Converts the scrapes to report metrics, and compares them with the client's measurements where those are available.
+pub fn results(observations: &Observations, client_requests: &ClientRequests) -> ServerResults {
+    let mut findings = client_server_mismatch::scrape_findings(observations);
+    findings.extend(client_server_mismatch::compare_with_client(
+        observations,
+        client_requests,
+    ));
+    ServerResults {
+        metrics: report_metrics::build(observations),
+        findings,
+    }
+}
+
+/// Converts the changes between two scrapes to report metrics.
+pub(crate) fn metrics_from_changes(changes: ScrapeDelta) -> Vec<report::Metric> {
+    report_metrics::build(&Observations {
+        changes,
+        // Omits memory metrics, which may describe this process.
+        in_process: true,
+        ..Observations::default()
+    })
+}
+
+fn finding(severity: Severity, code: &str, message: String) -> report::Finding {
+    report::Finding::with_severity(severity, &format!("server/{code}"), message)
+}

@@ -1,0 +1,269 @@
+//! Compares the client's measurements with the server's metrics, and reports failed scrapes.
+//!
+//! These rules apply to each verb and resource that both sides have, except watches, which the server counts only when
+//! they end:
+//!
+//! - *Counts.* Some responses can only come from an API server: successes, and 4xx other than 401 and 403 (which it
+//!   counts elsewhere) and 429 (which it sends before it knows the resource). If the server counted fewer requests
+//!   than that, it is a warning. A higher count is normal, because the server has other clients.
+//! - Counts are not compared if an instance was missing from a scrape or has restarted, or for resources for which
+//!   the server has never counted a request. Such resources belong to aggregated APIs or do not exist.
+//! - *Latency* is compared at p50 and p99 of the client's service time, if at least 100 requests succeeded and at
+//!   least 99.5 % of the requests that the server counted were ours. A server-side quantile is only known to lie
+//!   within a histogram bucket. If the client's quantile exceeds the bucket's upper bound by a factor of 2 and by
+//!   10 ms, time was spent outside the server's handlers. If the lower bound exceeds the client's quantile by a
+//!   factor of 1.5 and by 10 ms, the two sides did not measure the same requests. Both cases are warnings. Latency
+//!   is not compared for an in-process simulator, which shares the client's CPU cores.
+
+use kperf_cluster::server_metrics::{Origin, RequestKey, ScrapeError};
+use kperf_report::{self as report, Severity};
+
+use super::{
+    Observations,
+    client_request_stats::{ClientRequests, ClientStats},
+    finding,
+};
+use kperf_text::seconds;
+
+/// Quantiles of fewer requests are unreliable.
+const MIN_REQUESTS: u64 = 100;
+/// The minimum ratio of our requests to all requests that the server counted.
+const MIN_OWN_RATIO: f64 = 0.995;
+/// Smaller differences are not reported.
+const MIN_DIFFERENCE_SECONDS: f64 = 0.010;
+/// The CPU utilisation at which the server counts as the bottleneck.
+const CPU_SATURATION: f64 = 0.9;
+
+/// Returns findings about the scrapes and about the server's own metrics.
+pub(super) fn scrape_findings(observations: &Observations) -> Vec<report::Finding> {
+    let mut findings = failure_findings(observations);
+    let scrapes = [&observations.before, &observations.after];
+    if scrapes
+        .iter()
+        .flat_map(|scrape| &scrape.samples)
+        .any(|sample| sample.truncated)
+    {
+        let message = "the API server's metrics have too many time series, so some request types are missing from the server-side metrics";
+        findings.push(finding(
+            Severity::Warning,
+            "metrics-cut",
+            message.to_owned(),
+        ));
+    }
+    if observations.includes_setup && !observations.before.samples.is_empty() {
+        let message = "the API server could not be scraped just before the load started, so its metrics also count the requests sent while the runners were starting";
+        findings.push(finding(
+            Severity::Info,
+            "window-begins-early",
+            message.to_owned(),
+        ));
+    }
+    findings.extend(instance_findings(observations));
+    findings
+}
+
+fn failure_findings(observations: &Observations) -> Vec<report::Finding> {
+    let mut findings = Vec::new();
+    let severity_if_missing = if observations.explicit {
+        Severity::Warning
+    } else {
+        Severity::Info
+    };
+    let scrapes = [&observations.before, &observations.after];
+    let has_samples = scrapes.iter().any(|scrape| !scrape.samples.is_empty());
+    let mut reported: Vec<String> = Vec::new();
+    for failure in scrapes.iter().flat_map(|scrape| &scrape.failures) {
+        // The cluster may list addresses that are only reachable from inside it.
+        if failure.origin == Origin::Cluster && !failure.error.is_http_error() {
+            let message = format!(
+                "the cluster has another API server instance, {}, which is unreachable from this machine, so its metrics are missing ({})",
+                failure.instance, failure.error
+            );
+            if !reported.contains(&failure.instance) {
+                reported.push(failure.instance.clone());
+                findings.push(finding(Severity::Info, "instance-out-of-reach", message));
+            }
+            continue;
+        }
+        let text = failure.error.to_string();
+        if reported.contains(&text) {
+            continue;
+        }
+        let code = match failure.error {
+            ScrapeError::Forbidden { .. } => "metrics-forbidden",
+            _ => "metrics-missing",
+        };
+        let message = format!(
+            "cannot scrape the metrics of the API server at {}: {text}",
+            failure.instance
+        );
+        findings.push(finding(
+            if has_samples {
+                Severity::Warning
+            } else {
+                severity_if_missing
+            },
+            code,
+            message,
+        ));
+        reported.push(text);
+    }
+    findings
+}
+
+/// Returns findings for restarts, for instances that appeared or disappeared, and for CPU saturation.
+fn instance_findings(observations: &Observations) -> Vec<report::Finding> {
+    let mut findings = Vec::new();
+    let scrapes = [&observations.before, &observations.after];
+    let changes = &observations.changes;
+    for change in changes.instances.iter().filter(|change| change.restarted) {
+        let message = format!(
+            "the API server at {} reset its counters during the run, as after a restart; its metrics omit everything before the reset",
+            change.instance
+        );
+        findings.push(finding(Severity::Warning, "instance-restarted", message));
+    }
+    // An instance whose scrape failed already has a finding.
+    let failed = |instance: &String| {
+        scrapes
+            .iter()
+            .flat_map(|scrape| &scrape.failures)
+            .any(|failure| failure.instance == *instance)
+    };
+    let both_have_samples = scrapes.iter().all(|scrape| !scrape.samples.is_empty());
+    for (instances, presence) in [
+        (&changes.appeared, "responded only after the run"),
+        (&changes.disappeared, "responded only before the run"),
+    ] {
+        for instance in instances
+            .iter()
+            .filter(|instance| both_have_samples && !failed(instance))
+        {
+            let message = format!(
+                "the API server instance at {instance} {presence}, so its metrics are missing; the instance was added or removed, or a load balancer alternates between instances"
+            );
+            findings.push(finding(Severity::Warning, "instance-changed", message));
+        }
+    }
+    if !observations.in_process {
+        for change in &changes.instances {
+            if let (Some(used), Some(cores)) = (change.cores_used(), change.cores)
+                && cores > 0
+                && used >= CPU_SATURATION * f64::from(cores)
+            {
+                let message = format!(
+                    "the API server at {} used {used:.1} of {cores} CPU cores on average, so its CPU was the bottleneck",
+                    change.instance
+                );
+                findings.push(finding(Severity::Info, "cpu-used-up", message));
+            }
+        }
+    }
+    findings
+}
+
+/// Compares the client's measurements with the server's.
+pub(super) fn compare_with_client(
+    observations: &Observations,
+    client_requests: &ClientRequests,
+) -> Vec<report::Finding> {
+    let mut findings = Vec::new();
+    if !observations.changes.is_complete() {
+        return findings;
+    }
+    let counters = observations.changes.counters();
+    let is_complete = [&observations.before, &observations.after]
+        .iter()
+        .all(|scrape| {
+            scrape.failures.is_empty() && scrape.samples.iter().all(|sample| !sample.truncated)
+        });
+    let rows = || {
+        observations
+            .after
+            .samples
+            .iter()
+            .flat_map(|sample| sample.counters.requests.keys())
+    };
+    for (key, client) in &client_requests.0 {
+        let is_same_resource =
+            |row: &RequestKey| (&row.group, &row.resource) == (&key.group, &key.resource);
+        if key.verb == "WATCH" || !rows().any(is_same_resource) {
+            continue;
+        }
+        let label = format!("{} {}", key.verb, key.qualified_resource());
+        let server = counters.requests.get(key).cloned().unwrap_or_default();
+        if is_complete && server.count() < client.responses as f64 {
+            findings.push(finding(
+                Severity::Warning,
+                "fewer-requests",
+                format!(
+                    "{label}: the client counted more responses ({}) than the API server's metrics show ({}); some API server instances behind {} may not have been scraped, or a proxy may have responded instead",
+                    client.responses,
+                    server.count(),
+                    observations
+                        .changes
+                        .instances
+                        .first()
+                        .map_or("its address", |change| change.instance.as_str()),
+                ),
+            ));
+        }
+        let server_latency = server.merged_latency();
+        let is_mostly_own_load = client.responses as f64 >= MIN_OWN_RATIO * server_latency.count();
+        if observations.in_process
+            || client.succeeded < MIN_REQUESTS
+            || !is_mostly_own_load
+            || server_latency.count() == 0.0
+        {
+            continue;
+        }
+        findings.extend(compare_latency(&label, client, &server_latency));
+    }
+    findings
+}
+
+/// Returns at most one finding, because p99 would only repeat a finding for p50.
+fn compare_latency(
+    label: &str,
+    client: &ClientStats,
+    server: &kperf_cluster::server_metrics::Buckets,
+) -> Option<report::Finding> {
+    for (q, name) in [(0.5, "p50"), (0.99, "p99")] {
+        let (Some(client_ns), Some(estimate)) =
+            (client.service_time.quantile(q), server.quantile(q))
+        else {
+            continue;
+        };
+        let client_seconds = client_ns as f64 / 1e9;
+        if client_seconds > 2.0 * estimate.upper_bound
+            && client_seconds > estimate.upper_bound + MIN_DIFFERENCE_SECONDS
+        {
+            return Some(finding(
+                Severity::Warning,
+                "client-sees-more",
+                format!(
+                    "{label}: {name} latency is at most {} on the server, but {} on the client; the difference was spent on the network, in a proxy, in this client, or waiting for a CPU core of the server",
+                    seconds(estimate.upper_bound),
+                    seconds(client_seconds)
+                ),
+            ));
+        }
+        if estimate.lower_bound > 1.5 * client_seconds
+            && estimate.lower_bound > client_seconds + MIN_DIFFERENCE_SECONDS
+        {
+            return Some(finding(
+                Severity::Warning,
+                "server-sees-more",
+                format!(
+                    "{label}: {name} latency is {} on the client, but more than {} on the server, so the client and the server did not measure the same requests",
+                    seconds(client_seconds),
+                    seconds(estimate.lower_bound)
+                ),
+            ));
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests;

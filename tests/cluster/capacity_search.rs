@@ -1,0 +1,64 @@
+//! Bottleneck detection of `search` against a real API server.
+
+use std::{
+    hint,
+    sync::atomic::{AtomicBool, Ordering},
+    thread,
+    time::{Duration, Instant},
+};
+
+use kperf_control_plane::{ControlPlane, Options, Seed};
+use kperf_tests::{kperf, report_assertions::metric};
+
+/// A server that shares its CPU cores with other processes is saturated although its own CPU usage is low.
+#[test]
+fn detects_cpu_contention_as_bottleneck() {
+    let kperf = kperf!();
+    let seed = Seed {
+        namespaces: 4,
+        configmaps: 250,
+        ..Seed::default()
+    };
+    let options = Options::api_server().dedicated().seed(seed);
+    let Some(plane) = ControlPlane::start_or_skip(options).unwrap() else {
+        return;
+    };
+    let kubeconfig = super::admin_kubeconfig(&plane);
+    let args = [
+        "search",
+        "--plugin=quorum_list",
+        "--set=resource=configmaps",
+        "--from=4",
+        "--precision=100",
+        "--threshold=response p50 < 500ms",
+        "--output=json=r.json",
+        "--kubeconfig",
+        &kubeconfig,
+    ];
+    let (is_finished, deadline) = (
+        AtomicBool::new(false),
+        Instant::now() + Duration::from_secs(300),
+    );
+    let output = thread::scope(|scope| {
+        for _ in 0..2 * thread::available_parallelism().map_or(1, usize::from) {
+            scope.spawn(|| {
+                while !is_finished.load(Ordering::Relaxed) && Instant::now() < deadline {
+                    hint::spin_loop();
+                }
+            });
+        }
+        let output = kperf.run(&args);
+        is_finished.store(true, Ordering::Relaxed);
+        output
+    });
+    // Either the server or the load generator is starved of CPU.
+    let is_detected = ["API server CPU", "shares its CPU cores with the server"]
+        .iter()
+        .any(|fragment| output.stdout.contains(fragment));
+    assert!(is_detected, "{}{}", output.stdout, output.stderr);
+    let waiting_threads = metric(&kperf.json("r.json"), "server_without_core", &[]);
+    assert!(
+        waiting_threads.is_some_and(|threads| threads > 0.1),
+        "{waiting_threads:?}"
+    );
+}

@@ -1,0 +1,309 @@
+//! Scenarios and warm-ups whose load comes from runner pods. Real kwok simulates the pool's nodes, and the test kubelet
+//! runs kwok and the runners as local processes.
+
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use kperf_tests::{ChildProcess, Kperf, kperf};
+use serde_json::{Value, json};
+
+use crate::{
+    admin_kubeconfig,
+    local_pod_cluster::{TestCluster, lock_exclusive},
+};
+
+const NAMESPACE: &str = "runnergroups-kperf-io";
+const JOBS: &str = "/apis/batch/v1/namespaces/runnergroups-kperf-io/jobs";
+
+/// Waits for the Job of the scenario's runner group and returns it.
+#[track_caller]
+fn wait_for_runner_job(cluster: &TestCluster, scenario: &mut ChildProcess) -> Value {
+    scenario.wait_until("a runner group", || {
+        let is_runner_job = |job: &Value| {
+            job["metadata"]["name"]
+                .as_str()
+                .unwrap()
+                .starts_with("load-")
+        };
+        cluster
+            .items(JOBS)
+            .into_iter()
+            .find(is_runner_job)
+            .ok_or_else(|| "no Job".to_owned())
+    })
+}
+
+#[track_caller]
+fn assert_no_runners(cluster: &TestCluster) {
+    for path in [
+        "/api/v1/configmaps",
+        "/api/v1/pods",
+        "/api/v1/serviceaccounts",
+        "/apis/batch/v1/jobs",
+        "/apis/rbac.authorization.k8s.io/v1/clusterroles",
+        "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings",
+        "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas",
+    ] {
+        let leftovers = cluster.items(&format!(
+            "{path}?labelSelector=kperf-host.io%2Frunner-group"
+        ));
+        assert_eq!(leftovers, Vec::<Value>::new(), "{path}");
+    }
+    let namespace = format!("/api/v1/namespaces/{NAMESPACE}");
+    assert_eq!(cluster.client().get(&namespace).unwrap().status, 404);
+}
+
+/// Starts a shortened scenario with two runners.
+fn start_scenario(kperf: &Kperf, kubeconfig: &str, total: &str) -> ChildProcess {
+    let args = "bench node10_job1_pod100 --runner-image kperf-host:test --runner-flowcontrol workload-low:500 \
+                 --rg-affinity pool=load --runners 2 --nodes 2 --pods 10 --result result.json \
+                 --output json=report.json --total";
+    let mut args: Vec<&str> = args.split_whitespace().collect();
+    args.extend([total, "--kubeconfig", kubeconfig]);
+    kperf.start(&args)
+}
+
+/// Both run concurrently, as if started by two users. The namespace is deleted with the last group.
+#[test]
+fn scenario_and_warmup_run_concurrently_in_cluster() {
+    let Some(cluster) = lock_exclusive() else {
+        return;
+    };
+    let kperf = kperf!();
+    let kubeconfig = &admin_kubeconfig(&cluster.plane);
+    let mut running = start_scenario(&kperf, kubeconfig, "60");
+    let args = "warmup --runner-image kperf-host:test --rg-affinity pool=load --runner-flowcontrol workload-low:600 \
+                 --runners 2 --nodes 2 --pods 5 --parallelism 5 --total 60 --rate 10 \
+                 --core-warmup-ready-threshold 1000 -o json --kubeconfig";
+    let mut args: Vec<&str> = args.split_whitespace().collect();
+    args.push(kubeconfig);
+
+    // Capture the objects during the run. Start the warm-up after the Job is found, because its group has the same name
+    // prefix.
+    let job = wait_for_runner_job(&cluster, &mut running);
+    let mut warmup = kperf.start(&args);
+    let group = job["metadata"]["name"].as_str().unwrap().to_owned();
+    let selector = format!("labelSelector=kperf-host.io%2Frunner-group%3D{group}");
+    let group_objects = |path: &str| cluster.items(&format!("{path}?{selector}"));
+    let roles = group_objects("/apis/rbac.authorization.k8s.io/v1/clusterroles");
+    let schemas = group_objects("/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas");
+    // Wait for both processes before any assertion, so that neither keeps running during the next test.
+    let (output, warmup_output) = (running.wait(), warmup.wait());
+    let logs = cluster.logs(&format!("/api/v1/namespaces/{NAMESPACE}/pods"));
+    let (output, warmup_output) = (
+        output.assert_exit_code(0),
+        warmup_output.assert_exit_code(0),
+    );
+
+    // Expect two pods with the node affinity, a service account that may only list, and the FlowSchema's precedence.
+    assert_eq!(job["spec"]["completions"], 2);
+    let pod = &job["spec"]["template"]["spec"];
+    assert_eq!(pod["containers"][0]["image"], "kperf-host:test");
+    let affinity = pod["affinity"].to_string();
+    assert!(
+        affinity.contains("pool") && affinity.contains("load"),
+        "{affinity}"
+    );
+    // The rules may be in one role or in several; only the permissions matter.
+    let mut rules: Vec<&Value> = roles
+        .iter()
+        .flat_map(|role| role["rules"].as_array().unwrap())
+        .collect();
+    rules.sort_by_key(|rule| rule.to_string());
+    let list_rule =
+        |resource: &str| json!({"apiGroups": [""], "resources": [resource], "verbs": ["list"]});
+    assert_eq!(rules, [&list_rule("events"), &list_rule("pods")]);
+    assert_eq!(schemas[0]["spec"]["matchingPrecedence"], 500);
+
+    assert!(
+        output.stdout.contains("120 of 120 requests succeeded"),
+        "{}",
+        output.stdout
+    );
+    let result_file = kperf.json("result.json");
+    assert_eq!(result_file["loadSpec"]["count"], 2);
+    assert_eq!(
+        result_file["loadSpec"]["nodeAffinity"],
+        json!({"pool": ["load"]})
+    );
+    assert_eq!(
+        result_file["result"]["total"], 120,
+        "{result_file:#}\n{logs}"
+    );
+    assert_eq!(
+        result_file["result"]["percentileLatencies"]
+            .as_array()
+            .unwrap()
+            .len(),
+        6
+    );
+    let runners = &result_file["info"]["runners"][0];
+    assert_eq!(
+        (&runners["place"], &runners["reported"]),
+        (&json!("cluster"), &json!(2))
+    );
+    let report = kperf.json("report.json");
+    assert_eq!(report["phases"][0]["overall"]["sent"], 120);
+    let result: Value = serde_json::from_str(&warmup_output.stdout).unwrap();
+    assert_eq!(
+        result["requests"], 120,
+        "{result:#}\n{}",
+        warmup_output.stderr
+    );
+    assert_no_runners(&cluster);
+    kperf.assert_no_leftovers(kubeconfig, Some(&output.run_id()));
+    cluster.assert_no_node_pools();
+}
+
+/// After Ctrl-C, the runners report partial results and are deleted.
+#[test]
+fn interrupted_scenario_collects_reports_and_deletes_runners() {
+    let Some(cluster) = lock_exclusive() else {
+        return;
+    };
+    let kperf = kperf!();
+    let mut running = start_scenario(&kperf, &admin_kubeconfig(&cluster.plane), "100000");
+    let job = wait_for_runner_job(&cluster, &mut running);
+    let start_path = format!(
+        "/api/v1/namespaces/{NAMESPACE}/configmaps/{}.start",
+        job["metadata"]["name"].as_str().unwrap()
+    );
+    running.wait_until("both runners have sent requests", || {
+        let response = cluster.client().get(&start_path).unwrap();
+        let start: Value = serde_json::from_str(
+            response.json()["data"]["start"]
+                .as_str()
+                .unwrap_or_default(),
+        )
+        .map_err(|error| error.to_string())?;
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
+        // Allow two seconds of load at 10 req/s.
+        let wait_until_us = start["start_unix_us"].as_u64().unwrap() + 2_000_000;
+        let has_elapsed = u128::from(wait_until_us) < now.as_micros();
+        has_elapsed.then_some(()).ok_or(start.to_string())
+    });
+    running.interrupt();
+    let stderr = running.wait().assert_exit_code(130).stderr;
+    let result_file = kperf.json("result.json");
+    assert!(
+        result_file["result"]["total"].as_u64().unwrap() > 0,
+        "{stderr}\n{result_file:#}"
+    );
+    assert_eq!(
+        result_file["info"]["runners"][0]["reported"], 2,
+        "{stderr}\n{result_file:#}"
+    );
+    assert_no_runners(&cluster);
+    cluster.assert_no_node_pools();
+}
+
+/// SIGKILL prevents any cleanup. `cleanup` finds the runners, the node pool and the namespaces by run ID and deletes
+/// them.
+#[test]
+fn cleanup_deletes_leftovers_of_killed_scenario() {
+    let Some(cluster) = lock_exclusive() else {
+        return;
+    };
+    let kperf = kperf!();
+    let kubeconfig = &admin_kubeconfig(&cluster.plane);
+    let mut running = start_scenario(&kperf, kubeconfig, "100000");
+    let job = wait_for_runner_job(&cluster, &mut running);
+    running.kill();
+    // Add two pods with a grace period of one hour: one with the run label and one without.
+    let nodes = cluster.items("/api/v1/nodes");
+    let names = nodes
+        .iter()
+        .filter_map(|node| node["metadata"]["name"].as_str());
+    let node = names
+        .into_iter()
+        .find(|name| name.starts_with("node10job1pod100"));
+    let labels = json!({"kperf-host.io/run": job["metadata"]["labels"]["kperf-host.io/outer-run"]});
+    for (name, labels) in [("slow", json!({})), ("slow-too", labels)] {
+        let pod = json!({
+            "metadata": {"name": name, "labels": labels},
+            "spec": {
+                "nodeName": node.unwrap(),
+                "terminationGracePeriodSeconds": 3600,
+                "containers": [{"name": "c", "image": "i"}],
+            },
+        });
+        let pods = "/api/v1/namespaces/job1pod100/pods";
+        cluster
+            .client()
+            .post(pods, &pod)
+            .unwrap()
+            .error_for_status()
+            .unwrap();
+    }
+
+    let listed = kperf
+        .run(&["cleanup", "--list", "--kubeconfig", kubeconfig])
+        .assert_exit_code(0)
+        .stdout;
+    let labels = &job["metadata"]["labels"];
+    let run_id = labels["kperf-host.io/outer-run"].as_str().unwrap();
+    let group = job["metadata"]["name"].as_str().unwrap();
+    assert!(listed.starts_with(&format!("{run_id}\t")), "{listed}");
+    let leftovers = format!("\tjob1pod100,runnergroup/{group},nodepool/node10job1pod100\n");
+    assert!(listed.ends_with(&leftovers), "{listed}");
+    kperf
+        .run(&["cleanup", "--run", run_id, "--kubeconfig", kubeconfig])
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["deleted node pool node10job1pod100 with 2 nodes"]);
+    assert_no_runners(&cluster);
+    kperf.assert_no_leftovers(kubeconfig, Some(run_id));
+    cluster.assert_no_node_pools();
+}
+
+/// An end-to-end scenario with nodes simulated by real kwok, the real Job controller and a real API server.
+#[test]
+fn node10_job1_pod100_scenario_runs_on_virtual_nodes() {
+    let Some(cluster) = lock_exclusive() else {
+        return;
+    };
+    let kperf = kperf!();
+    let kubeconfig = &admin_kubeconfig(&cluster.plane);
+    let output = kperf
+        .run(&[
+            "bench",
+            "--kubeconfig",
+            kubeconfig,
+            "node10_job1_pod100",
+            "--total",
+            "350",
+            "--pods",
+            "20",
+            "--parallelism",
+            "20",
+            "--result",
+            "result.json",
+            "--output",
+            "json=report.json",
+        ])
+        .assert_exit_code(0);
+    println!("{}", output.stdout);
+
+    let result_file = kperf.json("result.json");
+    assert_eq!(result_file["result"]["total"], 350, "{result_file:#}");
+    assert_eq!(result_file["loadSpec"]["count"], 1);
+    let cores = result_file["info"]["apiserver"]["cores"]["after"].as_object();
+    let cores = cores.unwrap();
+    assert!(!cores.is_empty(), "{result_file:#}");
+    assert!(cores.values().all(|cores| cores.as_u64() > Some(0)));
+    let by_url = result_file["result"]["percentileLatenciesByURL"]
+        .as_object()
+        .unwrap();
+    assert_eq!(by_url.len(), 3, "{by_url:#?}");
+    // At least one Job was created, completed on the virtual nodes, and was deleted.
+    let report = kperf.json("report.json");
+    let metrics = report["metrics"].as_array().unwrap();
+    let completed = metrics
+        .iter()
+        .find(|metric| metric["name"] == "jobs_completed");
+    assert!(
+        completed.unwrap()["value"].as_f64() >= Some(1.0),
+        "{metrics:#?}"
+    );
+
+    kperf.assert_no_leftovers(kubeconfig, Some(&output.run_id()));
+    cluster.assert_no_node_pools();
+}

@@ -1,0 +1,268 @@
+//! Builds binaries from pinned Go modules: the control plane from this crate's `go` directory, and other tools.
+
+use std::{
+    fs,
+    io::{self, Write as _},
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+    time::Instant,
+};
+
+use anyhow::{Context as _, bail};
+use serde_json::Value;
+use sha2::{Digest as _, Sha256};
+
+use crate::{Component, Programs, binary_cache::Cache};
+
+/// A Go module whose binaries are built once and cached.
+#[derive(Debug)]
+pub struct GoModule {
+    directory: PathBuf,
+    linker_flags: String,
+    cache: Cache,
+}
+
+impl GoModule {
+    /// Opens the control plane's module. The error is a one-line reason why it cannot be built on this host.
+    pub(crate) fn open() -> Result<Self, String> {
+        let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("go");
+        let module = read(&directory.join("go.mod"))?;
+        let release = required_version(&module, "k8s.io/kubernetes")
+            .ok_or("go.mod does not require k8s.io/kubernetes")?;
+        Self::with_flags(&directory, release, linker_flags(release))
+    }
+
+    /// Opens the module in a directory. Its binaries are cached under `name`.
+    pub fn from_directory(directory: &Path, name: &str) -> Result<Self, String> {
+        Self::with_flags(directory, name, "-s -w".to_owned())
+    }
+
+    /// Downloads a published module at an exact version. Its binaries are built with the dependencies in its own
+    /// `go.mod`.
+    pub fn download(path: &str, version: &str, name: &str) -> Result<Self, String> {
+        let module = format!("{path}@{version}");
+        let output = go_command(&std::env::temp_dir())
+            .args(["mod", "download", "-json", &module])
+            .output()
+            .map_err(|error| format!("cannot run `go mod download`: {error}"))?;
+        let download: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+        let directory = download["Dir"].as_str().ok_or_else(|| {
+            let stderr = String::from_utf8_lossy(&output.stderr);
+            format!(
+                "`go mod download {module}` failed: {} {}",
+                download["Error"],
+                last_lines(&stderr)
+            )
+        })?;
+        Self::from_directory(Path::new(directory), &format!("{name}-{version}"))
+    }
+
+    fn with_flags(directory: &Path, name: &str, linker_flags: String) -> Result<Self, String> {
+        let module = read(&directory.join("go.mod"))?;
+        let sums = read(&directory.join("go.sum"))?;
+        let toolchain = toolchain_version(directory)?;
+
+        let mut digest = Sha256::new();
+        for part in [
+            &module,
+            &sums,
+            &toolchain,
+            &build_arguments(&linker_flags).join(" "),
+        ] {
+            digest.update(part);
+            digest.update([0]);
+        }
+        let key: String = digest.finalize()[..8]
+            .iter()
+            .map(|byte| format!("{byte:02x}"))
+            .collect();
+        let cache = Cache::open(&format!("{name}-{key}"))
+            .map_err(|error| format!("cannot open the build cache: {error:#}"))?;
+        Ok(Self {
+            directory: directory.to_owned(),
+            linker_flags,
+            cache,
+        })
+    }
+
+    /// The control plane's binaries. They are built together, because they share most of their packages.
+    pub(crate) fn control_plane(&self) -> anyhow::Result<Programs> {
+        let packages = Component::ALL.map(|component| (component.program(), component.package()));
+        let paths = self.programs(&packages)?;
+        Ok(Component::ALL.into_iter().zip(paths).collect())
+    }
+
+    /// Returns the binaries for these (name, package) pairs. Builds all of them if any is missing from the cache.
+    pub fn programs(&self, packages: &[(&str, &str)]) -> anyhow::Result<Vec<PathBuf>> {
+        let names: Vec<&str> = packages.iter().map(|(name, _)| *name).collect();
+        self.cache
+            .get_or_build(&names, |directory| self.build(packages, directory))
+    }
+
+    fn build(&self, packages: &[(&str, &str)], directory: &Path) -> anyhow::Result<()> {
+        // Write to stderr directly: tests capture `eprintln!`, and a wait of several minutes needs an explanation.
+        let mut stderr = io::stderr();
+        let names: Vec<&str> = packages.iter().map(|(name, _)| *name).collect();
+        writeln!(
+            stderr,
+            "building {} with Go (first run only)",
+            names.join(", ")
+        )
+        .ok();
+        let start = Instant::now();
+        let output = go_command(&self.directory)
+            .args(build_arguments(&self.linker_flags))
+            .arg("-o")
+            .arg(directory)
+            .args(packages.iter().map(|(_, package)| package))
+            .output()
+            .context("cannot run `go build`")?;
+        if !output.status.success() {
+            bail!(
+                "cannot build {}: {}",
+                names.join(", "),
+                last_lines(&String::from_utf8_lossy(&output.stderr))
+            );
+        }
+        for (name, package) in packages {
+            fs::rename(directory.join(binary_name(package)), directory.join(name))
+                .with_context(|| format!("`go build` did not produce {name}"))?;
+        }
+        writeln!(stderr, "built in {:.0} s", start.elapsed().as_secs_f64()).ok();
+        Ok(())
+    }
+}
+
+/// The name that Go gives a package's binary: the last path segment that is not a major version suffix.
+fn binary_name(package: &str) -> &str {
+    let is_version = |part: &&str| {
+        part.strip_prefix('v')
+            .is_some_and(|number| number.parse::<u32>().is_ok())
+    };
+    let mut parts = package.rsplit('/').skip_while(is_version);
+    parts.next().unwrap_or(package)
+}
+
+fn read(path: &Path) -> Result<String, String> {
+    fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))
+}
+
+/// A `go` command that runs in `directory` and builds for this host, ignoring Go workspaces and cross-compilation
+/// settings.
+fn go_command(directory: &Path) -> Command {
+    let mut command = Command::new("go");
+    command
+        .current_dir(directory)
+        .stdin(Stdio::null())
+        .env("CGO_ENABLED", "0")
+        .env("GOWORK", "off")
+        .env_remove("GOOS")
+        .env_remove("GOARCH");
+    command
+}
+
+fn toolchain_version(directory: &Path) -> Result<String, String> {
+    let output = match go_command(directory).arg("version").output() {
+        Ok(output) => output,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            return Err("`go` is not installed".to_owned());
+        }
+        Err(error) => return Err(format!("cannot run `go version`: {error}")),
+    };
+    if output.status.success() {
+        Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+    } else {
+        Err(format!(
+            "`go version` failed: {}",
+            last_lines(&String::from_utf8_lossy(&output.stderr))
+        ))
+    }
+}
+
+fn build_arguments(linker_flags: &str) -> Vec<String> {
+    [
+        "build",
+        "-mod=readonly",
+        "-trimpath",
+        "-buildvcs=false",
+        // The linker strips debug information anyway. Not generating it saves 10% of the build time.
+        "-gcflags=all=-dwarf=false",
+        "-ldflags",
+        linker_flags,
+    ]
+    .map(str::to_owned)
+    .to_vec()
+}
+
+/// Strips symbols and sets the version that `/version` and the user agents report, which Kubernetes takes from linker
+/// flags.
+fn linker_flags(release: &str) -> String {
+    let mut numbers = release.trim_start_matches('v').split('.');
+    let values = [
+        ("gitVersion", release),
+        ("gitMajor", numbers.next().unwrap_or_default()),
+        ("gitMinor", numbers.next().unwrap_or_default()),
+        ("gitTreeState", "clean"),
+    ];
+    let mut flags = "-s -w".to_owned();
+    for package in [
+        "k8s.io/component-base/version",
+        "k8s.io/client-go/pkg/version",
+    ] {
+        for (name, value) in values {
+            flags.push_str(&format!(" -X {package}.{name}={value}"));
+        }
+    }
+    flags
+}
+
+/// The version of a module that a `go.mod` file requires.
+fn required_version<'a>(go_mod: &'a str, path: &str) -> Option<&'a str> {
+    go_mod.lines().find_map(|line| {
+        let mut words = line.split_whitespace();
+        (words.next() == Some(path)).then(|| words.next()).flatten()
+    })
+}
+
+/// Joins the last lines of a tool's output into one line.
+fn last_lines(text: &str) -> String {
+    let lines: Vec<&str> = text.trim().lines().map(str::trim).collect();
+    lines[lines.len().saturating_sub(5)..].join(" | ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reads_kubernetes_version_from_go_mod() {
+        let module = include_str!("../go/go.mod");
+        let release = required_version(module, "k8s.io/kubernetes").unwrap();
+        assert!(release.starts_with("v1."), "{release}");
+        // Staging modules have the same minor and patch version.
+        let staging = release.replacen("v1.", "v0.", 1);
+        for line in module.lines().filter(|line| line.contains("=>")) {
+            assert!(line.ends_with(&staging), "{line}");
+        }
+        assert!(linker_flags("v1.36.3").contains(" -X k8s.io/component-base/version.gitMinor=36"));
+    }
+
+    #[test]
+    fn binary_name_skips_major_version_suffix() {
+        assert_eq!(binary_name("go.etcd.io/etcd/server/v3"), "server");
+        assert_eq!(binary_name("sigs.k8s.io/kwok/cmd/kwok"), "kwok");
+    }
+
+    #[test]
+    fn go_mod_lists_every_control_plane_component_as_tool() {
+        let module = include_str!("../go/go.mod");
+        for component in Component::ALL {
+            assert!(
+                module
+                    .lines()
+                    .any(|line| line.trim() == component.package()),
+                "{component}"
+            );
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! The impact of an incident, as reported in the result of a run.
+
+use std::{fs, path::Path};
+
+use kperf_tests::{ProcessOutput, kperf, report_assertions::metric};
+use serde_json::json;
+
+/// A background load that only reads one object.
+fn quiet_load(thresholds: &[&str]) -> serde_json::Value {
+    json!([{"name": "reads", "rate": 20, "client": 40, "limits": thresholds, "requests": [
+        {"shares": 1, "staleGet": {"version": "v1", "resource": "nodes", "name": "node-1"}},
+    ]}])
+}
+
+fn assert_stdout_contains(output: &ProcessOutput, parts: &[&str]) {
+    for part in parts {
+        assert!(output.stdout.contains(part), "{part}: {}", output.stdout);
+    }
+}
+
+#[test]
+fn incident_report_names_degraded_load_and_slowdown_factor() {
+    let kperf = kperf!();
+    let storm = json!({"name": "storm", "client": "$clients", "conns": 2, "requests": [
+        {"shares": 1, "staleList": {"version": "v1", "resource": "nodes"}},
+    ]});
+    let incident = json!({"incident": "everybody lists", "variables": {"clients": 1}, "quiet": quiet_load(&["response p50 < 5ms"]),
+        "times": {"before": "8s", "during": "8s", "after": "8s"}, "happens": [storm]});
+    kperf.write("incident.yaml", &incident.to_string());
+    // With 400 clients and a server capacity of 200 req/s, each request waits 2 s.
+    let args = [
+        "run",
+        "incident.yaml",
+        "--sim",
+        "--sim-faults",
+        "capacity=200",
+    ];
+    let extra_args = ["--set", "clients=400", "--output", "json=r.json"];
+    let output = kperf
+        .run(&[&args[..], &extra_args].concat())
+        .assert_exit_code(3);
+    assert_stdout_contains(
+        &output,
+        &[
+            "reads: median latency degraded",
+            "(× ",
+            "threshold `response p50 < 5ms` failed",
+        ],
+    );
+    let report = kperf.json("r.json");
+    assert!(
+        metric(&report, "incident_slowdown", &[]).unwrap() > 2.0,
+        "{}",
+        output.stdout
+    );
+    let names: Vec<_> = report["phases"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter_map(|phase| phase["name"].as_str())
+        .collect();
+    for name in ["reads before", "reads during", "reads after", "storm"] {
+        assert!(names.contains(&name), "{names:?}");
+    }
+}
+
+#[test]
+fn example_incidents_pass_validation_and_dry_run() {
+    let kperf = kperf!();
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/incidents");
+    let files: Vec<String> = fs::read_dir(directory)
+        .unwrap()
+        .map(|file| file.unwrap().path())
+        .map(|file| file.display().to_string())
+        .collect();
+    let files: Vec<&str> = files.iter().map(String::as_str).collect();
+    assert!(files.len() > 4);
+    kperf
+        .run(&[&["validate"], &files[..]].concat())
+        .assert_exit_code(0);
+    let output = kperf
+        .run(&[&["run", "--dry-run"], &files[..]].concat())
+        .assert_exit_code(0);
+    assert_stdout_contains(
+        &output,
+        &[
+            "2000 × Pod, created before the incident",
+            "4000 × Event, deleted at the end of the incident",
+            "runs ./restart-api-server",
+            "a webhook for configmaps with a delay of 50 ms",
+        ],
+    );
+}
+
+#[test]
+fn load_impersonates_configured_user() {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&["--audit-log", "audit.log"]);
+    kperf.write(
+        "profile.yaml",
+        "version: 1\nspecs:\n- {name: mine, as: tenant-a, total: 5, requests: \
+        [{shares: 1, staleList: {version: v1, resource: nodes}}]}\n",
+    );
+    let args = ["run", "profile.yaml", "--kubeconfig", server.kubeconfig()];
+    kperf
+        .run(&[&args[..], &["--output", "json=r.json"]].concat())
+        .assert_exit_code(0);
+    assert_eq!(kperf.json("r.json")["phases"][0]["name"], "mine");
+    let log = fs::read_to_string(kperf.path("audit.log")).unwrap();
+    let lists = log
+        .lines()
+        .filter(|line| line.contains("\"impersonatedUser\"") && line.contains("tenant-a"));
+    assert_eq!(lists.count(), 5, "{log}");
+}

@@ -1,0 +1,292 @@
+//! The `merge` command, applied to reports from real runs.
+
+use std::io::Write as _;
+
+use kperf_tests::{Kperf, kperf, report_assertions::assert_matches_schema};
+use serde_json::Value;
+
+/// Runs a small mixed load and writes its report, with raw data, to `NAME.json`.
+fn run(kperf: &Kperf, name: &str, extra_args: &[&str]) {
+    let output = format!("json={name}.json");
+    let arguments = [
+        &[
+            "run",
+            "--profile",
+            "profile.yaml",
+            "--sim",
+            "nodes=3,pods=5",
+            "--raw-data",
+        ],
+        &["--output", output.as_str()][..],
+        extra_args,
+    ]
+    .concat();
+    kperf.run(&arguments).assert_exit_code(0);
+}
+
+const PROFILE: &str = "version: 1
+specs:
+  - {total: 60, conns: 2, client: 4, requests: [
+      {shares: 2, staleList: {version: v1, resource: pods}},
+      {shares: 1, quorumGet: {version: v1, resource: nodes, name: node-1}},
+      {shares: 1, quorumGet: {version: v1, resource: nodes, name: none-such}}]}
+  - {total: 30, rate: 400, conns: 1, client: 2, contentType: json, requests: [
+      {shares: 1, quorumList: {version: v1, resource: configmaps, limit: 10}}]}
+";
+
+fn sum(reports: &[Value], pointer: &str) -> u64 {
+    reports
+        .iter()
+        .map(|report| report.pointer(pointer).and_then(Value::as_u64).unwrap_or(0))
+        .sum()
+}
+
+/// Returns the sorted latencies of a phase's successful requests, from the raw data.
+fn latencies(reports: &[Value], phase: usize, column: &str) -> Vec<u64> {
+    let mut latencies = Vec::new();
+    for report in reports {
+        let raw = &report["phases"][phase]["raw"];
+        let rows = raw[column].as_array().unwrap().iter();
+        let failures = raw["failure"].as_array().unwrap();
+        latencies.extend(
+            rows.zip(failures)
+                .filter(|(_, failure)| **failure == 0)
+                .map(|(row, _)| row.as_u64().unwrap()),
+        );
+    }
+    latencies.sort_unstable();
+    latencies
+}
+
+#[test]
+fn merge_sums_counters_and_combines_percentiles() {
+    let kperf = kperf!();
+    kperf.write("profile.yaml", PROFILE);
+    for name in ["a", "b", "c"] {
+        run(&kperf, name, &[]);
+    }
+    let reports: Vec<Value> = ["a", "b", "c"]
+        .map(|name| kperf.json(&format!("{name}.json")))
+        .into();
+    // Compress one report, as runners do.
+    let file = std::fs::File::create(kperf.path("c.json.gz")).unwrap();
+    let mut encoder = flate2::write::GzEncoder::new(file, flate2::Compression::default());
+    encoder
+        .write_all(&std::fs::read(kperf.path("c.json")).unwrap())
+        .unwrap();
+    encoder.finish().unwrap();
+
+    let output = kperf
+        .run(&[
+            "merge",
+            "a.json",
+            "b.json",
+            "c.json.gz",
+            "--output",
+            "json=merged.json",
+            "--threshold",
+            "errors count <= 1000",
+        ])
+        .assert_exit_code(0);
+    for part in [
+        "3 runners, start skew",
+        "a.json",
+        "c.json.gz",
+        "all phases",
+        "270 sent",
+        "different servers",
+        "threshold      PASS",
+    ] {
+        assert!(
+            output.stdout.contains(part),
+            "`{part}` not found in {}",
+            output.stdout
+        );
+    }
+    let merged = kperf.json("merged.json");
+    assert_matches_schema(&merged);
+
+    for pointer in [
+        "/overall/sent",
+        "/overall/succeeded",
+        "/overall/failed",
+        "/overall/received_bytes",
+        "/overall/errors/http~1404",
+        "/overall/response_time/count",
+        "/phases/0/overall/sent",
+        "/phases/0/counters/intended",
+        "/phases/1/counters/sent",
+        "/phases/1/overall/service_time/count",
+    ] {
+        let total = merged.pointer(pointer).and_then(Value::as_u64);
+        assert_eq!(total, Some(sum(&reports, pointer)), "{pointer}");
+    }
+    assert_eq!(merged["overall"]["sent"], 270);
+    assert_eq!(merged["phases"][0]["settings"]["runners"], "3");
+    assert_eq!(merged["phases"][0]["settings"]["conns"], "6");
+
+    // The percentiles cover all requests, within the histogram's precision of three significant digits.
+    for (phase, latency_kind, column) in [
+        (0, "response_time", "response_ns"),
+        (0, "service_time", "service_ns"),
+        (1, "service_time", "service_ns"),
+    ] {
+        let exact = latencies(&reports, phase, column);
+        let percentiles = &merged["phases"][phase]["overall"][latency_kind]["percentiles_ns"];
+        for (name, quantile) in [("p50", 0.5), ("p90", 0.9), ("p99", 0.99)] {
+            let rank = (quantile * exact.len() as f64).ceil() as usize;
+            let (exact, merged) = (exact[rank - 1], percentiles[name].as_u64().unwrap());
+            assert!(
+                exact.abs_diff(merged) <= exact / 1000 + 64,
+                "{phase} {latency_kind} {name}: merged {merged}, exact {exact}"
+            );
+        }
+    }
+
+    // Per-runner metrics.
+    let runner_metrics: Vec<&Value> = merged["metrics"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|metric| metric["name"] == "runner_sent")
+        .collect();
+    assert_eq!(runner_metrics.len(), 3);
+    for (metric, report) in runner_metrics.iter().zip(&reports) {
+        assert_eq!(metric["value"], 90.0);
+        assert_eq!(metric["labels"]["run"], report["run_id"]);
+    }
+    // Raw data is merged only on request.
+    assert!(merged["phases"][0].get("raw").is_none());
+
+    // kperf's flat report is built from raw data: exact percentiles and the actual request count.
+    kperf
+        .run(&[
+            "merge",
+            "a.json",
+            "b.json",
+            "c.json.gz",
+            "--raw-data",
+            "--output",
+            "kperf-json=flat.json",
+            "--output-set",
+            "kperf-json.format=flat",
+        ])
+        .assert_exit_code(0);
+    let flat = kperf.json("flat.json");
+    assert_eq!(flat["total"], 270);
+    assert_eq!(
+        flat["totalReceivedBytes"],
+        merged["overall"]["received_bytes"]
+    );
+    assert_eq!(
+        flat["errorStats"]["http/404"],
+        merged["overall"]["errors"]["http/404"]
+    );
+    let mut exact = latencies(&reports, 0, "response_ns");
+    exact.extend(latencies(&reports, 1, "response_ns"));
+    exact.sort_unstable();
+    let rank = (0.99 * exact.len() as f64).ceil() as usize;
+    let p99 = &flat["percentileLatencies"][4];
+    assert_eq!(p99[0], 0.99);
+    let measured = p99[1].as_f64().unwrap();
+    assert!((measured - exact[rank - 1] as f64 / 1e9).abs() < 1e-12);
+    let latencies: usize = flat["latenciesByURL"]
+        .as_object()
+        .unwrap()
+        .values()
+        .map(|list| list.as_array().unwrap().len())
+        .sum();
+    assert_eq!(latencies, exact.len());
+
+    // A merged report can be merged again, but not with one of its own inputs.
+    run(&kperf, "d", &[]);
+    kperf
+        .run(&[
+            "merge",
+            "merged.json",
+            "d.json",
+            "--output",
+            "json=more.json",
+        ])
+        .assert_exit_code(0);
+    let remerged = kperf.json("more.json");
+    assert_eq!(remerged["overall"]["sent"], 360);
+    assert_eq!(remerged["phases"][0]["settings"]["runners"], "4");
+    kperf
+        .run(&["merge", "merged.json", "b.json"])
+        .assert_exit_code(1)
+        .assert_stderr_contains(&["b.json: duplicate run", "already merged from merged.json"]);
+}
+
+const SMALL_PROFILE: &str = "version: 1
+specs:
+  - {total: 40, conns: 2, client: 4, requests: [{shares: 1, staleList: {version: v1, resource: pods}}]}
+";
+
+#[test]
+fn merge_rejects_or_optionally_skips_invalid_reports() {
+    let kperf = kperf!();
+    kperf.write("profile.yaml", SMALL_PROFILE);
+    std::fs::create_dir(kperf.path("all")).unwrap();
+    for name in ["all/a", "all/b"] {
+        run(&kperf, name, &[]);
+    }
+    let valid = std::fs::read(kperf.path("all/b.json")).unwrap();
+    std::fs::write(kperf.path("all/cut.json"), &valid[..valid.len() / 2]).unwrap();
+    kperf.write("all/empty.json", "");
+    kperf.write("all/notes.txt", "ignored");
+    let text = String::from_utf8(valid).unwrap();
+    kperf.write("all/v9.json", &text.replace("report/v1", "report/v9"));
+
+    kperf
+        .run(&["merge", "all/"])
+        .assert_exit_code(1)
+        .assert_stderr_contains(&[
+            "all/cut.json: truncated or corrupt report",
+            "all/empty.json: the report is empty",
+            "all/v9.json: unsupported report schema `kperf-host/report/v9`",
+            "3 of 5 reports cannot be merged; use --skip-bad",
+        ]);
+    let output = kperf
+        .run(&["merge", "all", "--skip-bad", "--output", "json"])
+        .assert_exit_code(0);
+    let merged: Value = serde_json::from_str(&output.stdout).unwrap();
+    assert_eq!(merged["overall"]["sent"], 80);
+    assert_eq!(merged["verdict"], "suspect");
+    let absent = merged["findings"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|finding| finding["code"] == "merge/absent")
+        .count();
+    assert_eq!(absent, 3);
+
+    // Thresholds determine the exit code. Having no valid report to merge is an error.
+    kperf
+        .run(&["merge", "all/a.json", "--threshold", "sent >= 1000"])
+        .assert_exit_code(3);
+    kperf
+        .run(&["merge", "all/cut.json", "all/none.json"])
+        .assert_exit_code(1)
+        .assert_stderr_contains(&[
+            "all/none.json: cannot read the report",
+            "no report can be merged (2 rejected)",
+        ]);
+    std::fs::create_dir(kperf.path("bare")).unwrap();
+    kperf
+        .run(&["merge", "bare"])
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["no .json or .json.gz files in directory bare"]);
+
+    // Reports from different profiles are merged only with `--mixed`.
+    run(&kperf, "other", &["--conns", "1"]);
+    kperf
+        .run(&["merge", "all/a.json", "other.json"])
+        .assert_exit_code(1)
+        .assert_stderr_contains(&[
+            "other.json: phase `load` ran with conns = 1, but with 2 in all/a.json",
+        ]);
+    kperf
+        .run(&["merge", "all/a.json", "other.json", "--mixed"])
+        .assert_exit_code(0);
+}

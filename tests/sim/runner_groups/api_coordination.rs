@@ -1,0 +1,201 @@
+//! Runner groups that coordinate through the Kubernetes API. The group is created in the simulator, which runs no
+//! processes, so the test acts as the kubelet.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kperf_control_plane::Client;
+use kperf_tests::{
+    ChildProcess, Kperf, ProcessOutput, SimServer, kperf,
+    runner_group_helpers::{assert_start_offsets, write_mixed_example},
+};
+use serde_json::Value;
+
+const NAMESPACE: &str = "/api/v1/namespaces/runnergroups-kperf-io";
+
+fn get(client: &Client, path: &str) -> Value {
+    client.get(path).unwrap().error_for_status().unwrap().json()
+}
+
+/// Writes the files of a runner pod's projected volume to a directory, and returns its path.
+fn mount_projected_volume(kperf: &Kperf, client: &Client, group: &str) -> PathBuf {
+    let job = get(
+        client,
+        &format!("/apis/batch/v1/namespaces/runnergroups-kperf-io/jobs/{group}"),
+    );
+    let directory = kperf.path("mounted");
+    fs::create_dir_all(&directory).unwrap();
+    let volumes = &job["spec"]["template"]["spec"]["volumes"];
+    for source in volumes[0]["projected"]["sources"].as_array().unwrap() {
+        let name = source["configMap"]["name"].as_str().unwrap();
+        let config_map = get(client, &format!("{NAMESPACE}/configmaps/{name}"));
+        for (key, text) in config_map["data"].as_object().into_iter().flatten() {
+            fs::write(directory.join(key), text.as_str().unwrap()).unwrap();
+        }
+        for (key, text) in config_map["binaryData"].as_object().into_iter().flatten() {
+            let bytes = STANDARD.decode(text.as_str().unwrap()).unwrap();
+            fs::write(directory.join(key), bytes).unwrap();
+        }
+    }
+    directory
+}
+
+/// Starts a runner with the arguments and environment that it would have in its pod.
+fn start_runner(
+    kperf: &Kperf,
+    server: &SimServer,
+    plan_dir: &Path,
+    group: &str,
+    index: u32,
+) -> ChildProcess {
+    let work = kperf.path(&format!("work-{index}"));
+    let mut command = kperf.command(&["runner", "pod", "-v=2", "--from"]);
+    command
+        .arg(plan_dir)
+        .arg("--work")
+        .arg(work)
+        .args(["--store", &format!("kube:runnergroups-kperf-io/{group}")])
+        .args([
+            "--name",
+            &format!("{group}-{index}-abcde"),
+            "--node",
+            "here",
+        ])
+        .args(["--kubeconfig", server.kubeconfig()])
+        .env("JOB_COMPLETION_INDEX", index.to_string());
+    ChildProcess::start(command)
+}
+
+fn rg(kperf: &Kperf, server: &SimServer, args: &[&str]) -> ProcessOutput {
+    let prefix = ["rg", "--kubeconfig", server.kubeconfig()];
+    kperf.run(&[&prefix, args].concat())
+}
+
+/// A pod that never starts blocks neither the other runners nor `rg result`.
+#[test]
+fn pending_runner_does_not_block_the_group() {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&["--kubernetes-version", "1.28"]);
+    let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
+    write_mixed_example(&kperf, |text| {
+        text.replace("name: mixed", "name: pending")
+            .replace("count: 5", "count: 2")
+            .replace("readyTimeout: 60", "readyTimeout: 2")
+            .replace("total: 200", "total: 40")
+    });
+    let rg = |args: &[&str]| rg(&kperf, &server, args);
+    // No node matches the affinity, so the simulator leaves the pods pending.
+    let run = [
+        "run",
+        "--runner-image=x",
+        "--affinity=no=node",
+        "--runnergroup=mixed.yaml",
+    ];
+    rg(&run)
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["Kubernetes 1.28; before 1.29, a failed runner is restarted"]);
+    // No report exists when the timeout expires: the command reports this instead of hanging.
+    rg(&["result", "pending", "--timeout=1s"])
+        .assert_exit_code(1)
+        .assert_stderr_contains(&[
+            "merging the reports received so far",
+            "no runner of group pending delivered a report",
+        ]);
+    let plan_dir = mount_projected_volume(&kperf, &client, "pending");
+    let mut only_runner = start_runner(&kperf, &server, &plan_dir, "pending", 1);
+    let _ = only_runner.wait().assert_exit_code(0);
+    let result = rg(&["result", "--timeout=0", "--output", "json=merged.json"]).assert_exit_code(1);
+    result.assert_stderr_contains(&[
+        "runner pending-0 is missing: never became ready",
+        "the result of runner group pending is incomplete: no report from 1 of 2 runners",
+    ]);
+    assert_eq!(kperf.json("merged.json")["overall"]["sent"], 40);
+    rg(&["result", "--raw-data"])
+        .assert_exit_code(1)
+        .assert_stderr_contains(&["ran without --raw-data"]);
+}
+
+#[test]
+fn runners_synchronise_and_report_through_the_kubernetes_api() {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&[]);
+    let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
+    write_mixed_example(&kperf, |text| {
+        text.replace("name: mixed", "name: carried")
+            .replace("count: 5", "count: 3")
+            .replace("total: 200", "total: 80")
+    });
+    let rg = |args: &[&str]| rg(&kperf, &server, args);
+    rg(&["run", "--runner-image=x", "--runnergroup=mixed.yaml"])
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["created runner group carried"]);
+    rg(&["run", "--runner-image=x", "--runnergroup=mixed.yaml"])
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["runner group carried already exists"]);
+    rg(&["result", "carried", "--wait=false"])
+        .assert_exit_code(1)
+        .assert_stderr_contains(&["runner carried-0 is missing: has no report yet"]);
+
+    let plan_dir = mount_projected_volume(&kperf, &client, "carried");
+    let mut running: Vec<_> = (0..3)
+        .map(|index| start_runner(&kperf, &server, &plan_dir, "carried", index))
+        .collect();
+    for runner in &mut running {
+        runner
+            .wait()
+            .assert_exit_code(0)
+            .assert_stderr_contains(&["3 of 3 runners start in"]);
+    }
+    let result = rg(&["result", "--output", "json=merged.json"]).assert_exit_code(0);
+    assert!(
+        result.stdout.contains("3 runners, start skew"),
+        "{}",
+        result.stdout
+    );
+    let merged = kperf.json("merged.json");
+    assert_eq!(merged["overall"]["sent"], 240);
+    assert_eq!(merged["overall"]["failed"], 0, "{merged:#}");
+    assert_start_offsets(&merged, 3);
+    for index in 0..3 {
+        let mailbox = get(
+            &client,
+            &format!("{NAMESPACE}/configmaps/carried.report-{index}"),
+        );
+        let mail: Value = serde_json::from_str(mailbox["data"]["mail"].as_str().unwrap()).unwrap();
+        // All runners share one clock.
+        let clock_offset_ms = mail["clock_ahead_ms"].as_i64().unwrap();
+        assert!(clock_offset_ms.abs() < 60_000, "{mail}");
+    }
+    let status = rg(&["status", "-o", "json"]).assert_exit_code(0);
+    let status: Value = serde_json::from_str(&status.stdout).unwrap();
+    assert_eq!(status[0]["reported"], 3, "{status:#}");
+
+    // A component that was corrupted in transit is not run.
+    let part = fs::read_dir(&plan_dir)
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .find(|path| path.to_str().unwrap().contains(".wasm.gz."))
+        .unwrap();
+    let bytes = fs::read(&part).unwrap();
+    fs::write(&part, &bytes[..bytes.len() / 2]).unwrap();
+    let mut damaged = start_runner(&kperf, &server, &plan_dir, "carried", 1);
+    assert_ne!(damaged.wait().code, Some(0));
+    rg(&["result"])
+        .assert_exit_code(1)
+        .assert_stderr_contains(&[
+            "runner carried-1-abcde on here is missing: ",
+            "is corrupt: ",
+        ]);
+
+    rg(&["delete"]).assert_exit_code(0);
+    let leftovers = get(
+        &client,
+        "/api/v1/configmaps?labelSelector=kperf-host.io%2Frunner-group",
+    );
+    assert_eq!(leftovers["items"].as_array().unwrap().len(), 0);
+    assert_eq!(client.get(NAMESPACE).unwrap().status, 404);
+    rg(&["status"]).assert_exit_code(0);
+}
