@@ -137,7 +137,7 @@ impl NodeTemplates {
 
 /// Spreads the node registrations, followed by each round of watches, evenly over `startup_ns`.
 fn startup_steps(config: &Config, nodes: &[Node], startup_ns: u64) -> BinaryHeap<Reverse<Step>> {
-    let watches = (0..objects::BASE_WATCH_COUNT + config.objects).map(Action::Watch);
+    let watches = (0..request_bodies::BASE_WATCH_COUNT + config.objects).map(Action::Watch);
     let rounds: Vec<Action> = [Action::Register].into_iter().chain(watches).collect();
     let count = u64::from(config.nodes);
     let spacing_ns = startup_ns / (rounds.len() as u64 * count).max(1);
