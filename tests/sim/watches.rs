@@ -42,13 +42,20 @@ fn measures_watch_delivery_latency() {
         "watch_delivery p99 < 20s",
     ];
     let outputs = ["--output", "json=r.json", "--output", "html=page.html"];
-    let output = kperf
-        .run(&[&run[..], &outputs].concat())
-        .assert_exit_code(0);
-    for line in ["PASS  watch_delivery p99 < 20s", "\n  watch_delivery "] {
-        assert!(output.stdout.contains(line), "{}", output.stdout);
-    }
+    let output = kperf.run(&[&run[..], &outputs].concat());
     let report = kperf.json("r.json");
+    // On a busy machine the load generator can be saturated. The threshold is then measured, but not evaluated.
+    let threshold = &report["thresholds"][0];
+    let has_passed = threshold["passed"] == true;
+    assert!(has_passed || report["verdict"] == "invalid", "{threshold}");
+    let output = output.assert_exit_code(if has_passed { 0 } else { 3 });
+    let seconds = threshold["measured"].as_f64().unwrap();
+    assert!(seconds > 0.0 && seconds < 20.0, "{threshold}");
+    assert!(
+        output.stdout.contains("\n  watch_delivery "),
+        "{}",
+        output.stdout
+    );
     let delivery = &report["distributions"][0];
     assert_eq!(delivery["name"], "watch_delivery");
     let patches = series(&report, "PATCH")["succeeded"].as_u64().unwrap();

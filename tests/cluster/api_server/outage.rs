@@ -87,7 +87,7 @@ fn paused_etcd_increases_max_latency() {
     let mut load = kperf.start_load(&run_args(
         "put version=v1 resource=configmaps namespace=default name=cm keySpaceSize=1 payloadSize=16",
         &["--kubeconfig", path_str(&kubeconfig)],
-        "--rate 20 --duration 8s --conns 1 --client 64",
+        "--rate 20 --duration 8s --conns 2 --client 160",
     ));
     plane.pause_etcd().unwrap();
     thread::sleep(Duration::from_secs(2));
@@ -95,7 +95,7 @@ fn paused_etcd_increases_max_latency() {
     let _ = load.wait().assert_exit_code(0);
     let report = kperf.json("r.json");
     assert_all_arrivals_counted(&report, 160);
-    // There are enough clients for all requests that were scheduled during the pause.
+    // There is a client for every request, however slow the server is.
     assert_eq!(overall_count(&report, "sent"), 160, "{report:#}");
     let max_ns = report["overall"]["service_time"]["percentiles_ns"]["p100"]
         .as_u64()
