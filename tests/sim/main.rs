@@ -36,6 +36,7 @@ mod large_inputs;
 mod load_interruptions;
 mod load_termination;
 mod many_request_types;
+mod markdown_output;
 mod merge_command;
 mod network_benchmarks;
 mod network_tool_parsers;

@@ -30,6 +30,7 @@ fn plugin_list_includes_builtin_plugins() {
         "kperf_json",
         "perf_data",
         "junit",
+        "markdown",
         "pushgateway",
     ] {
         assert!(names.contains(&name), "{name} is not in {names:?}");

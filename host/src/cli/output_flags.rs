@@ -10,7 +10,10 @@ use serde_json::{Map, Value};
 
 use crate::{
     cli::usage_errors::{is_url, redact_urls},
-    output::{run_exporters::ExportTarget, sink::Destination},
+    output::{
+        run_exporters::ExportTarget,
+        sink::{Destination, is_job_summary},
+    },
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
@@ -34,7 +37,7 @@ pub struct OutputArgs {
 
 impl OutputArgs {
     /// Returns the outputs for one of several runs. File names get the run's number and name as a suffix, and
-    /// directories get a subdirectory for the run.
+    /// directories get a subdirectory for the run. All runs append to the same job summary.
     pub fn for_run(&self, number: usize, run: &str) -> Self {
         let name: String = Path::new(run)
             .file_stem()
@@ -44,6 +47,7 @@ impl OutputArgs {
         let rewrite = |output: &String| {
             let (exporter, destination) = output.split_once('=')?;
             let path = match Destination::parse(destination).ok()? {
+                Destination::File(path) if is_job_summary(&path) => return None,
                 Destination::File(path) => {
                     let stem = path.file_stem()?.to_string_lossy();
                     let file = match path.extension() {

@@ -13,7 +13,7 @@ use kperf_runtime::{BeginContext, Exporter, Plugin, Reports};
 use tokio::sync::mpsc;
 
 use crate::{
-    output::sink::{Destination, ExporterSink},
+    output::sink::{Destination, ExporterSink, is_job_summary},
     process::{
         atomic_file,
         blocking_runtime::BlockingRuntime,
@@ -49,7 +49,9 @@ impl ExportTarget {
             return false;
         };
         // Replacing the file behind a link such as `/dev/stdout` would leave the descriptor with a deleted file.
-        self.is_builtin && path.symlink_metadata().map_or(true, |file| file.is_file())
+        self.is_builtin
+            && !is_job_summary(path)
+            && path.symlink_metadata().map_or(true, |file| file.is_file())
     }
 
     pub fn check(&self) -> Result<(), ExitError> {

@@ -20,6 +20,7 @@ mod write_policy;
 
 use write_policy::WritePolicy;
 
+pub use file::is_job_summary;
 pub use http::{HttpDestination, HttpLimits};
 
 /// Where an exporter writes.

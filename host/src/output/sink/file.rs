@@ -1,8 +1,8 @@
 //! Output files of exporters. A regular file is written atomically. A pipe or a device receives its data at the end,
-//! and is never replaced.
+//! and is never replaced. Neither is the job summary of GitHub Actions, to which the data is appended.
 
 use std::{
-    fs::{self, OpenOptions},
+    fs::{self, File, OpenOptions},
     io::{self, IsTerminal as _, Write as _},
     path::{Path, PathBuf},
     sync::Arc,
@@ -16,6 +16,18 @@ use super::{
     write_policy::WritePolicy,
 };
 use crate::process::atomic_file::{AtomicFile, create_parent_dirs};
+
+/// Returns true if `path` is the job summary of GitHub Actions, which all commands of a step share.
+pub fn is_job_summary(path: &Path) -> bool {
+    let resolve = |path: &Path| {
+        fs::canonicalize(path)
+            .or_else(|_| std::path::absolute(path))
+            .ok()
+    };
+    let summary = std::env::var_os("GITHUB_STEP_SUMMARY");
+    let summary = summary.and_then(|summary| resolve(Path::new(&summary)));
+    summary.is_some() && summary == resolve(path)
+}
 
 /// A file being written.
 pub(super) struct OutputFile {
@@ -31,6 +43,11 @@ enum Target {
     Special {
         spool: SpooledTempFile,
         path: PathBuf,
+    },
+    /// The data is buffered and appended at the end.
+    JobSummary {
+        spool: SpooledTempFile,
+        file: File,
     },
 }
 
@@ -57,6 +74,12 @@ impl Target {
                     path: path.to_owned(),
                 });
             }
+            _ if is_job_summary(path) => {
+                return Ok(Self::JobSummary {
+                    spool: SpooledTempFile::new(SPOOL_BYTES),
+                    file: OpenOptions::new().append(true).create(true).open(path)?,
+                });
+            }
             // Renaming onto a symbolic link would replace the link.
             Ok(_) => return AtomicFile::create(fs::canonicalize(path)?).map(Self::Regular),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
@@ -72,7 +95,7 @@ impl Target {
     fn write(&mut self, chunk: &[u8]) -> io::Result<()> {
         match self {
             Self::Regular(file) => file.write(chunk),
-            Self::Special { spool, .. } => spool.write_all(chunk),
+            Self::Special { spool, .. } | Self::JobSummary { spool, .. } => spool.write_all(chunk),
         }
     }
 
@@ -84,6 +107,7 @@ impl Target {
                 let is_terminal = device.is_terminal();
                 write_spool(spool, device, is_terminal)
             }
+            Self::JobSummary { spool, file } => write_spool(spool, file, false),
         }
     }
 }

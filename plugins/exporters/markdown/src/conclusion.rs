@@ -1,0 +1,179 @@
+//! Writes the result of a run, and the thresholds and warnings that explain it.
+
+use kperf_sdk::report::{Finding, LoadGeneratorStatus, Report, Severity, Threshold};
+use kperf_text::Amount;
+use run_result::{RunResult, ThresholdStatus};
+
+use crate::{
+    document::{
+        Column::{Number, Text},
+        Document, Row,
+    },
+    inline,
+};
+
+/// Code of the notes that name a measurement that was skipped, or a metric that could not be compared.
+const NOT_MEASURED: &str = "not-measured";
+
+pub(crate) fn write_result(
+    report: &Report,
+    title: &str,
+    is_simulated: bool,
+    document: &mut Document,
+) {
+    let result = RunResult::of(report);
+    let icon = match result {
+        RunResult::Pass => "✅",
+        RunResult::Fail | RunResult::Error => "❌",
+        RunResult::Inconclusive => "⚠️",
+        RunResult::Completed => "☑️",
+    };
+    let title = match title.trim() {
+        "" => default_title(report),
+        title => inline::message(title),
+    };
+    document.block(&format!("## {icon} {}: {title}", result.label()));
+
+    let target = if is_simulated {
+        "simulator (not representative of a real cluster)".to_owned()
+    } else {
+        inline::message(report.environment.get("target").map_or("", String::as_str))
+    };
+    let lines: Vec<String> = [
+        ("Conclusion", inline::message(&report.answer.message)),
+        ("Target", target),
+        ("Requests", requests(report)),
+        ("Load generator", load_generator(report).to_owned()),
+    ]
+    .iter()
+    .filter(|(_, text)| !text.is_empty())
+    .map(|(name, text)| format!("- **{name}:** {text}"))
+    .collect();
+    if !lines.is_empty() {
+        document.block(&lines.join("\n"));
+    }
+}
+
+fn default_title(report: &Report) -> String {
+    let description = report.description.trim();
+    // The description of a comparison repeats its conclusion.
+    if !description.is_empty() && !report.answer.message.starts_with(description) {
+        return inline::message(description);
+    }
+    let mut plugins = report.plugins.iter();
+    match plugins.find(|plugin| matches!(plugin.world.as_str(), "benchmark" | "tool")) {
+        Some(plugin) => inline::code(&plugin.name),
+        None if report.phases.is_empty() => "kperf-host".to_owned(),
+        None => "load test".to_owned(),
+    }
+}
+
+fn requests(report: &Report) -> String {
+    let overall = &report.overall;
+    if overall.sent == 0 {
+        return String::new();
+    }
+    let mut text = format!(
+        "{} sent, {} failed ({})",
+        inline::count(overall.sent),
+        inline::count(overall.failed),
+        inline::value(overall.failed as f64 / overall.sent as f64, "ratio")
+    );
+    // Several phases each have their own rate.
+    if let ([_], Some(rate)) = (report.phases.as_slice(), report.metric("achieved_rate")) {
+        text.extend([", ", &inline::value(rate, "requests-per-second")]);
+    }
+    text
+}
+
+fn load_generator(report: &Report) -> &'static str {
+    match report.load_generator_status() {
+        _ if report.phases.is_empty() => "",
+        Some(LoadGeneratorStatus::Ok) => "ok",
+        Some(LoadGeneratorStatus::Degraded) => "degraded; it may have distorted the measurements",
+        _ if report.is_server_behind() => {
+            "not the bottleneck; latency is underestimated, because requests failed or were never sent"
+        }
+        Some(LoadGeneratorStatus::Saturated) => "saturated; the metrics do not describe the server",
+        _ => "",
+    }
+}
+
+/// Lists the failed thresholds first, so that they are neither folded nor omitted.
+pub(crate) fn write_thresholds(report: &Report, document: &mut Document) {
+    let mut rows = Vec::new();
+    for status in ThresholdStatus::ALL {
+        let thresholds = report
+            .thresholds
+            .iter()
+            .filter(|threshold| ThresholdStatus::of(threshold, report) == status);
+        rows.extend(thresholds.map(|threshold| threshold_row(threshold, status)));
+    }
+    let columns = [
+        Text("Result"),
+        Text("Threshold"),
+        Number("Measured"),
+        Text("Reason"),
+    ];
+    document.table("Thresholds", &columns, &rows);
+}
+
+fn threshold_row(threshold: &Threshold, status: ThresholdStatus) -> Row {
+    let measured = threshold.measured.map_or_else(
+        || "no samples".to_owned(),
+        |value| {
+            inline::amount(&Amount::distinct_from(
+                value,
+                threshold.limit,
+                &threshold.unit,
+            ))
+        },
+    );
+    vec![
+        status_cell(status),
+        inline::code(&threshold.expression),
+        measured,
+        inline::message(&threshold.reason),
+    ]
+}
+
+pub(crate) fn status_cell(status: ThresholdStatus) -> String {
+    let icon = match status {
+        ThresholdStatus::Failed => "❌",
+        ThresholdStatus::NotEvaluated => "⚠️",
+        ThresholdStatus::Passed => "✅",
+    };
+    format!("{icon} {}", status.label())
+}
+
+pub(crate) fn write_warnings(report: &Report, document: &mut Document) {
+    let mut items = Vec::new();
+    for (label, severity) in [
+        ("Error", Severity::Error),
+        ("Warning", Severity::Warning),
+        ("Skipped", Severity::Info),
+    ] {
+        let is_listed = |finding: &&Finding| {
+            finding.severity().unwrap_or(Severity::Warning) == severity
+                && (severity != Severity::Info || finding.code == NOT_MEASURED)
+                && finding.message != report.answer.message
+        };
+        let findings = report.findings.iter().filter(is_listed);
+        items.extend(
+            findings.map(|finding| format!("**{label}:** {}", inline::message(&finding.message))),
+        );
+    }
+    document.list("Warnings", &items);
+}
+
+pub(crate) fn write_footer(report: &Report, document: &mut Document) {
+    let duration = match report.length_ns {
+        0 => String::new(),
+        ns => format!(", duration {}", inline::duration(ns)),
+    };
+    document.block(&format!(
+        "<sub>kperf-host {}, run {}{duration}</sub>",
+        inline::code(&report.host_version),
+        inline::code(&report.run_id)
+    ));
+}

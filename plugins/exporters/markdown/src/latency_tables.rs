@@ -1,0 +1,104 @@
+//! Writes the latencies and the errors of requests, and the latencies of other operations such as pod startup.
+
+use kperf_sdk::report::{Distribution, Histogram, Report, Series};
+
+use crate::{
+    benchmark_tables::{INCIDENT_SLOWDOWN, SEARCH_STEP},
+    document::{
+        Column::{self, Number, Text},
+        Document, Row,
+    },
+    inline,
+};
+
+pub(crate) fn write(report: &Report, document: &mut Document) {
+    write_distributions(report, document);
+    let is_search = report.metric(SEARCH_STEP).is_some();
+    // Percentiles over all steps of a search, or over all periods of an incident, describe none of them.
+    let has_totals = !is_search && report.metric(INCIDENT_SLOWDOWN).is_none();
+    if has_totals {
+        write_overall(&report.overall, document);
+    }
+    // The table of a search's steps has the latencies of its phases.
+    if report.phases.len() > 1 && !is_search {
+        let phases = report.phases.iter();
+        let rows: Vec<Row> = phases
+            .map(|phase| series_row(&phase.name, &phase.overall))
+            .collect();
+        document.table("Response time by phase", &series_columns("Phase"), &rows);
+    }
+    if has_totals && report.series.len() > 1 {
+        let series = report.series.iter();
+        let rows: Vec<Row> = series
+            .map(|series| series_row(&series.name, series))
+            .collect();
+        let columns = series_columns("Request");
+        document.table("Response time by request", &columns, &rows);
+    }
+    let errors = report.overall.errors.iter();
+    let rows: Vec<Row> = errors
+        .map(|(class, count)| vec![inline::code(class), inline::count(*count)])
+        .collect();
+    document.table("Errors", &[Text("Error"), Number("Requests")], &rows);
+}
+
+fn write_overall(overall: &Series, document: &mut Document) {
+    let rows: Vec<Row> = [
+        ("response (from scheduled send)", &overall.response_time),
+        ("service (from actual send)", &overall.service_time),
+    ]
+    .into_iter()
+    .filter(|(_, histogram)| histogram.count > 0)
+    .map(|(name, histogram)| with_percentiles(vec![name.to_owned()], histogram))
+    .collect();
+    let columns = with_percentile_columns(&[Text("All requests")]);
+    document.table("Latency", &columns, &rows);
+}
+
+fn write_distributions(report: &Report, document: &mut Document) {
+    let distributions: Vec<&Distribution> = report
+        .distributions
+        .iter()
+        .filter(|distribution| distribution.times.count > 0 || distribution.missing > 0)
+        .collect();
+    let is_distinctive = |key: &str, value: &str| {
+        let mut others = distributions.iter();
+        others.any(|other| other.label(key) != Some(value))
+    };
+    let rows: Vec<Row> = distributions
+        .iter()
+        .map(|distribution| {
+            let cells = vec![
+                inline::labelled(&distribution.name, &distribution.labels, &is_distinctive),
+                inline::count(distribution.times.count),
+                inline::count(distribution.missing),
+            ];
+            with_percentiles(cells, &distribution.times)
+        })
+        .collect();
+    let columns = [Text("Measurement"), Number("Samples"), Number("Missing")];
+    let columns = with_percentile_columns(&columns);
+    document.table("Latency by measurement", &columns, &rows);
+}
+
+fn series_columns(name: &'static str) -> Vec<Column> {
+    with_percentile_columns(&[Text(name), Number("Sent"), Number("Failed")])
+}
+
+fn series_row(name: &str, series: &Series) -> Row {
+    let cells = vec![
+        inline::code(name),
+        inline::count(series.sent),
+        inline::count(series.failed),
+    ];
+    with_percentiles(cells, &series.response_time)
+}
+
+fn with_percentile_columns(columns: &[Column]) -> Vec<Column> {
+    [columns, &["p50", "p90", "p99", "max"].map(Number)].concat()
+}
+
+fn with_percentiles(mut cells: Row, histogram: &Histogram) -> Row {
+    cells.extend([0.5, 0.9, 0.99, 1.0].map(|q| inline::quantile(histogram, q)));
+    cells
+}
