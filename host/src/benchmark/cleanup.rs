@@ -60,7 +60,7 @@ pub fn print_cleanup_report(report: &CleanupReport, run: &RunId, live: &LiveView
     let deleted: Vec<String> = report
         .deleted
         .iter()
-        .map(|(resource, count)| format!("{count} {resource}"))
+        .map(|(resource, count)| kperf_cluster::api::count_objects(*count, resource))
         .collect();
     if !deleted.is_empty() {
         print(format!("deleted {}", deleted.join(", ")));

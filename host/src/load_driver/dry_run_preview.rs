@@ -212,9 +212,13 @@ fn print_objects(objects: &[AffectedObject]) {
             .or_default() += 1;
     }
     if !omitted.is_empty() {
-        let counts = omitted
-            .into_iter()
-            .map(|((effect, resource), count)| format!("{} {count} {resource}", verb(effect)));
+        let counts = omitted.into_iter().map(|((effect, resource), count)| {
+            format!(
+                "{} {}",
+                verb(effect),
+                kperf_cluster::api::count_objects(count, resource)
+            )
+        });
         let counts = truncated(counts.collect(), MAX_CAVEATS).join(", ");
         lines.push(format!(
             "and {} more: {counts}",
