@@ -1,5 +1,6 @@
 //! Selects the values in a report that a threshold refers to.
 
+use kperf_engine::phase_result::counter;
 use kperf_report::{Counts, Distribution, Labels, Metric, Report, Series};
 
 use super::Measurement;
@@ -76,12 +77,31 @@ impl Selector {
         let sum = self
             .sum(report.phases.iter().map(|phase| &phase.counters))
             .or_else(|| self.sum([&report.overall.counters]));
-        // Reports may omit these two counters if they are 0.
-        let defaults_to_zero = ["late", "dropped"]
-            .iter()
-            .any(|name| self.matches_name(name));
-        sum.or(defaults_to_zero.then_some(0))
+        sum.or_else(|| self.is_omitted_zero(report).then_some(0))
             .map(Measurement::count)
+    }
+
+    /// Reports omit some counters if they are 0. Returns true for such a counter if the run would have counted it.
+    fn is_omitted_zero(&self, report: &Report) -> bool {
+        let has_load = report.phases.iter().any(|phase| !phase.is_bulk());
+        let has_metric = |name| report.metric(name).is_some();
+        let has_apf_metrics = has_metric("server_seats") || has_metric("server_queue_wait");
+        [
+            (counter::LATE, true),
+            (counter::DROPPED, true),
+            (counter::WATCH_EVENTS, has_load),
+            (counter::WATCHES_ENDED, has_load),
+            (
+                counter::UNCOMPRESSED_BYTES,
+                has_load && report.overall.received_bytes == 0,
+            ),
+            ("server_requests_failed", has_metric("server_requests")),
+            ("server_restarted", has_metric("server_answered")),
+            ("server_rejected", has_apf_metrics),
+            ("server_rejected_sum", has_apf_metrics),
+        ]
+        .into_iter()
+        .any(|(name, is_counted)| is_counted && self.matches_name(name))
     }
 
     fn sum<'a>(&self, counters: impl IntoIterator<Item = &'a Counts>) -> Option<u64> {

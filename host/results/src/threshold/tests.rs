@@ -476,3 +476,41 @@ fn duration_in_threshold_must_be_one_number_with_a_unit() {
         assert!(parse(time).is_err(), "{time}");
     }
 }
+
+#[test]
+fn omitted_counter_is_zero_only_if_the_run_counted_it() {
+    let measured = |report: &Report, name: &str| {
+        let spec = ThresholdSpec::parse(&format!("{name} == 0")).unwrap();
+        evaluate(report, &[spec])[0].measured
+    };
+    let bulk = Phase {
+        settings: labels([("kind", "bulk")]),
+        ..Phase::default()
+    };
+    let uncounted = Report {
+        phases: vec![bulk],
+        ..Report::default()
+    };
+    let server_metrics = ["server_requests", "server_answered", "server_seats"];
+    let counted = Report {
+        phases: vec![Phase::default()],
+        metrics: server_metrics
+            .map(|name| metric(name, 1.0, "count", &[]))
+            .to_vec(),
+        ..Report::default()
+    };
+    for name in [
+        "watch_events",
+        "watches_ended",
+        "uncompressed_bytes",
+        "server_requests_failed",
+        "server_restarted",
+        "server_rejected",
+        "server_rejected_sum",
+    ] {
+        assert_eq!(measured(&counted, name), Some(0.0), "{name}");
+        assert_eq!(measured(&uncounted, name), None, "{name}");
+    }
+    // A misspelt label value must not pass.
+    assert_eq!(measured(&counted, "server_rejected{reason=\"typo\"}"), None);
+}
