@@ -151,8 +151,7 @@ pub fn run(
     let access_findings =
         required_grants::simulator_access_finding(&host.session.gate().missing_grants());
     results.findings.extend(access_findings);
-    let mut facts = run_facts(&run, benchmark, &run_info);
-    facts.environment.extend(host.server_version.clone());
+    let facts = run_facts(&run, &host, &run_info);
     let mut report = report_builder::build(&facts, &phases, results);
     if benchmark
         .kperf
@@ -244,10 +243,10 @@ impl CoreCountScraper {
     }
 }
 
-fn run_facts(run: &Run, benchmark: &Benchmark, run_info: &RunInfo) -> RunMetadata {
-    let mut plugin_facts = Vec::new();
-    run_info.add_to(&mut plugin_facts);
-    let mut facts = run.facts([&*benchmark.plugin].into_iter(), plugin_facts);
+fn run_facts(run: &Run, host: &Host, run_info: &RunInfo) -> RunMetadata {
+    let plugins = [&*host.benchmark.plugin].into_iter();
+    let mut facts = run.facts(plugins, host.server_version.clone());
+    run_info.add_to(&mut facts.environment);
     if !run_info.description.is_empty() {
         facts.description.clone_from(&run_info.description);
     }

@@ -96,14 +96,18 @@ impl RunInfo {
                 Value::String(text) => text.clone(),
                 other => other.to_string(),
             };
-            let is_taken = environment
-                .iter()
-                .take(host_fact_count)
-                .any(|(key, _)| key == name);
+            let is_taken = OPTIONAL_HOST_FACTS.contains(&name.as_str())
+                || environment
+                    .iter()
+                    .take(host_fact_count)
+                    .any(|(key, _)| key == name);
             environment.push((fact_name(name, is_taken), text));
         }
     }
 }
+
+/// Facts that the host sets only for some runs. Their absence has a meaning too, so a benchmark may never set them.
+const OPTIONAL_HOST_FACTS: [&str; 3] = [kperf_report::SIMULATOR_KEY, "grants", "k8sVersion"];
 
 pub(super) fn fact_name(name: &str, is_taken: bool) -> String {
     if is_taken {
