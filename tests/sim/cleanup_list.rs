@@ -116,3 +116,21 @@ fn omits_objects_inside_listed_namespaces() {
     let expected = ("r1".to_owned(), "own,objects/configmaps=1".to_owned());
     assert_eq!(list(user), [expected]);
 }
+
+#[test]
+fn finds_and_deletes_the_pods_of_post_del() {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&[]);
+    let user = ClusterCli {
+        kperf: &kperf,
+        kubeconfig: server.kubeconfig(),
+    };
+    let load = "run --plugin post_del --set namespace=default --set deleteRatio=0 --total 1";
+    let report = user.run_json(load);
+    let run = report["run_id"].as_str().unwrap();
+    assert_eq!(list(user), [(run.to_owned(), "objects/pods=1".to_owned())]);
+    user.run(&format!("cleanup --run {run}"))
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["deleted 1 pod\n"]);
+    assert_eq!(list(user), []);
+}

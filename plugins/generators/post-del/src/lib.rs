@@ -2,8 +2,7 @@
 //!
 //! A pod may only be deleted after its creation has succeeded, so this generator observes the responses. Unlike
 //! kperf's, the queue of created names is bounded. Pods that do not fit in the queue remain in the cluster, as do the
-//! pods still queued at the end. All pods carry the label `kperf.io/run`:
-//! `kubectl delete pods -A -l kperf.io/run=<run id>` removes them.
+//! pods still queued at the end. All pods carry the run's label, so `kperf-host cleanup --run ID` removes them.
 
 mod deletion_queue;
 mod pod_manifest;

@@ -1,4 +1,4 @@
-//! Pod bodies: the same as kperf's, plus a label for finding the pods later.
+//! Pod bodies: the same as kperf's, plus labels for finding the pods later.
 
 use kperf_sdk::generator::Part;
 use kperf_sdk::serde_json::{Value, json};
@@ -68,7 +68,12 @@ fn pod(namespace: &str, names: &NameGenerator, virtual_nodes: bool) -> Value {
         "metadata": {
             "name": format!("{}{NUMBER}", names.prefix()),
             "namespace": namespace,
-            "labels": {"app": "fake-pod", "kperf.io/run": names.run_label()},
+            "labels": {
+                "app": "fake-pod",
+                "kperf-host.io/run": names.run_label(),
+                // Existing scripts select the pods by this label.
+                "kperf.io/run": names.run_label(),
+            },
         },
         "spec": spec,
     })

@@ -43,7 +43,7 @@ impl NameGenerator {
         &self.prefix
     }
 
-    /// Returns the value of the label `kperf.io/run`: the run ID if it is a valid label value, otherwise the digest.
+    /// Returns the value of the run labels: the run ID if it is a valid label value, otherwise the digest.
     pub(crate) fn run_label(&self) -> &str {
         &self.run_label
     }

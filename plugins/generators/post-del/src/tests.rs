@@ -76,7 +76,7 @@ fn pod_body_matches_kperf() {
     assert_eq!(pod["metadata"]["namespace"], "ns-0");
     assert_eq!(
         pod["metadata"]["labels"],
-        json!({"app": "fake-pod", "kperf.io/run": "test-run"})
+        json!({"app": "fake-pod", "kperf-host.io/run": "test-run", "kperf.io/run": "test-run"})
     );
     let container = &pod["spec"]["containers"][0];
     assert_eq!(container["name"], "fake-container");
