@@ -93,6 +93,31 @@ fn example_incidents_pass_validation_and_dry_run() {
 }
 
 #[test]
+fn webhook_incidents_are_rejected_by_the_simulator_before_any_write() {
+    let kperf = kperf!();
+    for name in ["slow-webhook", "conversion", "noisy-neighbour", "own-level"] {
+        let file = kperf_tests::repo_root().join(format!("examples/incidents/{name}.yaml"));
+        let output = kperf
+            .run(&[
+                "run",
+                file.to_str().unwrap(),
+                "--sim",
+                "--output",
+                "json=r.json",
+            ])
+            .assert_exit_code(2);
+        let report = kperf.json("r.json");
+        let message = report["answer"]["message"].as_str().unwrap();
+        assert!(
+            message.contains("does not support admission webhooks"),
+            "{message}"
+        );
+        assert_eq!(report["phases"], json!([]));
+        assert!(!output.stderr.contains("deleted"), "{output:?}");
+    }
+}
+
+#[test]
 fn load_impersonates_configured_user() {
     let kperf = kperf!();
     let server = kperf.start_sim(&["--audit-log", "audit.log"]);

@@ -7,7 +7,7 @@ use kperf_sdk::benchmark::prelude::*;
 use crate::{
     config::{DisruptionKind, Incident},
     object_spec::Objects,
-    provision_objects, timeline,
+    provision_objects, slow_webhooks, timeline,
 };
 
 pub(crate) fn check(incident: &Incident, is_dry_run: bool) -> Result<(), Failure> {
@@ -49,6 +49,11 @@ pub(crate) fn check(incident: &Incident, is_dry_run: bool) -> Result<(), Failure
             DisruptionKind::Webhook(webhook) if !is_host_and_port(&webhook.address) => {
                 let key = format!("{key}.webhook.address");
                 return Err(Failure::invalid_config(key, "must be HOST or HOST:PORT"));
+            }
+            DisruptionKind::Webhook(_) if slow_webhooks::are_unsupported() => {
+                let message = "the target does not support admission webhooks; the simulator has none, so run this \
+                               incident against a real API server";
+                reject_or_warn(format!("{key}.webhook"), message.to_owned())?;
             }
             DisruptionKind::Webhook(_) => {}
         }

@@ -4,8 +4,14 @@ use kperf_formats::go_duration::parse;
 use kperf_sdk::benchmark::prelude::*;
 use serde::{Deserializer, de::Error as _};
 
-use crate::config::{Disruption, DisruptionKind};
+use crate::{
+    config::{Disruption, DisruptionKind},
+    provision_objects,
+};
 
+/// The kind that registers a webhook. Conversion webhooks need it too, for their probe.
+const API_VERSION: &str = "admissionregistration.k8s.io/v1";
+const KIND: &str = "ValidatingWebhookConfiguration";
 /// Stays below the maximum webhook timeout of API servers, which is 30 s.
 const MAX_DELAY_MS: u64 = 25_000;
 /// An API server picks up a new webhook within a second, unless it is very busy.
@@ -72,6 +78,12 @@ fn to_domain_name(name: &str) -> String {
     }
 }
 
+/// Returns true if the server does not serve webhook configurations.
+pub(crate) fn are_unsupported() -> bool {
+    provision_objects::probe_kind(&json!({"apiVersion": API_VERSION, "kind": KIND}))
+        .is_err_and(|failure| failure.code == "no-such-kind")
+}
+
 /// Starts and registers the webhooks of the incident. They respond without delay until the incident starts.
 pub(crate) fn register<'a>(
     disruptions: &'a [Disruption],
@@ -127,7 +139,7 @@ impl ActiveWebhook<'_> {
         let url = client_config["url"].as_str().unwrap_or_default();
         let message = format!(
             "{}: the API server did not call the webhook at {url}: allow connections to this machine, or set \
-             `webhook.address` to an address that the server can reach. The simulator does not call webhooks",
+             `webhook.address` to an address that the server can reach",
             self.name
         );
         Err(Failure::new("unreachable", message))
@@ -170,8 +182,8 @@ impl ActiveWebhook<'_> {
             webhooks.push(webhook(name, rules, json!({})));
         }
         json!({
-            "apiVersion": "admissionregistration.k8s.io/v1",
-            "kind": "ValidatingWebhookConfiguration",
+            "apiVersion": API_VERSION,
+            "kind": KIND,
             "metadata": {"name": format!("{namespace}-{}", name.replace('.', "-"))},
             "webhooks": webhooks,
         })
