@@ -11,11 +11,11 @@ pub const FOREGROUND: &str = "Foreground deletion behaves like background deleti
 pub const ADMISSION: &str = "The only admission control is Pod Security (pod-security.kubernetes.io/enforce), for pods that access their node. \
     Authorisation distinguishes only an administrator and system:anonymous.";
 pub const CONTROLLERS: &str = "The controllers ignore minReadySeconds, PodDisruptionBudgets, StatefulSet volume claims, preferred affinity, topology \
-    spread and priorities, and do not adopt orphans. There are no controllers for ReplicationControllers, CronJobs, \
+    spread and priorities, and do not adopt orphans. There are no controllers for CronJobs, \
     HorizontalPodAutoscalers and endpoints.";
 pub const KUBEVIRT: &str = "KubeVirt (kubevirt=true) supports VirtualMachines, VirtualMachineInstances and their replica sets, without schemas, webhooks, migrations \
-    and snapshots. Its subresource API starts, stops, restarts and pauses VMs and changes their volumes, except with the run \
-    strategies Manual and RerunOnFailure.";
+    and snapshots. Its subresource API starts, stops, restarts and pauses VMs and changes their volumes. Stopping and starting a VM \
+    replaces the run strategies RerunOnFailure and Once with Halted and Always.";
 pub const PROCESS: &str = "On macOS, /metrics does not report CPU time and memory.";
 
 pub const ALL: &[&str] = &[
