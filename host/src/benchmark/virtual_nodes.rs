@@ -208,3 +208,24 @@ impl Host {
         self.progress.set_step(&step, done, total);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn failure_of_a_pool_that_the_run_deletes_has_no_advice_to_delete_it() {
+        let error = PoolError::NotReady {
+            name: "a".to_owned(),
+            ready: 1,
+            total: 2,
+            timeout: Duration::from_secs(3),
+            reason: "kwok is not running".to_owned(),
+        };
+        assert!(error.next_step().unwrap().contains("nodepool delete a`"));
+        assert_eq!(
+            pool_error_to_failure(error).message,
+            "nodepool a: 1 of 2 nodes are ready after 3 s; kwok is not running"
+        );
+    }
+}

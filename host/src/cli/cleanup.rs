@@ -153,7 +153,11 @@ async fn delete_pools(
                 kperf_text::count(deleted.nodes, "node")
             )),
             Err(error) => {
-                live.print_message(&format!("run {run}: {error}"));
+                let next_step = error.next_step().map(|step| format!("; {step}"));
+                live.print_message(&format!(
+                    "run {run}: {error}{}",
+                    next_step.unwrap_or_default()
+                ));
                 outcome.has_leftovers = true;
             }
         }

@@ -24,7 +24,7 @@ pub fn format_event(pool: &str, event: &PoolEvent) -> String {
     }
 }
 
-/// Attaches the exit code to a node pool error.
+/// Attaches the exit code and the next step to a node pool error.
 pub fn with_exit_code(error: PoolError) -> ExitError {
     let exit = match &error {
         error if error.is_usage() => Exit::Usage,
@@ -32,5 +32,8 @@ pub fn with_exit_code(error: PoolError) -> ExitError {
         PoolError::Api { source, .. } => exit_code::for_api_failure(source),
         _ => Exit::Failure,
     };
-    exit.with_error(error)
+    match error.next_step() {
+        Some(next_step) => exit.with_error(anyhow::anyhow!("{error}; {next_step}")),
+        None => exit.with_error(error),
+    }
 }

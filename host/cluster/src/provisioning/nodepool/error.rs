@@ -35,10 +35,8 @@ pub enum PoolError {
     },
     /// Not all nodes became ready in time. Created objects remain.
     #[error(
-        "nodepool {name}: {ready} of {total} nodes are ready after {} s; {reason}. The pool was not deleted: \
-         run the same command again to continue, or delete it with `kperf-host vc nodepool delete {}`",
-        timeout.as_secs_f64(),
-        kperf_text::shell_quote(name)
+        "nodepool {name}: {ready} of {total} nodes are ready after {} s; {reason}",
+        timeout.as_secs_f64()
     )]
     NotReady {
         name: String,
@@ -48,7 +46,7 @@ pub enum PoolError {
         reason: String,
     },
     #[error(
-        "nodepool {name}: timed out after {} s waiting for the deletion of {remaining}; run the same command again to continue",
+        "nodepool {name}: timed out after {} s waiting for the deletion of {remaining}",
         timeout.as_secs_f64()
     )]
     DeletionTimeout {
@@ -58,10 +56,7 @@ pub enum PoolError {
         timeout: Duration,
     },
     /// Created objects remain.
-    #[error(
-        "nodepool {name}: interrupted; run the same command again to continue, or delete the pool with `kperf-host vc nodepool delete {}`",
-        kperf_text::shell_quote(name)
-    )]
+    #[error("nodepool {name}: interrupted")]
     Interrupted { name: String },
     #[error("{context}: {source}")]
     Api { context: String, source: ApiFailure },
@@ -81,6 +76,21 @@ impl PoolError {
     pub(super) fn api(context: impl Into<String>) -> impl FnOnce(ApiFailure) -> Self {
         let context = context.into();
         |source| Self::Api { context, source }
+    }
+
+    /// How to continue after a command that leaves the pool as it is. This is not part of the message, because a
+    /// benchmark deletes its pools itself.
+    pub fn next_step(&self) -> Option<String> {
+        match self {
+            Self::NotReady { name, .. } | Self::Interrupted { name } => Some(format!(
+                "run the same command again to continue, or delete the pool with `kperf-host vc nodepool delete {}`",
+                kperf_text::shell_quote(name)
+            )),
+            Self::DeletionTimeout { .. } => {
+                Some("run the same command again to continue".to_owned())
+            }
+            _ => None,
+        }
     }
 
     /// True if the arguments were invalid, so that no request was sent.
