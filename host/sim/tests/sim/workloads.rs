@@ -226,6 +226,17 @@ async fn replica_set_replaces_deleted_pod() {
 }
 
 #[tokio::test]
+async fn replication_controller_runs_its_pods() {
+    let (_sim, mut client) = start_and_connect(fast_config(2)).await;
+    let mut body = workload("r", 2);
+    body["spec"]["selector"] = json!({"app": "r"});
+    let path = "/api/v1/namespaces/ns-0/replicationcontrollers";
+    create(&mut client, path, &body).await;
+    let is_ready = |controller: &Value| controller["status"]["readyReplicas"] == 2;
+    poll_until(&mut client, &format!("{path}/r"), is_ready).await;
+}
+
+#[tokio::test]
 async fn stateful_set_creates_scales_and_updates_pods_in_order() {
     let (_sim, mut client) = start_and_connect(fast_config(2)).await;
     let mut body = workload("s", 3);
