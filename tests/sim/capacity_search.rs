@@ -189,7 +189,14 @@ fn applies_load_flags_and_rejects_unsupported_ones() {
     let _ = kperf
         .run(&[&GETS[..], &short, &threshold, &load].concat())
         .assert_exit_code(3);
-    let phases = kperf.json("r.json")["phases"].clone();
+    let report = kperf.json("r.json");
+    assert_eq!(
+        metric(&report, "search_step", &[("step", "20/s")]),
+        Some(20.0)
+    );
+    let expression = [("expression", "response p50 < 2s")];
+    assert_eq!(metric(&report, "latency_threshold", &expression), Some(2.0));
+    let phases = &report["phases"];
     for (name, value) in [
         ("clients", "3"),
         ("conns", "2"),

@@ -13,6 +13,7 @@
 //! | `incident_begin`, `incident_end` | seconds | time since the start of the run |
 //! | `incident_slowdown` | times | median latency during the incident, as a multiple of the baseline |
 //! | `incident_recovery` | seconds | time from the end of the incident until the load returned to its baseline |
+//! | `latency_threshold` | seconds | the limit of a quiet load's latency threshold; labels `load` and `expression` |
 
 mod config;
 mod dry_run_preview;

@@ -128,6 +128,7 @@ fn evaluate_load(load: &QuietLoad, timeline: &Timeline) -> Result<LoadResult, Fa
             format!("{name}: no baseline: no responses were received before the incident");
         Failure::new("load", message)
     })?;
+    diagnosis::threshold_evaluation::report_latency_thresholds(&load.thresholds, Some(name));
     let labels = [Label::from(("load", name.as_str()))];
     run::report_metric("incident_slowdown", impact.slowdown(), "times", &labels);
     if let Some(recovery_seconds) = impact.recovery_seconds {

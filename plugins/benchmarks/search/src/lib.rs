@@ -16,6 +16,8 @@
 //! | `highest_rate` | requests-per-second or objects-per-second | the highest rate at which all thresholds passed |
 //! | `lowest_rate_missed` | the same | the lowest rate above it at which a threshold failed |
 //! | `highest_count`, `lowest_count_missed` | count | the same bounds for `grow`, which increases a count instead of the rate |
+//! | `search_step` | as `highest_rate` or `highest_count` | the rate or count of each step; labels `step`, `result` (`pass` or `fail`) and `reason` |
+//! | `latency_threshold` | seconds | the limit of each latency threshold; label `expression` |
 //! | `objects_without_times` | objects | new objects of a step whose latency to their condition is unknown; omitted if 0 |
 
 mod pod_rate_step;
@@ -155,7 +157,7 @@ impl Benchmark for Search {
         match (&config.profile, &config.pod) {
             (Some(profile), None) => {
                 let load = request_rate_step::RequestWorkload::new(profile, &config)?;
-                validate_thresholds(load.thresholds())?;
+                register_thresholds(load.thresholds())?;
                 load.validate(config.from)?;
                 if context.dry_run {
                     findings::info("dry-run", &load.describe_plan());
@@ -170,7 +172,7 @@ impl Benchmark for Search {
             }
             (None, Some(pod)) => {
                 let mut workload = pod_rate_step::PodWorkload::new(&context, pod, &config)?;
-                validate_thresholds(workload.thresholds())?;
+                register_thresholds(workload.thresholds())?;
                 if context.dry_run {
                     findings::info("dry-run", &workload.describe_plan());
                     declare_objects(&context, pod);
@@ -225,7 +227,7 @@ fn search_growth(
     config: &Config,
 ) -> Result<Verdict, Failure> {
     let mut workload = scale_step::GrowthWorkload::new(context, grow, config)?;
-    validate_thresholds(workload.thresholds())?;
+    register_thresholds(workload.thresholds())?;
     workload.validate()?;
     if context.dry_run {
         findings::info("dry-run", &workload.describe_plan());
@@ -251,9 +253,26 @@ fn search_growth(
     )
 }
 
-/// Validates the syntax of the thresholds before any load is sent.
-fn validate_thresholds(thresholds: &[String]) -> Result<(), Failure> {
-    run::judge("", thresholds, None).map(|_| ())
+/// Validates the syntax of the thresholds before any load is sent, and records their limits.
+fn register_thresholds(thresholds: &[String]) -> Result<(), Failure> {
+    run::judge("", thresholds, None)?;
+    diagnosis::threshold_evaluation::report_latency_thresholds(thresholds, None);
+    Ok(())
+}
+
+fn report_step(name: &str, value: f64, unit: &str, step: &StepResult) {
+    let result = if step.failures.is_empty() {
+        "pass"
+    } else {
+        "fail"
+    };
+    let reason = step.failures.join(", ");
+    let labels = [
+        ("step", name),
+        ("result", result),
+        ("reason", reason.as_str()),
+    ];
+    run::report_metric("search_step", value, unit, &labels.map(Label::from));
 }
 
 /// The reason why a search stopped before it reached the requested precision.
@@ -366,6 +385,7 @@ fn search(
             _ => StepOutcome::Failed,
         };
         rate_search.record(rate, outcome);
+        report_step(&name, rate, dimension.unit, &result);
         steps.push((rate, result));
         if outcome == StepOutcome::Passed && rate_search.highest_passed() == Some(rate) {
             run::conclude_from(&name);

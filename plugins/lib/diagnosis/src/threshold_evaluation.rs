@@ -111,6 +111,21 @@ fn describe_failure(threshold: &str, result: &run::Judged, error_ratio: f64) -> 
     }
 }
 
+/// Records the limit of each latency threshold as the metric `latency_threshold`, so that exporters can draw it. The
+/// report's own thresholds are only those that apply to the whole run.
+pub fn report_latency_thresholds(thresholds: &[String], load: Option<&str>) {
+    for threshold in thresholds {
+        let bound = parse_bound(threshold);
+        let has_time_unit = threshold.trim_end().ends_with(['s', 'm', 'h']);
+        if has_time_unit && bound.is_finite() {
+            let labels = [("expression", threshold.as_str())].into_iter();
+            let labels = labels.chain(load.map(|load| ("load", load)));
+            let labels: Vec<Label> = labels.map(Label::from).collect();
+            run::report_metric("latency_threshold", bound, "seconds", &labels);
+        }
+    }
+}
+
 /// Returns the bound of a threshold in its base unit, or NaN if it cannot be parsed.
 fn parse_bound(threshold: &str) -> f64 {
     let bound = threshold.rsplit(['<', '>', '=']).next().unwrap_or_default();
