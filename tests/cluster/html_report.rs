@@ -1,34 +1,91 @@
 //! The report of the `html` exporter in a real browser.
 
-use std::process::Command;
+use std::{fs, process::Command};
 
-use kperf_tests::{kperf, skip_without};
+use kperf_tests::{Kperf, kperf, repo_root, skip_without};
+use serde_json::{Value, json};
 
 /// The name of the executable on Debian.
 const BROWSER: &str = "chromium";
+/// Opens pages in frames, uses them, and writes its observations into its body.
+const PROBE: &str = include_str!("html_report/probe.html");
 
 #[test]
-fn html_report_is_self_contained_and_matches_json() {
+fn html_reports_fit_narrow_screens_show_values_and_load_nothing() {
     if skip_without(&[BROWSER]) {
         return;
     }
     let kperf = kperf!();
-    let load_args = ["run", "--plugin", "stale_get", "--set", "name=node-1"];
-    let run_args = [
-        "--sim",
-        "--rate",
-        "100",
-        "--duration",
-        "3s",
-        "--threshold",
-        "response p50 < 1ns",
-    ];
-    let outputs = ["--output", "html=page.html", "--output", "json=r.json"];
+    let load = "run --plugin stale_get --set name=node-1 --sim --rate 30 --duration 3s \
+                --output html=load.html --output json=load.json";
+    let load: Vec<&str> = load.split(' ').collect();
+    let threshold = ["--threshold", "response p50 < 1ns"];
     let _ = kperf
-        .run(&[&load_args[..], &run_args, &outputs].concat())
+        .run(&[&load[..], &threshold].concat())
         .assert_exit_code(3);
+    let reports = repo_root().join("tests/data/released/2026-12-26/reports");
+    let stored = |name: &str| format!("{}/{name}.json", reports.display());
+    for name in ["benchmark", "incident", "search", "network"] {
+        let output = format!("html={name}.html");
+        let _ = kperf
+            .run(&["report", &stored(name), "--output", &output])
+            .assert_exit_code(0);
+    }
+    let benchmark = stored("benchmark");
+    let compare = [
+        "compare",
+        &benchmark,
+        &benchmark,
+        "--output",
+        "html=compare.html",
+    ];
+    let _ = kperf.run(&compare).assert_exit_code(3);
 
-    let html_file = kperf.path("page.html");
+    let names = [
+        "load",
+        "benchmark",
+        "incident",
+        "search",
+        "network",
+        "compare",
+    ];
+    let observations = probe(&kperf, &names);
+    assert_eq!(observations.len(), 2 * names.len());
+    for page in &observations {
+        assert_eq!(page["overflow"], 0, "{page:#}");
+        assert_eq!(page["requests"], 0, "{page:#}");
+        assert_eq!(page["rowsWithHoles"], 0, "{page:#}");
+        assert_ne!(page["mouse"], json!([]), "{page:#}");
+        assert_eq!(page["touch"], page["mouse"], "{page:#}");
+        assert_eq!(page["afterLeaving"], json!([]), "{page:#}");
+    }
+
+    // The charts over time show the first second together, with the values of the JSON report.
+    let page = &observations[0];
+    assert_eq!(page["result"], "FAIL", "{page:#}");
+    let report = kperf.json("load.json");
+    let interval = &report["intervals"][0];
+    let succeeded = interval["series"][0]["succeeded"].as_f64().unwrap_or(0.0);
+    let rate = succeeded / (interval["length_ns"].as_f64().unwrap() / 1e9);
+    let tooltip = page["mouse"][1].as_str().unwrap();
+    let (time, shown_rate) = tooltip.split_once("succeeded").unwrap();
+    assert!(time.contains(" UTC · "), "{tooltip}");
+    assert!(
+        (shown_rate.parse::<f64>().unwrap() - rate).abs() < 0.01,
+        "{rate}: {tooltip}"
+    );
+    assert_eq!(page["keyboard"], page["mouse"], "{page:#}");
+
+    let search = &observations[6];
+    assert_eq!(search["firstRowAfterSorting"], "16/s", "{search:#}");
+}
+
+/// Returns the observations for each page, at 400 and at 1280 pixels.
+fn probe(kperf: &Kperf, names: &[&str]) -> Vec<Value> {
+    let read = |name| fs::read_to_string(kperf.path(&format!("{name}.html"))).unwrap();
+    let pages: Vec<Value> = names.iter().map(|name| json!([name, read(name)])).collect();
+    let pages = json!(pages).to_string().replace('<', "\\u003c");
+    let probe = kperf.write("probe.html", &PROBE.replace("PAGES_AS_JSON", &pages));
     let mut browser = Command::new(BROWSER);
     browser
         .args([
@@ -51,29 +108,16 @@ fn html_report_is_self_contained_and_matches_json() {
         browser.arg("--no-sandbox");
     }
     let output = browser
-        .arg(format!("file://{}", html_file.display()))
+        .arg(format!("file://{}", probe.display()))
         .output()
         .unwrap();
     let (dom, stderr) = (
         String::from_utf8_lossy(&output.stdout),
         String::from_utf8_lossy(&output.stderr),
     );
-    // The browser logs violations of the Content Security Policy, including any network request, to the console.
+    // The console shows script errors and violations of the Content Security Policy, such as any network request.
     assert!(!stderr.contains(":CONSOLE"), "{stderr}");
-    assert!(dom.contains("default-src 'none'"), "{dom}");
-
-    let report = kperf.json("r.json");
-    let sent = report["overall"]["sent"].as_u64().unwrap();
-    assert!(
-        dom.contains(&format!("data-value=\"{sent}\"")),
-        "{sent}: {dom}"
-    );
-    let p99_ns = report["overall"]["response_time"]["percentiles_ns"]["p99"]
-        .as_u64()
-        .unwrap();
-    assert!(
-        dom.contains(&format!("data-value=\"{p99_ns}\"")),
-        "{p99_ns}: {dom}"
-    );
-    assert!(dom.contains("<h2>Threshold `response p50"), "{dom}");
+    let (_, observations) = dom.split_once("<body>").expect(&stderr);
+    let (observations, _) = observations.split_once("</body>").unwrap();
+    serde_json::from_str(observations).unwrap()
 }

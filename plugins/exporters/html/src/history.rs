@@ -2,53 +2,38 @@
 
 use kperf_sdk::report::{Metric, Report};
 
-use crate::chart::{Figure, Line, Unit};
+use crate::chart::{Chart, Line, SECONDS, XAxis};
 
 /// Name of the report metrics that hold a metric's value in each run.
 const HISTORY_METRIC: &str = "history";
 /// Maximum number of lines. More lines would be hard to distinguish.
 const MAX_LINES: usize = 4;
 
-/// Returns true if the report describes a series of runs.
-pub(crate) fn is_history(report: &Report) -> bool {
-    report
-        .metrics
-        .iter()
-        .any(|metric| metric.name == HISTORY_METRIC)
-}
-
 /// Plots only durations, because an axis has one unit. The report lists the most important metrics first.
-pub(crate) fn figure(report: &Report) -> Figure {
+pub(crate) fn chart(report: &Report) -> Chart {
     let mut lines: Vec<Line> = Vec::new();
     let mut markers: Vec<(f64, String)> = Vec::new();
     let metrics = report.metrics.iter();
-    for metric in metrics.filter(|metric| metric.name == HISTORY_METRIC && metric.unit == "seconds")
-    {
+    for metric in metrics.filter(|metric| metric.name == HISTORY_METRIC && metric.unit == SECONDS) {
         let name = format!("{} {}", label(metric, "number"), label(metric, "measure"));
-        let run = label(metric, "index").parse().unwrap_or(0.0);
-        let (point, count) = ((run, metric.value), lines.len());
-        match lines.iter_mut().find(|line| line.name == name) {
-            Some(line) => line.points.push(point),
-            None if count < MAX_LINES => lines.push(Line {
-                name,
-                colour: count,
-                points: vec![point],
-            }),
-            None => continue,
+        if lines.len() < MAX_LINES && lines.iter().all(|line| line.name != name) {
+            lines.push(Line::new(&*name, lines.len(), Vec::new()));
         }
+        let Some(line) = lines.iter_mut().find(|line| line.name == name) else {
+            continue;
+        };
+        let run = label(metric, "index").parse().unwrap_or(0.0) + 1.0;
+        line.points.push((run, metric.value));
+        line.headings.push(label(metric, "run").to_owned());
         // Mark only the first line: the others change at about the same run, and their markers would overlap.
-        if lines.len() == 1 && metric.labels.contains_key("verdict") {
+        if line.colour == 0 && metric.labels.contains_key("verdict") {
             markers.push((run, label(metric, "run").to_owned()));
         }
     }
-    Figure {
-        title: "Latency by run",
-        x_title: "run",
-        x: Unit::Number,
-        y: Unit::Seconds,
-        lines,
+    let axis = XAxis::Linear { title: "run" };
+    Chart {
         markers,
-        shaded: Vec::new(),
+        ..Chart::new("Latency by run", axis, SECONDS, lines)
     }
 }
 

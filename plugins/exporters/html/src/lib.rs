@@ -1,22 +1,35 @@
 //! Exporter `html`: writes a self-contained HTML report that opens offline.
 //!
 //! ```text
-//! report → stalls → summary (result and warnings) ────────────┐
-//!                 → figures (chart data) → chart (SVG) ───────┴→ page (HTML with inline CSS and a small script)
+//! report → conclusion, tiles, warnings ─────────────────────────────┐
+//!        → loads → time_charts; percentile_charts → chart (SVG) ────┤
+//!        → search, incident, comparison, history, network ──────────┼→ page (HTML, inline CSS and script)
+//!        → report_tables ───────────────────────────────────────────┘
 //! ```
 //!
 //! Input: a report, or a comparison and its runs, which are overlaid in the charts. Output: one file, named
-//! `report.html` if the output is a directory.
+//! `report.html` if the output is a directory. The script only adds tooltips and sorting, so the page is complete
+//! without it.
 
 mod chart;
-mod chart_data;
+mod comparison;
+mod conclusion;
 mod history;
-mod layout;
+mod incident;
+mod loads;
 mod network;
+mod page;
+mod percentile_charts;
+mod report_tables;
+mod search;
 mod stalls;
-mod summary;
+mod status;
 mod table;
+mod threshold_lines;
+mod tiles;
+mod time_charts;
 mod units;
+mod warnings;
 
 use kperf_sdk::exporter::prelude::*;
 
@@ -65,7 +78,7 @@ impl Exporter for Html {
 
 impl Html {
     fn write(&self, report: &Report, runs: &[Report]) -> Result<(), Failure> {
-        let page = layout::render(report, runs, &self.title).into_string();
+        let page = page::render(report, runs, &self.title).into_string();
         // The page contains untrusted text from plugins, servers and third-party reports, so replace unsafe characters.
         let page = kperf_text::printable(&page);
         let mut output = if self.to_directory {

@@ -1,14 +1,14 @@
 //! Renders the results of a network benchmark for each pair of workers, slowest first.
 
-use std::collections::BTreeSet;
+mod tables;
 
 use kperf_sdk::report::{Labels, Metric, Report, more_is_better};
-use maud::{Markup, html};
 
 use crate::{
-    summary::{Status, StatusMessage},
-    table::{Cell, table},
-    units::{capitalise, format_value, format_with_interval},
+    chart::{Estimate, IntervalPlot},
+    status::Status,
+    tiles::Tile,
+    units::{MISSING, capitalise, format_value, format_with_interval},
 };
 
 /// Labels that identify a pair: its workers, traffic path and parameters.
@@ -20,10 +20,8 @@ const VARIANT: &str = "variant";
 /// Per-pair metrics that the benchmark tool does not produce.
 const STATUS_METRICS: [&str; 3] = ["network_samples", "network_success", "network_error"];
 const CI_SUFFIX: &str = "_ci95";
-/// Maximum number of workers in a matrix. With more workers, the matrix is omitted.
-const MAX_MATRIX_WORKERS: usize = 24;
-/// Maximum number of columns for the tool's additional metrics.
-const MAX_EXTRA_COLUMNS: usize = 12;
+/// Maximum number of rows in the plot.
+const MAX_PLOTTED_PAIRS: usize = 20;
 
 pub(crate) struct NetworkResults<'a> {
     report: &'a Report,
@@ -117,28 +115,21 @@ impl<'a> NetworkResults<'a> {
         Some((slowest, self.pairs.last()?))
     }
 
-    pub(crate) fn headline(&self) -> StatusMessage {
-        let failed = self.pairs.iter().filter(|pair| pair.mean.is_none()).count();
+    pub(crate) fn headline(&self) -> String {
         let total = self.pairs.len();
-        let (status, text) = match self.slowest_and_fastest() {
-            None => (
-                Status::Failure,
-                "No worker pair could be measured".to_owned(),
-            ),
-            _ if failed > 0 => (
-                Status::Failure,
-                format!("{failed} of {total} worker pairs could not be measured"),
-            ),
+        let failed = total - self.measured().count();
+        match self.slowest_and_fastest() {
+            None => "No worker pair could be measured".to_owned(),
+            _ if failed > 0 => format!("{failed} of {total} worker pairs could not be measured"),
             Some((slowest, _)) => {
                 let rank = match total {
                     1 => String::new(),
                     _ => format!(" is the slowest of {total} pairs"),
                 };
                 let (name, value) = (self.pair_name(slowest), self.format_result(slowest));
-                (Status::Neutral, format!("{name}{rank}: {value}"))
+                format!("{name}{rank}: {value}")
             }
-        };
-        StatusMessage { status, text }
+        }
     }
 
     /// Compares the slowest pair with the fastest and describes the statistical confidence. Empty if no pair was
@@ -165,7 +156,7 @@ impl<'a> NetworkResults<'a> {
         let metric = display_name(self.main_metric);
         text.push_str(&if max_samples > 1.0 {
             format!(
-                "Each value is the mean {metric} of {max_samples} samples, ± its 95 % confidence interval."
+                "Each value is the mean {metric} of {max_samples} samples, ± its 95% confidence interval."
             )
         } else {
             format!(
@@ -191,213 +182,62 @@ impl<'a> NetworkResults<'a> {
         match (pair.mean, pair.error) {
             (Some(mean), _) => format_with_interval(mean, pair.ci_half_width, self.unit),
             (None, Some(error)) => error.to_owned(),
-            (None, None) => "–".to_owned(),
+            (None, None) => MISSING.to_owned(),
         }
     }
 
-    /// Renders the matrices, followed by tables of all pairs and all measured metrics.
-    pub(crate) fn tables(&self) -> Markup {
-        let mut groups: Vec<(&str, &str)> = Vec::new();
-        for pair in &self.pairs {
-            let group = (label(pair, PATH), label(pair, VARIANT));
-            if !groups.contains(&group) {
-                groups.push(group);
-            }
-        }
-        html! {
-            @if self.workers().len() <= MAX_MATRIX_WORKERS {
-                @for (path, variant) in groups { (self.matrix(path, variant)) }
-            }
-            (self.placement_table())
-            (self.pairs_table())
-        }
-    }
-
-    /// Renders a client-by-server matrix. Slower pairs are darker.
-    fn matrix(&self, path: &str, variant: &str) -> Markup {
-        let in_group =
-            |pair: &&Pair<'_>| label(pair, PATH) == path && label(pair, VARIANT) == variant;
-        let pairs: Vec<&Pair<'_>> = self.pairs.iter().filter(in_group).collect();
-        let fastest = pairs.last().and_then(|pair| pair.mean).unwrap_or(0.0);
-        let shading = |pair: &Pair<'_>| {
-            let mean = pair.mean.unwrap_or(0.0);
-            let (min, max) = (mean.min(fastest), mean.max(fastest));
-            let slowdown = if max > 0.0 { 1.0 - min / max } else { 0.0 };
-            format!("--slower: {:.0}%", slowdown * 60.0)
+    pub(crate) fn tiles(&self) -> Vec<Tile> {
+        let measured: Vec<&Pair<'_>> = self.measured().collect();
+        let tile = |label: &str, index: usize| {
+            let pair = measured.get(index)?;
+            let mean = format_value(pair.mean?, self.unit);
+            Some(Tile::new(label, mean, self.pair_name(pair)))
         };
-        let workers = self.workers();
-        let has_role =
-            |worker: &&&str, role| pairs.iter().any(|pair| label(pair, role) == **worker);
-        let clients: Vec<&&str> = workers
-            .iter()
-            .filter(|worker| has_role(worker, CLIENT))
-            .collect();
-        let servers: Vec<&&str> = workers
-            .iter()
-            .filter(|worker| has_role(worker, SERVER))
-            .collect();
-        let route = [path, variant]
-            .into_iter()
-            .filter(|text| !text.is_empty())
-            .collect::<Vec<_>>()
-            .join(", ");
-        html! {
-            section {
-                h2 { (capitalise(&display_name(self.main_metric))) @if !route.is_empty() { " via " (route) } }
-                div.scroll {
-                    table.matrix {
-                        thead { tr {
-                            th { "client \\ server" }
-                            @for server in &servers { th { (server) } }
-                        } }
-                        tbody {
-                            @for client in clients {
-                                tr {
-                                    th { (client) }
-                                    @for server in &servers {
-                                        @match pairs.iter().find(|pair| {
-                                            label(pair, CLIENT) == *client && label(pair, SERVER) == **server
-                                        }) {
-                                            Some(pair) => td style=(shading(pair)) { (self.format_result(pair)) },
-                                            None => td {},
-                                        }
-                                    }
-                                }
-                            }
-                        }
-                    }
-                }
-            }
-        }
+        let ranks = match measured.len() {
+            0 | 1 => vec![tile(&capitalise(&display_name(self.main_metric)), 0)],
+            count => vec![
+                tile("Slowest pair", 0),
+                tile("Median pair", (count - 1) / 2),
+                tile("Fastest pair", count - 1),
+            ],
+        };
+        let count = format!("{} of {}", measured.len(), self.pairs.len());
+        let workers = kperf_text::count(self.workers().len(), "worker");
+        let status = match measured.len() < self.pairs.len() {
+            true => Status::Fail,
+            false => Status::Neutral,
+        };
+        let pairs = Tile::new("Measured pairs", count, workers).with_status(status);
+        let tiles = ranks.into_iter().flatten();
+        tiles.chain([pairs, Tile::duration(self.report)]).collect()
     }
 
-    /// Renders the results grouped by worker placement and traffic path.
-    fn placement_table(&self) -> Markup {
-        let group_name = |pair: &Pair<'_>| {
-            let placement = label(pair, "placement").replace('_', " ");
-            let parts = [placement, label(pair, PATH).to_owned()];
-            parts
-                .into_iter()
-                .filter(|text| !text.is_empty())
-                .collect::<Vec<_>>()
-                .join(", via ")
-        };
-        let mut groups: Vec<(String, Vec<f64>)> = Vec::new();
-        for pair in &self.pairs {
-            let (group, Some(mean)) = (group_name(pair), pair.mean) else {
-                continue;
-            };
-            match groups.iter_mut().find(|(name, _)| *name == group) {
-                Some((_, means)) => means.push(mean),
-                None => groups.push((group, vec![mean])),
-            }
-        }
-        // With a single group, the table would repeat the matrix.
-        if groups.len() < 2 {
-            return html! {};
-        }
-        let rows: Vec<_> = groups
-            .into_iter()
-            .map(|(group, means)| {
-                let cell = |index: usize| self.cell(means.get(index).copied());
-                let cells = vec![
-                    Cell::count(means.len() as u64),
-                    cell(0),
-                    cell(means.len() / 2),
-                    cell(means.len() - 1),
-                ];
-                (group, cells)
+    fn measured(&self) -> impl Iterator<Item = &Pair<'a>> {
+        self.pairs.iter().filter(|pair| pair.mean.is_some())
+    }
+
+    /// Plots the slowest pairs with their confidence intervals.
+    pub(crate) fn plot(&self) -> Option<IntervalPlot> {
+        let pairs = self.measured().take(MAX_PLOTTED_PAIRS);
+        let estimates: Vec<Estimate> = pairs
+            .map(|pair| Estimate {
+                name: self.pair_name(pair),
+                value: pair.mean,
+                interval: (pair.mean.zip(pair.ci_half_width))
+                    .map(|(mean, half_width)| ((mean - half_width).max(0.0), mean + half_width)),
+                status: Status::Neutral,
+                text: self.format_result(pair),
+                details: kperf_text::count(pair.samples as usize, "sample"),
             })
             .collect();
-        let columns = [
-            "placement and network path",
-            "pairs",
-            "slowest",
-            "median",
-            "fastest",
-        ];
-        table("Results by placement and network path", &columns, &rows)
-    }
-
-    fn cell(&self, value: Option<f64>) -> Cell {
-        Cell {
-            value: value.unwrap_or(0.0),
-            text: value.map_or_else(|| "–".to_owned(), |value| format_value(value, self.unit)),
-        }
-    }
-
-    fn pairs_table(&self) -> Markup {
-        let pairs = self.pairs.iter();
-        let pair_labels: BTreeSet<&String> = pairs.flat_map(|pair| pair.labels.keys()).collect();
-        // A tool may measure a metric in several ways, which it distinguishes by its own labels.
-        let column = |metric: &'a Metric| -> (&'a str, Vec<(&'a String, &'a String)>) {
-            let tool_labels = metric
-                .labels
-                .iter()
-                .filter(|(key, _)| !pair_labels.contains(key));
-            (&metric.name, tool_labels.collect())
-        };
-        let mut columns = Vec::new();
-        for metric in self
-            .report
-            .metrics
-            .iter()
-            .filter(|metric| is_tool_metric(metric))
-        {
-            let column = column(metric);
-            if !columns.contains(&column) {
-                columns.push(column);
-            }
-        }
-        // The main metric already has a column.
-        if let Some(index) = columns
-            .iter()
-            .position(|(name, _)| *name == self.main_metric)
-        {
-            columns.remove(index);
-        }
-        columns.truncate(MAX_EXTRA_COLUMNS);
-        let rows: Vec<_> = self
-            .pairs
-            .iter()
-            .map(|pair| {
-                let mut cells = vec![
-                    Cell {
-                        value: pair.mean.unwrap_or(0.0),
-                        text: self.format_result(pair),
-                    },
-                    Cell::count(pair.samples as u64),
-                ];
-                cells.extend(columns.iter().map(|extra_column| {
-                    let found = self.report.metrics.iter().find(|metric| {
-                        metric.name == extra_column.0
-                            && pair_key(&metric.labels) == pair_key(pair.labels)
-                            && column(metric) == *extra_column
-                    });
-                    Cell {
-                        value: found.map_or(0.0, |metric| metric.value),
-                        text: found.map_or_else(
-                            || "–".to_owned(),
-                            |metric| format_value(metric.value, &metric.unit),
-                        ),
-                    }
-                }));
-                (self.pair_name(pair), cells)
-            })
-            .collect();
-        let main_column = display_name(self.main_metric);
-        let title = |(name, tool_labels): (&str, Vec<(&String, &String)>)| {
-            let tool_labels = tool_labels
-                .into_iter()
-                .map(|(key, text)| format!(", {} {text}", key.replace('_', " ")));
-            display_name(name) + &tool_labels.collect::<String>()
-        };
-        let columns: Vec<String> = columns.into_iter().map(title).collect();
-        let headers: Vec<&str> = ["pair", &*main_column, "samples"]
-            .into_iter()
-            .chain(columns.iter().map(String::as_str))
-            .collect();
-        table("All worker pairs, slowest first", &headers, &rows)
+        let metric = capitalise(&display_name(self.main_metric));
+        (estimates.len() > 1).then(|| IntervalPlot {
+            title: format!("{metric} of the slowest pairs"),
+            unit: self.unit.to_owned(),
+            min_reach: 0.0,
+            estimates,
+            note: "Dots are means, and bars are 95% confidence intervals.".to_owned(),
+        })
     }
 }
 

@@ -20,6 +20,17 @@ pub(crate) struct Span {
 }
 
 impl Span {
+    /// Returns the range of a phase or an interval of `report`.
+    pub(crate) fn of(report: &Report, start_unix_us: u64, length_ns: u64) -> Self {
+        let start = start_unix_us.saturating_sub(report.start_unix_us) as f64 / 1e6;
+        let end = start + length_ns as f64 / 1e9;
+        Self { start, end }
+    }
+
+    pub(crate) fn midpoint(&self) -> f64 {
+        self.start.midpoint(self.end)
+    }
+
     pub(crate) fn seconds(&self) -> f64 {
         self.end - self.start
     }
@@ -69,8 +80,7 @@ pub(crate) fn detect(report: &Report) -> Vec<Span> {
             if !is_stalled || seconds < MIN_INTERVAL_SECONDS {
                 continue;
             }
-            let start = interval.start_unix_us.saturating_sub(report.start_unix_us) as f64 / 1e6;
-            let end = start + seconds;
+            let Span { start, end } = Span::of(report, interval.start_unix_us, interval.length_ns);
             match stalls.last_mut() {
                 Some(last) if start - last.end < MAX_GAP_SECONDS => last.end = end,
                 _ => {

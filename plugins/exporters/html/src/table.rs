@@ -2,47 +2,80 @@
 
 use maud::{Markup, html};
 
-use crate::units::format_number;
+use crate::{
+    status::Verdict,
+    units::{MISSING, format_count, format_value},
+};
 
 /// Maximum number of rows in a table, to keep it readable.
 const MAX_ROWS: usize = 200;
 
-/// A numeric value, used for sorting, and its display text.
 pub(crate) struct Cell {
-    pub(crate) value: f64,
-    pub(crate) text: String,
+    /// The number by which the column is sorted. Without it, the column is sorted by its text.
+    value: Option<f64>,
+    text: String,
+    class: Option<&'static str>,
 }
 
 impl Cell {
-    pub(crate) fn count(count: u64) -> Self {
+    pub(crate) fn new(value: f64, text: String) -> Self {
         Self {
-            value: count as f64,
-            text: format_number(count as f64),
+            value: Some(value),
+            text,
+            class: None,
+        }
+    }
+
+    pub(crate) fn count(count: u64) -> Self {
+        Self::new(count as f64, format_count(count))
+    }
+
+    pub(crate) fn value(value: Option<f64>, unit: &str) -> Self {
+        let text = value.map_or_else(|| MISSING.to_owned(), |value| format_value(value, unit));
+        Self::new(value.unwrap_or(0.0), text)
+    }
+
+    /// Returns a cell whose text may wrap.
+    pub(crate) fn text(text: &str) -> Self {
+        Self {
+            value: None,
+            text: text.to_owned(),
+            class: Some("text"),
+        }
+    }
+
+    pub(crate) fn verdict((word, status): Verdict) -> Self {
+        Self {
+            class: Some(status.css_class()),
+            ..Self::text(word)
         }
     }
 }
 
-/// Renders a table. The first column is text and the others are numeric.
+/// Renders a table whose first column is the name of each row. Renders nothing if there are no rows.
 pub(crate) fn table(title: &str, headers: &[&str], rows: &[(String, Vec<Cell>)]) -> Markup {
+    let omitted = rows.len().saturating_sub(MAX_ROWS);
     html! {
-            @if !rows.is_empty() {
-                section {
-                    h2 { (title) }
-                    div.scroll {
-                        table {
-                            thead { tr { @for name in headers { th { button { (name) } } } } }
-                            tbody {
-                                @for (name, cells) in rows.iter().take(MAX_ROWS) {
-                                    tr {
-                                        td { (name) }
-                                        @for cell in cells { td data-value=(cell.value) { (cell.text) } }
+        @if !rows.is_empty() {
+            section.card {
+                h2 { (title) }
+                div.scroll {
+                    table {
+                        thead { tr { @for name in headers { th { button { (name) } } } } }
+                        tbody {
+                            @for (name, cells) in rows.iter().take(MAX_ROWS) {
+                                tr {
+                                    td { (name) }
+                                    @for cell in cells {
+                                        td class=[cell.class] data-value=[cell.value] { (cell.text) }
                                     }
                                 }
                             }
                         }
                     }
-    @if rows.len() > MAX_ROWS { p { (kperf_text::count(rows.len() - MAX_ROWS, "more row")) " in the JSON report." } }
                 }
+                @if omitted > 0 { p.note { (kperf_text::count(omitted, "more row")) " in the JSON report." } }
             }
         }
+    }
 }

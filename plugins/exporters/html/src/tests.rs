@@ -1,5 +1,8 @@
 //! Tests the plugin through its host-facing interface.
 
+mod charts;
+mod network;
+
 use kperf_sdk::{report, report::labels, testing};
 
 use super::*;
@@ -63,6 +66,21 @@ fn stalled_report() -> Report {
     }
 }
 
+fn metric(name: &str, value: f64, unit: &str, pairs: &[(&str, &str)]) -> report::Metric {
+    report::Metric {
+        labels: labels(pairs.iter().copied()),
+        ..report::Metric::new(name, value, unit)
+    }
+}
+
+#[track_caller]
+fn assert_contains(page: &str, parts: &[&str]) {
+    let page = page.replace('\u{a0}', " ");
+    for part in parts {
+        assert!(page.contains(part), "{part}: {page}");
+    }
+}
+
 fn render_html(report: Report, runs: Vec<Report>) -> String {
     testing::reset();
     let context = BeginContext {
@@ -86,7 +104,8 @@ fn shows_result_thresholds_and_warnings_before_charts() {
     report.overall.errors = report::counts([("http/429", 120)]);
     let page = render_html(report, Vec::new());
     let position = |text: &str| page.find(text).unwrap_or_else(|| panic!("{text}: {page}"));
-    assert!(position("A threshold failed") < position("response p99 &lt; 1s: 2.50\u{a0}s"));
+    assert!(position("<h2>FAIL</h2>") < position("A threshold failed"));
+    assert!(position("A threshold failed") < position("response p99 &lt; 1s</code></span><b>2.50"));
     assert!(position("Too Many Requests") < position("stalled from 4 s to 6 s"));
     assert!(position("The server stalled") < position("<svg"));
 }
@@ -101,51 +120,7 @@ fn escapes_untrusted_text_and_loads_no_external_resources() {
     for external_reference in ["src=", "@import", "url(", "fetch("] {
         assert!(!page.contains(external_reference), "{external_reference}");
     }
-    // Colours are CSS variables, to support light and dark mode.
-    assert!(
-        page.contains("var(--line0)") && !page.contains("#0100"),
-        "{page}"
-    );
-    assert!(page.len() < 150_000, "{}", page.len());
-}
-
-#[test]
-fn comparison_overlays_before_and_after_runs() {
-    let run = |side: &str| Report {
-        labels: labels([("side", side), ("file", &*format!("{side}/1"))]),
-        ..stalled_report()
-    };
-    let comparison = Report {
-        answer: report::Answer {
-            outcome: "missed".to_owned(),
-            message: "regression: load p99 +12 %".to_owned(),
-        },
-        thresholds: stalled_report().thresholds,
-        ..Report::default()
-    };
-    let page = render_html(comparison, vec![run("before"), run("after")]);
-    for part in [
-        ">Regression: load p99 +12 %</h2>",
-        ">before</span>",
-        ">after/1</td>",
-    ] {
-        assert!(page.contains(part), "{part}: {page}");
-    }
-}
-
-#[test]
-fn throughput_chart_skips_short_final_interval() {
-    let mut report = stalled_report();
-    let mut partial = report.intervals[0].clone();
-    partial.length_ns = 5_000_000;
-    report.intervals.push(partial);
-    let figures = chart_data::build(&[report]);
-    let rates = figures
-        .iter()
-        .find(|figure| figure.title == "Throughput (req/s)");
-    let points = &rates.unwrap().lines[0].points;
-    assert_eq!(points.len(), 10);
-    assert!(points.iter().all(|(_, rate)| *rate <= 100.0), "{points:?}");
+    assert!(page.len() < 50_000, "{}", page.len());
 }
 
 #[test]
@@ -166,12 +141,6 @@ fn stall_duration_equals_max_response_time() {
 fn renders_server_metrics_as_tables() {
     let webhook_labels = [("webhook", "slow.example.com"), ("type", "validating")];
     let p99 = [&webhook_labels[..], &[("quantile", "0.99")]].concat();
-    let metric = |name: &str, value, unit: &str, pairs: &[(&str, &str)]| report::Metric {
-        name: name.to_owned(),
-        value,
-        unit: unit.to_owned(),
-        labels: labels(pairs.iter().copied()),
-    };
     let mut report = stalled_report();
     report.metrics = vec![
         metric("server_webhook_time", 3.0, "seconds", &webhook_labels),
@@ -218,134 +187,81 @@ fn title_names_simulator_for_simulated_runs() {
 }
 
 #[test]
-fn network_report_shows_matrix_and_slowest_pair() {
-    let metric = |name: &str, client: &str, server: &str, value, unit: &str| report::Metric {
-        name: format!("network_{name}"),
-        value,
-        unit: unit.to_owned(),
-        labels: labels([
-            ("benchmark", "iperf3-tcp"),
-            ("client_worker", client),
-            ("server_worker", server),
-            ("traffic_path", "pod"),
-        ]),
-    };
-    let pair = |client, server, gigabits: f64| {
-        let bits = "bits-per-second";
-        [
-            metric("retransmits", client, server, 7.0, "count"),
-            metric(
-                "bandwidth_bits_per_second",
-                client,
-                server,
-                gigabits * 1e9,
-                bits,
-            ),
-            metric("bandwidth_bits_per_second_ci95", client, server, 5e8, bits),
-            metric("samples", client, server, 3.0, "count"),
-        ]
-    };
-    let mut report = Report {
-        ended: "completed".to_owned(),
-        environment: labels([("main_metric", "bandwidth_bits_per_second")]),
-        metrics: [
-            pair("a", "b", 20.0),
-            pair("b", "a", 10.0),
-            pair("a", "<c>", 15.0),
-        ]
-        .concat(),
-        ..Report::default()
-    };
-    let html = render_html(report.clone(), Vec::new()).replace(['\u{a0}', '\u{202f}'], " ");
-    for part in [
-        "<h1>iperf3-tcp between 3 workers</h1>",
-        "b → a is the slowest of 3 pairs: 10.0 ±0.5 Gbit/s",
-        "The fastest pair is a → b: 20.0 ±0.5 Gbit/s. Each value is the mean bandwidth of 3 samples",
-        "<th>&lt;c&gt;</th>",
+fn result_uses_the_words_of_the_terminal_summary() {
+    for (outcome, finding, word) in [
+        ("passed", "", "PASS"),
+        ("missed", "", "FAIL"),
+        ("missed", "inconclusive", "INCONCLUSIVE"),
+        ("no-answer", "", "INCONCLUSIVE"),
+        ("measured", "", "COMPLETED"),
+        ("unreachable", "", "ERROR"),
+        ("from-a-later-release", "", "ERROR"),
+        ("", "", "COMPLETED"),
+        ("", "benchmark/failed", "FAIL"),
     ] {
-        assert!(html.contains(part), "{part}: {html}");
+        let mut report = stalled_report();
+        report.thresholds.clear();
+        report.answer.outcome = outcome.to_owned();
+        report.findings.push(report::Finding::info(finding, ""));
+        let page = render_html(report, Vec::new());
+        assert_contains(&page, &[&format!("<h2>{word}</h2>")]);
     }
-    for unexpected in ["API server", "Load generator", "client_worker"] {
-        assert!(!html.contains(unexpected), "{unexpected}: {html}");
-    }
-    let position = |name: &str| html.rfind(&format!("<td>{name}</td>")).expect("a row");
-    assert!(
-        position("b → a") < position("a → &lt;c&gt;")
-            && position("a → &lt;c&gt;") < position("a → b")
-    );
-
-    // A metric that the tool measured in two ways gets two columns.
-    for (test, value) in [("tcp_bw", 30.0), ("tcp_lat", 60.0)] {
-        let mut cpu = metric("cpu", "a", "b", value, "percent");
-        cpu.labels.insert("test".to_owned(), test.to_owned());
-        report.metrics.push(cpu);
-    }
-    let html = render_html(report.clone(), Vec::new()).replace('\u{a0}', " ");
-    for part in ["cpu, test tcp_bw", "cpu, test tcp_lat", "30 %", "60 %"] {
-        assert!(html.contains(part), "{part}: {html}");
-    }
-
-    // The summary mentions a pair that could not be measured.
-    report.metrics.retain(|metric| metric.value < 2e10);
-    let html = render_html(report, Vec::new());
-    assert!(
-        html.contains("1 of 3 worker pairs could not be measured"),
-        "{html}"
-    );
 }
 
 #[test]
-fn network_summary_handles_one_or_no_measured_pair() {
-    let metric = |name: &str, server: &str, value| report::Metric {
-        name: format!("network_{name}"),
-        value,
-        unit: "seconds".to_owned(),
-        labels: labels([("client_worker", "a"), ("server_worker", server)]),
-    };
-    let mut report = Report {
-        environment: labels([("main_metric", "latency")]),
-        metrics: vec![
-            metric("samples", "b", 1.0),
-            metric("samples", "c", 0.0),
-            metric("latency", "b", 0.5),
-        ],
-        ..Report::default()
-    };
-    let one_measured = render_html(report.clone(), Vec::new());
-    assert!(
-        one_measured.contains(">Each value is a single latency sample."),
-        "{one_measured}"
-    );
-    report.metrics.pop();
-    let none_measured = render_html(report, Vec::new());
-    assert!(
-        none_measured.contains("No worker pair could be measured"),
-        "{none_measured}"
-    );
-    assert!(!none_measured.contains("Each value"), "{none_measured}");
+fn threshold_without_samples_or_with_saturated_generator_is_not_evaluated() {
+    let mut no_samples = stalled_report();
+    no_samples.thresholds[0].measured = None;
+    let mut saturated = stalled_report();
+    saturated.verdict = "invalid".to_owned();
+    saturated.thresholds[0].reason = "the load generator was saturated".to_owned();
+    for report in [no_samples, saturated] {
+        let page = render_html(report, Vec::new());
+        assert_contains(&page, &[">NOT EVALUATED</span>"]);
+        assert!(!page.contains(">FAIL</span>"), "{page}");
+    }
 }
 
 #[test]
-fn charts_highlight_incident_period() {
-    let metric = |name: &str, value| report::Metric {
-        name: name.to_owned(),
-        value,
-        unit: "seconds".to_owned(),
-        labels: report::Labels::new(),
-    };
-    let report = Report {
-        metrics: vec![metric("incident_begin", 3.0), metric("incident_end", 7.0)],
-        ..stalled_report()
-    };
-    let figures = chart_data::build(&[report]);
-    let rates = figures
-        .iter()
-        .find(|figure| figure.title == "Throughput (req/s)")
-        .unwrap();
-    let markers = [(0.0, "before"), (3.0, "during"), (7.0, "after")];
-    assert_eq!(
-        rates.markers,
-        markers.map(|(position, name)| (position, name.to_owned()))
-    );
-    assert_eq!((rates.shaded[0].start, rates.shaded[0].end), (3.0, 7.0));
+fn tiles_show_throughput_percentiles_error_rate_and_duration() {
+    let tile = |label: &str, value: &str| format!("<dt>{label}</dt><dd><strong>{value}<");
+    let page = render_html(stalled_report(), Vec::new());
+    for (label, value) in [
+        ("Throughput", "100 req/s"),
+        ("p50", "2.50 ms"),
+        ("p99", "4.95 ms"),
+        ("Error rate", "12%"),
+        ("Duration", "10 s"),
+    ] {
+        assert_contains(&page, &[&tile(label, value)]);
+    }
+}
+
+/// Reads a report from `tests/data/released`.
+fn released_report(release: &str, name: &str) -> Report {
+    let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
+    let path = format!("{root}/tests/data/released/{release}/reports/{name}.json");
+    kperf_sdk::serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap()
+}
+
+#[test]
+fn renders_reports_of_all_releases() {
+    let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/data/released");
+    let mut count = 0;
+    for release in std::fs::read_dir(root).unwrap().map(Result::unwrap) {
+        let files = std::fs::read_dir(release.path().join("reports"));
+        for file in files.into_iter().flatten().map(Result::unwrap) {
+            let name = file.file_name().into_string().unwrap();
+            let name = name.trim_end_matches(".json");
+            if !name.ends_with(".schema") {
+                let report = released_report(release.file_name().to_str().unwrap(), name);
+                let page = render_html(report, Vec::new());
+                assert_contains(&page, &["<dt>Duration</dt>", "<table"]);
+                assert!(!page.contains("NaN"), "{name}: {page}");
+                assert!(page.len() < 100_000, "{name}: {}", page.len());
+                count += 1;
+            }
+        }
+    }
+    assert!(count >= 12, "{count}");
 }

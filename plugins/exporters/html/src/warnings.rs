@@ -1,43 +1,21 @@
-//! Summarises a run: its result, its thresholds and any warnings.
+//! Finds the problems of a run that deserve a warning: errors, stalls, a busy server, and the report's findings.
 
-use kperf_sdk::report::{Outcome, Report, Severity};
+use kperf_sdk::report::{Report, Severity};
 
 use crate::{
     stalls,
-    units::{capitalise, format_against_threshold, format_number, format_percent, format_seconds},
+    status::Status,
+    units::{format_number, format_percent, format_seconds},
 };
 
-/// Status of a message, which determines its colour.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Status {
-    Success,
-    Failure,
-    Warning,
-    Neutral,
-}
-
-impl Status {
-    pub(crate) fn css_class(self) -> &'static str {
-        match self {
-            Self::Success => "good",
-            Self::Failure => "bad",
-            Self::Warning => "doubtful",
-            Self::Neutral => "neutral",
-        }
-    }
-}
-
-/// A line of the summary and its status.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct StatusMessage {
+pub(crate) struct Warning {
     pub(crate) status: Status,
     pub(crate) text: String,
 }
 
-fn status_message(status: Status, text: impl Into<String>) -> StatusMessage {
-    StatusMessage {
-        status,
-        text: text.into(),
+impl Warning {
+    fn new(status: Status, text: String) -> Self {
+        Self { status, text }
     }
 }
 
@@ -50,78 +28,8 @@ const LONG_TAIL_FACTOR: f64 = 20.0;
 /// Maximum number of error classes listed, and separately of findings.
 const MAX_LISTED: usize = 5;
 
-/// Returns the overall result as one line. A comparison with inconclusive metrics is not shown as a success.
-pub(crate) fn headline(report: &Report, is_single_run: bool) -> StatusMessage {
-    let has_inconclusive_metrics = || {
-        report
-            .findings
-            .iter()
-            .any(|finding| finding.code == "not-measured")
-    };
-    let status = match report.answer.outcome() {
-        Some(Outcome::Passed) if !is_single_run && has_inconclusive_metrics() => Status::Warning,
-        Some(Outcome::Passed) => Status::Success,
-        Some(Outcome::Completed) if report.answer.message.is_empty() => Status::Neutral,
-        Some(Outcome::Completed | Outcome::Inconclusive | Outcome::Interrupted) => Status::Warning,
-        _ => Status::Failure,
-    };
-    let text = match &*report.answer.message {
-        "" => request_summary(report),
-        message => message.to_owned(),
-    };
-    status_message(status, capitalise(&text))
-}
-
-/// Formats the request count and latency: `10 000 requests: p50 1.2 ms, p99 4 ms`.
-fn request_summary(report: &Report) -> String {
-    let latency = &report.overall.response_time;
-    let percentile = |q| {
-        latency
-            .quantile_ns(q)
-            .map(|ns| format_seconds(ns as f64 / 1e9))
-    };
-    let sent = format_number(report.overall.sent as f64);
-    match (percentile(0.5), percentile(0.99)) {
-        (Some(p50), Some(p99)) => {
-            let noun = if report.overall.sent == 1 {
-                "request"
-            } else {
-                "requests"
-            };
-            format!("{sent} {noun}: p50 {p50}, p99 {p99}")
-        }
-        _ => "Run finished".to_owned(),
-    }
-}
-
-/// Returns a message for each threshold, failed thresholds first.
-pub(crate) fn thresholds(report: &Report) -> Vec<StatusMessage> {
-    let mut thresholds: Vec<_> = report.thresholds.iter().collect();
-    thresholds.sort_by_key(|threshold| threshold.passed);
-    let messages = thresholds.into_iter().map(|threshold| {
-        let measured = threshold
-            .measured
-            .map(|value| format_against_threshold(value, threshold.limit, &threshold.unit))
-            .unwrap_or_else(|| "no samples".to_owned());
-        let status = if threshold.passed {
-            Status::Success
-        } else {
-            Status::Failure
-        };
-        let reason = match &*threshold.reason {
-            "" => String::new(),
-            reason => format!(", but {reason}"),
-        };
-        status_message(
-            status,
-            format!("{}: {measured}{reason}", threshold.expression),
-        )
-    });
-    messages.collect()
-}
-
 /// Returns warnings about errors, server stalls, a busy server or a saturated load generator.
-pub(crate) fn warnings(report: &Report) -> Vec<StatusMessage> {
+pub(crate) fn of_run(report: &Report) -> Vec<Warning> {
     let mut warnings = Vec::new();
     let sent = report.overall.sent.max(1) as f64;
     let mut errors: Vec<(&String, &u64)> = report.overall.errors.iter().collect();
@@ -134,14 +42,16 @@ pub(crate) fn warnings(report: &Report) -> Vec<StatusMessage> {
                 format_percent(ratio),
                 describe_error_class(class)
             );
-            warnings.push(status_message(Status::Failure, text));
+            warnings.push(Warning::new(Status::Fail, text));
         }
     }
     warnings.extend(apf_rejection_warning(report));
     warnings.extend(stall_warning(report));
     warnings.extend(cpu_warnings(report));
+    // Phases with different loads have different latencies, which is not a long tail.
     let latency = &report.overall.response_time;
     if let (Some(p50), Some(p99)) = (latency.quantile_ns(0.5), latency.quantile_ns(0.99))
+        && report.phases.len() <= 1
         && p99 as f64 > p50 as f64 * LONG_TAIL_FACTOR
     {
         let text = format!(
@@ -149,9 +59,9 @@ pub(crate) fn warnings(report: &Report) -> Vec<StatusMessage> {
             format_seconds(p99 as f64 / 1e9),
             format_seconds(p50 as f64 / 1e9)
         );
-        warnings.push(status_message(Status::Warning, text));
+        warnings.push(Warning::new(Status::Warning, text));
     }
-    let findings: Vec<StatusMessage> = report
+    let findings: Vec<Warning> = report
         .findings
         .iter()
         .filter(|finding| {
@@ -162,11 +72,11 @@ pub(crate) fn warnings(report: &Report) -> Vec<StatusMessage> {
         .take(MAX_LISTED)
         .map(|finding| {
             let status = if finding.is_error() {
-                Status::Failure
+                Status::Fail
             } else {
                 Status::Warning
             };
-            status_message(status, finding.message.clone())
+            Warning::new(status, finding.message.clone())
         })
         .collect();
     warnings.extend(findings);
@@ -188,7 +98,7 @@ fn describe_error_class(class: &str) -> String {
 }
 
 /// Reports the longest stall and the number of stalls.
-fn stall_warning(report: &Report) -> Option<StatusMessage> {
+fn stall_warning(report: &Report) -> Option<Warning> {
     let stalls = stalls::detect(report);
     let mut by_duration = stalls.clone();
     by_duration.sort_by(|a, b| b.seconds().total_cmp(&a.seconds()));
@@ -201,11 +111,11 @@ fn stall_warning(report: &Report) -> Option<StatusMessage> {
         "The server stalled from {:.0} s to {:.0} s{suffix}",
         worst.start, worst.end
     );
-    Some(status_message(Status::Failure, text))
+    Some(Warning::new(Status::Fail, text))
 }
 
 /// Reports the API Priority and Fairness (APF) rejection counter with the highest value, and its priority level.
-fn apf_rejection_warning(report: &Report) -> Option<StatusMessage> {
+fn apf_rejection_warning(report: &Report) -> Option<Warning> {
     let rejected = report
         .metrics
         .iter()
@@ -221,10 +131,10 @@ fn apf_rejection_warning(report: &Report) -> Option<StatusMessage> {
             "requests"
         }
     );
-    Some(status_message(Status::Failure, text))
+    Some(Warning::new(Status::Fail, text))
 }
 
-fn cpu_warnings(report: &Report) -> Vec<StatusMessage> {
+fn cpu_warnings(report: &Report) -> Vec<Warning> {
     let instance_metric = |name: &str, instance: &str| {
         let found = report
             .metrics
@@ -246,7 +156,7 @@ fn cpu_warnings(report: &Report) -> Vec<StatusMessage> {
                     format_number(metric.value),
                     format_number(cores)
                 );
-                status_message(Status::Warning, text)
+                Warning::new(Status::Warning, text)
             })
         })
         .collect()

@@ -1,0 +1,231 @@
+//! Renders a line chart.
+//!
+//! Only the lines are SVG, which stretches to the size of the plot. Labels are HTML elements that are positioned in
+//! percent, so text keeps its size at every width. `script.js` reads the points for its tooltips from the SVG paths.
+
+use maud::{Markup, Render, html};
+
+use super::{
+    Band, BandKind, Chart, Line, MAX_LINES, Point, SECONDS, XAxis, is_finite,
+    scale::{Scale, bounds},
+};
+use crate::{
+    status::Status,
+    units::{format_clock, format_elapsed, format_tick, format_value},
+};
+
+/// Number of steps between the ticks of an axis, at most.
+const STEPS: f64 = 5.0;
+/// Lines with more points have no dots.
+const MAX_DOTS: usize = 12;
+/// A threshold that is further from the values than this factor is not drawn, because it would flatten the lines.
+const MAX_THRESHOLD_DISTANCE: f64 = 1000.0;
+/// Narrower bands have no label. In percent of the width.
+const MIN_LABELLED_WIDTH: f64 = 3.0;
+
+/// The scales of both axes.
+struct Plot {
+    x: Scale,
+    y: Scale,
+}
+
+impl Render for Chart {
+    fn render(&self) -> Markup {
+        let (thresholds, distant_thresholds) = self.partition_thresholds();
+        let plot = Plot {
+            x: self.x_scale(),
+            y: self.y_scale(&thresholds),
+        };
+        let (start_ms, seconds) = match self.x {
+            XAxis::Time { start_unix_us, .. } => {
+                (start_unix_us.map(|us| us / 1000), Some(plot.x.max()))
+            }
+            _ => (None, None),
+        };
+        let has_top_labels =
+            !self.markers.is_empty() || self.bands.iter().any(|band| band.kind != BandKind::Event);
+        html! {
+            figure.chart.time[seconds.is_some()] data-start=[start_ms] data-seconds=[seconds] {
+                figcaption {
+                    strong { (self.title) @if plot.y.is_log { " " small { "log scale" } } }
+                    (self.legend())
+                }
+                div.plot.labelled[has_top_labels] tabindex="0" {
+                    @for band in &self.bands { (plot.band(band)) }
+                    @for tick in &plot.y.ticks {
+                        div.y-tick style=(plot.bottom(*tick)) { span { (format_tick(*tick, self.unit)) } }
+                    }
+                    svg viewBox="0 0 1000 1000" preserveAspectRatio="none" role="img" aria-label=(self.title) {
+                        @for line in &self.lines { (plot.line(line, self.unit)) }
+                    }
+                    @for (index, (limit, label)) in thresholds.iter().enumerate() {
+                        div.threshold.alternate[index % 2 == 1] style=(plot.bottom(*limit)) { span { (label) } }
+                    }
+                    @for (x, label) in &self.markers {
+                        div.marker.flipped[plot.x.percent(*x) > 50.0] style=(plot.left(*x)) { span { (label) } }
+                    }
+                    @for ((x, y), status) in &self.results {
+                        i.point.(status.css_class()) style={ (plot.left(*x)) ";" (plot.bottom(*y)) } {}
+                    }
+                }
+                (self.x_axis(&plot))
+                @for note in &self.notes { p.note { (note) } }
+                @for (_, label) in distant_thresholds { p.note { "Threshold outside the chart: " code { (label) } } }
+            }
+        }
+    }
+}
+
+type Thresholds<'a> = Vec<&'a (f64, String)>;
+
+impl Chart {
+    fn points(&self) -> impl Iterator<Item = Point> + '_ {
+        self.lines.iter().flat_map(Line::values)
+    }
+
+    /// Returns the thresholds that are drawn, and those that are too far from the values.
+    fn partition_thresholds(&self) -> (Thresholds<'_>, Thresholds<'_>) {
+        let (min, max) = bounds(self.points().map(|(_, y)| y)).unwrap_or_default();
+        let near = min / MAX_THRESHOLD_DISTANCE..=max * MAX_THRESHOLD_DISTANCE;
+        let thresholds = self.thresholds.iter();
+        thresholds.partition(|(limit, _)| self.unit != SECONDS || near.contains(limit))
+    }
+
+    fn x_scale(&self) -> Scale {
+        match &self.x {
+            XAxis::Time { seconds, .. } => Scale::time(*seconds),
+            XAxis::Linear { .. } => Scale::linear(self.points().map(|(x, _)| x), STEPS + 2.0),
+            XAxis::Categories { labels, .. } => Scale::categories(labels.len()),
+        }
+    }
+
+    fn y_scale(&self, thresholds: &[&(f64, String)]) -> Scale {
+        // Leave space for the label above a threshold.
+        let limits = thresholds
+            .iter()
+            .flat_map(|(limit, _)| [*limit, limit * 1.1]);
+        let values: Vec<f64> = self.points().map(|(_, y)| y).chain(limits).collect();
+        if self.unit == SECONDS {
+            Scale::latency(&values, STEPS)
+        } else {
+            Scale::linear(values, STEPS)
+        }
+    }
+
+    fn legend(&self) -> Markup {
+        let mut entries: Vec<&Line> = Vec::new();
+        for line in &self.lines {
+            let entry = line.legend_entry();
+            if entries.iter().all(|other| other.legend_entry() != entry) {
+                entries.push(line);
+            }
+        }
+        html! {
+            @for line in entries {
+                span.key { i.swatch.(colour_class(line)).dashed[line.is_dashed] {} (line.legend_entry()) }
+            }
+            @if !self.results.is_empty() {
+                @for (status, name) in [(Status::Pass, "passed"), (Status::Fail, "failed")] {
+                    span.key { i.point.(status.css_class()) {} (name) }
+                }
+            }
+        }
+    }
+
+    fn x_axis(&self, plot: &Plot) -> Markup {
+        let label = |tick: f64| match &self.x {
+            XAxis::Time {
+                start_unix_us: Some(start),
+                ..
+            } => html! {
+                (format_clock(start.saturating_add((tick * 1e6) as u64))) small { (format_elapsed(tick)) }
+            },
+            XAxis::Time { .. } => html! { (format_elapsed(tick)) },
+            XAxis::Linear { .. } => html! { (format_tick(tick, "")) },
+            XAxis::Categories { labels, .. } => {
+                html! { (labels.get(tick as usize).copied().unwrap_or_default()) }
+            }
+        };
+        let title = match &self.x {
+            XAxis::Time {
+                start_unix_us: Some(_),
+                ..
+            } => None,
+            XAxis::Time { .. } => Some("elapsed time"),
+            XAxis::Linear { title } | XAxis::Categories { title, .. } => Some(*title),
+        };
+        html! {
+            div.x-axis.clock[title.is_none()] {
+                @for tick in &plot.x.ticks { span style=(plot.left(*tick)) { (label(*tick)) } }
+            }
+            @if let Some(title) = title { p.axis-title { (title) } }
+        }
+    }
+}
+
+impl Plot {
+    fn left(&self, x: f64) -> String {
+        format!("left:{:.1}%", self.x.percent(x))
+    }
+
+    fn bottom(&self, y: f64) -> String {
+        format!("bottom:{:.1}%", self.y.percent(y))
+    }
+
+    fn band(&self, band: &Band) -> Markup {
+        let width = self.x.percent(band.span.end) - self.x.percent(band.span.start);
+        let (kind, status) = match band.kind {
+            BandKind::Phase(status) => ("phase", status),
+            BandKind::Event => ("event", Status::Neutral),
+        };
+        let style = format!("{};width:{width:.1}%", self.left(band.span.start));
+        html! {
+            div.band.(kind).(status.css_class()) style=(style) data-name=(band.label) {
+                @if width >= MIN_LABELLED_WIDTH { span { (band.label) } }
+            }
+        }
+    }
+
+    /// Formats a point in the coordinates of the SVG's view box.
+    fn coordinates(&self, (x, y): Point) -> String {
+        let (x, y) = (self.x.percent(x), 100.0 - self.y.percent(y));
+        format!("{:.1},{:.0}", x * 10.0, y * 10.0)
+    }
+
+    fn line(&self, line: &Line, unit: &str) -> Markup {
+        let has_dots = line.values().count() <= MAX_DOTS && !line.headings.is_empty();
+        let (mut path, mut dots) = (String::new(), String::new());
+        let segments = line.points.split(|point| !is_finite(point));
+        for segment in segments.filter(|segment| !segment.is_empty()) {
+            let points: Vec<String> = segment
+                .iter()
+                .map(|point| self.coordinates(*point))
+                .collect();
+            path.push_str(&format!("M{}", points.join(" ")));
+            // A very short stroke with round caps is a dot, which stays round when the SVG stretches.
+            if has_dots || points.len() == 1 {
+                dots.extend(points.iter().map(|point| format!("M{point}h.01")));
+            }
+        }
+        let values = join_lines(line.values().map(|(_, y)| format_value(y, unit)));
+        let headings = line.points.iter().zip(&line.headings);
+        let headings = headings.filter(|(point, _)| is_finite(point));
+        let headings = join_lines(headings.map(|(_, heading)| heading.clone()));
+        let headings = Some(headings).filter(|headings| !headings.is_empty());
+        html! {
+            path.(colour_class(line)).dashed[line.is_dashed] d=(path)
+                data-name=(line.name) data-values=(values) data-headings=[headings] {}
+            @if !dots.is_empty() { path.dots.(colour_class(line)) d=(dots) {} }
+        }
+    }
+}
+
+fn colour_class(line: &Line) -> String {
+    format!("c{}", line.colour % MAX_LINES)
+}
+
+/// Joins texts with newlines, at which the script splits them.
+fn join_lines(texts: impl Iterator<Item = String>) -> String {
+    let lines: Vec<String> = texts.map(|text| kperf_text::line(&text)).collect();
+    lines.join("\n")
+}

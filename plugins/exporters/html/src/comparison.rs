@@ -1,0 +1,197 @@
+//! Shows a comparison of runs: the change of each metric, with its confidence interval.
+
+use kperf_sdk::report::{Metric, Report};
+use maud::Markup;
+
+use crate::{
+    chart::{Estimate, IntervalPlot, Line, Point},
+    status::{Status, Verdict},
+    table::{Cell, table},
+    tiles::Tile,
+    units::{MISSING, format_count, format_percent, format_value},
+};
+
+const REGRESSION: Verdict = ("regression", Status::Fail);
+const MISSING_AFTER: Verdict = ("missing", Status::Fail);
+const IMPROVEMENT: Verdict = ("improvement", Status::Pass);
+const EQUIVALENT: Verdict = ("equivalent", Status::Neutral);
+const INCONCLUSIVE: Verdict = ("inconclusive", Status::Warning);
+/// Maximum number of rows in the plot.
+const MAX_PLOTTED: usize = 30;
+/// Larger relative changes are not shown exactly.
+const MAX_EXACT_CHANGE: f64 = 100.0;
+
+pub(crate) struct Comparison<'a> {
+    /// Regressions come first.
+    changes: Vec<Change<'a>>,
+}
+
+/// The change of one metric. `change`, `low` and `high` are relative to `before`.
+struct Change<'a> {
+    name: String,
+    verdict: Verdict,
+    before: &'a Metric,
+    after: Option<f64>,
+    change: Option<f64>,
+    low: Option<f64>,
+    high: Option<f64>,
+}
+
+/// Returns true for the report of a comparison or a history.
+pub(crate) fn is_comparison(report: &Report) -> bool {
+    let mut metrics = report.metrics.iter();
+    metrics.any(|metric| metric.name == "before" && metric.label("verdict").is_some())
+}
+
+/// Returns the run's side in a comparison: `before` or `after`.
+pub(crate) fn side(run: &Report) -> &str {
+    run.label("side").unwrap_or("run")
+}
+
+/// Returns the display name of a compared run. The file name is more informative than the run ID.
+pub(crate) fn run_name(run: &Report) -> &str {
+    let file = run.label("side").and_then(|_| run.label("file"));
+    file.unwrap_or(&run.run_id)
+}
+
+/// Builds the line for a compared run, coloured by its side.
+pub(crate) fn run_line(run: &Report, points: Vec<Point>) -> Line {
+    Line {
+        group: Some(side(run).to_owned()),
+        ..Line::new(run_name(run), usize::from(side(run) == "after"), points)
+    }
+}
+
+impl<'a> Comparison<'a> {
+    pub(crate) fn from_report(report: &'a Report) -> Self {
+        let metrics = report.metrics.iter();
+        let mut changes: Vec<Change<'a>> = metrics
+            .filter(|metric| metric.name == "before")
+            .map(|before| Change::new(before, report))
+            .collect();
+        changes.sort_by_key(|change| change.verdict.1 != Status::Fail);
+        Self { changes }
+    }
+
+    pub(crate) fn tiles(&self, runs: &[Report]) -> Vec<Tile> {
+        let total = format!("of {}", kperf_text::count(self.changes.len(), "metric"));
+        let tile = |label: &str, status: Status| {
+            let changes = self.changes.iter();
+            let count = changes.filter(|change| change.verdict.1 == status).count();
+            let status = if count > 0 { status } else { Status::Neutral };
+            Tile::new(label, format_count(count as u64), &*total).with_status(status)
+        };
+        let mut tiles = vec![
+            tile("Regressions", Status::Fail),
+            tile("Improvements", Status::Pass),
+            tile("Equivalent", Status::Neutral),
+            tile("Inconclusive", Status::Warning),
+        ];
+        if !runs.is_empty() {
+            let after = runs.iter().filter(|run| side(run) == "after").count();
+            let detail = format!("{} before, {after} after", runs.len() - after);
+            tiles.push(Tile::new("Runs", format_count(runs.len() as u64), detail));
+        }
+        tiles
+    }
+
+    pub(crate) fn plot(&self) -> Option<IntervalPlot> {
+        let mut note =
+            "Bars are confidence intervals, corrected for multiple comparisons. A change is not \
+                        significant if its bar crosses 0%."
+                .to_owned();
+        if self.changes.len() > MAX_PLOTTED {
+            note.push_str(" The table has the remaining metrics.");
+        }
+        let changes = self.changes.iter().take(MAX_PLOTTED);
+        (!self.changes.is_empty()).then(|| IntervalPlot {
+            title: "Change from before to after".to_owned(),
+            unit: "ratio".to_owned(),
+            min_reach: 0.5,
+            estimates: changes.map(Change::estimate).collect(),
+            note,
+        })
+    }
+
+    pub(crate) fn table(&self) -> Markup {
+        let rows = self.changes.iter().map(|change| {
+            let values = [Some(change.before.value), change.after];
+            let values = values.map(|value| Cell::value(value, &change.before.unit));
+            let changes = [change.change, change.low, change.high]
+                .map(|value| Cell::new(value.unwrap_or(0.0), format_change(value)));
+            let cells = values.into_iter().chain(changes);
+            let cells = cells.chain([Cell::verdict(change.verdict)]);
+            (change.name.clone(), cells.collect())
+        });
+        let headers = [
+            "metric",
+            "before",
+            "after",
+            "change",
+            "CI lower bound",
+            "CI upper bound",
+            "result",
+        ];
+        table("Changes", &headers, &rows.collect::<Vec<_>>())
+    }
+}
+
+impl<'a> Change<'a> {
+    fn new(before: &'a Metric, report: &Report) -> Self {
+        let value = |name: &str| {
+            let mut metrics = report.metrics.iter();
+            let found =
+                metrics.find(|metric| metric.name == name && metric.labels == before.labels);
+            found.map(|metric| metric.value)
+        };
+        let label = |name| before.label(name).unwrap_or_default();
+        Self {
+            name: format!("{} {}", label("number"), label("measure")),
+            verdict: match label("verdict") {
+                "worse" => REGRESSION,
+                "gone" => MISSING_AFTER,
+                "better" => IMPROVEMENT,
+                "same" => EQUIVALENT,
+                _ => INCONCLUSIVE,
+            },
+            before,
+            after: value("after"),
+            change: value("change"),
+            low: value("change_low"),
+            high: value("change_high"),
+        }
+    }
+
+    fn estimate(&self) -> Estimate {
+        let format = |value| format_value(value, &self.before.unit);
+        let after = self.after.map_or(MISSING.to_owned(), format);
+        let interval = self.low.zip(self.high);
+        let bounds = interval.map_or_else(String::new, |_| {
+            let (low, high) = (format_change(self.low), format_change(self.high));
+            format!("\nconfidence interval {low} to {high}")
+        });
+        Estimate {
+            name: self.name.clone(),
+            value: self.change,
+            interval,
+            status: self.verdict.1,
+            text: format!("{} {}", format_change(self.change), self.verdict.0),
+            details: format!(
+                "{} before, {after} after{bounds}",
+                format(self.before.value)
+            ),
+        }
+    }
+}
+
+/// Formats a relative change with its sign.
+fn format_change(change: Option<f64>) -> String {
+    match change {
+        None => MISSING.to_owned(),
+        Some(change) if change >= MAX_EXACT_CHANGE => {
+            format!("over +{}", format_percent(MAX_EXACT_CHANGE))
+        }
+        Some(change) if change > 0.0 => format!("+{}", format_percent(change)),
+        Some(change) => format_percent(change),
+    }
+}

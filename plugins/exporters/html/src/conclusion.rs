@@ -1,0 +1,115 @@
+//! Renders the top of the page: the result, and the thresholds and warnings that explain it.
+
+use kperf_sdk::report::{LoadGeneratorStatus, Report};
+use maud::{Markup, html};
+
+use crate::{
+    status::{self, Status},
+    units::{capitalise, format_against_threshold},
+    warnings,
+};
+
+/// Renders the result, followed by the report's message and by `details`.
+pub(crate) fn result(report: &Report, details: &[String]) -> Markup {
+    let (word, status) = status::run_verdict(report);
+    let message = capitalise(&report.answer.message);
+    let mut sentences = [&message]
+        .into_iter()
+        .chain(details)
+        .filter(|sentence| !sentence.is_empty());
+    let headline = sentences.next();
+    html! {
+        section.card.result.(status.css_class()) {
+            h2 { (word) }
+            div {
+                @if let Some(headline) = headline { p.headline { (with_code_spans(headline)) } }
+                @for sentence in sentences { p.note { (sentence) } }
+            }
+        }
+    }
+}
+
+/// Returns the notes below the result of a load or a benchmark, which say how far its figures can be trusted.
+pub(crate) fn validity_notes(report: &Report) -> Vec<String> {
+    let generator = match report.load_generator_status() {
+        Some(LoadGeneratorStatus::Ok) => "Load generator: ok.",
+        Some(LoadGeneratorStatus::Degraded) => {
+            "Load generator: degraded. It may have distorted the measurements."
+        }
+        _ if report.is_server_behind() => {
+            "Latency is underestimated: some requests failed, or were never sent because all clients were waiting for the server."
+        }
+        _ => "Load generator: saturated. The results do not reflect the performance of the server.",
+    };
+    let mut note = generator.to_owned();
+    if report.overall.failed > 0 {
+        note.push_str(" Latency excludes failed requests, except for timeouts.");
+    }
+    if report.is_simulated() {
+        note.push_str(" The simulator is not representative of a real cluster.");
+    }
+    let has_no_criteria = status::run_verdict(report).1 == Status::Neutral;
+    let headline = (has_no_criteria && report.answer.message.is_empty())
+        .then(|| "The run had no thresholds to evaluate".to_owned());
+    headline.into_iter().chain([note]).collect()
+}
+
+/// Lists the thresholds, the failed ones first.
+pub(crate) fn thresholds(report: &Report) -> Markup {
+    let mut thresholds: Vec<_> = report
+        .thresholds
+        .iter()
+        .map(|threshold| (threshold, status::threshold_verdict(threshold, report)))
+        .collect();
+    thresholds.sort_by_key(|(_, (_, status))| *status);
+    html! {
+        @if !thresholds.is_empty() {
+            section.card {
+                h2 { "Thresholds" }
+                ul.checks {
+                    @for (threshold, (word, status)) in thresholds {
+                        li {
+                            span.badge.(status.css_class()) { (word) }
+                            span {
+                                code { (threshold.expression) }
+                                @if !threshold.reason.is_empty() { small { (threshold.reason) } }
+                            }
+                            @match threshold.measured {
+                                Some(value) => b { (format_against_threshold(value, threshold.limit, &threshold.unit)) },
+                                None => b { "no samples" },
+                            }
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+pub(crate) fn warnings(report: &Report) -> Markup {
+    let warnings = warnings::of_run(report);
+    html! {
+        @if !warnings.is_empty() {
+            section.card {
+                h2 { "Warnings" }
+                ul.warnings {
+                    @for warning in warnings {
+                        li.(warning.status.css_class()) { (with_code_spans(&warning.text)) }
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Renders text between backticks as code, if all backticks are paired.
+fn with_code_spans(text: &str) -> Markup {
+    if text.matches('`').count() % 2 == 1 {
+        return html! { (text) };
+    }
+    html! {
+        @for (index, part) in text.split('`').enumerate() {
+            @if index % 2 == 1 { code { (part) } } @else { (part) }
+        }
+    }
+}

@@ -1,0 +1,178 @@
+//! Groups the intervals of a run into loads, each of which is one line in a chart.
+
+use std::collections::BTreeMap;
+
+use kperf_sdk::report::{Interval, Report, Series};
+
+use crate::{chart::MAX_LINES, incident, stalls::Span};
+
+/// Phases that overlap by less than this count as sequential.
+const MAX_OVERLAP_SECONDS: f64 = 0.5;
+/// A longer pause between two intervals interrupts a line.
+const MAX_GAP_SECONDS: f64 = 0.5;
+
+/// Phases that ran one after another.
+pub(crate) struct Load<'a> {
+    /// The names of the phases, as in the user's file.
+    names: Vec<&'a str>,
+    /// Sorted by time.
+    buckets: Vec<Bucket<'a>>,
+}
+
+/// The intervals of a load that cover the same time. There are several if the last responses of a phase arrive during
+/// the next phase.
+pub(crate) struct Bucket<'a> {
+    span: Span,
+    /// True for the short interval at the end of a phase, whose rate is not meaningful.
+    is_partial: bool,
+    intervals: Vec<&'a Interval>,
+}
+
+/// Returns one load if all phases ran one after another, and otherwise one load for each name. If there are more names
+/// than a chart has colours, sequential phases share a load.
+pub(crate) fn from_report(report: &Report) -> Vec<Load<'_>> {
+    let mut intervals: Vec<&Interval> = report.intervals.iter().collect();
+    intervals.sort_by_key(|interval| interval.start_unix_us);
+    let mut by_name: BTreeMap<&str, Vec<&Interval>> = BTreeMap::new();
+    let is_incident = incident::is_incident(report);
+    for interval in intervals {
+        let name = match is_incident {
+            true => incident::load_name(&interval.phase),
+            false => &interval.phase,
+        };
+        by_name.entry(name).or_default().push(interval);
+    }
+    let mut loads: Vec<Load<'_>> = by_name
+        .into_iter()
+        .map(|(name, intervals)| Load {
+            names: vec![name],
+            buckets: buckets(report, &intervals),
+        })
+        .collect();
+    loads.sort_by(|a, b| a.span().start.total_cmp(&b.span().start));
+    let is_sequential = loads.is_sorted_by(|load, next| load.ends_before(next));
+    if is_sequential || loads.len() > MAX_LINES {
+        join_sequential(loads)
+    } else {
+        loads
+    }
+}
+
+fn join_sequential(loads: Vec<Load<'_>>) -> Vec<Load<'_>> {
+    let mut joined: Vec<Load<'_>> = Vec::new();
+    for load in loads {
+        match joined.iter_mut().find(|earlier| earlier.ends_before(&load)) {
+            Some(earlier) => {
+                earlier.names.extend(load.names);
+                earlier.buckets.extend(load.buckets);
+            }
+            None => joined.push(load),
+        }
+    }
+    joined
+}
+
+fn buckets<'a>(report: &Report, intervals: &[&'a Interval]) -> Vec<Bucket<'a>> {
+    let mut full_length_ns: BTreeMap<&str, u64> = BTreeMap::new();
+    let mut buckets: Vec<Bucket<'a>> = Vec::new();
+    for &interval in intervals {
+        let span = Span::of(report, interval.start_unix_us, interval.length_ns);
+        let full_length_ns = full_length_ns.entry(&interval.phase).or_default();
+        *full_length_ns = interval.length_ns.max(*full_length_ns);
+        let is_other_phase = |bucket: &Bucket<'_>| {
+            let mut intervals = bucket.intervals.iter();
+            intervals.all(|other| other.phase != interval.phase)
+        };
+        match buckets.last_mut() {
+            Some(last) if span.midpoint() < last.span.end && is_other_phase(last) => {
+                last.intervals.push(interval);
+            }
+            _ => buckets.push(Bucket {
+                span,
+                is_partial: interval.length_ns <= *full_length_ns / 2,
+                intervals: vec![interval],
+            }),
+        }
+    }
+    buckets
+}
+
+impl<'a> Load<'a> {
+    pub(crate) fn name(&self) -> String {
+        match self.names.as_slice() {
+            [first, _, _, ..] => format!("{first} and {} more", self.names.len() - 1),
+            names => names.join(", "),
+        }
+    }
+
+    pub(crate) fn span(&self) -> Span {
+        Span {
+            start: self.buckets.first().map_or(0.0, |first| first.span.start),
+            end: self.buckets.last().map_or(0.0, |last| last.span.end),
+        }
+    }
+
+    fn ends_before(&self, other: &Self) -> bool {
+        self.span().end < other.span().start + MAX_OVERLAP_SECONDS
+    }
+
+    pub(crate) fn series(&self) -> impl Iterator<Item = &'a Series> + '_ {
+        self.buckets.iter().flat_map(Bucket::series)
+    }
+
+    /// Returns the successful requests per second.
+    pub(crate) fn throughput(&self) -> Vec<(f64, f64)> {
+        let buckets = self.buckets.iter().filter(|bucket| !bucket.is_partial);
+        points(buckets, |bucket| {
+            Some(bucket.sum(|series| series.succeeded) / bucket.span.seconds())
+        })
+    }
+
+    /// Returns the fraction of the finished requests that failed.
+    pub(crate) fn error_ratio(&self) -> Vec<(f64, f64)> {
+        points(self.buckets.iter(), |bucket| {
+            let failed = bucket.sum(|series| series.failed);
+            Some(failed / (failed + bucket.sum(|series| series.succeeded)))
+        })
+    }
+
+    /// Returns a quantile of the response time in seconds, for one request type or for the slowest. Intervals contain
+    /// only percentiles, which cannot be merged.
+    pub(crate) fn latency(&self, request_type: Option<&str>, q: f64) -> Vec<(f64, f64)> {
+        points(self.buckets.iter(), |bucket| {
+            let series = bucket.series();
+            let series =
+                series.filter(|series| request_type.is_none_or(|name| series.name == name));
+            let latencies = series.filter_map(|series| series.response_time.quantile_ns(q));
+            Some(latencies.max()? as f64 / 1e9)
+        })
+    }
+}
+
+impl<'a> Bucket<'a> {
+    fn series(&self) -> impl Iterator<Item = &'a Series> + '_ {
+        let intervals = self.intervals.iter().copied();
+        intervals.flat_map(|interval| &interval.series)
+    }
+
+    fn sum(&self, count: fn(&Series) -> u64) -> f64 {
+        self.series().map(|series| count(series) as f64).sum()
+    }
+}
+
+/// Returns a point for each bucket. NaN marks a missing value or a pause.
+fn points<'b, 'a: 'b>(
+    buckets: impl Iterator<Item = &'b Bucket<'a>>,
+    value: impl Fn(&Bucket<'a>) -> Option<f64>,
+) -> Vec<(f64, f64)> {
+    let mut points = Vec::new();
+    let mut previous_end = f64::INFINITY;
+    for bucket in buckets {
+        if bucket.span.start > previous_end + MAX_GAP_SECONDS {
+            points.push((previous_end, f64::NAN));
+        }
+        points.push((bucket.span.midpoint(), value(bucket).unwrap_or(f64::NAN)));
+        previous_end = bucket.span.end;
+    }
+    points
+}

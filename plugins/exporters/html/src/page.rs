@@ -1,0 +1,192 @@
+//! Lays out the HTML report: the conclusion first, then charts, tables, and the details needed to reproduce the run.
+
+use kperf_sdk::report::Report;
+use maud::{DOCTYPE, Markup, PreEscaped, html};
+
+use crate::{
+    chart::Chart,
+    comparison::{self, Comparison},
+    conclusion, history, incident,
+    network::NetworkResults,
+    percentile_charts, report_tables,
+    search::Search,
+    tiles::{self, Tile},
+    time_charts,
+};
+
+const CONTENT_SECURITY_POLICY: &str =
+    "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; img-src data:";
+const STYLE: &str = include_str!("style.css");
+const SCRIPT: &str = include_str!("script.js");
+
+/// Renders the whole page. If `runs` is not empty, `report` is their comparison.
+pub(crate) fn render(report: &Report, runs: &[Report], title: &str) -> Markup {
+    let is_comparison = !runs.is_empty() || comparison::is_comparison(report);
+    let network = NetworkResults::from_report(report);
+    let title = page_title(report, runs, network.as_ref(), title);
+    let content = match &network {
+        _ if is_comparison => comparison_content(report, runs),
+        Some(network) => network_content(report, network),
+        None => run_content(report),
+    };
+    html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                // The page loads no external resources, and this policy makes the browser enforce that.
+                meta http-equiv="Content-Security-Policy" content=(CONTENT_SECURITY_POLICY);
+                meta name="description" content=(report.answer.message);
+                title { (title) }
+                // Prevents the browser from requesting a favicon.
+                link rel="icon" href="data:,";
+                style { (PreEscaped(STYLE)) }
+            }
+            body {
+                main {
+                    header {
+                        h1 { (title) }
+                        @if !is_comparison { (run_metadata(report)) }
+                    }
+                    (content)
+                    @if !is_comparison { (reproduction_details(report)) }
+                    @for run in first_of_each_side(runs) { (reproduction_details(run)) }
+                }
+                script { (PreEscaped(SCRIPT)) }
+            }
+        }
+    }
+}
+
+/// Renders a load, a benchmark, an incident or a search.
+fn run_content(report: &Report) -> Markup {
+    let search = Search::from_report(report);
+    let tiles = search.as_ref().map(Search::tiles);
+    let tiles = tiles.or_else(|| incident::tiles(report));
+    let mut charts: Vec<Chart> = search.iter().map(Search::chart).collect();
+    charts.extend(time_charts::of_run(report));
+    // Percentiles over all steps of a search, or over all loads and periods of an incident, describe none of them.
+    if search.is_none() {
+        charts.push(percentile_charts::object_distributions(report));
+        if !incident::is_incident(report) {
+            charts.push(percentile_charts::request_distribution(report));
+            charts.push(percentile_charts::latency_by_rate(report));
+        }
+    }
+    html! {
+        (conclusion::result(report, &conclusion::validity_notes(report)))
+        (tile_row(&tiles.unwrap_or_else(|| tiles::of_run(report))))
+        div.row { (conclusion::thresholds(report)) (conclusion::warnings(report)) }
+        (chart_grid(&charts))
+        @match &search {
+            Some(search) => (search.table()),
+            None => (report_tables::phase_table(report)),
+        }
+        (report_tables::series_table(report))
+        (report_tables::distribution_table(report))
+        (report_tables::metric_table(report))
+        (report_tables::server_tables(report))
+    }
+}
+
+/// Renders a comparison of two groups of runs, or a history. The changes cover the report's thresholds.
+fn comparison_content(report: &Report, runs: &[Report]) -> Markup {
+    let comparison = Comparison::from_report(report);
+    let mut charts = vec![history::chart(report)];
+    charts.extend(time_charts::of_comparison(runs));
+    charts.push(percentile_charts::compared_distributions(runs));
+    charts.push(percentile_charts::compared_latency_by_rate(runs));
+    html! {
+        (conclusion::result(report, &[]))
+        (tile_row(&comparison.tiles(runs)))
+        (conclusion::warnings(report))
+        @if let Some(plot) = comparison.plot() { (plot) }
+        (chart_grid(&charts))
+        (comparison.table())
+        (report_tables::run_table(runs))
+    }
+}
+
+fn network_content(report: &Report, network: &NetworkResults<'_>) -> Markup {
+    html! {
+        (conclusion::result(report, &[network.headline(), network.confidence_note()]))
+        (tile_row(&network.tiles()))
+        div.row { (conclusion::thresholds(report)) (conclusion::warnings(report)) }
+        @if let Some(plot) = network.plot() { (plot) }
+        (network.tables())
+    }
+}
+
+fn tile_row(tiles: &[Tile]) -> Markup {
+    html! { dl.tiles { @for tile in tiles { (tile) } } }
+}
+
+fn chart_grid(charts: &[Chart]) -> Markup {
+    let charts = charts.iter().filter(|chart| chart.has_data());
+    html! { div.row { @for chart in charts { (chart) } } }
+}
+
+fn page_title(
+    report: &Report,
+    runs: &[Report],
+    network: Option<&NetworkResults<'_>>,
+    title: &str,
+) -> String {
+    let is_simulated = report.is_simulated() || runs.iter().any(Report::is_simulated);
+    let names: Vec<&str> = report.plugins.iter().map(|plugin| &*plugin.name).collect();
+    let title = match (title, &*report.description, network) {
+        ("", _, _) if !runs.is_empty() => format!("Comparison of {} runs", runs.len()),
+        ("", _, _) if comparison::is_comparison(report) => "Comparison of runs".to_owned(),
+        ("", "", Some(network)) => network.title(),
+        ("", "", None) if is_simulated => names.join(", "),
+        ("", "", None) => format!("{} against an API server", names.join(", ")),
+        ("", description, _) => description.to_owned(),
+        (title, _, _) => title.to_owned(),
+    };
+    // Always name the simulator in the title, so that its results are not mistaken for those of a real server.
+    if is_simulated {
+        format!("{title} against the simulator")
+    } else {
+        title
+    }
+}
+
+fn run_metadata(report: &Report) -> Markup {
+    let date = report.start.get(..10).unwrap_or_default();
+    let time_of_day = report.start.get(11..19).unwrap_or_default();
+    html! { p.note { (report.server) " · " (date) " " (time_of_day) " UTC · run " (report.run_id) } }
+}
+
+/// Returns the first run of each side. All runs of a side have the same setup.
+fn first_of_each_side(reports: &[Report]) -> Vec<&Report> {
+    let mut first: Vec<&Report> = Vec::new();
+    for report in reports {
+        if first
+            .iter()
+            .all(|run| comparison::side(run) != comparison::side(report))
+        {
+            first.push(report);
+        }
+    }
+    first
+}
+
+/// Renders the details needed to reproduce the run.
+fn reproduction_details(report: &Report) -> Markup {
+    html! {
+        details.card {
+            summary { "Settings, plugins and environment of run " (comparison::run_name(report)) }
+            dl {
+                @for plugin in &report.plugins {
+                    dt { (plugin.world) } dd { (plugin.name) " " (plugin.version) ", SHA-256 " code { (plugin.sha256) } }
+                }
+                @if let Some(phase) = report.phases.first() {
+                    @for (name, text) in &phase.settings { dt { (name) } dd { (text) } }
+                }
+                @for (name, text) in report.labels.iter().chain(&report.environment) { dt { (name) } dd { (text) } }
+                dt { "kperf-host" } dd { (report.host_version) }
+            }
+        }
+    }
+}

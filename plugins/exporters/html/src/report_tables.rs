@@ -1,0 +1,224 @@
+//! Renders the tables of a report: requests, phases, distributions, and the metrics of benchmarks and API servers.
+
+use kperf_sdk::report::{Distribution, Histogram, Labels, Report, Series};
+use maud::{Markup, html};
+
+use crate::{
+    comparison,
+    search::STEP_METRIC,
+    table::{Cell, table},
+    threshold_lines::LATENCY_THRESHOLD_METRIC,
+    units::format_nanos,
+};
+
+/// Percentile columns of every latency table.
+const QUANTILES: [(&str, f64); 4] = [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("max", 1.0)];
+/// Maximum number of benchmark metrics shown.
+const MAX_METRICS: usize = 40;
+/// Metrics that other parts of the page show.
+const SHOWN_ELSEWHERE: [&str; 3] = ["threshold", STEP_METRIC, LATENCY_THRESHOLD_METRIC];
+
+pub(crate) fn percentile_cells(histogram: &Histogram) -> impl Iterator<Item = Cell> + '_ {
+    QUANTILES.iter().map(|(_, q)| {
+        let ns = histogram.quantile_ns(*q);
+        Cell::new(ns.unwrap_or(0) as f64, format_nanos(ns))
+    })
+}
+
+/// Returns the `leading` column headers followed by the percentile headers.
+pub(crate) fn with_percentile_columns<'a>(leading: &[&'a str]) -> Vec<&'a str> {
+    let quantiles = QUANTILES.iter().map(|(name, _)| *name);
+    leading.iter().copied().chain(quantiles).collect()
+}
+
+fn request_cells(series: &Series) -> Vec<Cell> {
+    let counts = [Cell::count(series.sent), Cell::count(series.failed)];
+    counts
+        .into_iter()
+        .chain(percentile_cells(&series.response_time))
+        .collect()
+}
+
+pub(crate) fn series_table(report: &Report) -> Markup {
+    let rows: Vec<_> = report
+        .series
+        .iter()
+        .map(|series| (series.name.clone(), request_cells(series)))
+        .collect();
+    table(
+        "Latency by request type",
+        &with_percentile_columns(&["request", "sent", "failed"]),
+        &rows,
+    )
+}
+
+pub(crate) fn phase_table(report: &Report) -> Markup {
+    if report.phases.len() < 2 {
+        return html! {};
+    }
+    let rows: Vec<_> = report
+        .phases
+        .iter()
+        .map(|phase| {
+            let seconds = phase.length_ns as f64 / 1e9;
+            let rate = if seconds > 0.0 {
+                phase.overall.sent as f64 / seconds
+            } else {
+                0.0
+            };
+            let rate = Cell::value(Some(rate), "");
+            let cells = [rate].into_iter().chain(request_cells(&phase.overall));
+            (phase.name.clone(), cells.collect())
+        })
+        .collect();
+    table(
+        "Phases",
+        &with_percentile_columns(&["phase", "req/s", "sent", "failed"]),
+        &rows,
+    )
+}
+
+fn with_labels(name: &str, labels: &Labels) -> String {
+    let labels = labels.iter().filter(|(_, text)| !text.is_empty());
+    let labels: Vec<String> = labels.map(|(key, text)| format!("{key}={text}")).collect();
+    if labels.is_empty() {
+        name.to_owned()
+    } else {
+        format!("{name} ({})", labels.join(", "))
+    }
+}
+
+/// Returns true if the labels select a subset of the objects. Another row covers all objects.
+fn is_subset(labels: &Labels) -> bool {
+    labels.get("set").is_some_and(|set| !set.is_empty())
+}
+
+/// Returns the labels whose values are not the same in all label sets.
+fn distinguishing_labels<'a>(
+    labels: &Labels,
+    label_sets: impl Iterator<Item = &'a Labels> + Clone,
+) -> Labels {
+    let differs =
+        |key: &String, text: &String| label_sets.clone().any(|other| other.get(key) != Some(text));
+    let labels = labels.iter().filter(|(key, text)| differs(key, text));
+    labels
+        .map(|(key, text)| (key.clone(), text.clone()))
+        .collect()
+}
+
+/// Returns the name of a distribution, with the labels that tell it apart from the others.
+pub(crate) fn distribution_name(distribution: &Distribution, report: &Report) -> String {
+    let label_sets = report.distributions.iter().map(|other| &other.labels);
+    let labels = distinguishing_labels(&distribution.labels, label_sets);
+    with_labels(&distribution.name, &labels)
+}
+
+pub(crate) fn distribution_table(report: &Report) -> Markup {
+    let rows: Vec<_> = report
+        .distributions
+        .iter()
+        .filter(|distribution| {
+            distribution.times.count + distribution.missing > 0 && !is_subset(&distribution.labels)
+        })
+        .map(|distribution| {
+            let counts = [
+                Cell::count(distribution.times.count),
+                Cell::count(distribution.missing),
+            ];
+            let cells = counts
+                .into_iter()
+                .chain(percentile_cells(&distribution.times));
+            (distribution_name(distribution, report), cells.collect())
+        })
+        .collect();
+    table(
+        "Latency distributions",
+        &with_percentile_columns(&["metric", "samples", "missing"]),
+        &rows,
+    )
+}
+
+pub(crate) fn metric_table(report: &Report) -> Markup {
+    let rows: Vec<_> = report
+        .metrics
+        .iter()
+        .filter(|metric| !metric.name.starts_with("server_") && !metric.name.starts_with("runner_"))
+        .filter(|metric| !SHOWN_ELSEWHERE.contains(&&*metric.name) && !is_subset(&metric.labels))
+        .take(MAX_METRICS)
+        .map(|metric| {
+            let cell = Cell::value(Some(metric.value), &metric.unit);
+            let name = metric.name.replace('_', " ");
+            (with_labels(&name, &metric.labels), vec![cell])
+        })
+        .collect();
+    table("Metrics", &["metric", "value"], &rows)
+}
+
+/// Builds a row for each series of the first metric, with the values of the other metrics that have the same labels.
+/// Each entry of `metrics` is a metric name and an additional label value that the metric must have (empty for none).
+fn server_rows(report: &Report, metrics: &[(&str, &str)]) -> Vec<(String, Vec<Cell>)> {
+    let first = metrics.first().map_or("", |(name, _)| name);
+    let rows = report.metrics.iter().filter(|metric| metric.name == first);
+    let rows = rows.map(|row| {
+        let cells = metrics.iter().map(|(name, label)| {
+            let found = report.metrics.iter().find(|metric| {
+                let mut labels = row.labels.iter();
+                metric.name == *name
+                    && labels.all(|(key, text)| metric.labels.get(key) == Some(text))
+                    && (label.is_empty() || metric.labels.values().any(|text| text == label))
+            });
+            let unit = found.map(|metric| &*metric.unit);
+            let unit = unit.filter(|unit| matches!(*unit, "bytes" | "ratio" | "seconds"));
+            Cell::value(found.map(|metric| metric.value), unit.unwrap_or_default())
+        });
+        let labels: Vec<&str> = row.labels.values().map(String::as_str).collect();
+        (labels.join(", "), cells.collect())
+    });
+    rows.collect()
+}
+
+pub(crate) fn server_tables(report: &Report) -> Markup {
+    let rows = |metrics: &[(&str, &str)]| server_rows(report, metrics);
+    let instances = rows(&[
+        ("server_answered", ""),
+        ("server_cores", ""),
+        ("server_cores_used", ""),
+        ("server_memory", "after"),
+    ]);
+    let levels = rows(&[
+        ("server_seats_used", ""),
+        ("server_seats", ""),
+        ("server_queue_length", ""),
+    ]);
+    let webhooks = rows(&[
+        ("server_webhook_time", ""),
+        ("server_webhook_calls", ""),
+        ("server_webhook_latency", "0.99"),
+    ]);
+    let terminated_watches = rows(&[("server_terminated_watchers", "")]);
+    html! {
+        (table("API servers", &["instance", "requests served", "CPU cores", "cores used", "memory"], &instances))
+        (table("Rejected by API Priority and Fairness", &["flow schema, priority level, reason", "requests"], &rows(&[("server_rejected", "")])))
+        (table("Priority levels", &["priority level", "seats in use", "seats", "queued requests"], &levels))
+        (table("Webhooks", &["type, webhook", "total time", "calls", "p99"], &webhooks))
+        (table("Watches terminated by the server (slow clients)", &["resource", "watches"], &terminated_watches))
+        (table("Storage", &["", "etcd database size"], &rows(&[("server_storage_size", "")])))
+    }
+}
+
+pub(crate) fn run_table(reports: &[Report]) -> Markup {
+    let rows: Vec<_> = reports
+        .iter()
+        .map(|run| {
+            (
+                comparison::run_name(run).to_owned(),
+                request_cells(&run.overall),
+            )
+        })
+        .collect();
+    table(
+        "Runs",
+        &with_percentile_columns(&["run", "sent", "failed"]),
+        &rows,
+    )
+}

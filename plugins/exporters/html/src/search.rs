@@ -1,0 +1,196 @@
+//! Shows a capacity search: which steps passed and failed, and the capacity that it found.
+
+use kperf_sdk::report::{Histogram, Metric, Phase, Report};
+use maud::Markup;
+
+use crate::{
+    chart::{Chart, Line, SECONDS, XAxis},
+    percentile_charts::main_distributions,
+    report_tables::{percentile_cells, with_percentile_columns},
+    status::{FAIL, PASS, Status, Verdict},
+    table::{Cell, table},
+    threshold_lines,
+    tiles::Tile,
+    units::{format_value, quantile_seconds},
+};
+
+pub(crate) const STEP_METRIC: &str = "search_step";
+
+pub(crate) struct Search<'a> {
+    report: &'a Report,
+    /// Unit of the rate or count that the search increased.
+    unit: &'a str,
+    highest_passed: Option<f64>,
+    lowest_failed: Option<f64>,
+    /// In the order in which they ran.
+    steps: Vec<Step<'a>>,
+}
+
+struct Step<'a> {
+    name: &'a str,
+    /// The rate or count.
+    value: f64,
+    passed: bool,
+    reason: &'a str,
+}
+
+impl<'a> Search<'a> {
+    /// Returns `None` if the report is not from a search.
+    pub(crate) fn from_report(report: &'a Report) -> Option<Self> {
+        let find = |names: &[&str]| {
+            let mut metrics = report.metrics.iter();
+            metrics.find(|metric| names.contains(&&*metric.name))
+        };
+        let highest = find(&["highest_rate", "highest_count"]);
+        let lowest = find(&["lowest_rate_missed", "lowest_count_missed"]);
+        let unit = &highest.or(lowest).or(find(&[STEP_METRIC]))?.unit;
+        let highest_passed = highest.map(|metric| metric.value);
+        let metrics = report.metrics.iter();
+        let mut steps: Vec<Step<'a>> = metrics.filter_map(Step::from_metric).collect();
+        if steps.is_empty() {
+            let phases = report.phases.iter();
+            steps.extend(phases.filter_map(|phase| Step::from_phase(phase, highest_passed)));
+        }
+        Some(Self {
+            report,
+            unit,
+            highest_passed,
+            lowest_failed: lowest.map(|metric| metric.value),
+            steps,
+        })
+    }
+
+    /// Returns the result of a step, or `None` if the phase is not a step.
+    pub(crate) fn step_status(&self, phase: &str) -> Option<Status> {
+        let step = self.steps.iter().find(|step| step.name == phase)?;
+        Some(step.verdict().1)
+    }
+
+    fn phase(&self, step: &Step<'_>) -> Option<&'a Phase> {
+        let mut phases = self.report.phases.iter();
+        phases.find(|phase| phase.name == step.name)
+    }
+
+    /// Returns the name and the latencies of what a step measured: a load's requests, or else the objects it created.
+    fn latency(&self, step: &Step<'_>) -> Option<(&'a str, &'a Histogram)> {
+        let phase = self.phase(step);
+        let objects = main_distributions(self.report)
+            .into_iter()
+            .find(|distribution| distribution.label("part") == Some(step.name))
+            .filter(|_| phase.is_none_or(|phase| phase.is_bulk() || phase.overall.succeeded == 0))
+            .map(|distribution| (&*distribution.name, &distribution.times));
+        objects.or(phase.map(|phase| ("response", &phase.overall.response_time)))
+    }
+
+    pub(crate) fn tiles(&self) -> Vec<Tile> {
+        let format = |value| format_value(value, self.unit);
+        let failure = self.lowest_failed.map_or_else(
+            || "no step above it failed".to_owned(),
+            |value| format!("failed at {}", format(value)),
+        );
+        let capacity = self.highest_passed.map_or("none".to_owned(), format);
+        let mut tiles = vec![Tile::new("Highest passing step", capacity, failure)];
+        let mut steps = self.steps.iter();
+        let best = steps.rfind(|step| step.passed && Some(step.value) == self.highest_passed);
+        if let Some((_, times)) = best.and_then(|step| self.latency(step)) {
+            tiles.extend(Tile::percentiles(times, "at that step"));
+        }
+        let phase = best.and_then(|step| self.phase(step));
+        tiles.extend(phase.map(|phase| Tile::error_rate(&phase.overall)));
+        tiles.push(Tile::duration(self.report));
+        tiles
+    }
+
+    /// Plots the latency of each step against its rate or count.
+    pub(crate) fn chart(&self) -> Chart {
+        let mut steps: Vec<(&Step<'_>, &str, &Histogram)> = self
+            .steps
+            .iter()
+            .filter_map(|step| self.latency(step).map(|(name, times)| (step, name, times)))
+            .collect();
+        steps.sort_by(|(a, ..), (b, ..)| a.value.total_cmp(&b.value));
+        let line = |name: &str, colour, q| {
+            let (points, headings) = steps
+                .iter()
+                .filter_map(|(step, _, times)| {
+                    let heading = format!("{}: {}", step.name, step.verdict().0);
+                    Some(((step.value, quantile_seconds(times, q)?), heading))
+                })
+                .unzip();
+            Line {
+                headings,
+                ..Line::new(name, colour, points)
+            }
+        };
+        let lines = vec![line("p50", 0, 0.5), line("p99", 2, 0.99)];
+        let results = steps.iter().filter_map(|(step, _, times)| {
+            let point = (step.value, quantile_seconds(times, 0.99)?);
+            Some((point, step.verdict().1))
+        });
+        let capacity = self.highest_passed.map(|value| {
+            let label = format!("highest passing step: {}", format_value(value, self.unit));
+            (value, label)
+        });
+        let subject = steps.first().map_or("response", |(_, name, _)| name);
+        let title = match self.unit {
+            "requests-per-second" => "req/s",
+            "objects-per-second" => "objects/s",
+            _ => "count",
+        };
+        let axis = XAxis::Linear { title };
+        Chart {
+            results: results.collect(),
+            markers: capacity.into_iter().collect(),
+            thresholds: threshold_lines::latency(self.report, subject),
+            ..Chart::new("Latency by step", axis, SECONDS, lines)
+        }
+    }
+
+    pub(crate) fn table(&self) -> Markup {
+        let has_reasons = self.steps.iter().any(|step| !step.reason.is_empty());
+        let no_samples = Histogram::default();
+        let rows = self.steps.iter().map(|step| {
+            let requests = self.phase(step).map(|phase| &phase.overall);
+            let times = self.latency(step).map_or(&no_samples, |(_, times)| times);
+            let mut cells = vec![
+                Cell::verdict(step.verdict()),
+                Cell::count(requests.map_or(0, |requests| requests.sent)),
+                Cell::count(requests.map_or(0, |requests| requests.failed)),
+            ];
+            cells.extend(percentile_cells(times));
+            cells.extend(has_reasons.then(|| Cell::text(step.reason)));
+            (step.name.to_owned(), cells)
+        });
+        let mut headers = with_percentile_columns(&["step", "result", "sent", "failed"]);
+        headers.extend(has_reasons.then_some("reason"));
+        table("Steps", &headers, &rows.collect::<Vec<_>>())
+    }
+}
+
+impl<'a> Step<'a> {
+    fn from_metric(metric: &'a Metric) -> Option<Self> {
+        Some(Self {
+            name: metric
+                .label("step")
+                .filter(|_| metric.name == STEP_METRIC)?,
+            value: metric.value,
+            passed: metric.label("result") == Some("pass"),
+            reason: metric.label("reason").unwrap_or_default(),
+        })
+    }
+
+    /// Older reports have only the bounds of the search, and a phase for each step whose name starts with its value.
+    fn from_phase(phase: &'a Phase, highest_passed: Option<f64>) -> Option<Self> {
+        let value: f64 = phase.name.split(['/', ' ']).next()?.parse().ok()?;
+        Some(Self {
+            name: &phase.name,
+            value,
+            passed: highest_passed.is_some_and(|highest| value <= highest),
+            reason: "",
+        })
+    }
+
+    fn verdict(&self) -> Verdict {
+        if self.passed { PASS } else { FAIL }
+    }
+}

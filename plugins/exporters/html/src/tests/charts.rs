@@ -1,0 +1,201 @@
+//! Tests the values that the charts plot.
+
+use super::*;
+use crate::{
+    chart::{Chart, Point},
+    search::Search,
+    stalls::Span,
+    status::Status,
+};
+
+/// Builds one-second intervals from `start_ms`, with these numbers of successful requests.
+fn intervals(phase: &str, start_ms: u64, counts: &[u64]) -> Vec<report::Interval> {
+    let interval = |(second, count): (u64, &u64)| report::Interval {
+        phase: phase.to_owned(),
+        start_unix_us: (start_ms + second * 1000) * 1000,
+        length_ns: 1_000_000_000,
+        series: vec![series("GET /", *count, 0)],
+        ..report::Interval::default()
+    };
+    (0..).zip(counts).map(interval).collect()
+}
+
+fn report_with(phases: &[Vec<report::Interval>]) -> Report {
+    let mut intervals = phases.concat();
+    intervals.sort_by_key(|interval| interval.start_unix_us);
+    Report {
+        intervals,
+        ..stalled_report()
+    }
+}
+
+fn time_chart(report: &Report, title: &str) -> Chart {
+    let mut charts = time_charts::of_run(report).into_iter();
+    charts.find(|chart| chart.title.starts_with(title)).unwrap()
+}
+
+/// Returns the name and the values of each throughput line.
+fn throughput(report: &Report) -> Vec<(String, Vec<f64>)> {
+    let lines = time_chart(report, "Throughput").lines.into_iter();
+    lines
+        .map(|line| (line.name.clone(), line.values().map(|(_, y)| y).collect()))
+        .collect()
+}
+
+#[test]
+fn concurrent_loads_have_one_throughput_line_each() {
+    let report = report_with(&[
+        intervals("reads", 0, &[20, 21, 19, 20]),
+        intervals("lists", 1250, &[500, 510]),
+    ]);
+    let lines = time_chart(&report, "Throughput").lines;
+    let lines: Vec<(&str, &[Point])> = lines
+        .iter()
+        .map(|line| (&*line.name, &*line.points))
+        .collect();
+    let reads = [(0.5, 20.0), (1.5, 21.0), (2.5, 19.0), (3.5, 20.0)];
+    let lists = [(1.75, 500.0), (2.75, 510.0)];
+    assert_eq!(lines, [("reads", &reads[..]), ("lists", &lists[..])]);
+}
+
+#[test]
+fn sequential_phases_share_a_line_that_is_interrupted_by_pauses() {
+    let report = report_with(&[
+        intervals("warm", 0, &[5, 5]),
+        intervals("spike", 2000, &[50]),
+        intervals("cool", 6000, &[5]),
+    ]);
+    let expected = [("succeeded".to_owned(), vec![5.0, 5.0, 50.0, 5.0])];
+    assert_eq!(throughput(&report), expected);
+    let points = &time_chart(&report, "Throughput").lines[0].points;
+    assert!(points[3].1.is_nan(), "{points:?}");
+}
+
+#[test]
+fn incident_joins_the_periods_of_a_load_and_adds_late_responses() {
+    let mut report = report_with(&[
+        intervals("reads before", 0, &[20, 20]),
+        // The last responses of this period arrive during the next period.
+        intervals("reads during", 2000, &[5, 5, 30]),
+        intervals("reads after", 4050, &[20, 20]),
+        intervals("storm", 2100, &[700, 800]),
+    ]);
+    report.metrics = vec![
+        metric("incident_begin", 2.0, "seconds", &[]),
+        metric("incident_end", 4.0, "seconds", &[]),
+    ];
+    let expected = [
+        ("reads".to_owned(), vec![20.0, 20.0, 5.0, 5.0, 50.0, 20.0]),
+        ("storm".to_owned(), vec![700.0, 800.0]),
+    ];
+    assert_eq!(throughput(&report), expected);
+    let incident = Span {
+        start: 2.0,
+        end: 4.0,
+    };
+    assert_eq!(time_chart(&report, "Response").bands[0].span, incident);
+}
+
+#[test]
+fn throughput_skips_short_final_interval() {
+    let mut report = report_with(&[intervals("load", 0, &[100, 100, 3])]);
+    report.intervals[2].length_ns = 5_000_000;
+    assert_eq!(throughput(&report)[0].1, [100.0, 100.0]);
+}
+
+#[test]
+fn latency_chart_has_threshold_line_log_scale_and_wall_clock_times() {
+    let mut report = stalled_report();
+    report.start_unix_us = 3_600_000_000;
+    for interval in &mut report.intervals {
+        interval.start_unix_us += report.start_unix_us;
+    }
+    report.thresholds[0].limit = 0.1;
+    report.thresholds[0].expression = "response p95 < 100ms".to_owned();
+    report.intervals[6].series[0].response_time = histogram(5000);
+    let chart = time_chart(&report, "Response");
+    let names: Vec<&str> = chart.lines.iter().map(|line| &*line.name).collect();
+    assert_eq!(names, ["p50", "p90", "p95", "p99"]);
+    // The axis runs from 1 ms to 10 s.
+    let threshold = r#"style="bottom:50.0%"><span>response p95 &lt; 100ms<"#;
+    let parts = [threshold, "log scale", "01:00:04<small>4 s<"];
+    assert_contains(&render_html(report, Vec::new()), &parts);
+}
+
+fn step_results(report: &Report) -> Vec<(f64, Status)> {
+    let results = Search::from_report(report).unwrap().chart().results;
+    let results = results.into_iter();
+    results.map(|((rate, _), status)| (rate, status)).collect()
+}
+
+#[test]
+fn search_marks_each_step_and_the_highest_passing_rate() {
+    let mut report = released_report("2026-12-26", "search");
+    // This release has no metric for each step.
+    let [pass, fail] = [(11.3, Status::Pass), (16.0, Status::Fail)];
+    let expected = [(8.0, Status::Pass), pass, pass, pass, fail, fail, fail];
+    assert_eq!(step_results(&report), expected);
+
+    let step = |name, result, reason| {
+        let labels = [("step", name), ("result", result), ("reason", reason)];
+        metric("search_step", 11.3, "requests-per-second", &labels)
+    };
+    let expression = [("expression", "response p99 < 1s")];
+    report.metrics.extend([
+        step("11.3/s", "fail", "too slow"),
+        step("11.3/s again", "pass", ""),
+        metric("latency_threshold", 1.0, "seconds", &expression),
+    ]);
+    assert_eq!(step_results(&report), [(11.3, Status::Fail), pass]);
+    let parts = [
+        "highest passing step: 11.3 req/s",
+        "failed at 16 req/s",
+        r#"<td>11.3/s</td><td class="fail">FAIL</td>"#,
+        ">too slow</td>",
+        "<span>response p99 &lt; 1s</span>",
+    ];
+    assert_contains(&render_html(report, Vec::new()), &parts);
+}
+
+#[test]
+fn comparison_plots_confidence_intervals_and_overlays_runs() {
+    let run = |side: &str| Report {
+        labels: labels([("side", side), ("file", &*format!("{side}/1"))]),
+        ..stalled_report()
+    };
+    let change = |measure, verdict, [change, low, high]: [f64; 3]| {
+        let labels = [
+            ("number", "load"),
+            ("measure", measure),
+            ("verdict", verdict),
+        ];
+        [
+            metric("before", 0.01, "seconds", &labels),
+            metric("after", 0.01 * (1.0 + change), "seconds", &labels),
+            metric("change", change, "ratio", &labels),
+            metric("change_low", low, "ratio", &labels),
+            metric("change_high", high, "ratio", &labels),
+        ]
+    };
+    let comparison = Report {
+        answer: report::Answer::new(report::Outcome::Failed, "regression: load p99 +30 %"),
+        metrics: [
+            change("p50", "cannot tell", [0.0, -0.2, f64::MAX]),
+            change("p99", "worse", [0.3, 0.2, 0.4]),
+        ]
+        .concat(),
+        ..Report::default()
+    };
+    // The axis runs from -20% to 60%, and cuts off the unbounded interval.
+    let parts = [
+        ">Regression: load p99 +30 %</p>",
+        r#"class="interval" style="left:50.0%;width:25.0%""#,
+        r#"class="mean" style="left:62.5%""#,
+        r#"class="interval open-high" style="left:0.0%;width:100.0%""#,
+        "+30% regression",
+        "</i>before</span>",
+        ">after/1</td>",
+    ];
+    let page = render_html(comparison, vec![run("before"), run("after")]);
+    assert_contains(&page, &parts);
+}

@@ -1,0 +1,96 @@
+//! The summary tiles: the few figures that describe a run.
+
+use kperf_sdk::report::{Histogram, Report, Series};
+use maud::{Markup, Render, html};
+
+use crate::{
+    percentile_charts::main_distributions,
+    status::Status,
+    units::{format_count, format_duration, format_nanos, format_percent, format_value},
+};
+
+#[derive(Clone, Debug)]
+pub(crate) struct Tile {
+    label: String,
+    value: String,
+    detail: String,
+    status: Status,
+}
+
+impl Tile {
+    pub(crate) fn new(label: &str, value: String, detail: impl Into<String>) -> Self {
+        Self {
+            label: label.to_owned(),
+            value,
+            detail: detail.into(),
+            status: Status::Neutral,
+        }
+    }
+
+    pub(crate) fn with_status(self, status: Status) -> Self {
+        Self { status, ..self }
+    }
+
+    /// Returns the tiles for p50 and p99.
+    pub(crate) fn percentiles(times: &Histogram, detail: &str) -> [Self; 2] {
+        [("p50", 0.5), ("p99", 0.99)]
+            .map(|(name, q)| Self::new(name, format_nanos(times.quantile_ns(q)), detail))
+    }
+
+    pub(crate) fn error_rate(requests: &Series) -> Self {
+        let ratio = requests.failed as f64 / requests.sent.max(1) as f64;
+        let detail = format!(
+            "{} of {} failed",
+            format_count(requests.failed),
+            format_count(requests.sent)
+        );
+        Self::new("Error rate", format_percent(ratio), detail)
+    }
+
+    pub(crate) fn duration(report: &Report) -> Self {
+        let detail = match report.phases.len() {
+            0 | 1 => String::new(),
+            phases => kperf_text::count(phases, "phase"),
+        };
+        let seconds = report.length_ns as f64 / 1e9;
+        Self::new("Duration", format_duration(seconds), detail)
+    }
+}
+
+impl Render for Tile {
+    fn render(&self) -> Markup {
+        html! {
+            div.tile.(self.status.css_class()) {
+                dt { (self.label) }
+                dd { strong { (self.value) } small { (self.detail) } }
+            }
+        }
+    }
+}
+
+/// Returns the tiles of a load or a benchmark. If a benchmark only changed objects, the percentiles are those of its
+/// slowest distribution, such as pod startup.
+pub(crate) fn of_run(report: &Report) -> Vec<Tile> {
+    let requests = &report.overall;
+    let has_load = report.phases.iter().any(|phase| !phase.is_bulk());
+    let mut tiles = Vec::new();
+    if requests.sent > 0 {
+        let mean_rate = || requests.sent as f64 / (report.length_ns as f64 / 1e9);
+        let rate = report.metric("achieved_rate").unwrap_or_else(mean_rate);
+        let detail = format!("{} sent", format_count(requests.sent));
+        let rate = format_value(rate, "requests-per-second");
+        tiles.push(Tile::new("Throughput", rate, detail));
+    }
+    match main_distributions(report).first() {
+        Some(slowest) if !has_load || requests.response_time.count == 0 => {
+            tiles.extend(Tile::percentiles(&slowest.times, &slowest.name));
+        }
+        _ if requests.sent > 0 => {
+            tiles.extend(Tile::percentiles(&requests.response_time, "response time"));
+        }
+        _ => {}
+    }
+    tiles.extend((requests.sent > 0).then(|| Tile::error_rate(requests)));
+    tiles.push(Tile::duration(report));
+    tiles
+}

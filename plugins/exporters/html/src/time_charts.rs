@@ -1,0 +1,259 @@
+//! Builds the charts over time: latency, throughput, error rate and API server CPU usage. All have the same time axis.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kperf_sdk::report::Report;
+
+use crate::{
+    chart::{Band, BandKind, Chart, Line, MAX_LINES, Point, SECONDS, XAxis},
+    comparison, incident,
+    loads::{self, Load},
+    percentile_charts::PERCENTILES,
+    search::Search,
+    stalls::{self, Span},
+    status::Status,
+    threshold_lines,
+};
+
+/// With more phases, the charts do not mark them.
+const MAX_PHASE_BANDS: usize = 60;
+/// With more concurrent loads, the latency chart omits their p50.
+const MAX_LOADS_WITH_MEDIAN: usize = 3;
+/// Two scrapes in quicker succession do not give a meaningful rate.
+const MIN_SCRAPE_SECONDS: f64 = 0.5;
+const LATENCY: &str = "Response time";
+const THROUGHPUT: &str = "Throughput (successful req/s)";
+const ERROR_RATE: &str = "Error rate";
+const SERVER_CPU: &str = "API server CPU usage (cores)";
+const SLOWEST_TYPE_NOTE: &str =
+    "For a load with several request types, each point is that of the slowest type.";
+
+pub(crate) fn of_run(report: &Report) -> Vec<Chart> {
+    let mut loads = loads::from_report(report);
+    let axis = XAxis::Time {
+        start_unix_us: Some(report.start_unix_us),
+        seconds: end_seconds(report),
+    };
+    let load_count = loads.len();
+    loads.truncate(MAX_LINES);
+    let lines = |single_name: &str, points: fn(&Load<'_>) -> Vec<Point>| -> Vec<Line> {
+        let name = |load: &Load<'_>| match load_count {
+            1 => single_name.to_owned(),
+            _ => load.name(),
+        };
+        let loads = loads.iter().enumerate();
+        loads
+            .map(|(colour, load)| Line::new(name(load), colour, points(load)))
+            .collect()
+    };
+    let throughput = lines("succeeded", |load| load.throughput());
+    let mut throughput = Chart::new(THROUGHPUT, axis.clone(), "", throughput);
+    throughput.thresholds = threshold_lines::matching(report, "achieved_rate", str::is_empty);
+    if load_count > MAX_LINES {
+        let note =
+            format!("The charts show the first {MAX_LINES} of {load_count} concurrent loads.");
+        throughput.notes.push(note);
+    }
+    let mut charts = vec![latency(report, &loads, axis.clone()), throughput];
+    if report.overall.failed > 0 {
+        let errors = lines("failed", |load| load.error_ratio());
+        let mut errors = Chart::new(ERROR_RATE, axis.clone(), "ratio", errors);
+        errors.thresholds =
+            threshold_lines::matching(report, "errors", |statistic| statistic == "ratio");
+        charts.push(errors);
+    }
+    let instances = server_cpu(report).into_iter().enumerate();
+    let cpu = instances.map(|(colour, (name, points))| Line::new(name, colour, points));
+    charts.push(Chart::new(SERVER_CPU, axis, "", cpu.collect()));
+    let bands = bands(report, load_count == 1);
+    for chart in &mut charts {
+        chart.bands.clone_from(&bands);
+    }
+    charts
+}
+
+/// Overlays compared runs, coloured by their side. Concurrent loads get separate charts.
+pub(crate) fn of_comparison(runs: &[Report]) -> Vec<Chart> {
+    let axis = XAxis::Time {
+        start_unix_us: None,
+        seconds: runs.iter().map(end_seconds).fold(0.0, f64::max),
+    };
+    let mut by_name: BTreeMap<String, Vec<(&Report, Load<'_>)>> = BTreeMap::new();
+    for run in runs {
+        let loads = loads::from_report(run);
+        let is_concurrent = loads.len() > 1;
+        for load in loads {
+            let suffix = is_concurrent.then(|| format!(": {}", load.name()));
+            let loads_of_name = by_name.entry(suffix.unwrap_or_default()).or_default();
+            loads_of_name.push((run, load));
+        }
+    }
+    let mut charts = Vec::new();
+    for (suffix, loads) in by_name.iter().take(MAX_LINES) {
+        let chart = |title: &str, unit, points: fn(&Load<'_>) -> Vec<Point>| {
+            let lines = loads
+                .iter()
+                .map(|(run, load)| comparison::run_line(run, points(load)));
+            let title = format!("{title}{suffix}");
+            Chart::new(&title, axis.clone(), unit, lines.collect())
+        };
+        let mut latency = chart("p99 response time", SECONDS, |load| {
+            load.latency(None, 0.99)
+        });
+        if loads.iter().any(|(_, load)| request_types(load).len() > 1) {
+            latency.notes.push(SLOWEST_TYPE_NOTE.to_owned());
+        }
+        charts.extend([latency, chart(THROUGHPUT, "", |load| load.throughput())]);
+    }
+    let cpu = runs.iter().flat_map(|run| {
+        let instances = server_cpu(run).into_values();
+        instances.map(|points| comparison::run_line(run, points))
+    });
+    charts.push(Chart::new(SERVER_CPU, axis, "", cpu.collect()));
+    charts
+}
+
+fn end_seconds(report: &Report) -> f64 {
+    let intervals = report.intervals.iter();
+    let ends =
+        intervals.map(|interval| Span::of(report, interval.start_unix_us, interval.length_ns).end);
+    ends.fold(report.length_ns as f64 / 1e9, f64::max)
+}
+
+/// Plots several percentiles of a single request type, or else the p99 of each request type or concurrent load.
+fn latency(report: &Report, loads: &[Load<'_>], axis: XAxis) -> Chart {
+    let mut notes = Vec::new();
+    let lines = if let [load] = loads {
+        let types = request_types(load);
+        if types.len() > MAX_LINES {
+            let count = types.len();
+            notes.push(format!(
+                "The chart shows the {MAX_LINES} most frequent of {count} request types."
+            ));
+        }
+        match types.as_slice() {
+            [] | [_] => percentile_lines(report, load),
+            types => request_type_lines(load, types),
+        }
+    } else {
+        if loads.iter().any(|load| request_types(load).len() > 1) {
+            notes.push(SLOWEST_TYPE_NOTE.to_owned());
+        }
+        load_lines(loads)
+    };
+    Chart {
+        thresholds: threshold_lines::latency(report, "response"),
+        notes,
+        ..Chart::new(LATENCY, axis, SECONDS, lines)
+    }
+}
+
+/// Returns p50, p90, p99, and every other percentile that has a threshold.
+fn percentile_lines(report: &Report, load: &Load<'_>) -> Vec<Line> {
+    let thresholds = threshold_lines::on(report, "response");
+    let is_shown = |name: &str| {
+        matches!(name, "p50" | "p90" | "p99")
+            || thresholds.iter().any(|line| line.statistic == name)
+    };
+    let percentiles = PERCENTILES.into_iter().filter(|(name, _)| is_shown(name));
+    percentiles
+        .enumerate()
+        .map(|(colour, (name, q))| Line::new(name, colour, load.latency(None, q)))
+        .collect()
+}
+
+fn request_type_lines(load: &Load<'_>, types: &[&str]) -> Vec<Line> {
+    // Query strings are long, so they are shown only where names would otherwise be equal.
+    let path = |name: &str| name.split('?').next().unwrap_or(name).to_owned();
+    let label = |name: &str| {
+        let same_path = types.iter().filter(|other| path(other) == path(name));
+        match same_path.count() {
+            1 => format!("{} p99", path(name)),
+            _ => format!("{name} p99"),
+        }
+    };
+    let types = types.iter().copied().take(MAX_LINES).enumerate();
+    types
+        .map(|(colour, name)| Line::new(label(name), colour, load.latency(Some(name), 0.99)))
+        .collect()
+}
+
+fn load_lines(loads: &[Load<'_>]) -> Vec<Line> {
+    let mut lines = Vec::new();
+    for (colour, load) in loads.iter().enumerate() {
+        let line = |percentile: &str, q| {
+            let name = format!("{} {percentile}", load.name());
+            Line::new(name, colour, load.latency(None, q))
+        };
+        lines.push(line("p99", 0.99));
+        if loads.len() <= MAX_LOADS_WITH_MEDIAN {
+            lines.push(Line {
+                is_dashed: true,
+                ..line("p50", 0.5)
+            });
+        }
+    }
+    lines
+}
+
+/// Returns the names of the request types that have latencies, the most frequent first.
+fn request_types<'a>(load: &Load<'a>) -> Vec<&'a str> {
+    let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
+    for series in load
+        .series()
+        .filter(|series| series.response_time.count > 0)
+    {
+        let count = counts.entry(&series.name).or_default();
+        *count = count.saturating_add(series.response_time.count);
+    }
+    let by_count: BTreeSet<_> = counts
+        .into_iter()
+        .map(|(name, count)| (std::cmp::Reverse(count), name))
+        .collect();
+    by_count.into_iter().map(|(_, name)| name).collect()
+}
+
+/// Returns the CPU cores used by each API server, if its metrics were scraped during the run.
+fn server_cpu(report: &Report) -> BTreeMap<&str, Vec<Point>> {
+    let mut instances: BTreeMap<&str, Vec<Point>> = BTreeMap::new();
+    let metrics = report.metrics.iter();
+    for metric in metrics.filter(|metric| metric.name == "server_interval_cores_used") {
+        let seconds = |label| metric.label(label).and_then(|text| text.parse().ok());
+        let (end, length): (f64, f64) = seconds("at").zip(seconds("length")).unwrap_or_default();
+        if length >= MIN_SCRAPE_SECONDS {
+            let points = instances.entry(metric.label("instance").unwrap_or_default());
+            points.or_default().push((end - length / 2.0, metric.value));
+        }
+    }
+    instances
+}
+
+/// Returns the incident, or else the phases and the stalls of a run without concurrent loads.
+fn bands(report: &Report, is_sequential: bool) -> Vec<Band> {
+    let event = |span, label: &str| Band {
+        span,
+        label: label.to_owned(),
+        kind: BandKind::Event,
+    };
+    if let Some(span) = incident::span(report) {
+        return vec![event(span, "incident")];
+    }
+    let search = Search::from_report(report);
+    let mut bands = Vec::new();
+    if (2..=MAX_PHASE_BANDS).contains(&report.phases.len()) {
+        bands.extend(report.phases.iter().filter_map(|phase| {
+            let status = match &search {
+                Some(search) => search.step_status(&phase.name)?,
+                None => is_sequential.then_some(Status::Neutral)?,
+            };
+            Some(Band {
+                span: Span::of(report, phase.start_unix_us, phase.length_ns),
+                label: phase.name.clone(),
+                kind: BandKind::Phase(status),
+            })
+        }));
+    }
+    let stalls = stalls::detect(report).into_iter();
+    bands.extend(stalls.map(|span| event(span, "stall")));
+    bands
+}
