@@ -13,7 +13,7 @@ pub use self::{
     target_flags::TargetArgs,
 };
 use crate::{
-    input::duration::parse_seconds_or_duration,
+    input::{duration::parse_seconds_or_duration, units},
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError},
 };
@@ -26,11 +26,13 @@ pub mod cluster_access;
 pub mod compare;
 pub mod completions_and_man;
 pub mod data_command;
+mod flag_hints;
 pub mod grant_flags;
 pub mod kperf_runner_command;
 pub mod load_flags;
 mod logging;
 pub mod merge;
+mod misplaced_arguments;
 pub mod net;
 pub mod node_affinity;
 pub mod node_pool_progress;
@@ -39,6 +41,7 @@ pub mod plugin;
 pub mod plugin_config;
 pub mod prometheus_audit;
 pub mod prometheus_flags;
+pub mod report;
 pub mod report_files;
 pub mod rewrite_args;
 pub mod run;
@@ -88,6 +91,8 @@ pub enum Command {
     RunnerGroup(runner_group::RunnerGroupArgs),
     /// Delete leftover objects of an earlier run.
     Cleanup(cleanup::CleanupArgs),
+    /// Render a saved report in any format.
+    Report(Box<report::ReportArgs>),
     /// Merge reports from several shards, pods or runs into one.
     Merge(Box<merge::MergeArgs>),
     /// Compare runs before and after a change to detect regressions and improvements.
@@ -137,6 +142,7 @@ pub fn dispatch(cli: Cli) -> Result<Exit, ExitError> {
         Command::Audit(args) => prometheus_audit::run(&args),
         Command::RunnerGroup(args) => runner_group::run(args, &live),
         Command::Cleanup(args) => cleanup::run(&args, &live),
+        Command::Report(args) => report::run(&args),
         Command::Merge(args) => merge::run(&args, &live),
         Command::Compare(args) => compare::run(&args, &live),
         Command::Net { command } => net::run(command, &live),
@@ -153,8 +159,8 @@ pub fn dispatch(cli: Cli) -> Result<Exit, ExitError> {
 
 /// Parses a non-negative rate per second.
 fn parse_rate(text: &str) -> Result<f64, String> {
-    match text.parse::<f64>() {
-        Ok(rate) if rate.is_finite() && rate >= 0.0 => Ok(rate),
+    match units::parse_rate(text)? {
+        rate if rate.is_finite() && rate >= 0.0 => Ok(rate),
         _ => Err("expected a non-negative number".to_owned()),
     }
 }

@@ -1,5 +1,6 @@
-//! User input: file format detection, load profiles and durations.
+//! User input: file format detection, load profiles, durations and other values with units.
 
 pub mod duration;
 pub mod format_detection;
 pub mod profile;
+pub mod units;

@@ -19,12 +19,11 @@ pub mod lockfile;
 mod path_suggestions;
 pub mod plugin_index;
 pub(crate) mod registry;
+mod unknown_plugin;
 
-use self::registry::Reference;
-use crate::{
-    process::untrusted_file,
-    terminal::{self, did_you_mean::closest_match},
-};
+pub use self::unknown_plugin::suggest_only;
+use self::{registry::Reference, unknown_plugin::UnknownPlugin};
+use crate::{process::untrusted_file, terminal};
 
 /// Resolves and loads plugins. Each component is loaded once.
 pub struct Plugins {
@@ -236,17 +235,7 @@ fn resolve_local(name: &str) -> anyhow::Result<ResolvedComponent> {
     if is_path {
         bail!("plugin file {name} not found");
     }
-    let names: Vec<_> = kperf_plugins::all()
-        .iter()
-        .map(|builtin| builtin.name)
-        .collect();
-    if let Some(suggestion) = closest_match(name, names.iter().copied()) {
-        bail!("unknown plugin `{name}`: did you mean `{suggestion}`?");
-    }
-    bail!(
-        "unknown plugin `{name}`: no such file or built-in plugin; the built-in plugins are {}",
-        names.join(", ")
-    )
+    Err(UnknownPlugin::new(name).into())
 }
 
 /// The path of this program. Prefers `/proc/self/exe`, which works even if the file was replaced or removed.

@@ -34,6 +34,11 @@ fn list(user: ClusterCli<'_>) -> Vec<(String, String)> {
     lines.collect()
 }
 
+fn list_json(user: ClusterCli<'_>) -> Value {
+    let output = user.run("cleanup --list --output json").assert_exit_code(0);
+    serde_json::from_str(&output.stdout).unwrap()
+}
+
 #[test]
 fn lists_leftover_objects_of_runs_that_created_no_namespace() {
     let kperf = kperf!();
@@ -85,12 +90,20 @@ fn lists_leftover_objects_of_runs_that_created_no_namespace() {
             create(&client, path, kind, name, &run, json!({}));
         }
         assert_eq!(list(user), [(run.clone(), format!("objects/{resource}=2"))]);
+        let mut runs = list_json(user);
+        assert!(runs[0]["ageSeconds"].take().is_u64(), "{runs}");
+        let expected = json!([{
+            "run": run, "ageSeconds": null, "namespaces": [], "objects": {resource: 2},
+            "runnerGroups": [], "nodePools": [],
+        }]);
+        assert_eq!(runs, expected);
         let cleaned = user
             .run(&format!("cleanup --run {run}"))
             .assert_exit_code(0);
         cleaned.assert_stderr_contains(&[&format!("deleted 2 {resource}")]);
     }
     assert_eq!(list(user), []);
+    assert_eq!(list_json(user), json!([]));
 }
 
 #[test]

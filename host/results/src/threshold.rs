@@ -13,6 +13,7 @@
 //!           | NAME[LABELS]                                         a distribution, a metric, or a counter
 //! NAME      = word | "any text"
 //! LABELS    = {key="value", …}
+//!                                                                  the label `series` of a series is its name
 //! STATISTIC = p50 … p99.99 | min | max | mean | count | missing    of latencies
 //!           | ratio | count                                        of errors
 //! OPERATOR  = <= | < | >= | > | ==
@@ -31,6 +32,7 @@ use self::{
 use crate::{histogram, report_builder::WATCH_DELIVERY};
 
 mod errors_under_saturation;
+mod load_selectors;
 mod parse;
 mod selector;
 mod unit;

@@ -484,6 +484,9 @@ fn display_value(value: &Value) -> String {
 }
 
 fn unknown_key_message(key: &str, known: &[&str]) -> String {
+    if let Some(known) = crate::key_for_synonym(key, known) {
+        return format!("unknown key, did you mean `{known}`?");
+    }
     let nearest = known
         .iter()
         .map(|known| (strsim::damerau_levenshtein(key, known), known))

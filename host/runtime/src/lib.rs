@@ -29,6 +29,7 @@ mod generator;
 mod host_call_failure;
 mod inspect;
 mod instance_state;
+mod key_synonyms;
 mod limited_subprocess;
 mod limits;
 mod plugin_loader;
@@ -53,6 +54,7 @@ pub use host_call_failure::{Failure, failure};
 pub use inspect::{
     Inspection, InterfaceUse, SUPPORTED_PACKAGES, World, inspect, inspect_with_limits,
 };
+pub use key_synonyms::key_for_synonym;
 pub use limited_subprocess::{ProcessLimits, run_as_child};
 pub use limits::Limits;
 pub use plugin_loader::{Plugin, PluginInfo, Runtime, RuntimeConfig};

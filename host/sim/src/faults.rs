@@ -15,7 +15,7 @@
 //! | `truncate=0.01` | truncates this fraction of bodies halfway (HTTP/2 RST_STREAM, HTTP/1.1 short body) |
 //! | `seed=7` | sets the seed for all random choices |
 //!
-//! Durations are a number followed by `ns`, `us`, `ms`, `s` or `m`; fractions range from 0 to 1. With the same seed,
+//! Durations are a number followed by `ns`, `us`, `ms`, `s` or `m`; fractions range from 0 to 1 (or 0% to 100%). With the same seed,
 //! the i-th request gets the same fault in every run. Health checks are exempt from faults.
 
 use std::{
@@ -171,9 +171,11 @@ impl FromStr for Faults {
 }
 
 fn parse_ratio(text: &str) -> Option<f64> {
-    text.parse()
-        .ok()
-        .filter(|ratio: &f64| (0.0..=1.0).contains(ratio))
+    let ratio = match text.strip_suffix('%') {
+        Some(percent) => percent.parse().map(|percent: f64| percent / 100.0),
+        None => text.parse(),
+    };
+    ratio.ok().filter(|ratio: &f64| (0.0..=1.0).contains(ratio))
 }
 
 fn parse_duration(text: &str) -> Option<Duration> {

@@ -162,7 +162,7 @@ pub fn check_plugin(
     }
     checks.add("unknown keys", || check_unknown_keys(plugin));
     let has_user_config = config.is_some();
-    let config = match plugin.resolve_config(config) {
+    let config = match crate::input::units::resolve_config(plugin, config) {
         Ok(config) => config,
         Err(error) if has_user_config => {
             checks.add("configuration", || Outcome::Failed(error.to_string()));

@@ -30,7 +30,7 @@ use crate::{
         server_metrics_flags::ServerArgs,
     },
     output::{live_progress::LiveView, run_exporters::ExportTarget, sink::Destination},
-    plugins::Plugins,
+    plugins::{Plugins, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::prepared_run::Job,
 };
@@ -38,7 +38,10 @@ use crate::{
 pub fn run(args: &BenchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let name = &args.scenario;
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let plugin = plugins.load_argument(name).or_exit(Exit::Plugin)?;
+    let plugin = plugins
+        .load_argument(name)
+        .map_err(|error| suggest_only(error, |world| world == World::Benchmark))
+        .or_exit(Exit::Plugin)?;
     if plugin.world() != World::Benchmark {
         bail_usage!(
             "`{name}` is {}, not a benchmark; available scenarios: {}",
@@ -48,10 +51,13 @@ pub fn run(args: &BenchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     }
     let info = plugin.info();
     let argv = std::iter::once("bench".into()).chain(args.flags.iter().cloned());
-    let command = command(name, &info.summary, &info.config_schema);
-    let matches = match command.try_get_matches_from(argv) {
+    let mut command = command(name, &info.summary, &info.config_schema);
+    let matches = match command.try_get_matches_from_mut(argv) {
         Ok(matches) => matches,
-        Err(error) => return Ok(super::usage_errors::print(&error)),
+        Err(mut error) => {
+            super::flag_hints::add_hints(&mut error, &command, &args.flags);
+            return Ok(super::usage_errors::print(&error));
+        }
     };
     for flag in schema_flags::ignored_flags(&matches) {
         live.warn(format_args!("--{flag} has no effect on {name}"));

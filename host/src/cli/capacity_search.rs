@@ -8,6 +8,7 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
+use kperf_runtime::World;
 use kperf_text::file::{self, Kind};
 use serde_json::{Value, json};
 
@@ -16,6 +17,7 @@ use crate::{
     cli::{
         EngineArgs, LoadArgs, TargetArgs,
         grant_flags::GrantArgs,
+        misplaced_arguments,
         output_flags::{self, OutputArgs},
         plugin_config::{
             HostKeys, apply_sets, benchmark_access, generator_defaults, parse_labels,
@@ -24,11 +26,18 @@ use crate::{
         runner_placement::{self, RunnersArgs},
         server_metrics_flags::ServerArgs,
     },
-    input::profile::{self, Profile},
+    input::{
+        profile::{self, Profile},
+        units::{parse_percent, parse_rate},
+    },
+    load_driver::phases::PreparedPhase,
     output::live_progress::LiveView,
-    plugins::{Plugins, file_access::FileAccess},
+    plugins::{Plugins, file_access::FileAccess, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::prepared_run::{self, Job},
+    run::{
+        PlannedLoad,
+        prepared_run::{self, Job},
+    },
 };
 
 pub fn run(args: &SearchArgs, live: &LiveView) -> Result<Exit, ExitError> {
@@ -120,13 +129,13 @@ pub struct SearchArgs {
     #[arg(long = "threshold", value_name = "EXPRESSION")]
     pub thresholds: Vec<String>,
     /// Starting rate, in requests or pods per second; with --grow, the starting count.
-    #[arg(long, value_name = "PER_SECOND", default_value_t = 100.0)]
+    #[arg(long, value_name = "PER_SECOND", default_value_t = 100.0, value_parser = parse_rate)]
     pub from: f64,
     /// Highest rate or count to try.
-    #[arg(long, value_name = "PER_SECOND", default_value_t = 100_000.0)]
+    #[arg(long, value_name = "PER_SECOND", default_value_t = 100_000.0, value_parser = parse_rate)]
     pub to: f64,
     /// Required precision of the result, in per cent.
-    #[arg(long, value_name = "PERCENT", default_value_t = 3.0)]
+    #[arg(long, value_name = "PERCENT", default_value_t = 3.0, value_parser = parse_percent)]
     pub precision: f64,
     /// Minimum duration of a step.
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = super::parse_seconds_or_duration)]
@@ -252,6 +261,28 @@ impl SearchArgs {
         Ok(json!({"objects": {"manifest": manifest, "condition": self.condition}}))
     }
 
+    /// Rejects thresholds that no step can pass. With `--grow`, steps have more metrics than those of the load.
+    fn check_thresholds(
+        &self,
+        profile: &Profile,
+        phases: &[PreparedPhase],
+    ) -> Result<(), ExitError> {
+        if self.grow.is_some() {
+            return Ok(());
+        }
+        let mut thresholds = prepared_run::parse_thresholds(profile)?;
+        thresholds.extend(parse_thresholds("--threshold", &self.thresholds)?);
+        let load = if self.runners_at.local || self.runners_at.runner_image.is_some() {
+            PlannedLoad::from_runners(phases)
+        } else {
+            PlannedLoad {
+                deadline: Some(self.engine.deadline).filter(|deadline| !deadline.is_zero()),
+                ..PlannedLoad::new(phases)
+            }
+        };
+        load.check_thresholds(&thresholds).or_exit(Exit::Usage)
+    }
+
     /// Returns the workload and the thresholds of its profile.
     fn load_workload(
         &self,
@@ -259,8 +290,10 @@ impl SearchArgs {
         live: &LiveView,
     ) -> Result<(SearchWorkload, Vec<String>), ExitError> {
         let mut profile = if let Some(name) = &self.plugin {
+            misplaced_arguments::check_plugin(name, "search")?;
             let plugin = plugins
                 .load_argument(name)
+                .map_err(|error| suggest_only(error, World::is_generator))
                 .with_context(|| kperf_text::flag("--plugin", name))
                 .or_exit(Exit::Plugin)?;
             let base = match &self.config {
@@ -270,6 +303,7 @@ impl SearchArgs {
             Profile::for_plugin(name, Some(apply_sets(base, &self.sets)?))
         } else {
             let path = self.file.as_deref().unwrap_or_else(|| "".as_ref());
+            misplaced_arguments::check_file(path, "search")?;
             let text = file::read(path, Kind::PROFILE).or_exit(Exit::Usage)?;
             if let Ok(pod) = profile::yaml_to_json(&text)
                 && pod["kind"] == "Pod"
@@ -284,7 +318,8 @@ impl SearchArgs {
             prepared_run::read_profile(path, false, live)?
         };
         // Validate the profile here, because errors from the plugin cannot include line numbers.
-        prepared_run::check_profile(&profile, plugins)?;
+        let (_, phases) = prepared_run::check_profile(&profile, plugins)?;
+        self.check_thresholds(&profile, &phases)?;
         profile.flags = self.load.to_spec();
         let resolved = profile.resolve().or_exit(Exit::Usage)?;
         let text = profile.to_yaml(&resolved).or_exit(Exit::Failure)?;

@@ -18,6 +18,7 @@ use crate::{
         TargetArgs,
         cluster_access::{ClusterConnection, connect},
         node_pool_progress,
+        plugin::Format,
     },
     output::live_progress::LiveView,
     process::{
@@ -39,7 +40,7 @@ pub fn run(args: &CleanupArgs, live: &LiveView) -> Result<Exit, ExitError> {
         cluster, runtime, ..
     } = &connect(&args.target, BlockingRuntime::new().or_exit(Exit::Failure)?)?;
     let Some(id) = id else {
-        return runtime.block_on(list::run(cluster, args.timeout, live));
+        return runtime.block_on(list::run(cluster, args.timeout, args.output, live));
     };
     // Delete runner groups first, because they generate load, and node pools last, because pods run on them.
     let groups = runtime.block_on(delete_groups(cluster, &id, args.timeout, live));
@@ -58,6 +59,7 @@ pub fn run(args: &CleanupArgs, live: &LiveView) -> Result<Exit, ExitError> {
 #[derive(Debug, Args)]
 #[command(after_long_help = "Examples:
   kperf-host cleanup --list
+  kperf-host cleanup --list --output json
   kperf-host cleanup --run r6926ab12-3f00aa
 ")]
 pub struct CleanupArgs {
@@ -70,6 +72,15 @@ pub struct CleanupArgs {
     /// pools (`nodepool/NAME`). Runs that are still in progress are listed too.
     #[arg(long, conflicts_with = "run")]
     pub list: bool,
+    /// Output format of --list.
+    #[arg(
+        short,
+        long,
+        value_name = "FORMAT",
+        default_value = "text",
+        conflicts_with = "run"
+    )]
+    pub output: Format,
     /// Maximum time for deleting or listing.
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = super::parse_seconds_or_duration)]
     pub timeout: Duration,

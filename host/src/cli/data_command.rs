@@ -108,7 +108,7 @@ pub struct AddArgs<A: Args> {
     #[command(flatten)]
     pub set: A,
     /// Objects to create per second, 0 = unlimited [default: 30; 100 for events].
-    #[arg(long, value_name = "PER_SECOND", allow_negative_numbers = true, value_parser = super::parse_rate)]
+    #[arg(long, aliases = ["rate", "rps"], value_name = "PER_SECOND", allow_negative_numbers = true, value_parser = super::parse_rate)]
     pub qps: Option<f64>,
     /// Burst size: objects that may be created at once at the start [default: 10; 200 for events].
     #[arg(long, value_name = "N")]
@@ -178,7 +178,7 @@ pub struct DeleteArgs {
     #[arg(required = true, value_name = "NAME")]
     pub names: Vec<String>,
     /// Objects to delete per second, 0 = unlimited.
-    #[arg(long, value_name = "PER_SECOND", default_value_t = 0.0, allow_negative_numbers = true, value_parser = super::parse_rate)]
+    #[arg(long, aliases = ["rate", "rps"], value_name = "PER_SECOND", default_value_t = 0.0, allow_negative_numbers = true, value_parser = super::parse_rate)]
     pub qps: f64,
     /// Burst size: objects that may be deleted at once at the start.
     #[arg(long, value_name = "N", default_value_t = 50)]

@@ -13,7 +13,7 @@ use crate::{
     output::{live_progress::LiveView, run_exporters::ExportTarget, sink::Destination},
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},
-    run::prepared_run,
+    run::{PlannedLoad, prepared_run},
     runner_group::runner_process,
 };
 
@@ -42,6 +42,12 @@ pub fn run(command: RunnerCommand, mut live: LiveView) -> Result<Exit, ExitError
         &mut plugins,
         &live,
     )?;
+    let load = PlannedLoad {
+        deadline: job.load.deadline,
+        ..PlannedLoad::new(&specs)
+    };
+    load.check_thresholds(&job.thresholds)
+        .or_exit(Exit::Usage)?;
     job.access.policy.grants.extend(args.grants.grants);
     job.load.raw = args.raw_data;
     job.server = args.server.scrape_schedule()?;

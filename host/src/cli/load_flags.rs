@@ -15,6 +15,7 @@ use crate::{
     input::{
         duration::{parse_duration, parse_seconds_or_duration},
         profile::{ContentType, LoadSpec},
+        units::parse_rate,
     },
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError, OrExit as _},
@@ -26,19 +27,19 @@ use crate::{
 #[command(next_help_heading = "Load")]
 pub struct LoadArgs {
     /// Requests per second, 0 = closed loop: each client sends as fast as it can.
-    #[arg(long, value_name = "PER_SECOND", allow_negative_numbers = true)]
+    #[arg(long, aliases = ["qps", "rps"], value_name = "PER_SECOND", allow_negative_numbers = true, value_parser = parse_rate)]
     pub rate: Option<f64>,
     /// Total number of requests [default: from the profile; 1000 if no duration is set either].
-    #[arg(long, value_name = "N")]
+    #[arg(long, aliases = ["requests", "iterations"], value_name = "N")]
     pub total: Option<u64>,
     /// Duration of the load, in seconds or with a unit (90s, 5m). Ignored if a total is set.
     #[arg(long, value_name = "TIME", value_parser = parse_seconds_or_duration)]
     pub duration: Option<Duration>,
     /// Number of connections, all opened before the first request [default: from the profile, or 1].
-    #[arg(long, value_name = "N")]
+    #[arg(long, alias = "connections", value_name = "N")]
     pub conns: Option<u32>,
     /// Number of concurrent clients; client i uses connection i mod conns [default: from the profile, or 1].
-    #[arg(long, value_name = "N")]
+    #[arg(long, aliases = ["clients", "concurrency", "vus"], value_name = "N")]
     pub client: Option<u32>,
     /// Response content type to request in the Accept header.
     #[arg(long, value_name = "TYPE")]
@@ -47,7 +48,7 @@ pub struct LoadArgs {
     #[arg(long, num_args = 0..=1, default_missing_value = "true", value_name = "BOOL", require_equals = true)]
     pub disable_http2: Option<bool>,
     /// Maximum number of retries after a 429 or 5xx response with Retry-After.
-    #[arg(long, value_name = "N")]
+    #[arg(long, alias = "retries", value_name = "N")]
     pub max_retries: Option<u32>,
     /// User-Agent header of the requests.
     #[arg(long, value_name = "TEXT")]
@@ -114,10 +115,10 @@ pub struct EngineArgs {
     #[arg(long, value_name = "N")]
     pub seed: Option<u64>,
     /// Number of load generator threads, each with its own connections [default: based on CPUs and connections].
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1024))]
+    #[arg(long, alias = "threads", value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1024))]
     pub shards: Option<u32>,
     /// Request timeout, 0 = none. Plugins also send it as the `timeout=` query parameter.
-    #[arg(long, value_name = "TIME", default_value = "60s", value_parser = parse_seconds_or_duration)]
+    #[arg(long, alias = "request-timeout", value_name = "TIME", default_value = "60s", value_parser = parse_seconds_or_duration)]
     pub deadline: Duration,
     /// Maximum time to wait for in-flight requests after the last send; requests without a response by then fail
     /// [default: each request has until its --deadline].

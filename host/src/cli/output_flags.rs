@@ -1,6 +1,11 @@
 //! `--output NAME[=DEST]` and `--output-set NAME.KEY=VALUE`.
 
-use std::path::{Path, PathBuf};
+use std::{
+    convert::Infallible,
+    fs::File,
+    io::Read as _,
+    path::{Path, PathBuf},
+};
 
 use anyhow::{Context as _, bail};
 use clap::Args;
@@ -14,7 +19,7 @@ use crate::{
         run_exporters::ExportTarget,
         sink::{Destination, is_job_summary},
     },
-    plugins::Plugins,
+    plugins::{Plugins, is_reference, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
 
@@ -25,7 +30,7 @@ pub struct OutputArgs {
     /// Export the results with a built-in exporter (json, html, csv, junit, kperf-json, perf-data, pushgateway) or the
     /// path of an exporter component. DEST is a file, a directory (ending in /), an http(s) URL, or - for stdout (the
     /// default). Repeatable.
-    #[arg(short, long = "output", value_name = "NAME[=DEST]")]
+    #[arg(short, long = "output", value_name = "NAME[=DEST]", value_parser = add_exporter_for_extension)]
     pub outputs: Vec<String>,
     /// Configure an exporter, for example kperf-json.format=flat. Repeatable.
     #[arg(long = "output-set", value_name = "NAME.KEY=VALUE")]
@@ -69,6 +74,42 @@ impl OutputArgs {
             ..self.clone()
         }
     }
+}
+
+/// The exporter for a file with each extension.
+const EXTENSIONS: [(&str, &str); 6] = [
+    ("json", "json"),
+    ("html", "html"),
+    ("htm", "html"),
+    ("csv", "csv"),
+    ("xml", "junit"),
+    ("md", "markdown"),
+];
+
+/// Rewrites `report.html` as `html=report.html`, and leaves any other output unchanged.
+fn add_exporter_for_extension(text: &str) -> Result<String, Infallible> {
+    let extension = Path::new(text).extension().unwrap_or_default();
+    let exporter = EXTENSIONS
+        .iter()
+        .find(|(known, _)| extension.eq_ignore_ascii_case(known));
+    Ok(match exporter {
+        Some((_, exporter))
+            if !text.contains('=') && !text.contains("://") && !is_wasm_file(text) =>
+        {
+            format!("{exporter}={text}")
+        }
+        _ => text.to_owned(),
+    })
+}
+
+/// An exporter's file may have any extension, and must not be overwritten.
+fn is_wasm_file(path: &str) -> bool {
+    let mut magic = [0; 4];
+    Path::new(path).is_file()
+        && File::open(path)
+            .and_then(|mut file| file.read_exact(&mut magic))
+            .is_ok()
+        && magic == *b"\0asm"
 }
 
 /// Loads the exporters and validates their configurations and destinations.
@@ -115,7 +156,18 @@ fn load_exporter(
         .or_exit(Exit::Usage)?;
     let plugin = plugins
         .load_argument(name)
-        .with_context(|| output.clone())
+        .map_err(|error| suggest_only(error, |world| world == World::Exporter))
+        .with_context(|| {
+            let is_plugin_name =
+                name.contains(".wasm") || is_reference(name) || !name.contains(['.', '/']);
+            if is_plugin_name || text.contains('=') {
+                return output.clone();
+            }
+            let example = flag("--output", format!("json={name}"));
+            format!(
+                "{output}: if this is the destination, put an exporter before it, as in {example}"
+            )
+        })
         .or_exit(Exit::Plugin)?;
     if plugin.world() != World::Exporter {
         bail_usage!(

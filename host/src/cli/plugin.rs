@@ -56,11 +56,12 @@ pub enum PluginCommand {
 pub enum Format {
     /// Human-readable text.
     #[default]
+    #[value(alias = "table")]
     Text,
     /// Machine-readable JSON.
     Json,
 }
 
-fn print_json(value: &Value) -> Result<(), ExitError> {
+pub(super) fn print_json(value: &Value) -> Result<(), ExitError> {
     terminal::write_data(format!("{value:#}\n"))
 }

@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 
 use crate::{
     cli::{output_flags, run::read_yaml},
-    input::{format_detection::uses_kubernetes_yaml_rules, profile},
+    input::{format_detection::uses_kubernetes_yaml_rules, profile, units},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
 
@@ -35,8 +35,7 @@ pub(super) fn benchmark_config(
         None => (plugin.default_config(), HostKeys::default()),
     };
     let config = apply_flags(apply_sets(config, sets)?);
-    let config = plugin
-        .resolve_config(Some(config))
+    let config = units::resolve_config(plugin, Some(config))
         .map_err(|error| add_error_locations(error, file, sets))
         .or_exit(Exit::Usage)?;
     Ok((config, keys))

@@ -11,14 +11,15 @@ use crate::{
         EngineArgs, LoadArgs, TargetArgs,
         benchmark_flags::BenchmarkArgs,
         grant_flags::GrantArgs,
+        misplaced_arguments,
         output_flags::OutputArgs,
         plugin_config::{apply_sets, generator_defaults, read_config},
         prometheus_flags::PrometheusArgs,
         server_metrics_flags::ServerArgs,
     },
-    input::profile::Profile,
+    input::{profile::Profile, units::parse_factor},
     output::live_progress::LiveView,
-    plugins::Plugins,
+    plugins::{Plugins, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _},
     run::prepared_run,
 };
@@ -34,6 +35,12 @@ pub use multiple_runs::dry_run;
 
 pub fn run(mut args: RunArgs, live: LiveView) -> Result<Exit, ExitError> {
     let mut plugins = Plugins::with_memory(args.plugin_memory).or_exit(Exit::Failure)?;
+    for file in &args.inputs {
+        misplaced_arguments::check_file(file, "run")?;
+    }
+    if let Some(name) = &args.plugin {
+        misplaced_arguments::check_plugin(name, "run")?;
+    }
     if let Some(runs) = args.split_runs(&mut plugins)? {
         return multiple_runs::run(runs, &live);
     }
@@ -49,6 +56,11 @@ pub fn run(mut args: RunArgs, live: LiveView) -> Result<Exit, ExitError> {
     };
     let plugin = plugins
         .load_argument(name)
+        .map_err(|error| {
+            suggest_only(error, |world| {
+                world.is_generator() || world == World::Benchmark
+            })
+        })
         .with_context(|| kperf_text::flag("--plugin", name))
         .or_exit(Exit::Plugin)?;
     if plugin.world() == World::Benchmark {
@@ -95,7 +107,7 @@ pub struct RunArgs {
     #[arg(long = "set", value_name = "KEY=VALUE", conflicts_with = "profile")]
     pub sets: Vec<String>,
     /// Replay an audit log at this multiple of its recorded speed; short for --set speed=FACTOR.
-    #[arg(long, value_name = "FACTOR", conflicts_with = "profile")]
+    #[arg(long, value_name = "FACTOR", conflicts_with = "profile", value_parser = parse_factor)]
     pub speed: Option<f64>,
     /// Plugin configuration file (YAML or JSON); --set overrides it. For a benchmark, the top-level keys `thresholds`
     /// and `grants` are read by the host. Built-in plugins resolve paths relative to this file; other plugins need
@@ -123,6 +135,9 @@ pub struct RunArgs {
     /// or `pod_startup p99 <= 5s`. Applies in addition to the profile's thresholds. Repeatable.
     #[arg(long = "threshold", value_name = "EXPRESSION")]
     pub thresholds: Vec<String>,
+    /// Whether standard output is reserved for the data of another command.
+    #[arg(skip)]
+    pub summary_on_stderr: bool,
     #[command(flatten)]
     pub grants: GrantArgs,
     #[command(flatten)]

@@ -20,6 +20,9 @@ mod results;
 mod run;
 mod status;
 
+/// Maximum number of local processes per group.
+const MAX_LOCAL_RUNNERS: u32 = 1000;
+
 pub fn run(args: RunnerGroupArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let mut command = args.command;
     let target = match &mut command {
@@ -75,7 +78,7 @@ pub struct LocationArgs {
 #[command(
     after_long_help = "A runner group file accepts kperf's keys `count`, `loadProfile`, `nodeAffinity`, `serviceAccount` and
 `ownerReference`, plus `name`, `image`, `imagePullPolicy`, `tolerations`, `resources`, `labels`,
-`grants`, `readyTimeout` (seconds) and `reportParts` (the maximum number of 700 KiB chunks in a runner's report).
+`grants`, `readyTimeout` and `reportParts` (the maximum number of 700 KiB chunks in a runner's report).
 
 Examples:
   kperf-host rg run --local 3 --sim --runnergroup examples/runner-groups/lists.yaml
@@ -112,9 +115,12 @@ pub struct RunArgs {
     /// Ignore unknown keys in group files and profiles, as kperf does, but print a warning.
     #[arg(long)]
     pub lenient: bool,
-    /// Run this many runners per group as local processes, wait for them, and print the result.
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
-    pub local: Option<u32>,
+    /// Run the runners as local processes, wait for them, and print the result. --local N is short for --local --runners N.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MAX_LOCAL_RUNNERS)))]
+    pub local: Option<Option<u32>>,
+    /// Number of runners per group [default: `count` in the group file].
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    pub runners: Option<u32>,
     /// Wait for the result and print it; implied by --local.
     #[arg(long)]
     pub wait: bool,

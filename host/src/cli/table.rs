@@ -13,6 +13,7 @@ use crate::{
 pub enum ListFormat {
     /// Human-readable table.
     #[default]
+    #[value(alias = "text")]
     Table,
     /// Machine-readable JSON.
     Json,

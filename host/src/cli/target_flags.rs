@@ -37,7 +37,7 @@ pub struct TargetArgs {
     #[arg(long, value_name = "FILE", value_parser = OsStringValueParser::new().map(PathBuf::from))]
     pub kubeconfig: Option<PathBuf>,
     /// Kubeconfig context to use [default: the current context].
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, alias = "kube-context", value_name = "NAME")]
     pub context: Option<String>,
     /// Use the pod's service account.
     #[arg(long, conflicts_with_all = ["kubeconfig", "context", "server", "sim"])]
@@ -61,7 +61,7 @@ pub struct TargetArgs {
     )]
     pub token_file: Option<PathBuf>,
     /// CA certificates for --server, in PEM format.
-    #[arg(long, value_name = "FILE", requires = "server", conflicts_with_all = SERVER_CONFLICTS)]
+    #[arg(long, alias = "certificate-authority", value_name = "FILE", requires = "server", conflicts_with_all = SERVER_CONFLICTS)]
     pub ca_file: Option<PathBuf>,
     /// Client certificate for --server, in PEM format.
     #[arg(

@@ -3,9 +3,9 @@
 
 use std::ffi::OsString;
 
-use clap::Parser as _;
+use clap::{CommandFactory as _, Parser as _};
 
-use super::{Cli, rewrite_args::normalise_args};
+use super::{Cli, flag_hints, rewrite_args::normalise_args};
 use crate::{process::exit_code::Exit, terminal};
 
 /// Parses the command line. If there is nothing to run, prints the help or the usage error and returns the exit code.
@@ -19,7 +19,20 @@ pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Cli, Exit>
         ));
         return Err(Exit::Usage);
     }
-    Cli::try_parse_from(arguments).map_err(|error| print(&error))
+    if arguments.iter().any(|argument| argument == "--local") {
+        let root = Cli::command();
+        let command = flag_hints::selected_command(&root, &arguments);
+        if let Some(message) = flag_hints::local_with_count(command, &arguments) {
+            terminal::print_message(format_args!("error: {message}"));
+            return Err(Exit::Usage);
+        }
+    }
+    Cli::try_parse_from(&arguments).map_err(|mut error| {
+        let root = Cli::command();
+        let command = flag_hints::selected_command(&root, &arguments);
+        flag_hints::add_hints(&mut error, command, &arguments);
+        print(&error)
+    })
 }
 
 /// Prints clap's help or error.

@@ -6,8 +6,12 @@ use anyhow::anyhow;
 use clap::Args;
 use kperf_cluster::access::authorization_gate::Access;
 
+use self::file_result::FileResult;
 use crate::{
-    cli::run::dry_run,
+    cli::{
+        plugin::{Format, print_json},
+        run::dry_run,
+    },
     input::{
         format_detection::{FileKind, detect_file_kind},
         profile::{self, Profile, ResolvedProfile},
@@ -15,30 +19,42 @@ use crate::{
     load_driver::required_grants,
     output::live_progress::LiveView,
     plugins::{Plugins, file_access::FileAccess},
-    process::exit_code::{Exit, ExitError, OrExit as _},
-    run::prepared_run::{self, read_profile},
+    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+    run::{PlannedLoad, prepared_run},
     runner_group::{GroupOptions, prepare},
     server_metrics::prometheus::Queries,
     terminal,
 };
 
+mod file_result;
+
 pub fn run(args: &ValidateArgs, live: &LiveView) -> Result<Exit, ExitError> {
+    if args.show && args.output == Format::Json {
+        bail_usage!("--show and --output json both write to standard output; use only one of them");
+    }
     let mut plugins = Plugins::with_memory(256).or_exit(Exit::Failure)?;
-    let mut invalid = None;
+    let mut results = Vec::with_capacity(args.files.len());
+    let mut exit = Ok(Exit::Success);
     for file in &args.files {
-        match validate(file, args, &mut plugins, live) {
+        let mut result = FileResult::new(file);
+        let outcome = validate(file, args, &mut plugins, &mut result, live);
+        results.push(result.finish(&outcome));
+        match outcome {
             Ok(description) => {
                 live.print_message(&format!("{}: valid, {description}", file.display()))
             }
             // Continue with the remaining files after an invalid file.
             Err(error) if args.files.len() > 1 => {
                 live.print_message(&format!("{}: {error}", file.display()));
-                invalid = Some(error.exit);
+                exit = Ok(error.exit);
             }
-            Err(error) => return Err(error),
+            Err(error) => exit = Err(error),
         }
     }
-    Ok(invalid.unwrap_or(Exit::Success))
+    if args.output == Format::Json {
+        print_json(&serde_json::to_value(results).or_exit(Exit::Failure)?)?;
+    }
+    exit
 }
 
 /// Validates a file and returns a short description of it.
@@ -46,9 +62,11 @@ fn validate(
     file: &Path,
     args: &ValidateArgs,
     plugins: &mut Plugins,
+    result: &mut FileResult,
     live: &LiveView,
 ) -> Result<String, ExitError> {
     let kind = detect_file_kind(file, plugins).or_exit(Exit::Usage)?;
+    result.set_kind(&kind);
     let has_templates = matches!(kind, FileKind::Suite(_) | FileKind::Workload(_));
     let has_variables = !args.sets.is_empty() || !args.variables.is_empty();
     if has_variables && !has_templates {
@@ -59,8 +77,8 @@ fn validate(
         .or_exit(Exit::Usage);
     }
     match kind {
-        FileKind::RunnerGroup => validate_runner_group(file, args.lenient, plugins, live),
-        FileKind::Rules => validate_queries(file, live),
+        FileKind::RunnerGroup => validate_runner_group(file, args.lenient, plugins, result, live),
+        FileKind::Rules => validate_queries(file, result, live),
         FileKind::Suite(tests) => {
             validate_by_dry_run(file, args, "suite", live)?;
             Ok(format!(
@@ -73,7 +91,7 @@ fn validate(
             validate_by_dry_run(file, args, &name, live)?;
             Ok(format!("a {name}"))
         }
-        FileKind::Profile => validate_profile(file, args, plugins, live),
+        FileKind::Profile => validate_profile(file, args, plugins, result, live),
     }
 }
 
@@ -81,10 +99,11 @@ fn validate_runner_group(
     file: &Path,
     lenient: bool,
     plugins: &mut Plugins,
+    result: &mut FileResult,
     live: &LiveView,
 ) -> Result<String, ExitError> {
     let mut group = profile::read_group(file, lenient).or_exit(Exit::Usage)?;
-    live.warn_all(&group.warnings);
+    result.warn_all(&group.warnings, live);
     // `rg run` flags may supply the image and grants later; `check_profile` warns about missing grants.
     let options = GroupOptions {
         image: Some(group.image.clone().unwrap_or_else(|| "image".to_owned())),
@@ -94,16 +113,22 @@ fn validate_runner_group(
     prepare(group.clone(), "group", options, plugins)?.in_namespace("default")?;
     // Runners cannot access local files.
     group.profile.files = Some(FileAccess::none());
-    check_profile(&group.profile, plugins, live)?;
+    check_profile(&group.profile, true, plugins, result, live)?;
     Ok(format!(
         "a runner group with {}, for `kperf-host rg run --runnergroup`",
         kperf_text::count(group.count, "runner")
     ))
 }
 
-fn validate_queries(file: &Path, live: &LiveView) -> Result<String, ExitError> {
+fn validate_queries(
+    file: &Path,
+    result: &mut FileResult,
+    live: &LiveView,
+) -> Result<String, ExitError> {
     let queries = Queries::read(file).or_exit(Exit::Usage)?;
-    live.warn_all(&queries.warnings);
+    for warning in &queries.warnings {
+        result.warn(warning, live);
+    }
     Ok("Prometheus queries, for `kperf-host audit --queries`".to_owned())
 }
 
@@ -113,7 +138,8 @@ fn validate_by_dry_run(
     kind: &str,
     live: &LiveView,
 ) -> Result<(), ExitError> {
-    match dry_run(file, &args.variables, &args.sets, live)? {
+    let summary_on_stderr = args.output == Format::Json;
+    match dry_run(file, &args.variables, &args.sets, summary_on_stderr, live)? {
         Exit::Success => Ok(()),
         exit => Err(anyhow!("invalid {kind}: the dry run failed")).or_exit(exit),
     }
@@ -123,19 +149,13 @@ fn validate_profile(
     file: &Path,
     args: &ValidateArgs,
     plugins: &mut Plugins,
+    result: &mut FileResult,
     live: &LiveView,
 ) -> Result<String, ExitError> {
-    let profile = read_profile(file, args.lenient, live)?;
-    let resolved = check_profile(&profile, plugins, live)?;
-    // Only warn, because the `run` command line may add queries.
-    if let Err(error) =
-        prepared_run::check_threshold_metrics(&prepared_run::parse_thresholds(&profile)?)
-    {
-        let location = profile.location("thresholds");
-        live.warn(format!(
-            "{location}: {error}; `kperf-host run` rejects this threshold unless --queries provides the metric"
-        ));
-    }
+    let parsed = profile::read(file, args.lenient).or_exit(Exit::Usage)?;
+    result.warn_all(&parsed.warnings, live);
+    let profile = parsed.profile;
+    let resolved = check_profile(&profile, false, plugins, result, live)?;
     if args.show {
         terminal::write_data(&profile.to_yaml(&resolved).or_exit(Exit::Failure)?)?;
     }
@@ -147,20 +167,30 @@ fn validate_profile(
     ))
 }
 
-/// Runs the checks that a run performs before connecting. A missing grant is only a warning, because the `run` command
-/// line may add it.
+/// Runs the checks that a run performs before connecting. A missing grant and a threshold without a metric
+/// are only warnings, because the `run` command line may add grants and queries.
 fn check_profile(
     profile: &Profile,
+    has_runners: bool,
     plugins: &mut Plugins,
+    result: &mut FileResult,
     live: &LiveView,
 ) -> Result<ResolvedProfile, ExitError> {
     let (resolved, specs) = prepared_run::check_profile(profile, plugins)?;
-    live.warn_all(&resolved.warnings);
+    result.warn_all(&resolved.warnings, live);
     required_grants::sample_generators(&specs)?;
     if let Err(missing) =
         required_grants::check_grants(&specs, &Access::for_user_profile(profile.grants.clone()))
     {
-        live.warn(missing);
+        result.warn(missing, live);
+    }
+    let load = PlannedLoad {
+        has_runners,
+        ..PlannedLoad::new(&specs)
+    };
+    if let Err(error) = load.check_thresholds(&prepared_run::parse_thresholds(profile)?) {
+        let location = profile.location("thresholds");
+        result.warn(format_args!("{location}: {error}"), live);
     }
     Ok(resolved)
 }
@@ -182,4 +212,7 @@ pub struct ValidateArgs {
     /// Print each profile in normalised form, with defaults filled in.
     #[arg(long)]
     pub show: bool,
+    /// Output format. With json, the result of each file is also printed on standard output.
+    #[arg(short, long, value_name = "FORMAT", default_value = "text")]
+    pub output: Format,
 }

@@ -100,7 +100,7 @@ pub struct PoolArgs {
     #[arg(long, value_name = "N", default_value_t = NODES_PER_CONTROLLER)]
     pub nodes_per_controller: u32,
     /// Nodes to create per second, 0 = unlimited.
-    #[arg(long, value_name = "PER_SECOND", default_value_t = 100.0, allow_negative_numbers = true, value_parser = super::parse_rate)]
+    #[arg(long, aliases = ["rate", "rps"], value_name = "PER_SECOND", default_value_t = 100.0, allow_negative_numbers = true, value_parser = super::parse_rate)]
     pub qps: f64,
     /// Maximum time to wait for all nodes to become ready.
     #[arg(long, value_name = "TIME", default_value = "30m", value_parser = super::parse_seconds_or_duration)]

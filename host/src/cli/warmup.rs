@@ -88,10 +88,10 @@ Examples:
 )]
 pub struct WarmupArgs {
     /// Requests per second per runner, 0 = closed loop.
-    #[arg(long, value_name = "PER_SECOND", default_value_t = 20.0, allow_negative_numbers = true, value_parser = super::parse_rate)]
+    #[arg(long, aliases = ["qps", "rps"], value_name = "PER_SECOND", default_value_t = 20.0, allow_negative_numbers = true, value_parser = super::parse_rate)]
     pub rate: f64,
     /// Total number of requests per runner.
-    #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, alias = "requests", value_name = "N", default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(1..))]
     pub total: u64,
     /// Number of runners, each with 10 connections and 100 clients.
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=1000))]

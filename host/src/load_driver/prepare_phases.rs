@@ -4,12 +4,15 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow};
 use http::HeaderValue;
-use kperf_runtime::{DataFiles, OpenContext, SharedInstances};
+use kperf_runtime::{DataFiles, OpenContext, SharedInstances, World};
 
 use crate::{
-    input::profile::{self, KeyError, Profile, ProfileError, ResolvedProfile},
+    input::{
+        profile::{self, KeyError, Profile, ProfileError, ResolvedProfile},
+        units,
+    },
     load_driver::{generator_source::WeightedGenerator, phases::PreparedPhase},
-    plugins::{Plugins, file_access::FileAccess, lockfile::Lock},
+    plugins::{Plugins, file_access::FileAccess, lockfile::Lock, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _},
 };
 
@@ -71,6 +74,7 @@ fn load_generator(
     };
     let plugin = plugins
         .load(&name)
+        .map_err(|error| suggest_only(error, World::is_generator))
         .with_context(|| location.clone())
         .or_exit(Exit::Plugin)?;
     if entry.is_lockable() {
@@ -87,8 +91,7 @@ fn load_generator(
     }
     // A plugin without a configuration uses its default. kperf's request kinds always have a configuration, so keys
     // that kperf requires are required here too.
-    let config = plugin
-        .resolve_config(entry.config.clone())
+    let config = units::resolve_config(&plugin, entry.config.clone())
         .map_err(|error| {
             profile.key_errors(
                 entry,

@@ -20,8 +20,8 @@ use super::PluginTool;
 use kperf_results::threshold::ThresholdSpec;
 
 use crate::{
-    input::profile,
-    plugins::Plugins,
+    input::{profile, units},
+    plugins::{Plugins, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
 
@@ -261,7 +261,7 @@ impl Measurement {
                 if let Some(keys) = config.as_object_mut() {
                     keys.extend(combination.iter().cloned());
                 }
-                let config = plugin.resolve_config(Some(config))?;
+                let config = units::resolve_config(plugin, Some(config))?;
                 let tool = PluginTool(plugin.open_tool(&config)?);
                 Ok(Variant {
                     name: variant_name(&combination),
@@ -313,6 +313,7 @@ pub fn load_tool(plugins: &mut Plugins, name: &str) -> Result<Arc<Plugin>, ExitE
     let flag = flag("--benchmark", name);
     let plugin = plugins
         .load_argument(name)
+        .map_err(|error| suggest_only(error, |world| world == World::Tool))
         .with_context(|| flag.clone())
         .or_exit(Exit::Plugin)?;
     if plugin.world() != World::Tool {

@@ -441,7 +441,7 @@ pub fn save_fallback_report(report: &report::Report) -> String {
         Some(path) => {
             let path = kperf_text::shell_quote(path.to_string_lossy());
             format!(
-                "the report was saved to {path}; to retry the export of a load test report, run `kperf-host merge {path} --output …`"
+                "the report was saved to {path}; to retry the export, run `kperf-host report {path} --output …`"
             )
         }
         None => {

@@ -83,6 +83,12 @@ pub fn conclude_and_export(
     on_stderr: bool,
 ) -> Exit {
     let exit = Exit::from(overall_result::conclude(&mut report, inputs));
+    print_and_export(report, exit, exporters, on_stderr)
+}
+
+/// Prints the summary and passes the report to the exporters. `exit` is the exit code of the report's result.
+#[must_use]
+pub fn print_and_export(report: Report, exit: Exit, exporters: Exporters, on_stderr: bool) -> Exit {
     let text = kperf_results::terminal_summary::render(&report);
     let export_result = exporters.finish(report);
     let is_printed = terminal::print_summary(&text, on_stderr);

@@ -91,7 +91,7 @@ pub fn run_load_with(
     }
     drop(setup);
     if let Some(warm_up) = phases.first().and_then(|phase| phase.warm_up) {
-        live.print_message(&format!("warming up for {} s", warm_up.as_secs()));
+        live.print_message(&format!("warming up for {} s", warm_up.as_secs_f64()));
         runner.warm_up(phases, stop);
     }
     let connected = Instant::now();

@@ -2,10 +2,10 @@
 
 use std::{path::Path, time::Duration};
 
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use kperf_cluster::access::authorization_gate::Access;
 use kperf_engine::config::EngineConfig;
-use kperf_results::threshold::{LOAD_METRICS, ThresholdSpec};
+use kperf_results::threshold::ThresholdSpec;
 
 use crate::{
     input::profile::{self, Profile, ResolvedProfile},
@@ -106,20 +106,6 @@ pub fn parse_thresholds(profile: &Profile) -> Result<Vec<ThresholdSpec>, ExitErr
             .or_exit(Exit::Usage)
     });
     parsed.collect()
-}
-
-/// Rejects thresholds on metrics that no load measures. Only Prometheus queries could supply such metrics.
-pub fn check_threshold_metrics(thresholds: &[ThresholdSpec]) -> anyhow::Result<()> {
-    for threshold in thresholds {
-        if let Some(metric) = threshold.unknown_load_metric() {
-            bail!(
-                "the threshold `{}` can never pass: a load test does not measure `{metric}`; available metrics: response, service, errors, {}",
-                threshold.expression(),
-                LOAD_METRICS.join(", ")
-            );
-        }
-    }
-    Ok(())
 }
 
 /// Validates a profile: applies defaults and opens every plugin once.

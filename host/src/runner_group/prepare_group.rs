@@ -161,6 +161,7 @@ fn collect_components(
         }
         let location = || profile.location(&entry.path);
         let resolved = plugins::resolve(&name)
+            .map_err(|error| plugins::suggest_only(error, kperf_runtime::World::is_generator))
             .with_context(location)
             .or_exit(Exit::Plugin)?;
         if resolved.is_builtin {

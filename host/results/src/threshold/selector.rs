@@ -5,6 +5,9 @@ use kperf_report::{Counts, Distribution, Labels, Metric, Report, Series};
 
 use super::Measurement;
 
+/// The label that selects a series by its name, as in the Prometheus metrics of a run.
+pub(super) const SERIES_LABEL: &str = "series";
+
 /// Selects series, distributions or metrics by name and labels; all labels must match. An empty selector selects the
 /// total of all requests.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -22,11 +25,15 @@ impl Selector {
         report
             .series
             .iter()
-            .filter(|series| {
-                self.name.as_ref().is_none_or(|name| *name == series.name)
-                    && self.has_labels(&series.labels)
-            })
+            .filter(|series| self.matches_series(&series.name, &series.labels))
             .collect()
+    }
+
+    pub(super) fn matches_series(&self, name: &str, labels: &Labels) -> bool {
+        self.name.as_ref().is_none_or(|wanted| wanted == name)
+            && self.labels.iter().all(|(key, expected)| {
+                has_label(labels, key, expected) || (key == SERIES_LABEL && expected == name)
+            })
     }
 
     pub(super) fn distributions<'a>(
@@ -119,13 +126,17 @@ impl Selector {
             .is_some_and(|wanted| names_match(wanted, name))
     }
 
-    /// A missing label matches the empty value.
     fn has_labels(&self, labels: &Labels) -> bool {
-        self.labels.iter().all(|(name, expected)| {
-            let label = labels.iter().find(|(key, _)| names_match(key, name));
-            label.map_or("", |(_, value)| value) == expected
-        })
+        self.labels
+            .iter()
+            .all(|(name, expected)| has_label(labels, name, expected))
     }
+}
+
+/// A missing label matches the empty value.
+fn has_label(labels: &Labels, name: &str, expected: &str) -> bool {
+    let label = labels.iter().find(|(key, _)| names_match(key, name));
+    label.map_or("", |(_, value)| value) == expected
 }
 
 /// Compares names, treating `-` and `_` as equal, because formats differ in which they use.

@@ -11,8 +11,10 @@ use kperf_cluster::{
 };
 use kperf_engine::StopSignal;
 use kperf_text as text;
+use serde_json::{Value, json};
 
 use crate::{
+    cli::plugin::{Format, print_json},
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError, OrExit as _},
     terminal,
@@ -21,34 +23,49 @@ use crate::{
 /// The leftovers of one run.
 #[derive(Default)]
 struct RunLeftovers {
-    age: Option<Duration>,
-    /// Scripts recognise namespaces by the absence of a slash, so every other entry has one.
-    entries: Vec<String>,
+    found: FoundRun,
+    runner_groups: Vec<String>,
+    node_pools: Vec<String>,
 }
 
 impl From<FoundRun> for RunLeftovers {
-    fn from(run: FoundRun) -> Self {
-        let objects = run
-            .objects
-            .iter()
-            .map(|(resource, count)| format!("objects/{resource}={count}"));
+    fn from(found: FoundRun) -> Self {
         Self {
-            age: run.age,
-            entries: run.namespaces.into_iter().chain(objects).collect(),
+            found,
+            ..Self::default()
         }
     }
 }
 
 impl RunLeftovers {
-    fn add(&mut self, entry: String, age: Option<Duration>) {
-        self.age = self.age.max(age);
-        self.entries.push(entry);
+    /// Scripts recognise namespaces by the absence of a slash, so every other entry has one.
+    fn entries(&self) -> Vec<String> {
+        let objects = self.found.objects.iter();
+        let (groups, pools) = (self.runner_groups.iter(), self.node_pools.iter());
+        let namespaces = self.found.namespaces.iter().cloned();
+        namespaces
+            .chain(objects.map(|(resource, count)| format!("objects/{resource}={count}")))
+            .chain(groups.map(|group| format!("runnergroup/{group}")))
+            .chain(pools.map(|pool| format!("nodepool/{pool}")))
+            .collect()
+    }
+
+    fn to_json(&self, run: &RunId) -> Value {
+        json!({
+            "run": run.as_str(),
+            "ageSeconds": self.found.age.map(|age| age.as_secs()),
+            "namespaces": self.found.namespaces,
+            "objects": self.found.objects,
+            "runnerGroups": self.runner_groups,
+            "nodePools": self.node_pools,
+        })
     }
 }
 
 pub(super) async fn run(
     cluster: &Cluster,
     timeout: Duration,
+    format: Format,
     live: &LiveView,
 ) -> Result<Exit, ExitError> {
     let FoundRuns { runs, mut failures } = cleanup::find_runs(cluster, timeout)
@@ -63,7 +80,8 @@ pub(super) async fn run(
                 // The group's objects have its own ID, and are deleted with the run that started it.
                 leftovers.remove(&group.run);
                 let run_leftovers = leftovers.entry(group.outer).or_default();
-                run_leftovers.add(format!("runnergroup/{}", group.name), group.age);
+                run_leftovers.found.age = run_leftovers.found.age.max(group.age);
+                run_leftovers.runner_groups.push(group.name);
             }
         }
         Err(failure) => {
@@ -74,14 +92,27 @@ pub(super) async fn run(
         Ok(claimed) => {
             for ClaimedPool { run, pool, age } in claimed {
                 let run_leftovers = leftovers.entry(run).or_default();
-                run_leftovers.add(format!("nodepool/{pool}"), age);
+                run_leftovers.found.age = run_leftovers.found.age.max(age);
+                run_leftovers.node_pools.push(pool.to_string());
             }
         }
         Err(failure) => {
             failures.insert("node pools".to_owned(), failure);
         }
     }
-    terminal::print(&render(leftovers), false)?;
+    let mut leftovers: Vec<(RunId, RunLeftovers)> = leftovers.into_iter().collect();
+    leftovers.sort_by_key(|(_, run_leftovers)| std::cmp::Reverse(run_leftovers.found.age));
+    match format {
+        Format::Text => terminal::print(&render(&leftovers), false)?,
+        Format::Json => {
+            let runs = leftovers.iter();
+            print_json(
+                &runs
+                    .map(|(run, leftovers)| leftovers.to_json(run))
+                    .collect(),
+            )?;
+        }
+    }
     warn_about_failures(&failures, live);
     match failures.get("namespaces") {
         Some(error) => Err(Exit::Target.with_error(anyhow!("cannot list namespaces: {error}"))),
@@ -89,18 +120,16 @@ pub(super) async fn run(
     }
 }
 
-/// One line per run, oldest first.
-fn render(leftovers: BTreeMap<RunId, RunLeftovers>) -> String {
-    let mut leftovers: Vec<(RunId, RunLeftovers)> = leftovers.into_iter().collect();
-    leftovers.sort_by_key(|(_, run_leftovers)| std::cmp::Reverse(run_leftovers.age));
+/// One line per run.
+fn render(leftovers: &[(RunId, RunLeftovers)]) -> String {
     let mut out = String::new();
     for (run, run_leftovers) in leftovers {
-        let age = run_leftovers.age.map_or_else(
+        let age = run_leftovers.found.age.map_or_else(
             || "?".to_owned(),
             |age| format!("{} min", age.as_secs() / 60),
         );
         // Sanitise the names, so that the server cannot inject columns or lines.
-        let entries = text::line(&run_leftovers.entries.join(","));
+        let entries = text::line(&run_leftovers.entries().join(","));
         out.push_str(&format!("{run}\t{age}\t{entries}\n"));
     }
     out

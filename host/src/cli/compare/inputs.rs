@@ -3,11 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
-use kperf_report::{Report, SCHEMA};
-use kperf_text::file::{self, Kind};
+use kperf_report::Report;
 
 use crate::{
-    cli::report_files::expand_paths,
+    cli::report_files::{SavedResults, expand_paths, read_saved_results},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
 
@@ -75,18 +74,13 @@ fn read_reports(
 }
 
 fn read_report(path: &Path) -> anyhow::Result<Report> {
-    let text = file::read(path, Kind::REPORT).map_err(|error| error.problem)?;
-    let report: Report = serde_json::from_str(&text)?;
-    if report.schema != SCHEMA {
-        bail!(
-            "unsupported report schema `{}`; expected `{SCHEMA}`",
-            report.schema
-        );
-    }
+    let SavedResults::Report(report) = read_saved_results(path)? else {
+        bail!("the file contains network results, not a report");
+    };
     if report.phases.is_empty() && report.distributions.is_empty() {
         bail!("the report contains no measurements");
     }
-    Ok(report)
+    Ok(*report)
 }
 
 /// Returns the deepest directory that contains all the files.

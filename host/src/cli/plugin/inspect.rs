@@ -89,7 +89,7 @@ pub struct InspectArgs {
     /// Path, built-in plugin name, or registry reference.
     pub plugin: String,
     /// Output format.
-    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    #[arg(short, long, value_name = "FORMAT", default_value = "text")]
     pub output: Format,
     /// Print a published plugin's entry for the list that `plugin search` reads.
     #[arg(long, conflicts_with = "output")]

@@ -36,7 +36,7 @@ pub(super) fn run(args: &ListArgs) -> Result<Exit, ExitError> {
 #[derive(Debug, Args)]
 pub struct ListArgs {
     /// Output format.
-    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    #[arg(short, long, value_name = "FORMAT", default_value = "text")]
     pub output: Format,
 }
 

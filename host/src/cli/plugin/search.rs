@@ -68,7 +68,7 @@ pub struct SearchArgs {
     #[arg(long, conflicts_with = "output")]
     pub check: bool,
     /// Output format.
-    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    #[arg(short, long, value_name = "FORMAT", default_value = "text")]
     pub output: Format,
 }
 

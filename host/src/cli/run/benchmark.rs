@@ -51,6 +51,7 @@ pub(super) fn run(
         prometheus: args.prometheus.source()?,
         timeout: args.benchmark.timeout,
         thresholds: [keys.thresholds, flag_thresholds].concat(),
+        summary_on_stderr: args.summary_on_stderr,
         outputs,
         ..Job::new(target, access, load, args.engine.seed()?)
     };

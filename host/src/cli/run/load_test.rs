@@ -9,11 +9,12 @@ use crate::{
         plugin_config::{parse_labels, parse_thresholds},
     },
     input::profile::Profile,
+    load_driver::phases::PreparedPhase,
     output::live_progress::LiveView,
     plugins::{Plugins, file_access::FileAccess},
     process::exit_code::{Exit, ExitError, OrExit as _},
     run::{
-        self,
+        self, PlannedLoad,
         prepared_run::{self, Job},
     },
 };
@@ -70,7 +71,7 @@ pub(super) fn run(
     job.thresholds
         .extend(parse_thresholds("--threshold", &args.thresholds)?);
     job.prometheus = args.prometheus.source()?;
-    check_thresholds(&job).or_exit(Exit::Usage)?;
+    check_thresholds(&job, &specs).or_exit(Exit::Usage)?;
     job.access.policy.grants.extend(args.grants.grants);
     job.labels = labels;
     job.server = args.server.scrape_schedule()?;
@@ -115,14 +116,18 @@ fn register_credentials(args: &RunArgs) {
 }
 
 /// Rejects thresholds on metrics that the run will not measure, before any load is sent.
-fn check_thresholds(job: &Job) -> anyhow::Result<()> {
-    if let Some(source) = &job.prometheus {
-        if source.queries.queries.is_empty() {
-            bail!(
-                "--prometheus requires --queries FILE for a load test; only benchmarks have their own queries"
-            );
-        }
-        return Ok(());
+fn check_thresholds(job: &Job, phases: &[PreparedPhase]) -> anyhow::Result<()> {
+    if let Some(source) = &job.prometheus
+        && source.queries.queries.is_empty()
+    {
+        bail!(
+            "--prometheus requires --queries FILE for a load test; only benchmarks have their own queries"
+        );
     }
-    prepared_run::check_threshold_metrics(&job.thresholds)
+    let load = PlannedLoad {
+        deadline: job.load.deadline,
+        has_queries: job.prometheus.is_some(),
+        ..PlannedLoad::new(phases)
+    };
+    load.check_thresholds(&job.thresholds)
 }

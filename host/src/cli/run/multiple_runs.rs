@@ -83,6 +83,7 @@ pub fn dry_run(
     file: &Path,
     variables: &[PathBuf],
     sets: &[String],
+    summary_on_stderr: bool,
     live: &LiveView,
 ) -> Result<Exit, ExitError> {
     // `--live` conflicts with the global flag `--plain`, so that flag must be defined.
@@ -102,5 +103,6 @@ pub fn dry_run(
     let matches = command.try_get_matches_from(argv).or_exit(Exit::Usage)?;
     let mut args = RunArgs::from_arg_matches(&matches).or_exit(Exit::Usage)?;
     args.target.is_offline = true;
+    args.summary_on_stderr = summary_on_stderr;
     super::run(args, LiveView::new(live.is_plain()))
 }

@@ -7,7 +7,7 @@ use kperf_cluster::access::grant::Grant;
 use kperf_pods::runner_group::check_permissions;
 
 use super::{
-    RunArgs,
+    MAX_LOCAL_RUNNERS, RunArgs,
     lookup::{connect, join_ordered},
     results::{self, PendingGroups},
 };
@@ -21,7 +21,7 @@ use crate::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
-    run::signals,
+    run::{PlannedLoad, prepared_run, signals},
     runner_group::{
         Group, GroupOptions, RunningGroup, SpecUri, prepare, start_in_cluster, start_locally,
     },
@@ -106,11 +106,19 @@ fn prepare_groups(
             raw_data: args.output.raw_data,
             ready_timeout: args.ready_timeout,
             seed: args.seed,
-            count: args.local,
+            count: Some(runner_count(args, &file)?),
             access: None,
             is_simulator: args.place.target.sim.is_some(),
         };
+        let thresholds = prepared_run::parse_thresholds(&file.profile)?;
+        let location = file.profile.location("thresholds");
         let group = prepare(file, &uri.default_name(), options, plugins)?;
+        if !thresholds.is_empty() {
+            PlannedLoad::from_runners(&group.phases(plugins)?)
+                .check_thresholds(&thresholds)
+                .context(location)
+                .or_exit(Exit::Usage)?;
+        }
         live.warn_all(&group.warnings);
         if groups.iter().any(|other| other.name == group.name) {
             bail_usage!(
@@ -121,6 +129,24 @@ fn prepare_groups(
         groups.push(group);
     }
     Ok(groups)
+}
+
+/// The number of runners of a group: from `--local N`, `--runners` or the file.
+fn runner_count(args: &RunArgs, file: &GroupFile) -> Result<u32, ExitError> {
+    let count = match (args.local.flatten(), args.runners) {
+        (Some(local), Some(runners)) if local != runners => {
+            bail_usage!(
+                "--local {local} contradicts --runners {runners}; give the number only once"
+            )
+        }
+        (local, runners) => local.or(runners).unwrap_or(file.count),
+    };
+    if args.local.is_some() && count > MAX_LOCAL_RUNNERS {
+        bail_usage!(
+            "--local starts at most {MAX_LOCAL_RUNNERS} runners per group, not {count}; set their number with --runners"
+        );
+    }
+    Ok(count)
 }
 
 fn run_locally(

@@ -130,14 +130,19 @@ impl FieldReader<'_> {
     }
 
     fn warm_up(&mut self, top: &Mapping) -> Option<Duration> {
-        let seconds = self.integer("", top, "warmUp")?;
-        if seconds < 0 {
-            self.add_problem("warmUp", "must be a number of seconds, or 0 for no warm-up");
+        let warm_up = self.duration("", top, "warmUp");
+        warm_up.filter(|warm_up| !warm_up.is_zero())
+    }
+
+    /// As in kperf, a whole number may be negative. It is checked together with `total`.
+    fn spec_duration(&mut self, path: &str, map: &Mapping) -> Option<SignedDuration> {
+        let value = get_non_null(map, "duration")?;
+        if value.as_f64().is_some_and(|seconds| seconds.fract() == 0.0) {
+            return self
+                .integer(path, map, "duration")
+                .map(SignedDuration::from_secs);
         }
-        let seconds = u64::try_from(seconds).ok();
-        seconds
-            .filter(|seconds| *seconds > 0)
-            .map(Duration::from_secs)
+        self.duration(path, map, "duration")?.try_into().ok()
     }
 
     fn thresholds(&mut self, top: &Mapping) -> Vec<String> {
@@ -163,11 +168,9 @@ impl FieldReader<'_> {
         let spec = LoadSpec {
             name: self.string(path, map, "name"),
             user: self.user(path, map),
-            rate: self.number(path, map, "rate"),
+            rate: self.rate(path, map, "rate"),
             total: self.integer(path, map, "total"),
-            duration: self
-                .integer(path, map, "duration")
-                .map(SignedDuration::from_secs),
+            duration: self.spec_duration(path, map),
             conns: self.integer(path, map, "conns"),
             client: self.integer(path, map, "client"),
             content_type: self.content_type(path, map),
@@ -211,6 +214,13 @@ impl FieldReader<'_> {
             Some(Yaml::Sequence(items)) if !items.is_empty() => items,
             None | Some(Yaml::Sequence(_)) => {
                 self.add_problem(&path, "at least one request is required");
+                return Vec::new();
+            }
+            Some(Yaml::Number(_)) => {
+                self.add_problem(
+                    &path,
+                    "must be a list of requests; `total` sets their number",
+                );
                 return Vec::new();
             }
             Some(_) => {

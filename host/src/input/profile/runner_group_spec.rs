@@ -130,13 +130,7 @@ impl FieldReader<'_> {
         }
         let count = self.integer("", top, "count");
         let count = self.check_range("count", count.unwrap_or(0), 1, MAX_COUNT);
-        let ready_timeout = self.number("", top, "readyTimeout").and_then(|seconds| {
-            let timeout = Duration::try_from_secs_f64(seconds).ok();
-            if timeout.is_none() {
-                self.add_problem("readyTimeout", "must be a number of seconds");
-            }
-            timeout
-        });
+        let ready_timeout = self.duration("", top, "readyTimeout");
         let report_parts = self
             .integer("", top, "reportParts")
             .map(|parts| self.check_range("reportParts", parts, 1, MAX_REPORT_PARTS));

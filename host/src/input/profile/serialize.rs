@@ -1,5 +1,7 @@
 //! Writes a profile in normal form: with current key names and all defaults.
 
+use std::time::Duration;
+
 use kperf_engine::config::PhaseConfig;
 use serde_yaml::{Mapping, Value as Yaml};
 
@@ -23,7 +25,7 @@ impl Profile {
             top.insert("grants".into(), Yaml::Sequence(texts.collect()));
         }
         if let Some(warm_up) = self.warm_up {
-            top.insert("warmUp".into(), warm_up.as_secs().into());
+            top.insert("warmUp".into(), write_duration(warm_up));
         }
         let specs = self
             .specs
@@ -52,9 +54,7 @@ fn write_spec(
         map.insert("total".into(), total.into());
     }
     if let Some(duration) = phase.duration {
-        // kperf counts whole seconds. Round up, so that a fraction of a second does not become zero.
-        let seconds = duration.as_secs() + u64::from(duration.subsec_nanos() > 0);
-        map.insert("duration".into(), seconds.into());
+        map.insert("duration".into(), write_duration(duration));
     }
     map.insert("conns".into(), resolved.conns.into());
     map.insert("client".into(), phase.clients.into());
@@ -68,6 +68,14 @@ fn write_spec(
         .collect::<Result<_, _>>()?;
     map.insert("requests".into(), Yaml::Sequence(requests));
     Ok(Yaml::Mapping(map))
+}
+
+/// Whole seconds are written as an integer, which is the only form that kperf reads.
+fn write_duration(duration: Duration) -> Yaml {
+    match duration.subsec_nanos() {
+        0 => duration.as_secs().into(),
+        _ => duration.as_secs_f64().into(),
+    }
 }
 
 fn write_entry(entry: &RequestSpec) -> Result<Yaml, serde_yaml::Error> {

@@ -1,6 +1,9 @@
 //! Reads typed values from a YAML mapping. Strict about key names and types, but accepts the YAML 1.1 forms that kperf
 //! accepts.
 
+use std::time::Duration;
+
+use kperf_runtime::key_for_synonym;
 use serde_json::Value;
 use serde_yaml::{Mapping, Value as Yaml};
 
@@ -9,7 +12,13 @@ use super::{
     source_map,
     yaml_document::{Document, to_json},
 };
-use crate::terminal::did_you_mean::closest_match;
+use crate::{
+    input::{
+        duration::{parse_duration, parse_seconds_or_duration},
+        units::parse_rate,
+    },
+    terminal::did_you_mean::closest_match,
+};
 
 /// Reads values from mappings and collects problems.
 pub(super) struct FieldReader<'a> {
@@ -54,7 +63,9 @@ impl<'a> FieldReader<'a> {
                 continue;
             }
             all_known = false;
-            let hint = closest_match(&name, known.iter().copied()).map_or_else(
+            let suggestion = key_for_synonym(&name, known)
+                .or_else(|| closest_match(&name, known.iter().copied()));
+            let hint = suggestion.map_or_else(
                 || format!("expected one of: {}", known.join(", ")),
                 |suggestion| format!("did you mean `{suggestion}`?"),
             );
@@ -116,19 +127,45 @@ impl<'a> FieldReader<'a> {
         integer
     }
 
-    pub(super) fn number(&mut self, path: &str, map: &Mapping, key: &str) -> Option<f64> {
+    /// Reads a number per second, or a rate with a unit such as `600/m`.
+    pub(super) fn rate(&mut self, path: &str, map: &Mapping, key: &str) -> Option<f64> {
         let value = get_non_null(map, key)?;
-        let number = match value {
-            Yaml::Number(number) => number.as_f64().filter(|number| number.is_finite()),
+        let rate = match value {
+            Yaml::Number(number) => number.as_f64(),
+            Yaml::String(text) => parse_rate(text).ok(),
             _ => None,
         };
-        if number.is_none() {
+        let rate = rate.filter(|rate| rate.is_finite());
+        if rate.is_none() {
             self.add_problem(
                 &source_map::key_path(path, key),
-                format!("must be a finite number, not {}", describe_value(value)),
+                format!(
+                    "must be a rate such as 100, 100/s or 600/m, not {}",
+                    describe_value(value)
+                ),
             );
         }
-        number
+        rate
+    }
+
+    /// Reads a number of seconds, or a duration with a unit such as `1m30s`.
+    pub(super) fn duration(&mut self, path: &str, map: &Mapping, key: &str) -> Option<Duration> {
+        let value = get_non_null(map, key)?;
+        let duration = match value {
+            Yaml::Number(number) => parse_seconds_or_duration(&number.to_string()).ok(),
+            Yaml::String(text) => parse_duration(text).ok(),
+            _ => None,
+        };
+        if duration.is_none() {
+            self.add_problem(
+                &source_map::key_path(path, key),
+                format!(
+                    "must be a number of seconds or a duration such as 500ms or 1m30s, from 0 to 100 years, not {}",
+                    describe_value(value)
+                ),
+            );
+        }
+        duration
     }
 
     pub(super) fn boolean(&mut self, path: &str, map: &Mapping, key: &str) -> Option<bool> {

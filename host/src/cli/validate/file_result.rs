@@ -1,0 +1,107 @@
+//! The result of validating one file, as `validate --output json` prints it.
+
+use std::{fmt::Display, path::Path};
+
+use serde::Serialize;
+
+use crate::{
+    input::{
+        format_detection::FileKind,
+        profile::{Problem, ProfileError},
+    },
+    output::live_progress::LiveView,
+    process::exit_code::ExitError,
+};
+
+#[derive(Debug, Serialize)]
+pub(super) struct FileResult {
+    file: String,
+    valid: bool,
+    /// `None` if the format was not detected.
+    kind: Option<&'static str>,
+    /// `None` if the file is invalid.
+    description: Option<String>,
+    errors: Vec<Diagnostic>,
+    warnings: Vec<Diagnostic>,
+}
+
+#[derive(Debug, Default, Serialize)]
+struct Diagnostic {
+    message: String,
+    line: Option<usize>,
+    column: Option<usize>,
+    key: Option<String>,
+}
+
+impl Diagnostic {
+    fn without_location(message: String) -> Self {
+        Self {
+            message,
+            ..Self::default()
+        }
+    }
+}
+
+impl From<&Problem> for Diagnostic {
+    fn from(problem: &Problem) -> Self {
+        let (line, column) = problem.position.unzip();
+        Self {
+            message: problem.message.clone(),
+            line,
+            column,
+            key: Some(problem.path.clone()).filter(|key| !key.is_empty()),
+        }
+    }
+}
+
+impl FileResult {
+    pub(super) fn new(file: &Path) -> Self {
+        Self {
+            file: file.display().to_string(),
+            valid: false,
+            kind: None,
+            description: None,
+            errors: Vec::new(),
+            warnings: Vec::new(),
+        }
+    }
+
+    pub(super) fn set_kind(&mut self, kind: &FileKind) {
+        self.kind = Some(match kind {
+            FileKind::Profile => "profile",
+            FileKind::RunnerGroup => "runner-group",
+            FileKind::Rules => "queries",
+            FileKind::Suite(_) => "suite",
+            FileKind::Workload(_) => "workload",
+        });
+    }
+
+    /// Prints and records a warning.
+    pub(super) fn warn(&mut self, warning: impl Display, live: &LiveView) {
+        live.warn(&warning);
+        let warning = Diagnostic::without_location(warning.to_string());
+        self.warnings.push(warning);
+    }
+
+    /// Prints and records warnings that have a location.
+    pub(super) fn warn_all(&mut self, problems: &[Problem], live: &LiveView) {
+        live.warn_all(problems);
+        self.warnings.extend(problems.iter().map(Diagnostic::from));
+    }
+
+    pub(super) fn finish(mut self, outcome: &Result<String, ExitError>) -> Self {
+        match outcome {
+            Ok(description) => {
+                self.valid = true;
+                self.description = Some(description.clone());
+            }
+            Err(ExitError { error, .. }) => {
+                self.errors = match error.downcast_ref::<ProfileError>() {
+                    Some(error) => error.problems.iter().map(Diagnostic::from).collect(),
+                    None => vec![Diagnostic::without_location(format!("{error:#}"))],
+                };
+            }
+        }
+        self
+    }
+}

@@ -1,0 +1,64 @@
+//! The error for a name that is no built-in plugin, with suggestions of the kind that the user needs.
+
+use std::fmt;
+
+use kperf_runtime::World;
+
+use crate::terminal::did_you_mean::closest_match;
+
+const MAX_SUGGESTIONS: usize = 3;
+
+#[derive(Debug, thiserror::Error)]
+pub(super) struct UnknownPlugin {
+    name: String,
+    is_expected: fn(World) -> bool,
+}
+
+/// If `error` is about an unknown plugin, suggests only plugins of the expected worlds.
+pub fn suggest_only(mut error: anyhow::Error, is_expected: fn(World) -> bool) -> anyhow::Error {
+    if let Some(unknown) = error.downcast_mut::<UnknownPlugin>() {
+        unknown.is_expected = is_expected;
+    }
+    error
+}
+
+impl UnknownPlugin {
+    pub(super) fn new(name: &str) -> Self {
+        Self {
+            name: name.to_owned(),
+            is_expected: |_| true,
+        }
+    }
+
+    /// The closest name, or else the shortest names that contain the unknown name.
+    fn suggestions(&self) -> Vec<&'static str> {
+        let mut names: Vec<&'static str> = kperf_plugins::all()
+            .iter()
+            .filter(|builtin| {
+                kperf_runtime::inspect(builtin.name, &builtin.wasm())
+                    .is_ok_and(|inspection| (self.is_expected)(inspection.world))
+            })
+            .map(|builtin| builtin.name)
+            .collect();
+        let name = self.name.strip_suffix(".wasm").unwrap_or(&self.name);
+        let name = name.to_lowercase().replace('-', "_");
+        if let Some(closest) = closest_match(&name, names.iter().copied()) {
+            return vec![closest];
+        }
+        names.retain(|candidate| name.len() > 2 && candidate.contains(&name));
+        names.sort_by_key(|candidate| candidate.len());
+        names.truncate(MAX_SUGGESTIONS);
+        names
+    }
+}
+
+impl fmt::Display for UnknownPlugin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "unknown plugin `{}`: ", self.name)?;
+        match self.suggestions().as_slice() {
+            [] => write!(f, "no such file or built-in plugin;")?,
+            names => write!(f, "did you mean `{}`?", names.join("` or `"))?,
+        }
+        write!(f, " `kperf-host plugin list` lists the built-in plugins")
+    }
+}
