@@ -8,6 +8,7 @@
 
 use clap::{Parser, Subcommand};
 
+use self::help::CommandExt as _;
 pub use self::{
     load_flags::{EngineArgs, LoadArgs},
     target_flags::TargetArgs,
@@ -28,6 +29,7 @@ pub mod completions_and_man;
 pub mod data_command;
 mod flag_hints;
 pub mod grant_flags;
+pub mod help;
 pub mod kperf_runner_command;
 pub mod load_flags;
 mod logging;
@@ -56,16 +58,25 @@ pub mod validate;
 pub mod virtual_cluster;
 pub mod warmup;
 
-/// Benchmarks for Kubernetes API servers and clusters, extensible with WebAssembly plugins.
+/// Load testing and benchmarking for Kubernetes API servers and clusters.
+///
+/// Extensible with WebAssembly plugins.
 #[derive(Debug, Parser)]
-#[command(name = "kperf-host", version, propagate_version = true, after_help = Exit::table())]
+#[command(
+    name = "kperf-host",
+    version,
+    propagate_version = true,
+    with_help_pages()
+)]
 pub struct Cli {
-    /// Increase log verbosity on stderr: -v debug (includes plugin logs and output), -vv trace, -vvv also libraries.
-    /// kperf's levels are accepted too: -v=2, -v=5, -v=10.
-    #[arg(short, long, global = true, action = clap::ArgAction::Count)]
+    /// Increase log verbosity on stderr.
+    ///
+    /// -v debug (includes plugin logs and output), -vv trace, -vvv also libraries. kperf's levels are accepted too:
+    /// -v=2, -v=5, -v=10.
+    #[arg(short, long, global = true, action = clap::ArgAction::Count, help_heading = help::GLOBAL_OPTIONS)]
     pub verbose: u8,
     /// Disable the progress bar and colours, even on a terminal.
-    #[arg(long, global = true)]
+    #[arg(long, global = true, help_heading = help::GLOBAL_OPTIONS)]
     pub plain: bool,
     #[command(subcommand)]
     pub command: Command,
@@ -73,29 +84,41 @@ pub struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Run a load test from a plugin or a profile, or run a benchmark, and report the results.
+    /// Run a load test or a benchmark, and report the results.
+    ///
+    /// A load test is defined by a profile or a generator plugin.
     Run(Box<run::RunArgs>),
-    /// Find the highest request rate at which all thresholds pass, and identify the bottleneck.
+    /// Find the highest rate at which all thresholds pass.
+    ///
+    /// The search also identifies the bottleneck.
     Search(Box<capacity_search::SearchArgs>),
-    /// Run a kperf scenario or your own benchmark, with kperf-compatible output.
+    /// Run a kperf scenario or your own benchmark.
+    ///
+    /// The output is compatible with kperf.
     Bench(bench::BenchArgs),
-    /// kperf's runner commands, with kperf-compatible flags and output.
+    /// Run a load profile with kperf's flags and output.
     Runner {
         #[command(subcommand)]
         command: kperf_runner_command::RunnerCommand,
     },
-    /// Evaluate thresholds on Prometheus queries over a time window.
+    /// Evaluate thresholds on Prometheus queries.
+    ///
+    /// The queries cover a time window that you select with --start or --last.
     Audit(Box<prometheus_audit::AuditArgs>),
-    /// Manage runner groups: distributed load from many pods or local processes, with a synchronised start.
-    #[command(name = "runnergroup", alias = "rg")]
+    /// Run distributed load from many pods or local processes.
+    ///
+    /// The runners of a runner group have a synchronised start.
+    #[command(name = "runnergroup", visible_alias = "rg")]
     RunnerGroup(runner_group::RunnerGroupArgs),
     /// Delete leftover objects of an earlier run.
     Cleanup(cleanup::CleanupArgs),
     /// Render a saved report in any format.
     Report(Box<report::ReportArgs>),
-    /// Merge reports from several shards, pods or runs into one.
+    /// Merge reports from several shards, pods or runs.
     Merge(Box<merge::MergeArgs>),
-    /// Compare runs before and after a change to detect regressions and improvements.
+    /// Compare runs to detect regressions and improvements.
+    ///
+    /// Compares runs before and after a change, or finds the change points in a history of runs.
     Compare(Box<compare::CompareArgs>),
     /// Run network benchmarks with tools such as iperf3.
     Net {
@@ -108,16 +131,20 @@ pub enum Command {
         #[command(subcommand)]
         command: virtual_cluster::VirtualClusterCommand,
     },
-    /// Populate a cluster with test objects, with kperf-compatible flags.
+    /// Populate a cluster with test objects.
+    ///
+    /// The flags are compatible with kperf.
     Data {
         #[command(subcommand)]
         command: data_command::DataCommand,
     },
-    /// Warm up a managed control plane so that it scales up before you measure.
+    /// Make a managed control plane scale up before you measure.
     Warmup(Box<warmup::WarmupArgs>),
-    /// Validate input files without running them; needs no cluster.
+    /// Validate input files without running them.
+    ///
+    /// Needs no cluster.
     Validate(validate::ValidateArgs),
-    /// List, inspect and create plugins.
+    /// List, inspect, create and publish plugins.
     Plugin {
         #[command(subcommand)]
         command: plugin::PluginCommand,
@@ -126,7 +153,7 @@ pub enum Command {
     Sim(sim::SimArgs),
     /// Print a shell completion script.
     Completions(completions_and_man::CompletionsArgs),
-    /// Print the man page, or write the man pages of all commands.
+    /// Print the man page, or write all man pages.
     Man(completions_and_man::ManArgs),
 }
 

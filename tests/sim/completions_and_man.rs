@@ -2,31 +2,13 @@
 
 use kperf_tests::kperf;
 
-/// Names of the subcommands that a help text lists.
-fn subcommands(help: &str) -> Vec<String> {
-    help.lines()
-        .skip_while(|line| *line != "Commands:")
-        .skip(1)
-        .take_while(|line| line.starts_with("  "))
-        .filter_map(|line| {
-            let name = line.strip_prefix("  ")?;
-            let is_name = name.starts_with(|c: char| c.is_ascii_lowercase());
-            is_name.then(|| name.split_whitespace().next().unwrap().to_owned())
-        })
-        .filter(|name| name != "help")
-        .collect()
-}
+use crate::help_pages::commands;
 
 #[test]
 fn every_command_has_a_manual_page() {
     let kperf = kperf!();
     kperf.run(&["man", "pages"]).assert_exit_code(0);
-    let mut pending = vec![Vec::<String>::new()];
-    let mut page_count = 0;
-    while let Some(path) = pending.pop() {
-        let mut arguments: Vec<&str> = path.iter().map(String::as_str).collect();
-        arguments.push("--help");
-        let help = kperf.run(&arguments).assert_exit_code(0).stdout;
+    for (path, _) in commands() {
         let name = std::iter::once("kperf-host")
             .chain(path.iter().map(String::as_str))
             .collect::<Vec<_>>()
@@ -37,14 +19,7 @@ fn every_command_has_a_manual_page() {
             page.contains(".SH NAME") && page.contains(".SH SYNOPSIS"),
             "{name}"
         );
-        page_count += 1;
-        pending.extend(subcommands(&help).into_iter().map(|subcommand| {
-            let mut path = path.clone();
-            path.push(subcommand);
-            path
-        }));
     }
-    assert!(page_count > 10, "{page_count} commands");
     let main_page = kperf.run(&["man"]).assert_exit_code(0).stdout;
     assert!(
         main_page.contains("Exit codes") && main_page.contains("kperf\\-host"),

@@ -25,6 +25,7 @@ mod exporters;
 mod file_encodings;
 mod first_mistakes;
 mod golden_output;
+mod help_pages;
 mod hostile_plugins;
 mod html_gateway_response;
 mod http2_stream_limit;

@@ -132,52 +132,85 @@ pub const SCENARIOS: [&str; 9] = [
 /// Flags common to all scenarios. They may appear before or after the scenario name.
 #[derive(Clone, Debug, Args)]
 pub struct BenchFlags {
-    /// File to write the kperf-format result to; missing directories are created [default: stdout].
-    #[arg(long, value_name = "FILE")]
-    pub result: Option<PathBuf>,
-    /// Node affinity for kwok, which simulates the virtual nodes: run it on nodes with one of these labels. Unlike in
-    /// kperf, there is no default. Repeatable.
-    #[arg(long, value_name = "KEY=VALUE[,VALUE]", value_parser = node_affinity::parse_key_values)]
-    pub vc_affinity: Vec<(String, Vec<String>)>,
-    /// Container image for kwok.
-    #[arg(long, value_name = "IMAGE", default_value = KWOK_IMAGE)]
-    pub kwok_image: String,
-    /// Maximum time to wait for the virtual nodes to become ready.
-    #[arg(long, value_name = "TIME", default_value = "30m", value_parser = super::parse_seconds_or_duration)]
-    pub nodes_timeout: Duration,
-    #[command(flatten)]
-    pub runners: RunnersArgs,
-    /// Give virtual nodes an EKS provider ID, so that EKS does not remove them.
-    #[arg(long, hide = true)]
-    pub eks: bool,
-    /// Scenario configuration file (YAML or JSON); scenario flags override it. The top-level keys `thresholds` and
-    /// `grants` are read by the host.
-    #[arg(long, value_name = "FILE")]
+    /// Scenario configuration file (YAML or JSON).
+    ///
+    /// Scenario flags override the file. The top-level keys `thresholds` and `grants` are read by the host.
+    #[arg(long, value_name = "FILE", help_heading = "Input")]
     pub config: Option<PathBuf>,
     /// Set a configuration key, like a scenario flag. Repeatable.
-    #[arg(long = "set", value_name = "KEY=VALUE")]
+    #[arg(long = "set", value_name = "KEY=VALUE", help_heading = "Input")]
     pub sets: Vec<String>,
-    /// Label to record in the report. Repeatable.
-    #[arg(long = "label", value_name = "KEY=VALUE")]
-    pub labels: Vec<String>,
-    /// Pass/fail threshold that determines the exit code: METRIC [QUANTILE] OP LIMIT. Repeatable.
-    #[arg(long = "threshold", value_name = "EXPRESSION")]
-    pub thresholds: Vec<String>,
-    /// Random seed [default: random, printed in the summary].
-    #[arg(long, value_name = "N")]
-    pub seed: Option<u64>,
     #[command(flatten)]
-    pub grants: GrantArgs,
+    pub target: TargetArgs,
+    /// Pass/fail threshold, such as 'response p99 < 1s'.
+    ///
+    /// Thresholds determine the exit code. The syntax is METRIC [QUANTILE] OP LIMIT. Repeatable.
+    #[arg(
+        long = "threshold",
+        value_name = "EXPRESSION",
+        help_heading = "Results"
+    )]
+    pub thresholds: Vec<String>,
+    /// File for the result in kperf's format [default: stdout].
+    ///
+    /// Missing directories are created.
+    #[arg(long, value_name = "FILE", help_heading = "Results")]
+    pub result: Option<PathBuf>,
+    #[command(flatten)]
+    pub output: OutputArgs,
+    /// Label to record in the report. Repeatable.
+    #[arg(long = "label", value_name = "KEY=VALUE", help_heading = "Results")]
+    pub labels: Vec<String>,
     #[command(flatten)]
     pub benchmark: BenchmarkArgs,
     #[command(flatten)]
-    pub target: TargetArgs,
+    pub runners: RunnersArgs,
+    /// Node affinity for kwok, which simulates the virtual nodes: run it on nodes with one of these labels. Unlike in
+    /// kperf, there is no default. Repeatable.
+    #[arg(
+        long,
+        value_name = "KEY=VALUE[,VALUE]",
+        value_parser = node_affinity::parse_key_values,
+        help_heading = "Virtual nodes",
+        hide_short_help = true
+    )]
+    pub vc_affinity: Vec<(String, Vec<String>)>,
+    /// Container image for kwok.
+    #[arg(
+        long,
+        value_name = "IMAGE",
+        default_value = KWOK_IMAGE,
+        help_heading = "Virtual nodes",
+        hide_short_help = true
+    )]
+    pub kwok_image: String,
+    /// Maximum time to wait for the virtual nodes to become ready.
+    #[arg(
+        long,
+        value_name = "TIME",
+        default_value = "30m",
+        value_parser = super::parse_seconds_or_duration,
+        help_heading = "Virtual nodes",
+        hide_short_help = true
+    )]
+    pub nodes_timeout: Duration,
+    /// Give virtual nodes an EKS provider ID, so that EKS does not remove them.
+    #[arg(long, hide = true)]
+    pub eks: bool,
+    /// Random seed [default: random, printed in the summary].
+    #[arg(
+        long,
+        value_name = "N",
+        help_heading = "Engine",
+        hide_short_help = true
+    )]
+    pub seed: Option<u64>,
     #[command(flatten)]
     pub server: ServerArgs,
     #[command(flatten)]
     pub prometheus: PrometheusArgs,
     #[command(flatten)]
-    pub output: OutputArgs,
+    pub grants: GrantArgs,
 }
 
 fn prepare_kperf_result(

@@ -18,26 +18,37 @@ use crate::{benchmark::Benchmark, plugins::file_access::FileAccess};
 pub struct BenchmarkArgs {
     /// Directory from which the plugin may read files, using relative paths [default: for built-in plugins, the
     /// directory of --config or else the working directory; for other plugins, none].
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", hide_short_help = true)]
     pub files: Option<PathBuf>,
     /// A second directory that a built-in plugin may read.
     #[arg(skip)]
     pub working_directory: Option<PathBuf>,
     /// Local program that the benchmark may run (kube-burner hooks), named as in the benchmark's files. Repeatable.
-    #[arg(long, value_name = "PROGRAM")]
+    #[arg(long, value_name = "PROGRAM", hide_short_help = true)]
     pub allow: Vec<String>,
-    /// Keep the objects that the run created; delete them later with `cleanup --run ID`.
+    /// Keep the objects that the run created.
+    ///
+    /// Delete the objects later with `cleanup --run ID`.
     #[arg(long)]
     pub keep: bool,
-    /// Print the plan, the existing objects that would be modified or deleted, and missing permissions. Changes nothing.
+    /// Print the plan without changing anything.
+    ///
+    /// Also prints the existing objects that would be modified or deleted, and missing permissions.
     #[arg(long)]
     pub dry_run: bool,
-    /// Maximum duration of the benchmark or load test. After a timeout, partial results are reported and the
-    /// benchmark's objects are still deleted.
+    /// Maximum duration of the benchmark or load test.
+    ///
+    /// After a timeout, partial results are reported and the benchmark's objects are still deleted.
     #[arg(long, value_name = "TIME", value_parser = super::parse_seconds_or_duration)]
     pub timeout: Option<Duration>,
     /// Maximum time for deleting the objects that the run created.
-    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = super::parse_seconds_or_duration)]
+    #[arg(
+        long,
+        value_name = "TIME",
+        default_value = "5m",
+        value_parser = super::parse_seconds_or_duration,
+        hide_short_help = true
+    )]
     pub cleanup_timeout: Duration,
 }
 

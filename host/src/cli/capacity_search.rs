@@ -88,84 +88,141 @@ const MAX_GROWTH_STEP_DURATION: Duration = Duration::from_secs(2100);
     let is_rejected = ["total", "duration", "live"].contains(&arg.get_id().as_str());
     if is_rejected { arg.hide(true) } else { arg }
 }))]
-#[command(after_long_help = "Examples:
-  kperf-host search examples/profiles/quick-start.yaml --sim --sim-faults capacity=2000
-  kperf-host search mix.yaml --threshold 'response p99 < 1s' --threshold 'errors ratio < 0.1%' --kubeconfig ~/.kube/config
-  kperf-host search --plugin quorum_list --set resource=pods --from 10 --kubeconfig ~/.kube/config
-  kperf-host search pod.yaml --threshold 'pod_startup p99 < 5s' --kubeconfig ~/.kube/config
-  kperf-host search --grow machine.yaml --condition Ready --kubeconfig ~/.kube/config
-  kperf-host search mix.yaml --rate 50 --grow nodes --kubeconfig ~/.kube/config
+#[command(after_long_help = "\
+The rate (with --grow, the number of objects, nodes or watchers) doubles while all thresholds pass, and the search \
+then narrows the range. A step lasts 5 s, or up to 60 s if the thresholds require it: long enough to collect ten \
+samples above the highest percentile in a threshold, and at least twice the latency that a threshold allows. A step \
+also fails if a backlog builds up, even if all thresholds still pass. A failed rate is retried before it becomes the \
+upper bound. The number of clients scales with the rate unless --client is set.
 
-The rate (with --grow, the number of objects, nodes or watchers) doubles while all thresholds pass, and the search then narrows the range. A step lasts 5 s, or up to 60 s
-if the thresholds require it: long enough to collect ten samples above the highest percentile in a threshold, and at least twice the latency that a threshold allows. A step
-also fails if a backlog builds up, even if all thresholds still pass. A failed rate is retried before it becomes the upper bound.
-The number of clients scales with the rate unless --client is set. The exit code is 3 if the result is inconclusive: the thresholds pass
-at every rate or at none, the load generator was saturated, or the search timed out before finding the highest rate to within 10 %.
-")]
+The exit code is 3 if the result is inconclusive: the thresholds pass at every rate or at none, the load generator \
+was saturated, or the search timed out before finding the highest rate to within 10 %.
+
+Examples:
+  # Find the capacity of a simulator that serves 300 requests per second.
+  # On a busy machine, the load generator may saturate first (exit code 3).
+  kperf-host search --plugin stale_get --set name=node-1 --sim \\
+    --sim-faults capacity=300 --threshold 'response p90 < 100ms' --step 2s \\
+    --precision 10
+  # Find the highest request rate within your SLOs, in the current context
+  kperf-host search examples/search/lists.yaml --from 10 \\
+    --threshold 'response p99 < 1s' --threshold 'errors ratio < 0.1%'
+  # Find the highest pod creation rate
+  kperf-host search examples/search/pod.yaml --threshold 'pod_startup p99 < 5s'
+  # Find the highest number of ready pods, and of virtual nodes
+  kperf-host search --grow examples/search/pod.yaml --condition Ready
+  kperf-host search examples/search/lists.yaml --rate 50 --grow nodes")]
 pub struct SearchArgs {
-    /// Load to send: a load profile with one spec, whose rate is overridden, or a pod manifest, to search for the
-    /// highest pod creation rate.
+    /// Load profile or pod manifest that defines the load.
+    ///
+    /// A load profile with one spec, whose rate is overridden, or a pod manifest, to search for the highest pod
+    /// creation rate.
     #[arg(value_name = "FILE", required_unless_present_any = ["plugin", "grow"])]
     pub file: Option<PathBuf>,
-    /// Search for the highest count instead of the highest rate: `nodes` (virtual nodes), `watchers` (of all pods), or
-    /// the manifest of any object, of which more and more copies are created. The load runs at a constant --rate
-    /// meanwhile.
-    #[arg(long, value_name = "WHAT")]
-    pub grow: Option<PathBuf>,
-    /// Status condition that each copy must reach, such as Ready.
-    #[arg(long, value_name = "TYPE", requires = "grow")]
-    pub condition: Option<String>,
-    /// Generator that produces the requests: a path or the name of a built-in plugin (see `plugin list`).
-    #[arg(long, value_name = "PLUGIN", conflicts_with = "file")]
-    pub plugin: Option<String>,
-    /// Set a key of the plugin's configuration. Repeatable.
-    #[arg(long = "set", value_name = "KEY=VALUE", requires = "plugin")]
-    pub sets: Vec<String>,
-    /// Plugin configuration file (YAML or JSON); --set overrides it.
-    #[arg(long, value_name = "FILE", requires = "plugin")]
-    pub config: Option<PathBuf>,
-    /// Threshold that each step must pass, as for `run`, in addition to the profile's thresholds [default:
-    /// `response p99 < 1s` and `errors ratio < 0.1%`; for pods, `pod_startup p99 < 5s`]. Repeatable.
-    #[arg(long = "threshold", value_name = "EXPRESSION")]
+    /// Threshold that each step must pass, as for `run`.
+    ///
+    /// Applies in addition to the profile's thresholds [default: `response p99 < 1s` and `errors ratio < 0.1%`; for
+    /// pods, `pod_startup p99 < 5s`]. Repeatable.
+    #[arg(long = "threshold", value_name = "EXPRESSION", help_heading = "Search")]
     pub thresholds: Vec<String>,
-    /// Starting rate, in requests or pods per second; with --grow, the starting count.
-    #[arg(long, value_name = "PER_SECOND", default_value_t = 100.0, value_parser = parse_rate)]
+    /// Starting rate or count.
+    ///
+    /// The rate is in requests or pods per second; with --grow, this is the starting count.
+    #[arg(long, value_name = "PER_SECOND", default_value_t = 100.0, value_parser = parse_rate, help_heading = "Search")]
     pub from: f64,
     /// Highest rate or count to try.
-    #[arg(long, value_name = "PER_SECOND", default_value_t = 100_000.0, value_parser = parse_rate)]
+    #[arg(
+        long,
+        value_name = "PER_SECOND",
+        default_value_t = 100_000.0,
+        value_parser = parse_rate,
+        help_heading = "Search"
+    )]
     pub to: f64,
     /// Required precision of the result, in per cent.
-    #[arg(long, value_name = "PERCENT", default_value_t = 3.0, value_parser = parse_percent)]
+    #[arg(long, value_name = "PERCENT", default_value_t = 3.0, value_parser = parse_percent, help_heading = "Search")]
     pub precision: f64,
     /// Minimum duration of a step.
-    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = super::parse_seconds_or_duration)]
+    #[arg(
+        long,
+        value_name = "TIME",
+        default_value = "5s",
+        value_parser = super::parse_seconds_or_duration,
+        help_heading = "Search"
+    )]
     pub step: Duration,
-    /// Maximum duration of the search; a step starts only if it is expected to finish in time.
-    #[arg(long, value_name = "TIME", value_parser = super::parse_seconds_or_duration)]
+    /// Maximum duration of the search.
+    ///
+    /// A step starts only if it is expected to finish in time.
+    #[arg(long, value_name = "TIME", value_parser = super::parse_seconds_or_duration, help_heading = "Search")]
     pub timeout: Option<Duration>,
-    /// Number of runners that share the load; requires --local or --runner-image.
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=10_000))]
-    pub runners: u32,
+    /// Search for the highest count of nodes, watchers or objects.
+    ///
+    /// Replaces the search for the highest rate. WHAT is `nodes` (virtual nodes), `watchers` (of all pods), or the
+    /// manifest of any object, of which more and more copies are created. The load runs at a constant --rate meanwhile.
+    #[arg(long, value_name = "WHAT", help_heading = "Search")]
+    pub grow: Option<PathBuf>,
+    /// Status condition that each copy must reach, such as Ready.
+    #[arg(
+        long,
+        value_name = "TYPE",
+        requires = "grow",
+        help_heading = "Search",
+        hide_short_help = true
+    )]
+    pub condition: Option<String>,
     /// Print the plan without running it.
-    #[arg(long)]
+    #[arg(long, help_heading = "Search")]
     pub dry_run: bool,
-    /// Label to record in the report. Repeatable.
-    #[arg(long = "label", value_name = "KEY=VALUE")]
-    pub labels: Vec<String>,
-    #[command(flatten)]
-    pub runners_at: RunnersArgs,
-    #[command(flatten)]
-    pub grants: GrantArgs,
+    /// Generator that produces the requests (see `plugin list`).
+    ///
+    /// A path or the name of a built-in plugin.
+    #[arg(
+        long,
+        value_name = "PLUGIN",
+        conflicts_with = "file",
+        help_heading = "Input"
+    )]
+    pub plugin: Option<String>,
+    /// Set a key of the plugin's configuration. Repeatable.
+    #[arg(
+        long = "set",
+        value_name = "KEY=VALUE",
+        requires = "plugin",
+        help_heading = "Input"
+    )]
+    pub sets: Vec<String>,
+    /// Plugin configuration file (YAML or JSON); --set overrides it.
+    #[arg(long, value_name = "FILE", requires = "plugin", help_heading = "Input")]
+    pub config: Option<PathBuf>,
     #[command(flatten)]
     pub load: LoadArgs,
     #[command(flatten)]
     pub target: TargetArgs,
     #[command(flatten)]
-    pub server: ServerArgs,
+    pub output: OutputArgs,
+    /// Label to record in the report. Repeatable.
+    #[arg(long = "label", value_name = "KEY=VALUE", help_heading = "Results")]
+    pub labels: Vec<String>,
+    /// Number of runners that share the load.
+    ///
+    /// Requires --local or --runner-image.
+    #[arg(
+        long,
+        value_name = "N",
+        default_value_t = 1,
+        value_parser = clap::value_parser!(u32).range(1..=10_000),
+        help_heading = "Runners"
+    )]
+    pub runners: u32,
+    #[command(flatten)]
+    pub runners_at: RunnersArgs,
     #[command(flatten)]
     pub engine: EngineArgs,
     #[command(flatten)]
-    pub output: OutputArgs,
+    pub server: ServerArgs,
+    #[command(flatten)]
+    pub grants: GrantArgs,
 }
 
 /// The workload that a search runs at increasing rates.

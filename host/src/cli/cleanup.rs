@@ -60,16 +60,20 @@ pub fn run(args: &CleanupArgs, live: &LiveView) -> Result<Exit, ExitError> {
 #[command(after_long_help = "Examples:
   kperf-host cleanup --list
   kperf-host cleanup --list --output json
-  kperf-host cleanup --run r6926ab12-3f00aa
-")]
+  # Use a run ID from the list
+  kperf-host cleanup --run r6926ab12-3f00aa")]
 pub struct CleanupArgs {
-    /// ID of the run to clean up, as shown in its report and in the `kperf-host.io/run` label of its objects. The run's
-    /// runner groups and node pools are deleted too.
+    /// ID of the run to clean up.
+    ///
+    /// The ID is shown in the run's report and in the `kperf-host.io/run` label of its objects. The run's runner groups
+    /// and node pools are deleted too.
     #[arg(long, value_name = "ID", required_unless_present = "list")]
     pub run: Option<String>,
-    /// List the runs that have leftover objects, without deleting anything. Each line shows the run ID, the age, and
-    /// the leftovers: namespaces, other objects (`objects/RESOURCE=COUNT`), runner groups (`runnergroup/NAME`) and node
-    /// pools (`nodepool/NAME`). Runs that are still in progress are listed too.
+    /// List the runs that have leftover objects, without deleting anything.
+    ///
+    /// Each line shows the run ID, the age, and the leftovers: namespaces, other objects (`objects/RESOURCE=COUNT`),
+    /// runner groups (`runnergroup/NAME`) and node pools (`nodepool/NAME`). Runs that are still in progress are listed
+    /// too.
     #[arg(long, conflicts_with = "run")]
     pub list: bool,
     /// Output format of --list.

@@ -121,30 +121,49 @@ fn finish(
 #[derive(Debug, Args)]
 #[command(
     override_usage = "kperf-host compare [OPTIONS] BEFORE AFTER\n       kperf-host compare [OPTIONS] BEFORE… -- AFTER…\n       kperf-host compare [OPTIONS] --history RUNS…",
-    after_long_help = "Examples:
-  kperf-host compare before/ --tolerance 'p99 10%' -- after/
-  kperf-host compare before/ --markdown --output junit=compare.xml -- after/
-  kperf-host compare before.json after.json
-  kperf-host compare --history nightly/
+    after_long_help = "\
+Each run is one sample: use five runs per side, interleaved.
 
-Each run is one sample: use five runs per side, interleaved. The exit code is 3 if a metric has a significant regression that
-exceeds its tolerance, or if the result is inconclusive: BEFORE or AFTER has fewer than two valid runs, or fewer than half of the runs
-are valid. With --history, the exit code is 3 if a metric has not recovered from a regression or is no longer reported.
-"
+The exit code is 3 if a metric has a significant regression that exceeds its tolerance, or if the result is \
+inconclusive: BEFORE or AFTER has fewer than two valid runs, or fewer than half of the runs are valid. A comparison \
+of two single reports therefore prints their differences, but always exits with 3. With --history, the exit code is \
+3 if a metric has not recovered from a regression or is no longer reported.
+
+Examples:
+  # Record five runs per side; the change lowers the latency from 30 to 20 ms
+  mkdir -p before after
+  for i in 1 2 3 4 5; do
+    kperf-host run --plugin stale_get --sim --sim-faults latency=30ms \\
+      --rate 40 --duration 2s --client 10 --output json=before/$i.json
+    kperf-host run --plugin stale_get --sim --sim-faults latency=20ms \\
+      --rate 40 --duration 2s --client 10 --output json=after/$i.json
+  done
+  kperf-host compare before/ -- after/
+  # Tolerate a small regression, and write the results for a pull request
+  kperf-host compare before/ --tolerance 'p99 10%' --markdown \\
+    --output junit=compare.xml -- after/
+  # Find change points in a series of runs, such as nightly runs
+  kperf-host compare --history after/"
 )]
 pub struct CompareArgs {
-    /// Reports of the runs before the change, as written by `--output json=FILE`, optionally gzip-compressed. A
-    /// directory selects all its .json and .json.gz files.
+    /// Reports of the runs before the change: files or directories.
+    ///
+    /// The reports are written by `--output json=FILE`, optionally gzip-compressed. A directory selects all its .json
+    /// and .json.gz files.
     #[arg(value_name = "BEFORE", required = true)]
     pub before: Vec<PathBuf>,
-    /// Detect change points: find the runs at which metrics regressed or improved. Pass the reports of all runs, for
-    /// example nightly runs; they are ordered by start time.
+    /// Detect change points in a history of runs.
+    ///
+    /// Finds the runs at which metrics regressed or improved. Pass the reports of all runs, for example nightly runs;
+    /// they are ordered by start time.
     #[arg(long, conflicts_with = "after")]
     pub history: bool,
     /// Reports of the runs after the change.
     #[arg(value_name = "AFTER", last = true)]
     pub after: Vec<PathBuf>,
-    /// Tolerated regression: `5%` for all measures, or `'p99 10%'` for one of together (overall latency), p50, p99,
+    /// Tolerated regression, such as 5% or 'p99 10%'.
+    ///
+    /// Without a measure, the tolerance applies to all measures. The measures are together (overall latency), p50, p99,
     /// mean, failed, rate, cpu and memory. For `failed` the tolerance is absolute: 1% allows one more failure per 100
     /// requests. Repeatable.
     #[arg(long = "tolerance", value_name = "[MEASURE] PERCENT", value_parser = parse_tolerance)]

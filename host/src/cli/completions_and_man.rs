@@ -40,10 +40,15 @@ pub fn man(args: &ManArgs) -> Result<Exit, ExitError> {
 
 #[derive(Debug, Args)]
 #[command(after_long_help = "Examples:
-  kperf-host completions bash > ~/.local/share/bash-completion/completions/kperf-host
+  mkdir -p ~/.local/share/bash-completion/completions
+  kperf-host completions bash \\
+    > ~/.local/share/bash-completion/completions/kperf-host
+
+  mkdir -p ~/.zfunc
   kperf-host completions zsh > ~/.zfunc/_kperf-host
-  kperf-host completions fish > ~/.config/fish/completions/kperf-host.fish
-")]
+
+  mkdir -p ~/.config/fish/completions
+  kperf-host completions fish > ~/.config/fish/completions/kperf-host.fish")]
 pub struct CompletionsArgs {
     /// Shell to generate completions for.
     #[arg(value_name = "SHELL")]
@@ -56,8 +61,9 @@ pub struct CompletionsArgs {
   kperf-host man ~/.local/share/man/man1
 ")]
 pub struct ManArgs {
-    /// Write a man page for each command to this directory, creating it if needed. If omitted, the main page is printed
-    /// to standard output.
+    /// Directory in which to write a man page for each command.
+    ///
+    /// The directory is created if needed. If it is omitted, the main page is printed to standard output.
     #[arg(value_name = "DIR")]
     pub folder: Option<PathBuf>,
 }

@@ -56,6 +56,7 @@ fn run_for_kind<A: Args + KindFlags>(
 }
 
 #[derive(Debug, Subcommand)]
+#[command(mut_subcommands = add_examples)]
 pub enum DataCommand {
     /// Manage sets of ConfigMaps named runkperf-cm-NAME-<i>.
     #[command(visible_alias = "cm")]
@@ -65,11 +66,27 @@ pub enum DataCommand {
     Daemonset(KindArgs<CountArgs>),
     /// Manage sets of Secrets named runkperf-secret-NAME-<i>.
     Secret(KindArgs<PayloadArgs>),
-    /// Manage sets of Pods for virtual nodes, named runkperf-pod-NAME-<i>. Without virtual nodes, the pods stay pending
-    /// but are still stored.
+    /// Manage sets of Pods for virtual nodes, named runkperf-pod-NAME-<i>.
+    ///
+    /// Without virtual nodes, the pods stay pending but are still stored.
     Pod(KindArgs<PodArgs>),
-    /// Manage sets of Events named runkperf-event-NAME-<i>; the API server expires them after their TTL.
+    /// Manage sets of Events named runkperf-event-NAME-<i>.
+    ///
+    /// The API server expires events after their TTL.
     Event(KindArgs<EventArgs>),
+}
+
+/// Adds examples to the subcommands of one kind of object. All kinds share the definitions of these subcommands.
+fn add_examples(kind: clap::Command) -> clap::Command {
+    let name = kind.get_name().to_owned();
+    kind.mut_subcommands(|command| {
+        command.after_long_help(format!(
+            "Examples:
+  kperf-host data {name} add example --namespace perf
+  kperf-host data {name} list --namespace perf
+  kperf-host data {name} delete example --namespace perf"
+        ))
+    })
 }
 
 #[derive(Debug, Args)]
@@ -77,7 +94,9 @@ pub struct KindArgs<A: Args> {
     /// Path to the kubeconfig file; accepted here for compatibility with kperf.
     #[arg(long, value_name = "FILE", hide = true)]
     pub kubeconfig: Option<PathBuf>,
-    /// Namespace of the objects; created if it does not exist.
+    /// Namespace of the objects.
+    ///
+    /// The namespace is created if it does not exist.
     #[arg(
         long,
         short,
@@ -92,9 +111,13 @@ pub struct KindArgs<A: Args> {
 
 #[derive(Debug, Subcommand)]
 pub enum SetCommand<A: Args> {
-    /// Create a set. Existing objects are updated to the same content. Pods cannot be updated: delete their set first.
+    /// Create a set.
+    ///
+    /// Existing objects are updated to the same content. Pods cannot be updated: delete their set first.
     Add(Box<AddArgs<A>>),
-    /// Delete a set but not its namespace. Objects are matched by name, even if a PUT removed their labels.
+    /// Delete a set but not its namespace.
+    ///
+    /// Objects are matched by name, even if a PUT removed their labels.
     #[command(visible_alias = "del")]
     Delete(DeleteArgs),
     /// List sets.
@@ -107,10 +130,14 @@ pub struct AddArgs<A: Args> {
     pub name: String,
     #[command(flatten)]
     pub set: A,
-    /// Objects to create per second, 0 = unlimited [default: 30; 100 for events].
+    /// Objects to create per second [default: 30; 100 for events].
+    ///
+    /// 0 = unlimited.
     #[arg(long, aliases = ["rate", "rps"], value_name = "PER_SECOND", allow_negative_numbers = true, value_parser = super::parse_rate)]
     pub qps: Option<f64>,
-    /// Burst size: objects that may be created at once at the start [default: 10; 200 for events].
+    /// Burst size [default: 10; 200 for events].
+    ///
+    /// This many objects may be created at once at the start.
     #[arg(long, value_name = "N")]
     pub burst: Option<u32>,
     #[command(flatten)]
@@ -123,7 +150,9 @@ pub struct PayloadArgs {
     /// Payload size of each object, in bytes.
     #[arg(long, value_name = "BYTES", default_value_t = 100)]
     pub size: u64,
-    /// Number of objects that share an ownerID and are created concurrently.
+    /// Number of objects that are created concurrently.
+    ///
+    /// The objects of a group share an ownerID.
     #[arg(long, value_name = "N", default_value_t = 30)]
     pub group_size: u64,
     /// Number of objects to create.
@@ -155,19 +184,23 @@ pub struct EventArgs {
     /// Message size of each event, in bytes.
     #[arg(long, value_name = "BYTES", default_value_t = 5000)]
     pub size: u64,
-    /// Number of events that share an ownerID and are created concurrently.
+    /// Number of events that are created concurrently.
+    ///
+    /// The events of a group share an ownerID.
     #[arg(long, value_name = "N", default_value_t = 100)]
     pub group_size: u64,
     /// Number of events to create.
     #[arg(long, value_name = "N", default_value_t = 10)]
     pub total: u64,
-    /// Value of the events' `reason` field.
+    /// The events' `reason` field.
     #[arg(long, value_name = "WORD", default_value = "KperfGenerated")]
     pub reason: String,
     /// Event type: Normal or Warning.
     #[arg(long = "type", value_name = "TYPE", default_value = "Normal")]
     pub event_type: String,
-    /// Object that the events refer to, in the same namespace.
+    /// Object that the events refer to.
+    ///
+    /// The object is in the same namespace as the events.
     #[arg(long, value_name = "KIND/NAME", default_value = "Pod/fake-pod", value_parser = parse_kind_and_name)]
     pub involved_object: (String, String),
 }
@@ -180,7 +213,9 @@ pub struct DeleteArgs {
     /// Objects to delete per second, 0 = unlimited.
     #[arg(long, aliases = ["rate", "rps"], value_name = "PER_SECOND", default_value_t = 0.0, allow_negative_numbers = true, value_parser = super::parse_rate)]
     pub qps: f64,
-    /// Burst size: objects that may be deleted at once at the start.
+    /// Burst size.
+    ///
+    /// This many objects may be deleted at once at the start.
     #[arg(long, value_name = "N", default_value_t = 50)]
     pub burst: u32,
     #[command(flatten)]

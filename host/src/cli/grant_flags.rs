@@ -5,9 +5,15 @@ use kperf_cluster::access::grant::Grant;
 
 #[derive(Clone, Debug, Args)]
 pub struct GrantArgs {
-    /// Allow third-party plugins to make these API requests: VERBS:RESOURCE[.GROUP][@NAMESPACE], for example
-    /// `list,watch:nodes`. If a request is denied, the error names the missing grants. With --sim, all requests are
-    /// allowed. Repeatable.
-    #[arg(long = "grant", value_name = "GRANT")]
+    /// Allow third-party plugins to make these API requests.
+    ///
+    /// The syntax is VERBS:RESOURCE[.GROUP][@NAMESPACE], for example `list,watch:nodes`. If a request is denied, the
+    /// error names the missing grants. With --sim, all requests are allowed. Repeatable.
+    #[arg(
+        long = "grant",
+        value_name = "GRANT",
+        help_heading = "Plugins",
+        hide_short_help = true
+    )]
     pub grants: Vec<Grant>,
 }

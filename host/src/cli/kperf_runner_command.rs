@@ -122,19 +122,28 @@ pub struct RunnerPodArgs {
 }
 
 #[derive(Debug, Args)]
+#[command(after_long_help = "Examples:
+  kperf-host runner run --config examples/profiles/quick-start.yaml --sim
+  # Override the profile, and load the current kubectl context
+  kperf-host runner run --config examples/profiles/quick-start.yaml --rate 50 \\
+    --total 200 --result result.json")]
 pub struct RunnerRunArgs {
     /// Load profile (YAML).
     #[arg(long, value_name = "FILE")]
     pub config: PathBuf,
-    /// Ignore unknown keys in the profile, as kperf does, but print a warning.
-    #[arg(long)]
-    pub lenient: bool,
-    /// File to write the result to; missing directories are created [default: stdout].
+    /// File to write the result to [default: stdout].
+    ///
+    /// Missing directories are created.
     #[arg(long, value_name = "FILE")]
     pub result: Option<PathBuf>,
     /// Maximum duration of the load; after a timeout, partial results are reported.
     #[arg(long, value_name = "TIME", value_parser = super::parse_seconds_or_duration)]
     pub timeout: Option<Duration>,
+    /// Warn about unknown keys in the profile instead of failing.
+    ///
+    /// The keys are ignored, as in kperf.
+    #[arg(long)]
+    pub lenient: bool,
     /// Include every latency and every error in the result.
     #[arg(long)]
     pub raw_data: bool,
@@ -142,10 +151,8 @@ pub struct RunnerRunArgs {
     #[arg(long)]
     pub flat: bool,
     /// Print errorStats in the object format that kperf used until December 2024.
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     pub classic_error_stats: bool,
-    #[command(flatten)]
-    pub grants: GrantArgs,
     #[command(flatten)]
     pub load: LoadArgs,
     #[command(flatten)]
@@ -154,4 +161,6 @@ pub struct RunnerRunArgs {
     pub engine: EngineArgs,
     #[command(flatten)]
     pub server: ServerArgs,
+    #[command(flatten)]
+    pub grants: GrantArgs,
 }

@@ -26,35 +26,53 @@ use crate::{
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Load")]
 pub struct LoadArgs {
-    /// Requests per second, 0 = closed loop: each client sends as fast as it can.
+    /// Requests per second, 0 = closed loop.
+    ///
+    /// Also accepted as --qps and --rps. In a closed loop, each client sends as fast as it can.
     #[arg(long, aliases = ["qps", "rps"], value_name = "PER_SECOND", allow_negative_numbers = true, value_parser = parse_rate)]
     pub rate: Option<f64>,
-    /// Total number of requests [default: from the profile; 1000 if no duration is set either].
+    /// Total number of requests.
+    ///
+    /// Defaults to the value in the profile, or to 1000 if no duration is set either.
     #[arg(long, aliases = ["requests", "iterations"], value_name = "N")]
     pub total: Option<u64>,
-    /// Duration of the load, in seconds or with a unit (90s, 5m). Ignored if a total is set.
+    /// Duration of the load, such as 90s or 5m.
+    ///
+    /// A number without a unit means seconds. Ignored if a total is set.
     #[arg(long, value_name = "TIME", value_parser = parse_seconds_or_duration)]
     pub duration: Option<Duration>,
-    /// Number of connections, all opened before the first request [default: from the profile, or 1].
+    /// Number of connections.
+    ///
+    /// All connections are opened before the first request. Defaults to the value in the profile, or 1.
     #[arg(long, alias = "connections", value_name = "N")]
     pub conns: Option<u32>,
-    /// Number of concurrent clients; client i uses connection i mod conns [default: from the profile, or 1].
+    /// Concurrent clients.
+    ///
+    /// Client i uses connection i mod conns. Defaults to the value in the profile, or 1.
     #[arg(long, aliases = ["clients", "concurrency", "vus"], value_name = "N")]
     pub client: Option<u32>,
     /// Response content type to request in the Accept header.
-    #[arg(long, value_name = "TYPE")]
+    #[arg(long, value_name = "TYPE", hide_short_help = true)]
     pub content_type: Option<ContentType>,
     /// Use HTTP/1.1, with one socket per client.
-    #[arg(long, num_args = 0..=1, default_missing_value = "true", value_name = "BOOL", require_equals = true)]
+    #[arg(
+        long,
+        num_args = 0..=1,
+        default_missing_value = "true",
+        value_name = "BOOL",
+        require_equals = true,
+        hide_short_help = true
+    )]
     pub disable_http2: Option<bool>,
     /// Maximum number of retries after a 429 or 5xx response with Retry-After.
-    #[arg(long, alias = "retries", value_name = "N")]
+    #[arg(long, alias = "retries", value_name = "N", hide_short_help = true)]
     pub max_retries: Option<u32>,
     /// User-Agent header of the requests.
-    #[arg(long, value_name = "TEXT")]
+    #[arg(long, value_name = "TEXT", hide_short_help = true)]
     pub user_agent: Option<String>,
-    /// Show a full-screen live dashboard, and scrape server metrics every second. Without a terminal, the usual
-    /// progress lines are printed.
+    /// Show a full-screen live dashboard.
+    ///
+    /// Server metrics are then scraped every second. Without a terminal, the usual progress lines are printed.
     #[arg(long, conflicts_with = "plain")]
     pub live: bool,
 }
@@ -112,44 +130,76 @@ impl LoadArgs {
 #[command(next_help_heading = "Engine")]
 pub struct EngineArgs {
     /// Random seed [default: random, printed in the summary].
-    #[arg(long, value_name = "N")]
+    #[arg(
+        long,
+        value_name = "N",
+        help_heading = "Engine",
+        hide_short_help = true
+    )]
     pub seed: Option<u64>,
     /// Number of load generator threads, each with its own connections [default: based on CPUs and connections].
-    #[arg(long, alias = "threads", value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1024))]
+    #[arg(
+        long,
+        alias = "threads",
+        value_name = "N",
+        value_parser = clap::value_parser!(u32).range(1..=1024),
+        hide_short_help = true
+    )]
     pub shards: Option<u32>,
-    /// Request timeout, 0 = none. Plugins also send it as the `timeout=` query parameter.
-    #[arg(long, alias = "request-timeout", value_name = "TIME", default_value = "60s", value_parser = parse_seconds_or_duration)]
+    /// Request timeout, 0 = none.
+    ///
+    /// Plugins also send it as the `timeout=` query parameter.
+    #[arg(
+        long,
+        alias = "request-timeout",
+        value_name = "TIME",
+        default_value = "60s",
+        value_parser = parse_seconds_or_duration,
+        help_heading = "Engine"
+    )]
     pub deadline: Duration,
     /// Maximum time to wait for in-flight requests after the last send; requests without a response by then fail
     /// [default: each request has until its --deadline].
-    #[arg(long, value_name = "TIME", value_parser = parse_seconds_or_duration)]
+    #[arg(long, value_name = "TIME", value_parser = parse_seconds_or_duration, hide_short_help = true)]
     pub drain: Option<Duration>,
     /// Stop a load that has no duration after the server has been unreachable for this long, 0 = never. The default
     /// allows for a server restart.
-    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = parse_seconds_or_duration)]
+    #[arg(
+        long,
+        value_name = "TIME",
+        default_value = "5m",
+        value_parser = parse_seconds_or_duration,
+        hide_short_help = true
+    )]
     pub max_outage: Duration,
     /// Pacing granularity: arrivals within one tick are released together.
-    #[arg(long, value_name = "TIME", default_value = "100us", value_parser = parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "100us", value_parser = parse_duration, hide_short_help = true)]
     pub tick: Duration,
     /// Maximum time to coalesce responses before reading them, 0 = off. Requires kernel timestamps. The wait is at most
     /// an eighth of the latency of fast responses, and never delays a scheduled send. Unless this is 0, the only
     /// outstanding response on a connection may be read up to 5 ms after it arrives; its latency is still taken from
     /// the kernel timestamp.
-    #[arg(long, value_name = "TIME", default_value = "200us", value_parser = parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "200us", value_parser = parse_duration, hide_short_help = true)]
     pub pile_up: Duration,
     /// Timestamp responses when they are read instead of when the kernel receives them. Always the case on macOS.
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     pub no_kernel_timestamps: bool,
     /// Request uncompressed responses. By default the server may compress them, as it does with large lists for all
     /// client-go clients.
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     pub disable_compression: bool,
     /// Maximum number of arrivals waiting for a free client; further arrivals are dropped [default: ten seconds of
     /// arrivals, at least 10000].
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", hide_short_help = true)]
     pub max_backlog: Option<u64>,
     /// Length of each reporting interval.
-    #[arg(long, value_name = "TIME", default_value = "1s", value_parser = parse_seconds_or_duration)]
+    #[arg(
+        long,
+        value_name = "TIME",
+        default_value = "1s",
+        value_parser = parse_seconds_or_duration,
+        hide_short_help = true
+    )]
     pub interval: Duration,
 }
 

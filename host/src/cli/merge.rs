@@ -76,31 +76,45 @@ fn merge_files(args: &MergeArgs, live: &LiveView) -> Result<Merged, ExitError> {
 const MAX_LISTED_REJECTIONS: usize = 10;
 
 #[derive(Debug, Args)]
-#[command(after_long_help = "Examples:
-  kperf-host merge shard-1.json shard-2.json.gz
-  kperf-host merge results/ --output json=whole.json --threshold 'response p99 <= 1s'
-  kperf-host merge results/ --skip-bad --output kperf-json --output-set kperf-json.format=flat
+#[command(after_long_help = "\
+The exit code is that of the worst run, for example 5 if a plugin failed, 130 if a run was interrupted, and 3 if a \
+run had no successful request. Thresholds are evaluated again, on the merged data.
 
-The exit code is that of the worst run, for example 5 if a plugin failed, 130 if a run was interrupted, and 3 if a run had no
-successful request. Thresholds are evaluated again, on the merged data.
-")]
+Examples:
+  mkdir -p results
+  kperf-host run --plugin stale_get --sim --total 50 -o json=results/1.json
+  kperf-host run --plugin stale_get --sim --total 50 -o json=results/2.json
+  kperf-host merge results/1.json results/2.json
+  kperf-host merge results/ --output json=whole.json \\
+    --threshold 'response p99 <= 1s'
+  kperf-host merge results/ --skip-bad --output kperf-json \\
+    --output-set kperf-json.format=flat")]
 pub struct MergeArgs {
-    /// Reports written by `--output json=FILE`, optionally gzip-compressed. A directory selects all its .json and
-    /// .json.gz files, and - reads one report from standard input.
+    /// Reports to merge: files or directories.
+    ///
+    /// The reports are written by `--output json=FILE`, optionally gzip-compressed. A directory selects all its .json
+    /// and .json.gz files, and - reads one report from standard input.
     #[arg(value_name = "FILE", required = true)]
     pub files: Vec<PathBuf>,
-    /// Skip reports that cannot be merged instead of failing, and note them in the merged report.
+    /// Skip reports that cannot be merged instead of failing.
+    ///
+    /// The merged report notes the skipped reports.
     #[arg(long)]
     pub skip_bad: bool,
     /// Allow merging runs with different phases, settings or plugins.
     #[arg(long)]
     pub mixed: bool,
     /// Maximum number of runners whose individual results are included in the report.
-    #[arg(long, value_name = "N", default_value_t = merge::DEFAULT_MAX_RUNNERS)]
+    #[arg(long, value_name = "N", default_value_t = merge::DEFAULT_MAX_RUNNERS, hide_short_help = true)]
     pub runner_lines: usize,
-    /// Additional pass/fail threshold that determines the exit code. The thresholds stored in the reports are
-    /// re-evaluated too. Repeatable.
-    #[arg(long = "threshold", value_name = "EXPRESSION")]
+    /// Additional pass/fail threshold.
+    ///
+    /// Thresholds determine the exit code. The thresholds stored in the reports are re-evaluated too. Repeatable.
+    #[arg(
+        long = "threshold",
+        value_name = "EXPRESSION",
+        help_heading = "Results"
+    )]
     pub thresholds: Vec<String>,
     #[command(flatten)]
     pub output: OutputArgs,

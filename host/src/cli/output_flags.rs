@@ -27,16 +27,22 @@ use crate::{
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Results")]
 pub struct OutputArgs {
-    /// Export the results with a built-in exporter (json, html, csv, junit, kperf-json, perf-data, pushgateway) or the
-    /// path of an exporter component. DEST is a file, a directory (ending in /), an http(s) URL, or - for stdout (the
-    /// default). Repeatable.
+    /// Export the results, for example to report.html.
+    ///
+    /// A file name alone selects the exporter by its extension. Otherwise, NAME is a built-in exporter (json, html,
+    /// csv, junit, kperf-json, perf-data, pushgateway) or the path of an exporter component. DEST is a file, a
+    /// directory (ending in /), an http(s) URL, or - for stdout (the default). Repeatable.
     #[arg(short, long = "output", value_name = "NAME[=DEST]", value_parser = add_exporter_for_extension)]
     pub outputs: Vec<String>,
     /// Configure an exporter, for example kperf-json.format=flat. Repeatable.
-    #[arg(long = "output-set", value_name = "NAME.KEY=VALUE")]
+    #[arg(
+        long = "output-set",
+        value_name = "NAME.KEY=VALUE",
+        hide_short_help = true
+    )]
     pub output_sets: Vec<String>,
     /// Record every request and pass the records to the exporters; memory use grows with the length of the run.
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     pub raw_data: bool,
 }
 

@@ -48,7 +48,9 @@ pub enum PluginCommand {
     Pull(pull_push_lock::PullArgs),
     /// Publish a plugin to a registry.
     Push(pull_push_lock::PushArgs),
-    /// Pin the plugins of a profile by digest; a plugin whose content has changed is then rejected.
+    /// Pin the plugins of a profile by digest.
+    ///
+    /// A plugin whose content has changed is then rejected.
     Lock(pull_push_lock::LockArgs),
 }
 

@@ -80,30 +80,47 @@ fn evaluate(
 }
 
 #[derive(Debug, Args)]
-#[command(after_long_help = "Examples:
-  kperf-host audit --prometheus http://127.0.0.1:9090 --queries examples/queries/api-server.yaml --last 1h
-  kperf-host audit --prometheus https://prometheus --prometheus-token-file token --queries perf-audit-input.json \\
-      --start 2026-11-28T19:00:00Z --end 2026-11-28T19:10:00Z --output junit=audit.xml
+#[command(after_long_help = "\
+The exit code is 3 if a threshold fails or its query returns no samples, 2 if Prometheus rejects a query, and 4 if \
+Prometheus is or becomes unreachable.
 
-The exit code is 3 if a threshold fails or its query returns no samples, 2 if Prometheus rejects a query,
-and 4 if Prometheus is or becomes unreachable.")]
+Examples:
+  # Evaluate the last hour, with Prometheus on a local port
+  kperf-host audit --prometheus http://127.0.0.1:9090 \\
+    --queries examples/queries/api-server.yaml --last 1h
+  # Evaluate a fixed time window, and write a JUnit report
+  kperf-host audit --prometheus http://127.0.0.1:9090 \\
+    --queries examples/queries/api-server.yaml --start 2026-11-28T19:00:00Z \\
+    --end 2026-11-28T19:10:00Z --output junit=audit.xml")]
+// These flags are optional extras for other commands, but the main input of `audit`.
+#[command(mut_args(|arg| {
+    let is_main_input = ["prometheus", "queries"].contains(&arg.get_id().as_str());
+    if is_main_input { arg.hide_short_help(false) } else { arg }
+}))]
 pub struct AuditArgs {
-    /// Start of the time window (RFC 3339).
-    #[arg(long, value_name = "TIME", required_unless_present = "last", conflicts_with = "last", value_parser = parse_timestamp)]
-    pub start: Option<SystemTime>,
-    /// End of the time window (RFC 3339) [default: now].
-    #[arg(long, value_name = "TIME", value_parser = parse_timestamp)]
-    pub end: Option<SystemTime>,
-    /// Length of the time window, counted back from --end, for example 1h.
-    #[arg(long, value_name = "TIME", value_parser = super::parse_seconds_or_duration)]
-    pub last: Option<Duration>,
     #[command(flatten)]
     pub prometheus: PrometheusArgs,
-    /// Label to record in the report. Repeatable.
-    #[arg(long = "label", value_name = "KEY=VALUE")]
-    pub labels: Vec<String>,
+    /// Length of the time window, counted back from --end, for example 1h.
+    #[arg(long, value_name = "TIME", value_parser = super::parse_seconds_or_duration, help_heading = "Time window")]
+    pub last: Option<Duration>,
+    /// Start of the time window (RFC 3339).
+    #[arg(
+        long,
+        value_name = "TIME",
+        required_unless_present = "last",
+        conflicts_with = "last",
+        value_parser = parse_timestamp,
+        help_heading = "Time window"
+    )]
+    pub start: Option<SystemTime>,
+    /// End of the time window (RFC 3339) [default: now].
+    #[arg(long, value_name = "TIME", value_parser = parse_timestamp, help_heading = "Time window")]
+    pub end: Option<SystemTime>,
     #[command(flatten)]
     pub output: OutputArgs,
+    /// Label to record in the report. Repeatable.
+    #[arg(long = "label", value_name = "KEY=VALUE", help_heading = "Results")]
+    pub labels: Vec<String>,
 }
 
 impl AuditArgs {

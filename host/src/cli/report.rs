@@ -62,16 +62,20 @@ fn render(mut report: Report, output: &OutputArgs) -> Result<Exit, ExitError> {
 // The exporters always receive the raw data that the report has.
 #[derive(Debug, Args)]
 #[command(mut_arg("raw_data", |arg| arg.hide(true)))]
-#[command(after_long_help = "Examples:
-  kperf-host report report.json
-  kperf-host report report.json --output report.html --output junit=junit.xml
+#[command(after_long_help = "\
+The report is not evaluated again, and the exit code is that of the recorded run: for example 3 if a threshold \
+failed. The outputs are written in either case. To evaluate other thresholds, use `merge FILE --threshold \
+EXPRESSION`.
 
-The report is not evaluated again, and the exit code is that of the recorded run: for example 3 if a threshold failed. The
-outputs are written in either case. To evaluate other thresholds, use `merge FILE --threshold EXPRESSION`.
-")]
+Examples:
+  kperf-host run examples/profiles/quick-start.yaml --sim --output report.json
+  kperf-host report report.json
+  kperf-host report report.json --output report.html --output junit=junit.xml")]
 pub struct ReportArgs {
-    /// Report written by `--output json=FILE`, optionally gzip-compressed, or the results file of a network benchmark.
-    /// With -, the report is read from standard input.
+    /// Report to render.
+    ///
+    /// A report written by `--output json=FILE`, optionally gzip-compressed, or the results file of a network
+    /// benchmark. With -, the report is read from standard input.
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
     #[command(flatten)]

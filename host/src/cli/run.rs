@@ -72,88 +72,147 @@ pub fn run(mut args: RunArgs, live: LiveView) -> Result<Exit, ExitError> {
 
 #[derive(Clone, Debug, Args)]
 #[command(after_long_help = "Examples:
-  kperf-host run --plugin quorum_list.wasm --sim --total 1000
-  kperf-host run examples/profiles/nine-kinds.yaml --sim
-  kperf-host run clusterloader2/testing/load/config.yaml --dry-run
-  kperf-host run audit.log --speed 2 --kubeconfig ~/.kube/config
-  kperf-host run --plugin stale_get --set name=node-1 --sim --rate 500 --duration 10s
-  kperf-host run --profile nine-kinds.yaml --kubeconfig ~/.kube/config --output json=report.json
-  kperf-host run --plugin ./mine.wasm --sim --output pushgateway=http://127.0.0.1:9091
-  kperf-host run --plugin kubevirt_density --config density.yaml --sim kubevirt=true
-  kperf-host run --plugin pod_startup_latency --sim --threshold 'pod_startup p99 <= 5s'
-")]
+  # Run a load profile against the simulator
+  kperf-host run examples/profiles/quick-start.yaml --sim
+  # Send 200 requests per second from a built-in generator, and check an SLO
+  kperf-host run --plugin stale_get --set name=node-1 --sim --rate 200 \\
+    --duration 10s --client 10 --threshold 'response p99 < 1s'
+  # Load the current kubectl context, and write reports
+  kperf-host run examples/profiles/quick-start.yaml --output json=report.json \\
+    --output html=report.html
+  # Replay an audit log at twice its speed
+  kperf-host run examples/audit-logs/audit.log --speed 2 --sim
+  # Print the plan of a ClusterLoader2 test
+  kperf-host run examples/workloads/clusterloader2/config.yaml --dry-run
+  # Run built-in benchmarks
+  kperf-host run --plugin pod_startup_latency --sim \\
+    --threshold 'pod_startup p99 <= 5s'
+  kperf-host run --plugin kubevirt_density --sim kubevirt=true \\
+    --config examples/workloads/kubevirt-density/kubevirt-density.yaml
+  # Push the results to a Pushgateway
+  kperf-host run --plugin quorum_list --sim --total 1000 \\
+    --output pushgateway=http://127.0.0.1:9091")]
 pub struct RunArgs {
-    /// Files to run, in order. The format is detected automatically: a load profile, a perfscale-load-generator
-    /// workload, a ClusterLoader2 test config or suite, a kube-burner configuration, or an API server audit log. With
-    /// several files, each file's name is appended to the names of its result files.
+    /// Load profiles, workloads or audit logs to run, in order.
+    ///
+    /// The format is detected automatically: a load profile, a perfscale-load-generator workload, a ClusterLoader2 test
+    /// config or suite, a kube-burner configuration, or an API server audit log. With several files, each file's name
+    /// is appended to the names of its result files.
     #[arg(value_name = "FILE", conflicts_with_all = ["plugin", "profile"])]
     pub inputs: Vec<PathBuf>,
+    /// Generator or benchmark to run (see `plugin list`).
+    ///
+    /// A path or the name of a built-in plugin. The objects that a built-in generator requests must exist, which a
+    /// preflight check verifies; use a load profile to request missing objects.
+    #[arg(
+        long,
+        value_name = "PLUGIN",
+        conflicts_with = "profile",
+        help_heading = "Input"
+    )]
+    pub plugin: Option<String>,
+    /// Set a key of the plugin's configuration.
+    ///
+    /// VALUE is parsed as JSON if possible. Overrides --config, or else the plugin's default configuration (see `plugin
+    /// inspect`). Repeatable.
+    #[arg(
+        long = "set",
+        value_name = "KEY=VALUE",
+        conflicts_with = "profile",
+        help_heading = "Input"
+    )]
+    pub sets: Vec<String>,
+    /// Plugin configuration file (YAML or JSON).
+    ///
+    /// --set overrides the file. For a benchmark, the top-level keys `thresholds` and `grants` are read by the host.
+    /// Built-in plugins resolve paths relative to this file; other plugins need --files.
+    #[arg(
+        long,
+        value_name = "FILE",
+        requires = "plugin",
+        conflicts_with = "profile",
+        help_heading = "Input"
+    )]
+    pub config: Option<PathBuf>,
+    /// Like FILE, but always read as a load profile (kperf's format, plus `plugin:` entries).
+    #[arg(
+        long,
+        value_name = "FILE",
+        help_heading = "Input",
+        hide_short_help = true
+    )]
+    pub profile: Option<PathBuf>,
     /// File with template variables for FILE, like ClusterLoader2's --testoverrides and kube-burner's --user-data.
     /// Later files override earlier ones, and --set overrides all. Repeatable.
     #[arg(
         long,
         value_name = "FILE",
         requires = "inputs",
-        aliases = ["testoverrides", "user-data"]
+        aliases = ["testoverrides", "user-data"],
+        help_heading = "Input",
+        hide_short_help = true
     )]
     pub variables: Vec<PathBuf>,
-    /// Generator or benchmark to run: a path or the name of a built-in plugin (see `plugin list`). The objects that a
-    /// built-in generator requests must exist, which a preflight check verifies; use a load profile to request missing
-    /// objects.
-    #[arg(long, value_name = "PLUGIN", conflicts_with = "profile")]
-    pub plugin: Option<String>,
-    /// Set a key of the plugin's configuration; VALUE is parsed as JSON if possible. Overrides --config, or else the
-    /// plugin's default configuration (see `plugin inspect`). Repeatable.
-    #[arg(long = "set", value_name = "KEY=VALUE", conflicts_with = "profile")]
-    pub sets: Vec<String>,
     /// Replay an audit log at this multiple of its recorded speed; short for --set speed=FACTOR.
-    #[arg(long, value_name = "FACTOR", conflicts_with = "profile", value_parser = parse_factor)]
-    pub speed: Option<f64>,
-    /// Plugin configuration file (YAML or JSON); --set overrides it. For a benchmark, the top-level keys `thresholds`
-    /// and `grants` are read by the host. Built-in plugins resolve paths relative to this file; other plugins need
-    /// --files.
     #[arg(
         long,
-        value_name = "FILE",
-        requires = "plugin",
-        conflicts_with = "profile"
+        value_name = "FACTOR",
+        conflicts_with = "profile",
+        value_parser = parse_factor,
+        help_heading = "Input",
+        hide_short_help = true
     )]
-    pub config: Option<PathBuf>,
-    /// Like FILE, but always read as a load profile (kperf's format, plus `plugin:` entries).
-    #[arg(long, value_name = "FILE")]
-    pub profile: Option<PathBuf>,
+    pub speed: Option<f64>,
     /// Warn about unknown keys in the profile instead of failing.
-    #[arg(long, conflicts_with = "plugin")]
+    #[arg(
+        long,
+        conflicts_with = "plugin",
+        help_heading = "Input",
+        hide_short_help = true
+    )]
     pub lenient: bool,
-    /// Label to record in the report. Repeatable.
-    #[arg(long = "label", value_name = "KEY=VALUE")]
-    pub labels: Vec<String>,
-    /// Memory limit of each plugin instance.
-    #[arg(long, value_name = "MIB", default_value_t = 256, value_parser = clap::value_parser!(u64).range(1..=4096))]
-    pub plugin_memory: u64,
-    /// Pass/fail threshold that determines the exit code: METRIC [QUANTILE] OP LIMIT, for example `response p99 < 1s`
-    /// or `pod_startup p99 <= 5s`. Applies in addition to the profile's thresholds. Repeatable.
-    #[arg(long = "threshold", value_name = "EXPRESSION")]
-    pub thresholds: Vec<String>,
-    /// Whether standard output is reserved for the data of another command.
-    #[arg(skip)]
-    pub summary_on_stderr: bool,
-    #[command(flatten)]
-    pub grants: GrantArgs,
-    #[command(flatten)]
-    pub benchmark: BenchmarkArgs,
     #[command(flatten)]
     pub load: LoadArgs,
     #[command(flatten)]
     pub target: TargetArgs,
+    /// Pass/fail threshold, such as 'response p99 < 1s'.
+    ///
+    /// Thresholds determine the exit code. The syntax is METRIC [QUANTILE] OP LIMIT, for example `errors ratio < 1%` or
+    /// `pod_startup p99 <= 5s`. Applies in addition to the profile's thresholds. Repeatable.
+    #[arg(
+        long = "threshold",
+        value_name = "EXPRESSION",
+        help_heading = "Results"
+    )]
+    pub thresholds: Vec<String>,
+    #[command(flatten)]
+    pub output: OutputArgs,
+    /// Label to record in the report. Repeatable.
+    #[arg(long = "label", value_name = "KEY=VALUE", help_heading = "Results")]
+    pub labels: Vec<String>,
+    #[command(flatten)]
+    pub benchmark: BenchmarkArgs,
+    #[command(flatten)]
+    pub engine: EngineArgs,
     #[command(flatten)]
     pub server: ServerArgs,
     #[command(flatten)]
     pub prometheus: PrometheusArgs,
     #[command(flatten)]
-    pub engine: EngineArgs,
-    #[command(flatten)]
-    pub output: OutputArgs,
+    pub grants: GrantArgs,
+    /// Memory limit of each plugin instance.
+    #[arg(
+        long,
+        value_name = "MIB",
+        default_value_t = 256,
+        value_parser = clap::value_parser!(u64).range(1..=4096),
+        help_heading = "Plugins",
+        hide_short_help = true
+    )]
+    pub plugin_memory: u64,
+    /// Whether standard output is reserved for the data of another command.
+    #[arg(skip)]
+    pub summary_on_stderr: bool,
 }
 
 impl RunArgs {

@@ -67,7 +67,9 @@ pub enum RunnerGroupCommand {
 /// The cluster and namespace of the runner groups.
 #[derive(Clone, Debug, Args)]
 pub struct LocationArgs {
-    /// Namespace of the runner groups; `rg run` creates it, and `rg delete` deletes it with the last group.
+    /// Namespace of the groups.
+    ///
+    /// `rg run` creates the namespace, and `rg delete` deletes it with the last group.
     #[arg(long, value_name = "NAME", default_value = NAMESPACE)]
     pub namespace: String,
     #[command(flatten)]
@@ -75,68 +77,86 @@ pub struct LocationArgs {
 }
 
 #[derive(Debug, Args)]
-#[command(
-    after_long_help = "A runner group file accepts kperf's keys `count`, `loadProfile`, `nodeAffinity`, `serviceAccount` and
-`ownerReference`, plus `name`, `image`, `imagePullPolicy`, `tolerations`, `resources`, `labels`,
-`grants`, `readyTimeout` and `reportParts` (the maximum number of 700 KiB chunks in a runner's report).
+#[command(after_long_help = "\
+A runner group file accepts kperf's keys `count`, `loadProfile`, `nodeAffinity`, `serviceAccount` and \
+`ownerReference`, plus `name`, `image`, `imagePullPolicy`, `tolerations`, `resources`, `labels`, `grants`, \
+`readyTimeout` (seconds) and `reportParts` (the maximum number of 700 KiB chunks in a runner's report).
 
 Examples:
-  kperf-host rg run --local 3 --sim --runnergroup examples/runner-groups/lists.yaml
-  kperf-host rg run --runner-image registry.example/kperf-host:1 --runnergroup file:///tmp/lists.yaml
-  kperf-host rg run --runner-image … --runnergroup a.yaml --runnergroup b.yaml --affinity pool=load
-  kperf-host rg run --runner-image … --runnergroup 'configmap://lists?namespace=default&specName=spec'
-"
-)]
+  # Run three local processes against the simulator
+  kperf-host rg run --local 3 --sim \\
+    --runnergroup examples/runner-groups/lists.yaml
+  # Run pods in the current context; replace the image with your own
+  kubectl create namespace ns-0
+  kperf-host rg run --runner-image registry.example/kperf-host:1 --wait \\
+    --runnergroup examples/runner-groups/lists.yaml")]
 pub struct RunArgs {
-    /// Runner group file: a path, file:///ABSOLUTE/PATH, or configmap://NAME?namespace=default&specName=spec.
-    /// Repeatable: all groups run concurrently.
+    /// Runner group file.
+    ///
+    /// A path, file:///ABSOLUTE/PATH, or configmap://NAME?namespace=default&specName=spec. Repeatable: all groups run
+    /// concurrently.
     #[arg(long = "runnergroup", value_name = "URI", required = true)]
     pub groups: Vec<String>,
-    /// Runner image, containing kperf-host [default: `image` in the group file].
-    #[arg(long, value_name = "IMAGE")]
-    pub runner_image: Option<String>,
-    /// API Priority and Fairness (APF) settings for the runners' requests: PRIORITY-LEVEL:MATCHING-PRECEDENCE.
-    #[arg(long, value_name = "FLOW", default_value_t = FlowControl::default())]
-    pub runner_flowcontrol: FlowControl,
-    /// Node affinity of the runners: KEY=VALUE[,VALUE]. Overrides the group file. Repeatable.
-    #[arg(long, value_name = "KEY=VALUES", value_parser = super::node_affinity::parse_key_values)]
-    pub affinity: Vec<(String, Vec<String>)>,
-    /// Log verbosity of the runners, as a kperf log level.
-    #[arg(long, value_name = "LEVEL", default_value_t = 2)]
-    pub runner_verbosity: u32,
-    #[command(flatten)]
-    pub grants: GrantArgs,
-    /// Maximum time that ready runners wait for the others [default: from the group file, or 60s].
-    #[arg(long, value_name = "TIME", value_parser = super::parse_seconds_or_duration)]
-    pub ready_timeout: Option<Duration>,
-    /// Random seed, from which each runner derives its own [default: random].
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(..1 << 53))]
-    pub seed: Option<u64>,
-    /// Ignore unknown keys in group files and profiles, as kperf does, but print a warning.
-    #[arg(long)]
-    pub lenient: bool,
-    /// Run the runners as local processes, wait for them, and print the result. --local N is short for --local --runners N.
+    /// Run the runners as local processes.
+    ///
+    /// Waits for the runners and prints the result. --local N is short for --local --runners N.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MAX_LOCAL_RUNNERS)))]
     pub local: Option<Option<u32>>,
-    /// Number of runners per group [default: `count` in the group file].
+    /// Runners per group [default: `count` in the group file].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=100_000))]
     pub runners: Option<u32>,
+    /// Runner image, containing kperf-host.
+    ///
+    /// Defaults to `image` in the group file.
+    #[arg(long, value_name = "IMAGE")]
+    pub runner_image: Option<String>,
     /// Wait for the result and print it; implied by --local.
     #[arg(long)]
     pub wait: bool,
-    /// Maximum time to wait, 0 = no limit. After the timeout, groups in a cluster keep running; local runners are
-    /// stopped and report partial results.
+    /// Maximum time to wait, 0 = no limit.
+    ///
+    /// After the timeout, groups in a cluster keep running; local runners are stopped and report partial results.
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = super::parse_seconds_or_duration)]
     pub timeout: Duration,
+    /// Node affinity of the runners: KEY=VALUE[,VALUE].
+    ///
+    /// Overrides the group file. Repeatable.
+    #[arg(long, value_name = "KEY=VALUES", value_parser = super::node_affinity::parse_key_values)]
+    pub affinity: Vec<(String, Vec<String>)>,
+    /// API Priority and Fairness (APF) settings for the runners' requests: PRIORITY-LEVEL:MATCHING-PRECEDENCE.
+    #[arg(long, value_name = "FLOW", default_value_t = FlowControl::default(), hide_short_help = true)]
+    pub runner_flowcontrol: FlowControl,
+    /// Log verbosity of the runners, as a kperf log level.
+    #[arg(
+        long,
+        value_name = "LEVEL",
+        default_value_t = 2,
+        hide_short_help = true
+    )]
+    pub runner_verbosity: u32,
+    /// Maximum time that ready runners wait for the others [default: from the group file, or 60s].
+    #[arg(long, value_name = "TIME", value_parser = super::parse_seconds_or_duration, hide_short_help = true)]
+    pub ready_timeout: Option<Duration>,
+    /// Random seed, from which each runner derives its own [default: random].
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(..1 << 53), hide_short_help = true)]
+    pub seed: Option<u64>,
+    /// Ignore unknown keys in group files and profiles, as kperf does, but print a warning.
+    #[arg(long, hide_short_help = true)]
+    pub lenient: bool,
     #[command(flatten)]
     pub place: LocationArgs,
     #[command(flatten)]
+    pub output: OutputArgs,
+    #[command(flatten)]
     pub server: ServerArgs,
     #[command(flatten)]
-    pub output: OutputArgs,
+    pub grants: GrantArgs,
 }
 
 #[derive(Debug, Args)]
+#[command(after_long_help = "Examples:
+  kperf-host rg status
+  kperf-host rg status --output json")]
 pub struct StatusArgs {
     /// Names of the runner groups [default: all].
     #[arg(value_name = "GROUP")]
@@ -149,21 +169,27 @@ pub struct StatusArgs {
 }
 
 #[derive(Debug, Args)]
-#[command(after_long_help = "Examples:
+#[command(after_long_help = "\
+For this command, kperf-json defaults to kperf's flat group report.
+
+The exit code is 5 if a plugin failed in a runner, 1 if a runner has no report, 130 if a runner was interrupted, and \
+3 if a threshold in the profile failed.
+
+Examples:
+  # After `rg run` has started the group `lists` in the current context
   kperf-host rg result
   kperf-host rg result lists --output kperf-json
-  kperf-host rg result lists --output kperf-json --output-set kperf-json.format=envelope
-  kperf-host rg result --wait=false --output json=result-{group}.json
-
-For this command, kperf-json defaults to kperf's flat group report.
-The exit code is 5 if a plugin failed in a runner, 1 if a runner has no report, 130 if a runner was interrupted, and 3 if a threshold in
-the profile failed.
-")]
+  kperf-host rg result lists --output kperf-json \\
+    --output-set kperf-json.format=envelope
+  # Write a report for each group, without waiting
+  kperf-host rg result --wait=false --output json=result-{group}.json")]
 pub struct ResultArgs {
     /// Names of the runner groups [default: all].
     #[arg(value_name = "GROUP")]
     pub groups: Vec<String>,
-    /// Wait until all runners have finished; with --wait=false, merge the reports that are available now.
+    /// Wait for all runners.
+    ///
+    /// With --wait=false, the reports that are available now are merged.
     #[arg(long, num_args = 0..=1, default_value_t = true, default_missing_value = "true", value_name = "BOOL", require_equals = true, action = clap::ArgAction::Set)]
     pub wait: bool,
     /// Maximum time to wait, 0 = no limit.
@@ -176,6 +202,11 @@ pub struct ResultArgs {
 }
 
 #[derive(Debug, Args)]
+#[command(after_long_help = "Examples:
+  # Delete the group `lists`
+  kperf-host rg delete lists
+  # Delete all groups
+  kperf-host rg delete")]
 pub struct DeleteArgs {
     /// Names of the runner groups [default: all].
     #[arg(value_name = "GROUP")]

@@ -16,16 +16,23 @@ use crate::{
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Runners")]
 pub struct RunnersArgs {
-    /// Generate the load from a runner group in the cluster, using this image, which must contain kperf-host. The group
-    /// is deleted afterwards. Without this flag, this process generates the combined load of all runners.
+    /// Generate the load from pods that run this image.
+    ///
+    /// The image must contain kperf-host. The pods form a runner group in the cluster, which is deleted afterwards.
+    /// Without this flag, this process generates the combined load of all runners.
     #[arg(long, value_name = "IMAGE", value_parser = NonEmptyStringValueParser::new())]
     pub runner_image: Option<String>,
     /// API Priority and Fairness (APF) settings for the runners' requests: PRIORITY-LEVEL:MATCHING-PRECEDENCE [default:
     /// workload-low:1000]. Requires --runner-image.
-    #[arg(long, value_name = "FLOW")]
+    #[arg(long, value_name = "FLOW", hide_short_help = true)]
     pub runner_flowcontrol: Option<FlowControl>,
     /// Node affinity of the runners: run them on nodes with one of these labels. Repeatable.
-    #[arg(long, value_name = "KEY=VALUE[,VALUE]", value_parser = node_affinity::parse_key_values)]
+    #[arg(
+        long,
+        value_name = "KEY=VALUE[,VALUE]",
+        value_parser = node_affinity::parse_key_values,
+        hide_short_help = true
+    )]
     pub rg_affinity: Vec<(String, Vec<String>)>,
     /// Generate the load from local processes, one per runner.
     #[arg(long)]

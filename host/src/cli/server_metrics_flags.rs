@@ -14,15 +14,15 @@ const MAX_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
 /// Flags for API server metrics.
 #[derive(Clone, Debug, Default, Args)]
-#[command(next_help_heading = "Server")]
+#[command(next_help_heading = "Server metrics")]
 pub struct ServerArgs {
     /// When to scrape /metrics from each API server instance (cores, CPU, memory, request counts and latency,
     /// rejections, etcd). `ends` scrapes before the first phase and after the last [default: ends, without a warning if
     /// the server does not expose its metrics].
-    #[arg(long, value_name = "WHEN")]
+    #[arg(long, value_name = "WHEN", hide_short_help = true)]
     pub server_metrics: Option<ScrapeMode>,
     /// Also scrape at this interval during the run, at most ten times per second. Each scrape prints a line on stderr.
-    #[arg(long, value_name = "TIME", value_parser = parse_interval)]
+    #[arg(long, value_name = "TIME", value_parser = parse_interval, hide_short_help = true)]
     pub server_metrics_interval: Option<Duration>,
 }
 

@@ -61,58 +61,87 @@ const HELP: &str = "\
 Objects (--objects, and the value of --sim), comma-separated:
   nodes=10        nodes node-<i>
   namespaces=4    namespaces ns-<i>, in addition to the four system namespaces
-  pods=250        pods pod-<i> in each ns-<i>, labelled app=sim; pod i runs on node i mod nodes, and its
-                  container `app` has logs
+  pods=250        pods pod-<i> in each ns-<i>, labelled app=sim; pod i runs on
+                  node i mod nodes, and its container `app` has logs
   configmaps=100  ConfigMaps cm-<i> in each ns-<i>, labelled app=sim
   secrets=0, services=0
-  kubevirt=false  if true, simulate KubeVirt VirtualMachines, VirtualMachineInstances and their replica sets
+  kubevirt=false  if true, simulate KubeVirt VirtualMachines,
+                  VirtualMachineInstances and their replica sets
 
 Faults (--faults, and --sim-faults), comma-separated:
   latency=5ms     delay every response by this long
   jitter=2ms      add a random delay of up to this long to every response
-  capacity=2000   serve this many requests per second and queue the rest; capacity=2000:0.1 adds noise
-  stall=1s@3s     hold all responses for 1 s, once, starting 3 s after the first request
+  capacity=2000   serve this many requests per second and queue the rest;
+                  capacity=2000:0.1 adds noise
+  stall=1s@3s     hold all responses for 1 s, once, starting 3 s after the
+                  first request
   429=0.1:1s      reject this fraction of requests with 429 and Retry-After: 1
   5xx=0.01        fail this fraction of requests with 500, 503 or 504
   reset=0.001     reset the TCP connection for this fraction of requests
-  goaway=50       send GOAWAY after this many requests on a connection, and finish in-flight requests
+  goaway=50       send GOAWAY after this many requests on a connection, and
+                  finish in-flight requests
   truncate=0.01   truncate this fraction of response bodies halfway
   seed=7          random seed";
 
+const EXAMPLES: &str = "Examples:
+  # Start a simulator with 100 nodes and 5 ms of latency, and load it
+  kperf-host sim --kubeconfig sim.yaml --objects nodes=100 \\
+    --faults latency=5ms &
+  until [ -e sim.yaml ]; do sleep 1; done
+  kperf-host run examples/profiles/quick-start.yaml --kubeconfig sim.yaml
+  kill $!";
+
 fn long_help() -> String {
-    let mut text = format!("{HELP}\n\nDifferences from kube-apiserver:");
-    for limitation in kperf_sim::limitations::ALL {
-        text.push_str("\n  - ");
-        text.push_str(limitation);
-    }
-    text
+    let differences: String = kperf_sim::limitations::ALL
+        .iter()
+        .map(|limitation| super::help::list_item("  - ", limitation))
+        .collect();
+    format!("{HELP}\n\nDifferences from kube-apiserver:\n{differences}\n{EXAMPLES}")
 }
 
 #[derive(Debug, Args)]
 #[command(after_long_help = long_help())]
 pub struct SimArgs {
-    /// Address to listen on; port 0 selects a free port.
+    /// Address to listen on.
+    ///
+    /// Port 0 selects a free port.
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:6443")]
     pub listen: SocketAddr,
     /// Write a kubeconfig for the simulator to this file (mode 0600).
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
-    /// Append all requests and their bodies to this file, as an API server audit log that `run FILE` can replay.
+    /// Append all requests to this file, as an audit log.
+    ///
+    /// The file is an API server audit log with request bodies, which `run FILE` can replay.
     #[arg(long, value_name = "FILE")]
     pub audit_log: Option<PathBuf>,
-    /// Initial objects; the default is nodes=10,namespaces=4,pods=250,configmaps=100.
-    #[arg(long, value_name = "OBJECTS", default_value = "")]
+    /// Initial objects, for example nodes=100,pods=1000.
+    ///
+    /// The default is nodes=10,namespaces=4,pods=250,configmaps=100.
+    #[arg(
+        long,
+        value_name = "OBJECTS",
+        default_value = "",
+        hide_default_value = true
+    )]
     pub objects: String,
     /// Faults to inject, for example latency=5ms,429=0.1:1s,goaway=50.
-    #[arg(long, value_name = "FAULTS", default_value = "")]
+    #[arg(
+        long,
+        value_name = "FAULTS",
+        default_value = "",
+        hide_default_value = true
+    )]
     pub faults: String,
-    /// Kubernetes version that the simulator reports and whose defaults it uses [default: 1.36.3].
+    /// Kubernetes version to simulate [default: 1.36.3].
+    ///
+    /// The simulator reports this version and uses its defaults.
     #[arg(long, value_name = "VERSION")]
     pub kubernetes_version: Option<Version>,
     /// Number of server threads.
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", hide_short_help = true)]
     pub threads: Option<usize>,
     /// Maximum number of concurrent streams per HTTP/2 connection.
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", hide_short_help = true)]
     pub max_concurrent_streams: Option<u32>,
 }

@@ -32,7 +32,9 @@ const SIM_CONFLICTS: [&str; 4] = ["kubeconfig", "context", "in_cluster", "server
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Target")]
 pub struct TargetArgs {
-    /// Path to the kubeconfig file [default: $KUBECONFIG, then ~/.kube/config, then the pod's service account].
+    /// Kubeconfig file [default: $KUBECONFIG, then ~/.kube/config].
+    ///
+    /// If neither exists, the pod's service account is used.
     // Clap's default parser rejects an empty path, which in kperf selects the pod's service account.
     #[arg(long, value_name = "FILE", value_parser = OsStringValueParser::new().map(PathBuf::from))]
     pub kubeconfig: Option<PathBuf>,
@@ -40,14 +42,15 @@ pub struct TargetArgs {
     #[arg(long, alias = "kube-context", value_name = "NAME")]
     pub context: Option<String>,
     /// Use the pod's service account.
-    #[arg(long, conflicts_with_all = ["kubeconfig", "context", "server", "sim"])]
+    #[arg(long, conflicts_with_all = ["kubeconfig", "context", "server", "sim"], hide_short_help = true)]
     pub in_cluster: bool,
     /// URL of the API server, instead of a kubeconfig.
-    #[arg(long, value_name = "URL", conflicts_with_all = ["kubeconfig", "context", "sim"])]
+    #[arg(long, value_name = "URL", conflicts_with_all = ["kubeconfig", "context", "sim"], hide_short_help = true)]
     pub server: Option<String>,
     // Clap ignores `requires = "server"` when another flag conflicts with `server`. Each `--server` option therefore
     // lists the conflicts itself, so that no flag is accepted and silently ignored.
     /// Bearer token for --server [default: $KPERF_TOKEN, unless --token-file is given].
+    #[arg(hide_short_help = true)]
     // Do not use clap's `env`: if the variable were set, clap would require --server and reject --token-file.
     #[arg(long, value_name = "TOKEN", requires = "server", conflicts_with_all = SERVER_CONFLICTS)]
     pub token: Option<String>,
@@ -57,11 +60,19 @@ pub struct TargetArgs {
         value_name = "FILE",
         requires = "server",
         conflicts_with_all = SERVER_CONFLICTS,
-        conflicts_with = "token"
+        conflicts_with = "token",
+        hide_short_help = true
     )]
     pub token_file: Option<PathBuf>,
     /// CA certificates for --server, in PEM format.
-    #[arg(long, alias = "certificate-authority", value_name = "FILE", requires = "server", conflicts_with_all = SERVER_CONFLICTS)]
+    #[arg(
+        long,
+        alias = "certificate-authority",
+        value_name = "FILE",
+        requires = "server",
+        conflicts_with_all = SERVER_CONFLICTS,
+        hide_short_help = true
+    )]
     pub ca_file: Option<PathBuf>,
     /// Client certificate for --server, in PEM format.
     #[arg(
@@ -69,7 +80,8 @@ pub struct TargetArgs {
         value_name = "FILE",
         requires = "server",
         requires = "client_key",
-        conflicts_with_all = SERVER_CONFLICTS
+        conflicts_with_all = SERVER_CONFLICTS,
+        hide_short_help = true
     )]
     pub client_certificate: Option<PathBuf>,
     /// Private key of the client certificate, in PEM format.
@@ -78,26 +90,28 @@ pub struct TargetArgs {
         value_name = "FILE",
         requires = "server",
         requires = "client_certificate",
-        conflicts_with_all = SERVER_CONFLICTS
+        conflicts_with_all = SERVER_CONFLICTS,
+        hide_short_help = true
     )]
     pub client_key: Option<PathBuf>,
     /// Skip verification of the server's TLS certificate.
-    #[arg(long, requires = "server", conflicts_with_all = SERVER_CONFLICTS)]
+    #[arg(long, requires = "server", conflicts_with_all = SERVER_CONFLICTS, hide_short_help = true)]
     pub insecure_skip_tls_verify: bool,
-    /// Run against the simulator, an in-memory API server in this process. The optional value is a comma-separated list
-    /// of object counts; the default is nodes=10,namespaces=4,pods=250,configmaps=100 (pods and configmaps are per
-    /// namespace).
+    /// Run against the simulator instead of a cluster.
+    ///
+    /// The simulator is an in-memory API server in this process. The optional value is a comma-separated list of object
+    /// counts; the default is nodes=10,namespaces=4,pods=250,configmaps=100 (pods and configmaps are per namespace).
     #[arg(long, value_name = "OBJECTS", num_args = 0..=1, require_equals = true, default_missing_value = "", conflicts_with_all = ["kubeconfig", "context"])]
     pub sim: Option<String>,
     /// Faults to inject with --sim, for example latency=5ms,stall=1s@3s,429=0.1:1s,goaway=50 (see `sim --help`).
-    #[arg(long, value_name = "FAULTS", requires = "sim", conflicts_with_all = SIM_CONFLICTS)]
+    #[arg(long, value_name = "FAULTS", requires = "sim", conflicts_with_all = SIM_CONFLICTS, hide_short_help = true)]
     pub sim_faults: Option<String>,
     /// Skip the countdown that is shown on a terminal before a run modifies or deletes existing objects in the current
     /// context.
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     pub yes: bool,
     /// Use the context even if it matches a glob in $KPERF_PROTECTED_CONTEXTS (comma-separated).
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     pub allow_protected_context: bool,
     /// True if a dry run must not query the current context, as for `validate`.
     #[arg(skip)]

@@ -196,11 +196,19 @@ fn check_profile(
 }
 
 #[derive(Debug, Args)]
+#[command(after_long_help = "Examples:
+  kperf-host validate examples/profiles/quick-start.yaml --show
+  kperf-host validate examples/workloads/clusterloader2/config.yaml \\
+    examples/runner-groups/lists.yaml")]
 pub struct ValidateArgs {
-    /// Files in any format that `run`, `rg run` or `audit` accepts. For a workload, the plan is printed too.
+    /// Files in any format that `run`, `rg run` or `audit` accepts.
+    ///
+    /// For a workload, the plan is printed too.
     #[arg(required = true, value_name = "FILE")]
     pub files: Vec<PathBuf>,
-    /// File with template variables for a workload, as for `run`. Repeatable.
+    /// File with template variables for a workload, as for `run`.
+    ///
+    /// Repeatable.
     #[arg(long, value_name = "FILE", aliases = ["testoverrides", "user-data"])]
     pub variables: Vec<PathBuf>,
     /// Set a variable or value of a workload, as for `run`. Repeatable.
@@ -212,7 +220,9 @@ pub struct ValidateArgs {
     /// Print each profile in normalised form, with defaults filled in.
     #[arg(long)]
     pub show: bool,
-    /// Output format. With json, the result of each file is also printed on standard output.
+    /// Output format.
+    ///
+    /// With json, the result of each file is also printed on standard output.
     #[arg(short, long, value_name = "FORMAT", default_value = "text")]
     pub output: Format,
 }

@@ -84,38 +84,46 @@ pub struct PoolArgs {
     /// Maximum number of pods per node.
     #[arg(long, value_name = "N", default_value_t = 110)]
     pub max_pods: u32,
-    /// Node affinity of the KWOK controllers: run them on nodes whose label KEY has one of the values. Repeatable.
+    /// Node affinity of the KWOK controllers.
+    ///
+    /// The controllers run on nodes whose label KEY has one of the values. Repeatable.
     #[arg(long, value_name = "KEY=V[,V]", value_parser = super::node_affinity::parse_key_values)]
     pub affinity: Vec<(String, Vec<String>)>,
-    /// Additional label for the virtual nodes. Repeatable or comma-separated.
+    /// Additional label for the virtual nodes.
+    ///
+    /// Repeatable or comma-separated.
     #[arg(long, value_name = "KEY=VALUE", value_delimiter = ',', value_parser = super::node_affinity::parse_key_value)]
     pub node_labels: Vec<(String, String)>,
     /// providerID to set on every node, for cloud providers that delete unknown nodes.
     #[arg(long, value_name = "ID", default_value = "", hide = true)]
     pub shared_provider_id: String,
     /// Container image of the KWOK controllers.
-    #[arg(long, value_name = "IMAGE", default_value = KWOK_IMAGE)]
+    #[arg(long, value_name = "IMAGE", default_value = KWOK_IMAGE, hide_short_help = true)]
     pub kwok_image: String,
     /// Maximum number of nodes per KWOK controller.
-    #[arg(long, value_name = "N", default_value_t = NODES_PER_CONTROLLER)]
+    #[arg(long, value_name = "N", default_value_t = NODES_PER_CONTROLLER, hide_short_help = true)]
     pub nodes_per_controller: u32,
     /// Nodes to create per second, 0 = unlimited.
     #[arg(long, aliases = ["rate", "rps"], value_name = "PER_SECOND", default_value_t = 100.0, allow_negative_numbers = true, value_parser = super::parse_rate)]
     pub qps: f64,
-    /// Maximum time to wait for all nodes to become ready.
+    /// Maximum time until all nodes are ready.
     #[arg(long, value_name = "TIME", default_value = "30m", value_parser = super::parse_seconds_or_duration)]
     pub timeout: Duration,
 }
 
 #[derive(Debug, Args)]
-#[command(after_long_help = "Examples:
-  kperf-host vc nodepool add example --nodes=200
-  kperf-host vc nodepool add example --nodes=2000 --cpu=32 --memory=96 --node-labels=team=blue \\
-    --affinity=node.kubernetes.io/instance-type=m4.2xlarge,n1-standard-8
+#[command(after_long_help = "\
+To run on the pool, pods must tolerate the taint kperf.io/nodepool, ideally with node affinity for \
+type=kperf-virtualnodes.
 
-To run on the pool, pods must tolerate the taint kperf.io/nodepool, ideally with node affinity for type=kperf-virtualnodes.
 If the pool exists with the same settings, its missing nodes are added. Different settings are an error.
-")]
+
+Examples:
+  kperf-host vc nodepool add example --nodes=200
+  # Larger nodes, with the controllers on certain instance types
+  kperf-host vc nodepool add large --nodes=2000 --cpu=32 --memory=96 \\
+    --node-labels=team=blue \\
+    --affinity=node.kubernetes.io/instance-type=m4.2xlarge,n1-standard-8")]
 pub struct AddArgs {
     /// Name of the pool; its nodes are named NAME-<i>.
     pub name: String,
@@ -126,6 +134,8 @@ pub struct AddArgs {
 }
 
 #[derive(Debug, Args)]
+#[command(after_long_help = "Examples:
+  kperf-host vc nodepool batch-add batch --nodes=1000 --batch-size=250")]
 pub struct BatchAddArgs {
     /// Prefix of the pool names.
     pub prefix: String,
@@ -139,6 +149,9 @@ pub struct BatchAddArgs {
 }
 
 #[derive(Debug, Args)]
+#[command(after_long_help = "Examples:
+  kperf-host vc nodepool add example --nodes=200
+  kperf-host vc nodepool delete example")]
 pub struct DeleteArgs {
     /// Names of the pools to delete.
     #[arg(required = true, value_name = "NAME")]
@@ -151,6 +164,9 @@ pub struct DeleteArgs {
 }
 
 #[derive(Debug, Args)]
+#[command(after_long_help = "Examples:
+  kperf-host vc nodepool list
+  kperf-host vc nodepool list --output json")]
 pub struct ListArgs {
     /// Output format.
     #[arg(long, short, value_name = "FORMAT", default_value = "table")]

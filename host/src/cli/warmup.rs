@@ -76,24 +76,29 @@ pub fn run(args: &WarmupArgs, live: &LiveView) -> Result<Exit, ExitError> {
 }
 
 #[derive(Debug, Args)]
-#[command(
-    after_long_help = "Creates the virtual node pool `warmup`, repeatedly runs a Job with many pods on it while listing pods and
-events, and then deletes everything. Does nothing if an API server already has enough cores.
+#[command(after_long_help = "\
+Creates the virtual node pool `warmup`, repeatedly runs a Job with many pods on it while listing pods and events, \
+and then deletes everything. Does nothing if an API server already has enough cores.
 
 Examples:
-  kperf-host warmup --kubeconfig ~/.kube/config
-  kperf-host warmup --kubeconfig ~/.kube/config --runner-image IMAGE --rg-affinity pool=load
   kperf-host warmup --sim --nodes 5 --pods 100 --total 50
-"
-)]
+  # Warm up the current kubectl context
+  kperf-host warmup
+  # Generate the load from pods; replace the image with your own
+  kperf-host warmup --runner-image registry.example/kperf-host:1 \\
+    --rg-affinity pool=load")]
 pub struct WarmupArgs {
-    /// Requests per second per runner, 0 = closed loop.
+    /// Requests per second per runner.
+    ///
+    /// 0 = closed loop.
     #[arg(long, aliases = ["qps", "rps"], value_name = "PER_SECOND", default_value_t = 20.0, allow_negative_numbers = true, value_parser = super::parse_rate)]
     pub rate: f64,
     /// Total number of requests per runner.
     #[arg(long, alias = "requests", value_name = "N", default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(1..))]
     pub total: u64,
-    /// Number of runners, each with 10 connections and 100 clients.
+    /// Number of runners.
+    ///
+    /// Each runner has 10 connections and 100 clients.
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub runners: u32,
     /// Number of virtual nodes.
@@ -102,31 +107,43 @@ pub struct WarmupArgs {
     /// Number of pods per Job.
     #[arg(long, value_name = "N", default_value_t = 3000, value_parser = clap::value_parser!(u32).range(1..))]
     pub pods: u32,
-    /// Number of pods that a Job runs in parallel.
+    /// Pods that a Job runs in parallel.
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..))]
     pub parallelism: u32,
-    /// Number of cores at which an API server counts as ready.
+    /// Cores at which an API server counts as ready.
     #[arg(long, value_name = "N", default_value_t = 8)]
     pub core_warmup_ready_threshold: u32,
     /// Node affinity of the KWOK controllers: run them on nodes with one of these labels. Repeatable.
-    #[arg(long, value_name = "KEY=V[,V]", value_parser = node_affinity::parse_key_values)]
+    #[arg(long, value_name = "KEY=V[,V]", value_parser = node_affinity::parse_key_values, hide_short_help = true)]
     pub vc_affinity: Vec<(String, Vec<String>)>,
     /// Container image of the KWOK controllers.
-    #[arg(long, value_name = "IMAGE", default_value = KWOK_IMAGE)]
+    #[arg(long, value_name = "IMAGE", default_value = KWOK_IMAGE, hide_short_help = true)]
     pub kwok_image: String,
     /// On EKS: keep its DaemonSets off the virtual nodes, and give those nodes the provider ID of a real node.
     #[arg(long, hide = true)]
     pub eks: bool,
     /// Maximum time to wait for the virtual nodes to become ready, and again for their deletion.
-    #[arg(long, value_name = "TIME", default_value = "30m", value_parser = super::parse_seconds_or_duration)]
+    #[arg(
+        long,
+        value_name = "TIME",
+        default_value = "30m",
+        value_parser = super::parse_seconds_or_duration,
+        hide_short_help = true
+    )]
     pub timeout: Duration,
-    /// Output format of the result.
-    #[arg(long, short, value_name = "FORMAT", default_value = "table")]
+    #[command(flatten)]
+    pub target: TargetArgs,
+    /// Result format.
+    #[arg(
+        long,
+        short,
+        value_name = "FORMAT",
+        default_value = "table",
+        help_heading = "Results"
+    )]
     pub output: ListFormat,
     #[command(flatten)]
     pub runners_at: RunnersArgs,
-    #[command(flatten)]
-    pub target: TargetArgs,
     #[command(flatten)]
     pub engine: EngineArgs,
 }

@@ -80,14 +80,6 @@ impl Exit {
             error: error.into(),
         }
     }
-
-    pub fn table() -> String {
-        let mut text = String::from("Exit codes:\n");
-        for (exit, meaning) in Exit::TABLE {
-            text.push_str(&format!("  {:>3}  {meaning}\n", *exit as u8));
-        }
-        text
-    }
 }
 
 impl From<Exit> for ExitCode {

@@ -18,6 +18,14 @@ pub struct BenchArgs {
 
 const TRAILING_ARGS_ID: &str = "words";
 
+const EXAMPLES: &str = "Examples:
+  kperf-host bench node10_job1_pod100 --sim --total 200
+  # Show the flags of a scenario
+  kperf-host bench list_configmaps --help
+  # Run the scenario in the current kubectl context
+  kperf-host bench list_configmaps --size 2000 --duration 60 \\
+    --result result.json";
+
 impl BenchArgs {
     /// Builds the usage error for a missing scenario name.
     fn missing_scenario_error(first: Option<&OsString>) -> clap::Error {
@@ -45,15 +53,18 @@ impl Args for BenchArgs {
             .trailing_var_arg(true)
             .allow_hyphen_values(true)
             .value_parser(ValueParser::os_string())
-            .help("A kperf scenario or the path of a benchmark component, followed by its flags (see `bench NAME --help`) and any of the options below");
-        let examples = format!(
-            "Scenarios:\n  {}\n\nExamples:\n  \
-             kperf-host bench node10_job1_pod100 --sim --total 200\n  \
-             kperf-host bench --kubeconfig ~/.kube/config list_configmaps --size 2000 --duration 60\n  \
-             kperf-host bench ./mine.wasm --help\n",
-            SCENARIOS.join("\n  ")
-        );
-        BenchFlags::augment_args(command.after_help(examples)).arg(trailing_args)
+            .help("A scenario or the path of a benchmark component, followed by its flags")
+            .long_help(
+                "A kperf scenario or the path of a benchmark component, followed by its flags \
+                 (see `bench NAME --help`) and any of the options below. These options may also \
+                 precede the name.",
+            );
+        let scenarios = format!("Scenarios:\n  {}", SCENARIOS.join("\n  "));
+        let command = command
+            .arg(trailing_args)
+            .after_long_help(format!("{scenarios}\n\n{EXAMPLES}"))
+            .after_help(scenarios);
+        BenchFlags::augment_args(command)
     }
 
     fn augment_args_for_update(command: Command) -> Command {

@@ -10,31 +10,30 @@ use kperf_text as text;
 use serde_json::{Map, Value};
 
 use super::{BenchFlags, SCENARIOS};
-use crate::cli::plugin::inspect::default_suffix;
+use crate::cli::{
+    help::{self, CommandExt as _},
+    plugin::inspect::default_suffix,
+};
 
 /// Builds the `bench NAME` command from the common flags and the scenario's configuration schema.
 pub fn command(name: &str, summary: &str, schema: &Value) -> Command {
-    let common = BenchFlags::augment_args(
-        Command::new("bench")
-            .bin_name(format!("kperf-host bench {name}"))
-            .args_override_self(true),
-    )
-    // Set after adding the flags, because their struct also sets `about`.
-    .about(summary.to_owned())
-    .long_about(None::<&'static str>);
-    let reserved: Vec<String> = common
-        .get_arguments()
-        .filter_map(|arg| arg.get_long().map(str::to_owned))
-        .collect();
+    let common = BenchFlags::augment_args(Command::new("bench"));
     // The schema may come from an untrusted plugin, so sanitise its strings for the terminal.
-    let flags = schema_flags(&text::sanitise_json(schema))
-        .into_iter()
-        .filter(|flag| !reserved.contains(&flag.long));
-    let command = flags.fold(common, |command, flag| command.arg(flag.to_arg()));
-    let has_flag = |command: &Command, long: &str| {
-        let mut arguments = command.get_arguments();
-        arguments.any(|arg| arg.get_long() == Some(long))
-    };
+    let mut flags = schema_flags(&text::sanitise_json(schema));
+    flags.retain(|flag| !has_flag(&common, &flag.long));
+    let usages = flags.iter().map(SchemaFlag::usage_width);
+    let help_width = help::description_width(usages.max().unwrap_or_default());
+    // Add the scenario's flags first, so that the help lists them first.
+    let command = Command::new("bench")
+        .bin_name(format!("kperf-host bench {name}"))
+        .args_override_self(true)
+        .args(flags.iter().map(|flag| flag.to_arg(help_width)));
+    let command = BenchFlags::augment_args(command)
+        // Set after adding the flags, because their struct also sets `about`.
+        .about(summary.to_owned())
+        .long_about(None::<&'static str>)
+        .after_long_help(examples(name))
+        .with_standalone_help_page();
     let ignored = KPERF_COMMON_FLAGS
         .into_iter()
         .filter(|_| SCENARIOS.contains(&name));
@@ -49,6 +48,22 @@ pub fn command(name: &str, summary: &str, schema: &Value) -> Command {
             .hide(true);
         command.arg(arg)
     })
+}
+
+fn has_flag(command: &Command, long: &str) -> bool {
+    let mut arguments = command.get_arguments();
+    arguments.any(|arg| arg.get_long() == Some(long))
+}
+
+fn examples(name: &str) -> String {
+    let name = text::shell_quote(name);
+    format!(
+        "Examples:
+  # Print the plan, using the simulator
+  kperf-host bench {name} --sim --dry-run
+  # Run in the current kubectl context
+  kperf-host bench {name} --result result.json"
+    )
 }
 
 /// Returns the flags that the user passed but that have no effect on the scenario.
@@ -94,7 +109,9 @@ pub(super) fn apply_overrides(plugin: &Plugin, mut config: Value, matches: &ArgM
 struct SchemaFlag {
     key: String,
     long: String,
-    help: String,
+    description: String,
+    /// ` [default: VALUE]`, or empty.
+    default_suffix: String,
     /// Allowed values. Empty means that any value is allowed.
     choices: Vec<String>,
     is_string: bool,
@@ -136,7 +153,8 @@ impl SchemaFlag {
         Some(Self {
             key: key.to_owned(),
             long: to_kebab_case(key),
-            help: description + &default_suffix(property),
+            description,
+            default_suffix: default_suffix(property),
             is_string: types.contains(&"string"),
             is_boolean: types.contains(&"boolean"),
             choices,
@@ -148,12 +166,35 @@ impl SchemaFlag {
         format!("key/{}", self.key)
     }
 
-    fn to_arg(&self) -> Arg {
+    fn value_name(&self) -> String {
+        if self.is_boolean {
+            "BOOL".to_owned()
+        } else if self.choices.is_empty() {
+            if self.is_string { "TEXT" } else { "N" }.to_owned()
+        } else {
+            self.choices.join("|")
+        }
+    }
+
+    /// Returns the width of `--flag <VALUE>` or `--flag[=<BOOL>]`.
+    fn usage_width(&self) -> usize {
+        let punctuation = if self.is_boolean { "--[=<>]" } else { "-- <>" };
+        punctuation.len() + self.long.chars().count() + self.value_name().chars().count()
+    }
+
+    /// `help_width` is the width that the description may have in `-h`.
+    fn to_arg(&self, help_width: usize) -> Arg {
         let mut arg = Arg::new(Str::from(self.id()))
             .long(Str::from(self.long.clone()))
             .action(ArgAction::Set)
             .allow_negative_numbers(true)
-            .help(self.help.clone())
+            .value_name(Str::from(self.value_name()))
+            .help(help::summarise(
+                &self.description,
+                &self.default_suffix,
+                help_width,
+            ))
+            .long_help(format!("{}{}", self.description, self.default_suffix))
             .help_heading("Scenario");
         if self.key != self.long {
             arg = arg.alias(Str::from(self.key.clone()));
@@ -162,12 +203,7 @@ impl SchemaFlag {
             arg = arg
                 .num_args(0..=1)
                 .require_equals(true)
-                .default_missing_value("true")
-                .value_name("BOOL");
-        } else if self.choices.is_empty() {
-            arg = arg.value_name(if self.is_string { "TEXT" } else { "N" });
-        } else {
-            arg = arg.value_name(Str::from(self.choices.join("|")));
+                .default_missing_value("true");
         }
         arg
     }

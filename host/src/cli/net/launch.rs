@@ -163,20 +163,51 @@ fn print_manifests(spec: &LaunchSpec) -> Result<Exit, ExitError> {
 }
 
 #[derive(Debug, Args)]
-#[command(after_long_help = long_help())]
+#[command(after_long_help = format!("\
+Requires permission to create a namespace and its objects. Missing permissions are reported before anything is \
+created.
+
+Network paths:
+  pod      pod to pod, by pod IP; the default without --path
+  service  through a Service in front of the server, for tools with fixed ports
+  host     between additional pods in the host network, as a baseline
+
+{TOLERANCES_HELP}
+Examples:
+  # Replace the image with your worker image
+  IMAGE=registry.example/kperf-host-worker:1
+  # Print the manifests for workers on all nodes
+  kperf-host net launch --benchmark iperf3-tcp --worker-image $IMAGE \\
+    --node-labels '' --dry-run
+  # Measure between different nodes
+  kperf-host net launch --benchmark qperf-tcp --worker-image $IMAGE \\
+    --node-labels '' --samples 3 --pairs other-node --output json=net.json
+  # Compare the pod network with the host network
+  kperf-host net launch --benchmark iperf3-tcp --worker-image $IMAGE \\
+    --node-labels '' --tolerance 'pod within 10% of host'"))]
 pub struct LaunchArgs {
     #[command(flatten)]
     pub measure: MeasureArgs,
     #[command(flatten)]
     pub deployment: DeploymentArgs,
-    /// Maximum duration of the whole run, from the start of the orchestrator.
+    /// Maximum duration of the whole run.
+    ///
+    /// The time counts from the start of the orchestrator.
     #[arg(long, value_name = "TIME", default_value = "30m", value_parser = crate::cli::parse_seconds_or_duration)]
     pub deadline: Duration,
     /// Timeout for each of these steps: worker registration (including image pulls), reconnection of lost workers, and
     /// cleanup.
-    #[arg(long, value_name = "TIME", default_value = "2m", value_parser = crate::cli::parse_seconds_or_duration)]
+    #[arg(
+        long,
+        value_name = "TIME",
+        default_value = "2m",
+        value_parser = crate::cli::parse_seconds_or_duration,
+        hide_short_help = true
+    )]
     pub timeout: Duration,
-    /// Directory for the results file, BENCHMARK-RUN.json.
+    /// Directory for the results file.
+    ///
+    /// The file is named BENCHMARK-RUN.json.
     #[arg(
         long = "output-directory",
         aliases = ["outputFileDirectory", "output-file-directory"],
@@ -184,10 +215,14 @@ pub struct LaunchArgs {
         default_value = "."
     )]
     pub output_directory: PathBuf,
-    /// Print the manifests, with placeholders for keys, without creating anything.
+    /// Print the manifests without creating anything.
+    ///
+    /// The manifests contain placeholders for keys.
     #[arg(long)]
     pub dry_run: bool,
-    /// Keep all objects in the cluster for inspection; delete them later with `cleanup --run ID`.
+    /// Keep all objects in the cluster for inspection.
+    ///
+    /// Delete the objects later with `cleanup --run ID`.
     #[arg(long)]
     pub keep: bool,
     #[command(flatten)]
@@ -200,43 +235,48 @@ pub struct LaunchArgs {
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Deployment")]
 pub struct DeploymentArgs {
-    /// Namespace to create for the run and delete afterwards [default: kperf-net- followed by the run ID].
-    #[arg(long, value_name = "NAME")]
-    pub namespace: Option<String>,
-    /// Label selector for the nodes that run workers; empty selects all nodes.
+    /// Image with kperf-host and the measurement tools.
+    #[arg(long, alias = "workerImage", value_name = "IMAGE")]
+    pub worker_image: String,
+    /// Worker node selector.
+    ///
+    /// Label selector for the nodes that run workers; an empty selector selects all nodes.
     #[arg(
         long,
         value_name = "SELECTOR",
         default_value = "node-lifecycle=on-demand"
     )]
     pub node_labels: String,
+    /// Namespace to create for the run and delete afterwards.
+    ///
+    /// Defaults to kperf-net- followed by the run ID.
+    #[arg(long, value_name = "NAME")]
+    pub namespace: Option<String>,
     /// Number of workers per node; same-node pairs need two [default: 1, or 2 with --pairs same-node].
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=100))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=100), hide_short_help = true)]
     pub workers_per_node: Option<u16>,
-    /// Worker image, containing kperf-host and the measurement tools.
-    #[arg(long, alias = "workerImage", value_name = "IMAGE")]
-    pub worker_image: String,
     /// Orchestrator image, containing kperf-host [default: the worker image].
-    #[arg(long, aliases = ["orchImage", "orchestrator-image"], value_name = "IMAGE")]
+    #[arg(long, aliases = ["orchImage", "orchestrator-image"], value_name = "IMAGE", hide_short_help = true)]
     pub orch_image: Option<String>,
     /// Image pull policy [default: the cluster's default].
-    #[arg(long, value_name = "WHEN")]
+    #[arg(long, value_name = "WHEN", hide_short_help = true)]
     pub image_pull_policy: Option<PullPolicy>,
     /// Inject Istio sidecars into the pods; not supported for netperf and qperf.
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     pub inject: bool,
     /// Run workers only in the host network; same as --path host.
-    #[arg(long, conflicts_with = "paths")]
+    #[arg(long, conflicts_with = "paths", hide_short_help = true)]
     pub host_network: bool,
     /// Taint that the pods tolerate: KEY[=VALUE][:EFFECT], or * for all taints. Repeatable.
-    #[arg(long = "toleration", value_name = "TAINT")]
+    #[arg(long = "toleration", value_name = "TAINT", hide_short_help = true)]
     pub tolerations: Vec<String>,
     /// CPU request of each worker, such as 2 or 500m.
     #[arg(
         long,
         value_name = "QUANTITY",
         default_value = "",
-        hide_default_value = true
+        hide_default_value = true,
+        hide_short_help = true
     )]
     pub worker_cpu: String,
     /// Memory request of each worker, such as 256Mi.
@@ -244,11 +284,18 @@ pub struct DeploymentArgs {
         long,
         value_name = "QUANTITY",
         default_value = "",
-        hide_default_value = true
+        hide_default_value = true,
+        hide_short_help = true
     )]
     pub worker_memory: String,
     /// Port on which the orchestrator listens.
-    #[arg(long, value_name = "PORT", default_value_t = 6000, value_parser = clap::value_parser!(u16).range(1024..))]
+    #[arg(
+        long,
+        value_name = "PORT",
+        default_value_t = 6000,
+        value_parser = clap::value_parser!(u16).range(1024..),
+        hide_short_help = true
+    )]
     pub orchestrator_port: u16,
 }
 
@@ -262,23 +309,4 @@ pub enum PullPolicy {
     IfNotPresent,
     /// Never pull the image.
     Never,
-}
-
-fn long_help() -> String {
-    format!(
-        "Network paths:
-  pod      pod to pod, by pod IP; the default without --path
-  service  through a Service in front of the server, for tools with fixed ports
-  host     between additional pods in the host network, as a baseline
-
-{TOLERANCES_HELP}
-Examples:
-  kperf-host net launch --benchmark iperf3-tcp --worker-image REGISTRY/kperf-host-worker --node-labels ''
-  kperf-host net launch --benchmark qperf-tcp --worker-image IMAGE --samples 3 --pairs other-zone
-  kperf-host net launch --benchmark iperf3-tcp --worker-image IMAGE --tolerance 'pod within 10% of host'
-  kperf-host net launch --benchmark ./nuttcp.wasm --allow nuttcp --worker-image IMAGE --output json=net.json
-
-Requires permission to create a namespace and its objects. Missing permissions are reported before anything is created.
-"
-    )
 }

@@ -56,38 +56,65 @@ pub fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
 }
 
 #[derive(Debug, Args)]
-#[command(after_long_help = format!("Local network paths: loopback (IPv4, the default) and loopback6 (IPv6).
+#[command(after_long_help = format!("\
+Local network paths: loopback (IPv4, the default) and loopback6 (IPv6).
 
 On macOS, killing a worker with SIGKILL leaves its measurement tool running: kill the tool too.
 
 {TOLERANCES_HELP}
 Examples:
+  # The measurement tool must be installed
   kperf-host net run --benchmark iperf3-tcp --workers 3 --set durationSeconds=1
   kperf-host net run --benchmark qperf-tcp --samples 5 --output json=net.json
-  kperf-host net run --benchmark iperf3-tcp --vary streams=1,4 --vary writeSizeBytes=1024,131072
-  kperf-host net run --benchmark iperf3-tcp --path loopback,loopback6 --samples 3 \\
-      --tolerance 'loopback6 within 10% of loopback'
-  kperf-host net run --benchmark ./nuttcp.wasm --allow nuttcp
-"))]
+  # Measure a matrix of parameters
+  kperf-host net run --benchmark iperf3-tcp --vary streams=1,4 \\
+    --vary writeSizeBytes=1024,131072
+  # Compare IPv6 with IPv4
+  kperf-host net run --benchmark iperf3-tcp --path loopback,loopback6 \\
+    --samples 3 --tolerance 'loopback6 within 50% of loopback'"))]
 pub struct RunArgs {
-    /// Number of worker processes; every ordered pair of workers is measured.
-    #[arg(long, value_name = "N", default_value_t = 2, value_parser = clap::value_parser!(u8).range(2..=100))]
-    pub workers: u8,
-    /// Maximum time to wait for workers to register.
-    #[arg(long, value_name = "TIME", default_value = "30s", value_parser = crate::cli::parse_seconds_or_duration)]
-    pub timeout: Duration,
-    /// Maximum duration of the whole run.
-    #[arg(long, value_name = "TIME", default_value = "30m", value_parser = crate::cli::parse_seconds_or_duration)]
-    pub deadline: Duration,
-    /// Directory for the journal and the results; an interrupted run resumes from it.
-    #[arg(long, value_name = "DIR")]
-    pub state: Option<PathBuf>,
-    /// Write a results file at the end, with every task and the full tool output; `net report` reads it. Until then,
-    /// measurements are stored in the journal in --state.
-    #[arg(long, value_name = "FILE")]
-    pub results: Option<PathBuf>,
     #[command(flatten)]
     pub measure: MeasureArgs,
+    /// Number of worker processes.
+    ///
+    /// Every ordered pair of workers is measured.
+    #[arg(
+        long,
+        value_name = "N",
+        default_value_t = 2,
+        value_parser = clap::value_parser!(u8).range(2..=100),
+        help_heading = "Workers"
+    )]
+    pub workers: u8,
+    /// Write a results file at the end.
+    ///
+    /// The file has every task and the full tool output; `net report` reads it. Until then, measurements are stored in
+    /// the journal in --state.
+    #[arg(long, value_name = "FILE", help_heading = "Workers")]
+    pub results: Option<PathBuf>,
+    /// Directory for the journal and the results.
+    ///
+    /// An interrupted run resumes from this directory.
+    #[arg(long, value_name = "DIR", help_heading = "Workers")]
+    pub state: Option<PathBuf>,
+    /// Maximum time to wait for workers to register.
+    #[arg(
+        long,
+        value_name = "TIME",
+        default_value = "30s",
+        value_parser = crate::cli::parse_seconds_or_duration,
+        help_heading = "Workers"
+    )]
+    pub timeout: Duration,
+    /// Maximum duration of the whole run.
+    #[arg(
+        long,
+        value_name = "TIME",
+        default_value = "30m",
+        value_parser = crate::cli::parse_seconds_or_duration,
+        help_heading = "Workers"
+    )]
+    pub deadline: Duration,
     #[command(flatten)]
     pub output: OutputArgs,
 }

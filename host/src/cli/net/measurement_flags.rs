@@ -20,36 +20,46 @@ use crate::{
 /// Help text for the tolerance syntax.
 pub const TOLERANCES_HELP: &str = "Tolerances between paths:
   PATH [METRIC] within N% of PATH
-  The mean of the first path may be at most N % worse than the mean of the second,
-  for each pair and each set of parameters. Higher is better for bandwidths and rates,
-  lower for latencies, counts and ratios. METRIC defaults to the tool's main metric.
-  If no worker has both paths (pod and host), pairs on the same two nodes are
-  compared. A missing measurement fails any tolerance. If higher is better, N must
-  be below 100. The exit code is 3 if a tolerance is exceeded.
+  The mean of the first path may be at most N % worse than the mean of the second, for each pair and each set of \
+parameters. Higher is better for bandwidths and rates, lower for latencies, counts and ratios. METRIC defaults to the \
+tool's main metric. If no worker has both paths (pod and host), pairs on the same two nodes are compared. A missing \
+measurement fails any tolerance. If higher is better, N must be below 100. The exit code is 3 if a tolerance is \
+exceeded.
 ";
 
 /// Measurement flags.
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Measurement")]
 pub struct MeasureArgs {
-    /// Measurement tool: iperf3-tcp, netperf-tcp-rr, netperf-tcp-stream, qperf-tcp, fortio-tcp, fortio-http, or a
-    /// plugin file.
+    /// Measurement tool, such as iperf3-tcp or qperf-tcp.
+    ///
+    /// One of iperf3-tcp, netperf-tcp-rr, netperf-tcp-stream, qperf-tcp, fortio-tcp, fortio-http, or a plugin file.
     #[arg(long, value_name = "TOOL")]
     pub benchmark: String,
     /// Set a tool parameter (see `plugin inspect`). Repeatable.
     #[arg(long = "set", value_name = "KEY=VALUE")]
     pub sets: Vec<String>,
-    /// Measure every pair with each of these parameter values; several parameters form a matrix. Repeatable.
+    /// Measure every pair with each of these parameter values.
+    ///
+    /// Several parameters form a matrix. Repeatable.
     #[arg(long = "vary", value_name = "KEY=A,B,…")]
     pub vary: Vec<String>,
-    /// Number of samples per pair; with two or more, results include a 95 % confidence interval.
+    /// Number of samples per pair.
+    ///
+    /// With two or more, results include a 95 % confidence interval.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub samples: u32,
     /// Minimum timeout for each task; the tool may request a longer one.
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = crate::cli::parse_seconds_or_duration)]
+    #[arg(
+        long,
+        value_name = "TIME",
+        default_value = "10s",
+        value_parser = crate::cli::parse_seconds_or_duration,
+        hide_short_help = true
+    )]
     pub task_limit: Duration,
     /// Additional program that workers may run, for third-party tools: a name without a path. Repeatable.
-    #[arg(long = "allow", value_name = "PROGRAM")]
+    #[arg(long = "allow", value_name = "PROGRAM", hide_short_help = true)]
     pub allow: Vec<String>,
     #[command(flatten)]
     pub pairs: PairArgs,
@@ -61,30 +71,35 @@ pub struct MeasureArgs {
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Pairs")]
 pub struct PairArgs {
-    /// Measure only worker pairs with this placement: same node, different nodes, different nodes in the same zone, or
+    /// Placements: same-node, other-node, same-zone, other-zone.
+    ///
+    /// Measures only worker pairs with this placement: same node, different nodes, different nodes in the same zone, or
     /// different zones. Several values are combined [default: all].
     #[arg(
         long,
         value_name = "WHERE,…",
         value_delimiter = ',',
         value_parser = PossibleValuesParser::new(Placement::ALL.map(Placement::as_str))
-            .try_map(|word| word.parse::<Placement>())
+            .try_map(|word| word.parse::<Placement>()),
+        hide_possible_values = true
     )]
     pub pairs: Vec<Placement>,
-    /// Measure only these network paths, such as pod, service or host; both workers of a pair must have the path.
+    /// Network paths to measure, such as pod, service or host.
+    ///
+    /// Both workers of a pair must have the path.
     #[arg(long = "path", value_name = "PATH,…", value_delimiter = ',')]
     pub paths: Vec<String>,
     /// Run clients only on this node. Repeatable.
-    #[arg(long = "client-node", value_name = "NODE")]
+    #[arg(long = "client-node", value_name = "NODE", hide_short_help = true)]
     pub client_nodes: Vec<String>,
     /// Run servers only on this node. Repeatable.
-    #[arg(long = "server-node", value_name = "NODE")]
+    #[arg(long = "server-node", value_name = "NODE", hide_short_help = true)]
     pub server_nodes: Vec<String>,
     /// Run clients only on this worker. Repeatable.
-    #[arg(long = "client-worker", value_name = "WORKER")]
+    #[arg(long = "client-worker", value_name = "WORKER", hide_short_help = true)]
     pub client_workers: Vec<String>,
     /// Run servers only on this worker. Repeatable.
-    #[arg(long = "server-worker", value_name = "WORKER")]
+    #[arg(long = "server-worker", value_name = "WORKER", hide_short_help = true)]
     pub server_workers: Vec<String>,
 }
 
@@ -92,11 +107,14 @@ pub struct PairArgs {
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Thresholds")]
 pub struct ThresholdArgs {
-    /// Pass/fail threshold that determines the exit code: METRIC OP LIMIT, for example
-    /// `network_bandwidth_bits_per_second >= 1000000000`. Repeatable.
+    /// Pass/fail threshold: METRIC OP LIMIT.
+    ///
+    /// Thresholds determine the exit code, for example `network_bandwidth_bits_per_second >= 1000000000`. Repeatable.
     #[arg(long = "threshold", value_name = "EXPRESSION")]
     pub thresholds: Vec<String>,
-    /// How much worse one path may perform than another, for example `pod within 10% of host` (see below). Repeatable.
+    /// How much worse one path may perform than another.
+    ///
+    /// For example, `pod within 10% of host` (see below). Repeatable.
     #[arg(long = "tolerance", value_name = "EXPRESSION")]
     pub tolerances: Vec<Tolerance>,
 }

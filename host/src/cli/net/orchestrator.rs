@@ -14,6 +14,7 @@ use kperf_network::{NetworkRun, RunCertificates, orchestrator::Orchestrator};
 use kperf_pods::StoreLocation;
 use kperf_text::flag;
 
+use super::MANUAL_START_EXAMPLES;
 use crate::{
     cli::{
         net::{
@@ -117,57 +118,69 @@ fn measure(
 
 #[derive(Debug, Args)]
 #[command(
-    after_long_help = "`net launch` starts the orchestrator in a cluster. To start it manually on your own machines:
-  kperf-host net orchestrator --config measurement.yaml --listen 0.0.0.0:6000 --tls certificates --state state \\
-      --workers 3 --results results.json
-  kperf-host net worker --orchestrator HOST:6000 --name $(hostname) --node $(hostname) --address host=ADDRESS \\
-      --tls certificates                # ca.pem, worker.pem and worker.key from the orchestrator's directory
+    after_long_help = format!("\
+`net launch` starts the orchestrator in a cluster. You can also start it manually on your own machines. Each worker \
+then needs ca.pem, worker.pem and worker.key from the orchestrator's --tls directory.
+
+With --results-to, the exit code is 0 once the outcome is published, even if the run failed: `net launch` reads and \
+evaluates it.
 
 Measurement file (YAML or JSON; only `benchmark` is required):
   benchmark: iperf3-tcp
-  parameters: {durationSeconds: 5}
-  vary: [{parameter: streams, values: [1, 4]}]
+  parameters: {{durationSeconds: 5}}
+  vary: [{{parameter: streams, values: [1, 4]}}]
   samples: 3
-  pairs: {placements: [other-node], paths: [host]}
+  pairs: {{placements: [other-node], paths: [host]}}
   thresholds: [network_bandwidth_bits_per_second >= 1000000000]
 
-With --results-to, the exit code is 0 once the outcome is published, even if the run failed: `net launch` reads and evaluates it.
-"
+{MANUAL_START_EXAMPLES}")
 )]
 pub struct OrchestratorArgs {
-    /// Measurement file (see below).
+    /// Measurement file (YAML or JSON).
+    ///
+    /// See below for its keys.
     #[arg(long, value_name = "FILE")]
     pub config: PathBuf,
-    /// Measurement tool, by name or plugin file; overrides the tool in the measurement file.
-    #[arg(long, value_name = "TOOL")]
-    pub benchmark: Option<String>,
-    /// Address on which to listen for workers.
-    #[arg(long, value_name = "ADDRESS:PORT", default_value = "0.0.0.0:6000")]
-    pub listen: SocketAddr,
-    /// Directory with the run's TLS certificates; they are generated if it is empty or missing.
-    #[arg(long, value_name = "DIR")]
-    pub tls: PathBuf,
-    /// Directory for the journal and the results; an interrupted run resumes from it.
-    #[arg(long, value_name = "DIR")]
-    pub state: PathBuf,
     /// Number of workers to wait for.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(2..=10_000))]
     pub workers: u32,
-    /// Maximum time to wait for workers to register, and for lost workers to reconnect.
+    /// Directory with the run's TLS certificates.
+    ///
+    /// The certificates are generated if the directory is empty or missing.
+    #[arg(long, value_name = "DIR")]
+    pub tls: PathBuf,
+    /// Directory for the journal and the results.
+    ///
+    /// An interrupted run resumes from this directory.
+    #[arg(long, value_name = "DIR")]
+    pub state: PathBuf,
+    /// Measurement tool, by name or plugin file.
+    ///
+    /// Overrides the tool in the measurement file.
+    #[arg(long, value_name = "TOOL")]
+    pub benchmark: Option<String>,
+    /// Address to listen on for workers.
+    #[arg(long, value_name = "ADDRESS:PORT", default_value = "0.0.0.0:6000")]
+    pub listen: SocketAddr,
+    /// Maximum time to wait for workers.
+    ///
+    /// Applies to their registration, and to the reconnection of lost workers.
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = crate::cli::parse_seconds_or_duration)]
     pub timeout: Duration,
     /// Maximum duration of the whole run.
     #[arg(long, value_name = "TIME", default_value = "30m", value_parser = crate::cli::parse_seconds_or_duration)]
     pub deadline: Duration,
-    /// Write a results file at the end, with every task and the full tool output.
+    /// Write a results file at the end.
+    ///
+    /// The file has every task and the full tool output.
     #[arg(long, value_name = "FILE")]
     pub results: Option<PathBuf>,
     /// Publish progress and results to existing ConfigMaps in the cluster where the orchestrator runs:
     /// kube:NAMESPACE/NAME.
-    #[arg(long, value_name = "PLACE")]
+    #[arg(long, value_name = "PLACE", hide_short_help = true)]
     pub results_to: Option<StoreLocation>,
     /// Use the current context for --results-to even if it matches a glob in $KPERF_PROTECTED_CONTEXTS.
-    #[arg(long, requires = "results_to")]
+    #[arg(long, requires = "results_to", hide_short_help = true)]
     pub allow_protected_context: bool,
     #[command(flatten)]
     pub output: OutputArgs,

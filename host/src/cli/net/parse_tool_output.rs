@@ -62,22 +62,29 @@ pub(super) fn run(args: &ParseArgs) -> Result<Exit, ExitError> {
 }
 
 #[derive(Debug, Args)]
-#[command(after_long_help = "Prints one JSON object:
-  {\"benchmark\": …, \"metrics\": [{\"name\", \"value\", \"unit\", \"labels\": {…}}]}   exit 0
-  {\"benchmark\": …, \"error\": {\"class\", \"message\"}}                          exit 8
+#[command(after_long_help = "\
+Prints one JSON object. The exit code is 0 for a result and 8 for an error:
+  {\"benchmark\": …, \"metrics\": [{\"name\", \"value\", \"unit\", \"labels\": {…}}]}
+  {\"benchmark\": …, \"error\": {\"class\", \"message\"}}
 
 Examples:
+  iperf3 --server --bind 127.0.0.1 --one-off --daemon && sleep 1
+  iperf3 --client 127.0.0.1 --time 1 --json > iperf3.json 2> errors.txt
   kperf-host net parse --benchmark iperf3-tcp iperf3.json
-  fortio load -json - … 2>&1 | kperf-host net parse --benchmark fortio-tcp -
-  kperf-host net parse --benchmark ./mine.wasm --exit-code 1 --stderr err.txt out.txt
-")]
+  # Read standard input
+  kperf-host net parse --benchmark iperf3-tcp - < iperf3.json
+  # Pass the tool's exit code and standard error too
+  kperf-host net parse --benchmark iperf3-tcp --exit-code 0 \\
+    --stderr errors.txt iperf3.json")]
 pub struct ParseArgs {
-    /// Measurement tool: iperf3-tcp, netperf-tcp-rr, netperf-tcp-stream, qperf-tcp, fortio-tcp, fortio-http, or a
-    /// plugin file.
+    /// Measurement tool, such as iperf3-tcp or qperf-tcp.
+    ///
+    /// One of iperf3-tcp, netperf-tcp-rr, netperf-tcp-stream, qperf-tcp, fortio-tcp, fortio-http, or a plugin file.
     #[arg(long, value_name = "TOOL")]
     pub benchmark: String,
-    /// Command line that produced the output, for details that the output lacks. Uses shell quoting; it is not
-    /// executed.
+    /// Command line that produced the output.
+    ///
+    /// Provides details that the output lacks. Uses shell quoting; it is not executed.
     #[arg(long, value_name = "COMMAND")]
     pub command: Option<String>,
     /// Exit code of the tool.
@@ -92,7 +99,9 @@ pub struct ParseArgs {
     /// File with the tool's standard error, if it was captured separately.
     #[arg(long, value_name = "FILE")]
     pub stderr: Option<PathBuf>,
-    /// File with the tool's standard output, or with both streams combined; - reads standard input.
+    /// File with the tool's standard output.
+    ///
+    /// The file may also have both streams combined; - reads standard input.
     #[arg(value_name = "STDOUT_FILE")]
     pub stdout: PathBuf,
 }

@@ -90,18 +90,21 @@ fn load_run(
 }
 
 #[derive(Debug, Args)]
-#[command(after_long_help = format!("{TOLERANCES_HELP}
+#[command(after_long_help = format!("\
+{TOLERANCES_HELP}
 Examples:
+  kperf-host net run --benchmark iperf3-tcp --set durationSeconds=1 \\
+    --path loopback,loopback6 --results results.json
   kperf-host net report results.json
-  kperf-host net report results.json --tolerance 'pod within 10% of host' --output pushgateway=http://127.0.0.1:9091
-  kperf-host net report theirs.json --benchmark netperf-tcp-rr --output json
-"))]
+  kperf-host net report results.json --output html=report.html \\
+    --tolerance 'loopback6 within 50% of loopback'"))]
 pub struct ReportArgs {
     /// Results file to read.
     #[arg(value_name = "RESULTS_FILE")]
     pub results: PathBuf,
-    /// Tool that produced the output, by name or plugin file. Required for files that contain only raw tool output;
-    /// otherwise it must match the tool recorded in the file.
+    /// Tool that produced the output, by name or plugin file.
+    ///
+    /// Required for files that contain only raw tool output; otherwise it must match the tool recorded in the file.
     #[arg(long, value_name = "TOOL")]
     pub benchmark: Option<String>,
     #[command(flatten)]

@@ -68,18 +68,22 @@ pub fn run(args: WorkerArgs) -> Result<Exit, ExitError> {
 }
 
 #[derive(Debug, Args)]
+#[command(after_long_help = super::MANUAL_START_EXAMPLES)]
 pub struct WorkerArgs {
     /// Host and port of the orchestrator.
     #[arg(long, value_name = "HOST:PORT")]
     pub orchestrator: String,
-    /// Name of this worker, unique within the run; in a cluster, the pod name.
+    /// Unique name of this worker.
+    ///
+    /// The name must be unique within the run. In a cluster, it is the pod name.
     #[arg(long, value_name = "NAME", env = "KPERF_WORKER_NAME")]
     pub name: String,
-    /// Address at which this worker's servers are reachable over a path: `pod=10.0.0.7`, `service=NAME`. The first is
-    /// the worker's own address. Repeatable.
+    /// Address of this worker's servers on a network path.
+    ///
+    /// For example, `pod=10.0.0.7`, `service=NAME`. The first is the worker's own address. Repeatable.
     #[arg(long = "address", value_name = "PATH=HOST", required = true)]
     pub addresses: Vec<String>,
-    /// Name of the worker's node.
+    /// Node of the worker.
     #[arg(long, value_name = "NAME", default_value = "", env = "KPERF_NODE_NAME")]
     pub node: String,
     /// Zone of the worker's node.
@@ -88,16 +92,24 @@ pub struct WorkerArgs {
     /// Directory with the run's TLS certificates.
     #[arg(long, value_name = "DIR")]
     pub tls: PathBuf,
-    /// Additional program that the worker may run, for third-party tools: a name without a path. Repeatable.
+    /// Additional program that the worker may run.
+    ///
+    /// For third-party tools: a name without a path. Repeatable.
     #[arg(long = "allow", value_name = "PROGRAM")]
     pub allow: Vec<String>,
-    /// Maximum time to keep trying to connect to the orchestrator.
+    /// Timeout for connecting to the orchestrator.
+    ///
+    /// The worker retries until the timeout.
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = crate::cli::parse_seconds_or_duration)]
     pub timeout: Duration,
-    /// Exit after this long, regardless of the orchestrator.
+    /// Maximum lifetime of the worker.
+    ///
+    /// The worker exits after this long, regardless of the orchestrator.
     #[arg(long, value_name = "TIME", default_value = "30m", value_parser = crate::cli::parse_seconds_or_duration)]
     pub deadline: Duration,
-    /// Exit instead of reconnecting when the connection to the orchestrator is lost.
+    /// Exit if the connection to the orchestrator is lost.
+    ///
+    /// By default, the worker reconnects.
     #[arg(long)]
     pub no_rejoin: bool,
 }

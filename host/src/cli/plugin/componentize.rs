@@ -19,6 +19,11 @@ use crate::{
 };
 
 #[derive(Debug, Args)]
+#[command(after_long_help = "Examples:
+  # Compile the C example with Zig, and convert the module
+  zig cc -target wasm32-wasi -std=gnu23 -O2 -mexec-model=reactor \\
+    examples/languages/c-generator/*.c -o core.wasm
+  kperf-host plugin component core.wasm --output hot-pods.wasm")]
 pub struct ComponentArgs {
     /// Core WebAssembly module to convert.
     #[arg(value_name = "FILE")]

@@ -85,13 +85,18 @@ pub(super) fn published_entry(reference: &str) -> Result<PublishedPlugin, ExitEr
 }
 
 #[derive(Debug, Args)]
+#[command(after_long_help = "Examples:
+  kperf-host plugin inspect quorum_list
+  kperf-host plugin inspect quorum_list --output json")]
 pub struct InspectArgs {
     /// Path, built-in plugin name, or registry reference.
     pub plugin: String,
     /// Output format.
     #[arg(short, long, value_name = "FORMAT", default_value = "text")]
     pub output: Format,
-    /// Print a published plugin's entry for the list that `plugin search` reads.
+    /// Print a published plugin's entry for `plugin search`.
+    ///
+    /// The entry belongs in the list that `plugin search` reads.
     #[arg(long, conflicts_with = "output")]
     pub entry: bool,
 }

@@ -34,6 +34,9 @@ pub(super) fn run(args: &ListArgs) -> Result<Exit, ExitError> {
 }
 
 #[derive(Debug, Args)]
+#[command(after_long_help = "Examples:
+  kperf-host plugin list
+  kperf-host plugin list --output json")]
 pub struct ListArgs {
     /// Output format.
     #[arg(short, long, value_name = "FORMAT", default_value = "text")]

@@ -47,14 +47,22 @@ const WORLDS: [&str; 4] = ["benchmark", "exporter", "generator", "tool"];
 const LANGUAGES: [&str; 5] = ["c", "go", "javascript", "python", "rust"];
 
 #[derive(Debug, Args)]
+#[command(after_long_help = "\
+The project's README explains how to build and use the plugin.
+
+Examples:
+  kperf-host plugin new hot_pods
+  kperf-host plugin new my_exporter --world exporter --language python")]
 pub struct NewArgs {
     /// Name of the plugin and its directory: lower-case words separated by `-` or `_`.
     pub name: String,
-    /// Kind of plugin (its WIT world).
-    #[arg(long, value_name = "WORLD", default_value = "generator", value_parser = WORLDS)]
+    /// Kind of plugin: generator, benchmark, exporter or tool.
+    ///
+    /// The kind is the plugin's WIT world.
+    #[arg(long, value_name = "WORLD", default_value = "generator", value_parser = WORLDS, hide_possible_values = true)]
     pub world: String,
-    /// Programming language of the project.
-    #[arg(long, value_name = "LANGUAGE", default_value = "rust", value_parser = LANGUAGES)]
+    /// Language: rust, go, c, python or javascript.
+    #[arg(long, value_name = "LANGUAGE", default_value = "rust", value_parser = LANGUAGES, hide_possible_values = true)]
     pub language: String,
     /// Directory to create [default: ./NAME].
     #[arg(long, value_name = "DIR")]

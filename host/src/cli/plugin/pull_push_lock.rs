@@ -24,6 +24,10 @@ use crate::{
 };
 
 #[derive(Debug, Args)]
+#[command(after_long_help = "Examples:
+  # With a registry on a local port
+  kperf-host plugin push stale_get oci://localhost:5000/stale-get:1.0
+  kperf-host plugin pull oci://localhost:5000/stale-get:1.0 --output get.wasm")]
 pub struct PullArgs {
     /// Plugin to download: `oci://HOST/NAME:TAG` or `oci://HOST/NAME@sha256:DIGEST`.
     #[arg(value_name = "REFERENCE")]
@@ -34,21 +38,32 @@ pub struct PullArgs {
 }
 
 #[derive(Debug, Args)]
+#[command(after_long_help = "Examples:
+  # With a registry on a local port
+  kperf-host plugin push stale_get oci://localhost:5000/stale-get:1.0")]
 pub struct PushArgs {
     /// Component to publish: a path or the name of a built-in plugin.
     pub plugin: String,
-    /// Destination, `oci://HOST/NAME:TAG`. Uses the credentials from `docker login` or `podman login`.
+    /// Destination, `oci://HOST/NAME:TAG`.
+    ///
+    /// Uses the credentials from `docker login` or `podman login`.
     #[arg(value_name = "REFERENCE")]
     pub reference: Reference,
 }
 
 #[derive(Debug, Args)]
+#[command(after_long_help = "Examples:
+  kperf-host plugin lock examples/profiles/mixed-with-plugin.yaml")]
 pub struct LockArgs {
-    /// Load profiles or runner group files; the lock file is written to the directory of each.
+    /// Load profiles or runner group files.
+    ///
+    /// The lock file is written to the directory of each.
     #[arg(required_unless_present = "plugins", value_name = "FILE")]
     pub files: Vec<PathBuf>,
-    /// Pin a plugin that you pass on the command line, such as a benchmark or an exporter, in the lock file of the
-    /// working directory. Repeatable.
+    /// Pin a plugin that you pass on the command line.
+    ///
+    /// For example, a benchmark or an exporter. The plugin is pinned in the lock file of the working directory.
+    /// Repeatable.
     #[arg(long = "plugin", value_name = "PLUGIN")]
     pub plugins: Vec<String>,
 }

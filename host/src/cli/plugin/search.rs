@@ -56,15 +56,20 @@ pub(super) fn run(args: &SearchArgs) -> Result<Exit, ExitError> {
 }
 
 #[derive(Debug, Args)]
+#[command(after_long_help = "Examples:
+  kperf-host plugin search watch")]
 pub struct SearchArgs {
-    /// Search terms; all must occur in the name or summary. Without terms, all published plugins are listed.
+    /// Search terms; all must occur in the name or summary.
+    ///
+    /// Without terms, all published plugins are listed.
     #[arg(value_name = "WORD")]
     pub words: Vec<String>,
     /// Search this list of published plugins instead of the built-in list.
     #[arg(long, value_name = "FILE")]
     pub list: Option<PathBuf>,
-    /// Download each matching published plugin and verify it against its entry. The exit code is 5 if any plugin
-    /// differs.
+    /// Download and verify each matching published plugin.
+    ///
+    /// Each plugin is verified against its entry. The exit code is 5 if any plugin differs.
     #[arg(long, conflicts_with = "output")]
     pub check: bool,
     /// Output format.

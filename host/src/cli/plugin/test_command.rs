@@ -58,12 +58,12 @@ pub(super) fn run(args: &TestArgs) -> Result<Exit, ExitError> {
 }
 
 #[derive(Debug, Args)]
-#[command(after_long_help = "Examples:
-  kperf-host plugin test target/wasm32-wasip2/release/hot_pods.wasm
-  kperf-host plugin test hot_pods.wasm --set pods=3 --output junit=plugin.xml
-
+#[command(after_long_help = "\
 No requests are sent. The exit code is 5 if a check fails.
-")]
+
+Examples:
+  kperf-host plugin test stale_get
+  kperf-host plugin test stale_get --set name=node-1 --output junit=plugin.xml")]
 pub struct TestArgs {
     /// Plugin to test: a path or the name of a built-in plugin.
     pub plugin: String,

@@ -28,7 +28,12 @@ fn flag_values_follow_schema_types() {
     let flags = schema_flags(&schema);
     let keys: Vec<&str> = flags.iter().map(|flag| flag.key.as_str()).collect();
     assert_eq!(keys, ["a", "b", "c", "d"]);
-    assert_eq!(flags[0].help, "How many. [default: 5]");
+    let arg = flags[0].to_arg(60);
+    assert_eq!(arg.get_help().unwrap().to_string(), "How many [default: 5]");
+    assert_eq!(
+        arg.get_long_help().unwrap().to_string(),
+        "How many. [default: 5]"
+    );
     assert_eq!(flags[0].parse_value("7"), json!(7));
     assert_eq!(flags[0].parse_value("seven"), json!("seven"));
     assert_eq!(flags[1].parse_value("7"), json!("7"));
