@@ -87,7 +87,7 @@ impl ThresholdStatus {
 }
 
 /// Returns true if the load generator was the bottleneck, so that the metrics do not describe the server.
-pub fn is_generator_bottleneck(report: &Report) -> bool {
+fn is_generator_bottleneck(report: &Report) -> bool {
     report.load_generator_status() == Some(LoadGeneratorStatus::Saturated)
         && !report.is_server_behind()
 }
