@@ -8,8 +8,10 @@ use crate::task_order::WorkerInfo;
 
 /// Where the two workers of a pair run, relative to each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Placement {
+    /// On the same node.
     SameNode,
     /// On different nodes. In a selection, this matches nodes in any zone.
     OtherNode,
@@ -93,8 +95,10 @@ impl fmt::Display for Placement {
 
 /// The pairs and paths to measure. An empty list matches everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct Selection {
+    /// Where the two workers of a pair run.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub placements: Vec<Placement>,
     /// Network paths, such as `pod` or `service`.

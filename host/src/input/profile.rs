@@ -28,7 +28,11 @@ use http::HeaderValue;
 use jiff::SignedDuration;
 use kperf_cluster::access::grant::Grant;
 use kperf_text::file::{self, Kind};
-pub use runner_group_spec::{GroupFile, parse_group, read_group};
+pub use parse::{PROFILE_KEYS, SPEC_KEYS, request_keys};
+pub use request_kind::{REQUEST_KINDS, RequestKind};
+pub use runner_group_spec::{
+    GROUP_KEYS, GroupFile, MAX_REPORT_PARTS, MAX_RUNNERS, parse_group, read_group,
+};
 use serde_json::Value;
 use yaml_document::Document;
 pub use yaml_document::{from_yaml, yaml_to_json};

@@ -25,18 +25,9 @@ use crate::{
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
 
-/// The configuration of a network benchmark. The file format is YAML or JSON:
-///
-/// ```yaml
-/// benchmark: iperf3-tcp
-/// parameters: {durationSeconds: 5}
-/// vary:
-///   - {parameter: streams, values: [1, 4]}
-/// samples: 3
-/// pairs: {placements: [other-node], paths: [pod, host]}
-/// tolerances: [pod within 10% of host]
-/// ```
+/// The configuration of a network benchmark. The file format is YAML or JSON.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Measurement {
     /// The name of a built-in tool, or the path of a plugin file.
@@ -53,11 +44,12 @@ pub struct Measurement {
     /// The minimum timeout of one task. The tool may request a longer timeout.
     #[serde(default = "default_task_limit_seconds")]
     pub task_limit_seconds: u64,
-    /// The pairs and paths to measure.
+    /// The pairs and paths to measure. An empty or missing list matches everything.
     #[serde(default)]
     pub pairs: Selection,
     /// How much worse one path may be than another: `pod within 10% of host`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
     pub tolerances: Vec<Tolerance>,
     /// Thresholds on the results, as in profiles: `network_bandwidth_bits_per_second >= 1000000000`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -68,10 +60,12 @@ pub struct Measurement {
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Axis {
     /// A key in the tool's configuration.
     pub parameter: String,
+    /// The values to measure.
     pub values: Vec<Value>,
 }
 

@@ -32,6 +32,7 @@ pub struct Lock {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct LockEntry {
     /// Digest of the component: `sha256:…`.

@@ -13,17 +13,23 @@ const DEFAULT_LIST: &str = include_str!("published.yaml");
 
 /// A list entry, as written by `plugin inspect --entry`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct PublishedPlugin {
+    /// The name of the plugin.
     pub name: String,
+    /// The version of the plugin.
     pub version: String,
+    /// The kind of plugin, such as `generator` or `exporter`.
     pub world: String,
+    /// A one-sentence description.
     pub summary: String,
     /// The reference by manifest digest, so that moving a tag has no effect.
     pub reference: String,
     /// The digest of the component.
     pub sha256: String,
-    /// The required grants. `None` if they depend on a configuration for which the plugin has no default.
+    /// The required grants. Null if they depend on a configuration for which the plugin has no default.
+    #[cfg_attr(feature = "schema", schemars(with = "Option<Vec<String>>"))]
     pub grants: Option<Vec<Grant>>,
 }
 

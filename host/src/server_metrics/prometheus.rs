@@ -23,7 +23,7 @@ use std::{
 
 pub use client::{Client, ClientError};
 pub use evaluate::{QueryResults, Window};
-pub use queries_file::{Aggregate, OnEmpty, Queries, QueriesError, Query};
+pub use queries_file::{Aggregate, OnEmpty, Queries, QueriesError, QueriesFile, Query};
 
 use kperf_engine::StopSignal;
 use kperf_report::{EndState, Metric, Report};

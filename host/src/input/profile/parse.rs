@@ -17,7 +17,8 @@ use super::{
 };
 use crate::plugins;
 
-const TOP_LEVEL_KEYS: &[&str] = &[
+/// The top-level keys of a profile.
+pub const PROFILE_KEYS: &[&str] = &[
     "version",
     "description",
     "thresholds",
@@ -26,7 +27,7 @@ const TOP_LEVEL_KEYS: &[&str] = &[
     "specs",
     "spec",
 ];
-const SPEC_KEYS: &[&str] = &[
+pub const SPEC_KEYS: &[&str] = &[
     "name",
     "as",
     "rate",
@@ -39,6 +40,14 @@ const SPEC_KEYS: &[&str] = &[
     "maxRetries",
     "requests",
 ];
+
+/// Returns the keys of an entry of `requests`.
+pub fn request_keys() -> Vec<&'static str> {
+    let mut keys = vec!["shares"];
+    keys.extend(REQUEST_KINDS.iter().map(|kind| kind.key));
+    keys.extend(["plugin", "sha256", "config"]);
+    keys
+}
 
 pub(super) fn from_document(
     document: Document,
@@ -94,7 +103,7 @@ impl FieldReader<'_> {
                 return Default::default();
             }
         };
-        self.check_keys("", top, TOP_LEVEL_KEYS);
+        self.check_keys("", top, PROFILE_KEYS);
         let problems_before = self.problems.len();
         let version = self.integer("", top, "version").unwrap_or(0);
         if version != 1 && self.problems.len() == problems_before {
@@ -251,10 +260,7 @@ impl FieldReader<'_> {
             );
             return None;
         };
-        let mut known = vec!["shares"];
-        known.extend(REQUEST_KINDS.iter().map(|kind| kind.key));
-        known.extend(["plugin", "sha256", "config"]);
-        let all_known = self.check_keys(path, map, &known);
+        let all_known = self.check_keys(path, map, &request_keys());
         let shares = self.shares(path, map);
 
         let kinds: Vec<_> = REQUEST_KINDS

@@ -3,10 +3,10 @@
 //! Only key names are listed here, for line numbers and suggestions. The plugin validates the values.
 
 #[derive(Debug)]
-pub(super) struct RequestKind {
+pub struct RequestKind {
     /// kperf's name for the kind.
-    pub(super) key: &'static str,
-    pub(super) plugin: &'static str,
+    pub key: &'static str,
+    pub plugin: &'static str,
     /// Keys with string values.
     pub(super) string_keys: &'static [&'static str],
     /// Keys with numeric or boolean values.
@@ -27,7 +27,7 @@ const OBJECT_KEYS: &[&str] = &["group", "version", "resource", "namespace", "nam
 const LEGACY_SELECTOR: &[(&str, &str)] = &[("seletor", "selector")];
 
 /// All request kinds, in the order in which kperf checks for them.
-pub(super) const REQUEST_KINDS: &[RequestKind] = &[
+pub const REQUEST_KINDS: &[RequestKind] = &[
     RequestKind {
         key: "staleList",
         plugin: "stale_list",
@@ -104,7 +104,7 @@ pub(super) const REQUEST_KINDS: &[RequestKind] = &[
 
 impl RequestKind {
     /// All accepted keys, including legacy names.
-    pub(super) fn keys(&self) -> Vec<&'static str> {
+    pub fn keys(&self) -> Vec<&'static str> {
         let legacy_names = self.legacy_keys.iter().map(|(legacy, _)| legacy);
         self.string_keys
             .iter()

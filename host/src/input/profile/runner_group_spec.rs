@@ -15,7 +15,8 @@ use super::{
     yaml_fields::{FieldReader, get_non_null, to_string_list},
 };
 
-const TOP_LEVEL_KEYS: &[&str] = &[
+/// The top-level keys of a runner group file.
+pub const GROUP_KEYS: &[&str] = &[
     "count",
     "loadProfile",
     "nodeAffinity",
@@ -32,8 +33,8 @@ const TOP_LEVEL_KEYS: &[&str] = &[
     "reportParts",
 ];
 /// The largest Job for which Kubernetes counts failures per index.
-const MAX_COUNT: i64 = 100_000;
-const MAX_REPORT_PARTS: i64 = 64;
+pub const MAX_RUNNERS: i64 = 100_000;
+pub const MAX_REPORT_PARTS: i64 = 64;
 
 /// A runner group spec file, as written. The fields from `name` onwards are not part of kperf's format.
 #[derive(Clone, Debug)]
@@ -124,12 +125,12 @@ impl FieldReader<'_> {
             );
             return None;
         };
-        self.check_keys("", top, TOP_LEVEL_KEYS);
+        self.check_keys("", top, GROUP_KEYS);
         if get_non_null(top, "loadProfile").is_none() {
             self.add_problem("loadProfile", "a runner group needs a load profile");
         }
         let count = self.integer("", top, "count");
-        let count = self.check_range("count", count.unwrap_or(0), 1, MAX_COUNT);
+        let count = self.check_range("count", count.unwrap_or(0), 1, MAX_RUNNERS);
         let ready_timeout = self.duration("", top, "readyTimeout");
         let report_parts = self
             .integer("", top, "reportParts")

@@ -1,21 +1,4 @@
-//! Parses the queries file.
-//!
-//! ```yaml
-//! scrapeInterval: 30s            # of Prometheus; also the default step of range queries
-//! settle: 30s                    # how long to wait after a run, so that its end is scraped
-//! queries:
-//!   - name: api_p99              # name of the metric in the report
-//!     expr: histogram_quantile(0.99, sum by (le) (rate(apiserver_request_duration_seconds_bucket[$window])))
-//!     unit: seconds
-//!     thresholds: ["<= 500ms"]
-//!   - name: api_memory
-//!     expr: process_resident_memory_bytes{job="apiserver"}
-//!     aggregate: max             # over all steps in the window; default: the value at its end
-//!     severity: warning          # a failed threshold does not change the exit code
-//!     empty: pass                # allow an empty result (default: fail; zero: treat it as 0)
-//! ```
-//!
-//! `$window` expands to the length of the window in whole seconds (`42s`), and `$rate` to four scrape intervals.
+//! Parses the queries file, whose keys are the fields of [`QueriesFile`].
 
 use std::{path::Path, time::Duration};
 
@@ -48,6 +31,7 @@ pub struct QueriesError {
 
 /// Reduces the values of a series within the window to one value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Aggregate {
     Max,
@@ -59,6 +43,7 @@ pub enum Aggregate {
 
 /// How an empty result affects the thresholds of a query.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum OnEmpty {
     /// The thresholds fail.
@@ -74,6 +59,7 @@ pub enum OnEmpty {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 enum Severity {
     #[default]
@@ -110,34 +96,57 @@ pub struct Queries {
     pub warnings: Vec<String>,
 }
 
-#[derive(Deserialize)]
+/// PromQL queries, and thresholds on their results.
+#[derive(Debug, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-struct QueriesFile {
+pub struct QueriesFile {
+    /// The scrape interval of Prometheus, from 100ms to 24h.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schemars(extend("default" = format!("{DEFAULT_SCRAPE_INTERVAL:?}"))))]
     scrape_interval: Option<String>,
+    /// How long to wait after a run, so that its end is scraped. Defaults to `scrapeInterval`.
     #[serde(default)]
     settle: Option<String>,
+    /// The queries.
+    #[cfg_attr(
+        feature = "schema",
+        schemars(with = "Vec<QueryEntry>", length(min = 1))
+    )]
     queries: Vec<Value>,
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct QueryEntry {
+    /// The name of the metric in the report: letters, digits and the characters `_-.:/`. Must be unique.
     name: String,
+    /// PromQL. `$window` expands to the length of the window in whole seconds, such as `42s`, and `$rate` to four scrape
+    /// intervals.
     expr: String,
+    /// The unit of the result, such as `seconds`, `ratio` or `bytes`. Required if a threshold has a unit.
     #[serde(default)]
     unit: String,
+    /// Makes this a range query, and reduces the values in the window to one. By default, the result is the value at the
+    /// end of the window.
     #[serde(default)]
     aggregate: Option<Aggregate>,
+    /// The step of the range query; requires `aggregate`. Defaults to `scrapeInterval`.
     #[serde(default)]
     step: Option<String>,
+    /// Comparisons that every series of the result must pass, such as `<= 500ms`.
     #[serde(default)]
     thresholds: Vec<String>,
+    /// With `warning`, a failed threshold does not change the exit code.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schemars(extend("default" = "error")))]
     severity: Severity,
+    /// How an empty result affects the thresholds.
     #[serde(default)]
+    #[cfg_attr(feature = "schema", schemars(extend("default" = "fail")))]
     empty: OnEmpty,
-    /// Documents the query in the file.
+    /// A comment, which has no effect.
     #[serde(default)]
     #[allow(dead_code, reason = "only documents the query in the file")]
     description: String,

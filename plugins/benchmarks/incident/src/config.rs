@@ -1,11 +1,11 @@
 //! Parses and validates the incident file.
 
 use kperf_formats::go_duration::parse;
-use kperf_sdk::benchmark::prelude::*;
+use kperf_sdk::{benchmark::prelude::*, config::schema};
 use serde_json::Map;
 
 use crate::{
-    object_spec::Objects,
+    object_spec::{ObjectFields, Objects},
     slow_webhooks::WebhookConfig,
     variable_substitution::{self, Variables},
 };
@@ -23,7 +23,7 @@ const MAX_SAFE_BYTES: u64 = 256 << 20;
 #[serde(deny_unknown_fields)]
 #[schemars(extend("recognises" = [
     {"name": "incident", "keys": ["incident", "quiet"], "variables": "variables"},
-]))]
+], "$defs" = nested_schemas()))]
 pub(crate) struct Config {
     /// A short description of the incident.
     incident: String,
@@ -46,6 +46,36 @@ pub(crate) struct Config {
     /// Confirms that the cluster is not needed after the run. Required if the objects may fill its database.
     #[serde(default)]
     disposable: Value,
+}
+
+/// Describes nested values for the reference and for editors. [`Config`] does not refer to these schemas, because a value
+/// can be validated only after its variables are substituted.
+fn nested_schemas() -> Value {
+    let period = |description: &str, seconds: u64| {
+        json!({
+            "description": format!("{description}, in seconds or with a unit; at least {MIN_SECONDS}s."),
+            "type": ["integer", "string"],
+            "default": format!("{seconds}s"),
+        })
+    };
+    let Periods {
+        before,
+        during,
+        after,
+    } = Periods::DEFAULT;
+    json!({
+        "objects": schema::<ObjectFields>(None),
+        "webhook": schema::<WebhookConfig>(None),
+        "times": {
+            "type": "object",
+            "additionalProperties": false,
+            "properties": {
+                "before": period("How long to measure the baseline", before),
+                "during": period("How long the incident lasts", during),
+                "after": period("How long to measure the recovery", after),
+            },
+        },
+    })
 }
 
 impl Config {

@@ -21,15 +21,24 @@ pub(crate) struct Objects {
     variables: Variables,
 }
 
-#[derive(Deserialize)]
+/// Objects that are created from one manifest.
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct Fields {
+pub(crate) struct ObjectFields {
+    /// A Kubernetes manifest with `apiVersion`, `kind` and `metadata.name`. Use `$index` to give each object its own
+    /// name.
     #[serde(rename = "manifest")]
+    #[schemars(with = "serde_json::Map<String, Value>")]
     _manifest: serde::de::IgnoredAny,
+    /// Number of objects. Defaults to 1 or, in `happens` with a `rate`, to as many as the rate allows during the
+    /// incident.
     count: Option<u64>,
+    /// Objects created per second. By default, or with 0, there is no rate limit.
+    #[schemars(range(min = 0))]
     rate: Option<f64>,
-    /// The length of the text that replaces `$payload`.
+    /// Length in bytes of the text that replaces `$payload`.
     #[serde(default)]
+    #[schemars(range(max = MAX_PAYLOAD_BYTES))]
     payload: u64,
 }
 
@@ -44,7 +53,7 @@ impl Objects {
         let invalid = |field: &str, message: String| {
             Failure::invalid_config(format!("{key}.{field}"), message)
         };
-        let fields: Fields = crate::config::deserialize_at(key, fields)?;
+        let fields: ObjectFields = crate::config::deserialize_at(key, fields)?;
         let payload_bytes = usize::try_from(fields.payload).unwrap_or(usize::MAX);
         if payload_bytes > MAX_PAYLOAD_BYTES {
             let message = format!(

@@ -20,18 +20,20 @@ const PROBE_INTERVAL_MS: u64 = 200;
 /// The label of probe objects, which always trigger a webhook call regardless of the configured resources.
 const PROBE_LABEL: &str = "incident-webhook";
 
-#[derive(Clone, Debug, Deserialize)]
+/// A webhook that kperf-host serves. Requires `resources` or `converts`.
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct WebhookConfig {
-    /// The delay of each call during the incident.
+    /// The delay of each call during the incident, from 1ms to 25s.
     #[serde(rename = "delay", deserialize_with = "deserialize_delay_ms")]
+    #[schemars(with = "String")]
     pub(crate) delay_ms: u64,
     /// The resources in the incident's namespace whose changes call the webhook, such as `deployments.apps`.
     #[serde(default)]
     pub(crate) resources: Vec<String>,
-    /// The name of a CRD whose custom resources the webhook converts, such as `widgets.example.com`.
+    /// The name of a CRD in `objects` whose custom resources the webhook converts, such as `widgets.example.com`.
     pub(crate) converts: Option<String>,
-    /// The address at which API servers reach this machine. If empty, the local address from which this machine reaches
+    /// The `HOST:PORT` at which API servers reach this machine. If empty, the local address from which this machine reaches
     /// them.
     #[serde(default)]
     pub(crate) address: String,
