@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../../docs/schemas/runner-group.schema.json
 # Five runners mix a kperf request type with a third-party generator. Build the generator first:
 #
 #   (cd examples/plugin-third-party && cargo build --release --target wasm32-wasip2)

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../../docs/schemas/load-profile.schema.json
 # Measures watch event latency (`watch_delivery`): patches ConfigMaps while 50 watches receive the changes.
 version: 1
 description: watch event latency

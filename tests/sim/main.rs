@@ -49,6 +49,7 @@ mod plugin_authoring;
 mod plugin_lock;
 mod plugins;
 mod preflight;
+mod reference;
 mod report_command;
 mod result_consistency;
 mod runner_groups;

@@ -12,6 +12,7 @@
 
 mod cluster_command_runner;
 pub mod data_command_checks;
+pub mod generated;
 pub mod process_memory;
 pub mod public_interface;
 pub mod report_assertions;

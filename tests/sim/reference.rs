@@ -1,0 +1,14 @@
+//! Generates `docs/reference/` and `docs/schemas/`, and fails if the committed files differ. Set `KPERF_BLESS=1` to
+//! rewrite them.
+
+mod builtin_plugins;
+mod cli_page;
+mod environment_variables;
+mod file_format_pages;
+mod file_schemas;
+mod incident_schema;
+mod key_table;
+mod markdown;
+mod plugins_page;
+mod profile_schema;
+mod schema_validation;

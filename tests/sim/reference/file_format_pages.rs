@@ -1,0 +1,97 @@
+//! Generates the tables in the reference pages of file formats.
+
+use std::fs;
+
+use kperf_host::{
+    input::profile::REQUEST_KINDS,
+    network_benchmark::Measurement,
+    plugins::{lockfile::LockEntry, plugin_index::PublishedPlugin},
+    server_metrics::prometheus::QueriesFile,
+};
+use kperf_sdk::config::schema;
+use kperf_tests::{generated::assert_sections_current, repo_root};
+use serde_json::Value;
+
+use super::{
+    builtin_plugins::PLUGINS,
+    incident_schema,
+    key_table::{input_keys, output_fields},
+    markdown::{code, escape, heading_link},
+    profile_schema,
+};
+
+#[test]
+fn load_profile_page_is_current() {
+    let kinds = REQUEST_KINDS.iter().map(|kind| {
+        format!(
+            "### `{}`\n\n{} Plugin: {}.\n\n{}\n",
+            kind.key,
+            escape(PLUGINS[kind.plugin].summary),
+            heading_link(&code(kind.plugin), "plugins.md", kind.plugin),
+            input_keys(&profile_schema::request_kind(kind)),
+        )
+    });
+    let sections = [
+        ("profile", input_keys(&profile_schema::profile())),
+        ("spec", input_keys(&profile_schema::spec())),
+        ("request", input_keys(&profile_schema::request())),
+        ("kinds", kinds.collect()),
+        ("watch", input_keys(&PLUGINS["watch"].schema)),
+        ("kubelets", input_keys(&PLUGINS["kubelets"].schema)),
+    ];
+    assert_sections_current("docs/reference/load-profile.md", &sections);
+}
+
+#[test]
+fn incident_page_is_current() {
+    let definitions = incident_schema::definitions();
+    let mut sections = vec![("incident", input_keys(&incident_schema::top_level()))];
+    sections.extend(
+        ["times", "objects", "load", "webhook"].map(|name| (name, input_keys(&definitions[name]))),
+    );
+    assert_sections_current("docs/reference/incident.md", &sections);
+}
+
+#[test]
+fn pages_of_smaller_formats_are_current() {
+    for (page, schema) in [
+        ("runner-group", profile_schema::runner_group()),
+        ("queries", schema::<QueriesFile>(None)),
+        ("network-measurement", schema::<Measurement>(None)),
+        ("lock-file", schema::<LockEntry>(None)),
+        ("plugin-list", schema::<PublishedPlugin>(None)),
+    ] {
+        assert_sections_current(
+            &format!("docs/reference/{page}.md"),
+            &[("keys", input_keys(&schema))],
+        );
+    }
+}
+
+#[test]
+fn report_page_is_current() {
+    let text = fs::read_to_string(repo_root().join("sdk/report/report-v1.schema.json")).unwrap();
+    let schema: Value = serde_json::from_str(&text).unwrap();
+    let types = schema["$defs"]
+        .as_object()
+        .unwrap()
+        .iter()
+        .map(|(name, definition)| {
+            let description = definition["description"].as_str();
+            match definition.get("properties") {
+                Some(_) => format!(
+                    "### {name}\n\n{}\n\n{}\n",
+                    escape(description.unwrap()),
+                    output_fields(definition)
+                ),
+                None => format!(
+                    "### {name}\n\nA map from a percentile, such as `p99.9`, to an integer.\n\n"
+                ),
+            }
+        });
+    let sections = [
+        ("report", output_fields(&schema)),
+        ("types", types.collect()),
+    ];
+    assert_sections_current("docs/reference/report.md", &sections);
+}

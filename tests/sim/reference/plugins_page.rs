@@ -1,0 +1,70 @@
+//! Generates `docs/reference/plugins.md` from the plugins' schemas.
+
+use kperf_tests::generated::assert_sections_current;
+
+use super::{
+    builtin_plugins::{self, PLUGINS, Plugin},
+    key_table::{self, elements},
+    markdown::{code, code_list, escape, heading_link, table},
+};
+
+const KINDS: [&str; 4] = ["generator", "benchmark", "exporter", "tool"];
+
+#[test]
+fn plugins_page_is_current() {
+    assert!(
+        PLUGINS
+            .values()
+            .all(|plugin| KINDS.contains(&&*plugin.kind))
+    );
+    let sections = KINDS.map(|kind| (kind, kind_section(kind)));
+    assert_sections_current("docs/reference/plugins.md", &sections);
+}
+
+fn kind_section(kind: &str) -> String {
+    let index: Vec<_> = builtin_plugins::of_kind(kind)
+        .map(|plugin| {
+            [
+                heading_link(&code(plugin.name), "", plugin.name),
+                escape(plugin.summary),
+            ]
+        })
+        .collect();
+    let plugins: String = builtin_plugins::of_kind(kind).map(plugin_section).collect();
+    table([kind, "description"], &index) + &plugins
+}
+
+fn plugin_section(plugin: &Plugin) -> String {
+    let schema = &plugin.schema;
+    let mut text = format!("\n### `{}`\n\n{}", plugin.name, escape(plugin.summary));
+    if !plugin.aliases.is_empty() {
+        text += &format!(" Also named {}.", code_list(plugin.aliases));
+    }
+    let detected_keys: Vec<String> = elements(&schema["recognises"])
+        .map(|format| {
+            let keys = elements(&format["keys"]).map(|key| code(key.as_str().unwrap()));
+            keys.collect::<Vec<_>>().join(" and ")
+        })
+        .collect();
+    if !detected_keys.is_empty() {
+        text += &format!(
+            " `run FILE` selects it for a file with {}.",
+            detected_keys.join(", or with ")
+        );
+    }
+    if schema["properties"]
+        .as_object()
+        .is_none_or(|keys| keys.is_empty())
+    {
+        return text + " It has no configuration.\n";
+    }
+    text += &format!("\n\n{}", key_table::input_keys(schema));
+    // A default configuration only matters if it supplies required keys.
+    if let (Some(default), Some(_)) = (schema.get("default"), schema.get("required")) {
+        text += &format!(
+            "\nDefault configuration: {}\n",
+            code(key_table::flow_yaml(default))
+        );
+    }
+    text
+}

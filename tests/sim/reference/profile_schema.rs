@@ -1,0 +1,249 @@
+//! The JSON Schemas of load profiles and runner groups. The keys come from the parser's tables, and the keys of request
+//! kinds from the plugins' schemas.
+
+use std::collections::BTreeSet;
+
+use kperf_host::input::profile::{
+    ContentType, GROUP_KEYS, MAX_CLIENTS, MAX_CONNS, MAX_REPORT_PARTS, MAX_RUNNERS, PROFILE_KEYS,
+    REQUEST_KINDS, RequestKind, SPEC_KEYS, request_keys,
+};
+use serde_json::{Map, Value, json};
+
+use super::builtin_plugins::{self, PLUGINS};
+
+pub(super) fn reference(definition: &str) -> Value {
+    json!({"$ref": format!("#/definitions/{definition}")})
+}
+
+/// Returns whether the load profile's page has a heading for the definition.
+pub(super) fn defines(name: &str) -> bool {
+    ["profile", "spec", "request"].contains(&name)
+        || REQUEST_KINDS.iter().any(|kind| kind.key == name)
+}
+
+/// Builds the schema of a mapping. `properties` must describe exactly the keys that the parser accepts.
+#[track_caller]
+fn mapping(parser_keys: &[&str], required: &[&str], properties: Value) -> Value {
+    let described: BTreeSet<&str> = properties
+        .as_object()
+        .unwrap()
+        .keys()
+        .map(String::as_str)
+        .collect();
+    let accepted: BTreeSet<&str> = parser_keys.iter().copied().collect();
+    assert_eq!(
+        described, accepted,
+        "the schema (left) and the parser (right) have different keys"
+    );
+    json!({"type": "object", "additionalProperties": false, "required": required, "properties": properties})
+}
+
+pub(super) fn strings(description: &str) -> Value {
+    json!({"type": "array", "items": {"type": "string"}, "description": description})
+}
+
+pub(super) fn grants() -> Value {
+    strings(
+        "API requests that third-party plugins may send, as `VERBS:RESOURCE[.GROUP][@NAMESPACE]`, such as `list:pods`.",
+    )
+}
+
+pub(super) fn profile() -> Value {
+    let properties = json!({
+        "version": {"const": 1, "description": "The version of the format."},
+        "description": {"type": "string", "description": "Free text, which is copied to the report."},
+        "thresholds": strings("Pass/fail thresholds, such as `response p99 < 1s`."),
+        "grants": grants(),
+        "warmUp": {
+            "type": "integer", "minimum": 0, "default": 0,
+            "description": "How long to send the first spec before the measurement starts, in seconds.",
+        },
+        "specs": {
+            "type": "array", "items": reference("spec"), "minItems": 1,
+            "description": "The phases, which run in order. Required, unless the profile has `spec`.",
+        },
+        "spec": {
+            "$ref": "#/definitions/spec", "deprecated": true,
+            "description": "Legacy form of `specs`, with a single spec.",
+        },
+    });
+    let mut schema = mapping(PROFILE_KEYS, &["version"], properties);
+    schema["description"] = json!("A load test: rates, durations and request mixes.");
+    schema["oneOf"] = json!([{"required": ["specs"]}, {"required": ["spec"]}]);
+    schema
+}
+
+pub(super) fn spec() -> Value {
+    let properties = json!({
+        "name": {
+            "type": "string",
+            "description": "Name of the phase. Must be unique. Defaults to `load`, or to `load-1`, `load-2`, … with several specs.",
+        },
+        "as": {"type": "string", "description": "User to impersonate, as with `kubectl --as`."},
+        "rate": {
+            "type": "number", "minimum": 0, "default": 0,
+            "description": "Requests per second (QPS), from 1e-9 to 1e15. 0 is a closed loop: each client sends as fast as it can.",
+        },
+        "total": {
+            "type": "integer", "minimum": 0,
+            "description": "Number of requests. Defaults to 1000 if there is no `duration`.",
+        },
+        "duration": {"type": "integer", "minimum": 0, "description": "How long to send, in seconds."},
+        "conns": {
+            "type": "integer", "minimum": 0, "maximum": MAX_CONNS, "default": 1,
+            "description": "Number of connections. 0 selects the default.",
+        },
+        "client": {
+            "type": "integer", "minimum": 0, "maximum": MAX_CLIENTS, "default": 1,
+            "description": "Number of concurrent clients, each with one request in flight. 0 selects the default.",
+        },
+        "contentType": {
+            "enum": ContentType::ALL.map(ContentType::as_str), "default": "json",
+            "description": "Response format. `table` is the format that `kubectl get` requests.",
+        },
+        "disableHTTP2": {
+            "type": "boolean", "default": false,
+            "description": "Use HTTP/1.1, with one socket per client.",
+        },
+        "maxRetries": {
+            "type": "integer", "default": 0,
+            "description": "Maximum number of retries after a 429 or 5xx response with `Retry-After`.",
+        },
+        "requests": {
+            "type": "array", "items": reference("request"), "minItems": 1,
+            "description": "The request mix.",
+        },
+    });
+    mapping(SPEC_KEYS, &["requests"], properties)
+}
+
+pub(super) fn request() -> Value {
+    let generators: Vec<&str> = builtin_plugins::of_kind("generator")
+        .map(|plugin| plugin.name)
+        .collect();
+    let mut properties = json!({
+        "shares": {
+            "type": "integer", "minimum": 0, "default": 0,
+            "description": "Relative weight in the mix. An entry with 0 shares is never sent.",
+        },
+        "plugin": {
+            "type": "string", "examples": generators,
+            "description": "A generator: a built-in name, a path relative to the profile (`./mine.wasm`), or an `oci://` reference.",
+        },
+        "config": {
+            "type": "object",
+            "description": "Configuration of `plugin`. `kperf-host plugin inspect NAME` lists its keys.",
+        },
+        "sha256": {"type": "string", "description": "Expected digest of the file that `plugin` names."},
+    });
+    for kind in REQUEST_KINDS {
+        properties[kind.key] = reference(kind.key);
+        properties[kind.key]["description"] = json!(PLUGINS[kind.plugin].summary);
+    }
+    let mut schema = mapping(&request_keys(), &[], properties);
+    let selectors = REQUEST_KINDS.iter().map(|kind| kind.key).chain(["plugin"]);
+    schema["oneOf"] = selectors.map(|key| json!({"required": [key]})).collect();
+    schema["dependencies"] = json!({"config": ["plugin"], "sha256": ["plugin"]});
+    let config_rule = |name: &&str| {
+        json!({
+            "if": {"required": ["plugin"], "properties": {"plugin": {"const": name}}},
+            "then": {"properties": {"config": reference(&format!("plugin.{name}"))}},
+        })
+    };
+    schema["allOf"] = generators.iter().map(config_rule).collect();
+    schema
+}
+
+/// The schema of a built-in plugin's configuration, for use inside another schema.
+fn plugin_config(name: &str) -> Value {
+    let mut schema = PLUGINS[name].schema.clone();
+    let keywords = ["type", "additionalProperties", "required", "properties"];
+    schema
+        .as_object_mut()
+        .unwrap()
+        .retain(|keyword, _| keywords.contains(&keyword.as_str()));
+    schema
+}
+
+/// A request kind accepts only some keys of its plugin.
+pub(super) fn request_kind(kind: &RequestKind) -> Value {
+    let mut schema = plugin_config(kind.plugin);
+    let keys = kind.keys();
+    let properties = schema["properties"].as_object_mut().unwrap();
+    properties.retain(|key, _| keys.contains(&key.as_str()));
+    assert_eq!(
+        properties.len(),
+        keys.len(),
+        "{} lacks some of {keys:?}",
+        kind.plugin
+    );
+    schema
+}
+
+/// The definitions to which a spec refers, directly or indirectly.
+pub(super) fn request_definitions() -> Map<String, Value> {
+    let kinds = REQUEST_KINDS
+        .iter()
+        .map(|kind| (kind.key.to_owned(), request_kind(kind)));
+    let generators = builtin_plugins::of_kind("generator").map(|plugin| {
+        (
+            format!("plugin.{}", plugin.name),
+            plugin_config(plugin.name),
+        )
+    });
+    kinds
+        .chain(generators)
+        .chain([("request".to_owned(), request())])
+        .collect()
+}
+
+pub(super) fn runner_group() -> Value {
+    let string = |description: &str| json!({"type": "string", "description": description});
+    let quantities = |description: &str| json!({"type": "object", "additionalProperties": {"type": ["string", "number"]}, "description": description});
+    let properties = json!({
+        "count": {"type": "integer", "minimum": 1, "maximum": MAX_RUNNERS, "description": "Number of runners."},
+        "loadProfile": {
+            "$ref": "#/definitions/profile",
+            "description": "The load profile. Each runner sends its full rate.",
+        },
+        "nodeAffinity": {
+            "type": "object",
+            "additionalProperties": {"type": "array", "items": {"type": "string"}, "minItems": 1},
+            "description": "Labels that a node must have to run a runner, each with its allowed values.",
+        },
+        "serviceAccount": string("An existing service account for the runners. By default, the group gets its own."),
+        "ownerReference": string("Owner of the group's objects, as `apiVersion:kind:name:uid`."),
+        "name": string("Name of the group. By default, it is derived from the file name."),
+        "image": string("The runners' image, which must contain kperf-host. `--runner-image` overrides it."),
+        "imagePullPolicy": {"enum": ["Always", "IfNotPresent", "Never"], "description": "Pull policy of the image."},
+        "tolerations": {
+            "type": "array", "items": {"type": "object"},
+            "description": "Tolerations of the runners, as in a pod spec.",
+        },
+        "resources": {
+            "type": "object",
+            "properties": {
+                "requests": quantities("Resource requests, such as `{cpu: 100m, memory: 64Mi}`."),
+                "limits": quantities("Resource limits."),
+            },
+            "description": "Resources of each runner, as in a pod spec.",
+        },
+        "labels": {
+            "type": "object", "additionalProperties": {"type": "string"},
+            "description": "Labels of the Job and its pods.",
+        },
+        "grants": grants(),
+        "readyTimeout": {
+            "type": "number", "minimum": 0, "default": 60,
+            "description": "How long ready runners wait for the others, in seconds. `--ready-timeout` overrides it.",
+        },
+        "reportParts": {
+            "type": "integer", "minimum": 1, "maximum": MAX_REPORT_PARTS,
+            "description": "Maximum number of 700 KiB parts per report. Defaults to 1, or to 16 with `--raw-data`.",
+        },
+    });
+    let mut schema = mapping(GROUP_KEYS, &["count", "loadProfile"], properties);
+    schema["description"] =
+        json!("Pods or local processes that send the same load profile and start together.");
+    schema
+}
