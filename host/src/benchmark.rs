@@ -119,6 +119,10 @@ pub fn run(
     signals::install(&stop);
     let setup = signals::SetupGuard::start();
     let (target, dry_run) = dry_run_preview::prepare(&mut job, &benchmark, &stop, live)?;
+    if benchmark.dry_run {
+        // A dry run has no samples to evaluate.
+        job.thresholds.clear();
+    }
     let epoch = Instant::now();
     let mut run = Run::start(job, target, None, live)?;
     let runtime = BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?;
