@@ -1,5 +1,5 @@
 //! The JSON Schemas of load profiles and runner groups. The keys come from the parser's tables, and the keys of request
-//! kinds from the plugins' schemas.
+//! types from the plugins' schemas.
 
 use std::collections::BTreeSet;
 
@@ -10,6 +10,10 @@ use kperf_host::input::profile::{
 use serde_json::{Map, Value, json};
 
 use super::builtin_plugins::{self, PLUGINS};
+
+const DURATION: &str = "^([0-9.]+(ns|us|µs|μs|ms|s|m|h)?)+$";
+const RATE: &str = "^[0-9.e]+ *(rps|qps|req)?(/([0-9.]*(ns|us|µs|μs|ms|s|m|h)|sec|min)+)?$";
+const PERCENTAGE: &str = "^[0-9.]+%$";
 
 pub(super) fn reference(definition: &str) -> Value {
     json!({"$ref": format!("#/definitions/{definition}")})
@@ -55,8 +59,8 @@ pub(super) fn profile() -> Value {
         "thresholds": strings("Pass/fail thresholds, such as `response p99 < 1s`."),
         "grants": grants(),
         "warmUp": {
-            "type": "integer", "minimum": 0, "default": 0,
-            "description": "How long to send the first spec before the measurement starts, in seconds.",
+            "type": ["number", "string"], "pattern": DURATION, "minimum": 0, "default": 0,
+            "description": "How long to send the first spec before the measurement starts, in seconds or with a unit (`30s`).",
         },
         "specs": {
             "type": "array", "items": reference("spec"), "minItems": 1,
@@ -81,14 +85,17 @@ pub(super) fn spec() -> Value {
         },
         "as": {"type": "string", "description": "User to impersonate, as with `kubectl --as`."},
         "rate": {
-            "type": "number", "minimum": 0, "default": 0,
-            "description": "Requests per second (QPS), from 1e-9 to 1e15. 0 is a closed loop: each client sends as fast as it can.",
+            "type": ["number", "string"], "pattern": RATE, "minimum": 0, "default": 0,
+            "description": "Requests per second (QPS), from 1e-9 to 1e15, or a rate with a unit (`100/s`, `600/m`). 0 is a closed loop: each client sends as fast as it can.",
         },
         "total": {
             "type": "integer", "minimum": 0,
             "description": "Number of requests. Defaults to 1000 if there is no `duration`.",
         },
-        "duration": {"type": "integer", "minimum": 0, "description": "How long to send, in seconds."},
+        "duration": {
+            "type": ["number", "string"], "pattern": DURATION, "minimum": 0,
+            "description": "How long to send, in seconds or with a unit (`90s`, `1m30s`).",
+        },
         "conns": {
             "type": "integer", "minimum": 0, "maximum": MAX_CONNS, "default": 1,
             "description": "Number of connections. 0 selects the default.",
@@ -162,10 +169,29 @@ fn plugin_config(name: &str) -> Value {
         .as_object_mut()
         .unwrap()
         .retain(|keyword, _| keywords.contains(&keyword.as_str()));
+    for (key, property) in schema["properties"].as_object_mut().unwrap() {
+        if let Some(pattern) = unit_pattern(key) {
+            property["type"] = json!([property["type"].take(), "string"]);
+            property["pattern"] = json!(pattern);
+        }
+    }
     schema
 }
 
-/// A request kind accepts only some keys of its plugin.
+/// The host converts a value with a unit to the number that the plugin takes. The key's name determines the unit.
+fn unit_pattern(key: &str) -> Option<&'static str> {
+    let suffixes = [
+        ("Seconds", DURATION),
+        ("PerSecond", RATE),
+        ("Ratio", PERCENTAGE),
+    ];
+    suffixes
+        .into_iter()
+        .find(|(suffix, _)| key.ends_with(suffix))
+        .map(|(_, pattern)| pattern)
+}
+
+/// A request type accepts only some keys of its plugin.
 pub(super) fn request_kind(kind: &RequestKind) -> Value {
     let mut schema = plugin_config(kind.plugin);
     let keys = kind.keys();
@@ -234,8 +260,8 @@ pub(super) fn runner_group() -> Value {
         },
         "grants": grants(),
         "readyTimeout": {
-            "type": "number", "minimum": 0, "default": 60,
-            "description": "How long ready runners wait for the others, in seconds. `--ready-timeout` overrides it.",
+            "type": ["number", "string"], "pattern": DURATION, "minimum": 0, "default": 60,
+            "description": "How long ready runners wait for the others, in seconds or with a unit. `--ready-timeout` overrides it.",
         },
         "reportParts": {
             "type": "integer", "minimum": 1, "maximum": MAX_REPORT_PARTS,

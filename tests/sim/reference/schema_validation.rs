@@ -116,13 +116,13 @@ fn examples_name_the_schema_of_their_format() {
 const PROFILE: &str = "\
 version: 1
 description: every key
-warmUp: 1
+warmUp: 1m30s
 thresholds: ['response p99 < 1s']
 grants: ['list:pods']
 specs:
   - name: reads
     as: tenant
-    rate: 0.5
+    rate: 30/m
     duration: 2
     conns: 2
     client: 4
@@ -131,7 +131,8 @@ specs:
     maxRetries: 1
     requests:
       - {shares: 1, staleList: {version: v1, resource: pods, seletor: a=b}}
-      - {shares: 2, plugin: watch, config: {version: v1, resource: nodes, holdSeconds: 1}}
+      - {shares: 2, plugin: watch, config: {version: v1, resource: nodes, holdSeconds: 2s}}
+      - {shares: 1, postDel: {version: v1, resource: pods, namespace: a, deleteRatio: 10%}}
 ";
 
 const RUNNER_GROUP: &str = "\
@@ -146,7 +147,7 @@ tolerations: [{operator: Exists}]
 resources: {requests: {cpu: 1, memory: 64Mi}}
 labels: {team: load}
 grants: ['list:pods']
-readyTimeout: 1.5
+readyTimeout: 90s
 reportParts: 2
 loadProfile: {version: 1, spec: {total: 1, requests: [{shares: 1, staleList: {version: v1, resource: pods}}]}}
 ";
@@ -197,13 +198,13 @@ fn profile_schema_and_parser_reject_the_same_mistakes() {
         ("version: 1", "version: 2"),
         ("warmUp", "warmUpp"),
         ("conns", "cons"),
-        ("rate: 0.5", "rate: fast"),
+        ("30/m", "30/month"),
         ("duration: 2", "duration: 2 days"),
         ("client: 4", "client: 1000001"),
         ("protobuf", "proto"),
         ("staleList", "stalelist"),
         ("seletor", "labelSelektor"),
-        ("resource: pods, ", ""),
+        ("resource: pods, s", "s"),
         ("holdSeconds", "holdSecond"),
         ("shares: 1,", "shares: 1, plugin: watch,"),
         ("shares: 1,", "shares: 1, config: {},"),
