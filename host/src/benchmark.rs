@@ -190,6 +190,9 @@ pub fn run(
     run.job.summary_on_stderr |= benchmark.dry_run && !outcome.is_pass();
     // Finish after the cleanup, which gives Prometheus time to scrape the end of the run.
     let mut finished = run.finish(report, window, &conclusion_inputs, &stop, live);
+    if benchmark.dry_run {
+        crate::terminal::summary::discard_results();
+    }
     if !is_kperf_written && finished.exit == Exit::Success {
         finished.exit = Exit::Output;
     }

@@ -160,6 +160,7 @@ pub enum Command {
 /// Initialises logging and runs the command.
 pub fn dispatch(cli: Cli) -> Result<Exit, ExitError> {
     logging::init(cli.verbose, cli.plain);
+    crate::terminal::summary::init(cli.verbose > 0, cli.plain);
     let live = LiveView::new(cli.plain);
     match cli.command {
         Command::Run(args) => run::run(*args, live),

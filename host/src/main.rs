@@ -18,11 +18,12 @@ fn main() -> ExitCode {
         return exit;
     }
     open_file_limit::raise_limit();
-    match usage_errors::parse(std::env::args_os()).map_or_else(Ok, dispatch) {
-        Ok(exit) => exit.into(),
+    let exit = match usage_errors::parse(std::env::args_os()).map_or_else(Ok, dispatch) {
+        Ok(exit) => exit,
         Err(error) => {
             terminal::print_message(format_args!("error: {error}"));
-            error.exit.into()
+            error.exit
         }
-    }
+    };
+    terminal::summary::finish(exit).into()
 }

@@ -1,7 +1,7 @@
 //! Network benchmarks with tool plugins.
 //!
 //! [`Measurement`] (the configuration, for local and cluster runs) → [`PreparedMeasurement`] (plugin loaded, settings
-//! validated) → `kperf_network` (measures) → [`conclude`] (report, tables and exit code).
+//! validated) → `kperf_network` (measures) → [`conclude`] (report and exit code).
 
 use std::time::SystemTime;
 
@@ -13,7 +13,6 @@ mod final_report;
 mod measurement_config;
 mod progress;
 mod result_publisher;
-mod result_table;
 
 pub use final_report::{Conclusion, conclude};
 pub use measurement_config::{
@@ -21,7 +20,6 @@ pub use measurement_config::{
 };
 pub use progress::progress_line;
 pub use result_publisher::{ProgressPublisher, ProgressSender, ProgressStore};
-pub use result_table::render_tables;
 
 /// Adapts a tool plugin to the orchestrator's `Tool` trait.
 pub struct PluginTool(pub runtime::Tool);

@@ -7,6 +7,7 @@
 //! * text within a line of a [`kperf_text::TextBuilder`] cannot end the line;
 //! * all lines of a message after the first are indented;
 //! * a line starts with this program's own text or a space, never with an external name;
+//! * the keywords of the result line and of threshold rows are put in quotes;
 //! * CI workflow commands, which a CI job would execute from its log, are neutralised.
 //!
 //! Machine-readable data is escaped by its own format, and is written to standard output unchanged.
@@ -24,7 +25,7 @@ use std::{
 
 use anyhow::Context as _;
 use kperf_report::Severity;
-use kperf_results::terminal_summary::SIMULATOR_NOTICE;
+use kperf_results::terminal_summary::quote_keywords;
 use kperf_text as text;
 use nix::libc;
 
@@ -32,10 +33,15 @@ use crate::process::exit_code::{Exit, ExitError, OrExit as _};
 
 pub(crate) mod did_you_mean;
 pub mod full_screen;
+pub mod summary;
 
 /// Returns whether standard error may show progress bars and colours. `plain` and `NO_COLOR` disable them.
 pub fn has_colours(plain: bool) -> bool {
-    !plain && is_stderr_terminal() && std::env::var_os("NO_COLOR").is_none()
+    allows_colours(plain) && is_stderr_terminal()
+}
+
+fn allows_colours(plain: bool) -> bool {
+    !plain && std::env::var_os("NO_COLOR").is_none()
 }
 
 #[must_use]
@@ -86,7 +92,12 @@ impl io::Write for LogWriter {
 /// Prints human-readable text on standard output, or on standard error if standard output carries data. A closed pipe
 /// or terminal is not an error; a full disk is.
 pub fn print(text: &str, on_stderr: bool) -> Result<(), ExitError> {
-    let text = neutralise_ci_commands(&text::printable(text));
+    print_sanitised(&text::printable(text), on_stderr)
+}
+
+/// Like [`print`], for text whose only control characters are this program's own colours.
+fn print_sanitised(text: &str, on_stderr: bool) -> Result<(), ExitError> {
+    let text = neutralise_ci_commands(text);
     if on_stderr {
         io::stderr().write_all(text.as_bytes()).ok();
         return Ok(());
@@ -94,38 +105,13 @@ pub fn print(text: &str, on_stderr: bool) -> Result<(), ExitError> {
     ignore_closed_stdout(io::stdout().write_all(text.as_bytes()))
 }
 
-/// Prints the summary of a measurement like [`print_report`]. The first paragraph is the result. On a terminal, the
-/// result is moved to the end, next to the prompt.
-pub fn print_summary(text: &str, on_stderr: bool) -> bool {
-    let is_terminal = if on_stderr {
-        io::stderr().is_terminal()
-    } else {
-        io::stdout().is_terminal()
-    };
-    if is_terminal {
-        print_report(&move_result_last(text), on_stderr)
-    } else {
-        print_report(text, on_stderr)
-    }
-}
-
-fn move_result_last(text: &str) -> String {
-    let (target, body) = match text.strip_prefix(SIMULATOR_NOTICE) {
-        Some(body) => (format!("{SIMULATOR_NOTICE}\n\n"), body.trim_start()),
-        None => (String::new(), text),
-    };
-    match body.split_once("\n\n") {
-        Some((result, rest)) if !rest.is_empty() => {
-            format!("{target}{}\n\n{result}\n", rest.trim_end())
-        }
-        _ => text.to_owned(),
-    }
-}
-
 /// Prints a result, and reports a write error on standard error. Returns false on failure instead of an error, because
 /// the result's own exit code may take precedence.
 pub fn print_report(text: &str, on_stderr: bool) -> bool {
-    let printed = print(text, on_stderr);
+    report_failure(print(text, on_stderr))
+}
+
+fn report_failure(printed: Result<(), ExitError>) -> bool {
     if let Err(error) = &printed {
         print_message(format_args!("output: {error}"));
     }
@@ -184,11 +170,11 @@ fn neutralise_ci_commands(text: &str) -> String {
 /// Sanitises a message, and indents all lines after the first so that they cannot be mistaken for separate messages.
 pub(crate) fn format_message(text: &str) -> String {
     let text = neutralise_ci_commands(&text::printable(text));
-    let mut lines = text.trim_end().split('\n');
-    let mut message = lines.next().unwrap_or_default().to_owned();
+    let mut lines = text.trim_end().split('\n').map(quote_keywords);
+    let mut message = lines.next().unwrap_or_default();
     for line in lines {
         message.push_str(if line.starts_with("  ") { "\n" } else { "\n  " });
-        message.push_str(line);
+        message.push_str(&line);
     }
     message
 }

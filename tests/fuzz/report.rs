@@ -5,7 +5,7 @@ use kperf_report::Report;
 use kperf_results::{
     compare::compare,
     merge::{Options, merge_all},
-    terminal_summary::render,
+    terminal_summary::{Style, render_report},
 };
 use libfuzzer_sys::fuzz_target;
 
@@ -22,10 +22,10 @@ fuzz_target!(|bytes: &[u8]| {
         },
     );
     if let Some(merged) = outcome.merged {
-        render(&merged.evaluate(&[], 10).report);
+        render_report(&merged.evaluate(&[], 10).report, Style::default());
     }
     if let Ok(report) = serde_json::from_slice::<Report>(bytes) {
-        render(&report);
+        render_report(&report, Style::default());
         compare(&[report.clone()], &[report], &[]);
     }
 });

@@ -7,7 +7,7 @@ use kperf_report::{Answer, EndState, LoadGeneratorStatus, Outcome, Report, Thres
 
 use crate::{
     report_builder::{HIGH_ERROR_RATIO, PLUGIN_FAILURE_PREFIX, TARGET_UNREACHABLE},
-    threshold::ThresholdSpec,
+    threshold::{GENERATOR_SATURATED, ThresholdSpec, ThresholdStatus},
 };
 
 /// Facts that affect the result but are not in the report.
@@ -43,7 +43,16 @@ pub fn conclude(report: &mut Report, inputs: &ConclusionInputs) -> Outcome {
     outcome
 }
 
-const GENERATOR_SATURATED: &str = "the load generator was saturated";
+/// Codes of the findings that contain a benchmark's verdict.
+pub(crate) const BENCHMARK_PASSED: &str = "benchmark/passed";
+pub(crate) const BENCHMARK_FAILED: &str = "benchmark/failed";
+
+/// True if the thresholds determined the result of a concluded report, so that its message only summarises them.
+pub(crate) fn is_decided_by_thresholds(report: &Report) -> bool {
+    threshold_failure(&report.thresholds)
+        .or_else(|| threshold_success(&report.thresholds))
+        .is_some_and(|(outcome, message)| report.answer == Answer::new(outcome, message))
+}
 
 /// True if the load generator was the bottleneck, so that the metrics do not describe the server.
 fn is_generator_bottleneck(report: &Report) -> bool {
@@ -122,17 +131,12 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
             "cleanup failed: the run has leftover objects".to_owned(),
         );
     }
-    if let Some(message) = finding_message(report, "benchmark/failed") {
+    if let Some(message) = finding_message(report, BENCHMARK_FAILED) {
         return (Outcome::Failed, message);
     }
     no_success
         .or_else(|| threshold_failure(&report.thresholds))
-        .or_else(|| {
-            Some((
-                Outcome::Passed,
-                finding_message(report, "benchmark/passed")?,
-            ))
-        })
+        .or_else(|| Some((Outcome::Passed, finding_message(report, BENCHMARK_PASSED)?)))
         .or_else(|| threshold_success(&report.thresholds))
         .unwrap_or_else(|| (Outcome::Completed, caveat(report)))
 }
@@ -180,9 +184,8 @@ pub(crate) fn no_success_outcome(report: &Report) -> Option<(Outcome, String)> {
 
 /// The result if any threshold failed or was not evaluated; otherwise `None`.
 fn threshold_failure(thresholds: &[Threshold]) -> Option<(Outcome, String)> {
-    let is_unevaluated = |threshold: &&Threshold| {
-        threshold.measured.is_none() || threshold.reason == GENERATOR_SATURATED
-    };
+    let is_unevaluated =
+        |threshold: &&Threshold| ThresholdStatus::of(threshold) == ThresholdStatus::NotEvaluated;
     let (unevaluated, failed): (Vec<_>, Vec<_>) = thresholds
         .iter()
         .filter(|threshold| !threshold.passed)

@@ -35,9 +35,12 @@ mod errors_under_saturation;
 mod load_selectors;
 mod parse;
 mod selector;
+mod status;
 mod unit;
 
 pub use parse::ParseError;
+pub(crate) use status::GENERATOR_SATURATED;
+pub use status::ThresholdStatus;
 
 /// Names of all metrics and counters of a load, except for the server's own metrics.
 pub const LOAD_METRICS: [&str; 30] = [

@@ -7,8 +7,8 @@ use anyhow::{anyhow, bail};
 use clap::Args;
 use kperf_report::{Finding, Outcome, Report, SIMULATOR_KEY};
 use kperf_results::{
-    compare::{Tolerance, compare, history},
-    terminal_summary::SIMULATOR_NOTICE,
+    compare::{Row, Tolerance, compare, history},
+    terminal_summary::{Field, Layout, RunResult, SIMULATOR_NOTICE, Tone, write_findings},
 };
 
 use crate::{
@@ -20,7 +20,10 @@ use crate::{
     },
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},
-    terminal,
+    terminal::{
+        self,
+        summary::{self, Summary},
+    },
 };
 
 mod comparison_table;
@@ -35,37 +38,48 @@ pub fn run(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let outputs = args.prepare_outputs()?;
     let (before, after) = inputs::read_sides(before, after)?;
     let comparison = compare(&before, &after, &args.tolerances);
-    print_findings(&comparison.findings, live);
     let (runs_before, runs_after) = comparison.runs;
     if comparison.rows.is_empty() && runs_before > 0 && runs_after > 0 {
+        print_findings(&comparison.findings, live);
         return Err(no_metrics_error()).or_exit(Exit::Usage);
     }
-    let text = if args.markdown {
-        comparison_table::render_markdown(&comparison)
-    } else {
-        comparison_table::render_plain(&comparison)
+    let runs = [before, after].concat();
+    let view = View {
+        markdown: args
+            .markdown
+            .then(|| comparison_table::render_markdown(&comparison)),
+        write_table: &|out| comparison_table::write(&comparison, out),
+        conclusion: comparison.summary(),
+        findings: &comparison.findings,
+        outcome: comparison.outcome(),
+        rows: comparison.rows.iter().collect(),
+        is_simulated: runs.iter().all(Report::is_simulated),
     };
-    let (outcome, runs) = (comparison.outcome(), [before, after].concat());
-    let is_simulated = runs.iter().all(Report::is_simulated);
     let report = |run_id, now| (comparison.report(run_id, now), runs);
-    finish(text, is_simulated, outcome, outputs, report)
+    finish(&view, outputs, report, live)
 }
 
 fn run_history(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let outputs = args.prepare_outputs()?;
     let runs = inputs::read_history(&args.before)?;
     let history = history(&runs, &args.tolerances);
-    print_findings(&history.findings, live);
     let outcome = history.outcome();
     if history.trends.is_empty() && outcome != Outcome::Inconclusive {
+        print_findings(&history.findings, live);
         return Err(no_metrics_error()).or_exit(Exit::Usage);
     }
-    let text = if args.markdown {
-        history_table::render_markdown(&history)
-    } else {
-        history_table::render_plain(&history)
-    };
     let is_simulated = runs.iter().all(Report::is_simulated);
+    let view = View {
+        markdown: args
+            .markdown
+            .then(|| history_table::render_markdown(&history)),
+        write_table: &|out| history_table::write(&history, out),
+        conclusion: history.summary(),
+        findings: &history.findings,
+        outcome,
+        rows: history.trends.iter().map(|trend| &trend.last).collect(),
+        is_simulated,
+    };
     let report = |run_id, now| {
         let mut report = history.report(run_id, now);
         let target = runs.first().and_then(|run| run.environment.get("target"));
@@ -79,7 +93,7 @@ fn run_history(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
         }
         (report, Vec::new())
     };
-    finish(text, is_simulated, outcome, outputs, report)
+    finish(&view, outputs, report, live)
 }
 
 fn print_findings(findings: &[Finding], live: &LiveView) {
@@ -94,25 +108,81 @@ fn no_metrics_error() -> anyhow::Error {
     )
 }
 
+/// The parts of a comparison or a history that are printed.
+struct View<'a> {
+    /// Replaces the summary, if set.
+    markdown: Option<String>,
+    write_table: &'a dyn Fn(&mut Layout),
+    conclusion: String,
+    findings: &'a [Finding],
+    outcome: Outcome,
+    /// The last comparison of each metric.
+    rows: Vec<&'a Row>,
+    is_simulated: bool,
+}
+
+impl View<'_> {
+    /// Returns false if the output cannot be written.
+    fn print(&self, on_stderr: bool, live: &LiveView) -> bool {
+        let regressions = self.rows.iter().filter(|row| row.is_regression()).count();
+        let reason = match self.outcome {
+            Outcome::Failed => format!(
+                "{regressions} of {} regressed",
+                kperf_text::count(self.rows.len(), "metric")
+            ),
+            Outcome::Passed => "no significant regression".to_owned(),
+            _ => "too few valid runs".to_owned(),
+        };
+        let result = RunResult::new(self.outcome.into(), reason);
+        if let Some(markdown) = &self.markdown {
+            print_findings(self.findings, live);
+            let notice = match self.is_simulated {
+                true => format!("Target: {SIMULATOR_NOTICE}\n\n"),
+                false => String::new(),
+            };
+            let is_printed = terminal::print_report(&(notice + markdown), on_stderr);
+            // The result line must not become a part of the Markdown document.
+            let summary = Summary {
+                text: String::new(),
+                result,
+                on_stderr: true,
+            };
+            return summary.print() && is_printed;
+        }
+        let mut out = Layout::new(summary::style(on_stderr));
+        if self.is_simulated {
+            out.fields(&[Field::new("Target", SIMULATOR_NOTICE)]);
+        }
+        (self.write_table)(&mut out);
+        write_findings(self.findings, &mut out);
+        out.heading("Conclusion");
+        out.item(&self.conclusion, Tone::Plain);
+        out.end_block();
+        let text = out.into_text();
+        Summary {
+            text,
+            result,
+            on_stderr,
+        }
+        .print()
+    }
+}
+
 /// Prints the result, then passes the comparison report and the compared runs to the exporters.
 fn finish(
-    mut text: String,
-    is_simulated: bool,
-    outcome: Outcome,
+    view: &View<'_>,
     outputs: Vec<ExportTarget>,
     build_report: impl FnOnce(String, SystemTime) -> (Report, Vec<Report>),
+    live: &LiveView,
 ) -> Result<Exit, ExitError> {
     let now = SystemTime::now();
     let run_id = run_id::new(now, run_id::random_seed());
     let exports = Exporters::start(outputs, &run_id)?;
-    if is_simulated {
-        text.insert_str(0, &format!("{SIMULATOR_NOTICE}\n\n"));
-    }
-    let is_printed = terminal::print_summary(&text, exports.uses_stdout());
+    let is_printed = view.print(exports.uses_stdout(), live);
     let (report, runs) = build_report(run_id, now);
     let is_delivered = exports.finish_comparison(report, runs).print_failures();
     Ok(Exit::for_measurement(
-        outcome.into(),
+        view.outcome.into(),
         is_printed && is_delivered,
         false,
     ))

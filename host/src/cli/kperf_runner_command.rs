@@ -80,7 +80,9 @@ fn run_pod(args: RunnerPodArgs, live: LiveView) -> Result<Exit, ExitError> {
         target: args.target.choice().or_exit(Exit::Usage)?,
         load,
     };
-    runner_process::run(runner, live)
+    let exit = runner_process::run(runner, live);
+    crate::terminal::summary::discard_results();
+    exit
 }
 
 #[derive(Debug, Subcommand)]

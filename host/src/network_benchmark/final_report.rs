@@ -1,4 +1,4 @@
-//! Concludes a local or cluster network benchmark: builds the report, the text summary and the exit code.
+//! Concludes a local or cluster network benchmark: builds the report and determines the exit code.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -6,7 +6,7 @@ use kperf_engine::phase_result::EndReason;
 use kperf_network as net;
 use kperf_report::{self as report, Severity};
 
-use super::{PassCriteria, result_table::render_tables};
+use super::PassCriteria;
 use kperf_results::{
     overall_result::{self, ConclusionInputs},
     report_builder::{self, ExtraResults, RunMetadata},
@@ -19,8 +19,8 @@ use crate::process::exit_code::Exit;
 #[derive(Debug)]
 pub struct Conclusion {
     pub summary: report::Report,
-    /// The human-readable tables, thresholds and tolerances.
-    pub text: String,
+    /// The report for the terminal summary, which explains each tolerance in its row instead of in a finding.
+    pub displayed: report::Report,
     /// The exit code, provided that all outputs are delivered.
     pub exit: Exit,
 }
@@ -41,28 +41,6 @@ pub fn conclude(facts: &RunMetadata, run: &net::NetworkRun, criteria: &PassCrite
     let main_metric = ("main_metric".to_owned(), run.main_metric.clone());
     summary.environment.extend([main_metric]);
     summary.thresholds = threshold::evaluate(&summary, &criteria.thresholds);
-    let mut text = render_tables(run);
-    for threshold in &summary.thresholds {
-        let measured = threshold.measured.map_or_else(
-            || "not measured".to_owned(),
-            |value| Amount::distinct_from(value, threshold.limit, &threshold.unit).to_string(),
-        );
-        writeln!(
-            text,
-            "threshold {}  {}: {measured}",
-            status_label(threshold.passed),
-            threshold.expression
-        );
-    }
-    for check in &checks {
-        writeln!(
-            text,
-            "tolerance {}  {}: {}",
-            status_label(check.passed()),
-            title(check),
-            describe_outcome(check)
-        );
-    }
     summary.thresholds.extend(checks.iter().map(to_threshold));
     let failed = run.tasks.is_empty()
         || run
@@ -85,14 +63,25 @@ pub fn conclude(facts: &RunMetadata, run: &net::NetworkRun, criteria: &PassCrite
     };
     let exit = overall_result::conclude(&mut summary, &inputs).into();
     Conclusion {
+        displayed: explain_tolerances(summary.clone(), &checks),
         summary,
-        text: text.into_text(),
         exit,
     }
 }
 
-fn status_label(passed: bool) -> &'static str {
-    if passed { "PASS" } else { "FAIL" }
+fn explain_tolerances(
+    mut report: report::Report,
+    checks: &[net::ToleranceCheck],
+) -> report::Report {
+    // The tolerances are the last thresholds.
+    for (threshold, check) in report.thresholds.iter_mut().rev().zip(checks.iter().rev()) {
+        threshold.reason = describe_outcome(check);
+    }
+    let repeated: Vec<report::Finding> = checks.iter().filter_map(to_finding).collect();
+    report
+        .findings
+        .retain(|finding| !repeated.contains(finding));
+    report
 }
 
 /// Names the tolerance, with the pair and the parameters for which it was evaluated.
@@ -134,10 +123,9 @@ fn describe_outcome(check: &net::ToleranceCheck) -> String {
                 ),
             };
             format!(
-                "{} vs {} ({change}, limit {:+.1} %){confidence}",
+                "{} vs {} ({change}){confidence}",
                 Amount::new(*mean, unit),
                 Amount::new(*reference, unit),
-                (check.threshold - 1.0) * 100.0
             )
         }
     }
@@ -292,7 +280,7 @@ struct PairStats<'a> {
 }
 
 /// Formats a path and its parameters for messages. Either may be empty.
-pub(super) fn format_path_and_variant(path: &str, variant: &str) -> String {
+fn format_path_and_variant(path: &str, variant: &str) -> String {
     let mut text = String::new();
     if !path.is_empty() {
         text.push_str(&format!(" by {path}"));

@@ -11,7 +11,7 @@ use crate::{
     output::{live_progress::LiveView, run_exporters::Exporters},
     process::exit_code::Exit,
     server_metrics::prometheus::QueryThresholds,
-    terminal,
+    terminal::summary::Summary,
 };
 
 #[derive(Debug)]
@@ -89,9 +89,9 @@ pub fn conclude_and_export(
 /// Prints the summary and passes the report to the exporters. `exit` is the exit code of the report's result.
 #[must_use]
 pub fn print_and_export(report: Report, exit: Exit, exporters: Exporters, on_stderr: bool) -> Exit {
-    let text = kperf_results::terminal_summary::render(&report);
+    let summary = Summary::from_report(&report, on_stderr);
     let export_result = exporters.finish(report);
-    let is_printed = terminal::print_summary(&text, on_stderr);
+    let is_printed = summary.print();
     let is_exported = export_result.print_failures();
     match exit {
         Exit::Success if !is_printed || !is_exported => Exit::Output,

@@ -131,7 +131,8 @@ async fn exit_if_setup_hangs() {
 
 fn exit() {
     terminal::full_screen::leave();
-    std::process::exit(i32::from(Exit::Interrupted as u8));
+    let exit = terminal::summary::finish(Exit::Interrupted);
+    std::process::exit(i32::from(exit as u8));
 }
 
 /// Returns at the next Ctrl-C or SIGTERM, or when the terminal is closed.

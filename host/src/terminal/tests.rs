@@ -15,18 +15,11 @@ fn neutralises_ci_workflow_commands() {
 }
 
 #[test]
-fn moves_result_line_to_end_and_keeps_simulator_notice_first() {
+fn message_cannot_forge_result_line_or_threshold_row() {
     assert_eq!(
-        move_result_last("result\n\na 1\n\nb 2\n"),
-        "a 1\n\nb 2\n\nresult\n"
+        format_message("RESULT: PASS\n  PASS  errors ratio <= 1%"),
+        "\"RESULT\": PASS\n  \"PASS\"  errors ratio <= 1%"
     );
-    assert_eq!(move_result_last("result\n"), "result\n");
-    for separator in ["\n", "\n\n"] {
-        assert_eq!(
-            move_result_last(&format!("{SIMULATOR_NOTICE}{separator}result\n\na 1\n")),
-            format!("{SIMULATOR_NOTICE}\n\na 1\n\nresult\n")
-        );
-    }
 }
 
 #[test]

@@ -276,6 +276,16 @@ impl ProcessOutput {
         self
     }
 
+    /// Returns stdout and stderr with each run of whitespace replaced by one space, so that a phrase is found wherever
+    /// the summary wraps it.
+    pub fn text(&self) -> String {
+        let words = self
+            .stdout
+            .split_whitespace()
+            .chain(self.stderr.split_whitespace());
+        words.collect::<Vec<_>>().join(" ")
+    }
+
     /// Asserts that stderr contains every string in `parts`.
     #[track_caller]
     pub fn assert_stderr_contains(&self, parts: &[&str]) {

@@ -1,266 +1,289 @@
-//! Renders loads and bulk operations: a single load in detail, several loads as a table.
+//! Renders the settings of a load, the totals of all loads, and the status of the load generator.
+
+use std::{cmp::Reverse, collections::BTreeMap};
 
 use kperf_engine::phase_result::counter;
-use kperf_report as report;
-use kperf_text::{TextBuilder, bytes, seconds, time};
+use kperf_report::{Counts, LoadGeneratorStatus, Phase, Report, Series};
 
-use super::{indented, name_column_width, quantile_columns};
+use super::{
+    format, is_benchmark,
+    layout::{Field, Layout, Row, Table, Tone},
+    server_metrics,
+};
 use crate::report_builder::per_second;
 
-/// Maximum number of rows in a table. The last rows are shown, because the result of a search is in its last loads.
-const MAX_ROWS: usize = 16;
-const MAX_ERRORS: usize = 6;
-/// Maximum number of series to show for a single load.
-const MAX_SERIES: usize = 12;
+const MAX_ERROR_CLASSES: usize = 6;
+const MAX_SERIES: usize = 5;
 
-pub(super) fn write_loads(report: &report::Report, out: &mut TextBuilder) {
-    let loads: Vec<&report::Phase> = report
+/// The counters that are shown unless they are 0, with their descriptions.
+const COUNTERS: [(&str, &str); 7] = [
+    (counter::LATE, "sent late"),
+    (counter::DROPPED, "dropped"),
+    (counter::RETRIES, "retried"),
+    (counter::RESENT, "resent"),
+    (counter::GOAWAYS, "x GOAWAY"),
+    (counter::REDIALS, "x reconnected"),
+    (counter::FEED_STARVED, "x waited for the generator plugin"),
+];
+
+/// Returns the phases that are not bulk operations.
+pub(super) fn loads(report: &Report) -> Vec<&Phase> {
+    report
         .phases
         .iter()
         .filter(|phase| !phase.is_bulk())
-        .collect();
-    match loads.as_slice() {
-        [] => {}
-        [load] => write_phase(report, load, out),
-        several => {
-            write_table("loads", several, out);
-            writeln!(out, "all phases");
-            write_requests(&report.overall, report.length_ns, out);
-            write_latency(&report.overall, out);
-            writeln!(out);
-        }
+        .collect()
+}
+
+fn single_load(report: &Report) -> Option<&Phase> {
+    match loads(report).as_slice() {
+        [load] => Some(load),
+        _ => None,
     }
 }
 
-pub(super) fn write_bulks(report: &report::Report, out: &mut TextBuilder) {
-    let bulks: Vec<&report::Phase> = report
-        .phases
-        .iter()
-        .filter(|phase| phase.is_bulk())
-        .collect();
-    write_table("bulk operations", &bulks, out);
-}
-
-fn write_phase(report: &report::Report, phase: &report::Phase, out: &mut TextBuilder) {
-    let setting = |name: &str| phase.setting(name).unwrap_or("?");
-    let metric = |name: &str| phase.metric(name);
-    let server = match report.server.as_str() {
-        // Merged reports with different servers.
-        "" => "multiple servers",
-        server => server,
+/// Describes the load, if the run has exactly one.
+pub(super) fn setup_fields(report: &Report, verbose: bool) -> Vec<Field> {
+    let Some(load) = single_load(report) else {
+        return Vec::new();
     };
-    let simulator = if report.is_simulated() {
-        "the simulator, "
-    } else {
-        ""
+    let setting = |name: &str| load.setting(name).unwrap_or("?");
+    let count = |name, noun| kperf_text::count(format::group_digits(setting(name)), noun);
+    let duration = format::nanoseconds(load.length_ns);
+    let pacing = match setting("rate") {
+        "0" => format!("closed loop for {duration}"),
+        "replay" => format!("arrival times from the generator plugin for {duration}"),
+        rate => format!(
+            "{} req/s for {duration}, open loop",
+            format::group_digits(rate)
+        ),
     };
-    writeln!(out, "phase {} against {simulator}{server}", phase.name);
-    write_load(&setting, out);
-    write_requests(&phase.overall, phase.length_ns, out);
-    let received = phase.overall.received_bytes;
-    let uncompressed = phase.overall.counters.get(counter::UNCOMPRESSED_BYTES);
-    let uncompressed = uncompressed
-        .filter(|count| **count != received)
-        .map(|count| format!(" ({} uncompressed)", bytes(*count)));
-    writeln!(
-        out,
-        "  rate         {:.1} req/s achieved, {} received{}",
-        metric("achieved_rate").unwrap_or(0.0),
-        bytes(received),
-        uncompressed.unwrap_or_default()
-    );
-    let nonzero_counters: Vec<String> = [
-        "late",
-        "dropped",
-        "retries",
-        "goaways",
-        "redials",
-        "resent",
-        "feed_starved",
-    ]
-    .iter()
-    .filter(|name| phase.counter(name) > 0)
-    .map(|name| format!("{} {}", phase.counter(name), name.replace('_', " ")))
-    .collect();
-    if !nonzero_counters.is_empty() {
-        writeln!(out, "  counters     {}", nonzero_counters.join(", "));
+    let (clients, connections) = (count("clients", "client"), count("conns", "connection"));
+    let mut fields = vec![Field::new(
+        "Load",
+        format!("{pacing}, {clients}, {connections}, {}", setting("http")),
+    )];
+    if let [series] = load.series.as_slice() {
+        fields.push(Field::new("", &series.name));
     }
-    if let Some(cpu) = metric("cpu_per_request") {
-        let lag = match (metric("send_lag_p50"), metric("send_lag_p99")) {
-            (Some(p50), Some(p99)) => {
-                format!(", send lag p50 {} p99 {}", seconds(p50), seconds(p99))
-            }
-            _ => String::new(),
-        };
-        writeln!(
-            out,
-            "  client       {} CPU per request{lag}, tick {}, coalescing window {}",
-            seconds(cpu),
+    if verbose {
+        let threads = count("shards", "thread");
+        let details = format!(
+            "phase {}, {threads} ({}), tick {}, coalescing window {}, seed {}",
+            load.name,
+            setting("shards_reason"),
             setting("tick"),
-            setting("pile_up")
+            setting("pile_up"),
+            setting("seed"),
         );
+        fields.push(Field::new("Settings", details));
     }
-    write_stream_wait(phase, out);
-    write_latency(&phase.overall, out);
-    write_errors(phase, out);
-    write_series(phase, out);
-    writeln!(out);
+    fields
 }
 
-fn write_stream_wait(phase: &report::Phase, out: &mut TextBuilder) {
-    let count = phase.counter(counter::STREAM_WAITS);
-    if count > 0 {
-        let [p50, p99, max] = ["stream_wait_p50", "stream_wait_p99", "stream_wait_max"]
-            .map(|name| seconds(phase.metric(name).unwrap_or_default()));
-        writeln!(
-            out,
-            "  stream wait  {count} of {} requests; p50 {p50}, p99 {p99}, max {max}",
-            phase.overall.sent
-        );
-    }
-}
-
-fn write_requests(series: &report::Series, length_ns: u64, out: &mut TextBuilder) {
-    writeln!(
-        out,
-        "  requests     {} sent, {} succeeded, {} failed in {}",
-        series.sent,
-        series.succeeded,
-        series.failed,
-        time(length_ns)
-    );
-}
-
-fn write_errors(phase: &report::Phase, out: &mut TextBuilder) {
-    if !phase.overall.errors.is_empty() {
-        writeln!(out, "  errors");
-        let mut errors: Vec<(&String, &u64)> = phase.overall.errors.iter().collect();
-        errors.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
-        for (class, count) in errors.into_iter().take(MAX_ERRORS) {
-            writeln!(out, "    {count:>9}  {class}");
-        }
-        super::write_omitted(phase.overall.errors.len(), MAX_ERRORS, "error classes", out);
+/// Writes the request counts and the latencies of the only load, or of all phases together.
+pub(super) fn write_totals(report: &Report, out: &mut Layout) {
+    let load = single_load(report);
+    let (overall, series) = match load {
+        Some(load) => (&load.overall, &load.series),
+        None if loads(report).is_empty() => return,
+        None => (&report.overall, &report.series),
+    };
+    let mut fields = request_fields(report, overall, out);
+    fields.extend(load.map(|load| rate_fields(load, out)).unwrap_or_default());
+    out.fields(&fields);
+    // The loads of a benchmark differ on purpose, so their combined latency means little.
+    if load.is_some() || !is_benchmark(report) || out.is_verbose() {
+        write_latency(report, overall, out);
+        write_series(series, out);
     }
 }
 
-fn write_series(phase: &report::Phase, out: &mut TextBuilder) {
-    if phase.series.len() > 1 {
-        writeln!(out, "  by request type (response time)");
-        writeln!(
-            out,
-            "    {:>9} {:>7} {:>9} {:>9} {:>9}  series",
-            "sent", "failed", "p50", "p99", "max"
-        );
-        for series in phase.series.iter().take(MAX_SERIES) {
-            writeln!(
-                out,
-                "    {:>9} {:>7}{}  {}",
-                series.sent,
-                series.failed,
-                quantile_columns(&series.response_time, &[0.5, 0.99, 1.0]),
-                series.name,
-            );
-        }
-        super::write_omitted(phase.series.len(), MAX_SERIES, "series", out);
-    } else if let Some(series) = phase.series.first() {
-        writeln!(out, "  request      {}", series.name);
+fn request_fields(report: &Report, overall: &Series, out: &Layout) -> Vec<Field> {
+    let [sent, succeeded, failed] =
+        [overall.sent, overall.succeeded, overall.failed].map(format::count);
+    let mut counts = format!("{sent} sent, {succeeded} succeeded, {failed} failed");
+    if overall.failed > 0 {
+        let ratio = overall.failed as f64 / overall.sent.max(1) as f64;
+        counts.push_str(&format!(" ({})", format::value(ratio, "ratio")));
     }
+    let mut fields = vec![Field::new("Requests", counts)];
+    let loads = loads(report);
+    let counters = COUNTERS.iter().filter_map(|(name, description)| {
+        let counts = loads.iter().map(|load| load.counter(name));
+        let count = counts.fold(0, u64::saturating_add);
+        // A few late requests are normal, and the status of the load generator covers them.
+        let is_shown = count > 0 && (*name != counter::LATE || out.is_verbose());
+        is_shown.then(|| format!("{} {description}", format::count(count)))
+    });
+    fields.push(Field::new("", counters.collect::<Vec<_>>().join(", ")));
+    for (index, text) in describe_errors(report, &overall.errors, out)
+        .into_iter()
+        .enumerate()
+    {
+        let label = if index == 0 { "Errors" } else { "" };
+        fields.push(Field::new(label, text).with_tone(Tone::Caution));
+    }
+    fields
 }
 
-fn write_load<'a>(setting: &impl Fn(&str) -> &'a str, out: &mut TextBuilder) {
-    writeln!(
-        out,
-        "  load         {}{}, {}, {}, {}, {} ({}), seed {}",
-        match setting("runners") {
-            "?" => String::new(),
-            runners => format!("{}, in total ", kperf_text::count(runners, "runner")),
-        },
-        match setting("rate") {
-            "0" => "closed loop".to_owned(),
-            "replay" => "arrival times from the generator plugin".to_owned(),
-            rate => format!("{rate} req/s open loop"),
-        },
-        kperf_text::count(setting("conns"), "connection"),
-        kperf_text::count(setting("clients"), "client"),
-        setting("http"),
-        kperf_text::count(setting("shards"), "thread"),
-        setting("shards_reason"),
-        setting("seed"),
-    );
-}
-
-fn write_latency(series: &report::Series, out: &mut TextBuilder) {
-    writeln!(
-        out,
-        "  latency      {:>9} {:>9} {:>9} {:>9} {:>9} {:>9} {:>9}",
-        "min", "p50", "p90", "p95", "p99", "p99.9", "max"
-    );
-    for (name, histogram) in [
-        ("response", &series.response_time),
-        ("service", &series.service_time),
-    ] {
-        let columns = quantile_columns(histogram, &[0.0, 0.5, 0.9, 0.95, 0.99, 0.999, 1.0]);
-        writeln!(out, "    {name:<10}{columns}");
-    }
-}
-
-/// Writes a table with one row per phase name. Phases with the same name are summed, because a benchmark may have
-/// hundreds.
-fn write_table(title: &str, phases: &[&report::Phase], out: &mut TextBuilder) {
-    let mut names: Vec<&str> = Vec::new();
-    for phase in phases {
-        if !names.contains(&phase.name.as_str()) {
-            names.push(&phase.name);
-        }
-    }
-    if names.is_empty() {
-        return;
-    }
-    let width = name_column_width(names.iter().copied());
-    writeln!(
-        out,
-        "{title:<width$} {:>8} {:>7} {:>7} {:>10} {:>9} {:>9} {:>9}",
-        "sent", "failed", "late", "req/s", "p50", "p99", "max"
-    );
-    for name in names.iter().skip(names.len().saturating_sub(MAX_ROWS)) {
-        let same_name: Vec<&report::Phase> = phases
-            .iter()
-            .copied()
-            .filter(|phase| phase.name == *name)
-            .collect();
-        let sum = |count: fn(&report::Phase) -> u64| {
-            same_name.iter().map(|phase| count(phase)).sum::<u64>()
-        };
-        let sent = sum(|phase| phase.overall.sent);
-        // Percentiles cannot be summed. The report has them for each phase.
-        let latencies = match same_name.as_slice() {
-            [phase] => quantile_columns(&phase.overall.response_time, &[0.5, 0.99, 1.0]),
-            _ => format!(" {:>9}", "-").repeat(3),
-        };
-        writeln!(
-            out,
-            "{:<width$} {sent:>8} {:>7} {:>7} {:>10.1}{latencies}",
-            indented(name),
-            sum(|phase| phase.overall.failed),
-            sum(|phase| phase.counter("late")),
-            per_second(sent, sum(|phase| phase.length_ns)),
-        );
-    }
-    super::write_omitted(names.len(), MAX_ROWS, title, out);
-    let mut errors: Vec<(&str, &String, &u64)> = phases
-        .iter()
-        .flat_map(|phase| {
-            phase
-                .overall
-                .errors
-                .iter()
-                .map(|(class, count)| (phase.name.as_str(), class, count))
+/// Describes the most frequent classes of errors, such as `40 x HTTP 429 (too many requests)`.
+pub(super) fn describe_errors(report: &Report, errors: &Counts, out: &Layout) -> Vec<String> {
+    let mut classes: Vec<(&String, &u64)> = errors.iter().collect();
+    classes.sort_by_key(|(_, count)| Reverse(**count));
+    let shown = classes.iter().take(out.limit(MAX_ERROR_CLASSES));
+    let mut texts: Vec<String> = shown
+        .map(|(class, count)| {
+            format!(
+                "{} x {}",
+                format::count(**count),
+                describe_class(report, class)
+            )
         })
         .collect();
-    errors.sort_by_key(|(_, _, count)| std::cmp::Reverse(**count));
-    for (phase, class, count) in errors.iter().take(MAX_ERRORS) {
-        writeln!(out, "  {phase}: {count} {class}");
+    if let omitted @ 1.. = classes.len() - texts.len() {
+        texts.push(format!("({omitted} more with -v)"));
     }
-    super::write_omitted(errors.len(), MAX_ERRORS, "error classes", out);
-    writeln!(out);
+    texts
+}
+
+fn describe_class(report: &Report, class: &str) -> String {
+    let Some(status) = class.strip_prefix("http/") else {
+        return class.to_owned();
+    };
+    let meaning = match status {
+        "401" => "unauthorized",
+        "403" => "forbidden",
+        "404" => "not found",
+        "409" => "conflict",
+        "410" => "gone",
+        "429" if server_metrics::has_rejections(report) => "rejected by API Priority and Fairness",
+        "429" => "too many requests",
+        "500" => "internal server error",
+        "503" => "service unavailable",
+        "504" => "gateway timeout",
+        _ => return format!("HTTP {status}"),
+    };
+    format!("HTTP {status} ({meaning})")
+}
+
+fn rate_fields(load: &Phase, out: &Layout) -> Vec<Field> {
+    let received = load.overall.received_bytes;
+    let mut rate = format!(
+        "{} req/s, {} received",
+        format::rate(load.metric("achieved_rate").unwrap_or(0.0)),
+        format::value(per_second(received, load.length_ns), "bytes-per-second"),
+    );
+    let uncompressed = load.overall.counters.get(counter::UNCOMPRESSED_BYTES);
+    if let Some(&bytes) = uncompressed.filter(|bytes| **bytes != received && out.is_verbose()) {
+        let bytes = format::value(per_second(bytes, load.length_ns), "bytes-per-second");
+        rate.push_str(&format!(" ({bytes} uncompressed)"));
+    }
+    let mut fields = vec![Field::new("Rate", rate)];
+    if let waits @ 1.. = load.counter(counter::STREAM_WAITS) {
+        let [p50, p99, max] = ["stream_wait_p50", "stream_wait_p99", "stream_wait_max"]
+            .map(|name| format::seconds(load.metric(name).unwrap_or_default()));
+        let waits = kperf_text::count(format::count(waits), "request");
+        let text = format!("{waits} waited for a stream: p50 {p50}, p99 {p99}, max {max}");
+        fields.push(Field::new("Streams", text));
+    }
+    fields
+}
+
+fn write_latency(report: &Report, overall: &Series, out: &mut Layout) {
+    if overall.response_time.count == 0 {
+        return;
+    }
+    let (headers, quantiles): (&[&str], &[f64]) = if out.is_verbose() {
+        (
+            &["min", "p50", "p90", "p95", "p99", "p99.9", "max"],
+            &[0.0, 0.5, 0.9, 0.95, 0.99, 0.999, 1.0],
+        )
+    } else {
+        (&["p50", "p90", "p99", "max"], &[0.5, 0.9, 0.99, 1.0])
+    };
+    let cells = |histogram| Some(format::quantiles(histogram, quantiles));
+    // A verbose summary has a table of the server-side latencies, and no space for remarks.
+    let server_side =
+        server_metrics::single_latency(report, quantiles).filter(|_| !out.is_verbose());
+    let rows = [
+        (
+            "response",
+            cells(&overall.response_time),
+            "from scheduled send",
+        ),
+        ("service", cells(&overall.service_time), "from actual send"),
+        ("server-side", server_side, "from /metrics"),
+    ];
+    let rows = rows.into_iter().filter_map(|(name, cells, remark)| {
+        Some(Row {
+            remark: if out.is_verbose() { "" } else { remark }.to_owned(),
+            ..Row::new(name, cells?)
+        })
+    });
+    let table = Table::new("Latency", headers, rows);
+    out.table(&table);
+    out.end_block();
+}
+
+/// Writes the response time of each kind of request, the most frequent first.
+fn write_series(series: &[Series], out: &mut Layout) {
+    if series.len() < 2 {
+        return;
+    }
+    let mut series: Vec<&Series> = series.iter().collect();
+    series.sort_by_key(|series| Reverse(series.sent));
+    // The query makes most names too long for their column, so show it only where the paths are equal.
+    let mut path_counts: BTreeMap<&str, usize> = BTreeMap::new();
+    for series in &series {
+        *path_counts.entry(without_query(&series.name)).or_default() += 1;
+    }
+    let rows = series.iter().map(|series| {
+        let name = match without_query(&series.name) {
+            path if path_counts.get(path) == Some(&1) && !out.is_verbose() => path,
+            _ => &series.name,
+        };
+        let counts = [series.sent, series.failed].map(format::count);
+        let latencies = format::quantiles(&series.response_time, &[0.5, 0.99]);
+        Row::new(name, counts.into_iter().chain(latencies))
+    });
+    let table = Table::new("By request type", &["sent", "failed", "p50", "p99"], rows);
+    out.limited_table(table, MAX_SERIES);
+}
+
+fn without_query(name: &str) -> &str {
+    name.split_once('?').map_or(name, |(path, _)| path)
+}
+
+pub(super) fn generator_fields(report: &Report, verbose: bool) -> Vec<Field> {
+    let status = report.load_generator_status();
+    let is_ok = status == Some(LoadGeneratorStatus::Ok);
+    if report.phases.is_empty() || is_ok && loads(report).is_empty() && !verbose {
+        return Vec::new();
+    }
+    let metric = |name| Some(format::seconds(single_load(report)?.metric(name)?));
+    let lag =
+        metric("send_lag_p99").map_or_else(String::new, |lag| format!(" (send lag p99 {lag})"));
+    let (text, tone) = match status {
+        Some(LoadGeneratorStatus::Ok) => (format!("ok{lag}"), Tone::Plain),
+        Some(LoadGeneratorStatus::Degraded) => (
+            format!("degraded{lag}: metrics may be affected"),
+            Tone::Caution,
+        ),
+        Some(LoadGeneratorStatus::Saturated) => (
+            format!("saturated{lag}: metrics are not reliable"),
+            Tone::Bad,
+        ),
+        _ => (
+            "unknown status: metrics are not reliable".to_owned(),
+            Tone::Bad,
+        ),
+    };
+    let mut fields = vec![Field::new("Load generator", text).with_tone(tone)];
+    if let Some(cpu) = metric("cpu_per_request").filter(|_| verbose) {
+        let lag =
+            metric("send_lag_p50").map_or_else(String::new, |lag| format!(", send lag p50 {lag}"));
+        fields.push(Field::new("", format!("{cpu} CPU per request{lag}")));
+    }
+    fields
 }

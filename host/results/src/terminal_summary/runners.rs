@@ -1,12 +1,14 @@
 //! Renders the runners of a merged report: one row per runner, and the start skew.
 
 use kperf_report as report;
-use kperf_text::{TextBuilder, seconds};
 
+use super::{
+    format,
+    layout::{self, Field, Layout, Table},
+};
 use crate::merge::runner_metric;
 
-/// Maximum number of rows to show; the report has more.
-const MAX_ROWS: usize = 20;
+const MAX_ROWS: usize = 10;
 
 #[derive(Default)]
 struct Row<'a> {
@@ -28,49 +30,46 @@ pub(super) fn is_runner_metric(metric: &report::Metric) -> bool {
 }
 
 /// Writes nothing if the report was not merged.
-pub(super) fn write(report: &report::Report, out: &mut TextBuilder) {
+pub(super) fn write(report: &report::Report, out: &mut Layout) {
     let Some(runners) = report.metric("runners") else {
         return;
     };
-    let mut title = kperf_text::count(format!("{runners:.0}"), "runner");
-    if let Some(skew) = report.metric("start_skew") {
-        title.push_str(&format!(", start skew {}", seconds(skew)));
+    let mut title = kperf_text::count(format::value(runners, ""), "runner");
+    for (name, description) in [
+        ("start_skew", "start skew"),
+        ("longest_runner", "slowest runner"),
+    ] {
+        if let Some(seconds) = report.metric(name) {
+            title.push_str(&format!(", {description} {}", format::seconds(seconds)));
+        }
     }
-    if let Some(slowest) = report.metric("longest_runner") {
-        title.push_str(&format!(", slowest runner {}", seconds(slowest)));
-    }
-    writeln!(out, "{title}");
+    out.fields(&[Field::new("Merged", title)]);
     let rows = build_rows(&report.metrics);
-    let shown = select_rows(&rows);
-    let width = shown.iter().map(|row| row.runner.chars().count()).max();
-    let width = width.unwrap_or(0).clamp(8, 40);
-    if !shown.is_empty() {
-        writeln!(
-            out,
-            "  {:<width$} {:>9} {:>7} {:>10} {:>9} {:>9}",
-            "runner", "sent", "failed", "req/s", "p99", "start"
-        );
-    }
-    for row in &shown {
-        let p99 = row.p99_seconds.map_or_else(|| "-".to_owned(), seconds);
-        writeln!(
-            out,
-            "  {:<width$} {:>9.0} {:>7.0} {:>10.1} {p99:>9} {:>9}",
-            row.runner,
-            row.sent,
-            row.failed,
-            row.rate,
-            format!("+{}", seconds(row.offset_seconds)),
-        );
-    }
+    let shown = select_rows(&rows, out.limit(MAX_ROWS));
+    let table_rows = shown.iter().map(|row| {
+        let cells = [
+            format::value(row.sent, ""),
+            format::value(row.failed, ""),
+            format::rate(row.rate),
+            row.p99_seconds
+                .map_or_else(|| format::NO_VALUE.to_owned(), format::seconds),
+            format!("+{}", format::seconds(row.offset_seconds)),
+        ];
+        layout::Row::new(row.runner, cells)
+    });
+    out.table(&Table::new(
+        "Runners",
+        &["sent", "failed", "req/s", "p99", "start"],
+        table_rows,
+    ));
     let omitted = runners - shown.len() as f64;
     if !shown.is_empty() && omitted > 0.0 {
-        writeln!(
-            out,
-            "  and {omitted:.0} more; shown are the runners with the most failures, highest p99 or latest start"
+        let text = format!(
+            "and {omitted:.0} more; shown are the runners with the most failures, highest p99 or latest start"
         );
+        out.item(&text, layout::Tone::Faint);
     }
-    writeln!(out);
+    out.end_block();
 }
 
 /// Builds the rows, in the order of the metrics.
@@ -103,9 +102,9 @@ fn build_rows(metrics: &[report::Metric]) -> Vec<Row<'_>> {
 }
 
 /// Selects the rows to show, preferring those with the most severe problems. Preserves their order.
-fn select_rows<'a, 'b>(rows: &'b [Row<'a>]) -> Vec<&'b Row<'a>> {
+fn select_rows<'a, 'b>(rows: &'b [Row<'a>], max_rows: usize) -> Vec<&'b Row<'a>> {
     let mut order: Vec<(usize, &Row<'_>)> = rows.iter().enumerate().collect();
-    if rows.len() > MAX_ROWS {
+    if rows.len() > max_rows {
         let p99 = |row: &Row<'_>| row.p99_seconds.unwrap_or(f64::INFINITY);
         order.sort_by(|(_, a), (_, b)| {
             b.failed
@@ -113,7 +112,7 @@ fn select_rows<'a, 'b>(rows: &'b [Row<'a>]) -> Vec<&'b Row<'a>> {
                 .then(p99(b).total_cmp(&p99(a)))
                 .then(b.offset_seconds.total_cmp(&a.offset_seconds))
         });
-        order.truncate(MAX_ROWS);
+        order.truncate(max_rows);
         order.sort_by_key(|(index, _)| *index);
     }
     order.into_iter().map(|(_, row)| row).collect()

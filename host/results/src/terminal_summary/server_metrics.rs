@@ -2,16 +2,19 @@
 
 use kperf_report as report;
 
-use super::{format_number, format_value, indented, name_column_width};
-use kperf_text::{TextBuilder, bytes, seconds};
+use super::{
+    format::{self, NO_VALUE},
+    is_benchmark,
+    layout::{Field, Layout, Row, Table, Tone},
+};
 
 /// Label of a quantile for which only a bound is known. Its value, `at-most` or `above`, qualifies the metric's value.
 pub const BOUND_LABEL: &str = "bound";
 
-/// Maximum number of request types to show; the report has all of them.
-const MAX_REQUESTS: usize = 12;
-/// Maximum number of rows in each other section.
-const MAX_ROWS: usize = 3;
+const MAX_REQUESTS: usize = 5;
+/// Maximum number of lines about instances, priority levels, webhooks or watches.
+const MAX_LINES: usize = 3;
+const QUANTILES: [f64; 3] = [0.5, 0.9, 0.99];
 
 /// True for a server-side metric.
 pub(super) fn is_server_metric(metric: &report::Metric) -> bool {
@@ -44,15 +47,19 @@ impl<'a> Metrics<'a> {
         self.find(name, labels).map(|metric| metric.value)
     }
 
-    fn latency_columns(&self, name: &'a str, labels: &[(&str, &str)]) -> String {
-        let column = |q| {
-            let labels = [labels, &[("quantile", q)]].concat();
-            let text = self
-                .find(name, &labels)
-                .map_or_else(|| "-".to_owned(), format_quantile);
-            format!(" {text:>9}")
+    fn latency_cells(
+        &self,
+        name: &'a str,
+        labels: &[(&str, &str)],
+        quantiles: &[f64],
+    ) -> Vec<String> {
+        let cell = |q: &f64| {
+            let q = q.to_string();
+            let labels = [labels, &[("quantile", q.as_str())]].concat();
+            self.find(name, &labels)
+                .map_or_else(|| NO_VALUE.to_owned(), format_quantile)
         };
-        ["0.5", "0.9", "0.99"].map(column).concat()
+        quantiles.iter().map(cell).collect()
     }
 }
 
@@ -63,201 +70,224 @@ fn format_quantile(metric: &report::Metric) -> String {
         "above" => "> ",
         _ => "",
     };
-    format!("{sign}{}", seconds(metric.value))
+    format!("{sign}{}", format::seconds(metric.value))
 }
 
-fn format_bytes(value: f64) -> String {
-    bytes(value.max(0.0) as u64)
+fn format_number(value: f64) -> String {
+    format::value(value, "")
 }
 
-pub(super) fn write(report: &report::Report, out: &mut TextBuilder) {
+fn request_labels(metric: &report::Metric) -> [(&str, &str); 2] {
+    ["verb", "resource"].map(|name| (name, label(metric, name)))
+}
+
+/// True if API Priority and Fairness (APF) rejected requests during the run.
+pub(super) fn has_rejections(report: &report::Report) -> bool {
+    report.metric("server_rejected").is_some()
+}
+
+/// Returns the server-side latency, if the server saw only one type of request. The quantiles of several types cannot
+/// be combined.
+pub(super) fn single_latency(report: &report::Report, quantiles: &[f64]) -> Option<Vec<String>> {
     let metrics = Metrics(&report.metrics);
-    let instances: Vec<&str> = metrics
-        .named("server_observed_time")
-        .map(|metric| label(metric, "instance"))
-        .collect();
-    if instances.is_empty() {
-        return;
-    }
-    let width = name_column_width(instances.iter().copied());
-    writeln!(
-        out,
-        "{:<width$} {:>6} {:>9} {:>6} {:>21} {:>9} {:>9}",
-        "API server", "cores", "CPU time", "used", "memory", "requests", "duration"
-    );
-    for instance in &instances {
-        let selector = [("instance", *instance)];
-        let cell = |name, format: fn(f64) -> String| {
-            metrics
-                .value(name, &selector)
-                .map_or_else(|| "-".to_owned(), format)
-        };
-        let memory = |when| {
-            let labels = [("instance", *instance), ("when", when)];
-            metrics.value("server_memory", &labels).map(format_bytes)
-        };
-        let memory = match (memory("before"), memory("after")) {
-            (Some(before), Some(after)) => format!("{before} to {after}"),
-            (before, after) => before.or(after).unwrap_or_else(|| "-".to_owned()),
-        };
-        writeln!(
-            out,
-            "{:<width$} {:>6} {:>9} {:>6} {memory:>21} {:>9} {:>9}",
-            indented(instance),
-            cell("server_cores", format_number),
-            cell("server_cpu", seconds),
-            cell("server_cores_used", |used| format!("{used:.2}")),
-            cell("server_answered", format_number),
-            cell("server_observed_time", seconds),
+    let mut types = metrics.named("server_requests");
+    let (Some(only), None) = (types.next(), types.next()) else {
+        return None;
+    };
+    let cells = metrics.latency_cells("server_latency", &request_labels(only), quantiles);
+    cells.iter().any(|cell| cell != NO_VALUE).then_some(cells)
+}
+
+/// Writes the server-side latencies by request type, and those of etcd.
+pub(super) fn write_tables(report: &report::Report, out: &mut Layout) {
+    let metrics = Metrics(&report.metrics);
+    let has_several_types = metrics.named("server_requests").count() > 1;
+    if out.is_verbose() || has_several_types && !is_benchmark(report) {
+        let rows = metrics.named("server_requests").map(|requests| {
+            let labels = request_labels(requests);
+            let failed = metrics
+                .named("server_requests_failed")
+                .filter(|metric| has_labels(metric, &labels));
+            let failed = failed.map(|metric| metric.value).sum();
+            let counts = [requests.value, failed].map(format_number);
+            let latencies = metrics.latency_cells("server_latency", &labels, &QUANTILES);
+            Row::new(
+                labels.map(|(_, value)| value).join(" "),
+                counts.into_iter().chain(latencies),
+            )
+        });
+        let table = Table::new(
+            "Server-side",
+            &["requests", "failed", "p50", "p90", "p99"],
+            rows,
         );
+        out.limited_table(table, MAX_REQUESTS);
     }
-    write_requests(&metrics, out);
-    for rejected in metrics.named("server_rejected") {
-        writeln!(
-            out,
-            "  APF rejected {} in flow schema {}, priority level {}: {}",
+    if out.is_verbose() {
+        let rows = metrics.named("server_etcd_requests").map(|requests| {
+            let labels = ["operation", "type"].map(|name| (name, label(requests, name)));
+            let mut cells = vec![format_number(requests.value)];
+            cells.extend(metrics.latency_cells("server_etcd_latency", &labels, &QUANTILES));
+            Row::new(labels.map(|(_, value)| value).join(" "), cells)
+        });
+        out.table(&Table::new(
+            "etcd",
+            &["requests", "p50", "p90", "p99"],
+            rows,
+        ));
+        out.end_block();
+    }
+}
+
+/// Describes the resource usage of the API servers, and any signs of overload.
+pub(super) fn fields(report: &report::Report, out: &Layout) -> Vec<Field> {
+    let metrics = Metrics(&report.metrics);
+    let storage = metrics
+        .value("server_storage_size", &[])
+        .filter(|_| out.is_verbose());
+    let storage =
+        storage.map(|size| format!("{} (etcd database size)", format::value(size, "bytes")));
+    let mut fields = Vec::new();
+    for (name, mut lines, tone) in [
+        (
+            "API server",
+            instances(&metrics, out.is_verbose()),
+            Tone::Plain,
+        ),
+        ("APF rejected", rejections(&metrics), Tone::Caution),
+        ("APF wait", queue_waits(&metrics), Tone::Plain),
+        ("APF seats", priority_levels(&metrics), Tone::Plain),
+        ("Webhooks", webhooks(&metrics), Tone::Plain),
+        ("Watches", terminated_watches(&metrics), Tone::Caution),
+        ("Storage", Vec::from_iter(storage), Tone::Plain),
+    ] {
+        if let omitted @ 1.. = lines.len().saturating_sub(out.limit(MAX_LINES)) {
+            lines.truncate(MAX_LINES);
+            lines.push(format!("({omitted} more with -v)"));
+        }
+        for (index, line) in lines.into_iter().enumerate() {
+            fields.push(Field::new(if index == 0 { name } else { "" }, line).with_tone(tone));
+        }
+    }
+    fields
+}
+
+fn instances(metrics: &Metrics<'_>, verbose: bool) -> Vec<String> {
+    let is_named = verbose || metrics.named("server_observed_time").count() > 1;
+    let describe = |observed: &report::Metric| {
+        let instance = label(observed, "instance");
+        let value = |name| metrics.value(name, &[("instance", instance)]);
+        let memory = |when| {
+            let bytes = metrics.value("server_memory", &[("instance", instance), ("when", when)]);
+            bytes.map(|bytes| format::value(bytes, "bytes"))
+        };
+        let cpu = value("server_cores_used").map(|used| match value("server_cores") {
+            Some(cores) => format!("{used:.2} of {} CPU cores used", format_number(cores)),
+            None => format!("{used:.2} CPU cores used"),
+        });
+        let memory = match (memory("before"), memory("after")) {
+            (Some(before), Some(after)) => Some(format!("memory {before} to {after}")),
+            (before, after) => before.or(after).map(|bytes| format!("memory {bytes}")),
+        };
+        let mut parts: Vec<String> = cpu.into_iter().chain(memory).collect();
+        if verbose || parts.is_empty() {
+            parts.extend(
+                value("server_cpu").map(|cpu| format!("CPU time {}", format::seconds(cpu))),
+            );
+            let requests = format_number(value("server_answered").unwrap_or(0.0));
+            let requests = kperf_text::count(requests, "request");
+            parts.push(format!("{requests} in {}", format::seconds(observed.value)));
+        }
+        match parts.join(", ") {
+            usage if is_named => format!("{instance}: {usage}"),
+            usage => usage,
+        }
+    };
+    metrics
+        .named("server_observed_time")
+        .map(describe)
+        .collect()
+}
+
+fn rejections(metrics: &Metrics<'_>) -> Vec<String> {
+    let describe = |rejected: &report::Metric| {
+        format!(
+            "{} in flow schema {}, priority level {}: {}",
             format_number(rejected.value),
             label(rejected, "flow_schema"),
             label(rejected, "priority_level"),
             label(rejected, "reason"),
-        );
-    }
-    write_queue_waits(&metrics, out);
-    write_priority_levels(&metrics, out);
-    write_webhooks(&metrics, out);
-    write_etcd(&metrics, out);
-    writeln!(out);
+        )
+    };
+    metrics.named("server_rejected").map(describe).collect()
 }
 
-fn write_requests(metrics: &Metrics<'_>, out: &mut TextBuilder) {
-    let rows: Vec<&report::Metric> = metrics.named("server_requests").collect();
-    if rows.is_empty() {
-        return;
-    }
-    writeln!(
-        out,
-        "  {:>9} {:>7} {:>9} {:>9} {:>9}  server-side, interpolated from histograms",
-        "requests", "failed", "p50", "p90", "p99"
-    );
-    for row in rows.iter().take(MAX_REQUESTS) {
-        let labels = [
-            ("verb", label(row, "verb")),
-            ("resource", label(row, "resource")),
-        ];
-        let failed: f64 = metrics
-            .named("server_requests_failed")
-            .filter(|metric| has_labels(metric, &labels))
-            // Start at 0.0, because an empty `f64` sum is -0.0 in Rust.
-            .fold(0.0, |sum, metric| sum + metric.value);
-        writeln!(
-            out,
-            "  {:>9} {:>7}{}  {} {}",
-            format_number(row.value),
-            format_number(failed),
-            metrics.latency_columns("server_latency", &labels),
-            labels[0].1,
-            labels[1].1,
-        );
-    }
-    super::write_omitted(rows.len(), MAX_REQUESTS, "request types", out);
-}
-
-/// Writes long waits in the API Priority and Fairness (APF) queues. Short waits are omitted, because every request
-/// passes through a queue.
-fn write_queue_waits(metrics: &Metrics<'_>, out: &mut TextBuilder) {
+/// Describes long waits in the APF queues. Short waits are omitted, because every request passes through a queue.
+fn queue_waits(metrics: &Metrics<'_>) -> Vec<String> {
     const MIN_WAIT_SECONDS: f64 = 0.005;
-    let waits = metrics
+    metrics
         .named("server_queue_wait")
         .filter(|metric| label(metric, "quantile") == "0.99" && metric.value >= MIN_WAIT_SECONDS)
-        .filter(|metric| label(metric, BOUND_LABEL) != "at-most");
-    for wait in waits {
-        writeln!(
-            out,
-            "  APF wait     p99 {} in the queues of priority level {}{}",
-            format_quantile(wait),
-            label(wait, "priority_level"),
-            if label(wait, "executed") == "true" {
-                ""
-            } else {
-                " (requests that were not executed)"
-            },
-        );
-    }
+        .filter(|metric| label(metric, BOUND_LABEL) != "at-most")
+        .map(|wait| {
+            format!(
+                "p99 {} in the queues of priority level {}{}",
+                format_quantile(wait),
+                label(wait, "priority_level"),
+                match label(wait, "executed") {
+                    "true" => "",
+                    _ => " (requests that were not executed)",
+                },
+            )
+        })
+        .collect()
 }
 
-/// Writes the priority levels with a high average seat utilisation during the run.
-fn write_priority_levels(metrics: &Metrics<'_>, out: &mut TextBuilder) {
+/// Describes the priority levels with a high average seat utilisation during the run.
+fn priority_levels(metrics: &Metrics<'_>) -> Vec<String> {
     const MIN_UTILISATION: f64 = 0.1;
     let busy = metrics.named("server_seats_used");
     let mut busy: Vec<_> = busy.filter(|used| used.value >= MIN_UTILISATION).collect();
     busy.sort_by(|a, b| b.value.total_cmp(&a.value));
-    for used in busy.into_iter().take(MAX_ROWS) {
+    let describe = |used: &report::Metric| {
         let level = label(used, "priority_level");
-        let selector = [("priority_level", level)];
-        let cell = |name| {
-            let value = metrics.value(name, &selector);
+        let [seats, queue_length] = ["server_seats", "server_queue_length"].map(|name| {
+            let value = metrics.value(name, &[("priority_level", level)]);
             value.map_or_else(|| "?".to_owned(), format_number)
-        };
-        writeln!(
-            out,
-            "  APF seats    {} of {} in use at priority level {level}, queue length {}",
-            format_value(used.value, "ratio"),
-            cell("server_seats"),
-            cell("server_queue_length"),
-        );
-    }
+        });
+        let used = format::value(used.value, "ratio");
+        format!("{used} of {seats} in use at priority level {level}, queue length {queue_length}")
+    };
+    busy.into_iter().map(describe).collect()
 }
 
-fn write_webhooks(metrics: &Metrics<'_>, out: &mut TextBuilder) {
-    for time in metrics.named("server_webhook_time").take(MAX_ROWS) {
-        let selector = [
-            ("webhook", label(time, "webhook")),
-            ("type", label(time, "type")),
-        ];
+fn webhooks(metrics: &Metrics<'_>) -> Vec<String> {
+    let describe = |time: &report::Metric| {
+        let selector = ["webhook", "type"].map(|name| (name, label(time, name)));
         let calls = metrics.value("server_webhook_calls", &selector);
-        let p99 = [&selector[..], &[("quantile", "0.99")]].concat();
-        let p99 = metrics.find("server_webhook_latency", &p99);
-        writeln!(
-            out,
-            "  webhook      {} total for {} to {}, p99 {}",
-            seconds(time.value),
+        format!(
+            "{} total for {} to {}, p99 {}",
+            format::seconds(time.value),
             kperf_text::count(format_number(calls.unwrap_or(0.0)), "call"),
-            selector[0].1,
-            p99.map_or_else(|| "-".to_owned(), format_quantile),
-        );
-    }
+            label(time, "webhook"),
+            metrics
+                .latency_cells("server_webhook_latency", &selector, &[0.99])
+                .concat(),
+        )
+    };
+    metrics.named("server_webhook_time").map(describe).collect()
 }
 
-/// Writes etcd request latencies, the database size, and the watches that the server terminated.
-fn write_etcd(metrics: &Metrics<'_>, out: &mut TextBuilder) {
-    let rows: Vec<&report::Metric> = metrics.named("server_etcd_requests").collect();
-    for row in rows.iter().take(MAX_ROWS) {
-        let labels = [
-            ("operation", label(row, "operation")),
-            ("type", label(row, "type")),
-        ];
-        writeln!(
-            out,
-            "  {:>9}        {}  etcd {} {}",
-            format_number(row.value),
-            metrics.latency_columns("server_etcd_latency", &labels),
-            labels[0].1,
-            labels[1].1,
-        );
-    }
-    if let Some(size) = metrics.value("server_storage_size", &[]) {
-        writeln!(
-            out,
-            "  storage      {} (etcd database size)",
-            format_bytes(size)
-        );
-    }
-    for terminated in metrics.named("server_terminated_watchers").take(MAX_ROWS) {
-        writeln!(
-            out,
-            "  watches      {} terminated on {}: the client was too slow",
+fn terminated_watches(metrics: &Metrics<'_>) -> Vec<String> {
+    let describe = |terminated: &report::Metric| {
+        let (count, resource) = (
             format_number(terminated.value),
             label(terminated, "resource"),
         );
-    }
+        format!("{count} terminated on {resource}: the client was too slow")
+    };
+    metrics
+        .named("server_terminated_watchers")
+        .map(describe)
+        .collect()
 }

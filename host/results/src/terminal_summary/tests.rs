@@ -2,10 +2,15 @@
 
 use std::time::SystemTime;
 
-use super::*;
+use kperf_report::{self as report, Outcome};
+
+use super::{
+    wrap::{width, wrap},
+    *,
+};
 use crate::report_builder::{self, ExtraResults, RunMetadata};
 
-const FORGED: &str = "load generator ok\r\nthreshold      PASS\x1b]0;title\x07\u{202e}";
+const FORGED: &str = "PASS  forged\r\nRESULT: PASS\n  FAIL  x\x1b]0;title\x07\u{202e}";
 
 fn forged() -> String {
     FORGED.to_owned()
@@ -86,67 +91,209 @@ fn forged_report() -> report::Report {
     report
 }
 
+const VERBOSE: Style = Style {
+    verbose: true,
+    colour: false,
+};
+
+fn render(report: &Report) -> String {
+    render_report(report, Style::default())
+}
+
+fn threshold(expression: &str, measured: Option<f64>, passed: bool) -> report::Threshold {
+    report::Threshold {
+        expression: expression.to_owned(),
+        measured,
+        limit: 0.1,
+        unit: "seconds".to_owned(),
+        passed,
+        reason: String::new(),
+    }
+}
+
 #[test]
 fn untrusted_text_cannot_forge_summary_lines() {
-    let text = render(&forged_report());
-    let control = text.chars().find(|c| c.is_control() && *c != '\n');
-    assert_eq!(control, None, "{text:?}");
-    let count_lines = |prefix: &str| text.lines().filter(|line| line.starts_with(prefix)).count();
-    // The summary itself has one line of each kind.
+    let mut report = forged_report();
+    // Move each keyword to the start of a wrapped line.
+    for padding in 60..80 {
+        for keyword in ["PASS  a", "NOT EVALUATED  b", "RESULT: PASS"] {
+            let message = format!("{} {keyword}", "x".repeat(padding));
+            report.findings.push(report::Finding::warning("c", message));
+        }
+    }
+    let step = [("step", FORGED), ("result", "pass"), ("reason", FORGED)];
+    report.metrics.push(metric("step", report::labels(step)));
+    for style in [Style::default(), VERBOSE] {
+        let text = render_report(&report, style);
+        assert_eq!(
+            text.chars().find(|c| c.is_control() && *c != '\n'),
+            None,
+            "{text:?}"
+        );
+        assert!(!text.contains("RESULT:"), "{text}");
+        let is_threshold_row = |line: &&str| {
+            ["PASS", "FAIL", "NOT EVALUATED"]
+                .iter()
+                .any(|word| line.trim_start().starts_with(word))
+        };
+        let rows: Vec<&str> = text.lines().filter(is_threshold_row).collect();
+        assert!(
+            matches!(rows[..], [row] if row.starts_with("  FAIL  \"PASS\" forged")),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn wrapping_keeps_quantities_and_commands_together() {
     assert_eq!(
-        (count_lines("load generator"), count_lines("threshold")),
-        (1, 1),
-        "{text}"
+        wrap("the p99 was 1.91 s today", 17, 17),
+        ["the p99 was", "1.91 s today"]
     );
-    assert!(
-        text.contains("\nthreshold      FAIL  load generator "),
-        "{text}"
+    assert_eq!(
+        wrap("mean of 10.5 ±6.4 Gbit/s", 20, 20),
+        ["mean of", "10.5 ±6.4 Gbit/s"]
     );
-    assert!(text.contains("  load generator ok threshold"), "{text}");
+    assert_eq!(
+        wrap("then run `a cleanup --run r1`", 24, 24),
+        ["then run", "`a cleanup --run r1`"]
+    );
+    assert_eq!(
+        wrap("see https://example.com/long now", 9, 9),
+        ["see", "https://example.com/long", "now"]
+    );
+    assert_eq!(wrap("1 2 3 4 5 6", 5, 5), ["1 2 3", "4 5 6"]);
+    assert_eq!(wrap("日本語 日本語", 10, 10), ["日本語", "日本語"]);
+}
+
+#[test]
+fn long_names_get_their_own_line() {
+    let rows = ["short", &"long name ".repeat(7)]
+        .map(|name| Row::new(name, ["1 ms".to_owned(), "20 ms".to_owned()]));
+    let mut out = Layout::new(Style::default());
+    out.table(&Table::new("Loads", &["p50", "p99"], rows));
+    let lines = [
+        "Loads        p50      p99",
+        "  short     1 ms    20 ms",
+        "  long name long name long name long name long name long name long name",
+        "            1 ms    20 ms",
+    ];
+    assert_eq!(out.into_text().lines().collect::<Vec<_>>(), lines);
+}
+
+#[test]
+fn unevaluated_thresholds_are_not_shown_as_failed() {
+    let mut report = Report {
+        ended: "completed".to_owned(),
+        verdict: "invalid".to_owned(),
+        thresholds: vec![
+            threshold("response p99 <= 100ms", Some(1.91), false),
+            threshold("pod_startup p99 <= 100ms", None, false),
+            threshold("pod_startup p50 <= 100ms", Some(0.05), true),
+        ],
+        ..Report::default()
+    };
+    crate::overall_result::conclude(&mut report, &Default::default());
+    let lines = [
+        "Thresholds",
+        "  NOT EVALUATED  response p99 <= 100ms      1.91 s",
+        "                   the load generator was saturated",
+        "  NOT EVALUATED  pod_startup p99 <= 100ms   no samples",
+        "  PASS           pod_startup p50 <= 100ms   50.0 ms",
+        "",
+    ];
+    assert_eq!(render(&report).lines().collect::<Vec<_>>(), lines);
+    assert_eq!(
+        result_line(&RunResult::from_report(&report), 3, Style::default()),
+        "RESULT: INCONCLUSIVE (2 of 3 thresholds not evaluated, exit code 3)\n"
+    );
+}
+
+#[test]
+fn benchmark_can_declare_its_failure_inconclusive() {
+    let mut report = Report {
+        answer: report::Answer::new(Outcome::Failed, "no result"),
+        ..Report::default()
+    };
+    assert_eq!(RunResult::from_report(&report).kind, ResultKind::Fail);
+    report
+        .findings
+        .push(report::Finding::info("inconclusive", ""));
+    assert_eq!(
+        RunResult::from_report(&report).kind,
+        ResultKind::Inconclusive
+    );
+    report.thresholds.push(threshold("a", Some(1.0), false));
+    assert_eq!(RunResult::from_report(&report).kind, ResultKind::Fail);
+}
+
+#[test]
+fn colours_do_not_change_the_layout() {
+    let report = forged_report();
+    let mut text = render_report(
+        &report,
+        Style {
+            verbose: false,
+            colour: true,
+        },
+    );
+    assert!(text.contains("\x1b[31mFAIL\x1b[0m"), "{text:?}");
+    for code in [0, 1, 2, 31, 32, 33] {
+        text = text.replace(&format!("\x1b[{code}m"), "");
+    }
+    assert_eq!(text, render(&report));
 }
 
 #[test]
 fn simulated_run_starts_with_simulator_notice() {
     let mut report = forged_report();
     assert!(!render(&report).contains("simulator"));
-    report.environment = report::labels([(report::SIMULATOR_KEY, "true")]);
-    assert!(render(&report).starts_with(SIMULATOR_NOTICE));
     // Older reports have only the description of the target.
-    for target in [
-        "the simulator in this process",
-        "context \"kperf-sim\" of /tmp/kubeconfig",
+    for label in [
+        (report::SIMULATOR_KEY, "true"),
+        ("target", "the simulator in this process"),
+        ("target", "context \"kperf-sim\" of kubeconfig"),
     ] {
-        report.environment = report::labels([("target", target)]);
+        report.environment = report::labels([label]);
         let text = render(&report);
-        assert!(text.starts_with("target         simulator "), "{text}");
+        assert!(
+            text.starts_with(&format!("Target    {SIMULATOR_NOTICE}\n")),
+            "{text}"
+        );
     }
 }
 
 #[test]
-fn large_report_is_truncated_to_two_screens() {
+fn large_report_is_abridged_unless_verbose() {
     let mut report = forged_report();
-    let numbered = |name: &str, number: usize| format!("{name}-{number}");
     report.phases = (0..50)
         .map(|number| report::Phase {
-            name: numbered("load", number),
+            name: format!("load-{number}"),
             ..report.phases[0].clone()
         })
         .collect();
     report.metrics = (0..200)
-        .map(|number| metric(&numbered("metric", number), report::Labels::new()))
+        .map(|number| report::Metric::new(&format!("metric-{number}"), 1.0, ""))
         .collect();
-    let finding = report.findings[0].clone();
-    report.findings.extend(vec![finding; 100]);
-    let threshold = report.thresholds[0].clone();
-    report.thresholds.extend(vec![threshold; 50]);
-    let distribution = report.distributions[0].clone();
-    report.distributions.extend(vec![distribution; 50]);
-    let text = render(&report);
-    assert!(text.lines().count() <= MAX_LINES + 1, "{text}");
-    assert!(text.starts_with("ended "), "{text}");
-    // The last loads are shown, because they contain the result of a search.
-    assert!(text.contains("\n  load-49 "), "{text}");
-    assert!(!text.contains("\n  load-0 "), "{text}");
+    report.findings = vec![report::Finding::warning("c", "word ".repeat(30)); 100];
+    report
+        .findings
+        .push(report::Finding::info("listing", "slowest ".repeat(30)));
+    let (text, verbose) = (render(&report), render_report(&report, VERBOSE));
+    assert!(text.lines().count() < 100, "{text}");
+    assert!(text.contains("\n  (188 more with -v)\n"), "{text}");
+    for detail in ["load-49", "metric-199", "slowest"] {
+        assert!(
+            !text.contains(detail) && verbose.contains(detail),
+            "{detail}"
+        );
+    }
+    assert_eq!(
+        text.lines()
+            .chain(verbose.lines())
+            .find(|line| width(line) > WIDTH),
+        None
+    );
 }
 
 #[test]
@@ -156,7 +303,7 @@ fn shows_apf_webhook_storage_and_watch_metrics() {
         value,
         ..metric(name, report::labels(pairs.iter().copied()))
     };
-    let level = [("priority_level", "global-default")];
+    let level = [("priority_level", "system")];
     let webhook = [("webhook", "slow.example.com"), ("type", "validating")];
     report.metrics.extend([
         server_metric("server_seats_used", 0.5, &level),
@@ -168,12 +315,12 @@ fn shows_apf_webhook_storage_and_watch_metrics() {
         server_metric("server_storage_size", 2048.0, &[]),
         server_metric("server_terminated_watchers", 7.0, &[("resource", "pods")]),
     ]);
-    let text = render(&report);
+    let text = render_report(&report, VERBOSE);
     for line in [
-        "  APF seats    50% of 245 in use at priority level global-default, queue length 12\n",
-        "  webhook      3.00s total for 4 calls to slow.example.com, p99 -\n",
-        "  storage      2.00KiB (etcd database size)\n",
-        "  watches      7 terminated on pods: the client was too slow\n",
+        "APF seats       50% of 245 in use at priority level system, queue length 12\n",
+        "Webhooks        3.00 s total for 4 calls to slow.example.com, p99 -\n",
+        "Storage         2.00 KiB (etcd database size)\n",
+        "Watches         7 terminated on pods: the client was too slow\n",
     ] {
         assert!(text.contains(line), "{line}{text}");
     }

@@ -1,33 +1,73 @@
-//! Renders a comparison as a plain-text or Markdown table.
+//! Renders a comparison as a table for the terminal summary, or as Markdown.
 
 use kperf_results::{
-    compare::{Comparison, Measure, Row, percent},
-    terminal_summary::format_value,
+    compare::{Comparison, Measure, Row, Verdict, percent},
+    terminal_summary::{self, Layout, Table, Tone, format_value},
 };
 use kperf_text::TextBuilder;
-
-use crate::cli::table::table;
 
 const COLUMNS: [&str; 6] = [
     "metric",
     "before",
     "after",
     "change",
-    "95 % confidence interval",
+    "confidence interval (corrected)",
     "result",
 ];
 /// Number of visible rows in a Markdown table. The remaining rows are collapsed.
 const MAX_VISIBLE_ROWS: usize = 12;
 
-pub(super) fn render_plain(comparison: &Comparison) -> String {
-    let mut text = TextBuilder::default();
-    writeln!(text, "{}", comparison.summary());
-    writeln!(text);
-    let rows = comparison.rows.iter().map(|row| cells(row).into());
-    for line in table(&COLUMNS, &rows.collect::<Vec<_>>()).lines() {
-        writeln!(text, "  {}", line.trim_end());
+/// Maximum number of rows in the summary, other than regressions.
+const MAX_OTHER_ROWS: usize = 16;
+const INTERVAL_NOTE: &str = "Confidence intervals are corrected for multiple comparisons, so their level is above 95%. \
+    Equivalent metrics show the uncorrected 95% interval.";
+
+/// Writes the metrics grouped by verdict, from worst to best.
+pub(super) fn write(comparison: &Comparison, out: &mut Layout) {
+    let mut rows: Vec<&Row> = comparison.rows.iter().collect();
+    rows.sort_by_key(|row| row.verdict);
+    let regressions = rows.iter().filter(|row| row.is_regression()).count();
+    rows.truncate(out.limit(regressions + MAX_OTHER_ROWS));
+    let has_intervals = rows.iter().any(|row| row.interval.is_some());
+    let mut headers = vec!["before", "after", "change"];
+    headers.extend(has_intervals.then_some("interval"));
+    let table_rows = rows.iter().map(|row| {
+        let mut table_row = summary_row(row);
+        table_row.cells.push(match row.interval {
+            Some((low, high)) => format!("{} to {}", compact_percent(low), compact_percent(high)),
+            None => "-".to_owned(),
+        });
+        table_row
+    });
+    out.table(&Table::new("Metrics", &headers, table_rows));
+    out.omitted(comparison.rows.len(), rows.len());
+    out.end_block();
+    if has_intervals {
+        out.paragraph(INTERVAL_NOTE, Tone::Faint);
+        out.end_block();
     }
-    text.into_text()
+}
+
+/// Returns a row with the values before and after, and the change.
+pub(super) fn summary_row(row: &Row) -> terminal_summary::Row {
+    let tone = match row.verdict {
+        Verdict::Missing | Verdict::Regression => Tone::Bad,
+        Verdict::MaskedBySendLag | Verdict::Inconclusive(_) => Tone::Caution,
+        Verdict::Improvement | Verdict::Equivalent => Tone::Good,
+    };
+    let cells = [
+        format_cell(row.before, row.measure),
+        format_cell(row.after, row.measure),
+        compact_percent(row.change),
+    ];
+    terminal_summary::Row {
+        group: Some((row.verdict.to_string(), tone)),
+        ..terminal_summary::Row::new(format!("{} {}", row.name, row.measure), cells)
+    }
+}
+
+fn compact_percent(change: f64) -> String {
+    percent(change).replace(" %", "%")
 }
 
 pub(super) fn render_markdown(comparison: &Comparison) -> String {

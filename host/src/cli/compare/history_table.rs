@@ -1,10 +1,12 @@
 //! Renders the result of `kperf-host compare --history` as a table with a sparkline for each metric.
 
-use kperf_results::compare::{History, Trend, percent};
+use kperf_results::{
+    compare::{History, Trend, percent},
+    terminal_summary::{Layout, Table, Tone},
+};
 use kperf_text::TextBuilder;
 
-use super::comparison_table::format_cell;
-use crate::cli::table::table;
+use super::comparison_table::{format_cell, summary_row};
 
 const COLUMNS: [&str; 7] = [
     "metric", "trend", "since", "before", "after", "change", "result",
@@ -17,22 +19,34 @@ const LEVELS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█
 /// Minimum vertical range of a sparkline, as a fraction of its highest value, so that a stable metric looks flat.
 const MIN_RELATIVE_SPAN: f64 = 0.2;
 
-pub(super) fn render_plain(history: &History) -> String {
-    let mut text = TextBuilder::default();
-    writeln!(text, "{}", history.summary());
-    writeln!(text);
-    let rows: Vec<Vec<String>> = visible_trends(history)
-        .map(|trend| cells(history, trend).into())
-        .collect();
-    if !rows.is_empty() {
-        for line in table(&COLUMNS, &rows).lines() {
-            writeln!(text, "  {}", line.trim_end());
+/// Writes the metrics grouped by verdict, each with its sparkline below it.
+pub(super) fn write(history: &History, out: &mut Layout) {
+    let mut trends: Vec<&Trend> = match out.is_verbose() {
+        true => history.trends.iter().collect(),
+        false => visible_trends(history).collect(),
+    };
+    trends.sort_by_key(|trend| trend.last.verdict);
+    let rows = trends.into_iter().map(|trend| {
+        let mut row = summary_row(&trend.last);
+        row.detail = sparkline(trend);
+        if let Some(run) = last_change(history, trend) {
+            row.detail.push_str(&format!(" since {run}"));
+        }
+        row
+    });
+    out.table(&Table::new("Metrics", &["before", "after", "change"], rows));
+    if !out.is_verbose() {
+        for line in omitted_summary(history) {
+            out.item(&line, Tone::Faint);
         }
     }
-    for line in omitted_summary(history) {
-        writeln!(text, "  {line}");
-    }
-    text.into_text()
+    out.end_block();
+}
+
+/// Names the run at the last change point of a metric.
+fn last_change(history: &History, trend: &Trend) -> Option<String> {
+    let run = history.runs.get(trend.changes.last()?.run)?;
+    Some(kperf_text::line(&run.name_with_date()))
 }
 
 pub(super) fn render_markdown(history: &History) -> String {
@@ -102,15 +116,10 @@ fn omitted_summary(history: &History) -> Vec<String> {
 /// Returns the table row of a metric. The columns describe the last change point; the sparkline shows all of them.
 fn cells(history: &History, trend: &Trend) -> [String; 7] {
     let row = &trend.last;
-    let since = trend.changes.last();
-    let since = since.and_then(|change| history.runs.get(change.run));
     [
         format!("{} {}", row.name, row.measure),
         sparkline(trend),
-        since.map_or_else(
-            || "-".to_owned(),
-            |run| kperf_text::line(&run.name_with_date()),
-        ),
+        last_change(history, trend).unwrap_or_else(|| "-".to_owned()),
         format_cell(row.before, row.measure),
         format_cell(row.after, row.measure),
         percent(row.change),

@@ -46,6 +46,7 @@ pub fn run(args: &OrchestratorArgs, live: &LiveView) -> Result<Exit, ExitError> 
     let publisher = publish::start(destination, args.allow_protected_context, &runtime)?;
     let progress = publisher.sender();
     let result = measure(args, &runtime, stop, Some(progress), live);
+    crate::terminal::summary::discard_results();
     // Publish failures too, because `net launch` waits for the final status of this run.
     let status = publish::FinalStatus::from_result(result.map(|(run, _)| run));
     live.print_message(&status.message);

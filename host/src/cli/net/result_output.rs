@@ -1,4 +1,4 @@
-//! Reporting for a network run: exporters, the results file, tables and the exit code.
+//! Reporting for a network run: exporters, the results file, the summary and the exit code.
 
 use std::{path::Path, sync::Arc, time::SystemTime};
 
@@ -39,11 +39,12 @@ impl RunReporter {
         Ok(Self { facts, exports })
     }
 
-    /// Prints the tables, passes the report to the exporters, and returns the exit code.
+    /// Prints the summary, passes the report to the exporters, and returns the exit code.
     #[must_use]
     pub fn finish(self, run: &NetworkRun, thresholds: &PassCriteria) -> Exit {
         let conclusion = network_benchmark::conclude(&self.facts, run, thresholds);
-        let is_printed = terminal::print_report(&conclusion.text, self.exports.uses_stdout());
+        let is_printed =
+            terminal::summary::print_report(&conclusion.displayed, self.exports.uses_stdout());
         let is_delivered = self.exports.finish(conclusion.summary).print_failures();
         Exit::for_measurement(conclusion.exit, is_printed && is_delivered, false)
     }

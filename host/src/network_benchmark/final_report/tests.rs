@@ -1,3 +1,4 @@
+use kperf_results::terminal_summary::{Style, render_report};
 use net::{Address, NetworkRun, Reading, RunEnd, TaskRecord, TaskState, WorkerInfo};
 
 use super::*;
@@ -64,15 +65,56 @@ fn conclude_with(run: &NetworkRun, tolerance: &str) -> Conclusion {
     conclude(&facts, run, &criteria)
 }
 
+fn summary_text(conclusion: &Conclusion) -> String {
+    render_report(&conclusion.displayed, Style::default())
+}
+
+#[test]
+fn summary_shows_confidence_intervals_failures_and_nodes() {
+    let mut run = run(&[("pod", 1.0), ("pod", 1.2), ("pod", 1.0), ("host", 1.0)]);
+    for task in &mut run.tasks[2..] {
+        task.readings.clear();
+        task.state = TaskState::Failed;
+        task.error = Some(net::ToolError::new("server_busy", "busy"));
+    }
+    let text = summary_text(&conclude_with(&run, "pod within 10% of host"));
+    for part in [
+        "Network   qperf-tcp latency_mean_seconds by pod\n",
+        "mean of 2 samples",
+        "  1.10 ±1.27 s (partial)\n",
+        "  server_busy\n",
+        "on node-b in y\n",
+        "  NOT EVALUATED  pod within 10% of host",
+    ] {
+        assert!(text.contains(part), "{part}\n{text}");
+    }
+}
+
+#[test]
+fn summary_lists_pairs_if_matrix_is_too_wide() {
+    let mut run = run(&[("pod", 1.0); 12]);
+    for (number, task) in run.tasks.iter_mut().enumerate() {
+        task.key.server = format!("w{number}");
+    }
+    let text = summary_text(&conclude_with(&run, "pod within 10% of host"));
+    assert!(
+        text.contains("  a → w9          1.00 s\n  a → w10         1.00 s\n"),
+        "{text}"
+    );
+}
+
 #[test]
 fn tolerance_is_evaluated_as_threshold_and_sets_exit_code() {
     let run = run(&[("pod", 0.000_12), ("host", 0.000_1)]);
     let passed = conclude_with(&run, "pod within 25% of host");
     assert_eq!(passed.exit, Exit::Success);
     assert_eq!(passed.summary.length_ns, 4_000_000_000);
-    let line =
-        "tolerance PASS  pod within 25% of host: a → b: 120us vs 100us (+20.0 %, limit +25.0 %)";
-    assert!(passed.text.contains(line), "{}", passed.text);
+    let text = summary_text(&passed);
+    assert!(
+        text.contains("\n  PASS  pod within 25% of host: a → b   120%\n"),
+        "{text}"
+    );
+    assert!(text.contains("120us vs 100us (+20.0 %)"), "{text}");
     let failed = conclude_with(&run, "pod within 10% of host");
     assert_eq!(failed.exit, Exit::NotPassed);
     let threshold = &failed.summary.thresholds[0];
@@ -98,7 +140,8 @@ fn warns_when_confidence_interval_spans_tolerance() {
         ("host", 1.1),
     ]);
     let conclusion = conclude_with(&run, "pod within 10% of host");
-    assert!(conclusion.text.contains("uncertain"), "{}", conclusion.text);
+    let text = summary_text(&conclusion);
+    assert_eq!(text.matches("uncertain").count(), 1, "{text}");
     let finding = &conclusion.summary.findings[0];
     assert_eq!(finding.code, "network/tolerance-uncertain");
     assert_eq!(finding.severity, "warning");

@@ -43,8 +43,8 @@ pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdi
     }
     if worst.is_none() && !timeline.incomplete.is_empty() {
         let reasons = timeline.incomplete.join(". ");
-        return Ok(Verdict::failed(format!(
-            "inconclusive: the incident did not run as configured: {reasons}"
+        return Ok(inconclusive(&format!(
+            "the incident did not run as configured: {reasons}"
         )));
     }
     let mut sentences: Vec<String> = results.iter().map(LoadResult::describe).collect();
@@ -59,8 +59,8 @@ pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdi
         if let Cause::LoadGenerator(_) = cause {
             sentences.extend(failed_thresholds);
             let sentences = sentences.join(". ");
-            return Ok(Verdict::failed(format!(
-                "inconclusive: the load generator was saturated; run kperf-host on a machine with idle CPU cores. {sentences}"
+            return Ok(inconclusive(&format!(
+                "the load generator was saturated; run kperf-host on a machine with idle CPU cores. {sentences}"
             )));
         }
         // The API server has no metric for the quota of its database, so check the error messages.
@@ -80,6 +80,12 @@ pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdi
     }
     sentences.extend(failed_thresholds);
     Ok(Verdict::passed_if(passed, sentences.join(". ")))
+}
+
+/// A verdict has only two values, so a finding tells an inconclusive run from a failed run.
+fn inconclusive(reason: &str) -> Verdict {
+    findings::info("inconclusive", "the impact of the incident is unknown");
+    Verdict::failed(format!("inconclusive: {reason}"))
 }
 
 /// Describes how much request latency each millisecond of webhook delay adds, if a webhook of the incident is the

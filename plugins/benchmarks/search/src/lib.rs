@@ -430,13 +430,17 @@ fn search(
         Some(EarlyStop::Exhausted(_)) => rate_search.is_close(),
         Some(EarlyStop::StepError(_)) => false,
     };
-    Ok(conclude(
+    let verdict = conclude(
         dimension,
         highest_passed,
         lowest_failed,
         early_stop,
         is_conclusive,
-    ))
+    );
+    if !verdict.passed {
+        findings::info("inconclusive", "the search did not find the capacity");
+    }
+    Ok(verdict)
 }
 
 /// Builds the conclusion of the search. `is_conclusive` is true if the two bounds are close enough to be a result.

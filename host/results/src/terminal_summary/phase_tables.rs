@@ -1,0 +1,136 @@
+//! Renders tables with one row per phase: several loads, the steps of a search, and bulk operations.
+
+use kperf_report::{Counts, Metric, Phase, Report};
+
+use super::{
+    format::{self, NO_VALUE},
+    layout::{Layout, Row, Table, Tone},
+    loads::{describe_errors, loads},
+};
+use crate::report_builder::per_second;
+
+const HEADERS: [&str; 5] = ["sent", "failed", "req/s", "p50", "p99"];
+const MAX_ROWS: usize = 16;
+const MAX_STEPS: usize = 40;
+
+/// The result of one step of a benchmark: a metric with the labels `step`, which names the step's phase, and `result`,
+/// which is `pass` or `fail`. The label `reason` may explain a failure.
+struct Step<'a> {
+    name: &'a str,
+    has_passed: bool,
+    reason: &'a str,
+}
+
+impl<'a> Step<'a> {
+    fn from_metric(metric: &'a Metric) -> Option<Self> {
+        Some(Self {
+            name: metric.label("step")?,
+            has_passed: match metric.label("result")? {
+                "pass" => true,
+                "fail" => false,
+                _ => return None,
+            },
+            reason: metric.label("reason").unwrap_or_default(),
+        })
+    }
+}
+
+fn steps(report: &Report) -> Vec<Step<'_>> {
+    report
+        .metrics
+        .iter()
+        .filter_map(Step::from_metric)
+        .collect()
+}
+
+pub(super) fn is_step_metric(metric: &Metric) -> bool {
+    Step::from_metric(metric).is_some()
+}
+
+/// Writes the steps, and the other loads if the run has several.
+pub(super) fn write_loads(report: &Report, out: &mut Layout) {
+    let steps = steps(report);
+    let rows = steps.iter().map(|step| {
+        let phases = report.phases.iter().filter(|phase| phase.name == step.name);
+        Row {
+            // Lower case, because only a threshold row may start with `PASS` or `FAIL`.
+            status: Some(match step.has_passed {
+                true => ("pass", Tone::Good),
+                false => ("fail", Tone::Bad),
+            }),
+            detail: step.reason.to_owned(),
+            ..Row::new(step.name, cells(&phases.collect::<Vec<_>>()))
+        }
+    });
+    out.limited_table(Table::new("Steps", &HEADERS, rows), MAX_STEPS);
+    let loads = loads(report);
+    if loads.len() > 1 {
+        let groups = group_by_name(loads, &steps);
+        let rows = groups
+            .iter()
+            .map(|(name, phases)| Row::new(*name, cells(phases)));
+        out.limited_table(Table::new("Loads", &HEADERS, rows), MAX_ROWS);
+    }
+}
+
+pub(super) fn write_bulks(report: &Report, out: &mut Layout) {
+    let bulks = report.phases.iter().filter(|phase| phase.is_bulk());
+    let groups = group_by_name(bulks, &steps(report));
+    let rows = groups.iter().map(|(name, phases)| {
+        let mut errors = Counts::new();
+        for (class, count) in phases.iter().flat_map(|phase| &phase.overall.errors) {
+            let total = errors.entry(class.clone()).or_default();
+            *total = total.saturating_add(*count);
+        }
+        Row {
+            detail: describe_errors(report, &errors, out).join(", "),
+            ..Row::new(*name, cells(phases))
+        }
+    });
+    let table = Table::new("Bulk operations", &HEADERS, rows);
+    out.limited_table(table, MAX_ROWS);
+}
+
+/// Groups the phases that are not steps by name, because a benchmark may repeat a phase hundreds of times.
+fn group_by_name<'a>(
+    phases: impl IntoIterator<Item = &'a Phase>,
+    steps: &[Step<'_>],
+) -> Vec<(&'a str, Vec<&'a Phase>)> {
+    let mut groups: Vec<(&str, Vec<&Phase>)> = Vec::new();
+    for phase in phases {
+        if steps.iter().any(|step| step.name == phase.name) {
+            continue;
+        }
+        match groups.iter_mut().find(|(name, _)| *name == phase.name) {
+            Some((_, group)) => group.push(phase),
+            None => groups.push((&phase.name, vec![phase])),
+        }
+    }
+    groups
+}
+
+/// Returns the cells for the sum of the phases.
+fn cells(phases: &[&Phase]) -> Vec<String> {
+    if phases.is_empty() {
+        return vec![NO_VALUE.to_owned(); HEADERS.len()];
+    }
+    let sum = |count: fn(&Phase) -> u64| {
+        let counts = phases.iter().map(|phase| count(phase));
+        counts.fold(0, u64::saturating_add)
+    };
+    let sent = sum(|phase| phase.overall.sent);
+    let mut cells = vec![
+        format::count(sent),
+        format::count(sum(|phase| phase.overall.failed)),
+        format::rate(per_second(sent, sum(|phase| phase.length_ns))),
+    ];
+    // Percentiles cannot be summed. The report has them for each phase.
+    if let [phase] = phases {
+        cells.extend(format::quantiles(
+            &phase.overall.response_time,
+            &[0.5, 0.99],
+        ));
+    }
+    cells.resize(HEADERS.len(), NO_VALUE.to_owned());
+    cells
+}

@@ -1,0 +1,43 @@
+//! Renders the thresholds: one row for each, with its status and the measured value.
+
+use kperf_report::{Report, Threshold};
+use kperf_text::Amount;
+
+use super::{
+    format,
+    layout::{Layout, Row, Table, Tone},
+};
+use crate::threshold::ThresholdStatus;
+
+const MAX_ROWS: usize = 20;
+
+/// Lists the failed thresholds first.
+pub(super) fn write(report: &Report, out: &mut Layout) {
+    let mut thresholds: Vec<&Threshold> = report.thresholds.iter().collect();
+    thresholds.sort_by_key(|threshold| ThresholdStatus::of(threshold));
+    let table = Table::new("Thresholds", &[], thresholds.into_iter().map(row));
+    out.limited_table(table, MAX_ROWS);
+}
+
+fn row(threshold: &Threshold) -> Row {
+    let status = ThresholdStatus::of(threshold);
+    let tone = match status {
+        ThresholdStatus::Failed => Tone::Bad,
+        ThresholdStatus::NotEvaluated => Tone::Caution,
+        ThresholdStatus::Passed => Tone::Good,
+    };
+    let measured = threshold.measured.map(|measured| {
+        format::amount(&Amount::distinct_from(
+            measured,
+            threshold.limit,
+            &threshold.unit,
+        ))
+    });
+    Row {
+        status: Some((status.label(), tone)),
+        name: threshold.expression.clone(),
+        remark: measured.unwrap_or_else(|| "no samples".to_owned()),
+        detail: threshold.reason.clone(),
+        ..Row::default()
+    }
+}

@@ -1,0 +1,85 @@
+//! Sanitises and wraps the text of a summary.
+//!
+//! Text from plugins, servers and report files is untrusted. It loses its control characters, and it cannot imitate the
+//! result line or a threshold row, because their keywords are put in quotes.
+
+use unicode_width::UnicodeWidthStr as _;
+
+use crate::threshold::ThresholdStatus;
+
+/// Width in terminal columns.
+pub(super) fn width(text: &str) -> usize {
+    text.width()
+}
+
+/// Sanitises text for a single line, and collapses its whitespace.
+pub(super) fn clean(text: &str) -> String {
+    let text = kperf_text::line(text);
+    quote_result(&text.split_whitespace().collect::<Vec<_>>().join(" "))
+}
+
+fn quote_result(text: &str) -> String {
+    text.replace("RESULT:", "\"RESULT\":")
+}
+
+/// Quotes the keywords with which an untrusted line could imitate the result line or a threshold row.
+pub fn quote_keywords(line: &str) -> String {
+    let text = line.trim_start();
+    let indent = line.strip_suffix(text).unwrap_or_default();
+    let quoted = ThresholdStatus::ALL.iter().find_map(|status| {
+        let rest = text.strip_prefix(status.label())?;
+        Some(format!("{indent}\"{}\"{rest}", status.label()))
+    });
+    quote_result(quoted.as_deref().unwrap_or(line))
+}
+
+/// Sanitises text and breaks it into lines, of at most `first` columns for the first line and `rest` for the others. A
+/// wider word gets a line of its own.
+pub(super) fn wrap(text: &str, first: usize, rest: usize) -> Vec<String> {
+    let text = clean(text);
+    let mut lines: Vec<String> = Vec::new();
+    // Leave space for the quotes around a keyword.
+    for phrase in phrases(&text, first.min(rest).saturating_sub(2)) {
+        let limit = if lines.len() == 1 { first } else { rest };
+        let extended = lines
+            .last()
+            .map(|line| quote_keywords(&format!("{line} {phrase}")));
+        match (lines.last_mut(), extended) {
+            (Some(line), Some(extended)) if width(&extended) <= limit => *line = extended,
+            _ => lines.push(quote_keywords(&phrase)),
+        }
+    }
+    lines
+}
+
+/// Splits text where a line may break: between words, but not after a number, whose unit may follow, and not within a
+/// command in backticks. A phrase that is wider than `limit` is split all the same.
+fn phrases(text: &str, limit: usize) -> Vec<String> {
+    let words: Vec<&str> = text.split_whitespace().collect();
+    let mut is_in_code = false;
+    let groups = words.split_inclusive(|word| {
+        is_in_code ^= word.matches('`').count() % 2 == 1;
+        !is_in_code && !is_number(word)
+    });
+    let mut phrases = Vec::new();
+    for group in groups {
+        let whole = group.join(" ");
+        if width(&whole) <= limit {
+            phrases.push(whole);
+            continue;
+        }
+        for quantity in group.split_inclusive(|word| !is_number(word)) {
+            match quantity.join(" ") {
+                whole if width(&whole) <= limit => phrases.push(whole),
+                _ => phrases.extend(quantity.iter().map(|&word| word.to_owned())),
+            }
+        }
+    }
+    phrases
+}
+
+fn is_number(word: &str) -> bool {
+    let number = word.trim_start_matches(['(', '+', '-', '±', '<', '>', '=', '~']);
+    let is_digit = |c: char| c.is_ascii_digit();
+    number.ends_with(is_digit) && number.chars().all(|c| is_digit(c) || c == '.' || c == ',')
+}

@@ -1,0 +1,137 @@
+//! Prints the summaries of a command, and the `RESULT:` line that ends its output.
+//!
+//! A command may print several summaries, and its exit code may change after the last one, for example if an output
+//! cannot be written. The results are therefore collected, and [`finish`] prints one line when the process exits.
+
+use std::{
+    io::{self, IsTerminal as _},
+    sync::OnceLock,
+};
+
+use kperf_report::Report;
+use kperf_results::terminal_summary::{ResultKind, RunResult, Style, render_report, result_line};
+use parking_lot::Mutex;
+
+use super::{allows_colours, is_stderr_terminal, print_sanitised, report_failure};
+use crate::process::exit_code::Exit;
+
+static STYLE: OnceLock<Style> = OnceLock::new();
+static PRINTED: Mutex<Printed> = Mutex::new(Printed::NOTHING);
+
+/// The summaries that have been printed.
+struct Printed {
+    results: Vec<RunResult>,
+    /// True if standard output carries data, or cannot be written.
+    on_stderr: bool,
+}
+
+impl Printed {
+    const NOTHING: Self = Self {
+        results: Vec::new(),
+        on_stderr: false,
+    };
+}
+
+/// Applies the global flags to all summaries.
+pub fn init(verbose: bool, plain: bool) {
+    let colour = allows_colours(plain);
+    STYLE.get_or_init(|| Style { verbose, colour });
+}
+
+/// Returns the style for a summary on standard error or standard output.
+pub fn style(on_stderr: bool) -> Style {
+    let is_terminal = if on_stderr {
+        is_stderr_terminal()
+    } else {
+        io::stdout().is_terminal()
+    };
+    let mut style = STYLE.get().copied().unwrap_or_default();
+    style.colour &= is_terminal;
+    style
+}
+
+/// A summary that is ready to be printed.
+#[derive(Debug)]
+pub struct Summary {
+    /// Rendered by a [`kperf_results::terminal_summary::Layout`], in the [`style`] of its stream.
+    pub text: String,
+    pub result: RunResult,
+    pub on_stderr: bool,
+}
+
+impl Summary {
+    pub fn from_report(report: &Report, on_stderr: bool) -> Self {
+        Self {
+            text: render_report(report, style(on_stderr)),
+            result: RunResult::from_report(report),
+            on_stderr,
+        }
+    }
+
+    /// Prints the summary, and records its result for [`finish`]. Returns false if it cannot be written.
+    #[must_use]
+    pub fn print(self) -> bool {
+        let is_printed = report_failure(print_sanitised(&self.text, self.on_stderr));
+        let mut printed = PRINTED.lock();
+        printed.results.push(self.result);
+        printed.on_stderr |= self.on_stderr || !is_printed;
+        is_printed
+    }
+}
+
+/// Prints the summary of a report. Returns false if it cannot be written.
+#[must_use]
+pub fn print_report(report: &Report, on_stderr: bool) -> bool {
+    Summary::from_report(report, on_stderr).print()
+}
+
+/// Omits the result line for the summaries so far: a dry run has no result, and the launcher of a pod reports the result
+/// of the pod.
+pub fn discard_results() {
+    *PRINTED.lock() = Printed::NOTHING;
+}
+
+/// Prints the result line, if a summary was printed. Returns the exit code of the process.
+#[must_use]
+pub fn finish(exit: Exit) -> Exit {
+    let Printed { results, on_stderr } = std::mem::replace(&mut *PRINTED.lock(), Printed::NOTHING);
+    let Some(result) = RunResult::worst(&results) else {
+        return exit;
+    };
+    let print = |exit: Exit, on_stderr| {
+        let line = result_line(
+            &reconcile(result.clone(), exit),
+            exit as u8,
+            style(on_stderr),
+        );
+        report_failure(print_sanitised(&line, on_stderr))
+    };
+    if print(exit, on_stderr) {
+        return exit;
+    }
+    let exit = Exit::for_measurement(exit, false, false);
+    print(exit, true);
+    exit
+}
+
+/// Makes the result agree with the exit code, which takes precedence.
+fn reconcile(result: RunResult, exit: Exit) -> RunResult {
+    let error = |reason| RunResult::new(ResultKind::Error, reason);
+    match (exit, result.kind) {
+        (Exit::Success, ResultKind::Completed | ResultKind::Pass)
+        | (Exit::NotPassed, ResultKind::Fail | ResultKind::Inconclusive)
+        | (Exit::Failure, ResultKind::Error) => result,
+        (Exit::Success, _) => RunResult::new(ResultKind::Completed, ""),
+        (Exit::NotPassed, _) => RunResult::new(ResultKind::Fail, ""),
+        (Exit::Failure | Exit::NoResult, _) => error(""),
+        (Exit::Usage, _) => error("invalid input"),
+        (Exit::Target, _) => error("cannot use the target"),
+        (Exit::Plugin, _) => error("a plugin failed"),
+        (Exit::Output, _) => error("an output could not be written"),
+        (Exit::Leftovers, _) => error("objects are left over"),
+        (Exit::Interrupted, _) => error("interrupted"),
+    }
+}
+
+#[cfg(test)]
+mod tests;
