@@ -54,7 +54,7 @@ fn detects_cpu_contention_as_bottleneck() {
     // Either the server or the load generator is starved of CPU.
     let is_detected = ["API server CPU", "shares its CPU cores with the server"]
         .iter()
-        .any(|fragment| output.stdout.contains(fragment));
+        .any(|fragment| output.text().contains(fragment));
     assert!(is_detected, "{}{}", output.stdout, output.stderr);
     let waiting_threads = metric(&kperf.json("r.json"), "server_without_core", &[]);
     assert!(

@@ -115,7 +115,7 @@ fn scenario_and_warmup_run_concurrently_in_cluster() {
     assert_eq!(schemas[0]["spec"]["matchingPrecedence"], 500);
 
     assert!(
-        output.stdout.contains("120 of 120 requests succeeded"),
+        output.text().contains("120 of 120 requests succeeded"),
         "{}",
         output.stdout
     );

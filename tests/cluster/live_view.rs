@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use kperf_host::terminal::full_screen::FullScreen;
-use kperf_tests::{Kperf, kperf, skip_without};
+use kperf_tests::{Kperf, kperf, repo_root, skip_without};
 
 /// `script` from util-linux runs a program in a pseudo-terminal and records its output.
 const SCRIPT_PROGRAM: &str = "script";
@@ -73,13 +73,32 @@ fn live_view_uses_alternate_screen_and_restores_terminal() {
             assert!(live_view.contains(fragment), "{fragment}: {live_view}");
         }
         // The live view is followed by the messages logged during the run, then the summary, and the result last.
-        assert!(!before.contains("load generator") && !live_view.contains("load generator"));
+        assert!(!before.contains("Load generator") && !live_view.contains("Load generator"));
         let summary_offset = after.find("300 sent").expect("the summary is printed");
         let status_offset = after
-            .find("load generator ")
+            .find("Load generator")
             .expect("the load generator status is printed");
         assert!(summary_offset < status_offset, "{after}");
+        assert!(
+            after.contains("\x1b[1mRESULT: COMPLETED\x1b[0m"),
+            "{after:?}"
+        );
     }
+}
+
+#[test]
+fn summary_has_colours_unless_disabled() {
+    if skip_without(&[SCRIPT_PROGRAM]) {
+        return;
+    }
+    let kperf = kperf!();
+    let report = repo_root().join("tests/data/summary/load.json");
+    let command =
+        |flags: &[&str]| kperf.command(&[&["report", report.to_str().unwrap()], flags].concat());
+    let transcript = |command: &Command| run_in_terminal(&kperf, (80, 24), command, 3);
+    assert!(transcript(&command(&[])).contains("\x1b[31mRESULT: FAIL\x1b[0m"));
+    assert!(!transcript(&command(&["--plain"])).contains('\x1b'));
+    assert!(!transcript(command(&[]).env("NO_COLOR", "1")).contains('\x1b'));
 }
 
 #[test]

@@ -31,7 +31,7 @@ fn generator_cannot_delete_namespace_without_grant() {
                 &kubeconfig,
             ])
             .assert_exit_code(code);
-        let combined = format!("{}{}", output.stdout, output.stderr);
+        let combined = output.text();
         assert!(
             combined.contains("--grant 'delete:namespaces@ns-0'"),
             "{combined}"
@@ -77,7 +77,7 @@ fn plugin_cannot_forge_runner_group_start_signal() {
         "--runner-image=kperf-host:test",
         "--runnergroup=forged.yaml",
     ]);
-    let combined = format!("{}{}", output.stdout, output.stderr);
+    let combined = output.text();
     let denial = "the namespace is reserved for the runner group, so no grant can allow it";
     assert!(combined.contains(denial), "{combined}");
     let signal = world.get(&start);

@@ -135,7 +135,7 @@ fn clusterloader2_measurements_query_prometheus() {
         .run(&[&run_args[..], &target_args, &output_args].concat())
         .assert_exit_code(3);
     assert!(
-        output.stdout.contains("Latency: Perc99 is"),
+        output.text().contains("Latency: Perc99 is"),
         "{}",
         output.stdout
     );
@@ -227,11 +227,7 @@ fn assert_query_thresholds(
         ),
     );
     let output = run(&passing).assert_exit_code(0);
-    assert!(
-        output.stdout.contains("threshold      PASS"),
-        "{}",
-        output.stdout
-    );
+    assert!(output.stdout.contains("\n  PASS  "), "{}", output.stdout);
     let report = kperf.json("r.json");
     assert_matches_schema(&report);
     // Prometheus extrapolates, whereas the counters scraped directly from the server are exact.
@@ -256,11 +252,7 @@ fn assert_query_thresholds(
         &format!("  - {{name: lists, expr: 'sum({count_query})', thresholds: ['<= 10']}}\n"),
     );
     let output = run(&failing).assert_exit_code(3);
-    assert!(
-        output.stdout.contains("threshold      FAIL"),
-        "{}",
-        output.stdout
-    );
+    assert!(output.stdout.contains("\n  FAIL  "), "{}", output.stdout);
     assert_eq!(kperf.json("r.json")["thresholds"][0]["passed"], false);
 
     // An empty result does not pass.
@@ -271,7 +263,7 @@ fn assert_query_thresholds(
     );
     let output = audit(&empty, &["--last", "1m", "--output", "json=a.json"]).assert_exit_code(3);
     assert!(
-        output.stdout.contains("query gone: empty result"),
+        output.text().contains("query gone: empty result"),
         "{}",
         output.stdout
     );
@@ -293,7 +285,7 @@ fn assert_query_thresholds(
     // A real Prometheus accepts the example queries.
     let example = repo_root().join("examples/queries/api-server.yaml");
     let output = audit(&path_to_string(&example), &["--last", "1m"]);
-    assert!(!output.stdout.contains("parse error"), "{}", output.stdout);
+    assert!(!output.text().contains("parse error"), "{}", output.stdout);
     assert!(
         output.stdout.contains("api_latency_p99"),
         "{}",

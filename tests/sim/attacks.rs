@@ -599,7 +599,7 @@ fn plugin_attacks_are_harmless_and_reported() {
     let before = fixture.snapshot();
     for attack in ATTACKS {
         let output = (attack.run)(&fixture).assert_exit_code(attack.code);
-        let text = format!("{}{}", output.stdout, output.stderr);
+        let text = output.text();
         assert!(
             text.contains(attack.message),
             "{}:\n{text}",
@@ -729,6 +729,6 @@ fn untrusted_generator_cannot_read_exec_plugin_token() {
         .assert_stderr_contains(&["all 13 bytes were read"]);
     let denied = read("cached").assert_exit_code(5);
     let expected = "failed in open: `cached` contains credentials";
-    assert!(denied.stdout.contains(expected), "{}", denied.stdout);
-    assert!(denied.stdout.contains(" 0 sent"), "{}", denied.stdout);
+    assert!(denied.text().contains(expected), "{}", denied.stdout);
+    assert!(denied.text().contains(" 0 sent"), "{}", denied.stdout);
 }

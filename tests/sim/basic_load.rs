@@ -19,11 +19,11 @@ fn readme_quick_start_prints_summary() {
         ])
         .assert_exit_code(0);
     for part in [
-        "1000 sent, 1000 succeeded, 0 failed",
+        "1,000 sent, 1,000 succeeded, 0 failed",
         "response",
         "service",
-        "achieved",
-        "\nload generator ",
+        "\nRate ",
+        "\nLoad generator ",
         "LIST /api/v1/pods?timeout=1m0s",
     ] {
         assert!(
@@ -282,6 +282,7 @@ fn summary_prints_seed() {
                         "run",
                         "--plugin",
                         "stale_get",
+                        "-v",
                         "--sim",
                         "--total",
                         "10",
@@ -298,7 +299,7 @@ fn summary_prints_seed() {
             .unwrap()
             .to_owned();
         assert!(
-            output.stdout.contains(&format!(", seed {seed}\n")),
+            output.text().contains(&format!(", seed {seed} ")),
             "seed {seed}:\n{}",
             output.stdout
         );

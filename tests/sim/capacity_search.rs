@@ -29,7 +29,7 @@ fn finds_capacity_of_rate_limited_server() {
         "Bottleneck: "
     };
     assert!(
-        run.stdout.contains(expected),
+        run.text().contains(expected),
         "{}{}",
         run.stdout,
         run.stderr
@@ -80,7 +80,7 @@ fn inconclusive_or_invalid_search_reports_the_reason() {
         .run(&[&GETS[..], &short, &["--to", "50", "--threshold", median]].concat())
         .assert_exit_code(3);
     let expected = "inconclusive: all thresholds passed up to 50 req/s, which is the upper bound of the search";
-    assert!(run.stdout.contains(expected), "{}", run.stdout);
+    assert!(run.text().contains(expected), "{}", run.stdout);
     let timeout = ["--timeout", "5s"];
     let run = kperf
         .run(
@@ -94,7 +94,7 @@ fn inconclusive_or_invalid_search_reports_the_reason() {
         )
         .assert_exit_code(3);
     let expected = "inconclusive: even the lowest step, ";
-    assert!(run.stdout.contains(expected), "{}", run.stdout);
+    assert!(run.text().contains(expected), "{}", run.stdout);
 
     // This metric would not be measured at any other rate either.
     let run = kperf
@@ -102,7 +102,7 @@ fn inconclusive_or_invalid_search_reports_the_reason() {
         .assert_exit_code(2);
     let expected =
         "threshold `pod_startup p50 < 1s` uses a metric that this search does not measure";
-    assert!(run.stdout.contains(expected), "{}", run.stdout);
+    assert!(run.text().contains(expected), "{}", run.stdout);
 
     let invalid_threshold = ["--sim", "--threshold", "response p50 much"];
     let _ = kperf
@@ -114,7 +114,7 @@ fn inconclusive_or_invalid_search_reports_the_reason() {
     let run = kperf
         .run(&["search", "two.yaml", "--sim"])
         .assert_exit_code(2);
-    let output = format!("{}{}", run.stdout, run.stderr);
+    let output = run.text();
     assert!(output.contains("exactly one"), "{output}");
 }
 
@@ -133,9 +133,9 @@ fn timed_out_search_reports_highest_passing_rate() {
         .run(&[&GETS[..], &short, &threshold].concat())
         .assert_exit_code(3);
     let expected = "inconclusive: all thresholds passed up to";
-    assert!(run.stdout.contains(expected), "{}", run.stdout);
+    assert!(run.text().contains(expected), "{}", run.stdout);
     assert!(
-        run.stdout.contains("the time limit was reached"),
+        run.text().contains("the time limit was reached"),
         "{}",
         run.stdout
     );
@@ -162,7 +162,7 @@ fn search_step_fails_on_high_error_ratio() {
         "% of requests returned errors",
         "the time limit was reached",
     ] {
-        assert!(run.stdout.contains(expected), "{}", run.stdout);
+        assert!(run.text().contains(expected), "{}", run.stdout);
     }
     let report = kperf.json("r.json");
     assert_eq!(report["phases"].as_array().unwrap().len(), 1, "{report:#}");
@@ -389,7 +389,7 @@ fn identifies_bottleneck_from_server_metrics() {
             // Retry, because the load generator may be the bottleneck when other tests run concurrently.
             for is_last in [false, false, true] {
                 let run = kperf!().run(&arguments);
-                if is_last || !run.stdout.contains("the load generator is saturated") {
+                if is_last || !run.text().contains("the load generator is saturated") {
                     assert_eq!(
                         run.code,
                         Some(0),
@@ -397,7 +397,7 @@ fn identifies_bottleneck_from_server_metrics() {
                         run.stdout,
                         run.stderr
                     );
-                    assert!(run.stdout.contains(expected), "{expected}: {}", run.stdout);
+                    assert!(run.text().contains(expected), "{expected}: {}", run.stdout);
                     break;
                 }
             }
@@ -425,7 +425,7 @@ fn search_with_pod_manifest_measures_startup_latency_per_creation_rate() {
     let output = ["--output", "json=r.json"];
     let run = kperf.run(&[&search[..], &steps, &threshold, &output].concat());
     kperf.assert_no_leftovers(sim.kubeconfig(), Some(&run.run_id()));
-    assert!(run.stdout.contains("raise --to"), "{}", run.stdout);
+    assert!(run.text().contains("raise --to"), "{}", run.stdout);
     let report = kperf.json("r.json");
     let startup = report["distributions"].as_array().unwrap();
     assert_eq!(startup[0]["labels"]["part"], "20/s", "{startup:#?}");
@@ -449,7 +449,7 @@ fn object_count_search_stops_when_pods_do_not_become_ready() {
     let run = run.assert_exit_code(0);
     kperf.assert_no_leftovers(sim.kubeconfig(), Some(&run.run_id()));
     let expected = "capacity is between 60 and 120 objects: at 120 objects, ";
-    assert!(run.stdout.contains(expected), "{}", run.stdout);
+    assert!(run.text().contains(expected), "{}", run.stdout);
     let report = kperf.json("r.json");
     assert_eq!(metric(&report, "highest_count", &[]), Some(60.0));
 
@@ -458,7 +458,7 @@ fn object_count_search_stops_when_pods_do_not_become_ready() {
     let run = kperf.run(&[&grow[..], &steps, &threshold, &target].concat());
     let expected = "all thresholds passed up to 30 objects";
     assert!(
-        run.stdout.contains(expected),
+        run.text().contains(expected),
         "{}{}",
         run.stdout,
         run.stderr
@@ -477,7 +477,7 @@ fn grow_flag_adds_watchers_or_nodes_under_constant_load() {
         let run = kperf.run(&[&GETS[..], &grow, &steps, &threshold, &target].concat());
         let expected = format!("all thresholds passed up to 5 {subject}");
         assert!(
-            run.stdout.contains(&expected),
+            run.text().contains(&expected),
             "{}{}",
             run.stdout,
             run.stderr

@@ -85,9 +85,9 @@ fn operation_timeout_applies_per_controller() {
     let output = kperf.run(&["run", "config.yaml", "--sim", "nodes=0,pods=0"]);
     let output = output.assert_exit_code(3);
     let expected = "timed out; 1 of 1 Deployments were missing pods";
-    assert!(output.stdout.contains(expected), "{}", output.stdout);
+    assert!(output.text().contains(expected), "{}", output.stdout);
     assert!(
-        !output.stdout.contains("timed out; pods"),
+        !output.text().contains("timed out; pods"),
         "{}",
         output.stdout
     );
@@ -126,13 +126,13 @@ fn oom_kill_fails_test_unless_ignored() {
         "evaluating WatchList latency requires --prometheus",
     ] {
         assert!(
-            output.stdout.contains(expected),
+            output.text().contains(expected),
             "{expected}: {}",
             output.stdout
         );
     }
     assert!(
-        !output.stdout.contains("tail was OOM-killed"),
+        !output.text().contains("tail was OOM-killed"),
         "{}",
         output.stdout
     );
@@ -155,7 +155,7 @@ fn variable_types_match_clusterloader2() {
     let mut command = kperf.command(&args);
     command.env("CL2_PODS", "7").env("CL2_LIST", "[1]");
     let output = ChildProcess::start(command).wait().assert_exit_code(0);
-    assert!(output.stdout.contains("Sleep n2e+06"), "{}", output.stdout);
+    assert!(output.text().contains("Sleep n2e+06"), "{}", output.stdout);
 }
 
 /// `SLOMeasurement` consists of two measurements, one of which is available only with Prometheus.
@@ -183,7 +183,7 @@ fn slo_measurement_evaluates_throughput_and_dns_latency_from_prometheus() {
     let run_output = kperf.run(&[&run[..], &output].concat()).assert_exit_code(3);
     let expected = "pods/s, which is below the threshold of 1000000000000";
     assert!(
-        run_output.stdout.contains(expected),
+        run_output.text().contains(expected),
         "{}",
         run_output.stdout
     );
@@ -210,7 +210,7 @@ fn workloads_use_yaml_rules_and_env_defaults_of_perfscale_load_generator() {
     command.env("DOCKER_PREFIX", "mine").env("DOCKER_TAG", "");
     let output = ChildProcess::start(command).wait().assert_exit_code(0);
     assert!(
-        output.stdout.contains("8 ConfigMap per iteration"),
+        output.text().contains("8 ConfigMap per iteration"),
         "{}",
         output.stdout
     );
@@ -314,7 +314,7 @@ fn warns_when_original_kperf_would_throttle_a_later_spec() {
     );
 }
 
-/// Runs a test with these steps, which may create pods, on a small simulator. Returns its stdout.
+/// Runs a test with these steps, which may create pods, on a small simulator. Returns its output.
 fn run_steps(steps: &[&str], exit_code: i32) -> String {
     let kperf = kperf!();
     let tuning = "tuningSets: [{name: q, qpsLoad: {qps: 50}}, {name: late, initialDelay: 300ms, qpsLoad: {qps: 50}}]";
@@ -330,7 +330,7 @@ fn run_steps(steps: &[&str], exit_code: i32) -> String {
     );
     kperf.write("unknown.yaml", "apiVersion: example.com/v1\nkind: Widget\n");
     let run = ["run", "config.yaml", "--sim", "nodes=2", "--allow", "sleep"];
-    kperf.run(&run).assert_exit_code(exit_code).stdout
+    kperf.run(&run).assert_exit_code(exit_code).text()
 }
 
 const TWO_PODS: &str = "phases: [{namespaceRange: {min: 1, max: 1}, replicasPerNamespace: 2, tuningSet: q, \
@@ -358,10 +358,9 @@ fn wait_for_generic_objects_honours_namespace_range_and_first_matching_condition
     let stdout = run_steps(&[TWO_PODS, &ready, &both, &none, &empty], 3);
     assert!(!stdout.contains("- ready:"), "{stdout}");
     for identifier in ["none:", "empty:"] {
-        let is_expected_line =
-            |line: &str| line.contains(identifier) && line.contains("cluster-scoped pods: 0 found");
+        let (_, message) = stdout.split_once(identifier).expect(&stdout);
         assert!(
-            stdout.lines().any(is_expected_line),
+            message.contains("cluster-scoped pods: 0 found"),
             "{identifier} {stdout}"
         );
     }

@@ -36,7 +36,7 @@ fn detects_latency_regression_and_improvement() {
     for line in [
         "**regression: all times together +",
         "(3 runs before, 3 after)**",
-        "| metric | before | after | change | 95 % confidence interval | result |",
+        "| metric | before | after | change | confidence interval (corrected) | result |",
         "| load p50 | ",
     ] {
         assert!(
@@ -116,7 +116,7 @@ fn history_flag_finds_first_regressed_run() {
         "9 runs)",
     ] {
         assert!(
-            output.stdout.contains(expected),
+            output.text().contains(expected),
             "{expected}: {}",
             output.stdout
         );
@@ -158,7 +158,7 @@ fn inconclusive_comparison_fails_and_is_explained_in_every_output_format() {
     let expected = "nconclusive: too few runs to estimate the variance; use 5 runs before and 5 after, interleaved";
     let read = |name: &str| std::fs::read_to_string(kperf.path(name)).unwrap();
     for text in [
-        compared.stdout,
+        compared.text(),
         read("c.xml"),
         read("c.html"),
         read("c.json"),

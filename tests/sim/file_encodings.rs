@@ -80,7 +80,7 @@ fn reads_files_with_utf16_encoding_bom_or_crlf() {
         let compared = kperf
             .run(&["compare", "a.json", "b.json"])
             .assert_exit_code(3);
-        assert!(compared.stdout.contains("load p50"), "{}", compared.stdout);
+        assert!(compared.text().contains("load p50"), "{}", compared.stdout);
     }
 }
 
@@ -140,7 +140,7 @@ fn parse_errors_name_cause_line_and_key() {
         fs::write(kperf.path(file), bytes).unwrap();
         let output = kperf.run(&["validate", file]).assert_exit_code(2);
         // A benchmark's errors are printed in its summary, on stdout.
-        let messages = output.stdout + &output.stderr;
+        let messages = output.text();
         assert!(messages.contains(expected), "{expected}\n---\n{messages}");
     }
     fs::create_dir(kperf.path("directory")).unwrap();

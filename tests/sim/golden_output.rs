@@ -53,7 +53,7 @@ fn normalise(value: &Value) -> Value {
 }
 
 #[track_caller]
-fn assert_golden(name: &str, actual: &str) {
+pub(crate) fn assert_golden(name: &str, actual: &str) {
     let path = repo_root().join("tests/data/golden").join(name);
     if std::env::var_os("KPERF_BLESS").is_some() {
         fs::create_dir_all(path.parent().unwrap()).unwrap();

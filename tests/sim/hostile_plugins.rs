@@ -37,7 +37,7 @@ fn misbehaving_generator_fails_run_but_partial_results_are_kept() {
                 memory,
             ])
             .assert_exit_code(5);
-        let printed = format!("{}{}", output.stdout, output.stderr);
+        let printed = output.text();
         for part in [expected, "hostile"] {
             assert!(
                 printed.contains(part),
@@ -140,7 +140,7 @@ fn misbehaving_exporter_does_not_affect_other_outputs() {
             ])
             .assert_exit_code(6);
         assert!(
-            output.stdout.contains("20 sent, 20 succeeded"),
+            output.text().contains("20 sent, 20 succeeded"),
             "{}",
             output.stdout
         );

@@ -65,7 +65,7 @@ fn html_response_fails_with_content_type_error_class() {
         .collect();
     let output = kperf.run(&run).assert_exit_code(3);
     assert!(
-        output.stdout.contains("5  content-type/text/html"),
+        output.text().contains("5 x content-type/text/html"),
         "{}",
         output.stdout
     );
@@ -110,7 +110,7 @@ fn benchmark_error_names_unexpected_content_type() {
         "--kubeconfig=gateway.yaml",
         "--server-metrics=off",
     ]);
-    let output = format!("{}{}", run.stdout, run.stderr);
+    let output = run.text();
     assert_ne!(run.code, Some(0), "{output}");
     assert!(output.contains("content type: text/html"), "{output}");
 }

@@ -47,11 +47,11 @@ fn waiting_for_http2_streams_is_attributed_to_the_load_generator() {
     .assert_exit_code(3);
     output.assert_stderr_contains(&[WARNING, "--conns 2"]);
     assert!(
-        output.stdout.contains("  stream wait  "),
+        output.text().contains("waited for a stream: p50"),
         "{}",
         output.stdout
     );
-    assert!(!output.stdout.contains("add clients"), "{}", output.stdout);
+    assert!(!output.text().contains("add clients"), "{}", output.stdout);
     let report = kperf.json("r.json");
     assert_matches_schema(&report);
     assert_eq!(report["answer"]["outcome"], "no-answer");
@@ -132,7 +132,7 @@ fn search_is_inconclusive_when_http2_streams_are_the_bottleneck() {
     // When other tests run concurrently, the load generator's CPU may saturate first.
     let causes = ["raise --conns", "the load generator is saturated"];
     assert!(
-        causes.iter().any(|cause| output.stdout.contains(cause)),
+        causes.iter().any(|cause| output.text().contains(cause)),
         "{}",
         output.stdout
     );

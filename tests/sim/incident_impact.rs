@@ -14,7 +14,7 @@ fn quiet_load(thresholds: &[&str]) -> serde_json::Value {
 
 fn assert_stdout_contains(output: &ProcessOutput, parts: &[&str]) {
     for part in parts {
-        assert!(output.stdout.contains(part), "{part}: {}", output.stdout);
+        assert!(output.text().contains(part), "{part}: {}", output.stdout);
     }
 }
 

@@ -79,7 +79,7 @@ fn rejects_deeply_nested_workload_files() {
     ] {
         kperf.write(name, &text);
         let output = kperf.run(&["run", "--dry-run", name]).assert_exit_code(2);
-        let messages = output.stdout + &output.stderr;
+        let messages = output.text();
         assert!(
             messages.contains(reported_file) && messages.contains("nested more than 128 levels deep"),
             "{messages}"

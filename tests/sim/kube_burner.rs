@@ -463,7 +463,7 @@ fn patch_with_metadata_name_is_not_applied_to_other_objects() {
         .assert_exit_code(3);
     assert!(
         output
-            .stdout
+            .text()
             .contains("cannot apply patch.yml to cm-1: the patch sets metadata.name to cm-0"),
         "{}",
         output.stdout
@@ -699,7 +699,7 @@ fn config_without_jobs_only_measures_and_checks_health() {
     let output = fixture.kperf.run(&health).assert_exit_code(3);
     assert!(
         output
-            .stdout
+            .text()
             .contains("node ill is not healthy: Ready is False")
     );
 }
@@ -718,7 +718,7 @@ fn resolves_kinds_by_api_group_and_reports_unknown_kinds() {
     let jobs = json!([create, remove("core", ""), remove("old", "apps/v1beta2")]);
     let output = fixture.run(json!({"jobs": jobs}), &[]).assert_exit_code(3);
     let line = "job core: unknown kind \"Deployment\" in \"v1\": Deployment is served in apps/v1";
-    assert!(output.stdout.contains(line), "{}", output.stdout);
+    assert!(output.text().contains(line), "{}", output.stdout);
     assert_eq!(succeeded(&fixture.report(), "delete Deployment of old"), 1);
 }
 
@@ -820,14 +820,14 @@ fn alerts_are_evaluated_or_reported_as_skipped() {
         .run(config.clone(), &["--dry-run"])
         .assert_exit_code(0);
     let line = "alerts and metrics in alerts.yml are not evaluated";
-    assert!(output.stdout.contains(line), "{}", output.stdout);
+    assert!(output.text().contains(line), "{}", output.stdout);
     let mut missing = config.clone();
     missing["metricsEndpoints"][0]["alerts"] = json!(["gone.yml"]);
     let output = fixture.run(missing, &["--prometheus", &start_prometheus()]);
     let output = output.assert_exit_code(2);
     assert!(
         output
-            .stdout
+            .text()
             .contains("cannot read metrics or alert profile gone.yml"),
         "{}",
         output.stdout
@@ -836,7 +836,7 @@ fn alerts_are_evaluated_or_reported_as_skipped() {
         .run(config, &["--prometheus", &start_prometheus()])
         .assert_exit_code(3);
     assert!(
-        output.stdout.contains("alert in job j: down is 1"),
+        output.text().contains("alert in job j: down is 1"),
         "{}",
         output.stdout
     );

@@ -129,11 +129,11 @@ fn processes_hundreds_of_reports_and_large_network_results() {
         kperf.write(&format!("{side}/{run}.json"), &report.to_string());
     }
     let merged = kperf.run(&["merge", "before", "after"]).assert_exit_code(0);
-    assert!(merged.stdout.contains("300 runners"), "{}", merged.stdout);
+    assert!(merged.text().contains("300 runners"), "{}", merged.stdout);
     let compared = kperf
         .run(&["compare", "before", "--", "after"])
         .assert_exit_code(0);
-    assert!(compared.stdout.contains("150 runs before, 150 after"));
+    assert!(compared.text().contains("150 runs before, 150 after"));
 
     let output = repo_root().join("tests/samples/network/iperf3/tcp_json_bytes_50M.stdout");
     let text = std::fs::read_to_string(output).unwrap();
@@ -163,7 +163,7 @@ fn processes_hundreds_of_reports_and_large_network_results() {
     let results: Vec<Value> = (0..2000).map(task).collect();
     let file = json!({"results": results, "end": "complete", "benchmark": "iperf3_tcp", "main_metric": "bandwidth_bits_per_second"});
     kperf.write("results.json", &file.to_string());
-    let summary = kperf.run(&["net", "report", "results.json"]);
+    let summary = kperf.run(&["net", "report", "results.json", "-v"]);
     assert!(
         summary
             .assert_exit_code(0)

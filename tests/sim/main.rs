@@ -60,6 +60,7 @@ mod shutdown;
 mod source_archive;
 mod target_flags;
 mod terminal_sanitising;
+mod terminal_summary;
 mod third_party_compatibility;
 mod upstream_parity;
 mod validate_json;

@@ -95,10 +95,10 @@ fn merge_sums_counters_and_combines_percentiles() {
         "all phases",
         "270 sent",
         "different servers",
-        "threshold      PASS",
+        "Thresholds PASS ",
     ] {
         assert!(
-            output.stdout.contains(part),
+            output.text().contains(part),
             "`{part}` not found in {}",
             output.stdout
         );

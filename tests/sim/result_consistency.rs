@@ -33,7 +33,7 @@ fn assert_consistent(kperf: &Kperf, code: i32, outcome: &str, arguments: &[&str]
     let junit_passed = !junit.contains("<failure");
     assert_eq!(junit_passed, code == 0, "{junit}");
     let message = result["message"].as_str().unwrap();
-    assert!(run_output.stdout.contains(message), "{}", run_output.stdout);
+    assert!(run_output.text().contains(message), "{}", run_output.stdout);
     // Skip the first letter, which the HTML report capitalises.
     let html_message = message.get(1..).unwrap_or_default().replace('<', "&lt;");
     assert!(read("r.html").contains(&html_message), "{message}");
@@ -131,5 +131,5 @@ fn scenario_fails_if_most_requests_fail() {
     let mut args: Vec<&str> = args.split_whitespace().collect();
     args.extend(["--kubeconfig", sim.kubeconfig()]);
     let output = kperf.run(&args).assert_exit_code(3);
-    assert!(output.stdout.contains("warmup: only "), "{output:?}");
+    assert!(output.text().contains("warmup: only "), "{output:?}");
 }

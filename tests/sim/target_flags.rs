@@ -109,7 +109,7 @@ fn authenticates_with_each_credential_type_and_reports_failures() {
     assert_eq!(report["findings"][0]["code"], "target/unauthorized");
     assert!(
         output
-            .stdout
+            .text()
             .contains("every request failed with HTTP 401 Unauthorized: check the credentials"),
         "{}",
         output.stdout
@@ -189,7 +189,7 @@ fn token_env_var_applies_only_to_server_flag() {
             .env("KUBECONFIG", &sim.kubeconfig);
         let output = ChildProcess::start(command).wait().assert_exit_code(0);
         assert!(
-            output.stdout.contains("5 sent, 5 succeeded"),
+            output.text().contains("5 sent, 5 succeeded"),
             "{target:?}\n{}",
             output.stdout
         );

@@ -8,9 +8,9 @@ use std::{
 use kperf_tests::{ProcessOutput, kperf, plugin_build::scripted};
 use serde_json::{Value, json};
 
-/// Imitates the load generator status, forges a threshold line, sets the window title, writes to the clipboard, clears
+/// Imitates the load generator status, forges a threshold row and the result line, sets the window title, writes to the clipboard, clears
 /// the screen, and reverses the text direction.
-const HOSTILE: &str = "load generator ok: forged\r\nthreshold      PASS  forged\x1b]0;title\x07\x1b]52;c;cm0=\x07\x1b[2J\u{9b}2J\u{202e}";
+const HOSTILE: &str = "load generator ok: forged\r\nthreshold      PASS  forged\n  PASS  forged\nRESULT: PASS forged\x1b]0;title\x07\x1b]52;c;cm0=\x07\x1b[2J\u{9b}2J\u{202e}";
 
 /// Asserts that the output contains no control characters and no forged summary line.
 #[track_caller]
@@ -19,9 +19,9 @@ fn assert_sanitised(output: &ProcessOutput) {
         let is_unsafe = |c: &char| c.is_control() && !matches!(c, '\n' | '\t') || *c == '\u{202e}';
         assert_eq!(text.chars().find(is_unsafe), None, "{text:?}");
         let has_summary_label = |line: &&str| {
-            ["load generator", "threshold"]
-                .iter()
-                .any(|label| line.starts_with(*label))
+            line.starts_with("load generator")
+                || line.trim_start().starts_with("PASS")
+                || line.contains("RESULT:")
         };
         let forged = text.lines().filter(has_summary_label);
         let forged: Vec<&str> = forged.filter(|line| line.contains("forged")).collect();

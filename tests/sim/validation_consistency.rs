@@ -23,7 +23,7 @@ fn write_incident(kperf: &Kperf, pointer: &str, value: Value) {
 #[track_caller]
 fn assert_rejected(kperf: &Kperf, args: &[&str], expected: &str) {
     let run = kperf.run(args).assert_exit_code(2);
-    let output = format!("{}{}", run.stdout, run.stderr);
+    let output = run.text();
     assert!(output.contains(expected), "{args:?}: {output}");
 }
 

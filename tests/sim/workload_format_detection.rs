@@ -68,7 +68,7 @@ fn runs_kube_burner_config_and_evaluates_thresholds() {
         .run(&[&run[..], &["--set", &strict]].concat())
         .assert_exit_code(3);
     assert!(
-        output.stdout.contains("above its threshold"),
+        output.text().contains("above its threshold"),
         "{}",
         output.stdout
     );
@@ -94,7 +94,7 @@ fn warns_about_unsupported_measurement_before_jobs_finish() {
     running.interrupt();
     running.wait().assert_exit_code(130);
     let plan = kperf.run(&[&run[..], &sets, &["--dry-run"]].concat());
-    let plan = plan.assert_exit_code(0).stdout;
+    let plan = plan.assert_exit_code(0).text();
     assert!(plan.contains("3 ConfigMap"), "{plan}");
 }
 
@@ -121,7 +121,7 @@ fn detects_format_of_each_workload_file() {
         .run(&["run", &density, &test, "--dry-run"])
         .assert_exit_code(0);
     for kind in ["VirtualMachineInstance", "Deployment"] {
-        assert!(output.stdout.contains(kind), "{}", output.stdout);
+        assert!(output.text().contains(kind), "{}", output.stdout);
     }
     assert_run_rejected(&kperf, &group, "rg run --runnergroup");
     assert_run_rejected(&kperf, &queries, "audit --queries");
@@ -171,9 +171,9 @@ fn handles_duplicate_keys_like_kube_burner() {
     let assert_validate = |code: i32, expected: &str| {
         let output = kperf.run(&["validate", "job.yml"]).assert_exit_code(code);
         let message = if code == 0 {
-            &output.stdout
+            output.text()
         } else {
-            &output.stderr
+            output.stderr
         };
         assert!(message.contains(expected), "{output:?}");
     };
@@ -209,7 +209,7 @@ fn kube_burner_job_starts_watchers_and_runs_only_allowed_hooks() {
         .run(&[&args[..], &["--dry-run"]].concat())
         .assert_exit_code(0);
     let line = "run the afterJobExecution hook `rm job.yml` if --allow permits it";
-    assert!(dry_run.stdout.contains(line), "{}", dry_run.stdout);
+    assert!(dry_run.text().contains(line), "{}", dry_run.stdout);
     let output = ["--output", "json=r.json"];
     // The run fails, because it skipped a hook that the file specifies.
     let _ = kperf
@@ -246,7 +246,7 @@ fn failed_hook_fails_the_run() {
     let output = kperf.run(&["run", "job.yml", "--sim", "--allow", "sh"]);
     let output = output.assert_exit_code(3);
     let line = "exited with code 3: no such luck";
-    assert!(output.stdout.contains(line), "{}", output.stdout);
+    assert!(output.text().contains(line), "{}", output.stdout);
 }
 
 /// kube-burner also continues. Each job ends when one watch sees its pod running, and the watch that measures latency
@@ -389,7 +389,7 @@ fn clusterloader2_suite_applies_overrides_per_test() {
         .run(&[&run[..], &["--dry-run"]].concat())
         .assert_exit_code(0);
     for part in ["few:", "2 Pod", "many:", "7 Pod"] {
-        let combined = format!("{}{}", output.stdout, output.stderr);
+        let combined = output.text();
         assert!(combined.contains(part), "{part}: {combined}");
     }
     kperf
@@ -451,7 +451,7 @@ fn clusterloader2_exec_requires_allow_flag() {
     kperf.write("config.yaml", &steps("'true'"));
     let run = ["run", "config.yaml", "--sim", "--output", "junit=j.xml"];
     let output = kperf.run(&run).assert_exit_code(3);
-    assert!(output.stdout.contains("--allow true"), "{}", output.stdout);
+    assert!(output.text().contains("--allow true"), "{}", output.stdout);
     let _ = kperf
         .run(&[&run[..], &["--allow", "true"]].concat())
         .assert_exit_code(0);
@@ -467,7 +467,7 @@ fn clusterloader2_exec_requires_allow_flag() {
         "ContainerRestarts r requires Prometheus",
         "run `true` (requires --allow)",
     ] {
-        assert!(output.stdout.contains(part), "{part}: {}", output.stdout);
+        assert!(output.text().contains(part), "{part}: {}", output.stdout);
     }
     kperf.write(
         "config.yaml",
@@ -482,7 +482,7 @@ fn clusterloader2_exec_requires_allow_flag() {
         .run(&[&run[..], &["--allow", "false"]].concat())
         .assert_exit_code(3);
     assert!(
-        output.stdout.contains("failed: exit code 1"),
+        output.text().contains("failed: exit code 1"),
         "{}",
         output.stdout
     );
@@ -501,7 +501,7 @@ fn clusterloader2_test_fails_on_unsupported_workload_or_wait_timeout() {
         "NetworkPolicySoakMeasurement generates its own workload",
         "steps[0] (only)",
     ] {
-        assert!(rejected.stdout.contains(part), "{part}: {rejected:?}");
+        assert!(rejected.text().contains(part), "{part}: {rejected:?}");
     }
 
     let nodes = "{Identifier: down, Method: WaitForNodes, Params: \
@@ -509,7 +509,7 @@ fn clusterloader2_test_fails_on_unsupported_workload_or_wait_timeout() {
     kperf.write("config.yaml", &step(nodes));
     let output = kperf.run(&run).assert_exit_code(3);
     let reason = "ready and schedulable nodes: found 5, expected 1 to 3";
-    assert!(output.stdout.contains(reason), "{}", output.stdout);
+    assert!(output.text().contains(reason), "{}", output.stdout);
 }
 
 /// `skipSteps` matches ClusterLoader2's `--skip-steps`, and each measurement is a JUnit case, as in ClusterLoader2.
@@ -582,7 +582,7 @@ fn clusterloader2_probes_require_prometheus() {
     for method in ["DnsLookupLatency", "NetworkProgrammingLatency"] {
         let expected = format!("{method} x requires Prometheus");
         assert!(
-            output.stdout.contains(&expected),
+            output.text().contains(&expected),
             "{expected}: {}",
             output.stdout
         );

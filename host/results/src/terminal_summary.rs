@@ -1,30 +1,30 @@
 //! The summary that is printed in the terminal at the end of a run.
 //!
-//! It shows the target, the measurements, the findings and the thresholds, in that order. The [`result_line`] follows
+//! It shows the target, the measurements, the findings and the thresholds, in that order. The [`result_line()`] follows
 //! when the exit code is known. The report has the complete data.
 
 mod findings;
-pub(crate) mod format;
 mod layout;
 mod loads;
 mod metrics;
 mod network;
+pub(crate) mod number_format;
 mod phase_tables;
-mod result;
+mod result_line;
 mod runners;
 mod server_metrics;
+mod text_wrapping;
 mod thresholds;
-mod wrap;
 
 use kperf_report::Report;
 
 pub use self::{
     findings::write_findings,
-    format::value as format_value,
     layout::{Field, Layout, Row, Style, Table, Tone, WIDTH},
-    result::{ResultKind, RunResult, result_line},
+    number_format::value as format_value,
+    result_line::{ResultKind, RunResult, result_line},
     server_metrics::BOUND_LABEL,
-    wrap::quote_keywords,
+    text_wrapping::quote_keywords,
 };
 
 /// Describes the target of any measurements of a simulated server.

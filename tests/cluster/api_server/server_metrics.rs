@@ -31,11 +31,7 @@ fn run_with_exit_code(
     let report = kperf.json("r.json");
     assert_matches_schema(&report);
     if finding(&report, "server/metrics-forbidden").is_none() {
-        // If the summary is too long for the table, it lists the table as not shown.
-        let mentions_server_metrics = output.stdout.lines().any(|line| {
-            (line.contains("API server") && line.contains("CPU time"))
-                || (line.contains("not shown") && line.contains("server metrics"))
-        });
+        let mentions_server_metrics = output.stdout.contains("\nAPI server ");
         assert!(mentions_server_metrics, "{}", output.stdout);
     }
     report

@@ -31,7 +31,7 @@ fn fortio_measures_tcp_and_http() {
         let output = net_run_with_bin_dir(&kperf, benchmark, &extra_args, program.parent())
             .assert_exit_code(0);
         assert!(
-            output.stdout.contains("requests_per_second by loopback"),
+            output.text().contains("requests_per_second by loopback"),
             "{}",
             output.stdout
         );

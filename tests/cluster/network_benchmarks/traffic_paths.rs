@@ -29,13 +29,13 @@ fn net_run_and_net_report_evaluate_tolerances_between_network_paths() {
     let output = net_run(&kperf, "iperf3-tcp", &arguments).assert_exit_code(0);
     for path in ["loopback", "loopback6"] {
         let title =
-            format!("bits_per_second by {path}: mean of 2 samples ±95 % confidence interval");
-        assert!(output.stdout.contains(&title), "{}", output.stdout);
+            format!("bits_per_second by {path} mean of 2 samples ± 95% confidence interval");
+        assert!(output.text().contains(&title), "{}", output.stdout);
     }
     assert!(
         output
-            .stdout
-            .contains("tolerance PASS  loopback6 within 99.9% of loopback: worker-2 → worker-1: "),
+            .text()
+            .contains("PASS loopback6 within 99.9% of loopback: worker-2 → worker-1 "),
         "{}",
         output.stdout
     );
@@ -74,21 +74,21 @@ fn net_run_and_net_report_evaluate_tolerances_between_network_paths() {
         ])
         .assert_exit_code(3);
     assert_eq!(
-        report_output.stdout.matches("tolerance PASS").count(),
+        report_output.stdout.matches("\n  PASS  ").count(),
         1,
         "{}",
         report_output.stdout
     );
     assert_eq!(
-        report_output.stdout.matches("tolerance FAIL").count(),
-        2,
+        report_output.stdout.matches("\n  FAIL  ").count(),
+        1,
         "{}",
         report_output.stdout
     );
     assert!(
         report_output
-            .stdout
-            .contains("not measured: no samples for network path `pod`"),
+            .text()
+            .contains("NOT EVALUATED pod within 10% of loopback"),
         "{}",
         report_output.stdout
     );
@@ -128,7 +128,7 @@ fn net_run_and_net_report_evaluate_tolerances_between_network_paths() {
         )
         .assert_exit_code(0);
     assert!(
-        output.stdout.contains("mean of 4 samples"),
+        output.text().contains("mean of 4 samples"),
         "{}",
         output.stdout
     );
@@ -185,7 +185,7 @@ fn vary_flag_runs_every_parameter_combination() {
     assert_eq!(actual, expected);
     for (variant, ..) in &expected {
         assert!(
-            output.stdout.contains(&format!("by loopback, {variant}\n")),
+            output.text().contains(&format!("by loopback, {variant} ")),
             "{}",
             output.stdout
         );

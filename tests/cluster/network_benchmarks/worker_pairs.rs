@@ -96,16 +96,12 @@ fn measures_local_pairs_sequentially_and_exports_results() {
     // The matrix has a row for each client.
     assert!(
         output
-            .stdout
+            .text()
             .contains("bandwidth_bits_per_second by loopback"),
         "{}",
         output.stdout
     );
-    assert!(
-        output.stdout.contains("threshold PASS"),
-        "{}",
-        output.stdout
-    );
+    assert!(output.stdout.contains("\n  PASS  "), "{}", output.stdout);
     output.assert_stderr_contains(&["3 of 3 workers", "[6/6] "]);
     assert_eq!(max_busy_workers(&kperf.path("state/journal.jsonl")), 2);
     // A different port makes this a different run, so the existing journal is rejected.

@@ -74,7 +74,7 @@ fn measures_pod_service_and_host_traffic_and_cleans_up() {
             "{node}"
         );
     }
-    for fragment in ["by pod", "by service", "by host", "tolerance PASS"] {
+    for fragment in ["by pod", "by service", "by host", "\n  PASS  "] {
         assert!(stdout.contains(fragment), "{fragment}: {stdout}");
     }
     let report = launch.kperf.json("r.json");

@@ -206,7 +206,7 @@ fn density_workload_applies_and_validates_options() {
          metadata: {name: \"global-{{.replica}}\"}\n      value: 1\n",
     );
     let denied = run(&global, 5);
-    let text = format!("{}{}", denied.stdout, denied.stderr);
+    let text = denied.text();
     assert!(text.contains("are cluster-scoped, but namespace"), "{text}");
     kperf.assert_no_leftovers(sim.kubeconfig(), None);
     let output = kperf
@@ -237,7 +237,7 @@ fn density_workload_applies_and_validates_options() {
     let output = run(&short_timeout, 3);
     assert!(
         output
-            .stdout
+            .text()
             .contains("of 5 VirtualMachineInstance objects were running within"),
         "{}",
         output.stdout

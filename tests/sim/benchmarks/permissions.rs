@@ -71,11 +71,7 @@ fn third_party_benchmark_results_are_reported_and_checked_against_thresholds() {
             "propagation max <= 1ns",
         ])
         .assert_exit_code(3);
-    assert!(
-        failed.stdout.contains("threshold      FAIL"),
-        "{}",
-        failed.stdout
-    );
+    assert!(failed.stdout.contains("\n  FAIL  "), "{}", failed.stdout);
 }
 
 /// The plugin's path is relative to the `--files` directory, like every file that an untrusted plugin reads.
@@ -161,7 +157,7 @@ fn stops_hostile_benchmark_and_cleans_up() {
                 "json=r.json",
             ])
             .assert_exit_code(code);
-        let text = format!("{}{}", output.stdout, output.stderr);
+        let text = output.text();
         assert!(
             text.contains(expected),
             "{misbehave}: no `{expected}` in\n{text}"

@@ -156,12 +156,12 @@ fn measures_api_responsiveness_without_prometheus() {
     let output = run(threshold, 3);
     assert!(
         output
-            .stdout
+            .text()
             .contains("p99 latency of POST pods (resource) is"),
         "{output:?}"
     );
     assert!(
-        output.stdout.contains("exceeds the threshold of 1ns"),
+        output.text().contains("exceeds the threshold of 1ns"),
         "{output:?}"
     );
 }
@@ -191,5 +191,5 @@ fn reports_why_pods_are_unschedulable() {
         "{output:?}"
     );
     // The summary shows the reason together with the timeout.
-    assert!(output.stdout.contains(expected), "{output:?}");
+    assert!(output.text().contains(expected), "{output:?}");
 }

@@ -145,7 +145,7 @@ fn evaluates_thresholds_on_infinite_values() {
         let query = format!("  - {{name: a, expr: infinite, thresholds: ['{threshold}']}}\n");
         let output = audit(&kperf, &url, &query).assert_exit_code(code);
         assert!(
-            output.stdout.contains(status) && output.stdout.contains(": +Inf (limit 1)"),
+            output.stdout.contains(status) && output.stdout.contains("  +Inf\n"),
             "{}",
             output.stdout
         );
@@ -161,7 +161,7 @@ fn query_error_exit_code_overrides_threshold_failure() {
             "  - {{name: fine, expr: up, thresholds: ['<= 0']}}\n  - {{name: b, expr: {query}, thresholds: ['<= 1']}}\n"
         );
         let output = audit(&kperf, &url, &queries).assert_exit_code(code);
-        assert!(output.stdout.contains("query b: "), "{}", output.stdout);
+        assert!(output.text().contains("query b: "), "{}", output.stdout);
         // The results of the successful queries are still reported.
         let report = kperf.json("a.json");
         assert_matches_schema(&report);

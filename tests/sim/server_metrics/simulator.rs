@@ -29,10 +29,10 @@ fn reports_server_metrics_alongside_client_metrics() {
     // The median is in the first bucket of the server's histogram, so only its upper bound is known.
     for part in [
         "API server",
-        "CPU time",
-        "LIST nodes",
-        "interpolated",
-        "≤ 5.00ms",
+        "CPU cores used",
+        "server-side",
+        "from /metrics",
+        "≤ 5.00 ms",
     ] {
         assert!(output.stdout.contains(part), "{part}:\n{}", output.stdout);
     }

@@ -77,7 +77,7 @@ fn warns_if_template_differs_between_config_and_working_directories() {
         kperf.write("cm.yml", other);
         let output = run(&kperf, "workloads/config.yml", &[]).assert_exit_code(0);
         assert_eq!(
-            output.stdout.contains("kube-burner would read"),
+            output.text().contains("kube-burner would read"),
             warns,
             "{}",
             output.stdout
@@ -100,7 +100,7 @@ fn file_access_rules_apply_to_templates_in_working_directory() {
     ] {
         write_config(&kperf, "a/b/config.yml", template);
         let run_output = run(&kperf, "a/b/config.yml", flags).assert_exit_code(5);
-        let output = run_output.stdout + &run_output.stderr;
+        let output = run_output.text();
         assert!(output.contains(reason), "{output}");
     }
 }

@@ -135,7 +135,7 @@ fn retries_creates_after_transient_errors() {
             "{status} {body}"
         );
         let summary = format!("2 retries of API requests: 2 x http/{status}");
-        assert!(output.stdout.contains(&summary), "{}", output.stdout);
+        assert!(output.text().contains(&summary), "{}", output.stdout);
     }
 }
 
@@ -175,7 +175,7 @@ fn retries_namespace_creation_and_list_patch_and_delete_requests() {
         case.write_jobs(&[patch.clone(), delete.clone()]);
         let output = case.kperf.run(&RUN).assert_exit_code(0);
         assert!(
-            !output.stdout.contains("already exists"),
+            !output.text().contains("already exists"),
             "{}",
             output.stdout
         );

@@ -93,7 +93,7 @@ fn missing_or_outdated_pods_fail_the_test() {
     for images in [&["new"][..], &["new", "old"]] {
         let output = run("Trainer", images, "3s").assert_exit_code(3);
         assert!(
-            output.stdout.contains("1 of 1 Trainers were missing pods"),
+            output.text().contains("1 of 1 Trainers were missing pods"),
             "{}",
             output.stdout
         );

@@ -262,6 +262,10 @@ pub struct ProcessOutput {
     pub stderr: String,
 }
 
+fn collapse_whitespace(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
 impl ProcessOutput {
     /// Asserts the exit code. The failure message includes stdout and stderr.
     #[track_caller]
@@ -279,19 +283,15 @@ impl ProcessOutput {
     /// Returns stdout and stderr with each run of whitespace replaced by one space, so that a phrase is found wherever
     /// the summary wraps it.
     pub fn text(&self) -> String {
-        let words = self
-            .stdout
-            .split_whitespace()
-            .chain(self.stderr.split_whitespace());
-        words.collect::<Vec<_>>().join(" ")
+        collapse_whitespace(&format!("{}\n{}", self.stdout, self.stderr))
     }
 
-    /// Asserts that stderr contains every string in `parts`.
+    /// Asserts that stderr contains every string in `parts`, wherever a summary wraps it.
     #[track_caller]
     pub fn assert_stderr_contains(&self, parts: &[&str]) {
         for part in parts {
             assert!(
-                self.stderr.contains(part),
+                self.stderr.contains(part) || collapse_whitespace(&self.stderr).contains(part),
                 "stderr does not contain `{part}`:\n{}",
                 self.stderr
             );

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fmt, str::FromStr};
 
 use kperf_report::{Finding, Histogram, Metric, Phase, Report, Series};
 
-use crate::terminal_summary::format::labels as format_labels;
+use crate::terminal_summary::number_format::labels as format_labels;
 
 /// The value of one metric in one run.
 pub(super) struct Observation {

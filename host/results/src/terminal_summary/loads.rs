@@ -1,14 +1,14 @@
 //! Renders the settings of a load, the totals of all loads, and the status of the load generator.
 
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::cmp::Reverse;
 
 use kperf_engine::phase_result::counter;
 use kperf_report::{Counts, LoadGeneratorStatus, Phase, Report, Series};
 
 use super::{
-    format, is_benchmark,
+    is_benchmark,
     layout::{Field, Layout, Row, Table, Tone},
-    server_metrics,
+    number_format, server_metrics,
 };
 use crate::report_builder::per_second;
 
@@ -48,14 +48,14 @@ pub(super) fn setup_fields(report: &Report, verbose: bool) -> Vec<Field> {
         return Vec::new();
     };
     let setting = |name: &str| load.setting(name).unwrap_or("?");
-    let count = |name, noun| kperf_text::count(format::group_digits(setting(name)), noun);
-    let duration = format::nanoseconds(load.length_ns);
+    let count = |name, noun| kperf_text::count(number_format::group_digits(setting(name)), noun);
+    let duration = number_format::nanoseconds(load.length_ns);
     let pacing = match setting("rate") {
         "0" => format!("closed loop for {duration}"),
         "replay" => format!("arrival times from the generator plugin for {duration}"),
         rate => format!(
             "{} req/s for {duration}, open loop",
-            format::group_digits(rate)
+            number_format::group_digits(rate)
         ),
     };
     let (clients, connections) = (count("clients", "client"), count("conns", "connection"));
@@ -101,11 +101,11 @@ pub(super) fn write_totals(report: &Report, out: &mut Layout) {
 
 fn request_fields(report: &Report, overall: &Series, out: &Layout) -> Vec<Field> {
     let [sent, succeeded, failed] =
-        [overall.sent, overall.succeeded, overall.failed].map(format::count);
+        [overall.sent, overall.succeeded, overall.failed].map(number_format::count);
     let mut counts = format!("{sent} sent, {succeeded} succeeded, {failed} failed");
     if overall.failed > 0 {
         let ratio = overall.failed as f64 / overall.sent.max(1) as f64;
-        counts.push_str(&format!(" ({})", format::value(ratio, "ratio")));
+        counts.push_str(&format!(" ({})", number_format::value(ratio, "ratio")));
     }
     let mut fields = vec![Field::new("Requests", counts)];
     let loads = loads(report);
@@ -114,7 +114,7 @@ fn request_fields(report: &Report, overall: &Series, out: &Layout) -> Vec<Field>
         let count = counts.fold(0, u64::saturating_add);
         // A few late requests are normal, and the status of the load generator covers them.
         let is_shown = count > 0 && (*name != counter::LATE || out.is_verbose());
-        is_shown.then(|| format!("{} {description}", format::count(count)))
+        is_shown.then(|| format!("{} {description}", number_format::count(count)))
     });
     fields.push(Field::new("", counters.collect::<Vec<_>>().join(", ")));
     for (index, text) in describe_errors(report, &overall.errors, out)
@@ -136,7 +136,7 @@ pub(super) fn describe_errors(report: &Report, errors: &Counts, out: &Layout) ->
         .map(|(class, count)| {
             format!(
                 "{} x {}",
-                format::count(**count),
+                number_format::count(**count),
                 describe_class(report, class)
             )
         })
@@ -171,19 +171,19 @@ fn rate_fields(load: &Phase, out: &Layout) -> Vec<Field> {
     let received = load.overall.received_bytes;
     let mut rate = format!(
         "{} req/s, {} received",
-        format::rate(load.metric("achieved_rate").unwrap_or(0.0)),
-        format::value(per_second(received, load.length_ns), "bytes-per-second"),
+        number_format::rate(load.metric("achieved_rate").unwrap_or(0.0)),
+        number_format::value(per_second(received, load.length_ns), "bytes-per-second"),
     );
     let uncompressed = load.overall.counters.get(counter::UNCOMPRESSED_BYTES);
     if let Some(&bytes) = uncompressed.filter(|bytes| **bytes != received && out.is_verbose()) {
-        let bytes = format::value(per_second(bytes, load.length_ns), "bytes-per-second");
+        let bytes = number_format::value(per_second(bytes, load.length_ns), "bytes-per-second");
         rate.push_str(&format!(" ({bytes} uncompressed)"));
     }
     let mut fields = vec![Field::new("Rate", rate)];
     if let waits @ 1.. = load.counter(counter::STREAM_WAITS) {
         let [p50, p99, max] = ["stream_wait_p50", "stream_wait_p99", "stream_wait_max"]
-            .map(|name| format::seconds(load.metric(name).unwrap_or_default()));
-        let waits = kperf_text::count(format::count(waits), "request");
+            .map(|name| number_format::seconds(load.metric(name).unwrap_or_default()));
+        let waits = kperf_text::count(number_format::count(waits), "request");
         let text = format!("{waits} waited for a stream: p50 {p50}, p99 {p99}, max {max}");
         fields.push(Field::new("Streams", text));
     }
@@ -202,7 +202,7 @@ fn write_latency(report: &Report, overall: &Series, out: &mut Layout) {
     } else {
         (&["p50", "p90", "p99", "max"], &[0.5, 0.9, 0.99, 1.0])
     };
-    let cells = |histogram| Some(format::quantiles(histogram, quantiles));
+    let cells = |histogram| Some(number_format::quantiles(histogram, quantiles));
     // A verbose summary has a table of the server-side latencies, and no space for remarks.
     let server_side =
         server_metrics::single_latency(report, quantiles).filter(|_| !out.is_verbose());
@@ -233,26 +233,13 @@ fn write_series(series: &[Series], out: &mut Layout) {
     }
     let mut series: Vec<&Series> = series.iter().collect();
     series.sort_by_key(|series| Reverse(series.sent));
-    // The query makes most names too long for their column, so show it only where the paths are equal.
-    let mut path_counts: BTreeMap<&str, usize> = BTreeMap::new();
-    for series in &series {
-        *path_counts.entry(without_query(&series.name)).or_default() += 1;
-    }
     let rows = series.iter().map(|series| {
-        let name = match without_query(&series.name) {
-            path if path_counts.get(path) == Some(&1) && !out.is_verbose() => path,
-            _ => &series.name,
-        };
-        let counts = [series.sent, series.failed].map(format::count);
-        let latencies = format::quantiles(&series.response_time, &[0.5, 0.99]);
-        Row::new(name, counts.into_iter().chain(latencies))
+        let counts = [series.sent, series.failed].map(number_format::count);
+        let latencies = number_format::quantiles(&series.response_time, &[0.5, 0.99]);
+        Row::new(&series.name, counts.into_iter().chain(latencies))
     });
     let table = Table::new("By request type", &["sent", "failed", "p50", "p99"], rows);
     out.limited_table(table, MAX_SERIES);
-}
-
-fn without_query(name: &str) -> &str {
-    name.split_once('?').map_or(name, |(path, _)| path)
 }
 
 pub(super) fn generator_fields(report: &Report, verbose: bool) -> Vec<Field> {
@@ -261,7 +248,7 @@ pub(super) fn generator_fields(report: &Report, verbose: bool) -> Vec<Field> {
     if report.phases.is_empty() || is_ok && loads(report).is_empty() && !verbose {
         return Vec::new();
     }
-    let metric = |name| Some(format::seconds(single_load(report)?.metric(name)?));
+    let metric = |name| Some(number_format::seconds(single_load(report)?.metric(name)?));
     let lag =
         metric("send_lag_p99").map_or_else(String::new, |lag| format!(" (send lag p99 {lag})"));
     let (text, tone) = match status {

@@ -5,9 +5,8 @@ use std::collections::BTreeMap;
 use kperf_report::{Distribution, Labels, Metric, Report};
 
 use super::{
-    format,
     layout::{Layout, Row, Table},
-    network, phase_tables, runners, server_metrics,
+    network, number_format, phase_tables, runners, server_metrics,
 };
 
 const MAX_METRICS: usize = 12;
@@ -35,13 +34,16 @@ pub(super) fn write_distributions(report: &Report, out: &mut Layout) {
         .map(|distribution| &distribution.labels);
     let shared = shared_labels(all_labels);
     let rows = distributions.iter().map(|distribution| {
-        let mut cells = vec![format::count(distribution.times.count)];
-        cells.extend(format::quantiles(&distribution.times, &[0.5, 0.99, 1.0]));
+        let mut cells = vec![number_format::count(distribution.times.count)];
+        cells.extend(number_format::quantiles(
+            &distribution.times,
+            &[0.5, 0.99, 1.0],
+        ));
         let name = labelled_name(&distribution.name, &distribution.labels, &shared, out);
         Row {
             remark: match distribution.missing {
                 0 => String::new(),
-                missing => format!("{} missing", format::count(missing)),
+                missing => format!("{} missing", number_format::count(missing)),
             },
             ..Row::new(name, cells)
         }
@@ -79,7 +81,7 @@ pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
         .take(out.limit(MAX_METRICS))
         .map(|metric| Row {
             name: labelled_name(&metric.name, &metric.labels, &shared, out),
-            remark: format::value(metric.value, &metric.unit),
+            remark: number_format::value(metric.value, &metric.unit),
             ..Row::default()
         })
         .collect();
@@ -107,7 +109,7 @@ fn shared_labels<'a>(mut rows: impl Iterator<Item = &'a Labels>) -> Labels {
 /// with their names, as thresholds select them.
 fn labelled_name(name: &str, labels: &Labels, shared: &Labels, out: &Layout) -> String {
     if out.is_verbose() {
-        return format!("{name}{}", format::labels(labels));
+        return format!("{name}{}", number_format::labels(labels));
     }
     let values: Vec<String> = labels
         .iter()

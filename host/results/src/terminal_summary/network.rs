@@ -6,8 +6,8 @@ use kperf_report::{Metric, Report};
 use kperf_text::Amount;
 
 use super::{
-    format::{self, NO_VALUE},
     layout::{Field, Layout, Row, Table},
+    number_format::{self, NO_VALUE},
 };
 
 /// Key in the report's environment that names the main metric. Only network reports have it.
@@ -51,7 +51,7 @@ impl Pair<'_> {
         let Some(mean) = self.mean else {
             return self.error.unwrap_or("?").to_owned();
         };
-        let value = format::amount(&Amount::with_interval(
+        let value = number_format::amount(&Amount::with_interval(
             mean.value,
             self.half_width,
             &mean.unit,

@@ -3,9 +3,9 @@
 use kperf_report::{Counts, Metric, Phase, Report};
 
 use super::{
-    format::{self, NO_VALUE},
     layout::{Layout, Row, Table, Tone},
     loads::{describe_errors, loads},
+    number_format::{self, NO_VALUE},
 };
 use crate::report_builder::per_second;
 
@@ -120,13 +120,13 @@ fn cells(phases: &[&Phase]) -> Vec<String> {
     };
     let sent = sum(|phase| phase.overall.sent);
     let mut cells = vec![
-        format::count(sent),
-        format::count(sum(|phase| phase.overall.failed)),
-        format::rate(per_second(sent, sum(|phase| phase.length_ns))),
+        number_format::count(sent),
+        number_format::count(sum(|phase| phase.overall.failed)),
+        number_format::rate(per_second(sent, sum(|phase| phase.length_ns))),
     ];
     // Percentiles cannot be summed. The report has them for each phase.
     if let [phase] = phases {
-        cells.extend(format::quantiles(
+        cells.extend(number_format::quantiles(
             &phase.overall.response_time,
             &[0.5, 0.99],
         ));

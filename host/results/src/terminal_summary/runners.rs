@@ -3,8 +3,8 @@
 use kperf_report as report;
 
 use super::{
-    format,
     layout::{self, Field, Layout, Table},
+    number_format,
 };
 use crate::merge::runner_metric;
 
@@ -34,13 +34,16 @@ pub(super) fn write(report: &report::Report, out: &mut Layout) {
     let Some(runners) = report.metric("runners") else {
         return;
     };
-    let mut title = kperf_text::count(format::value(runners, ""), "runner");
+    let mut title = kperf_text::count(number_format::value(runners, ""), "runner");
     for (name, description) in [
         ("start_skew", "start skew"),
         ("longest_runner", "slowest runner"),
     ] {
         if let Some(seconds) = report.metric(name) {
-            title.push_str(&format!(", {description} {}", format::seconds(seconds)));
+            title.push_str(&format!(
+                ", {description} {}",
+                number_format::seconds(seconds)
+            ));
         }
     }
     out.fields(&[Field::new("Merged", title)]);
@@ -48,12 +51,14 @@ pub(super) fn write(report: &report::Report, out: &mut Layout) {
     let shown = select_rows(&rows, out.limit(MAX_ROWS));
     let table_rows = shown.iter().map(|row| {
         let cells = [
-            format::value(row.sent, ""),
-            format::value(row.failed, ""),
-            format::rate(row.rate),
-            row.p99_seconds
-                .map_or_else(|| format::NO_VALUE.to_owned(), format::seconds),
-            format!("+{}", format::seconds(row.offset_seconds)),
+            number_format::value(row.sent, ""),
+            number_format::value(row.failed, ""),
+            number_format::rate(row.rate),
+            row.p99_seconds.map_or_else(
+                || number_format::NO_VALUE.to_owned(),
+                number_format::seconds,
+            ),
+            format!("+{}", number_format::seconds(row.offset_seconds)),
         ];
         layout::Row::new(row.runner, cells)
     });

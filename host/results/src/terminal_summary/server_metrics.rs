@@ -3,9 +3,9 @@
 use kperf_report as report;
 
 use super::{
-    format::{self, NO_VALUE},
     is_benchmark,
     layout::{Field, Layout, Row, Table, Tone},
+    number_format::{self, NO_VALUE},
 };
 
 /// Label of a quantile for which only a bound is known. Its value, `at-most` or `above`, qualifies the metric's value.
@@ -70,11 +70,11 @@ fn format_quantile(metric: &report::Metric) -> String {
         "above" => "> ",
         _ => "",
     };
-    format!("{sign}{}", format::seconds(metric.value))
+    format!("{sign}{}", number_format::seconds(metric.value))
 }
 
 fn format_number(value: f64) -> String {
-    format::value(value, "")
+    number_format::value(value, "")
 }
 
 fn request_labels(metric: &report::Metric) -> [(&str, &str); 2] {
@@ -145,8 +145,12 @@ pub(super) fn fields(report: &report::Report, out: &Layout) -> Vec<Field> {
     let storage = metrics
         .value("server_storage_size", &[])
         .filter(|_| out.is_verbose());
-    let storage =
-        storage.map(|size| format!("{} (etcd database size)", format::value(size, "bytes")));
+    let storage = storage.map(|size| {
+        format!(
+            "{} (etcd database size)",
+            number_format::value(size, "bytes")
+        )
+    });
     let mut fields = Vec::new();
     for (name, mut lines, tone) in [
         (
@@ -179,7 +183,7 @@ fn instances(metrics: &Metrics<'_>, verbose: bool) -> Vec<String> {
         let value = |name| metrics.value(name, &[("instance", instance)]);
         let memory = |when| {
             let bytes = metrics.value("server_memory", &[("instance", instance), ("when", when)]);
-            bytes.map(|bytes| format::value(bytes, "bytes"))
+            bytes.map(|bytes| number_format::value(bytes, "bytes"))
         };
         let cpu = value("server_cores_used").map(|used| match value("server_cores") {
             Some(cores) => format!("{used:.2} of {} CPU cores used", format_number(cores)),
@@ -192,11 +196,14 @@ fn instances(metrics: &Metrics<'_>, verbose: bool) -> Vec<String> {
         let mut parts: Vec<String> = cpu.into_iter().chain(memory).collect();
         if verbose || parts.is_empty() {
             parts.extend(
-                value("server_cpu").map(|cpu| format!("CPU time {}", format::seconds(cpu))),
+                value("server_cpu").map(|cpu| format!("CPU time {}", number_format::seconds(cpu))),
             );
             let requests = format_number(value("server_answered").unwrap_or(0.0));
             let requests = kperf_text::count(requests, "request");
-            parts.push(format!("{requests} in {}", format::seconds(observed.value)));
+            parts.push(format!(
+                "{requests} in {}",
+                number_format::seconds(observed.value)
+            ));
         }
         match parts.join(", ") {
             usage if is_named => format!("{instance}: {usage}"),
@@ -255,7 +262,7 @@ fn priority_levels(metrics: &Metrics<'_>) -> Vec<String> {
             let value = metrics.value(name, &[("priority_level", level)]);
             value.map_or_else(|| "?".to_owned(), format_number)
         });
-        let used = format::value(used.value, "ratio");
+        let used = number_format::value(used.value, "ratio");
         format!("{used} of {seats} in use at priority level {level}, queue length {queue_length}")
     };
     busy.into_iter().map(describe).collect()
@@ -267,7 +274,7 @@ fn webhooks(metrics: &Metrics<'_>) -> Vec<String> {
         let calls = metrics.value("server_webhook_calls", &selector);
         format!(
             "{} total for {} to {}, p99 {}",
-            format::seconds(time.value),
+            number_format::seconds(time.value),
             kperf_text::count(format_number(calls.unwrap_or(0.0)), "call"),
             label(time, "webhook"),
             metrics

@@ -5,7 +5,7 @@ use std::time::SystemTime;
 use kperf_report::{self as report, Outcome};
 
 use super::{
-    wrap::{width, wrap},
+    text_wrapping::{width, wrap},
     *,
 };
 use crate::report_builder::{self, ExtraResults, RunMetadata};

@@ -4,8 +4,8 @@ use kperf_report::{Report, Threshold};
 use kperf_text::Amount;
 
 use super::{
-    format,
     layout::{Layout, Row, Table, Tone},
+    number_format,
 };
 use crate::threshold::ThresholdStatus;
 
@@ -27,7 +27,7 @@ fn row(threshold: &Threshold) -> Row {
         ThresholdStatus::Passed => Tone::Good,
     };
     let measured = threshold.measured.map(|measured| {
-        format::amount(&Amount::distinct_from(
+        number_format::amount(&Amount::distinct_from(
             measured,
             threshold.limit,
             &threshold.unit,
