@@ -11,4 +11,5 @@ mod key_table;
 mod markdown;
 mod plugins_page;
 mod profile_schema;
+mod registry;
 mod schema_validation;

@@ -1,0 +1,372 @@
+# The finding codes that the host reports. tests/sim/reference/registry/model.rs describes the keys.
+
+- title: Load generator
+  by: [host]
+  notes: "A warning makes the load generator [degraded, and an error makes it saturated](../guides/troubleshooting.md#the-load-generator-is-degraded-or-saturated)."
+  findings:
+    - code: self-check/shard-cpu
+      severity: [warning, error]
+      meaning: "A thread was running or waiting for a CPU 75% of the time (error: 95%). In an open loop with idle clients, this counts only if the send lag affects the latencies."
+      fix: "Raise `--shards` if cores are free, lower the rate, or [distribute the load](../guides/distributed-load.md)."
+    - code: self-check/send-lag
+      severity: [warning, error]
+      meaning: "The p99 send lag is at least 1 ms, and may account for 5% of a latency (error: 20 ms and 50%)."
+      fix: "Free one core per thread, or lower the rate."
+    - code: self-check/stream-wait
+      severity: [info, warning, error]
+      meaning: "[Requests waited for an HTTP/2 stream](../guides/troubleshooting.md#requests-wait-for-an-http2-stream)."
+      fix: "Raise `--conns`."
+    - code: self-check/clients-busy
+      severity: [info]
+      meaning: "A request waited 100 ms or more for an idle client."
+      fix: "Raise `--client`."
+    - code: self-check/dropped
+      severity: [warning, error]
+      meaning: "0.1% of the scheduled requests were never sent (error: 10%)."
+      fix: "Raise `--client`, or lower the rate to the server's capacity."
+    - code: self-check/feed-starved
+      severity: [warning, error]
+      meaning: "The generator plugin had no request ready for 1% of the sends (error: 25%)."
+      fix: "Raise `--shards`, or use a faster generator."
+    - code: self-check/rate-missed
+      severity: [warning]
+      meaning: "Fewer than 98% of the planned requests were sent."
+      fix: "Check whether the generator plugin finished early."
+    - code: self-check/no-success
+      severity: [error]
+      meaning: "No request of the phase succeeded."
+      fix: "Check the [error classes](../guides/troubleshooting.md#error-classes)."
+    - code: self-check/closed-loop
+      severity: [info]
+      meaning: "Latency is subject to coordinated omission."
+      fix: "Set `--rate`."
+    - code: self-check/given-up
+      severity: [info]
+      meaning: "Requests in flight at the end were abandoned, and count as failed."
+      fix: "Raise `--drain`."
+    - code: self-check/interrupted
+      severity: [info]
+      meaning: "The metrics cover only the requests before the interruption."
+    - code: self-check/bulk-late
+      severity: [warning]
+      meaning: "A benchmark's actions started late, because it reached its in-flight limit."
+      fix: "Lower its rate, or raise that limit."
+
+- title: Failed requests
+  by: [host]
+  findings:
+    - code: target/unauthorized
+      severity: [warning]
+      meaning: "Every request failed with 401."
+      fix: "Check the credentials."
+    - code: target/forbidden
+      severity: [warning]
+      meaning: "Every request failed with 403."
+      fix: "`--dry-run` lists the missing RBAC permissions."
+    - code: target/failures
+      severity: [warning]
+      meaning: "At least 1% of the requests failed. Percentiles exclude failures other than timeouts."
+      fix: "Check the [error classes](../guides/troubleshooting.md#error-classes), and set a threshold on `errors ratio`."
+    - code: target/content-type
+      severity: [warning]
+      meaning: "A 2xx response was not an API response."
+      fix: "Check the server URL, the proxy and the credentials."
+    - code: target/away
+      severity: [error]
+      meaning: "The server was unreachable for longer than `--max-outage`."
+      fix: "Raise `--max-outage`, or set `--duration`."
+    - code: target/watches-ended
+      severity: [info]
+      meaning: "The server closed watches. It does so if the client reads too slowly, and after 30 minutes or more."
+      fix: "If the run was shorter, lower the rate of events or the number of watches."
+    - code: run/timeout
+      severity: [error]
+      meaning: "The load reached `--timeout`."
+      fix: "For a planned end, use `--duration`."
+
+- title: Server-side metrics
+  by: [host]
+  findings:
+    - code: server/metrics-forbidden
+      severity: [info, warning]
+      meaning: "The user may not read `/metrics`. The run continues without server metrics."
+      fix: "Allow `get` on the non-resource URL `/metrics`, or set `--server-metrics=off`."
+    - code: server/metrics-missing
+      severity: [info, warning]
+      meaning: "A scrape failed for another reason."
+      fix: "Fix the error in the message, or set `--server-metrics=off`."
+    - code: server/metrics-cut
+      severity: [warning]
+      meaning: "The server has too many request types, so some were dropped."
+      fix: "Query Prometheus for the missing types."
+    - code: server/instance-out-of-reach
+      severity: [info]
+      meaning: "The cluster lists an API server instance that is unreachable from this machine."
+      fix: "Run inside the cluster to include it."
+    - code: server/instance-restarted
+      severity: [warning]
+      meaning: "An instance reset its counters. Its metrics omit everything before the reset."
+      fix: "Check why the instance restarted."
+    - code: server/instance-changed
+      severity: [warning]
+      meaning: "An instance was added or removed, or a load balancer alternates between instances."
+      fix: "Repeat the run where [every instance](../reference/metrics.md#which-api-server-instances-are-scraped) is reachable."
+    - code: server/fewer-requests
+      severity: [warning]
+      meaning: "The server counted fewer requests than the client received responses. Some instances were not scraped, or another server responded."
+      fix: "Check for unreachable instances and for proxies."
+    - code: server/client-sees-more
+      severity: [warning]
+      meaning: "The client's latency is over twice the server's, and 10 ms higher. The time was spent in the network, a proxy or the client, or waiting for a server CPU."
+      fix: "Run closer to the server, and check its CPU usage."
+    - code: server/server-sees-more
+      severity: [warning]
+      meaning: "The server's latency is over 1.5 times the client's, and 10 ms higher. They did not measure the same requests."
+      fix: "Check for other clients that send the same request type."
+    - code: server/cpu-used-up
+      severity: [info]
+      meaning: "The API server used at least 90% of its cores, so its CPU was the bottleneck."
+      fix: "Add cores to the server, or lower the rate."
+    - code: server/limit-not-judged
+      severity: [warning]
+      meaning: "A server threshold of a runner group was not evaluated."
+      fix: "Use `rg run --wait` or `--local`."
+    - code: server/window-begins-early
+      severity: [info]
+      meaning: "The metrics include the requests sent while the runners were starting."
+    - code: server/of-all-groups
+      severity: [info]
+      meaning: "The metrics cover all runner groups together."
+      fix: "Run the groups separately for separate metrics."
+    - code: servers-incomplete
+      severity: [warning]
+      meaning: "A benchmark's server-side counts are incomplete, because instances changed or were unreachable."
+      fix: "Repeat the run where every instance is reachable."
+
+- title: Prometheus queries
+  by: [host]
+  findings:
+    - code: prometheus/failed
+      severity: [error]
+      meaning: "A query failed or was skipped."
+      fix: "Fix the error in the message, and repeat the queries with `audit`."
+    - code: prometheus/warning
+      severity: [warning]
+      meaning: "Prometheus returned a warning with the result."
+      fix: "Check the query."
+    - code: prometheus/empty
+      severity: [info, warning]
+      meaning: "A query had an empty result."
+      fix: "Check that the metric is scraped, or set `empty` in the query."
+    - code: prometheus/short-window
+      severity: [warning]
+      meaning: "The window is shorter than two scrape intervals, so rates may be empty."
+      fix: "Run longer."
+    - code: prometheus/series-cut
+      severity: [warning]
+      meaning: "Only 100 series are reported. Thresholds are evaluated on all series."
+      fix: "Aggregate with `sum by` or `max by`."
+    - code: prometheus/limit
+      severity: [warning]
+      meaning: "A threshold with `severity: warning` did not pass."
+    - code: prometheus/ignored-key
+      severity: [warning]
+      meaning: "A key of the file is ignored."
+      fix: "Use the flag that the message names."
+
+- title: Plugins, benchmarks and cleanup
+  by: [host]
+  notes: "`-v` shows the log of a plugin."
+  findings:
+    - code: plugin/denied
+      severity: [error]
+      meaning: "A third-party plugin needs a [grant](../plugins/security.md)."
+      fix: "Add the `--grant` flag from the message, if you trust the plugin."
+    - code: plugin/memory
+      severity: [error]
+      meaning: "A plugin exceeded its memory limit."
+      fix: "Raise `--plugin-memory`."
+    - code: plugin/deadline
+      severity: [error]
+      meaning: "A plugin call exceeded its time limit."
+      fix: "Check the plugin for a slow or endless loop."
+    - code: plugin/timeout
+      severity: [error]
+      meaning: "A benchmark reached `--timeout`."
+      fix: "Raise `--timeout`."
+    - code: plugin/no-free-client
+      severity: [error]
+      meaning: "Every client holds a watch."
+      fix: "Raise `--client`, or set `--duration`."
+    - code: plugin/trap
+      severity: [error]
+      meaning: "The plugin panicked. The report has the measurements until then."
+      fix: "Repeat the run with `-v`, and report the bug to the plugin's author."
+    - code: plugin/CODE
+      severity: [error]
+      meaning: "The plugin failed with another error code. The report has the measurements until then."
+      fix: "Fix the error in the message."
+    - code: plugin-test
+      severity: [error]
+      meaning: "A check of `plugin test` failed."
+      fix: "Fix the plugin."
+    - code: access/simulator
+      severity: [info]
+      meaning: "The simulator allowed operations that need grants on a real cluster."
+      fix: "Add the `--grant` flags from the message when you target a cluster."
+    - code: access/wanted
+      severity: [info]
+      meaning: "The grants that the plugin requests."
+      fix: "Add them if you trust the plugin."
+    - code: benchmark/passed
+      severity: [info]
+      meaning: "The benchmark's own result: it passed."
+    - code: benchmark/failed
+      severity: [error]
+      meaning: "The benchmark's own result: it failed or was inconclusive."
+      fix: "See its other findings."
+    - code: benchmark/no-node
+      severity: [warning]
+      meaning: "Pods cannot be scheduled. The message has the scheduler's reason."
+      fix: "Add nodes, or change the pods' selectors, tolerations or requests."
+    - code: api/retries
+      severity: [warning]
+      meaning: "A benchmark retried transient API errors. Its latencies include the retries."
+      fix: "Check the error classes in `api_retries`."
+    - code: load/profile
+      severity: [warning]
+      meaning: "A benchmark's load profile has a warning."
+      fix: "Fix the profile."
+    - code: load/runners
+      severity: [error]
+      meaning: "The runners of a benchmark's load failed."
+      fix: "Fix the error in the message."
+    - code: report/left-out
+      severity: [warning]
+      meaning: "The benchmark exceeded the size limits of the report, and entries were dropped."
+      fix: "Measure fewer objects per run."
+    - code: cleanup/left
+      severity: [error]
+      meaning: "There are leftover objects."
+      fix: "Run `cleanup --run ID`."
+    - code: cleanup/error
+      severity: [error]
+      meaning: "A cleanup step failed."
+      fix: "Run `cleanup --run ID`."
+    - code: cleanup/kept
+      severity: [info]
+      meaning: "Objects were kept because of `--keep`."
+      fix: "Run `cleanup --run ID` when you no longer need them."
+    - code: cleanup/note
+      severity: [info]
+      meaning: "The cleanup has a note."
+
+- title: Comparisons
+  by: [host]
+  findings:
+    - code: compare/left-out
+      severity: [warning]
+      meaning: "[Invalid runs](../guides/regression-testing.md#which-runs-are-valid) were excluded."
+      fix: "Fix the cause, and repeat them."
+    - code: compare/not-in-turns
+      severity: [info]
+      meaning: "The runs were not interleaved, so the difference includes any drift."
+      fix: "Alternate the runs before and after the change."
+    - code: compare/settings
+      severity: [warning]
+      meaning: "The runs differ in their load settings."
+      fix: "Use the same settings, unless they are the change under test."
+    - code: compare/conditions
+      severity: [info]
+      meaning: "The runs differ in their environment."
+      fix: "Check that the difference is intended."
+    - code: compare/new
+      severity: [info]
+      meaning: "Metrics were not compared, because they have no baseline."
+    - code: compare/gone
+      severity: [warning]
+      meaning: "Metrics were not compared, because the most recent runs lack them."
+      fix: "Check whether the load changed."
+    - code: not-measured
+      severity: [info]
+      meaning: "The comparison of a metric was inconclusive. `plugin test` uses this code for a skipped check."
+      fix: "Add runs."
+
+- title: Merged reports and runner groups
+  by: [host]
+  findings:
+    - code: merge/absent
+      severity: [warning]
+      meaning: "A report is missing or was skipped."
+      fix: "Check the runner that the message names."
+    - code: merge/ended
+      severity: [warning]
+      meaning: "A run ended early. Its partial measurements are included."
+      fix: "Check the runner that the message names."
+    - code: merge/verdict
+      severity: [info]
+      meaning: "Names the runners whose load generator was degraded or saturated."
+      fix: "Add runners, or give them more CPU."
+    - code: merge/servers
+      severity: [info]
+      meaning: "The reports come from different servers."
+      fix: "Check that this is intended."
+    - code: merge/host-versions
+      severity: [info]
+      meaning: "The reports come from different kperf-host versions."
+      fix: "Use one version."
+    - code: merge/apart
+      severity: [info]
+      meaning: "Not all runs overlapped. Durations and rates exclude the gaps."
+      fix: "Use a runner group to start the runs together."
+    - code: merge/threshold
+      severity: [warning]
+      meaning: "A threshold cannot be evaluated on merged data, so its worst result is used."
+    - code: merge/intervals
+      severity: [info]
+      meaning: "Intervals were omitted from the merged report."
+      fix: "See the individual reports."
+    - code: merge/metrics
+      severity: [info]
+      meaning: "Metrics were omitted, because there are too many."
+      fix: "See the individual reports."
+    - code: merge/objects
+      severity: [info]
+      meaning: "The details of tracked objects were omitted. Their distributions are merged."
+      fix: "See the individual reports."
+    - code: merge/raw-data
+      severity: [info, warning]
+      meaning: "Raw data was omitted."
+      fix: "Use `--raw-data`, for every run and for `merge`."
+    - code: merge/runners
+      severity: [info]
+      meaning: "Only some runners have metrics of their own."
+      fix: "Raise `--runner-lines`."
+    - code: runner-group/clocks
+      severity: [warning]
+      meaning: "The clocks of the runners differ by more than 2 s."
+      fix: "Synchronise the nodes."
+    - code: runner-group/raw-data
+      severity: [warning]
+      meaning: "Raw samples did not fit into a runner's report."
+      fix: "Raise `reportParts`."
+
+- title: Network benchmarks
+  by: [host]
+  findings:
+    - code: network/worker-lost
+      severity: [error]
+      meaning: "A worker disconnected and did not reconnect."
+      fix: "Check the worker's log and its node."
+    - code: network/tolerance-not-measured
+      severity: [error]
+      meaning: "A tolerance has no samples."
+      fix: "Check that both paths were measured."
+    - code: network/tolerance-uncertain
+      severity: [warning]
+      meaning: "The result of a tolerance is not significant."
+      fix: "Take more samples."
+    - code: network/CLASS
+      severity: [error]
+      meaning: "A measurement failed with this error class, such as `timed_out` or `connection_refused`."
+      fix: "Fix the tool's error in the message."

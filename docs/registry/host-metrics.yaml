@@ -1,0 +1,150 @@
+# The metrics that the host reports. tests/sim/reference/registry/model.rs describes the keys.
+
+- title: Latency and errors
+  reported_in: load tests
+  example: response p99 <= 1s
+  by: [host]
+  in: [series]
+  notes: >-
+    To select [one request type](../guides/thresholds.md#set-a-threshold-on-one-kind-of-request), put its series
+    name before `response`, `service` or `errors`. `errors` takes the statistic `ratio` or `count`.
+  metrics:
+    - {name: response, unit: distribution, prometheus: kperf_response_time_seconds, meaning: "Time from the scheduled send to the last byte. Covers successes, and timeouts with at least their deadline."}
+    - {name: service, unit: distribution, prometheus: kperf_service_time_seconds, meaning: "Time from the actual send to the last byte, without stream waits and `Retry-After` delays."}
+    - {name: errors, unit: ratio or count, prometheus: kperf_request_errors_total, meaning: "Failed requests, and scheduled requests that were never sent if these exceed 1%."}
+    - {name: watch_delivery, in: [distributions], meaning: "Time from a write to its event on each watch, if a spec writes and watches the same resource."}
+
+- title: Throughput and load generator
+  reported_in: load tests
+  example: achieved_rate >= 950
+  by: [host]
+  in: [phase]
+  notes: For `cpu`, `merge` adds up the runners. For the other metrics of the load generator, it keeps the worst runner's value.
+  metrics:
+    - {name: achieved_rate, in: [run, phase], unit: requests-per-second, meaning: "Requests sent per second, including those that failed."}
+    - {name: received_rate, in: [run], unit: bytes-per-second, meaning: "Response bodies, as received on the wire."}
+    - {name: cpu, unit: seconds, meaning: "CPU time of the load generator's threads."}
+    - {name: cpu_per_request, unit: seconds, meaning: "`cpu` divided by the requests sent. `merge` recomputes it from the sums."}
+    - {name: shard_cpu, unit: ratio, labels: [shard], meaning: "Fraction of the time that a thread ran."}
+    - {name: shard_without_core, unit: ratio, labels: [shard], meaning: "Fraction of the time that a thread waited for a CPU."}
+    - {name: send_lag_p50, unit: seconds, meaning: "Median delay of sends that the load generator itself caused."}
+    - {name: send_lag_p99, unit: seconds, meaning: "p99 of the send lag."}
+    - {name: send_lag_max, unit: seconds, meaning: "Maximum send lag."}
+    - {name: stream_wait_p50, unit: seconds, meaning: "Median wait for an HTTP/2 stream, over all requests, including those that did not wait."}
+    - {name: stream_wait_p99, unit: seconds, meaning: "p99 of the stream wait."}
+    - {name: stream_wait_max, unit: seconds, meaning: "Maximum stream wait."}
+
+- title: Counters
+  reported_in: load tests
+  example: dropped == 0
+  by: [host]
+  in: [phase-counters]
+  notes: Counters have no labels. A threshold applies to the sum over all phases and runners.
+  metrics:
+    - {name: intended, meaning: "Scheduled requests."}
+    - {name: sent, meaning: "Requests sent. A retried request counts once."}
+    - {name: succeeded, in: [series], prometheus: 'kperf_requests_total{result="success"}', meaning: "Requests that succeeded."}
+    - {name: failed, in: [series], prometheus: 'kperf_requests_total{result="failure"}', meaning: "Requests that failed."}
+    - {name: late, in: [phase-counters, series-counters], meaning: "Requests sent more than 1 ms (or one `--tick`, if longer) after their scheduled time."}
+    - {name: dropped, meaning: "Scheduled requests that were never sent, because the backlog was full or the phase was over."}
+    - {name: retries, in: [phase-counters, series-counters], meaning: "Retries after a 429 or 5xx response."}
+    - {name: resent, meaning: "Requests sent again because the server had not processed them."}
+    - {name: stream_waits, in: [phase-counters, series-counters], meaning: "Requests that waited for an HTTP/2 stream."}
+    - {name: feed_starved, meaning: "Sends for which the generator plugin had no request ready."}
+    - {name: unanswered, meaning: "Requests in flight at the last send."}
+    - {name: unanswered_halfway, meaning: "Requests in flight after half of the duration."}
+    - {name: given_up, meaning: "Requests abandoned at the end of the drain period."}
+    - {name: goaways, meaning: "Connections that received a GOAWAY."}
+    - {name: redials, meaning: "Connections that were reopened."}
+    - {name: watch_events, in: [series-counters], meaning: "Watch events received."}
+    - {name: watches_ended, in: [series-counters], meaning: "Held watches that the server closed."}
+    - {name: uncompressed_bytes, in: [series-counters], meaning: "Size of the response bodies after decompression."}
+    - {name: in_flight, in: [intervals], meaning: "Requests in flight at the end of an interval. Only in `intervals`, so thresholds cannot use it."}
+
+- title: Server-side metrics
+  reported_in: every run that can scrape `/metrics`
+  example: server_latency{verb="LIST",quantile="0.99"} <= 1s
+  by: [host]
+  notes: |
+    Every run scrapes `/metrics` of [each API server instance](#which-api-server-instances-are-scraped) before the first
+    phase and after the last. This needs `get` on the non-resource URL `/metrics`; without that permission, the run
+    continues with a finding. `--server-metrics-interval 1s` also scrapes during the run, and `--server-metrics=off`
+    disables scraping.
+
+    A metric is absent if the [server version](../plugins/compatibility.md) does not expose it. Each breakdown has at
+    most 40 rows. A finding reports where client and server disagree.
+
+    Quantiles are interpolated within histogram buckets, as in Prometheus. The label `quantile` is `0.5`, `0.9`, `0.99`
+    or `mean`. The label `bound` marks a quantile in the first bucket (`at-most`) or beyond the last (`above`).
+  metrics:
+    - {name: server_requests, unit: requests, labels: [verb, resource], meaning: "Requests that the server completed."}
+    - {name: server_requests_failed, unit: requests, labels: [verb, resource, code], meaning: "Responses with status 400 or higher."}
+    - {name: server_latency, unit: seconds, labels: [verb, resource, quantile, bound], meaning: "Request latency, as the server measures it."}
+    - {name: server_answered, unit: requests, labels: [instance], meaning: "Requests that an instance completed."}
+    - {name: server_observed_time, unit: seconds, labels: [instance], meaning: "Time between the scrapes."}
+    - {name: server_cores, unit: cores, labels: [instance], meaning: "Available CPU cores."}
+    - {name: server_cores_used, unit: cores, labels: [instance], meaning: "Average number of cores used."}
+    - {name: server_cpu, unit: seconds, labels: [instance], meaning: "CPU time."}
+    - {name: server_core_wait, unit: seconds, labels: [instance, quantile, bound], meaning: "Go scheduler latency."}
+    - {name: server_without_core, unit: cores, labels: [instance], meaning: "Average number of threads waiting for a CPU, for a server on this machine."}
+    - {name: server_throttled, unit: ratio, labels: [instance], meaning: "CPU throttling ratio, for a server on this machine."}
+    - {name: server_memory, unit: bytes, labels: [instance, when], meaning: "Resident memory. `when` is `before`, `after` or `max`. Absent with `--sim`."}
+    - {name: server_memory_short, unit: count, labels: [instance], meaning: "1 if Go's garbage collector hit its CPU limit under memory pressure, otherwise absent."}
+    - {name: server_restarted, unit: count, labels: [instance], meaning: "1 if the instance restarted, otherwise absent."}
+    - {name: server_seats, unit: seats, labels: [priority_level], meaning: "APF seats at the end of the run."}
+    - {name: server_seats_used, unit: ratio, labels: [priority_level], meaning: "Average fraction of the APF seats in use."}
+    - {name: server_queue_length, unit: requests, labels: [priority_level], meaning: "Average number of requests in APF queues."}
+    - {name: server_queue_wait, unit: seconds, labels: [priority_level, executed, quantile, bound], meaning: "Time in APF queues."}
+    - {name: server_rejected, unit: requests, labels: [priority_level, flow_schema, reason], meaning: "Requests that APF rejected."}
+    - {name: server_rejected_sum, unit: requests, meaning: "Total of `server_rejected`. Absent if it is 0."}
+    - {name: server_webhook_calls, unit: requests, labels: [webhook, type], meaning: "Calls of admission and conversion webhooks."}
+    - {name: server_webhook_time, unit: seconds, labels: [webhook, type], meaning: "Total time of the webhook calls."}
+    - {name: server_webhook_latency, unit: seconds, labels: [webhook, type, quantile, bound], meaning: "Latency of the webhook calls."}
+    - {name: server_etcd_requests, unit: requests, labels: [operation, type], meaning: "Requests to etcd."}
+    - {name: server_etcd_latency, unit: seconds, labels: [operation, type, quantile, bound], meaning: "Latency of the requests to etcd."}
+    - {name: server_etcd_cores_used, unit: cores, labels: [instance], meaning: "Average number of running threads, for an etcd on this machine."}
+    - {name: server_etcd_without_core, unit: cores, labels: [instance], meaning: "Average number of threads waiting for a CPU, for an etcd on this machine."}
+    - {name: server_time_in_queues_p99, unit: seconds, labels: [bound], meaning: "p99 of the time in APF queues, over all requests, including those that spent no time there."}
+    - {name: server_time_in_webhooks_p99, unit: seconds, labels: [bound], meaning: "p99 of the time in webhooks, over all requests."}
+    - {name: server_time_in_etcd_p99, unit: seconds, labels: [bound], meaning: "p99 of the time in etcd, over all requests."}
+    - {name: server_watch_cache_initializations, unit: count, labels: [resource], meaning: "Times that a watch cache was refilled from etcd."}
+    - {name: server_terminated_watchers, unit: watches, labels: [resource], meaning: "Watches that the server closed because the client was too slow."}
+    - {name: server_objects, unit: objects, labels: [resource], meaning: "Stored objects, which the server counts once a minute."}
+    - {name: server_storage_size, unit: bytes, meaning: "Size of etcd's database files; the largest if there are several etcd clusters."}
+    - {name: server_interval_cores_used, unit: cores, labels: [instance, at, length], meaning: "Cores used between two periodic scrapes. `at` and `length` are in seconds."}
+    - {name: server_interval_memory, unit: bytes, labels: [instance, at, length], meaning: "Resident memory at a periodic scrape."}
+    - {name: server_interval_rate, unit: requests-per-second, labels: [instance, at, length], meaning: "Throughput between two periodic scrapes."}
+    - {name: server_interval_latency_p99, unit: seconds, labels: [instance, at, length, bound], meaning: "p99 of the request latency between two periodic scrapes."}
+
+- title: Merged reports
+  reported_in: "`merge --threshold`"
+  example: start_skew < 100ms
+  by: [host]
+  notes: >-
+    `merge` and runner groups report these metrics. Any other metric that differs between the runners gets the label
+    `runner`. More than 16 different values are reduced to three, with the label `of_runners`: `least`, `mean` and
+    `greatest`. If a benchmark starts the runners, their metrics also get the label `load`.
+  metrics:
+    - {name: runners, unit: count, meaning: "Number of merged reports."}
+    - {name: start_skew, in: [run, phase], unit: seconds, meaning: "Time between the start of the first runner and the start of the last."}
+    - {name: longest_runner, in: [run, phase], unit: seconds, meaning: "Duration of the runner that ran longest."}
+    - {name: runner_sent, unit: count, labels: [runner, run], meaning: "Requests that a runner sent. `run` is its run ID."}
+    - {name: runner_failed, unit: count, labels: [runner], meaning: "Failed requests of a runner."}
+    - {name: runner_achieved_rate, unit: requests-per-second, labels: [runner], meaning: "Requests that a runner sent per second."}
+    - {name: runner_p99, unit: seconds, labels: [runner], meaning: "p99 of a runner's response time."}
+    - {name: runner_start_offset, unit: seconds, labels: [runner], meaning: "Time between the start of the first runner and the start of this runner."}
+
+- title: Comparisons
+  by: [host]
+  labels: [number, measure, verdict]
+  notes: >-
+    `compare` writes these metrics to its outputs. It takes [tolerances](../guides/regression-testing.md#set-a-tolerance)
+    instead of thresholds. `number` and `measure` identify the compared metric, such as a series and `p99`, and `verdict`
+    is the result. `UNIT` is the unit of the compared metric.
+  metrics:
+    - {name: before, meaning: "Value before the change."}
+    - {name: after, meaning: "Value after the change."}
+    - {name: change, unit: ratio, meaning: "Relative change."}
+    - {name: change_low, unit: ratio, meaning: "Lower bound of the confidence interval of `change`."}
+    - {name: change_high, unit: ratio, meaning: "Upper bound of the confidence interval of `change`."}
+    - {name: history, labels: [run, index, start], meaning: "Value in one run of a history. Only the first run after a change point has a `verdict`."}

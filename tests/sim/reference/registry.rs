@@ -1,0 +1,15 @@
+//! The registry of metrics and finding codes in `docs/registry/`. The reference pages are generated from it, and tests
+//! compare it with the sources, the threshold parser and real reports.
+//!
+//! Prometheus names are not part of the registry. They are read from the output of the `pushgateway` exporter.
+
+mod model;
+mod name_resolution;
+mod pages;
+mod prometheus_names;
+mod real_reports;
+mod rust_tokens;
+mod sample_report;
+mod source_comparison;
+mod source_scan;
+mod thresholds;

@@ -1,0 +1,77 @@
+//! Checks that thresholds can refer to the registered metrics as the reference describes.
+
+use std::collections::BTreeSet;
+
+use kperf_results::threshold::{self, LOAD_METRICS, ThresholdSpec};
+
+use super::{
+    model::{Location, METRICS, Metric, is_instance, metrics},
+    sample_report,
+};
+
+fn statistic(metric: Metric) -> &'static str {
+    match metric.name() {
+        "errors" => "ratio",
+        "response" | "service" => "count",
+        _ if metric.is_in(Location::Distributions) => "missing",
+        _ => "",
+    }
+}
+
+fn is_load_metric(metric: &Metric) -> bool {
+    metric.section.reported_in.as_deref() == Some("load tests")
+        && !metric.is_in(Location::Intervals)
+}
+
+#[test]
+fn threshold_parser_knows_exactly_the_registered_load_metrics() {
+    let registered: BTreeSet<&str> = metrics()
+        .filter(|metric| is_load_metric(metric) && statistic(*metric).is_empty())
+        .map(Metric::name)
+        .collect();
+    assert_eq!(registered, BTreeSet::from(LOAD_METRICS));
+}
+
+#[test]
+fn thresholds_can_use_every_registered_metric() {
+    for section in METRICS.iter() {
+        let values =
+            || sample_report::values().filter(|(metric, _)| metric.section.title == section.title);
+        let report = sample_report::build(values());
+        for (metric, _) in values().filter(|(metric, _)| !metric.is_in(Location::Intervals)) {
+            let expression = format!("{} {} >= 0", metric.name(), statistic(metric));
+            let spec = ThresholdSpec::parse(&expression).unwrap();
+            assert!(
+                !is_load_metric(&metric) || spec.is_load_threshold(),
+                "{expression}"
+            );
+            let evaluated = threshold::evaluate(&report, &[spec]);
+            assert!(evaluated[0].measured.is_some(), "{expression}");
+        }
+    }
+}
+
+#[test]
+fn example_thresholds_fit_their_metrics() {
+    for section in METRICS.iter() {
+        let Some(example) = &section.example else {
+            continue;
+        };
+        let spec = ThresholdSpec::parse(example).unwrap();
+        let name = example.split([' ', '{']).next().unwrap();
+        let metric = section
+            .metrics()
+            .find(|metric| is_instance(name, metric.name()));
+        let metric = metric.unwrap_or_else(|| panic!("{example}: unknown metric"));
+        for selector in example.split(['{', ',']).skip(1) {
+            assert!(
+                metric.has_label(selector.split('=').next().unwrap()),
+                "{example}"
+            );
+        }
+        if statistic(metric).is_empty() {
+            let unit = metric.entry.unit.as_deref().unwrap_or("count");
+            assert_eq!(spec.unit_mismatch(unit), None, "{example}");
+        }
+    }
+}
