@@ -89,7 +89,9 @@ fn validate(
         FileKind::Workload(workload) => {
             let name = workload.name;
             validate_by_dry_run(file, args, &name, live)?;
-            Ok(format!("a {name}"))
+            let starts_with_vowel = name.starts_with(['a', 'e', 'i', 'o', 'u']);
+            let article = if starts_with_vowel { "an" } else { "a" };
+            Ok(format!("{article} {name}"))
         }
         FileKind::Profile => validate_profile(file, args, plugins, result, live),
     }
