@@ -173,7 +173,7 @@ fn handles_duplicate_keys_like_kube_burner() {
         let message = if code == 0 {
             output.text()
         } else {
-            output.stderr
+            output.stderr.clone()
         };
         assert!(message.contains(expected), "{output:?}");
     };
