@@ -10,7 +10,7 @@ use kperf_tests::repo_root;
 /// Directories with build output, test data, or templates whose links work only in a generated project.
 const SKIPPED_DIRECTORIES: [&str; 4] = ["target", "node_modules", "samples", "template"];
 
-pub struct Page {
+pub(super) struct Page {
     /// The path from the root of the repository.
     pub path: PathBuf,
     pub text: String,
@@ -27,14 +27,14 @@ enum Block {
 
 /// An instruction to the reader.
 #[derive(Debug, PartialEq)]
-pub enum Step {
+pub(super) enum Step {
     Save { file: String, text: String },
     Append { file: String, text: String },
     Run(ShellCommand),
 }
 
 #[derive(Debug, PartialEq)]
-pub struct ShellCommand {
+pub(super) struct ShellCommand {
     /// The command without its comment. A loop is one command with several lines.
     pub script: String,
     /// From the comment `# exit code N`, or else 0.
@@ -44,13 +44,13 @@ pub struct ShellCommand {
 }
 
 impl ShellCommand {
-    pub fn words(&self) -> Vec<String> {
+    pub(super) fn words(&self) -> Vec<String> {
         shlex::split(&self.script).unwrap_or_else(|| panic!("unbalanced quotes: {}", self.script))
     }
 }
 
 impl Page {
-    pub fn read_all() -> Vec<Self> {
+    pub(super) fn read_all() -> Vec<Self> {
         let root = repo_root();
         let mut pending = vec![root.clone()];
         let mut pages = Vec::new();
@@ -77,14 +77,14 @@ impl Page {
     }
 
     /// The text outside code blocks.
-    pub fn paragraphs(&self) -> impl Iterator<Item = String> {
+    pub(super) fn paragraphs(&self) -> impl Iterator<Item = String> {
         self.blocks().into_iter().filter_map(|block| match block {
             Block::Paragraph(text) => Some(text),
             Block::Code { .. } => None,
         })
     }
 
-    pub fn steps(&self) -> Vec<Step> {
+    pub(super) fn steps(&self) -> Vec<Step> {
         let mut steps = Vec::new();
         let mut introduction = String::new();
         for block in self.blocks() {

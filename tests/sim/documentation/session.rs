@@ -36,7 +36,7 @@ const REPORT: &str = ".last-report.json";
 /// The exit code of a failed threshold, a regression or an inconclusive result.
 const NOT_PASSED: i32 = 3;
 
-pub struct Session {
+pub(super) struct Session {
     kperf: Kperf,
     /// Earlier commands that change the state of the shell.
     exports: String,
@@ -48,7 +48,7 @@ pub struct Session {
 }
 
 impl Session {
-    pub fn new(kperf: Kperf) -> Self {
+    pub(super) fn new(kperf: Kperf) -> Self {
         copy_directory(&repo_root().join("examples"), &kperf.path("examples"));
         fs::create_dir(kperf.path(".bin")).unwrap();
         symlink(
@@ -65,7 +65,7 @@ impl Session {
         }
     }
 
-    pub fn perform(&mut self, step: &Step) -> Result<(), String> {
+    pub(super) fn perform(&mut self, step: &Step) -> Result<(), String> {
         match step {
             Step::Save { file, text } => drop(self.kperf.write(file, text)),
             Step::Append { file, text } => {
