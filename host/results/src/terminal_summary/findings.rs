@@ -2,7 +2,7 @@
 
 use kperf_report::{Finding, Report, Severity};
 
-use super::layout::{Layout, Tone};
+use super::layout::{Field, Layout, Tone};
 use crate::overall_result::{self, BENCHMARK_FAILED, BENCHMARK_PASSED};
 
 /// Code of the finding by which a benchmark that did not pass declares its result inconclusive.
@@ -97,6 +97,9 @@ pub fn write_findings<'a>(findings: impl IntoIterator<Item = &'a Finding>, out: 
         }
         out.omitted(notes.len(), shown.len());
         out.end_block();
+    } else if !notes.is_empty() {
+        let hint = format!("{} with -v", kperf_text::count(notes.len(), "note"));
+        out.fields(&[Field::new("Details", hint).with_tone(Tone::Faint)]);
     }
 }
 

@@ -29,17 +29,17 @@ pub(super) fn write_distributions(report: &Report, out: &mut Layout) {
         .filter(|distribution| distribution.times.count > 0 || distribution.missing > 0)
         .filter(|distribution| out.is_verbose() || !is_subset(&distribution.labels))
         .collect();
-    let all_labels = distributions
+    let names = distributions
         .iter()
-        .map(|distribution| &distribution.labels);
-    let shared = shared_labels(all_labels);
+        .map(|distribution| (distribution.name.as_str(), &distribution.labels));
+    let namer = RowNamer::new(names, out);
     let rows = distributions.iter().map(|distribution| {
         let mut cells = vec![number_format::count(distribution.times.count)];
         cells.extend(number_format::quantiles(
             &distribution.times,
             &[0.5, 0.99, 1.0],
         ));
-        let name = labelled_name(&distribution.name, &distribution.labels, &shared, out);
+        let name = namer.name(&distribution.name, &distribution.labels);
         Row {
             remark: match distribution.missing {
                 0 => String::new(),
@@ -69,7 +69,10 @@ pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
                 && (out.is_verbose() || !is_detail(metric))
         })
         .collect();
-    let shared = shared_labels(metrics.iter().map(|metric| &metric.labels));
+    let names = metrics
+        .iter()
+        .map(|metric| (metric.name.as_str(), &metric.labels));
+    let namer = RowNamer::new(names, out);
     let mut count_by_name: BTreeMap<&str, usize> = BTreeMap::new();
     let rows: Vec<Row> = metrics
         .iter()
@@ -79,14 +82,13 @@ pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
             *count <= out.limit(MAX_METRICS_PER_NAME)
         })
         .take(out.limit(MAX_METRICS))
-        .map(|metric| Row {
-            name: labelled_name(&metric.name, &metric.labels, &shared, out),
-            remark: number_format::value(metric.value, &metric.unit),
-            ..Row::default()
+        .map(|metric| {
+            let value = number_format::value(metric.value, &metric.unit);
+            Row::new(namer.name(&metric.name, &metric.labels), [value])
         })
         .collect();
     let shown = rows.len();
-    out.table(&Table::new("Metrics", &[], rows));
+    out.table(&Table::new("Metrics", &["value"], rows));
     out.omitted(metrics.len(), shown);
     out.end_block();
 }
@@ -96,33 +98,56 @@ fn is_subset(labels: &Labels) -> bool {
     labels.get("set").is_some_and(|set| !set.is_empty())
 }
 
-/// Returns the labels that all rows have in common.
-fn shared_labels<'a>(mut rows: impl Iterator<Item = &'a Labels>) -> Labels {
-    let mut shared = rows.next().cloned().unwrap_or_default();
-    for labels in rows {
-        shared.retain(|name, value| labels.get(name) == Some(value));
-    }
-    shared
+/// Names the rows of a table, with the values of the labels that tell them apart. A verbose summary shows all labels
+/// with their names, as thresholds select them.
+struct RowNamer<'a> {
+    verbose: bool,
+    shared_by_all: Labels,
+    shared_by_name: BTreeMap<&'a str, Labels>,
 }
 
-/// Returns a name with the values of the labels that distinguish it from other rows. A verbose summary shows all labels
-/// with their names, as thresholds select them.
-fn labelled_name(name: &str, labels: &Labels, shared: &Labels, out: &Layout) -> String {
-    if out.is_verbose() {
-        return format!("{name}{}", number_format::labels(labels));
+impl<'a> RowNamer<'a> {
+    fn new(rows: impl Iterator<Item = (&'a str, &'a Labels)>, out: &Layout) -> Self {
+        let intersect = |shared: &mut Labels, labels: &Labels| {
+            shared.retain(|label, value| labels.get(label) == Some(value));
+        };
+        let (mut shared_by_all, mut shared_by_name) = (None, BTreeMap::new());
+        for (name, labels) in rows {
+            intersect(shared_by_all.get_or_insert_with(|| labels.clone()), labels);
+            intersect(
+                shared_by_name.entry(name).or_insert_with(|| labels.clone()),
+                labels,
+            );
+        }
+        Self {
+            verbose: out.is_verbose(),
+            shared_by_all: shared_by_all.unwrap_or_default(),
+            shared_by_name,
+        }
     }
-    let values: Vec<String> = labels
-        .iter()
-        .filter(|(label, value)| !value.is_empty() && !shared.contains_key(*label))
-        // A number means nothing without the name of its label.
-        .map(|(label, value)| match value.parse::<f64>() {
-            Ok(_) => format!("{label}={value}"),
-            Err(_) => value.clone(),
-        })
-        .collect();
-    if values.is_empty() {
-        name.to_owned()
-    } else {
-        format!("{name} ({})", values.join(", "))
+
+    fn name(&self, name: &str, labels: &Labels) -> String {
+        if self.verbose {
+            return format!("{name}{}", number_format::labels(labels));
+        }
+        let is_constant = |label: &str| {
+            self.shared_by_name
+                .get(name)
+                .is_some_and(|shared| shared.contains_key(label))
+        };
+        let values: Vec<String> = labels
+            .iter()
+            .filter(|(label, value)| !value.is_empty() && !self.shared_by_all.contains_key(*label))
+            .filter_map(|(label, value)| match value.parse::<f64>() {
+                // A constant number is a setting, such as `qps=50`.
+                Ok(_) => (!is_constant(label)).then(|| format!("{label}={value}")),
+                Err(_) => Some(value.clone()),
+            })
+            .collect();
+        if values.is_empty() {
+            name.to_owned()
+        } else {
+            format!("{name} ({})", values.join(", "))
+        }
     }
 }

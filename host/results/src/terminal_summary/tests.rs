@@ -160,7 +160,7 @@ fn wrapping_keeps_quantities_and_commands_together() {
     );
     assert_eq!(
         wrap("see https://example.com/long now", 9, 9),
-        ["see", "https://example.com/long", "now"]
+        ["see https://example.com/long", "now"]
     );
     assert_eq!(wrap("1 2 3 4 5 6", 5, 5), ["1 2 3", "4 5 6"]);
     assert_eq!(wrap("日本語 日本語", 10, 10), ["日本語", "日本語"]);

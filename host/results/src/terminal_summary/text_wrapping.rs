@@ -7,6 +7,9 @@ use unicode_width::UnicodeWidthStr as _;
 
 use crate::threshold::ThresholdStatus;
 
+/// Width of the longest first word of a series name, such as `WATCHLIST`.
+const MAX_METHOD_WIDTH: usize = 10;
+
 /// Width in terminal columns.
 pub(super) fn width(text: &str) -> usize {
     text.width()
@@ -40,7 +43,18 @@ pub(super) fn wrap(text: &str, first: usize, rest: usize) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     // Leave space for the quotes around a keyword.
     for phrase in phrases(&text, first.min(rest).saturating_sub(2)) {
-        let limit = if lines.len() == 1 { first } else { rest };
+        let limit = match lines.as_slice() {
+            // A URL that fits no line stays with its method.
+            [only]
+                if !only.contains(' ')
+                    && width(&phrase) > rest
+                    && width(only) <= MAX_METHOD_WIDTH =>
+            {
+                usize::MAX
+            }
+            [_] => first,
+            _ => rest,
+        };
         let extended = lines
             .last()
             .map(|line| quote_keywords(&format!("{line} {phrase}")));
