@@ -2,6 +2,8 @@
 
 mod examples;
 
+use std::os::unix::process::CommandExt as _;
+
 use clap::{Arg, Command, CommandFactory as _};
 use kperf_host::cli::{
     Cli,
@@ -51,8 +53,8 @@ fn commands_and_scenarios(kperf: &Kperf) -> Vec<(Vec<String>, Command)> {
 fn help(kperf: &Kperf, path: &[String], flag: &str) -> String {
     let arguments: Vec<&str> = path.iter().map(String::as_str).chain([flag]).collect();
     let mut command = kperf.command(&arguments);
-    // Clap takes the width from any standard stream that is a terminal.
-    let command = command.stdin(std::process::Stdio::null());
+    // The usage line contains the name of the program.
+    command.arg0("kperf-host");
     let output = command.env_remove("COLUMNS").output().unwrap();
     assert!(output.status.success(), "{arguments:?}: {output:?}");
     String::from_utf8(output.stdout).unwrap()

@@ -68,7 +68,11 @@ pub fn run(args: WorkerArgs) -> Result<Exit, ExitError> {
 }
 
 #[derive(Debug, Args)]
-#[command(after_long_help = super::MANUAL_START_EXAMPLES)]
+#[command(
+    override_usage = "kperf-host net worker [OPTIONS] --orchestrator <HOST:PORT> --name <NAME>\n       \
+                      --address <PATH=HOST> --tls <DIR>",
+    after_long_help = super::MANUAL_START_EXAMPLES
+)]
 pub struct WorkerArgs {
     /// Host and port of the orchestrator.
     #[arg(long, value_name = "HOST:PORT")]

@@ -56,7 +56,7 @@ Examples:
 pub struct NewArgs {
     /// Name of the plugin and its directory: lower-case words separated by `-` or `_`.
     pub name: String,
-    /// Kind of plugin: generator, benchmark, exporter or tool.
+    /// Kind: generator, benchmark, exporter or tool.
     ///
     /// The kind is the plugin's WIT world.
     #[arg(long, value_name = "WORLD", default_value = "generator", value_parser = WORLDS, hide_possible_values = true)]
