@@ -19,12 +19,12 @@
   example: achieved_rate >= 950
   by: [host]
   in: [phase]
-  notes: For `cpu`, `merge` adds up the runners. For the other metrics of the load generator, it keeps the worst runner's value.
+  notes: "`merge` adds up `cpu`, recomputes the rates and `cpu_per_request`, and keeps the worst runner's value of the others."
   metrics:
     - {name: achieved_rate, in: [run, phase], unit: requests-per-second, meaning: "Requests sent per second, including those that failed."}
     - {name: received_rate, in: [run], unit: bytes-per-second, meaning: "Response bodies, as received on the wire."}
     - {name: cpu, unit: seconds, meaning: "CPU time of the load generator's threads."}
-    - {name: cpu_per_request, unit: seconds, meaning: "`cpu` divided by the requests sent. `merge` recomputes it from the sums."}
+    - {name: cpu_per_request, unit: seconds, meaning: "`cpu` divided by the requests sent."}
     - {name: shard_cpu, unit: ratio, labels: [shard], meaning: "Fraction of the time that a thread ran."}
     - {name: shard_without_core, unit: ratio, labels: [shard], meaning: "Fraction of the time that a thread waited for a CPU."}
     - {name: send_lag_p50, unit: seconds, meaning: "Median delay of sends that the load generator itself caused."}

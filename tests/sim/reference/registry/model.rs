@@ -12,7 +12,8 @@ pub(super) static FINDINGS: LazyLock<Vec<FindingSection>> = LazyLock::new(|| rea
 #[serde(deny_unknown_fields)]
 pub(super) struct MetricSection {
     pub(super) title: String,
-    /// The runs that report these metrics. Absent if thresholds cannot use them.
+    /// The runs that report these metrics. Absent if thresholds cannot use them. The metrics of `load tests` must be
+    /// those that the threshold parser knows.
     pub(super) reported_in: Option<String>,
     /// A threshold on one of these metrics.
     pub(super) example: Option<String>,

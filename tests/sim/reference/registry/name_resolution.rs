@@ -9,10 +9,34 @@ pub(super) struct SourceFile<'s> {
     pub(super) tokens: Vec<&'s str>,
 }
 
+pub(super) struct Constant<'s> {
+    path: &'s str,
+    name: &'s str,
+    value: &'s [&'s str],
+}
+
+impl SourceFile<'_> {
+    /// Returns the constants whose values contain strings.
+    pub(super) fn string_constants(&self) -> impl Iterator<Item = Constant<'_>> {
+        self.tokens.iter().enumerate().filter_map(|(index, token)| {
+            if *token != "const" {
+                return None;
+            }
+            let [name, ":", rest @ ..] = &self.tokens[index + 1..] else {
+                return None;
+            };
+            let value = until(rest.get(until(rest, &["="]).len() + 1..)?, &[";"]);
+            let has_strings = value.iter().any(|token| literal(token).is_some());
+            let path = self.path;
+            has_strings.then_some(Constant { path, name, value })
+        })
+    }
+}
+
 /// A position in a source file.
 #[derive(Clone, Copy)]
 pub(super) struct Site<'s> {
-    pub(super) files: &'s [SourceFile<'s>],
+    pub(super) constants: &'s [Constant<'s>],
     pub(super) file: &'s SourceFile<'s>,
     pub(super) index: usize,
 }
@@ -66,24 +90,17 @@ impl<'s> Site<'s> {
         values.into_iter().flat_map(with_endings).collect()
     }
 
-    /// Finds the value of a constant that contains strings. Prefers the file whose path is closest to this one.
+    /// Finds the value of a constant. Prefers the file whose path is closest to this one.
     fn constant(self, name: &str) -> Option<&'s [&'s str]> {
-        if !name.starts_with(char::is_uppercase) {
-            return None;
-        }
-        let definitions = self.files.iter().filter_map(|file| {
-            let tokens = &file.tokens;
-            let start = tokens.windows(2).position(|pair| pair == ["const", name])?;
-            let value = start + until(&tokens[start..], &["="]).len() + 1;
-            let value = until(tokens.get(value..)?, &[";"]);
-            let has_strings = value.iter().any(|token| literal(token).is_some());
-            has_strings.then_some((file.path, value))
-        });
-        let closest = definitions.max_by_key(|(path, _)| {
-            let bytes = path.bytes().zip(self.file.path.bytes());
+        let definitions = self
+            .constants
+            .iter()
+            .filter(|constant| constant.name == name);
+        let closest = definitions.max_by_key(|constant| {
+            let bytes = constant.path.bytes().zip(self.file.path.bytes());
             bytes.take_while(|(a, b)| a == b).count()
         });
-        closest.map(|(_, value)| value)
+        closest.map(|constant| constant.value)
     }
 
     /// Resolves a variable that a tuple pattern binds. `None` if there is no such pattern.

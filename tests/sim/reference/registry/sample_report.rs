@@ -20,6 +20,8 @@ pub(super) fn values() -> impl Iterator<Item = (Metric, u64)> {
 pub(super) fn build(values: impl IntoIterator<Item = (Metric, u64)>) -> Report {
     let path = repo_root().join("tests/data/released/2026-12-26/reports/load.json");
     let mut report: Report = serde_json::from_str(&fs::read_to_string(path).unwrap()).unwrap();
+    // The exporter omits labels with empty values.
+    report.description = "sample".to_owned();
     let phase = &mut report.phases[0];
     report.metrics.clear();
     report.overall.counters.clear();

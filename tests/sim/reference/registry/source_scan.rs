@@ -1,11 +1,11 @@
 //! Finds the metric names and finding codes that the sources emit.
 
-use std::{fs, path::Path};
+use std::{collections::HashSet, fs, path::Path};
 
 use self::Kind::{Finding, Metric};
 use super::{
-    name_resolution::{Site, SourceFile},
-    rust_tokens::{items, literal, tokenize, until},
+    name_resolution::{Constant, Site, SourceFile},
+    rust_tokens::{is_word, items, literal, tokenize, until},
 };
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -139,6 +139,10 @@ pub(super) fn scan(sources: &[(String, String)]) -> (Vec<Emitted>, Vec<String>) 
             tokens: tokenize(text),
         })
         .collect();
+    let constants: Vec<Constant<'_>> = files
+        .iter()
+        .flat_map(SourceFile::string_constants)
+        .collect();
     let (mut emitted, mut unresolved) = (Vec::new(), Vec::new());
     for file in &files {
         let sinks: Vec<(&Sink, Vec<&str>)> = SINKS
@@ -146,15 +150,26 @@ pub(super) fn scan(sources: &[(String, String)]) -> (Vec<Emitted>, Vec<String>) 
             .filter(|(_, path, ..)| file.path.starts_with(path))
             .map(|sink| (sink, tokenize(sink.2)))
             .collect();
-        for index in 1..file.tokens.len() {
-            let mut matching = sinks.iter().filter(|(_, opening)| {
-                file.tokens[index..].starts_with(opening) && file.tokens[index - 1] != "fn"
-            });
-            let Some((sink, opening)) = matching.next() else {
+        let first_tokens: HashSet<&str> = sinks.iter().map(|(_, opening)| opening[0]).collect();
+        for (index, token) in file.tokens.iter().enumerate().skip(1) {
+            if !is_word(token) || !first_tokens.contains(token) || file.tokens[index - 1] == "fn" {
+                continue;
+            }
+            let rest = &file.tokens[index..];
+            let Some((sink, opening)) = sinks.iter().find(|(_, opening)| rest.starts_with(opening))
+            else {
                 continue;
             };
-            let files = &files;
-            match names_at(Site { files, file, index }, sink, opening) {
+            let constants = &constants;
+            match names_at(
+                Site {
+                    constants,
+                    file,
+                    index,
+                },
+                sink,
+                opening,
+            ) {
                 Ok(names) => emitted.extend(names),
                 Err(message) => unresolved.push(message),
             }
@@ -170,7 +185,7 @@ fn names_at(site: Site<'_>, sink: &Sink, opening: &[&str]) -> Result<Vec<Emitted
     let argument = arguments.get(position).copied().unwrap_or_default();
     let text = argument.concat();
     let is_declaration = matches!(argument, [.., "str" | "String"] | ["[", "&", ..]);
-    if is_declaration || is_sink_parameter(site, argument) || FORWARDED.contains(&(path, &text)) {
+    if is_declaration || is_sink_parameter(site, argument) {
         return Ok(Vec::new());
     }
     let names: Vec<String> = match argument {
@@ -180,7 +195,7 @@ fn names_at(site: Site<'_>, sink: &Sink, opening: &[&str]) -> Result<Vec<Emitted
             .collect(),
         _ => site.resolve(argument),
     };
-    if names.is_empty() {
+    if names.is_empty() && !FORWARDED.contains(&(path, &text)) {
         return Err(format!(
             "{path}: cannot determine the names of `{text}` after `{}`; use a literal or a constant, or extend SINKS or FORWARDED in source_scan.rs",
             sink.2
