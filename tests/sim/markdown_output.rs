@@ -8,7 +8,7 @@ const LOAD: [&str; 6] = ["run", "--sim", "--plugin", "stale_get", "--total", "5"
 
 #[test]
 fn stdout_has_only_the_markdown() {
-    let thresholds = ["response p50 < 1h", "\"GET /none\" response p50 < 1h"];
+    let thresholds = ["response p50 < 1h", "server_storage_size < 1"];
     let thresholds = thresholds.map(|threshold| ["--threshold", threshold]);
     let arguments = [
         &LOAD[..],
@@ -23,7 +23,7 @@ fn stdout_has_only_the_markdown() {
     );
     for expected in [
         "- **Requests:** 5 sent, 0 failed (0%)",
-        "| ⚠️ NOT EVALUATED | `\"GET /none\" response p50 < 1h` | no samples |",
+        "| ⚠️ NOT EVALUATED | `server_storage_size < 1` | no samples |",
         "| response (from scheduled send) |",
     ] {
         assert!(markdown.contains(expected), "{expected}: {markdown}");
