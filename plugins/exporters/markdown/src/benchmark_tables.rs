@@ -85,8 +85,6 @@ pub(crate) fn write_incident_impact(report: &Report, document: &mut Document) {
                 .find(|metric| metric.label("load") == Some(load));
             vec![
                 inline::code(load),
-                response_time(phase_requests(report, &format!("{load} before")), 0.5),
-                response_time(phase_requests(report, &format!("{load} during")), 0.5),
                 if slowdown.value.is_finite() {
                     format!("{:.1}×", slowdown.value)
                 } else {
@@ -101,9 +99,7 @@ pub(crate) fn write_incident_impact(report: &Report, document: &mut Document) {
         .collect();
     let columns = [
         Text("Load"),
-        Number("Baseline p50"),
-        Number("Incident p50"),
-        Number("Slowdown"),
+        Number("Slowdown of median latency"),
         Number("Recovery time"),
     ];
     document.table("Impact", &columns, &rows);

@@ -63,6 +63,7 @@ fn default_title(report: &Report) -> String {
     let mut plugins = report.plugins.iter();
     match plugins.find(|plugin| matches!(plugin.world.as_str(), "benchmark" | "tool")) {
         Some(plugin) => inline::code(&plugin.name),
+        None if report.metric("before").is_some() => "comparison".to_owned(),
         None if report.phases.is_empty() => "kperf-host".to_owned(),
         None => "load test".to_owned(),
     }

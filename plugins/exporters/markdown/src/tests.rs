@@ -247,7 +247,30 @@ fn shows_incident_impact() {
     };
     assert_renders(
         &report,
-        "| `reads` | 10.0 ms | 50.0 ms | 5.0× | not recovered |",
+        "| `reads` | 5.0× | not recovered |\n\n### Response time by phase",
+    );
+}
+
+#[test]
+fn shows_changes_of_a_comparison() {
+    let labels = [("number", "load"), ("measure", "p50")];
+    let metrics = [
+        ("change", 1.0),
+        ("change_low", 0.5),
+        ("change_high", f64::MAX),
+        ("before", 0.01),
+        ("after", 0.02),
+    ];
+    let report = Report {
+        metrics: metrics
+            .map(|(name, value)| metric(name, value, "seconds", &labels))
+            .to_vec(),
+        ..Report::default()
+    };
+    assert_renders(&report, ": comparison\n");
+    assert_renders(
+        &report,
+        "| `load p50` | 10.0 ms | 20.0 ms | +100.0% | +50.0% to ∞ |\n\n<sub>",
     );
 }
 
