@@ -22,12 +22,16 @@ fn profile(top_level: &str, spec: &str, request: &str) -> String {
     format!("{{version: 1, {top_level} specs: [{{{spec} requests: [{request}]}}]}}\n")
 }
 
-/// Writes `load.yaml`, `group.yaml`, and `bad-group.yaml` with a threshold on an unknown metric.
+/// Writes the files that the command lines name. The `bad-` files have a threshold on an unknown metric.
 fn with_files() -> Kperf {
     let kperf = kperf!();
     let load = profile("", "total: 3,", GET);
     let bad = profile("thresholds: ['latency p99 < 1s'],", "total: 3,", GET);
     kperf.write("load.yaml", &load);
+    kperf.write(
+        "saved.json",
+        r#"{"schema": "kperf-host/report/v1", "run_id": "r1"}"#,
+    );
     kperf.write("bad-load.yaml", &bad);
     kperf.write("group.yaml", &format!("count: 1\nloadProfile: {load}"));
     kperf.write("bad-group.yaml", &format!("count: 1\nloadProfile: {bad}"));
@@ -100,6 +104,7 @@ fn flags_and_commands_of_other_tools_get_a_hint() {
 fn misplaced_and_malformed_values_are_explained() {
     assert_rejected(&with_files(), 2, &[
         ("run quorum_list --sim", "`kperf-host run --plugin quorum_list`"),
+        ("run saved.json --sim", "`kperf-host report`"),
         ("run ./mine.wasm --sim", "`kperf-host run --plugin ./mine.wasm`"),
         ("search quorum_list --sim", "`kperf-host search --plugin quorum_list`"),
         ("run --plugin load.yaml --sim", "`kperf-host run load.yaml`"),
@@ -139,6 +144,12 @@ fn thresholds_that_cannot_match_are_rejected_before_the_run() {
         ("achieved_rte > 5", "did you mean `achieved_rate`?"),
         ("achieved_rate p99 < 1s", "remove the statistic"),
         ("watch_delivery < 1s", "needs a statistic"),
+        ("p(95)<500", "`response p95 < 500ms`"),
+        ("response avg<200", "`response mean < 200ms`"),
+        ("http_req_failed rate<0.01", "`errors ratio < 1%`"),
+        ("server_latency p99 < 1s", "quantile=\"0.99\""),
+        ("server_latncy < 1s", "did you mean `server_latency`?"),
+        ("server_latency{method=\"GET\"} < 1s", "no label `method`"),
         ("nonsense > 5", "docs/reference/metrics.md"),
         ("dropped{phase=\"load\"} == 0", "no label `phase`"),
         ("response{verb=\"GET\"} p99 < 1s", "no label `verb`"),

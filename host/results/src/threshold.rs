@@ -35,10 +35,12 @@ mod errors_under_saturation;
 mod load_selectors;
 mod parse;
 mod selector;
+mod server_metric_names;
 mod status;
 mod unit;
 
 pub use parse::ParseError;
+pub use server_metric_names::{SERVER_LABELS, SERVER_METRICS};
 pub(crate) use status::GENERATOR_SATURATED;
 pub use status::ThresholdStatus;
 

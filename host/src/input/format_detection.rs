@@ -131,6 +131,9 @@ pub fn detect_file_kind(path: &Path, plugins: &mut Plugins) -> anyhow::Result<Fi
     if has("specs") || has("spec") && !has("kind") {
         return Ok(FileKind::Profile);
     }
+    if has("schema") && has("run_id") {
+        bail!("{display_path} is a report, not an input file; render it with `kperf-host report`");
+    }
     let is_rule = |line: &str| {
         ["- query:", "- expr:", "- metricName:"]
             .iter()

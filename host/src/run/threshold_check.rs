@@ -9,7 +9,7 @@ use std::{
 use anyhow::bail;
 use kperf_cluster::access::authorization_gate::{Access, Gate};
 use kperf_engine::request::ShardContext;
-use kperf_results::threshold::{LOAD_METRICS, ThresholdSpec};
+use kperf_results::threshold::{LOAD_METRICS, SERVER_LABELS, SERVER_METRICS, ThresholdSpec};
 
 use crate::{
     load_driver::{
@@ -101,7 +101,7 @@ impl<'a> PlannedLoad<'a> {
         let series = selects_series.then(|| self.series_names()).flatten();
         for threshold in thresholds {
             let problem = match threshold.metric_name() {
-                Some(_) if self.has_queries || threshold.is_server_threshold() => None,
+                Some(_) if self.has_queries => None,
                 Some(name) => self.metric_problem(threshold, &name.replace('-', "_")),
                 None => series_problem(threshold, series.as_ref()),
             };
@@ -117,14 +117,25 @@ impl<'a> PlannedLoad<'a> {
         let is_group_metric = self.has_runners
             && !threshold.has_statistic()
             && (name.starts_with("runner") || matches!(name, "start_skew" | "longest_runner"));
-        if threshold.unknown_load_metric().is_some() && !is_group_metric {
+        let is_server_metric = SERVER_METRICS.contains(&name);
+        if is_server_metric && threshold.has_statistic() {
+            return Some(format!(
+                "`{name}` takes no statistic; select a percentile with a label, as in `server_latency{{quantile=\"0.99\"}} < 1s`"
+            ));
+        }
+        let is_load_metric =
+            threshold.unknown_load_metric().is_none() && !threshold.is_server_threshold();
+        if !is_load_metric && !is_server_metric && !is_group_metric {
             return Some(describe_unknown_metric(name));
         }
-        let label = threshold.required_labels().find(|label| match *label {
-            "shard" => !name.starts_with("shard_"),
-            "runner" | "run" => !self.has_runners,
-            _ => true,
-        })?;
+        let label =
+            threshold
+                .required_labels()
+                .find(|label| match label.replace('-', "_").as_str() {
+                    "shard" => !name.starts_with("shard_"),
+                    "runner" | "run" | "of_runners" | "load" => !self.has_runners,
+                    label => !(is_server_metric && SERVER_LABELS.contains(&label)),
+                })?;
         Some(format!("`{name}` has no label `{label}`; {REFERENCE}"))
     }
 
@@ -175,7 +186,11 @@ fn describe_unknown_metric(name: &str) -> String {
             .is_some_and(|digits| digits.parse::<f64>().is_ok());
     let synonym = if is_statistic { "latency" } else { &lowercase };
     let example = SYNONYMS.iter().find(|(_, names)| names.contains(&synonym));
-    let candidates = metrics.iter().map(String::as_str).chain(DISTRIBUTIONS);
+    let candidates = metrics
+        .iter()
+        .map(String::as_str)
+        .chain(DISTRIBUTIONS)
+        .chain(SERVER_METRICS);
     let hint = match (example, closest_match(name, candidates)) {
         (Some((example, _)), _) => format!("write it like `{example}`;"),
         (None, Some(closest)) => format!("did you mean `{closest}`?"),

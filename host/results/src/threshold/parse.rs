@@ -101,7 +101,10 @@ impl<'a> Parser<'a> {
             .collect();
         match &*word {
             "" => self.error(position, format!("unexpected end of input; {expected}")),
-            _ => self.error(position, format!("unexpected `{word}`; {expected}")),
+            _ => self.error(
+                position,
+                format!("unexpected `{word}`; {expected}{}", k6_hint(&word)),
+            ),
         }
     }
 
@@ -305,6 +308,22 @@ impl<'a> Parser<'a> {
             _ => return Ok(()),
         };
         Err(self.error(position, message))
+    }
+}
+
+/// Translates a statistic in k6's syntax. Empty for any other token.
+fn k6_hint(token: &str) -> &'static str {
+    let statistic = token.split(['<', '>', '=']).next().unwrap_or_default();
+    match statistic {
+        "rate" => {
+            "; write an error rate as `errors ratio < 1%`, and throughput as `achieved_rate > 100`"
+        }
+        "avg" => "; write the average as in `response mean < 200ms`",
+        "med" | "median" => "; write the median as in `response p50 < 200ms`",
+        _ if statistic.starts_with("p(") || statistic.starts_with('(') => {
+            "; write a percentile as in `response p95 < 500ms`"
+        }
+        _ => "",
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use kperf_results::threshold::{self, LOAD_METRICS, ThresholdSpec};
+use kperf_results::threshold::{self, LOAD_METRICS, SERVER_LABELS, SERVER_METRICS, ThresholdSpec};
 
 use super::{
     model::{Location, METRICS, Metric, is_instance, metrics},
@@ -30,6 +30,18 @@ fn threshold_parser_knows_exactly_the_registered_load_metrics() {
         .map(Metric::name)
         .collect();
     assert_eq!(registered, BTreeSet::from(LOAD_METRICS));
+}
+
+#[test]
+fn threshold_check_knows_exactly_the_registered_server_metrics() {
+    let registered = || metrics().filter(|metric| metric.name().starts_with("server_"));
+    let names: BTreeSet<&str> = registered().map(Metric::name).collect();
+    assert_eq!(names, BTreeSet::from(SERVER_METRICS));
+    let labels: BTreeSet<&str> = registered()
+        .flat_map(|metric| &metric.entry.labels)
+        .map(String::as_str)
+        .collect();
+    assert_eq!(labels, BTreeSet::from(SERVER_LABELS));
 }
 
 #[test]
