@@ -67,7 +67,10 @@ pub(crate) struct Line {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Band {
     pub(crate) span: Span,
+    /// Shown in the chart if the band is wide enough.
     pub(crate) label: String,
+    /// Shown in tooltips.
+    pub(crate) name: String,
     pub(crate) kind: BandKind,
 }
 

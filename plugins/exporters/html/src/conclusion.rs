@@ -12,18 +12,23 @@ use crate::{
 /// Renders the result, followed by the report's message and by `details`.
 pub(crate) fn result(report: &Report, details: &[String]) -> Markup {
     let (word, status) = status::run_verdict(report);
-    let message = capitalise(&report.answer.message);
-    let mut sentences = [&message]
-        .into_iter()
-        .chain(details)
-        .filter(|sentence| !sentence.is_empty());
-    let headline = sentences.next();
+    // A benchmark's message starts with the name of its plugin, which the title already has.
+    let message = &report.answer.message;
+    let mut plugins = report.plugins.iter();
+    let message = plugins
+        .find_map(|plugin| message.strip_prefix(&plugin.name)?.strip_prefix(": "))
+        .map_or_else(|| capitalise(message), str::to_owned);
+    let (first, rest) = message.split_once(". ").unwrap_or((&message, ""));
+    let mut details = details.iter().map(String::as_str);
+    let headline = Some(first).filter(|first| !first.is_empty());
+    let headline = headline.or_else(|| details.next());
     html! {
         section.card.result.(status.css_class()) {
             h2 { (word) }
             div {
                 @if let Some(headline) = headline { p.headline { (with_code_spans(headline)) } }
-                @for sentence in sentences { p.note { (sentence) } }
+                @if !rest.is_empty() { p.explanation { (with_code_spans(rest)) } }
+                @for detail in details.filter(|detail| !detail.is_empty()) { p.note { (detail) } }
             }
         }
     }

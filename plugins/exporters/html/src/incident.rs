@@ -56,15 +56,11 @@ pub(crate) fn tiles(report: &Report) -> Option<Vec<Tile>> {
             || "not recovered".to_owned(),
             |metric| format_duration(metric.value.round()),
         );
-    let percentile = |name: &str, q| {
-        let baseline = format_nanos(before.response_time.quantile_ns(q));
-        let value = format_nanos(during.response_time.quantile_ns(q));
-        Tile::new(name, value, format!("baseline {baseline}"))
-    };
+    let [baseline, p99] =
+        [before, during].map(|period| format_nanos(period.response_time.quantile_ns(0.99)));
     Some(vec![
-        Tile::new("Slowdown", factor, load),
-        percentile("p50 in incident", 0.5),
-        percentile("p99 in incident", 0.99),
+        Tile::new("Median slowdown", factor, load),
+        Tile::new("p99 in incident", p99, format!("baseline {baseline}")),
         Tile::error_rate(during),
         Tile::new("Recovery time", recovery, ""),
         Tile::duration(report),

@@ -79,10 +79,8 @@ fn run_content(report: &Report) -> Markup {
         (tile_row(&tiles.unwrap_or_else(|| tiles::of_run(report))))
         div.row { (conclusion::thresholds(report)) (conclusion::warnings(report)) }
         (chart_grid(&charts))
-        @match &search {
-            Some(search) => (search.table()),
-            None => (report_tables::phase_table(report)),
-        }
+        @if let Some(search) = &search { (search.table()) }
+        @if !search.as_ref().is_some_and(Search::covers_all_phases) { (report_tables::phase_table(report)) }
         (report_tables::series_table(report))
         (report_tables::distribution_table(report))
         (report_tables::metric_table(report))

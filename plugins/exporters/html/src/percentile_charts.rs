@@ -6,7 +6,9 @@ use kperf_sdk::report::{Distribution, Histogram, Phase, Report};
 
 use crate::{
     chart::{Chart, Line, MAX_LINES, SECONDS, XAxis},
-    comparison, threshold_lines,
+    comparison,
+    report_tables::distribution_name,
+    threshold_lines,
     units::{format_value, quantile_seconds},
 };
 
@@ -58,6 +60,8 @@ pub(crate) fn request_distribution(report: &Report) -> Chart {
 /// Plots latencies other than those of requests, such as pod startup.
 pub(crate) fn object_distributions(report: &Report) -> Chart {
     let mut distributions = main_distributions(report);
+    // A logarithmic axis has no position for 0.
+    distributions.retain(|distribution| distribution.times.max_ns > 0);
     distributions.truncate(MAX_LINES);
     let names: BTreeSet<&str> = distributions.iter().map(|shown| &*shown.name).collect();
     let thresholds = names
@@ -65,7 +69,7 @@ pub(crate) fn object_distributions(report: &Report) -> Chart {
         .flat_map(|name| threshold_lines::latency(report, name));
     let lines = distributions.iter().enumerate();
     let lines = lines.map(|(colour, distribution)| {
-        let name = crate::report_tables::distribution_name(distribution, report);
+        let name = distribution_name(distribution, report);
         with_percentiles(Line::new(name, colour, Vec::new()), &distribution.times)
     });
     Chart {

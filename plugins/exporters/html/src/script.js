@@ -3,7 +3,7 @@
 
 /**
  * A point of a line. `x` and `y` are fractions of the plot's width and height, from its top left corner.
- * @typedef {{x: number, y: number, value: string, heading: string | undefined}} Point
+ * @typedef {{x: number, y: number, value: string, heading: string | undefined, startsSegment: boolean}} Point
  * @typedef {{name: string, style: string, points: Point[], reach: number}} Line
  * @typedef {{figure: HTMLElement, plot: HTMLElement, lines: Line[]}} Chart
  */
@@ -25,18 +25,22 @@ const nearest = (items, distance) => items.reduce((best, item) => (distance(item
 const readLine = (path) => {
   const values = (path.dataset.values ?? "").split("\n");
   const headings = path.dataset.headings?.split("\n");
-  const points = [...(path.getAttribute("d") ?? "").matchAll(/([\d.]+),([\d.]+)/g)].map(([, x, y], index) => (
-    { x: Number(x) / VIEW_BOX, y: Number(y) / VIEW_BOX, value: values[index], heading: headings?.[index] }
-  ));
+  const points = [...(path.getAttribute("d") ?? "").matchAll(/(M?)([\d.]+),([\d.]+)/g)].map(([, move, x, y], index) => ({
+    x: Number(x) / VIEW_BOX, y: Number(y) / VIEW_BOX, value: values[index], heading: headings?.[index], startsSegment: move === "M",
+  }));
   const steps = points.slice(1).map((point, index) => point.x - points[index].x).sort((a, b) => a - b);
-  // A point stands for the time around it, up to a little more than half the usual distance to the next point.
+  // The end of a segment also stands for the time just beyond it: a little more than half the usual step.
   const reach = (steps[steps.length >> 1] ?? 0.02) * 0.6;
   return { name: path.dataset.name ?? "", style: path.getAttribute("class") ?? "", points, reach };
 };
 
+/** @type {(line: Line, x: number) => boolean} */
+const hasValueAt = ({ points, reach }, x) =>
+  points.some((point) => Math.abs(point.x - x) <= reach) || points.find((point) => point.x > x)?.startsSegment === false;
+
 /** @type {Chart[]} */
 const charts = all(document, ".chart").map((figure) => (
-  { figure, plot: all(figure, ".plot")[0], lines: all(figure, "path[data-name]").map(readLine) }
+  { figure, plot: all(figure, ".plot")[0], lines: all(figure, "path[data-name]").map(readLine).reverse() }
 ));
 
 const clearTooltips = () => all(document, ".hover").forEach((element) => element.remove());
@@ -75,7 +79,7 @@ const showValues = (chart, x, heading) => {
     for (const line of chart.lines) {
       const point = line.points.find((point) => heading && point.heading === heading)
         ?? nearest(line.points, (point) => Math.abs(point.x - x));
-      if (heading ? point.heading !== heading : Math.abs(point.x - x) > line.reach) continue;
+      if (heading ? point.heading !== heading : !hasValueAt(line, x)) continue;
       const row = append(tooltip, "div", "");
       append(row, "i", `swatch ${line.style}`);
       append(row, "span", "", line.name);

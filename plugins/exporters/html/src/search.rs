@@ -4,14 +4,15 @@ use kperf_sdk::report::{Histogram, Metric, Phase, Report};
 use maud::Markup;
 
 use crate::{
-    chart::{Chart, Line, SECONDS, XAxis},
+    chart::{Band, BandKind, Chart, Line, SECONDS, XAxis},
     percentile_charts::main_distributions,
     report_tables::{percentile_cells, with_percentile_columns},
-    status::{FAIL, PASS, Status, Verdict},
+    stalls::Span,
+    status::{FAIL, PASS, Verdict},
     table::{Cell, table},
     threshold_lines,
     tiles::Tile,
-    units::{format_value, quantile_seconds},
+    units::{format_number, format_value, quantile_seconds},
 };
 
 pub(crate) const STEP_METRIC: &str = "search_step";
@@ -45,25 +46,39 @@ impl<'a> Search<'a> {
         let lowest = find(&["lowest_rate_missed", "lowest_count_missed"]);
         let unit = &highest.or(lowest).or(find(&[STEP_METRIC]))?.unit;
         let highest_passed = highest.map(|metric| metric.value);
+        let lowest_failed = lowest.map(|metric| metric.value);
         let metrics = report.metrics.iter();
         let mut steps: Vec<Step<'a>> = metrics.filter_map(Step::from_metric).collect();
         if steps.is_empty() {
             let phases = report.phases.iter();
-            steps.extend(phases.filter_map(|phase| Step::from_phase(phase, highest_passed)));
+            steps.extend(
+                phases.filter_map(|phase| Step::from_phase(phase, highest_passed, lowest_failed)),
+            );
         }
         Some(Self {
             report,
             unit,
             highest_passed,
-            lowest_failed: lowest.map(|metric| metric.value),
+            lowest_failed,
             steps,
         })
     }
 
-    /// Returns the result of a step, or `None` if the phase is not a step.
-    pub(crate) fn step_status(&self, phase: &str) -> Option<Status> {
+    /// Marks the time of a step with its result. Returns `None` if the phase is not a step.
+    pub(crate) fn band(&self, phase: &str, span: Span) -> Option<Band> {
         let step = self.steps.iter().find(|step| step.name == phase)?;
-        Some(step.verdict().1)
+        Some(Band {
+            span,
+            label: format_number(step.value),
+            name: step.heading(),
+            kind: BandKind::Phase(step.verdict().1),
+        })
+    }
+
+    /// Returns true if the table of steps covers all phases.
+    pub(crate) fn covers_all_phases(&self) -> bool {
+        let is_step = |phase: &Phase| self.steps.iter().any(|step| step.name == phase.name);
+        self.report.phases.iter().all(is_step)
     }
 
     fn phase(&self, step: &Step<'_>) -> Option<&'a Phase> {
@@ -113,8 +128,7 @@ impl<'a> Search<'a> {
             let (points, headings) = steps
                 .iter()
                 .filter_map(|(step, _, times)| {
-                    let heading = format!("{}: {}", step.name, step.verdict().0);
-                    Some(((step.value, quantile_seconds(times, q)?), heading))
+                    Some(((step.value, quantile_seconds(times, q)?), step.heading()))
                 })
                 .unzip();
             Line {
@@ -180,14 +194,25 @@ impl<'a> Step<'a> {
     }
 
     /// Older reports have only the bounds of the search, and a phase for each step whose name starts with its value.
-    fn from_phase(phase: &'a Phase, highest_passed: Option<f64>) -> Option<Self> {
+    /// A phase between the bounds did not finish, so it has no result.
+    fn from_phase(
+        phase: &'a Phase,
+        highest_passed: Option<f64>,
+        lowest_failed: Option<f64>,
+    ) -> Option<Self> {
         let value: f64 = phase.name.split(['/', ' ']).next()?.parse().ok()?;
-        Some(Self {
+        let passed = highest_passed.is_some_and(|highest| value <= highest);
+        let failed = lowest_failed.is_some_and(|lowest| value >= lowest);
+        (passed || failed).then_some(Self {
             name: &phase.name,
             value,
-            passed: highest_passed.is_some_and(|highest| value <= highest),
+            passed,
             reason: "",
         })
+    }
+
+    fn heading(&self) -> String {
+        format!("{}: {}", self.name, self.verdict().0)
     }
 
     fn verdict(&self) -> Verdict {

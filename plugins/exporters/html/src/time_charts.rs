@@ -233,6 +233,7 @@ fn bands(report: &Report, is_sequential: bool) -> Vec<Band> {
     let event = |span, label: &str| Band {
         span,
         label: label.to_owned(),
+        name: label.to_owned(),
         kind: BandKind::Event,
     };
     if let Some(span) = incident::span(report) {
@@ -242,15 +243,14 @@ fn bands(report: &Report, is_sequential: bool) -> Vec<Band> {
     let mut bands = Vec::new();
     if (2..=MAX_PHASE_BANDS).contains(&report.phases.len()) {
         bands.extend(report.phases.iter().filter_map(|phase| {
-            let status = match &search {
-                Some(search) => search.step_status(&phase.name)?,
-                None => is_sequential.then_some(Status::Neutral)?,
-            };
-            Some(Band {
-                span: Span::of(report, phase.start_unix_us, phase.length_ns),
-                label: phase.name.clone(),
-                kind: BandKind::Phase(status),
-            })
+            let span = Span::of(report, phase.start_unix_us, phase.length_ns);
+            match &search {
+                Some(search) => search.band(&phase.name, span),
+                None => is_sequential.then(|| Band {
+                    kind: BandKind::Phase(Status::Neutral),
+                    ..event(span, &phase.name)
+                }),
+            }
         }));
     }
     let stalls = stalls::detect(report).into_iter();

@@ -54,7 +54,7 @@ impl Render for IntervalPlot {
                             i.zero style=(left(0.0)) {}
                             @if let Some((low, high)) = estimate.interval {
                                 @let width = scale.percent(high) - scale.percent(low);
-                                i.interval.open-low[low < -reach].open-high[high > scale.max()]
+                                i.interval.open-low[low < scale.min()].open-high[high > scale.max()]
                                     style=(format!("{};width:{width:.1}%", left(low))) {}
                             }
                             @if let Some(value) = estimate.value { i.mean style=(left(value)) {} }

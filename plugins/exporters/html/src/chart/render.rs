@@ -20,8 +20,6 @@ const STEPS: f64 = 5.0;
 const MAX_DOTS: usize = 12;
 /// A threshold that is further from the values than this factor is not drawn, because it would flatten the lines.
 const MAX_THRESHOLD_DISTANCE: f64 = 1000.0;
-/// Narrower bands have no label. In percent of the width.
-const MIN_LABELLED_WIDTH: f64 = 3.0;
 
 /// The scales of both axes.
 struct Plot {
@@ -55,14 +53,17 @@ impl Render for Chart {
                     @for tick in &plot.y.ticks {
                         div.y-tick style=(plot.bottom(*tick)) { span { (format_tick(*tick, self.unit)) } }
                     }
-                    svg viewBox="0 0 1000 1000" preserveAspectRatio="none" role="img" aria-label=(self.title) {
-                        @for line in &self.lines { (plot.line(line, self.unit)) }
-                    }
                     @for (index, (limit, label)) in thresholds.iter().enumerate() {
                         div.threshold.alternate[index % 2 == 1] style=(plot.bottom(*limit)) { span { (label) } }
                     }
                     @for (x, label) in &self.markers {
-                        div.marker.flipped[plot.x.percent(*x) > 50.0] style=(plot.left(*x)) { span { (label) } }
+                        // Shifting the label by its position keeps it inside the plot.
+                        @let shift = format!("translate:-{:.0}%", plot.x.percent(*x));
+                        div.marker style=(plot.left(*x)) { span style=(shift) { (label) } }
+                    }
+                    svg viewBox="0 0 1000 1000" preserveAspectRatio="none" role="img" aria-label=(self.title) {
+                        // The first line is the most important, so it is drawn on top.
+                        @for line in self.lines.iter().rev() { (plot.line(line, self.unit)) }
                     }
                     @for ((x, y), status) in &self.results {
                         i.point.(status.css_class()) style={ (plot.left(*x)) ";" (plot.bottom(*y)) } {}
@@ -180,9 +181,7 @@ impl Plot {
         };
         let style = format!("{};width:{width:.1}%", self.left(band.span.start));
         html! {
-            div.band.(kind).(status.css_class()) style=(style) data-name=(band.label) {
-                @if width >= MIN_LABELLED_WIDTH { span { (band.label) } }
-            }
+            div.band.(kind).(status.css_class()) style=(style) data-name=(band.name) { span { (band.label) } }
         }
     }
 

@@ -1,9 +1,13 @@
 //! Maps values to positions on an axis, and chooses round tick values.
 
 /// Latencies get a logarithmic axis if the largest exceeds the smallest by this factor.
-const MIN_LOG_RATIO: f64 = 50.0;
-/// A logarithmic axis with more decades has a tick only at every second decade, or fewer.
+const MIN_LOG_RATIO: f64 = 20.0;
+const MIN_LOG_TICKS: usize = 3;
 const MAX_LOG_TICKS: usize = 7;
+/// A round value is a power of ten times one of these factors.
+const ROUND_FACTORS: [f64; 3] = [1.0, 2.0, 5.0];
+/// Keeps a floating-point error from adding or removing a tick.
+const EPSILON: f64 = 1e-9;
 const MAX_TIME_STEPS: f64 = 8.0;
 /// Distances between the ticks of a time axis, in seconds.
 const TIME_STEPS: [u32; 17] = [
@@ -24,10 +28,9 @@ impl Scale {
     pub(super) fn linear(values: impl IntoIterator<Item = f64>, steps: f64) -> Self {
         let (min, max) = bounds(values.into_iter().chain([0.0])).unwrap_or_default();
         let max = if max - min > 1e-12 { max } else { min + 1.0 };
-        let step = round_step(max / steps - min / steps);
-        // The tolerance keeps a rounding error from adding a step.
-        let first = (min / step + 1e-9).floor() as i32;
-        let last = (max / step - 1e-9).ceil() as i32;
+        let step = round_up(max / steps - min / steps);
+        let first = (min / step + EPSILON).floor() as i32;
+        let last = (max / step - EPSILON).ceil() as i32;
         Self {
             min: f64::from(first) * step,
             max: f64::from(last) * step,
@@ -39,19 +42,36 @@ impl Scale {
     /// Returns a logarithmic scale if the latencies span a wide range, and otherwise a linear scale.
     pub(super) fn latency(seconds: &[f64], steps: f64) -> Self {
         match bounds(seconds.iter().copied().filter(|value| *value > 0.0)) {
-            Some((min, max)) if max >= min * MIN_LOG_RATIO => {
-                let first = (min.log10() + 1e-9).floor() as i32;
-                let last = (max.log10() - 1e-9).ceil() as i32;
-                let stride = (first..=last).count().div_ceil(MAX_LOG_TICKS).max(1);
-                let exponents = (first..=last).step_by(stride);
-                Self {
-                    min: 10_f64.powi(first),
-                    max: 10_f64.powi(last),
-                    is_log: true,
-                    ticks: exponents.map(|exponent| 10_f64.powi(exponent)).collect(),
-                }
-            }
+            Some((min, max)) if max >= min * MIN_LOG_RATIO => Self::logarithmic(min, max),
             _ => Self::linear(seconds.iter().copied(), steps),
+        }
+    }
+
+    /// Returns a scale between round values. Its ticks are powers of ten, unless there would be too few.
+    fn logarithmic(min: f64, max: f64) -> Self {
+        // The reciprocal of a round value is round.
+        let (min, max) = (1.0 / round_up(1.0 / min), round_up(max));
+        let ticks_at = |factors: &[f64]| -> Vec<f64> {
+            let exponents = min.log10().floor() as i32..=max.log10().ceil() as i32;
+            exponents
+                .flat_map(|exponent| {
+                    factors
+                        .iter()
+                        .map(move |factor| factor * 10_f64.powi(exponent))
+                })
+                .filter(|tick| (min * (1.0 - EPSILON)..=max * (1.0 + EPSILON)).contains(tick))
+                .collect()
+        };
+        let ticks = match ticks_at(&[1.0]) {
+            decades if decades.len() >= MIN_LOG_TICKS => decades,
+            _ => ticks_at(&ROUND_FACTORS),
+        };
+        let stride = ticks.len().div_ceil(MAX_LOG_TICKS).max(1);
+        Self {
+            min,
+            max,
+            is_log: true,
+            ticks: ticks.into_iter().step_by(stride).collect(),
         }
     }
 
@@ -81,6 +101,10 @@ impl Scale {
         }
     }
 
+    pub(super) fn min(&self) -> f64 {
+        self.min
+    }
+
     pub(super) fn max(&self) -> f64 {
         self.max
     }
@@ -105,11 +129,11 @@ pub(super) fn bounds(values: impl Iterator<Item = f64>) -> Option<(f64, f64)> {
         .reduce(|(min, max), (value, _)| (min.min(value), max.max(value)))
 }
 
-/// Rounds up to 1, 2 or 5 times a power of ten.
-fn round_step(step: f64) -> f64 {
-    let magnitude = 10_f64.powf(step.log10().floor());
-    let mut factors = [1.0, 2.0, 5.0].into_iter();
-    let factor = factors.find(|factor| factor * magnitude >= step * (1.0 - 1e-9));
+/// Returns the smallest round value that is not less than `value`.
+fn round_up(value: f64) -> f64 {
+    let magnitude = 10_f64.powf(value.log10().floor());
+    let mut factors = ROUND_FACTORS.into_iter();
+    let factor = factors.find(|factor| factor * magnitude >= value * (1.0 - EPSILON));
     factor.unwrap_or(10.0) * magnitude
 }
 
@@ -133,11 +157,13 @@ mod tests {
 
     #[test]
     fn latency_scale_is_logarithmic_only_for_a_wide_range() {
-        assert!(!Scale::latency(&[0.001, 0.02], 5.0).is_log);
+        assert!(!Scale::latency(&[0.001, 0.015], 5.0).is_log);
         let wide = Scale::latency(&[0.0, 0.002, 1.9], 5.0);
         assert!(wide.is_log);
-        assert_eq!(wide.ticks.len(), 5);
-        assert!((wide.percent(0.1) - 50.0).abs() < 1e-9);
+        // The scale runs from 2 ms to 2 s.
+        assert_eq!(wide.ticks.len(), 3);
+        assert!((wide.percent(0.02) - 100.0 / 3.0).abs() < 1e-9);
+        assert_eq!(Scale::latency(&[0.012, 0.48], 5.0).ticks.len(), 6);
         assert_eq!(wide.percent(0.0), 0.0);
     }
 
