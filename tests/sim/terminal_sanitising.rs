@@ -21,7 +21,8 @@ fn assert_sanitised(output: &ProcessOutput) {
         let has_summary_label = |line: &&str| {
             line.starts_with("load generator")
                 || line.trim_start().starts_with("PASS")
-                || line.contains("RESULT:")
+                // `net parse` prints JSON, which keeps the text.
+|| line.contains("RESULT:") && !line.starts_with('{')
         };
         let forged = text.lines().filter(has_summary_label);
         let forged: Vec<&str> = forged.filter(|line| line.contains("forged")).collect();

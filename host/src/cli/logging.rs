@@ -3,6 +3,7 @@
 use std::fmt;
 
 use kperf_report::Severity;
+use kperf_results::terminal_summary::quote_keywords;
 use kperf_text as text;
 use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::{
@@ -37,7 +38,7 @@ pub(super) fn init(verbose: u8, plain: bool) {
     let from_environment = std::env::var("RUST_LOG").ok();
     let filter: Option<Targets> = from_environment.and_then(|targets| targets.parse().ok());
     let fields = debug_fn(|line, field, value| {
-        let value = text::line(&format!("{value:?}"));
+        let value = quote_keywords(&text::line(&format!("{value:?}")));
         match field.name() {
             "message" => write!(line, "{value}"),
             name => write!(line, "{name}={value}"),
