@@ -69,8 +69,9 @@ pub mod warmup;
     with_help_pages()
 )]
 pub struct Cli {
-    /// Increase log verbosity on stderr.
+    /// Show more details and log messages.
     ///
+    /// The summary shows all rows, percentiles and notes. The log level on stderr rises:
     /// -v debug (includes plugin logs and output), -vv trace, -vvv also libraries. kperf's levels are accepted too:
     /// -v=2, -v=5, -v=10.
     #[arg(short, long, global = true, action = clap::ArgAction::Count, help_heading = help::GLOBAL_OPTIONS)]

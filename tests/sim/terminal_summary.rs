@@ -72,17 +72,22 @@ fn network_run_matches_snapshot() {
     assert_snapshot("network", &output.assert_exit_code(3));
 }
 
-/// Writes a copy of the stored load report as the run of one day, with its response times multiplied by `factor`.
+/// Writes a copy of the stored load report as the run of one day, with its overall response times multiplied by `factor`.
 fn write_scaled_run(kperf: &Kperf, directory: &str, day: u64, factor: f64) {
     let text = std::fs::read_to_string(data_path("summary/load.json")).unwrap();
     let mut report: Value = serde_json::from_str(&text).unwrap();
     report["run_id"] = format!("run-{day}").into();
     report["start"] = format!("2026-01-{day:02}T00:00:00Z").into();
     report["start_unix_us"] = ((1_767_139_200 + day * 86_400) * 1_000_000).into();
-    let percentiles = &mut report["phases"][0]["overall"]["response_time"]["percentiles_ns"];
-    for value in percentiles.as_object_mut().unwrap().values_mut() {
-        let noise = 1.0 + (day % 3) as f64 / 100.0;
-        *value = ((value.as_f64().unwrap() * factor * noise) as u64).into();
+    // Identical values would have a confidence interval that depends on rounding errors.
+    let noise = 1.0 + (day % 3) as f64 / 100.0;
+    report["metrics"] = Value::Array(Vec::new());
+    for (series, factor) in [("overall", factor), ("series/0", 1.0), ("series/1", 1.0)] {
+        let pointer = format!("/phases/0/{series}/response_time/percentiles_ns");
+        let percentiles = report.pointer_mut(&pointer).unwrap();
+        for value in percentiles.as_object_mut().unwrap().values_mut() {
+            *value = ((value.as_f64().unwrap() * factor * noise) as u64).into();
+        }
     }
     kperf.write(&format!("{directory}/{day:02}.json"), &report.to_string());
 }
