@@ -135,13 +135,13 @@ pub struct SimArgs {
     pub faults: String,
     /// Kubernetes version to simulate [default: 1.36.3].
     ///
-    /// The simulator reports this version and uses its defaults.
+    /// The simulator reports this version and uses its feature gate defaults. 1.27 or later.
     #[arg(long, value_name = "VERSION")]
     pub kubernetes_version: Option<Version>,
-    /// Number of server threads.
+    /// Number of server threads [default: 1].
     #[arg(long, value_name = "N", hide_short_help = true)]
     pub threads: Option<usize>,
-    /// Maximum number of concurrent streams per HTTP/2 connection.
+    /// Maximum number of concurrent streams per HTTP/2 connection [default: 100].
     #[arg(long, value_name = "N", hide_short_help = true)]
     pub max_concurrent_streams: Option<u32>,
 }

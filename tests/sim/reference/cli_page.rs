@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use clap::{Arg, ArgAction, Command, CommandFactory as _, builder::PossibleValue};
+use clap::{Arg, Command, CommandFactory as _, builder::PossibleValue};
 use kperf_host::{
     cli::{Cli, bench},
     process::exit_code::Exit,
@@ -17,12 +17,12 @@ use super::{
 /// The spellings, default and description of a flag.
 type Row = [String; 3];
 
-/// A shared group must save at least this many rows to be worth a link.
-const MIN_SAVED_ROWS: usize = 4;
+/// One-word defaults in help texts that are not values of their flags.
+const DESCRIPTIVE_DEFAULTS: [&str; 4] = ["all", "now", "random", "stdout"];
 
 /// Flags under one help heading.
 struct FlagGroup {
-    heading: Option<String>,
+    heading: String,
     rows: Vec<Row>,
 }
 
@@ -31,225 +31,213 @@ struct Section {
     /// The command without the program name, such as `net run`.
     path: String,
     command: Command,
-    groups: Vec<FlagGroup>,
+    /// Each flag with its help heading.
+    flags: Vec<(Option<String>, Row)>,
 }
 
 #[test]
 fn cli_page_is_current() {
     let mut cli = Cli::command();
     cli.build();
-    let mut sections = Vec::new();
-    add_subcommands(&cli, "", &mut sections);
-    let shared = shared_groups(&sections);
-    let index: Vec<_> = sections
-        .iter()
-        .filter(|section| !section.command.has_subcommands())
-        .map(|section| {
-            let about = section.command.get_about().map(ToString::to_string);
-            [section.link(), sentence(&about.unwrap_or_default())]
-        })
-        .collect();
-    let global: Vec<Row> = cli
-        .get_arguments()
-        .filter(|arg| !arg.is_hide_set())
-        .map(row)
-        .collect();
+    let global: Vec<Row> = cli.get_arguments().map(row).collect();
+    let mut commands = Vec::new();
+    add_subcommands(&cli, &cli, "", &mut commands);
+    let shared = shared_groups(&commands);
+    let bench = cli.find_subcommand("bench").unwrap();
+    let scenarios = bench::SCENARIOS.map(|name| scenario_section(name, bench));
+    let shared_by_scenarios = shared_groups(&scenarios);
     let exit_codes: Vec<_> = Exit::TABLE
         .iter()
         .map(|(exit, meaning)| [(*exit as u8).to_string(), escape(meaning)])
         .collect();
-    let common = cli.find_subcommand("bench").unwrap();
-    let generated = [
-        ("index", table(["command", "description"], &index)),
+    let sections = [
+        ("index", subcommand_table(&cli, "")),
         ("global", flag_table(&global)),
-        (
-            "commands",
-            sections
-                .iter()
-                .map(|section| section.render(&shared))
-                .collect(),
-        ),
-        (
-            "shared",
-            shared
-                .iter()
-                .map(|group| render_shared(group, &sections))
-                .collect(),
-        ),
+        ("commands", render_sections(&commands, &shared)),
+        ("shared", render_groups(&shared)),
         (
             "scenarios",
-            bench::SCENARIOS
-                .map(|name| render_scenario(name, common))
-                .concat(),
+            render_groups(&shared_by_scenarios)
+                + &render_sections(&scenarios, &shared_by_scenarios),
         ),
         ("exit-codes", table(["code", "meaning"], &exit_codes)),
     ];
-    assert_sections_current("docs/reference/cli.md", &generated);
+    assert_sections_current("docs/reference/cli.md", &sections);
 }
 
-fn add_subcommands(parent: &Command, prefix: &str, sections: &mut Vec<Section>) {
-    let is_listed = |command: &&Command| !command.is_hide_set() && command.get_name() != "help";
-    for command in parent.get_subcommands().filter(is_listed) {
+fn subcommands(parent: &Command) -> impl Iterator<Item = &Command> {
+    parent
+        .get_subcommands()
+        .filter(|command| !command.is_hide_set() && command.get_name() != "help")
+}
+
+fn add_subcommands(root: &Command, parent: &Command, prefix: &str, sections: &mut Vec<Section>) {
+    for command in subcommands(parent) {
         let path = format!("{prefix}{}", command.get_name());
-        // An inherited flag is listed with the command that defines it.
-        let is_inherited = |arg: &Arg| arg.is_global_set() && has_argument(parent, arg);
-        sections.push(Section {
-            path: path.clone(),
-            command: command.clone(),
-            groups: group_by_heading(listed_arguments(command).filter(|arg| !is_inherited(arg))),
-        });
-        add_subcommands(command, &format!("{path} "), sections);
+        sections.push(Section::new(&path, command.clone(), root));
+        add_subcommands(root, command, &format!("{path} "), sections);
     }
 }
 
-fn has_argument(command: &Command, arg: &Arg) -> bool {
-    command
-        .get_arguments()
-        .any(|other| other.get_id() == arg.get_id())
+fn scenario_section(name: &str, bench: &Command) -> Section {
+    let plugin = &PLUGINS[name];
+    let mut command = bench::command(name, plugin.summary, &plugin.schema);
+    command.build();
+    Section::new(&format!("bench {name}"), command, bench)
 }
 
-fn listed_arguments(command: &Command) -> impl Iterator<Item = &Arg> {
-    command
-        .get_arguments()
-        .filter(|arg| !arg.is_hide_set() && !["help", "version"].contains(&arg.get_id().as_str()))
+fn subcommand_table(parent: &Command, prefix: &str) -> String {
+    let rows: Vec<_> = subcommands(parent)
+        .map(|command| {
+            let path = format!("{prefix}{}", command.get_name());
+            let about = command.get_about().unwrap().to_string();
+            [heading_link(&code(&path), "", &path), sentence(&about)]
+        })
+        .collect();
+    table(["command", "description"], &rows)
 }
 
-fn group_by_heading<'a>(arguments: impl Iterator<Item = &'a Arg>) -> Vec<FlagGroup> {
-    let mut arguments: Vec<&Arg> = arguments.collect();
-    arguments.sort_by_key(|arg| !arg.is_positional());
-    let mut groups: Vec<FlagGroup> = Vec::new();
-    for arg in arguments {
-        let heading = arg.get_help_heading().map(str::to_owned);
-        match groups.iter_mut().find(|group| group.heading == heading) {
-            Some(group) => group.rows.push(row(arg)),
-            None => groups.push(FlagGroup {
-                heading,
-                rows: vec![row(arg)],
-            }),
+/// Finds the flags that are identical in several commands, and in at least half of the commands with their heading.
+fn shared_groups(sections: &[Section]) -> Vec<FlagGroup> {
+    let flags = || sections.iter().flat_map(|section| &section.flags);
+    let headings: BTreeSet<&String> = flags()
+        .filter_map(|(heading, _)| heading.as_ref())
+        .collect();
+    let shared_group = |heading: &String| {
+        let users: Vec<Vec<&Row>> = sections
+            .iter()
+            .map(|section| section.rows_under(heading))
+            .filter(|rows| !rows.is_empty())
+            .collect();
+        let mut rows: Vec<Row> = Vec::new();
+        for &row in users.iter().flatten() {
+            let count = users.iter().filter(|rows| rows.contains(&row)).count();
+            if count > 1 && count * 2 >= users.len() && !rows.contains(row) {
+                rows.push(row.clone());
+            }
         }
-    }
-    groups
+        FlagGroup {
+            heading: heading.clone(),
+            rows,
+        }
+    };
+    headings
+        .into_iter()
+        .map(shared_group)
+        .filter(|group| group.rows.len() > 1)
+        .collect()
 }
 
 impl FlagGroup {
-    fn contains(&self, other: &Self) -> bool {
-        self.heading == other.heading && other.rows.iter().all(|row| self.rows.contains(row))
-    }
-
-    fn intersection(&self, other: &Self) -> Self {
-        Self {
-            heading: self.heading.clone(),
-            rows: self
-                .rows
-                .iter()
-                .filter(|row| other.rows.contains(row))
-                .cloned()
-                .collect(),
-        }
-    }
-
     fn title(&self) -> String {
-        format!("{} flags", self.heading.as_deref().unwrap_or_default())
+        format!("{} flags", self.heading)
     }
 }
 
-/// For each help heading, finds the identical flags whose listing in one place saves the most rows.
-fn shared_groups(sections: &[Section]) -> Vec<FlagGroup> {
-    let groups = || sections.iter().flat_map(|section| &section.groups);
-    let saved_rows = |shared: &FlagGroup| {
-        shared.rows.len() * (groups().filter(|group| group.contains(shared)).count() - 1)
-    };
-    let headings: BTreeSet<_> = groups()
-        .filter_map(|group| group.heading.as_ref())
-        .collect();
-    headings
-        .into_iter()
-        .filter_map(|heading| {
-            let peers = || groups().filter(move |group| group.heading.as_ref() == Some(heading));
-            let candidates = peers().flat_map(|group| peers().map(|peer| group.intersection(peer)));
-            candidates.max_by_key(saved_rows)
-        })
-        .filter(|group| saved_rows(group) >= MIN_SAVED_ROWS)
+fn render_groups(groups: &[FlagGroup]) -> String {
+    let render =
+        |group: &FlagGroup| format!("### {}\n\n{}\n", group.title(), flag_table(&group.rows));
+    groups.iter().map(render).collect()
+}
+
+fn render_sections(sections: &[Section], shared: &[FlagGroup]) -> String {
+    sections
+        .iter()
+        .map(|section| section.render(shared))
         .collect()
 }
 
 impl Section {
-    fn link(&self) -> String {
-        heading_link(&code(&self.path), "", &self.path)
+    /// Omits the flags of `ancestor`, which are listed there.
+    fn new(path: &str, command: Command, ancestor: &Command) -> Self {
+        let is_inherited = |arg: &Arg| {
+            ancestor
+                .get_arguments()
+                .any(|other| other.get_id() == arg.get_id())
+        };
+        let mut arguments: Vec<&Arg> = command
+            .get_arguments()
+            .filter(|arg| !arg.is_hide_set() && !is_inherited(arg))
+            .collect();
+        arguments.sort_by_key(|arg| !arg.is_positional());
+        let flags = arguments
+            .into_iter()
+            .map(|arg| (arg.get_help_heading().map(str::to_owned), row(arg)))
+            .collect();
+        Self {
+            path: path.to_owned(),
+            command,
+            flags,
+        }
     }
 
-    fn uses(&self, shared: &FlagGroup) -> bool {
-        self.groups.iter().any(|group| group.contains(shared))
+    fn rows_under(&self, heading: &str) -> Vec<&Row> {
+        let flags = self
+            .flags
+            .iter()
+            .filter(|flag| flag.0.as_deref() == Some(heading));
+        flags.map(|(_, row)| row).collect()
+    }
+
+    /// Links to a shared group if the command has most of its flags.
+    fn link_to(&self, group: &FlagGroup) -> Option<String> {
+        let own = self.rows_under(&group.heading);
+        let missing: Vec<&str> = group
+            .rows
+            .iter()
+            .filter(|row| !own.contains(row))
+            .filter_map(|[spellings, ..]| spellings.split(['`', ' ', '[']).nth(1))
+            .collect();
+        let link = heading_link(&group.title(), "", &group.title());
+        match missing.len() {
+            0 => Some(link),
+            count if count * 2 < group.rows.len() => {
+                Some(format!("{link} (without {})", code_list(missing)))
+            }
+            _ => None,
+        }
     }
 
     fn render(&self, shared: &[FlagGroup]) -> String {
         let command = &self.command;
-        let about = command.get_long_about().or(command.get_about());
-        let mut text = format!(
-            "### `{}`\n\n{}",
-            self.path,
-            sentence(&about.unwrap().to_string())
-        );
+        let about = command.get_long_about().or(command.get_about()).unwrap();
+        let mut text = format!("### `{}`\n\n{}", self.path, sentence(&about.to_string()));
         if command.get_all_aliases().next().is_some() {
             text += &format!(" Alias: {}.", code_list(command.get_all_aliases()));
         }
-        let usage = command.clone().render_usage().to_string();
-        let usage: Vec<&str> = usage
-            .trim_start_matches("Usage:")
-            .lines()
-            .map(str::trim)
-            .collect();
-        text += &format!("\n\n```text\n{}\n```\n\n", usage.join("\n"));
-        let shared: Vec<&FlagGroup> = shared.iter().filter(|group| self.uses(group)).collect();
-        let own_rows: Vec<Row> = self
-            .groups
+        text += "\n\n";
+        if command.has_subcommands() {
+            text += &format!(
+                "{}\n",
+                subcommand_table(command, &format!("{} ", self.path))
+            );
+        } else {
+            let usage = command.clone().render_usage().to_string();
+            let lines: Vec<&str> = usage
+                .trim_start_matches("Usage:")
+                .lines()
+                .map(str::trim)
+                .collect();
+            text += &format!("```text\n{}\n```\n\n", lines.join("\n"));
+        }
+        let (links, linked): (Vec<String>, Vec<&FlagGroup>) = shared
             .iter()
-            .flat_map(|group| &group.rows)
-            .filter(|row| !shared.iter().any(|group| group.rows.contains(row)))
-            .cloned()
+            .filter_map(|group| Some((self.link_to(group)?, group)))
+            .unzip();
+        let own_rows: Vec<Row> = self
+            .flags
+            .iter()
+            .map(|(_, row)| row.clone())
+            .filter(|row| !linked.iter().any(|group| group.rows.contains(row)))
             .collect();
         if !own_rows.is_empty() {
             text += &format!("{}\n", flag_table(&own_rows));
         }
-        let links: Vec<String> = shared
-            .iter()
-            .map(|group| heading_link(&group.title(), "", &group.title()))
-            .collect();
         if !links.is_empty() {
-            text += &format!("Also accepts: {}.\n\n", links.join(", "));
+            text += &format!("Accepts the {}.\n\n", links.join(", "));
         }
         text
     }
-}
-
-fn render_shared(group: &FlagGroup, sections: &[Section]) -> String {
-    let users: Vec<String> = sections
-        .iter()
-        .filter(|section| section.uses(group))
-        .map(Section::link)
-        .collect();
-    format!(
-        "### {}\n\nAccepted by {}.\n\n{}\n",
-        group.title(),
-        users.join(", "),
-        flag_table(&group.rows)
-    )
-}
-
-/// Renders the flags that a scenario adds to those of `bench`.
-fn render_scenario(name: &str, common: &Command) -> String {
-    let plugin = &PLUGINS[name];
-    let mut command = bench::command(name, plugin.summary, &plugin.schema);
-    command.build();
-    let rows: Vec<Row> = listed_arguments(&command)
-        .filter(|arg| !has_argument(common, arg))
-        .map(row)
-        .collect();
-    format!(
-        "### `bench {name}`\n\n{}\n\n{}\n",
-        escape(plugin.summary),
-        flag_table(&rows)
-    )
 }
 
 fn flag_table(rows: &[Row]) -> String {
@@ -270,6 +258,9 @@ fn row(arg: &Arg) -> Row {
         .collect();
     let default = match described_default {
         _ if arg.is_required_set() => "required".to_owned(),
+        Some(default) if !default.contains(' ') && !DESCRIPTIVE_DEFAULTS.contains(&default) => {
+            code(default)
+        }
         Some(default) => escape(default),
         None => code_list(defaults),
     };
@@ -286,21 +277,16 @@ fn split_default(help: &str) -> (String, Option<&str>) {
         .split_once("[default:")
         .and_then(|(before, rest)| Some((before, rest.rsplit_once(']')?)));
     match parts {
-        Some((before, (default, after))) => {
-            (format!("{}{after}", before.trim_end()), Some(default))
-        }
+        Some((before, (default, after))) => (
+            format!("{}{after}", before.trim_end()),
+            Some(default.trim()),
+        ),
         None => (help.to_owned(), None),
     }
 }
 
 fn spellings(arg: &Arg) -> String {
-    let repeats = matches!(arg.get_action(), ArgAction::Count);
-    let main = format!("{arg}").replace(['<', '>'], "");
-    let main = if repeats {
-        main.trim_end_matches('.')
-    } else {
-        &main
-    };
+    let main = arg.to_string().replace(['<', '>'], "");
     let shorts = arg
         .get_short()
         .filter(|_| arg.get_long().is_some())
@@ -309,7 +295,7 @@ fn spellings(arg: &Arg) -> String {
         .map(|short| format!("-{short}"));
     let aliases = arg.get_all_aliases().unwrap_or_default();
     let longs = aliases.iter().map(|alias| format!("--{alias}"));
-    code_list([main.to_owned()].into_iter().chain(shorts).chain(longs))
+    code_list([main].into_iter().chain(shorts).chain(longs))
 }
 
 fn possible_values(arg: &Arg) -> String {

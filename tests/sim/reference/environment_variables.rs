@@ -49,7 +49,7 @@ fn documented_variables() -> BTreeSet<String> {
 /// This also finds names that are passed through a constant or a helper function.
 fn add_from_sources(path: &Path, variables: &mut BTreeSet<String>) {
     let stem = path.file_stem().unwrap().to_str().unwrap();
-    if ["tests", "benches", "examples", "build", "target"].contains(&stem) {
+    if ["tests", "benches", "examples", "build"].contains(&stem) {
         return;
     }
     if path.is_dir() {
@@ -62,8 +62,12 @@ fn add_from_sources(path: &Path, variables: &mut BTreeSet<String>) {
         return;
     }
     let source = fs::read_to_string(path).unwrap();
+    let source = source.split("\nmod tests {").next().unwrap();
     let reads_environment = source.contains("env::var");
-    for line in source.lines() {
+    for line in source
+        .lines()
+        .filter(|line| !line.trim_start().starts_with("//"))
+    {
         let lower_case = line.to_lowercase();
         // `Command::env` sets a variable.
         let may_read =

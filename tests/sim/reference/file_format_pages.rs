@@ -3,7 +3,7 @@
 use std::fs;
 
 use kperf_host::{
-    input::profile::REQUEST_KINDS,
+    input::profile::{GROUP_KEYS, PROFILE_KEYS, REQUEST_KINDS, SPEC_KEYS, request_keys},
     network_benchmark::Measurement,
     plugins::{lockfile::LockEntry, plugin_index::PublishedPlugin},
     server_metrics::prometheus::QueriesFile,
@@ -15,7 +15,7 @@ use serde_json::Value;
 use super::{
     builtin_plugins::PLUGINS,
     incident_schema,
-    key_table::{input_keys, output_fields},
+    key_table::{input_keys, input_keys_in_order, output_fields},
     markdown::{code, escape, heading_link},
     profile_schema,
 };
@@ -28,13 +28,22 @@ fn load_profile_page_is_current() {
             kind.key,
             escape(PLUGINS[kind.plugin].summary),
             heading_link(&code(kind.plugin), "plugins.md", kind.plugin),
-            input_keys(&profile_schema::request_kind(kind)),
+            input_keys_in_order(&profile_schema::request_kind(kind), &kind.keys()),
         )
     });
     let sections = [
-        ("profile", input_keys(&profile_schema::profile())),
-        ("spec", input_keys(&profile_schema::spec())),
-        ("request", input_keys(&profile_schema::request())),
+        (
+            "profile",
+            input_keys_in_order(&profile_schema::profile(), PROFILE_KEYS),
+        ),
+        (
+            "spec",
+            input_keys_in_order(&profile_schema::spec(), SPEC_KEYS),
+        ),
+        (
+            "request",
+            input_keys_in_order(&profile_schema::request(), &request_keys()),
+        ),
         ("kinds", kinds.collect()),
         ("watch", input_keys(&PLUGINS["watch"].schema)),
         ("kubelets", input_keys(&PLUGINS["kubelets"].schema)),
@@ -45,17 +54,39 @@ fn load_profile_page_is_current() {
 #[test]
 fn incident_page_is_current() {
     let definitions = incident_schema::definitions();
-    let mut sections = vec![("incident", input_keys(&incident_schema::top_level()))];
-    sections.extend(
-        ["times", "objects", "load", "webhook"].map(|name| (name, input_keys(&definitions[name]))),
-    );
+    let top_level = [
+        "incident",
+        "variables",
+        "times",
+        "objects",
+        "quiet",
+        "happens",
+    ];
+    let sections = [
+        (
+            "incident",
+            input_keys_in_order(&incident_schema::top_level(), &top_level),
+        ),
+        (
+            "times",
+            input_keys_in_order(&definitions["times"], &["before", "during"]),
+        ),
+        ("objects", input_keys(&definitions["objects"])),
+        ("load", input_keys_in_order(&definitions["load"], SPEC_KEYS)),
+        ("webhook", input_keys(&definitions["webhook"])),
+    ];
     assert_sections_current("docs/reference/incident.md", &sections);
+}
+
+#[test]
+fn runner_group_page_is_current() {
+    let keys = input_keys_in_order(&profile_schema::runner_group(), GROUP_KEYS);
+    assert_sections_current("docs/reference/runner-group.md", &[("keys", keys)]);
 }
 
 #[test]
 fn pages_of_smaller_formats_are_current() {
     for (page, schema) in [
-        ("runner-group", profile_schema::runner_group()),
         ("queries", schema::<QueriesFile>(None)),
         ("network-measurement", schema::<Measurement>(None)),
         ("lock-file", schema::<LockEntry>(None)),

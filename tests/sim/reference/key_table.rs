@@ -13,7 +13,20 @@ use super::{
 
 /// Renders the keys of a file or configuration that the user writes.
 pub(super) fn input_keys(schema: &Value) -> String {
-    let rows: Vec<_> = keys(schema, "")
+    input_keys_in_order(schema, &[])
+}
+
+/// Like [`input_keys`], and starts with the top-level keys in `order`.
+pub(super) fn input_keys_in_order(schema: &Value, order: &[&str]) -> String {
+    let mut keys = keys(schema, "");
+    keys.sort_by_key(|key| {
+        let top_level = key.path.split(['.', '[']).next();
+        order
+            .iter()
+            .position(|name| Some(*name) == top_level)
+            .unwrap_or(usize::MAX)
+    });
+    let rows: Vec<_> = keys
         .iter()
         .map(|key| {
             let default = match key.is_required {
@@ -177,6 +190,7 @@ fn type_names(schema: &Value) -> Vec<String> {
 fn container(name: &str, element: &Value) -> String {
     match type_name(element).as_str() {
         "any" => name.to_owned(),
+        element @ ("string" | "number" | "integer" | "map") => format!("{name} of {element}s"),
         element => format!("{name} of {element}"),
     }
 }

@@ -52,7 +52,7 @@ pub(super) fn escape(text: &str) -> String {
 fn escape_word(word: &str) -> String {
     let flag_length = match word.starts_with("--") {
         true => word
-            .find(|c: char| !c.is_ascii_alphanumeric() && c != '-')
+            .find(|c: char| !c.is_ascii_alphanumeric() && !"-=".contains(c))
             .unwrap_or(word.len()),
         false => 0,
     };

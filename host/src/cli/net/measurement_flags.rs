@@ -114,7 +114,7 @@ pub struct ThresholdArgs {
     pub thresholds: Vec<String>,
     /// How much worse one path may perform than another.
     ///
-    /// For example, `pod within 10% of host` (see below). Repeatable.
+    /// For example, `pod within 10% of host`. Repeatable.
     #[arg(long = "tolerance", value_name = "EXPRESSION")]
     pub tolerances: Vec<Tolerance>,
 }

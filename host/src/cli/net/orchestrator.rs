@@ -139,7 +139,7 @@ Measurement file (YAML or JSON; only `benchmark` is required):
 pub struct OrchestratorArgs {
     /// Measurement file (YAML or JSON).
     ///
-    /// See below for its keys.
+    /// The help of this command ends with an example.
     #[arg(long, value_name = "FILE")]
     pub config: PathBuf,
     /// Number of workers to wait for.

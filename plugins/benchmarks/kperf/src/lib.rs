@@ -25,17 +25,19 @@ use multi_plugin::benchmark::{self, Benchmarks};
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(crate = "kperf_sdk::serde", rename_all = "camelCase", default)]
 pub struct LoadConfig {
-    /// Number of requests per runner. If both `total` and `duration` are unset or 0, defaults to kperf's total.
+    /// Number of requests per runner. If both `total` and `duration` are unset or 0, defaults to 1000; to 36000
+    /// for `node100_job1_pod3k` and `node100_pod10k`, 12000 for `cilium_cr_list`, 3600 for `read_update`, and 10000 for
+    /// `warmup`.
     pub total: Option<u64>,
     /// Duration of the load in seconds, used if `total` is unset. 0 means unset.
     pub duration: Option<u64>,
     /// Requests per second per runner. 0 means closed loop: each client sends its next request as soon as it receives a
-    /// response. Defaults to kperf's rate.
+    /// response. Defaults to 10, or to 20 for `cilium_cr_list` and `warmup`.
     #[schemars(range(min = 0))]
     pub rate: Option<f64>,
     /// Content type to request for responses.
     pub content_type: ContentType,
-    /// Number of runners. Each runner sends the whole load. Defaults to kperf's runner count.
+    /// Number of runners. Each runner sends the whole load. Defaults to 10, or to 1 for `node10_job1_pod100`.
     #[schemars(range(min = 1, max = 1000))]
     pub runners: Option<u32>,
 }

@@ -28,7 +28,7 @@ pub(crate) struct Config {
     /// Number of pods of the Job. Defaults to the number in the scenario's name.
     #[schemars(range(min = 1, max = 1_000_000))]
     pods: Option<u32>,
-    /// Number of pods of the Job that run concurrently. Defaults to kperf's value.
+    /// Number of pods of the Job that run concurrently. Defaults to 100, or to 10 for `node10_job1_pod100`.
     #[schemars(range(min = 1))]
     parallelism: Option<u32>,
 }
