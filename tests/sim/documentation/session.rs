@@ -5,6 +5,7 @@ use std::{
     os::unix::fs::symlink,
     path::{Path, PathBuf},
     process::{Command, Stdio},
+    time::Instant,
 };
 
 use kperf_tests::{ChildProcess, Kperf, SimServer, plugin_build, repo_root};
@@ -183,7 +184,13 @@ impl Session {
         } else {
             self.ensure_current_context();
         }
+        let started = Instant::now();
         let output = ChildProcess::start(shell).wait();
+        println!(
+            "{:5.1} s  {}",
+            started.elapsed().as_secs_f64(),
+            command.script
+        );
         let is_statistical = matches!(
             words,
             ["kperf-host", "search" | "compare", ..] | ["examples/ci/gate", ..]
