@@ -91,6 +91,10 @@ impl Selector {
     /// Reports omit some counters if they are 0. Returns true for such a counter if the run would have counted it.
     fn is_omitted_zero(&self, report: &Report) -> bool {
         let has_load = report.phases.iter().any(|phase| !phase.is_bulk());
+        let is_benchmark = report
+            .plugins
+            .iter()
+            .any(|plugin| plugin.world == "benchmark");
         let has_metric = |name| report.metric(name).is_some();
         let has_apf_metrics = has_metric("server_seats") || has_metric("server_queue_wait");
         [
@@ -102,6 +106,7 @@ impl Selector {
                 counter::UNCOMPRESSED_BYTES,
                 has_load && report.overall.received_bytes == 0,
             ),
+            ("api_retries", is_benchmark),
             ("server_requests_failed", has_metric("server_requests")),
             ("server_restarted", has_metric("server_answered")),
             ("server_rejected", has_apf_metrics),

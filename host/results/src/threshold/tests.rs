@@ -494,6 +494,10 @@ fn omitted_counter_is_zero_only_if_the_run_counted_it() {
     let server_metrics = ["server_requests", "server_answered", "server_seats"];
     let counted = Report {
         phases: vec![Phase::default()],
+        plugins: vec![kperf_report::Plugin {
+            world: "benchmark".to_owned(),
+            ..Default::default()
+        }],
         metrics: server_metrics
             .map(|name| metric(name, 1.0, "count", &[]))
             .to_vec(),
@@ -503,6 +507,7 @@ fn omitted_counter_is_zero_only_if_the_run_counted_it() {
         "watch_events",
         "watches_ended",
         "uncompressed_bytes",
+        "api_retries",
         "server_requests_failed",
         "server_restarted",
         "server_rejected",
