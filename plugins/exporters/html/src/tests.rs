@@ -223,6 +223,17 @@ fn threshold_without_samples_or_with_saturated_generator_is_not_evaluated() {
 }
 
 #[test]
+fn headline_is_first_sentence_without_plugin_name() {
+    let mut report = released_report("2026-12-26", "search");
+    report.answer.message = "search: `a` < b. Bottleneck: etcd".to_owned();
+    let parts = [
+        r#""headline"><code>a</code> &lt; b</p>"#,
+        ">Bottleneck: etcd</p>",
+    ];
+    assert_contains(&render_html(report, Vec::new()), &parts);
+}
+
+#[test]
 fn tiles_show_throughput_percentiles_error_rate_and_duration() {
     let tile = |label: &str, value: &str| format!("<dt>{label}</dt><dd><strong>{value}<");
     let page = render_html(stalled_report(), Vec::new());

@@ -36,9 +36,10 @@ fn time_chart(report: &Report, title: &str) -> Chart {
 
 /// Returns the name and the values of each throughput line.
 fn throughput(report: &Report) -> Vec<(String, Vec<f64>)> {
+    let round = |(_, rate): Point| (rate * 1e6).round() / 1e6;
     let lines = time_chart(report, "Throughput").lines.into_iter();
     lines
-        .map(|line| (line.name.clone(), line.values().map(|(_, y)| y).collect()))
+        .map(|line| (line.name.clone(), line.values().map(round).collect()))
         .collect()
 }
 
@@ -116,7 +117,7 @@ fn latency_chart_has_threshold_line_log_scale_and_wall_clock_times() {
     let chart = time_chart(&report, "Response");
     let names: Vec<&str> = chart.lines.iter().map(|line| &*line.name).collect();
     assert_eq!(names, ["p50", "p90", "p95", "p99"]);
-    // The axis runs from 1 ms to 10 s.
+    // The axis runs from 2 ms to 5 s.
     let threshold = r#"style="bottom:50.0%"><span>response p95 &lt; 100ms<"#;
     let parts = [threshold, "log scale", "01:00:04<small>4 s<"];
     assert_contains(&render_html(report, Vec::new()), &parts);
@@ -135,6 +136,13 @@ fn search_marks_each_step_and_the_highest_passing_rate() {
     let [pass, fail] = [(11.3, Status::Pass), (16.0, Status::Fail)];
     let expected = [(8.0, Status::Pass), pass, pass, pass, fail, fail, fail];
     assert_eq!(step_results(&report), expected);
+
+    // An interrupted step has no result.
+    let mut interrupted = report.clone();
+    interrupted
+        .metrics
+        .retain(|metric| metric.name != "lowest_rate_missed");
+    assert_eq!(step_results(&interrupted), expected[..4]);
 
     let step = |name, result, reason| {
         let labels = [("step", name), ("result", result), ("reason", reason)];
