@@ -48,7 +48,7 @@ pub(crate) const BENCHMARK_PASSED: &str = "benchmark/passed";
 pub(crate) const BENCHMARK_FAILED: &str = "benchmark/failed";
 
 /// True if the thresholds determined the result of a concluded report, so that its message only summarises them.
-pub(crate) fn is_decided_by_thresholds(report: &Report) -> bool {
+pub fn is_decided_by_thresholds(report: &Report) -> bool {
     threshold_failure(&report.thresholds)
         .or_else(|| threshold_success(&report.thresholds))
         .is_some_and(|(outcome, message)| report.answer == Answer::new(outcome, message))

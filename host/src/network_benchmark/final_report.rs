@@ -73,6 +73,9 @@ fn explain_tolerances(
     mut report: report::Report,
     checks: &[net::ToleranceCheck],
 ) -> report::Report {
+    if overall_result::is_decided_by_thresholds(&report) {
+        report.answer.message.clear();
+    }
     // The tolerances are the last thresholds.
     for (threshold, check) in report.thresholds.iter_mut().rev().zip(checks.iter().rev()) {
         threshold.reason = describe_outcome(check);

@@ -98,7 +98,7 @@ fn summary_lists_pairs_if_matrix_is_too_wide() {
     }
     let text = summary_text(&conclude_with(&run, "pod within 10% of host"));
     assert!(
-        text.contains("  a → w9          1.00 s\n  a → w10         1.00 s\n"),
+        text.contains("  a → w9            1.00 s\n  a → w10           1.00 s\n"),
         "{text}"
     );
 }
