@@ -127,7 +127,7 @@ fn test_metrics_measurement_scrapes_kubelets_and_schedulers() {
     let dry_run = kperf
         .run(&[&run[..], &["--dry-run"]].concat())
         .assert_exit_code(0);
-    assert!(!dry_run.stdout.contains(ssh_warning), "{}", dry_run.stdout);
+    assert!(!dry_run.text().contains(ssh_warning), "{}", dry_run.stdout);
 
     let _ = kperf
         .run(&["run", "install.yml", "--keep", "--server", &url])
@@ -135,7 +135,7 @@ fn test_metrics_measurement_scrapes_kubelets_and_schedulers() {
     let output = kperf.run(&run).assert_exit_code(3);
     assert!(output.stderr.contains(ssh_warning), "{}", output.stderr);
     let violation = "kube-system/etcd uses 0.25 cores, which exceeds the threshold of 0.2";
-    assert!(output.stdout.contains(violation), "{}", output.stdout);
+    assert!(output.text().contains(violation), "{}", output.stdout);
     let usage = json!([{"Name": "kube-system/etcd", "CPU": 0.25, "Mem": 7}]);
     assert_eq!(document(&kperf, "ResourceUsageSummary")["99"], usage);
     let latencies = document(&kperf, "SchedulingMetrics")["e2eSchedulingLatency"].take();

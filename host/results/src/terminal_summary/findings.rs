@@ -20,7 +20,7 @@ const DETAIL_CODES: [&str; 4] = [
     "merge/verdict",
 ];
 /// A longer note from a plugin is a listing, such as the slowest pods, which only a verbose summary shows.
-const MAX_PLUGIN_NOTE_CHARS: usize = 150;
+const MAX_PLUGIN_NOTE_CHARS: usize = 300;
 
 const MAX_WARNINGS: usize = 10;
 const MAX_NOTES: usize = 5;
@@ -28,7 +28,9 @@ const MAX_NOTES: usize = 5;
 pub(super) fn write_report_findings(report: &Report, out: &mut Layout) {
     let conclusions = conclusions(report);
     let findings = report.findings.iter().filter(|finding| {
-        finding.code != INCONCLUSIVE && !conclusions.contains(&finding.message.as_str())
+        // A conclusion often quotes the error that caused it.
+        let is_quoted = |conclusion: &&str| conclusion.ends_with(&finding.message);
+        finding.code != INCONCLUSIVE && !conclusions.iter().any(is_quoted)
     });
     write_findings(findings, out);
     let has_measurements = !report.phases.is_empty() || !report.distributions.is_empty();

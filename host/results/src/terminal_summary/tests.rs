@@ -278,7 +278,7 @@ fn large_report_is_abridged_unless_verbose() {
     report.findings = vec![report::Finding::warning("c", "word ".repeat(30)); 100];
     report
         .findings
-        .push(report::Finding::info("listing", "slowest ".repeat(30)));
+        .push(report::Finding::info("listing", "slowest ".repeat(50)));
     let (text, verbose) = (render(&report), render_report(&report, VERBOSE));
     assert!(text.lines().count() < 100, "{text}");
     assert!(text.contains("\n  (188 more with -v)\n"), "{text}");
