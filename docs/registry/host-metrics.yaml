@@ -6,7 +6,7 @@
   by: [host]
   in: [series]
   notes: >-
-    To select [one request type](../guides/thresholds.md#set-a-threshold-on-one-kind-of-request), put its series
+    To select [one request type](../guides/thresholds.md#set-a-threshold-on-one-request-type), put its series
     name before `response`, `service` or `errors`. `errors` takes the statistic `ratio` or `count`.
   metrics:
     - {name: response, unit: distribution, prometheus: kperf_response_time_seconds, meaning: "Time from the scheduled send to the last byte. Covers successes, and timeouts with at least their deadline."}
