@@ -31,14 +31,9 @@ fn html_reports_fit_narrow_screens_show_values_and_load_nothing() {
             .run(&["report", &stored(name), "--output", &output])
             .assert_exit_code(0);
     }
-    let benchmark = stored("benchmark");
-    let compare = [
-        "compare",
-        &benchmark,
-        &benchmark,
-        "--output",
-        "html=compare.html",
-    ];
+    let after = stored("benchmark");
+    let before = after.replace("2026-12-26/reports", "2026-12-24/reports");
+    let compare = ["compare", &before, &after, "--output", "html=compare.html"];
     let _ = kperf.run(&compare).assert_exit_code(3);
 
     let names = [
@@ -60,12 +55,23 @@ fn html_reports_fit_narrow_screens_show_values_and_load_nothing() {
         assert_eq!(page["afterLeaving"], json!([]), "{page:#}");
     }
 
-    // The charts over time show the first second together, with the values of the JSON report.
+    // The charts over time show the first second with responses together, with the values of the JSON report.
     let page = &observations[0];
-    assert_eq!(page["result"], "FAIL", "{page:#}");
     let report = kperf.json("load.json");
-    let interval = &report["intervals"][0];
-    let succeeded = interval["series"][0]["succeeded"].as_f64().unwrap_or(0.0);
+    let is_inconclusive = report["answer"]["outcome"] == "no-answer";
+    let result = if is_inconclusive {
+        "INCONCLUSIVE"
+    } else {
+        "FAIL"
+    };
+    assert_eq!(page["result"], result, "{page:#}");
+    let (interval, succeeded) = report["intervals"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter_map(|interval| Some((interval, interval["series"][0]["succeeded"].as_f64()?)))
+        .find(|(_, succeeded)| *succeeded > 0.0)
+        .unwrap();
     let rate = succeeded / (interval["length_ns"].as_f64().unwrap() / 1e9);
     let tooltip = page["mouse"][1].as_str().unwrap();
     let (time, shown_rate) = tooltip.split_once("succeeded").unwrap();

@@ -22,7 +22,7 @@ pub(crate) struct Chart {
     /// Unit of the y axis, as in a report.
     pub(crate) unit: &'static str,
     pub(crate) lines: Vec<Line>,
-    /// Horizontal lines, with their labels.
+    /// Horizontal lines, with their legend entries.
     pub(crate) thresholds: Vec<(f64, String)>,
     /// Vertical lines, with their labels.
     pub(crate) markers: Vec<(f64, String)>,

@@ -47,15 +47,14 @@ impl Render for Chart {
                 figcaption {
                     strong { (self.title) @if plot.y.is_log { " " small { "log scale" } } }
                     (self.legend())
+                    @for (_, label) in &thresholds { span.key { i.swatch.threshold {} (label) } }
                 }
                 div.plot.labelled[has_top_labels] tabindex="0" {
                     @for band in &self.bands { (plot.band(band)) }
                     @for tick in &plot.y.ticks {
                         div.y-tick style=(plot.bottom(*tick)) { span { (format_tick(*tick, self.unit)) } }
                     }
-                    @for (index, (limit, label)) in thresholds.iter().enumerate() {
-                        div.threshold.alternate[index % 2 == 1] style=(plot.bottom(*limit)) { span { (label) } }
-                    }
+                    @for (limit, _) in &thresholds { div.threshold style=(plot.bottom(*limit)) {} }
                     @for (x, label) in &self.markers {
                         // Shifting the label by its position keeps it inside the plot.
                         @let shift = format!("translate:-{:.0}%", plot.x.percent(*x));
@@ -101,10 +100,7 @@ impl Chart {
     }
 
     fn y_scale(&self, thresholds: &[&(f64, String)]) -> Scale {
-        // Leave space for the label above a threshold.
-        let limits = thresholds
-            .iter()
-            .flat_map(|(limit, _)| [*limit, limit * 1.1]);
+        let limits = thresholds.iter().map(|(limit, _)| *limit);
         let values: Vec<f64> = self.points().map(|(_, y)| y).chain(limits).collect();
         if self.unit == SECONDS {
             Scale::latency(&values, STEPS)

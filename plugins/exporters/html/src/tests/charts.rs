@@ -118,8 +118,12 @@ fn latency_chart_has_threshold_line_log_scale_and_wall_clock_times() {
     let names: Vec<&str> = chart.lines.iter().map(|line| &*line.name).collect();
     assert_eq!(names, ["p50", "p90", "p95", "p99"]);
     // The axis runs from 2 ms to 5 s.
-    let threshold = r#"style="bottom:50.0%"><span>response p95 &lt; 100ms<"#;
-    let parts = [threshold, "log scale", "01:00:04<small>4 s<"];
+    let parts = [
+        r#"class="threshold" style="bottom:50.0%""#,
+        "</i>response p95 &lt; 100ms</span>",
+        "log scale",
+        "01:00:04<small>4 s<",
+    ];
     assert_contains(&render_html(report, Vec::new()), &parts);
 }
 
@@ -160,7 +164,7 @@ fn search_marks_each_step_and_the_highest_passing_rate() {
         "failed at 16 req/s",
         r#"<td>11.3/s</td><td class="fail">FAIL</td>"#,
         ">too slow</td>",
-        "<span>response p99 &lt; 1s</span>",
+        "</i>response p99 &lt; 1s</span>",
     ];
     assert_contains(&render_html(report, Vec::new()), &parts);
 }
