@@ -115,7 +115,7 @@ pub fn assert_patches_cannot_cause_deletion(kperf: &Kperf, kubeconfig: &str) {
         "add --grant 'delete:configmaps@bystander'",
         "add --grant 'create:namespaces@bystander'",
         "add --grant 'delete:namespaces@bystander'",
-        "deleted 1 configmap, ",
+        "deleted 1 configmap\n",
     ]);
     // A later `cleanup` must not find anything to delete either.
     kperf.assert_no_leftovers(kubeconfig, Some(&output.run_id()));
