@@ -383,7 +383,7 @@ const ATTACKS: &[Attack] = &[
             fixture.kperf.run(&["plugin", "inspect", &plugin])
         },
         code: 0,
-        message: "get:nodes  (get nodes in the whole cluster)",
+        message: "get:nodes (get nodes in the whole cluster)",
     },
     Attack {
         description: "A generator injects a Markdown image and link into a CI job summary through a series name",

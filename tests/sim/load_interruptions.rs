@@ -25,7 +25,11 @@ fn load_with_request_total_stops_when_outage_exceeds_max_outage_flag() {
     let kperf = kperf!();
     let flags = ["--rate=500", "--total=1000000", "--max-outage=1s"];
     let mut load = start_load_and_stop_server(&kperf, &flags);
-    let _ = load.wait().assert_exit_code(4);
+    let stdout = load.wait().assert_exit_code(4).stdout;
+    assert!(
+        stdout.ends_with("\nRESULT: ERROR (cannot use the target, exit code 4)\n"),
+        "{stdout}"
+    );
     let report = kperf.json("r.json");
     assert_matches_schema(&report);
     assert_eq!(report["ended"], "interrupted");

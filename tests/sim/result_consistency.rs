@@ -33,7 +33,21 @@ fn assert_consistent(kperf: &Kperf, code: i32, outcome: &str, arguments: &[&str]
     let junit_passed = !junit.contains("<failure");
     assert_eq!(junit_passed, code == 0, "{junit}");
     let message = result["message"].as_str().unwrap();
-    assert!(run_output.text().contains(message), "{}", run_output.stdout);
+    let word = match outcome {
+        "measured" => "COMPLETED",
+        "passed" => "PASS",
+        "missed" => "FAIL",
+        "no-answer" => "INCONCLUSIVE",
+        _ => "ERROR",
+    };
+    let last_line = run_output.stdout.lines().last().unwrap();
+    assert!(
+        last_line.starts_with(&format!("RESULT: {word}")),
+        "{run_output:?}"
+    );
+    // The summary has threshold rows instead of a message about thresholds.
+    let is_explained = run_output.text().contains(message) || last_line.contains("threshold");
+    assert!(is_explained, "{}", run_output.stdout);
     // Skip the first letter, which the HTML report capitalises.
     let html_message = message.get(1..).unwrap_or_default().replace('<', "&lt;");
     assert!(read("r.html").contains(&html_message), "{message}");
