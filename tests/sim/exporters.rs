@@ -206,7 +206,7 @@ fn report_on_stdout_moves_summary_to_stderr() {
         .assert_exit_code(0);
     let report: Value = serde_json::from_str(&output.stdout).unwrap();
     assert_eq!(report["overall"]["sent"], 10);
-    output.assert_stderr_contains(&["10 sent, 10 succeeded", "\nload generator "]);
+    output.assert_stderr_contains(&["10 sent, 10 succeeded", "\nLoad generator "]);
     kperf
         .run(&[
             "run",
