@@ -92,8 +92,7 @@ fn merge_sums_counters_and_combines_percentiles() {
         "3 runners, start skew",
         "a.json",
         "c.json.gz",
-        "all phases",
-        "270 sent",
+        "Requests 270 sent",
         "different servers",
         "Thresholds PASS ",
     ] {

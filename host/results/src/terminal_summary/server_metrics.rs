@@ -101,6 +101,13 @@ pub(super) fn single_latency(report: &report::Report, quantiles: &[f64]) -> Opti
 /// Writes the server-side latencies by request type, and those of etcd.
 pub(super) fn write_tables(report: &report::Report, out: &mut Layout) {
     let metrics = Metrics(&report.metrics);
+    // A merged report may have these metrics once per runner, and their quantiles cannot be combined.
+    let is_per_runner = |metric: &report::Metric| {
+        metric.label("runner").is_some() || metric.label("of_runners").is_some()
+    };
+    if metrics.named("server_requests").any(is_per_runner) {
+        return;
+    }
     let has_several_types = metrics.named("server_requests").count() > 1;
     if out.is_verbose() || has_several_types && !is_benchmark(report) {
         let rows = metrics.named("server_requests").map(|requests| {
