@@ -96,13 +96,11 @@ fn inconclusive_or_invalid_search_reports_the_reason() {
     let expected = "inconclusive: even the lowest step, ";
     assert!(run.text().contains(expected), "{}", run.stdout);
 
-    // This metric would not be measured at any other rate either.
+    // No step would measure this metric, so the search does not start.
     let run = kperf
         .run(&[&GETS[..], &short, &["--threshold", "pod_startup p50 < 1s"]].concat())
         .assert_exit_code(2);
-    let expected =
-        "threshold `pod_startup p50 < 1s` uses a metric that this search does not measure";
-    assert!(run.text().contains(expected), "{}", run.stdout);
+    run.assert_stderr_contains(&["threshold `pod_startup p50 < 1s` can never pass"]);
 
     let invalid_threshold = ["--sim", "--threshold", "response p50 much"];
     let _ = kperf

@@ -30,7 +30,7 @@ impl UnknownPlugin {
         }
     }
 
-    /// The closest name, or else the shortest names that contain the unknown name.
+    /// The closest name, or else the shortest names that contain the unknown name or a similar word.
     fn suggestions(&self) -> Vec<&'static str> {
         let mut names: Vec<&'static str> = kperf_plugins::all()
             .iter()
@@ -45,7 +45,9 @@ impl UnknownPlugin {
         if let Some(closest) = closest_match(&name, names.iter().copied()) {
             return vec![closest];
         }
-        names.retain(|candidate| name.len() > 2 && candidate.contains(&name));
+        let words = names.iter().copied().flat_map(|name| name.split('_'));
+        let part = closest_match(&name, words.filter(|word| word.len() > 4)).unwrap_or(&name);
+        names.retain(|candidate| part.len() > 2 && candidate.contains(part));
         names.sort_by_key(|candidate| candidate.len());
         names.truncate(MAX_SUGGESTIONS);
         names
