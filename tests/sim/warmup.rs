@@ -61,7 +61,7 @@ fn warmup_fails_if_pool_or_namespace_already_exists() {
         "warmup --nodes 2 --pods 5 --runners 1 --total 20 --core-warmup-ready-threshold 1000";
     let assert_fails = |reason: &str| {
         let output = user.run(warmup).assert_exit_code(5);
-        assert!(output.stdout.contains(reason), "{}", output.stdout);
+        assert!(output.text().contains(reason), "{}", output.stdout);
     };
     user.run("vc nodepool add warmup --nodes=3")
         .assert_exit_code(0);

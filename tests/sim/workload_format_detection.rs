@@ -170,12 +170,7 @@ fn handles_duplicate_keys_like_kube_burner() {
     write_job(&kperf, "qps: 7\n");
     let assert_validate = |code: i32, expected: &str| {
         let output = kperf.run(&["validate", "job.yml"]).assert_exit_code(code);
-        let message = if code == 0 {
-            output.text()
-        } else {
-            output.stderr.clone()
-        };
-        assert!(message.contains(expected), "{output:?}");
+        assert!(output.text().contains(expected), "{output:?}");
     };
     assert_validate(
         2,
