@@ -95,7 +95,7 @@ pub fn print(text: &str, on_stderr: bool) -> Result<(), ExitError> {
     print_sanitised(&text::printable(text), on_stderr)
 }
 
-/// Like [`print`], for text whose only control characters are this program's own colours.
+/// Like [`print()`], for text whose only control characters are this program's own colours.
 fn print_sanitised(text: &str, on_stderr: bool) -> Result<(), ExitError> {
     let text = neutralise_ci_commands(text);
     if on_stderr {
