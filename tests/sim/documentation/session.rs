@@ -186,7 +186,7 @@ impl Session {
         }
         let started = Instant::now();
         let output = ChildProcess::start(shell).wait();
-        println!(
+        eprintln!(
             "{:5.1} s  {}",
             started.elapsed().as_secs_f64(),
             command.script
@@ -210,7 +210,7 @@ impl Session {
             command.exit_code, output.code
         );
         if is_noise {
-            println!(
+            eprintln!(
                 "tolerated on a busy machine: {}: {mismatch}",
                 command.script
             );
@@ -237,6 +237,7 @@ impl Session {
             .args(["-ec", script])
             .current_dir(self.kperf.dir())
             .stdin(Stdio::null())
+            .env("TMPDIR", self.kperf.dir())
             .env("PATH", env::join_paths(path).unwrap());
         shell
     }
