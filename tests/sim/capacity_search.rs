@@ -66,7 +66,7 @@ fn distributed_search_does_not_warn_about_requests_dropped_above_capacity() {
     let threshold = ["--threshold", "response p50 < 100ms"];
     let runners = ["--runners", "2", "--local", "--output", "json=r.json"];
     let run = kperf.run(&[&GETS[..], &sim, &steps, &threshold, &runners].concat());
-    assert!(matches!(run.code, Some(0 | 3)), "{}", run.stderr);
+    assert!(matches!(run.code, Some(0 | 3)), "{run:?}");
     let report = kperf.json("r.json");
     assert_no_dropped_requests_finding(&report);
 }
