@@ -70,7 +70,13 @@ fn dependencies_are_confined_to_their_layers() {
             "{word}"
         );
     }
-    for crate_directory in ["engine", "request", "results", "../sdk/text"] {
+    for crate_directory in [
+        "engine",
+        "request",
+        "results",
+        "../sdk/run-result",
+        "../sdk/text",
+    ] {
         let manifest =
             fs::read_to_string(host_directory().join(crate_directory).join("Cargo.toml")).unwrap();
         for dependency in ["kube", "kperf-cluster", "kperf-runtime", "clap"] {
