@@ -141,6 +141,9 @@ fn severity_for(value: f64, degraded: f64, saturated: f64) -> Option<Severity> {
 /// The engine's send lag and its possible contribution to the measured latencies. Waits for an idle client are
 /// excluded.
 struct SendLag {
+    /// The p99 as the report has it.
+    measured_p99: Duration,
+    /// The part of the p99 that exceeds one tick.
     p99: Duration,
     /// The largest fraction of a measured latency that may be caused by the engine's own lag.
     overhead: f64,
@@ -152,11 +155,9 @@ impl SendLag {
         let has_enough_samples = |histogram: &&TimeHistogram| histogram.len() >= limit::MIN_SAMPLES;
         let lag = sum(result.shards.iter().map(|shard| &shard.send_lag));
         let lag = Some(&lag).filter(has_enough_samples)?;
-        let lag_at = |q| {
-            let quantile = Duration::from_nanos(lag.quantile(q).unwrap_or_default());
-            // Ticks delay requests by design, so up to one tick does not count as lag.
-            quantile.saturating_sub(tick)
-        };
+        let measured_at = |q| Duration::from_nanos(lag.quantile(q).unwrap_or_default());
+        // Ticks delay requests by design, so up to one tick does not count as lag.
+        let lag_at = |q| measured_at(q).saturating_sub(tick);
         let per_series = result.series.iter().map(|series| &series.service_time);
         let overall = sum(per_series.clone());
         let overheads = per_series
@@ -172,6 +173,7 @@ impl SendLag {
                     })
             });
         Some(Self {
+            measured_p99: measured_at(0.99),
             p99: lag_at(0.99),
             overhead: overheads.reduce(f64::max).unwrap_or(1.0),
         })
@@ -192,7 +194,7 @@ impl SendLag {
             message: format!(
                 "requests were sent late (send lag p99 {:.1} ms) because the load generator's machine is too busy; free one CPU \
                  core per thread, or lower the rate",
-                self.p99.as_secs_f64() * 1e3
+                self.measured_p99.as_secs_f64() * 1e3
             ),
         })
     }
