@@ -282,7 +282,7 @@ fn from_auth_error(info: &AuthInfo, origin: &str, error: &AuthError) -> TargetEr
                 .chars()
                 .take_while(char::is_ascii_alphanumeric)
                 .collect();
-            format!("could not get credentials ({kind})")
+            format!("could not get credentials (kube client error {kind}); check that kubectl can authenticate with this context")
         }
     };
     credentials_error(info, origin, reason)

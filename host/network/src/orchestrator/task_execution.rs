@@ -156,7 +156,7 @@ impl ActiveRun {
             .info(&key.server)
             .and_then(|info| info.host(&key.path))
             .ok_or_else(|| {
-                plan_error("the server-side worker no longer has an address on this network path")
+                plan_error(&format!("cannot start the test: worker {} no longer has an address for the network path {}", key.server, key.path))
             })?
             .to_owned();
         let tool = self

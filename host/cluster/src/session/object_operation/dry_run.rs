@@ -57,7 +57,7 @@ impl Session {
             self.authorize_resource(Verb::Delete, resource, "", namespace, name)
                 .map_err(|denied| ApiFailure {
                     message: format!(
-                        "adding an owner reference to {object} requires permission to delete the object, because it would be deleted with its owner: {}",
+                        "adding an owner reference to {object} requires permission to delete the object, because deleting the owner would garbage-collect the object: {}",
                         denied.message
                     ),
                     ..denied
