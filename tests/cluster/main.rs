@@ -31,7 +31,7 @@ mod network_benchmarks;
 mod network_launch;
 mod node_pools;
 mod oci_registry;
-mod pod_exec;
+mod pod_exec_measurements;
 mod prometheus;
 mod pushgateway;
 mod runner_groups;

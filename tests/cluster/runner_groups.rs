@@ -10,7 +10,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kperf_control_plane::Client;
 use kperf_tests::{
     Kperf, ProcessOutput, eventually, kperf,
-    runner_group_helpers::{assert_start_offsets, find_runner_processes, write_mixed_example},
+    runner_group_fixtures::{assert_start_offsets, find_runner_processes, write_mixed_example},
     send_signal,
 };
 use serde_json::{Value, json};

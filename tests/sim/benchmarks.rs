@@ -1,6 +1,6 @@
 //! Benchmarks against the simulator: their measurements, their permissions, and cleanup however they end.
 
-mod facts;
+mod environment_facts;
 mod file_access;
 mod kubevirt_density;
 mod permissions;

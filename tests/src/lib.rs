@@ -12,11 +12,11 @@
 
 mod cluster_command_runner;
 pub mod data_command_checks;
-pub mod generated;
+pub mod generated_file_checks;
 pub mod process_memory;
 pub mod public_interface;
 pub mod report_assertions;
-pub mod runner_group_helpers;
+pub mod runner_group_fixtures;
 pub mod tenant_isolation_checks;
 
 use std::{

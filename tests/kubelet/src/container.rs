@@ -16,7 +16,7 @@ use nix::{
 };
 use serde_json::Value;
 
-use crate::{api_helpers, container_env::Variables};
+use crate::{container_env::Variables, kube_api};
 
 /// The initial restart delay, which doubles with each restart, and the maximum delay. Kubernetes uses 10 s and 5 min.
 const RESTART_BACKOFF: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(10));
@@ -80,7 +80,7 @@ impl Container {
     }
 
     pub(crate) fn name(&self) -> &str {
-        api_helpers::text(&self.spec["name"])
+        kube_api::text(&self.spec["name"])
     }
 
     pub(crate) fn set_waiting(&mut self, reason: &str, message: impl Into<String>) {
@@ -92,24 +92,22 @@ impl Container {
 
     /// If the container can never start, returns the reason and message that a real kubelet would report.
     pub(crate) fn permanent_error(&self) -> Option<(&'static str, String)> {
-        let image = api_helpers::text(&self.spec["image"]);
+        let image = kube_api::text(&self.spec["image"]);
         let registry = image.split(['/', ':']).next().unwrap_or_default();
         if registry.ends_with(".invalid") {
             let message = format!("failed to pull image {image:?}: {registry}: no such host");
             return Some(("ErrImagePull", message));
         }
-        api_helpers::list(&self.spec["command"])
-            .is_empty()
-            .then(|| {
-                let message = "no command specified, and the test kubelet ignores images";
-                ("CreateContainerError", message.to_owned())
-            })
+        kube_api::list(&self.spec["command"]).is_empty().then(|| {
+            let message = "no command specified, and the test kubelet ignores images";
+            ("CreateContainerError", message.to_owned())
+        })
     }
 
     /// Starts the container. If the command cannot be executed, the container terminates immediately, as in a container
     /// runtime.
     pub(crate) fn start(&mut self, invocation: &Invocation, log: &Path, directory: &Path) {
-        let started = api_helpers::now();
+        let started = kube_api::now();
         self.log = log.to_owned();
         match spawn(invocation, log, directory) {
             Ok(process) => {
@@ -138,7 +136,7 @@ impl Container {
         self.process = None;
         let started = match &self.state {
             State::Running { since } => since.clone(),
-            _ => api_helpers::now(),
+            _ => kube_api::now(),
         };
         let code = exit_code(status);
         self.set_terminated(Exit {
@@ -150,7 +148,7 @@ impl Container {
                 self.termination_message()
             },
             started,
-            finished: api_helpers::now(),
+            finished: kube_api::now(),
         });
         true
     }

@@ -6,7 +6,7 @@ use anyhow::{Context as _, bail};
 use kperf_control_plane::Client;
 use serde_json::Value;
 
-use crate::{api_helpers, volumes};
+use crate::{kube_api, volumes};
 
 pub(crate) type Variables = BTreeMap<String, String>;
 
@@ -17,10 +17,10 @@ pub(crate) fn variables(
     container: &Value,
     base: Variables,
 ) -> anyhow::Result<Variables> {
-    let namespace = api_helpers::text(&pod["metadata"]["namespace"]);
+    let namespace = kube_api::text(&pod["metadata"]["namespace"]);
     let mut variables = base;
-    for source in api_helpers::list(&container["envFrom"]) {
-        let prefix = api_helpers::text(&source["prefix"]);
+    for source in kube_api::list(&container["envFrom"]) {
+        let prefix = kube_api::text(&source["prefix"]);
         for (key, resource) in [("configMapRef", "configmaps"), ("secretRef", "secrets")] {
             let Some(name) = source[key]["name"].as_str() else {
                 continue;
@@ -31,13 +31,13 @@ pub(crate) fn variables(
             }
         }
     }
-    for variable in api_helpers::list(&container["env"]) {
-        let name = api_helpers::text(&variable["name"]);
+    for variable in kube_api::list(&container["env"]) {
+        let name = kube_api::text(&variable["name"]);
         let value = if variable["valueFrom"].is_object() {
             resolve_value_from(client, pod, &variable["valueFrom"])
                 .with_context(|| format!("variable {name:?}"))?
         } else {
-            Some(expand(api_helpers::text(&variable["value"]), &variables))
+            Some(expand(kube_api::text(&variable["value"]), &variables))
         };
         if let Some(value) = value {
             variables.insert(name.to_owned(), value);
@@ -54,7 +54,7 @@ fn resolve_value_from(
     if let Some(path) = source["fieldRef"]["fieldPath"].as_str() {
         return downward_api_field(pod, path).map(Some);
     }
-    let namespace = api_helpers::text(&pod["metadata"]["namespace"]);
+    let namespace = kube_api::text(&pod["metadata"]["namespace"]);
     for (kind, resource) in [
         ("configMapKeyRef", "configmaps"),
         ("secretKeyRef", "secrets"),
@@ -64,7 +64,7 @@ fn resolve_value_from(
             continue;
         };
         let optional = source["optional"] == true;
-        let key = api_helpers::text(&source["key"]);
+        let key = kube_api::text(&source["key"]);
         let mut data = volumes::read_data(client, namespace, resource, name, optional)?;
         return match data.remove(key) {
             Some(bytes) => Ok(Some(String::from_utf8(bytes)?)),
@@ -86,7 +86,7 @@ pub(crate) fn downward_api_field(pod: &Value, path: &str) -> anyhow::Result<Stri
             .strip_prefix(prefix)
             .and_then(|rest| rest.strip_prefix("['")?.strip_suffix("']"))
         {
-            return Ok(api_helpers::text(&values[key]).to_owned());
+            return Ok(kube_api::text(&values[key]).to_owned());
         }
     }
     let value = match path {
@@ -99,7 +99,7 @@ pub(crate) fn downward_api_field(pod: &Value, path: &str) -> anyhow::Result<Stri
         "status.hostIP" | "status.hostIPs" => &pod["status"]["hostIP"],
         _ => bail!("the test kubelet does not support the field path {path:?}"),
     };
-    Ok(api_helpers::text(value).to_owned())
+    Ok(kube_api::text(value).to_owned())
 }
 
 /// Replaces `$(NAME)` if the variable is defined, and unescapes `$$` to `$`.

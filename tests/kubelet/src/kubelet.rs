@@ -21,8 +21,8 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::{
-    api_helpers,
     ip_allocation::AddressBlock,
+    kube_api,
     node::{self, Node, Nodes},
     pod,
     pod_watch::{self, Event},
@@ -225,7 +225,7 @@ impl Dispatcher {
     }
 
     fn on_change(&mut self, pod: &Value) {
-        let name = api_helpers::text(&pod["spec"]["nodeName"]);
+        let name = kube_api::text(&pod["spec"]["nodeName"]);
         let Some(node) = self.nodes.iter().find(|node| node.name == name) else {
             return;
         };
@@ -243,7 +243,7 @@ impl Dispatcher {
     fn spawn_worker(&self, pod: &Value, node: Ipv4Addr) -> PodWorker {
         let (commands, inbox) = mpsc::channel();
         let (shared, pod) = (Arc::clone(&self.shared), pod.clone());
-        let text = |key: &str| api_helpers::text(&pod["metadata"][key]).to_owned();
+        let text = |key: &str| kube_api::text(&pod["metadata"][key]).to_owned();
         let name = (text("namespace"), text("name"));
         let thread = thread::spawn(move || pod::run(&shared, pod, node, &inbox));
         PodWorker {
@@ -261,5 +261,5 @@ impl Dispatcher {
 }
 
 fn uid(pod: &Value) -> &str {
-    api_helpers::text(&pod["metadata"]["uid"])
+    kube_api::text(&pod["metadata"]["uid"])
 }

@@ -41,10 +41,10 @@
 //!
 //! Logs are files that outlive their pods (see [`Kubelet::log`]). They are not available through the API server.
 
-mod api_helpers;
 mod container;
 mod container_env;
 mod ip_allocation;
+mod kube_api;
 mod kubelet;
 mod node;
 mod path_rewriting;

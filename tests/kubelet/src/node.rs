@@ -13,8 +13,8 @@ use kperf_control_plane::Client;
 use serde_json::{Value, json};
 
 use crate::{
-    api_helpers::{self, PatchType},
     ip_allocation::AddressBlock,
+    kube_api::{self, PatchType},
 };
 
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
@@ -102,7 +102,7 @@ pub(crate) fn register(
                 "spec": {
                     "holderIdentity": node.name,
                     "leaseDurationSeconds": 40,
-                    "renewTime": api_helpers::now_micro(),
+                    "renewTime": kube_api::now_micro(),
                 },
             });
             for (path, object) in [(LEASES, &lease), ("/api/v1/nodes", &object)] {
@@ -123,7 +123,7 @@ pub(crate) fn wait_until_schedulable(client: &Client, nodes: &[Node]) -> anyhow:
         let path = format!("/api/v1/nodes/{}", node.name);
         loop {
             let object = client.get(&path)?.error_for_status()?.json();
-            let is_tainted = api_helpers::list(&object["spec"]["taints"])
+            let is_tainted = kube_api::list(&object["spec"]["taints"])
                 .iter()
                 .any(|taint| taint["key"] == "node.kubernetes.io/not-ready");
             if !is_tainted {
@@ -142,9 +142,9 @@ pub(crate) fn wait_until_schedulable(client: &Client, nodes: &[Node]) -> anyhow:
 
 pub(crate) fn renew_leases(client: &Client, nodes: &[Node]) -> anyhow::Result<()> {
     for node in nodes {
-        let renewed = json!({"spec": {"renewTime": api_helpers::now_micro()}});
+        let renewed = json!({"spec": {"renewTime": kube_api::now_micro()}});
         let path = format!("{LEASES}/{}", node.name);
-        api_helpers::patch(client, &path, PatchType::Merge, &renewed)?.error_for_status()?;
+        kube_api::patch(client, &path, PatchType::Merge, &renewed)?.error_for_status()?;
     }
     Ok(())
 }
@@ -162,7 +162,7 @@ fn node_object(node: &Node, nodes: &Nodes, zone: &str) -> Value {
     for (key, value) in &nodes.labels {
         labels[key.as_str()] = json!(value);
     }
-    let now = api_helpers::now();
+    let now = kube_api::now();
     let condition = |kind: &str, status: &str, reason: &str| {
         json!({
             "type": kind, "status": status, "reason": reason,

@@ -15,9 +15,9 @@ use anyhow::Context as _;
 use serde_json::{Value, json};
 
 use crate::{
-    api_helpers::{self, PatchType},
     container::{Container, Invocation},
     container_env::{self, Variables},
+    kube_api::{self, PatchType},
     kubelet::{POLL_INTERVAL, PodCommand, Shared},
     service_dns,
     status::{self, Placement},
@@ -85,7 +85,7 @@ impl<'a> Pod<'a> {
         object["status"]["podIP"] = json!(address);
         object["status"]["hostIP"] = json!(node);
         let containers = |key: &str| {
-            api_helpers::list(&object["spec"][key])
+            kube_api::list(&object["spec"][key])
                 .iter()
                 .map(Container::new)
                 .collect()
@@ -95,15 +95,15 @@ impl<'a> Pod<'a> {
             placement: Placement {
                 host_ip: node,
                 pod_ip: address,
-                started: api_helpers::now(),
+                started: kube_api::now(),
             },
-            directory: shared.pod_directory(api_helpers::text(&object["metadata"]["uid"])),
+            directory: shared.pod_directory(kube_api::text(&object["metadata"]["uid"])),
             volumes: None,
             init: containers("initContainers"),
             main: containers("containers"),
             reported_status: Value::Null,
             already_finished: matches!(
-                api_helpers::text(&object["status"]["phase"]),
+                kube_api::text(&object["status"]["phase"]),
                 "Succeeded" | "Failed"
             ),
             object,
@@ -113,8 +113,8 @@ impl<'a> Pod<'a> {
     fn name(&self) -> (&str, &str) {
         let metadata = &self.object["metadata"];
         (
-            api_helpers::text(&metadata["namespace"]),
-            api_helpers::text(&metadata["name"]),
+            kube_api::text(&metadata["namespace"]),
+            kube_api::text(&metadata["name"]),
         )
     }
 
@@ -284,8 +284,8 @@ impl<'a> Pod<'a> {
             |text: &str| service_dns::resolve(client, &self.object, &mounts.rewrite(text));
         let argv = ["command", "args"]
             .into_iter()
-            .flat_map(|key| api_helpers::list(&container[key]))
-            .map(|word| localise(&container_env::expand(api_helpers::text(word), &variables)))
+            .flat_map(|key| kube_api::list(&container[key]))
+            .map(|word| localise(&container_env::expand(kube_api::text(word), &variables)))
             .collect::<anyhow::Result<_>>()?;
         // Only values from the manifest contain container paths. The base variables already have host paths.
         let base = self.base_variables();
@@ -357,7 +357,7 @@ impl<'a> Pod<'a> {
             return;
         }
         let path = format!("{}/status", self.path());
-        let result = api_helpers::patch(&self.shared.client, &path, PatchType::Strategic, &status)
+        let result = kube_api::patch(&self.shared.client, &path, PatchType::Strategic, &status)
             .and_then(kperf_control_plane::ApiResponse::error_for_status);
         match result {
             Ok(_) => self.reported_status = comparable,
@@ -403,7 +403,7 @@ impl<'a> Pod<'a> {
                 "kind": "DeleteOptions", "apiVersion": "v1", "gracePeriodSeconds": 0,
                 "preconditions": {"uid": self.object["metadata"]["uid"]},
             });
-            match api_helpers::delete(&self.shared.client, &self.path(), &options) {
+            match kube_api::delete(&self.shared.client, &self.path(), &options) {
                 // The pod is already gone, or another pod now has its name.
                 Ok(response) if matches!(response.status, 404 | 409) => return,
                 Ok(response) if response.status < 300 => return,

@@ -10,7 +10,7 @@ use std::{
 use anyhow::bail;
 use serde_json::Value;
 
-use crate::{api_helpers, kubelet::Shared};
+use crate::{kube_api, kubelet::Shared};
 
 /// The timeout of each watch request. It also bounds how long the watch thread can outlive the kubelet.
 const WATCH_SECONDS: u64 = 2;
@@ -46,8 +46,8 @@ fn list_and_watch(shared: &Shared, events: &Sender<Event>) -> anyhow::Result<()>
         .get("/api/v1/pods")?
         .error_for_status()?
         .json();
-    let mut revision = api_helpers::text(&pods["metadata"]["resourceVersion"]).to_owned();
-    events.send(Event::Listed(api_helpers::list(&pods["items"]).to_vec()))?;
+    let mut revision = kube_api::text(&pods["metadata"]["resourceVersion"]).to_owned();
+    events.send(Event::Listed(kube_api::list(&pods["items"]).to_vec()))?;
     while !shared.stop.load(Ordering::Relaxed) {
         let path = format!(
             "/api/v1/pods?watch=true&allowWatchBookmarks=true&timeoutSeconds={WATCH_SECONDS}&resourceVersion={revision}"
@@ -60,11 +60,11 @@ fn list_and_watch(shared: &Shared, events: &Sender<Event>) -> anyhow::Result<()>
         for line in BufReader::new(response.body).lines() {
             let mut event: Value = serde_json::from_str(&line?)?;
             let object = event["object"].take();
-            let kind = api_helpers::text(&event["type"]);
+            let kind = kube_api::text(&event["type"]);
             if kind == "ERROR" {
                 bail!("{object}");
             }
-            revision = api_helpers::text(&object["metadata"]["resourceVersion"]).to_owned();
+            revision = kube_api::text(&object["metadata"]["resourceVersion"]).to_owned();
             match kind {
                 "ADDED" | "MODIFIED" => events.send(Event::Changed(object))?,
                 "DELETED" => events.send(Event::Deleted(object))?,

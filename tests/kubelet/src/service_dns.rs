@@ -4,7 +4,7 @@ use anyhow::bail;
 use kperf_control_plane::Client;
 use serde_json::Value;
 
-use crate::api_helpers;
+use crate::kube_api;
 
 const SUFFIX: &str = ".svc";
 const LONG_SUFFIX: &str = ".svc.cluster.local";
@@ -62,20 +62,20 @@ fn resolve_service(
             .iter()
             .all(|(key, value)| metadata["labels"][key] == *value);
     if selects_requester {
-        return Ok(api_helpers::text(&requester["status"]["podIP"]).to_owned());
+        return Ok(kube_api::text(&requester["status"]["podIP"]).to_owned());
     }
     let selector: Vec<String> = selector
         .iter()
-        .map(|(key, value)| format!("{}%3D{}", key.replace('/', "%2F"), api_helpers::text(value)))
+        .map(|(key, value)| format!("{}%3D{}", key.replace('/', "%2F"), kube_api::text(value)))
         .collect();
     let selector = selector.join("%2C");
     let path = format!("/api/v1/namespaces/{namespace}/pods?labelSelector={selector}");
     let pods = client.get(&path)?.error_for_status()?.json();
-    let running = api_helpers::list(&pods["items"])
+    let running = kube_api::list(&pods["items"])
         .iter()
         .find(|pod| pod["status"]["phase"] == "Running");
     match running {
-        Some(pod) => Ok(api_helpers::text(&pod["status"]["podIP"]).to_owned()),
+        Some(pod) => Ok(kube_api::text(&pod["status"]["podIP"]).to_owned()),
         None => bail!("cannot resolve {name}.{namespace}{SUFFIX}: the Service has no running pod"),
     }
 }

@@ -5,8 +5,8 @@ use std::net::Ipv4Addr;
 use serde_json::{Value, json};
 
 use crate::{
-    api_helpers,
     container::{Container, Exit, State},
+    kube_api,
 };
 
 /// A pod's host IP, pod IP and start time.
@@ -69,7 +69,7 @@ pub(crate) fn status(
             "type": kind,
             "status": if is_true { "True" } else { "False" },
             "reason": reason,
-            "lastTransitionTime": api_helpers::now(),
+            "lastTransitionTime": kube_api::now(),
         })
     };
     json!({"status": {
@@ -130,14 +130,14 @@ mod tests {
             let mut container = Container::new(&json!({"name": "c", "image": "i"}));
             container.state = match state {
                 None => State::Running {
-                    since: api_helpers::now(),
+                    since: kube_api::now(),
                 },
                 Some(code) => State::Terminated(Exit {
                     code: *code,
                     reason: String::new(),
                     message: String::new(),
-                    started: api_helpers::now(),
-                    finished: api_helpers::now(),
+                    started: kube_api::now(),
+                    finished: kube_api::now(),
                 }),
             };
             container

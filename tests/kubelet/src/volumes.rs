@@ -13,7 +13,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kperf_control_plane::Client;
 use serde_json::{Value, json};
 
-use crate::{api_helpers, container_env::downward_api_field, path_rewriting::Mounts};
+use crate::{container_env::downward_api_field, kube_api, path_rewriting::Mounts};
 
 const DEFAULT_MODE: u32 = 0o644;
 
@@ -23,8 +23,8 @@ pub(crate) type Volumes = BTreeMap<String, PathBuf>;
 /// Creates all volumes of a pod in a directory, overwriting existing files.
 pub(crate) fn create(client: &Client, pod: &Value, directory: &Path) -> anyhow::Result<Volumes> {
     let mut volumes = Volumes::new();
-    for volume in api_helpers::list(&pod["spec"]["volumes"]) {
-        let name = api_helpers::text(&volume["name"]);
+    for volume in kube_api::list(&pod["spec"]["volumes"]) {
+        let name = kube_api::text(&volume["name"]);
         let host_path = directory.join(name);
         fs::create_dir_all(&host_path)?;
         populate(client, pod, volume, &host_path).with_context(|| format!("volume {name:?}"))?;
@@ -35,15 +35,15 @@ pub(crate) fn create(client: &Client, pod: &Value, directory: &Path) -> anyhow::
 
 /// Resolves a container's volume mounts.
 pub(crate) fn mounts(container: &Value, volumes: &Volumes) -> anyhow::Result<Mounts> {
-    let mounts = api_helpers::list(&container["volumeMounts"])
+    let mounts = kube_api::list(&container["volumeMounts"])
         .iter()
         .map(|mount| {
-            let name = api_helpers::text(&mount["name"]);
+            let name = kube_api::text(&mount["name"]);
             let volume = volumes
                 .get(name)
                 .with_context(|| format!("volume {name:?} not found"))?;
-            let host_path = safe_join(volume, api_helpers::text(&mount["subPath"]))?;
-            let path = api_helpers::text(&mount["mountPath"]).trim_end_matches('/');
+            let host_path = safe_join(volume, kube_api::text(&mount["subPath"]))?;
+            let path = kube_api::text(&mount["mountPath"]).trim_end_matches('/');
             Ok((path.to_owned(), host_path))
         });
     Ok(Mounts::new(mounts.collect::<anyhow::Result<_>>()?))
@@ -55,7 +55,7 @@ fn populate(client: &Client, pod: &Value, volume: &Value, host_path: &Path) -> a
     }
     if volume["projected"].is_object() {
         let mode = mode(&volume["projected"]["defaultMode"]);
-        return api_helpers::list(&volume["projected"]["sources"])
+        return kube_api::list(&volume["projected"]["sources"])
             .iter()
             .try_for_each(|source| project(client, pod, source, mode, host_path));
     }
@@ -85,7 +85,7 @@ fn project(
     mode: u32,
     host_path: &Path,
 ) -> anyhow::Result<()> {
-    let namespace = api_helpers::text(&pod["metadata"]["namespace"]);
+    let namespace = kube_api::text(&pod["metadata"]["namespace"]);
     for (kind, resource) in [("configMap", "configmaps"), ("secret", "secrets")] {
         let source = &source[kind];
         if source.is_object() {
@@ -99,7 +99,7 @@ fn project(
     }
     let token = &source["serviceAccountToken"];
     if token.is_object() {
-        let path = safe_join(host_path, api_helpers::text(&token["path"]))?;
+        let path = safe_join(host_path, kube_api::text(&token["path"]))?;
         let seconds = token["expirationSeconds"].as_u64().unwrap_or(3600);
         return write(
             &path,
@@ -108,9 +108,9 @@ fn project(
         );
     }
     if source["downwardAPI"].is_object() {
-        for item in api_helpers::list(&source["downwardAPI"]["items"]) {
-            let path = safe_join(host_path, api_helpers::text(&item["path"]))?;
-            let value = downward_api_field(pod, api_helpers::text(&item["fieldRef"]["fieldPath"]))?;
+        for item in kube_api::list(&source["downwardAPI"]["items"]) {
+            let path = safe_join(host_path, kube_api::text(&item["path"]))?;
+            let value = downward_api_field(pod, kube_api::text(&item["fieldRef"]["fieldPath"]))?;
             write(&path, value.as_bytes(), mode)?;
         }
         return Ok(());
@@ -121,8 +121,8 @@ fn project(
 /// Writes the keys of a ConfigMap or Secret as files: all keys, or those that `items` selects.
 fn write_keys(data: &Data, source: &Value, mode: u32, host_path: &Path) -> anyhow::Result<()> {
     if source["items"].is_array() {
-        for item in api_helpers::list(&source["items"]) {
-            let key = api_helpers::text(&item["key"]);
+        for item in kube_api::list(&source["items"]) {
+            let key = kube_api::text(&item["key"]);
             let bytes = data
                 .get(key)
                 .with_context(|| format!("key {key:?} not found"))?;
@@ -131,7 +131,7 @@ fn write_keys(data: &Data, source: &Value, mode: u32, host_path: &Path) -> anyho
                 .and_then(|mode| u32::try_from(mode).ok())
                 .unwrap_or(mode);
             write(
-                &safe_join(host_path, api_helpers::text(&item["path"]))?,
+                &safe_join(host_path, kube_api::text(&item["path"]))?,
                 bytes,
                 mode,
             )?;
@@ -164,7 +164,7 @@ pub(crate) fn read_data(
     let entries = |key: &str| object[key].as_object().cloned().unwrap_or_default();
     let mut data = Data::new();
     for (key, value) in entries("data") {
-        let text = api_helpers::text(&value);
+        let text = kube_api::text(&value);
         let bytes = if resource == "secrets" {
             STANDARD.decode(text)?
         } else {
@@ -173,7 +173,7 @@ pub(crate) fn read_data(
         data.insert(key, bytes);
     }
     for (key, value) in entries("binaryData") {
-        data.insert(key, STANDARD.decode(api_helpers::text(&value))?);
+        data.insert(key, STANDARD.decode(kube_api::text(&value))?);
     }
     Ok(data)
 }
@@ -185,8 +185,8 @@ fn request_token(
     seconds: u64,
 ) -> anyhow::Result<String> {
     let metadata = &pod["metadata"];
-    let namespace = api_helpers::text(&metadata["namespace"]);
-    let service_account = api_helpers::text(&pod["spec"]["serviceAccountName"]);
+    let namespace = kube_api::text(&metadata["namespace"]);
+    let service_account = kube_api::text(&pod["spec"]["serviceAccountName"]);
     let mut request = json!({
         "apiVersion": "authentication.k8s.io/v1",
         "kind": "TokenRequest",

@@ -7,7 +7,7 @@ use kperf_host::{
     cli::{Cli, bench},
     process::exit_code::Exit,
 };
-use kperf_tests::generated::assert_sections_current;
+use kperf_tests::generated_file_checks::assert_sections_current;
 
 use super::{
     builtin_plugins::PLUGINS,

@@ -9,7 +9,7 @@ use kperf_host::{
     server_metrics::prometheus::QueriesFile,
 };
 use kperf_sdk::config::schema;
-use kperf_tests::{generated::assert_sections_current, repo_root};
+use kperf_tests::{generated_file_checks::assert_sections_current, repo_root};
 use serde_json::Value;
 
 use super::{

@@ -2,7 +2,7 @@
 
 use kperf_host::{network_benchmark::Measurement, server_metrics::prometheus::QueriesFile};
 use kperf_sdk::config::schema;
-use kperf_tests::generated::{COMMAND, assert_current};
+use kperf_tests::generated_file_checks::{COMMAND, assert_current};
 use serde_json::{Value, json};
 
 use super::{incident_schema, profile_schema};

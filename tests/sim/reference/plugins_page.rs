@@ -1,6 +1,6 @@
 //! Generates `docs/reference/plugins.md` from the plugins' schemas.
 
-use kperf_tests::generated::assert_sections_current;
+use kperf_tests::generated_file_checks::assert_sections_current;
 
 use super::{
     builtin_plugins::{self, PLUGINS, Plugin},

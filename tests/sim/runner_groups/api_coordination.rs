@@ -10,7 +10,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kperf_control_plane::Client;
 use kperf_tests::{
     ChildProcess, Kperf, ProcessOutput, SimServer, kperf,
-    runner_group_helpers::{assert_start_offsets, write_mixed_example},
+    runner_group_fixtures::{assert_start_offsets, write_mixed_example},
 };
 use serde_json::Value;
 

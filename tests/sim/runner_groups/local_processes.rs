@@ -9,7 +9,7 @@ use std::{
 use kperf_tests::{
     eventually, kperf, repo_root,
     report_assertions::metric,
-    runner_group_helpers::{
+    runner_group_fixtures::{
         RunnerProcess, assert_start_offsets, find_runner_processes, write_mixed_example,
     },
     send_signal,

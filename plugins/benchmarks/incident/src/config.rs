@@ -5,7 +5,7 @@ use kperf_sdk::{benchmark::prelude::*, config::schema};
 use serde_json::Map;
 
 use crate::{
-    object_spec::{ObjectFields, Objects},
+    objects_config::{ObjectFields, Objects},
     slow_webhooks::WebhookConfig,
     variable_substitution::{self, Variables},
 };

@@ -18,7 +18,7 @@
 mod config;
 mod dry_run_preview;
 mod impact;
-mod object_spec;
+mod objects_config;
 mod preflight;
 mod provision_objects;
 mod run_result;

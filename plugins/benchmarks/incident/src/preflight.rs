@@ -6,7 +6,7 @@ use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
     config::{DisruptionKind, Incident},
-    object_spec::Objects,
+    objects_config::Objects,
     provision_objects, slow_webhooks, timeline,
 };
 

@@ -2,7 +2,7 @@
 
 use kperf_sdk::benchmark::prelude::*;
 
-use crate::object_spec::Objects;
+use crate::objects_config::Objects;
 
 /// The maximum number of objects and bytes passed to the host in one call, because plugin memory is limited.
 const MAX_CHUNK_OBJECTS: u64 = 100;

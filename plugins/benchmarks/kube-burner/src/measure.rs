@@ -8,9 +8,9 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::{label, tracked_objects};
 
 mod definitions;
-mod helper_pod;
+mod exec_pod;
 mod latency_documents;
-mod latency_thresholds;
+mod latency_evaluation;
 mod network_policy_latency;
 mod pprof;
 mod pvc_resize;
@@ -25,7 +25,7 @@ use crate::{
 };
 use definitions::{MEASUREMENTS, MeasurementDefinition};
 pub(crate) use definitions::{METRICS, conditions};
-use latency_thresholds::{evaluate, latencies_ns};
+use latency_evaluation::{evaluate, latencies_ns};
 use network_policy_latency::NetworkPolicyLatency;
 use pprof::Pprof;
 use pvc_resize::PvcResize;
@@ -443,7 +443,7 @@ impl JobMeasurements {
                 let (samples_ns, total) = services.finish()?;
                 let missing = total as usize - samples_ns.len();
                 workload::report_latencies(definition.distribution, &labels, &samples_ns, missing);
-                let latency = latency_thresholds::summarise(&samples_ns, total);
+                let latency = latency_evaluation::summarise(&samples_ns, total);
                 violations.extend(applicable.iter().filter_map(|threshold| {
                     evaluate(SERVICE_LATENCY, threshold, &latency, &samples_ns)
                 }));
@@ -473,7 +473,7 @@ impl JobMeasurements {
                     continue;
                 }
                 run::report_distribution(distribution, &labels, &samples_ns);
-                latency_thresholds::summarise(&samples_ns, tracked.count())
+                latency_evaluation::summarise(&samples_ns, tracked.count())
             };
             let to_evaluate = applicable.into_iter();
             violations.extend(to_evaluate.filter_map(|threshold| {

@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 use workload::readiness::CheckConfig;
 use workload::{GoDuration, invalid};
 
-use crate::workload_file::Workload;
+use crate::validated_workload::Workload;
 
 /// Set either `workloads` (with `globalConfig`) or a single workload (`type`, `count` and `object`), but not both.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]

@@ -26,7 +26,7 @@ use workload::namespaces::{self, wait_deleted};
 use workload::{Problems, RateLimit, dry_run_preview, ms};
 
 use crate::plan::{Plan, WorkloadPlan};
-use crate::workload_file::NamespaceNaming;
+use crate::validated_workload::NamespaceNaming;
 use object_set::ObjectSet;
 
 /// Reports warnings and differences from perfscale-load-generator before a run.

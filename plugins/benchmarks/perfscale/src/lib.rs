@@ -8,14 +8,14 @@ mod config;
 mod execute;
 mod manifest;
 mod plan;
-mod workload_file;
+mod validated_workload;
 
 pub use config::{
     Config, GlobalConfig, LoadType, Name, ObjectConfig, SingleObjectConfig, WorkloadConfig,
 };
 pub use manifest::{Manifest, WORKLOAD_LABEL};
 pub use plan::{Manifests, ObjectPlan, Plan, WorkloadPlan};
-pub use workload_file::{Churn, NamespaceNaming, Object, TemplateSource, Workload};
+pub use validated_workload::{Churn, NamespaceNaming, Object, TemplateSource, Workload};
 
 use std::collections::BTreeMap;
 

@@ -12,7 +12,9 @@ use workload::{RateLimit, invalid};
 
 use crate::config::Config;
 use crate::manifest::{self, Manifest, WORKLOAD_LABEL};
-use crate::workload_file::{NamespaceNaming, Object, TemplateSource, Workload, check_namespace};
+use crate::validated_workload::{
+    NamespaceNaming, Object, TemplateSource, Workload, check_namespace,
+};
 
 #[derive(Clone, Debug)]
 pub struct Plan {

@@ -2,7 +2,8 @@
 //!
 //! ```text
 //! report → conclusion, tiles, warnings ─────────────────────────────┐
-//!        → loads → time_charts; percentile_charts → chart (SVG) ────┤
+//!        → intervals_by_load → time_charts ─┬→ chart (SVG) ─────────┤
+//!        → percentile_charts ───────────────┘                       │
 //!        → search, incident, comparison, history, network ──────────┼→ page (HTML, inline CSS and script)
 //!        → report_tables ───────────────────────────────────────────┘
 //! ```
@@ -16,7 +17,7 @@ mod comparison;
 mod conclusion;
 mod history;
 mod incident;
-mod loads;
+mod intervals_by_load;
 mod network;
 mod page;
 mod percentile_charts;

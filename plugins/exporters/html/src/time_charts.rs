@@ -7,7 +7,7 @@ use kperf_sdk::report::Report;
 use crate::{
     chart::{Band, BandKind, Chart, Line, MAX_LINES, Point, SECONDS, XAxis},
     comparison, incident,
-    loads::{self, Load},
+    intervals_by_load::{self, Load},
     percentile_charts::PERCENTILES,
     search::Search,
     stalls::{self, Span},
@@ -29,7 +29,7 @@ const SLOWEST_TYPE_NOTE: &str =
     "For a load with several request types, each point is that of the slowest type.";
 
 pub(crate) fn of_run(report: &Report) -> Vec<Chart> {
-    let mut loads = loads::from_report(report);
+    let mut loads = intervals_by_load::from_report(report);
     let axis = XAxis::Time {
         start_unix_us: Some(report.start_unix_us),
         seconds: end_seconds(report),
@@ -80,7 +80,7 @@ pub(crate) fn of_comparison(runs: &[Report]) -> Vec<Chart> {
     };
     let mut by_name: BTreeMap<String, Vec<(&Report, Load<'_>)>> = BTreeMap::new();
     for run in runs {
-        let loads = loads::from_report(run);
+        let loads = intervals_by_load::from_report(run);
         let is_concurrent = loads.len() > 1;
         for load in loads {
             let suffix = is_concurrent.then(|| format!(": {}", load.name()));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use kperf_tests::generated::assert_sections_current;
+use kperf_tests::generated_file_checks::assert_sections_current;
 
 use super::{
     model::{FINDINGS, Finding, Location, METRICS, Metric, MetricSection},

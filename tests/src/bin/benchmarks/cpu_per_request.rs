@@ -6,7 +6,7 @@ use anyhow::ensure;
 
 use crate::{
     nginx_server::Server,
-    resource_usage::{is_on_path, print_costs, run, run_interleaved, to_strings},
+    process_measurement::{is_on_path, print_costs, run, run_interleaved, to_strings},
 };
 
 pub(crate) struct Case {

@@ -7,7 +7,7 @@ use anyhow::{Context as _, bail};
 use crate::{
     cpu_per_request, cpu_vs_kperf,
     nginx_server::Server,
-    resource_usage::{is_on_path, run, to_strings},
+    process_measurement::{is_on_path, run, to_strings},
 };
 
 /// Subsystems, identified by the crate name at the start of a symbol's path.

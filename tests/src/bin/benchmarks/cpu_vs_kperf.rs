@@ -6,7 +6,7 @@ use anyhow::{Context as _, bail};
 use kperf_control_plane::{Client, ControlPlane, Options};
 use serde_json::json;
 
-use crate::resource_usage::{print_costs, run, run_interleaved};
+use crate::process_measurement::{print_costs, run, run_interleaved};
 
 pub(crate) struct Case {
     pub(crate) name: &'static str,

@@ -13,7 +13,7 @@ use kperf_tests::process_memory::resident_kib;
 
 use crate::{
     nginx_server::Server,
-    resource_usage::{pinned, run_monitored},
+    process_measurement::{pinned, run_monitored},
 };
 
 pub(crate) fn memory(kperf: &Path, server: &Server, seconds: u64, urls: u32) -> anyhow::Result<()> {

@@ -10,7 +10,7 @@ use std::{
 
 use anyhow::{Context as _, bail};
 
-use crate::resource_usage::{is_on_path, pinned};
+use crate::process_measurement::{is_on_path, pinned};
 
 /// An nginx server on core 0, which is killed on drop.
 pub(crate) struct Server {

@@ -21,7 +21,7 @@ use kperf_pods::{
 use kperf_tests::Kperf;
 use tokio::{runtime::Runtime, sync::watch, task::JoinSet, time::sleep};
 
-use crate::resource_usage::run_monitored;
+use crate::process_measurement::run_monitored;
 
 /// The Job controller creates 20 pods per second.
 const POD_CREATION_INTERVAL: Duration = Duration::from_millis(50);

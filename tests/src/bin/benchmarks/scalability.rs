@@ -12,7 +12,7 @@ use kperf_tests::Kperf;
 use crate::{
     memory_usage::write_urls_profile,
     nginx_server::Server,
-    resource_usage::{median, run_monitored},
+    process_measurement::{median, run_monitored},
     runner_group_overhead::ReportTemplate,
     tracking_overhead,
 };

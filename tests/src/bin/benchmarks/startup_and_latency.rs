@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::{
     nginx_server::Server,
-    resource_usage::{median, run},
+    process_measurement::{median, run},
 };
 
 pub(crate) fn start(binary: &Path, server: &Server, rounds: usize) -> anyhow::Result<()> {

@@ -14,7 +14,7 @@ use anyhow::Context as _;
 use kperf_tests::{Kperf, SimServer};
 use serde_json::Value;
 
-use crate::resource_usage::{median, run_monitored};
+use crate::process_measurement::{median, run_monitored};
 
 const BASELINE_OBJECTS: u64 = 100;
 const BUDGET_US_PER_EVENT: f64 = 10.0;

@@ -4,7 +4,7 @@ use kperf_formats::rfc3339;
 use kperf_sdk::benchmark::prelude::*;
 
 use super::{
-    JobMeasurements, MeasurementTracker, latency_thresholds::elapsed_ns,
+    JobMeasurements, MeasurementTracker, latency_evaluation::elapsed_ns,
     vm_creation::VmCreationTimes,
 };
 use crate::execute::Execution;

@@ -16,7 +16,7 @@ use self::{
     allowed_connections::{Pair, PolicyKey, Probes},
     proxy_client::Proxy,
 };
-use super::{JobMeasurements, latency_documents, latency_thresholds};
+use super::{JobMeasurements, latency_documents, latency_evaluation};
 use crate::{
     config_file::{Threshold, label_text},
     execute::{Execution, JobPlan},
@@ -146,13 +146,13 @@ impl NetworkPolicyLatency {
                 &samples_ns,
                 total - samples_ns.len(),
             );
-            let latency = latency_thresholds::summarise(&samples_ns, total as u64);
+            let latency = latency_evaluation::summarise(&samples_ns, total as u64);
             let applicable = self
                 .thresholds
                 .iter()
                 .filter(|threshold| threshold.condition_type == condition);
             violations.extend(applicable.filter_map(|threshold| {
-                latency_thresholds::evaluate(NAME, threshold, &latency, &samples_ns)
+                latency_evaluation::evaluate(NAME, threshold, &latency, &samples_ns)
             }));
         }
         Ok(violations)

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use kperf_sdk::benchmark::prelude::*;
 use workload::label;
 
-use super::latency_thresholds;
+use super::latency_evaluation;
 use crate::{
     config_file::{Job, Threshold},
     execute::Execution,
@@ -97,9 +97,9 @@ impl PvcResize {
             let labels = [label("job", job), label("condition", "Resize")];
             run::report_distribution("pvc_latency", &labels, &samples_ns);
         }
-        let latency = latency_thresholds::summarise(&samples_ns, total);
+        let latency = latency_evaluation::summarise(&samples_ns, total);
         let violations = self.thresholds.iter().filter_map(|threshold| {
-            latency_thresholds::evaluate(NAME, threshold, &latency, &samples_ns)
+            latency_evaluation::evaluate(NAME, threshold, &latency, &samples_ns)
         });
         (total > 0).then(|| violations.collect())
     }

@@ -13,7 +13,7 @@ use workload::{
     tracked_objects::{capture, objects},
 };
 
-use super::helper_pod;
+use super::exec_pod;
 
 const NAMESPACE: &str = "kube-burner-service-latency";
 const CHECKER: &str = "svc-checker";
@@ -199,7 +199,7 @@ fn start_probe(timeout_s: u64, targets: Vec<String>) -> Result<cluster::Call, Fa
 
 /// Starts the checker pod, which remains until the run ends. Returns the IP address of its node.
 fn start_checker() -> Result<String, Failure> {
-    let pod = helper_pod::start(NAMESPACE, CHECKER, IMAGE, &["sleep", "inf"])?;
+    let pod = exec_pod::start(NAMESPACE, CHECKER, IMAGE, &["sleep", "inf"])?;
     workload::wait_for_reply(&start_probe(0, Vec::new())?)?;
     let node = pod["status"]["hostIP"].as_str();
     Ok(node.unwrap_or_default().to_owned())

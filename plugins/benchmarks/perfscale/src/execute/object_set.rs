@@ -5,7 +5,7 @@ use workload::{Group, GroupOptions, Problems, RateLimit, bulk_operations, label,
 
 use crate::manifest::{ENTRY_LABEL, WORKLOAD_LABEL, entry_name};
 use crate::plan::{ObjectPlan, WorkloadPlan};
-use crate::workload_file::Churn;
+use crate::validated_workload::Churn;
 
 /// The objects of one workload entry in one iteration.
 pub(super) struct ObjectSet<'p> {

@@ -2,7 +2,7 @@
 
 use kperf_sdk::benchmark::prelude::*;
 
-use crate::measure::helper_pod;
+use crate::measure::exec_pod;
 
 /// Name of the namespace, pod and container. The policies in kube-burner's files allow ingress from this namespace.
 const NAME: &str = "network-policy-proxy";
@@ -24,7 +24,7 @@ pub(super) struct Proxy {
 impl Proxy {
     /// Starts the pod, and returns when all clients have received their part of the plan.
     pub(super) fn start(plan: &str) -> Result<Self, Failure> {
-        helper_pod::start(NAME, NAME, IMAGE, &[])?;
+        exec_pod::start(NAME, NAME, IMAGE, &[])?;
         let directory = shell("mktemp -d", &[])?;
         let directory = String::from_utf8_lossy(&directory).trim().to_owned();
         let (mut calls, mut remaining) = (Vec::new(), plan);
