@@ -6,19 +6,19 @@
 //!
 //! ```text
 //! discovery (DNS and EndpointSlice addresses) → scrape (one GET /metrics each) → text_format (parse lines)
-//!   → cpu_times (kernel statistics of a local server) → sample (one instance, one instant) → delta (two samples)
+//!   → kernel_cpu_stats (kernel statistics of a local server) → sample (one instance, one instant) → delta (two samples)
 //! ```
 //!
 //! Each address is dialled separately, with the server's TLS name and the run's credentials. A run does not depend on
 //! these metrics: a server that does not expose them yields a [`ScrapeFailure`] with the reason.
 
 mod counters;
-mod cpu_times;
 mod delta;
 mod error;
 mod histogram;
 mod http_get;
 mod instance_discovery;
+mod kernel_cpu_stats;
 mod prometheus_parser;
 mod scrape;
 mod snapshot;
@@ -27,11 +27,11 @@ mod snapshot;
 mod tests;
 
 pub use counters::{Counters, EtcdKey, RejectedKey, RequestKey, RequestStats, WaitKey, WebhookKey};
-pub use cpu_times::CpuTimes;
 pub use delta::{InstanceDelta, ScrapeDelta};
 pub use error::ScrapeError;
 pub use histogram::{BoundSide, Buckets, QuantileEstimate};
 pub use instance_discovery::{Origin, Resolve, SystemResolver};
+pub use kernel_cpu_stats::CpuTimes;
 pub use prometheus_parser::MetricsParseError;
 pub use scrape::{Scrape, ScrapeFailure, Scraper};
 pub use snapshot::{Gauges, InstanceSample};

@@ -6,11 +6,11 @@
 
 pub(crate) mod client_certificate;
 pub(crate) mod config_source;
-pub mod credential_registry;
 pub(crate) mod credentials;
 pub(crate) mod environment;
 pub(crate) mod error;
 pub(crate) mod in_cluster;
+pub mod known_credentials;
 pub(crate) mod kubeconfig;
 pub(crate) mod kubeconfig_export;
 pub(crate) mod loaded_config;

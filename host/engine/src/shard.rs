@@ -7,7 +7,7 @@
 
 mod client_timers;
 mod credentials;
-mod drain;
+mod drain_period;
 pub(crate) mod event_loop;
 pub(crate) mod measurement_intervals;
 pub(crate) mod outage_detection;

@@ -9,7 +9,7 @@
 //! An Indexed Job runs the pods. All objects of a group carry the group's label, which is used to find them.
 
 mod collect_results;
-mod launch;
+mod create_list_delete;
 mod manifests;
 mod permissions;
 mod plan_file;
@@ -22,7 +22,7 @@ mod wait;
 pub use collect_results::{
     CollectedRunner, MissingRunner, RunnerOutcome, collect, diagnose_missing_runners,
 };
-pub use launch::{GroupRef, create, delete, delete_namespace, list_groups};
+pub use create_list_delete::{GroupRef, create, delete, delete_namespace, list_groups};
 pub use manifests::{GROUP_DIR, GROUP_LABEL, NAMESPACE, objects};
 pub use permissions::{check_permissions, required_permissions};
 pub use plan_file::{PackedComponent, Plan};

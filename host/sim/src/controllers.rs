@@ -48,7 +48,7 @@ use self::{
 use crate::{
     config::Lifecycle,
     faults::mix,
-    json_helpers::str_or_empty,
+    json_accessors::str_or_empty,
     name_generation::hash,
     store::{ChangeNotification, EventKind, Object, Store},
 };

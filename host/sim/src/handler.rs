@@ -17,11 +17,11 @@ use crate::{
     audit_log::AuditLog,
     auth::{Credentials, Identity},
     container_log::ContainerLog,
-    discovery,
     faults::{Fault, FaultState},
     gzip::Gzip,
     metrics::{Metrics, RequestLabels},
     name_generation::new_uid,
+    non_resource_endpoints,
     resource_registry::Resource,
     response::{Accept, ApiResponse},
     response_body::{AbortMode, Body},
@@ -71,7 +71,9 @@ pub(crate) async fn handle(
 ) -> Response<Body> {
     let (head, body) = request.into_parts();
     let path = head.uri.path();
-    if let Some(response) = discovery::health(path, head.uri.query().unwrap_or_default()) {
+    if let Some(response) =
+        non_resource_endpoints::health(path, head.uri.query().unwrap_or_default())
+    {
         return into_http_response(response);
     }
     connection.record_request(shared.faults.goaway_every());
@@ -158,7 +160,7 @@ async fn serve(
             if head.method != Method::GET {
                 return Ok(ApiResponse::page_not_found());
             }
-            return discovery::serve(shared, path, &head.headers);
+            return non_resource_endpoints::serve(shared, path, &head.headers);
         }
     };
     let Some(resource) = shared.store.resource(
@@ -166,7 +168,7 @@ async fn serve(
         &resource_path.version,
         &resource_path.resource,
     ) else {
-        return discovery::not_found(shared, path);
+        return non_resource_endpoints::not_found(shared, path);
     };
     let verb = request_verb(&head.method, &resource_path, &params)
         .ok_or_else(Status::method_not_allowed)?;
@@ -179,7 +181,7 @@ async fn serve(
             || resource_path.name.is_some()
             || !matches!(verb, "list" | "watch" | "create"))
     {
-        return discovery::not_found(shared, path);
+        return non_resource_endpoints::not_found(shared, path);
     }
     let has_protobuf = resource.has_protobuf();
     let call = ApiCall {

@@ -6,7 +6,7 @@
 use serde_json::{Value, json};
 
 use crate::{
-    config::Seed, controllers, json_helpers::str_or_empty, kubernetes_version::Version,
+    config::Seed, controllers, json_accessors::str_or_empty, kubernetes_version::Version,
     name_generation::new_uid, object_defaults, store::Store, timestamps::now_rfc3339, verbs,
 };
 

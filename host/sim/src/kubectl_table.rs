@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::{
-    json_helpers::{array_items, object_entries, str_or_empty},
+    json_accessors::{array_items, object_entries, str_or_empty},
     resource_registry::Resource,
     store::Object,
     verbs::{list_metadata, scale::format_selector},

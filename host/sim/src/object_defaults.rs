@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use crate::{
     faults::mix,
-    json_helpers::{array_items, ensure_object, object_entries, str_or_empty},
+    json_accessors::{array_items, ensure_object, object_entries, str_or_empty},
     name_generation::new_uid,
     resource_registry::Resource,
     timestamps::now_rfc3339,

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::{
-    json_helpers::str_or_empty, resource_registry::Resource, status_errors::Status, store::Store,
+    json_accessors::str_or_empty, resource_registry::Resource, status_errors::Status, store::Store,
 };
 
 const ENFORCE: &str = "pod-security.kubernetes.io/enforce";

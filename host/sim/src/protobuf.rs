@@ -145,7 +145,7 @@ fn decode_message(
                 out.entry(field.name).or_insert_with(|| json!({}))[key] = value;
             }
             (Shape::List(item_type), _) => {
-                crate::json_helpers::array_field_mut(&mut out, field.name)
+                crate::json_accessors::array_field_mut(&mut out, field.name)
                     .push(decode_value(wire, *item_type, depth)?);
             }
             _ => {

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::{
     go_types::{GoType, TypeMismatch},
-    json_helpers::{array_items, object_entries, str_or_empty},
+    json_accessors::{array_items, object_entries, str_or_empty},
     status_errors::qualified_name,
     store::Collection,
 };

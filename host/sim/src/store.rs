@@ -4,10 +4,10 @@
 //! the [`Store`]'s counter while they hold that lock. So revisions within a collection always increase, and a reader
 //! that holds the lock sees all changes up to the counter's value.
 
-mod cached_list;
 mod collection;
 mod continue_token;
 mod dependents;
+mod encoded_items_cache;
 mod object;
 
 use std::{
@@ -29,7 +29,7 @@ pub(crate) use object::Object;
 use self::dependents::Dependents;
 use crate::{
     controllers::Kind,
-    json_helpers::str_or_empty,
+    json_accessors::str_or_empty,
     kubernetes_version::Version,
     resource_registry::{Registry, Resource},
 };

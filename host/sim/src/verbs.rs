@@ -20,7 +20,7 @@ use crate::{
     cbor,
     go_types::{GoType, TypeMismatch, json_kind},
     handler::ApiCall,
-    json_helpers::{object_field_mut, str_or_empty},
+    json_accessors::{object_field_mut, str_or_empty},
     kubectl_table, protobuf,
     resource_registry::Resource,
     response::{ApiResponse, Format, JSON, OBJECT_TYPES, Shape, YAML},

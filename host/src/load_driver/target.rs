@@ -38,7 +38,7 @@ pub struct ClusterChoice {
 }
 
 impl TargetChoice {
-    /// Reads the run's credentials, so that they are registered with [`kperf_cluster::target::credential_registry`]. Runs no exec
+    /// Reads the run's credentials, so that they are registered with [`kperf_cluster::target::known_credentials`]. Runs no exec
     /// credential plugin.
     pub fn read_credentials(&self) -> anyhow::Result<()> {
         if let Self::Cluster(cluster) = self {

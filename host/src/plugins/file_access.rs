@@ -12,7 +12,7 @@ use std::{
     path::{Component, Path, PathBuf},
 };
 
-use kperf_cluster::target::credential_registry;
+use kperf_cluster::target::known_credentials;
 use kperf_runtime::{DataFiles, Failure, failure};
 use kperf_text::{
     file::{self, Kind},
@@ -100,7 +100,7 @@ impl FileAccess {
             io::Result::Ok((file, metadata))
         };
         let (file, metadata) = open().map_err(|error| read_failure(&resolved, &error))?;
-        match credential_registry::secret_file_name(&metadata) {
+        match known_credentials::secret_file_name(&metadata) {
             Some(secret) if !self.is_builtin => {
                 Err(failure("denied", denial_message(path, secret)))
             }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{cpu_times::CpuTimes, histogram::Buckets};
+use super::{histogram::Buckets, kernel_cpu_stats::CpuTimes};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestKey {

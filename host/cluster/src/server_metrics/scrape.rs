@@ -13,10 +13,10 @@ use kperf_engine::config::Target;
 use tokio::task::JoinSet;
 
 use super::{
-    cpu_times,
     error::ScrapeError,
     http_get::{connection_error, get, read_json},
     instance_discovery::{self, Endpoint, Origin, Resolve, SystemResolver},
+    kernel_cpu_stats,
     prometheus_parser::Parser,
     snapshot::{InstanceSample, is_collected},
 };
@@ -299,11 +299,11 @@ async fn scrape_once(target: &Target, endpoint: &Endpoint) -> Result<InstanceSam
     }
     sample.scrape_duration = sent_at.elapsed();
     if let (Some(address), Some(start_time)) = (endpoint.address, sample.start_time)
-        && cpu_times::is_local_address(address.ip())
+        && kernel_cpu_stats::is_local_address(address.ip())
     {
         let cpu_seconds = sample.counters.cpu_seconds.unwrap_or_default();
         let times = tokio::task::spawn_blocking(move || {
-            cpu_times::for_local_server(address.port(), start_time, cpu_seconds)
+            kernel_cpu_stats::for_local_server(address.port(), start_time, cpu_seconds)
         });
         (sample.counters.cpu_times, sample.counters.etcd_cpu_times) =
             times.await.unwrap_or_default();

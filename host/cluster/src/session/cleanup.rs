@@ -21,7 +21,7 @@ use crate::{
     api::{Cluster, json_accessors::full_name},
 };
 
-pub use crate::session::run_objects::RunObjects;
+pub use crate::session::created_objects::RunObjects;
 pub(crate) use find_runner_groups::age;
 pub use find_runner_groups::{StartedGroup, started_groups};
 pub use find_runs::{FoundRun, FoundRuns, find_runs};

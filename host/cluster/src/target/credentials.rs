@@ -20,7 +20,7 @@ use secrecy::ExposeSecret as _;
 use tower::{BoxError, Layer, Service, ServiceExt, util::BoxCloneService};
 
 use crate::target::{
-    client_certificate::IdentitySource, credential_registry, error::TargetError,
+    client_certificate::IdentitySource, error::TargetError, known_credentials,
     loaded_config::LoadedConfig,
 };
 
@@ -138,7 +138,7 @@ async fn fetch_authorization(service: &mut AuthService) -> Result<HeaderValue, B
         .remove(AUTHORIZATION)
         .ok_or(NO_TOKEN)?;
     value.set_sensitive(true);
-    credential_registry::register_header(&value);
+    known_credentials::register_header(&value);
     Ok(value)
 }
 

@@ -14,9 +14,9 @@ use serde_json::Value;
 use serde_saphyr::{DuplicateKeyPolicy, from_multiple_with_options};
 
 use crate::target::{
-    credential_registry,
     environment::Environment,
     error::TargetError,
+    known_credentials,
     kubeconfig_export::map_paths,
     loaded_config::LoadedConfig,
     server_flags::with_default_scheme,
@@ -129,7 +129,7 @@ pub(crate) fn select_context(
                 user = user_entry.deserialize()?;
                 map_paths(&mut user, |path| user_entry.resolve_path(path));
                 // Register the secrets before unused credentials are dropped: plugins must not see those either.
-                credential_registry::register_user(&user);
+                known_credentials::register_user(&user);
                 check_user(&mut user, &user_entry.origin)?;
                 user_origin = user_entry.origin;
                 user_name = format!("{:?}", context_setting("user"));
@@ -340,7 +340,7 @@ fn normalize_like_go(value: Value) -> Value {
 
 fn read_files(paths: &[PathBuf]) -> Result<Vec<(PathBuf, Kubeconfig)>, TargetError> {
     let files = paths.iter().map(|path| {
-        credential_registry::register_file("the kubeconfig of this run", path);
+        known_credentials::register_file("the kubeconfig of this run", path);
         let unreadable = |source| TargetError::Read {
             origin: "kubeconfig".into(),
             path: path.clone(),

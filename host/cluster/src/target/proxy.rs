@@ -10,7 +10,7 @@ use ipnet::IpNet;
 use kperf_engine::config::{Proxy, ProxyKind};
 
 use crate::target::{
-    credential_registry, environment::Environment, error::TargetError,
+    environment::Environment, error::TargetError, known_credentials,
     server_flags::with_default_scheme,
 };
 
@@ -45,7 +45,7 @@ pub(crate) fn select_proxy(
         .authority()
         .map_or("", |authority| authority.as_str());
     if let Some((userinfo, _)) = authority.rsplit_once('@') {
-        credential_registry::register_userinfo("the password for the proxy", userinfo);
+        known_credentials::register_userinfo("the password for the proxy", userinfo);
     }
     Ok(Some((proxy, proxy_uri)))
 }

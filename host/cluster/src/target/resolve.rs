@@ -5,8 +5,8 @@ use std::{fmt, sync::Arc};
 use kperf_engine::config::{HeaderProvider, Target};
 
 use crate::target::{
-    config_source::TargetSource, credential_registry, credentials, environment::Environment,
-    error::TargetError, in_cluster, kubeconfig, loaded_config::LoadedConfig, proxy, server_flags,
+    config_source::TargetSource, credentials, environment::Environment, error::TargetError,
+    in_cluster, known_credentials, kubeconfig, loaded_config::LoadedConfig, proxy, server_flags,
     tls, validation::apply_interactive_mode,
 };
 
@@ -217,7 +217,7 @@ fn load(environment: &Environment, source: &TargetSource) -> Result<LoadedConfig
         }
         TargetSource::Server(flags) => server_flags::load(flags),
     }?;
-    credential_registry::register_user(&loaded.config.auth_info);
+    known_credentials::register_user(&loaded.config.auth_info);
     Ok(loaded)
 }
 

@@ -18,7 +18,7 @@ use tokio::net::TcpStream;
 use super::{
     byte_stream::ByteStream,
     error::{ConnectError, ConnectStage, ConnectionFailure},
-    keepalive,
+    tcp_keepalive,
     timestamping_socket::{ReceiveTimestamp, TimestampedSocket},
 };
 use crate::config::{EngineConfig, Protocol, Target, TlsConfig};
@@ -177,7 +177,7 @@ impl Dialer {
                 Ok(stream) => {
                     // This cannot fail on a connected TCP socket.
                     let _ = stream.set_nodelay(true);
-                    keepalive::enable(&stream);
+                    tcp_keepalive::enable(&stream);
                     return Ok((stream, address.to_string()));
                 }
                 Err(error) => {

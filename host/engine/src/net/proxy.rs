@@ -10,7 +10,7 @@ use tokio::{
     net::TcpStream,
 };
 
-use super::keepalive;
+use super::tcp_keepalive;
 use crate::config::{Proxy, ProxyKind};
 
 /// Maximum size of the headers in a proxy's response to `CONNECT`.
@@ -21,7 +21,7 @@ impl Proxy {
     pub async fn dial(&self, host: &str, port: u16) -> io::Result<TcpStream> {
         let stream = TcpStream::connect((self.host.as_str(), self.port)).await?;
         stream.set_nodelay(true)?;
-        keepalive::enable(&stream);
+        tcp_keepalive::enable(&stream);
         self.tunnel(stream, host, port).await
     }
 

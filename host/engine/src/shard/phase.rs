@@ -19,7 +19,7 @@ mod settings;
 mod stream_wait;
 mod termination;
 mod termination_state;
-mod timeouts;
+mod timers;
 
 use std::{
     cell::RefCell,
@@ -42,7 +42,7 @@ use self::{
 };
 use super::{
     client_timers::ClientTimers,
-    drain::DrainPeriod,
+    drain_period::DrainPeriod,
     event_loop::Assignment,
     read_coalescing::{self, Traffic},
     request_prefetch::Feed,

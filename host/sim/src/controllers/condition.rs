@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::json_helpers::{array_field_mut, array_items, object_field_mut};
+use crate::json_accessors::{array_field_mut, array_items, object_field_mut};
 
 /// Sets a condition. `lastTransitionTime` only changes together with the condition's status.
 pub(super) fn set<'a>(

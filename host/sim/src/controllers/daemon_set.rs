@@ -10,7 +10,7 @@ use super::{
     scheduling_constraints::{self, Constraints},
 };
 use crate::{
-    json_helpers::{array_field_mut, assign, object_field_mut},
+    json_accessors::{array_field_mut, assign, object_field_mut},
     store::Object,
 };
 

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::{Kind, Worker, delay_queue::Task};
 use crate::{
-    json_helpers::has_items,
+    json_accessors::has_items,
     resource_registry::Resource,
     store::{Change, Dependent},
     verbs::{self, delete_immediately},

@@ -11,7 +11,7 @@ use super::{
     owner_index::{Counts, Phase},
 };
 use crate::{
-    json_helpers::{array_items, ensure_object},
+    json_accessors::{array_items, ensure_object},
     store::Object,
     timestamps::now_rfc3339,
 };

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     initial_objects,
-    json_helpers::{array_items, assign},
+    json_accessors::{array_items, assign},
     kubernetes_version::Version,
     object_defaults::fill,
     timestamps::now_rfc3339,

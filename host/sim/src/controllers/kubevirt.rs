@@ -11,7 +11,7 @@ pub(crate) use crds::definitions;
 
 use super::{Kind, Worker};
 use crate::{
-    json_helpers::{array_field_mut, object_field_mut},
+    json_accessors::{array_field_mut, object_field_mut},
     store::{Change, Object},
 };
 

@@ -13,7 +13,7 @@ use kperf_formats::quantity;
 use serde_json::Value;
 
 use super::scheduling_constraints::{Constraints, NodeInfo};
-use crate::json_helpers::array_items;
+use crate::json_accessors::array_items;
 
 /// Resources requested by a pod or offered by a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

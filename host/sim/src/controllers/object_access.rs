@@ -94,7 +94,7 @@ impl Worker {
                 return Change::Keep;
             }
             let mut value = current.value.clone();
-            crate::json_helpers::object_field_mut(&mut value, "status");
+            crate::json_accessors::object_field_mut(&mut value, "status");
             update_status(&mut value);
             if value == current.value {
                 Change::Keep
@@ -239,7 +239,7 @@ pub(super) fn from_template(template: &Value) -> Value {
 }
 
 pub(super) fn add_labels(object: &mut Value, labels: &[(&str, &str)]) {
-    let map = crate::json_helpers::object_field_mut(&mut object["metadata"], "labels");
+    let map = crate::json_accessors::object_field_mut(&mut object["metadata"], "labels");
     for (key, value) in labels {
         map.insert((*key).to_owned(), json!(value));
     }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, HashMap};
 use serde_json::Value;
 
 use super::{scheduling_constraints, watched_kinds::Kind};
-use crate::json_helpers::{array_items, str_or_empty};
+use crate::json_accessors::{array_items, str_or_empty};
 
 /// The properties of a pod or instance that matter to its controller.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -7,7 +7,7 @@ use super::{
     Kind, Worker,
     object_access::{BURST, ChildName, from_template, u64_or},
 };
-use crate::{json_helpers::assign, store::Object, verbs::scale::format_selector};
+use crate::{json_accessors::assign, store::Object, verbs::scale::format_selector};
 
 impl Worker {
     pub(super) fn sync_replica_set(&mut self, kind: Kind, namespace: &str, name: &str) {

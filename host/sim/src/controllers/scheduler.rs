@@ -18,7 +18,7 @@ use super::{
     scheduling_constraints::{self, Constraints},
     watched_kinds::Kind,
 };
-use crate::{json_helpers::has_items, store::Object, timestamps::now_rfc3339};
+use crate::{json_accessors::has_items, store::Object, timestamps::now_rfc3339};
 
 const SCHEDULER_NAME: &str = "default-scheduler";
 /// Delay between a change and the next attempt to schedule waiting pods, so that one attempt covers many changes.

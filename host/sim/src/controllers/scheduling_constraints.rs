@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::json_helpers::{array_items, str_or_empty};
+use crate::json_accessors::{array_items, str_or_empty};
 
 /// The properties of a node that scheduling constraints are checked against.
 #[derive(Clone, Debug, Default, PartialEq)]

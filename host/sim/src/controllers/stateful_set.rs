@@ -6,7 +6,7 @@ use super::{
     Kind, Worker,
     object_access::{BURST, ChildName, add_labels, from_template, template_hash, u64_or},
 };
-use crate::{json_helpers::assign, store::Object};
+use crate::{json_accessors::assign, store::Object};
 
 impl Worker {
     pub(super) fn sync_stateful_set(&mut self, namespace: &str, name: &str) {

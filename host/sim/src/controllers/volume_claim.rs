@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{Kind, Worker};
-use crate::json_helpers::assign;
+use crate::json_accessors::assign;
 
 impl Worker {
     pub(super) fn bind_claim(&mut self, namespace: &str, name: &str) {

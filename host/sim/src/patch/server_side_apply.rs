@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 
 use super::strategic;
 use crate::{
-    json_helpers::{array_items, object_entries, str_or_empty},
+    json_accessors::{array_items, object_entries, str_or_empty},
     status_errors::Status,
     timestamps::now_rfc3339,
 };

@@ -5,7 +5,7 @@
 
 use serde_json::{Map, Value};
 
-use crate::{json_helpers::ensure_object, status_errors::Status};
+use crate::{json_accessors::ensure_object, status_errors::Status};
 
 pub(super) fn apply(object: &mut Value, patch: Map<String, Value>) -> Result<(), Status> {
     merge_map(ensure_object(object), patch)

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::{
     go_types::{Field, GoType, Shape},
-    json_helpers::str_or_empty,
+    json_accessors::str_or_empty,
 };
 
 /// Encodes an object or list in the Kubernetes envelope; `None` if its kind has no protobuf schema.

@@ -14,7 +14,7 @@ use serde_json::Value;
 use tokio::sync::watch;
 
 use super::{
-    cached_list::{CachedItems, ListChunks},
+    encoded_items_cache::{CachedItems, ListChunks},
     object::Object,
 };
 use crate::resource_registry::Resource;

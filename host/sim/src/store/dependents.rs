@@ -8,7 +8,7 @@ use std::{
 };
 
 use super::object::Object;
-use crate::{json_helpers::array_items, resource_registry::Resource};
+use crate::{json_accessors::array_items, resource_registry::Resource};
 
 /// An object with an owner reference.
 #[derive(Clone, Debug)]

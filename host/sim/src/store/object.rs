@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 use bytes::Bytes;
 use serde_json::{Value, json};
 
-use crate::{json_helpers::str_or_empty, protobuf, resource_registry::Resource};
+use crate::{json_accessors::str_or_empty, protobuf, resource_registry::Resource};
 
 /// An immutable revision of an object.
 #[derive(Debug)]

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::{
     handler::ApiCall,
-    json_helpers::{ensure_object, object_field_mut, str_or_empty},
+    json_accessors::{ensure_object, object_field_mut, str_or_empty},
     name_generation::{hash, new_uid, random_name},
     object_defaults, pod_security,
     resource_registry::Resource,

@@ -11,7 +11,7 @@ use super::list::{Selectors, namespace_filter};
 use crate::{
     go_types::GoType,
     handler::ApiCall,
-    json_helpers::{array_items, has_items, str_or_empty},
+    json_accessors::{array_items, has_items, str_or_empty},
     resource_registry::Resource,
     response::ApiResponse,
     status_errors::{self, FieldError, Status},

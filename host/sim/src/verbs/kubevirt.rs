@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::{
     handler::ApiCall,
-    json_helpers::{
+    json_accessors::{
         array_field_mut, array_items, assign, ensure_object, object_field_mut, str_or_empty,
     },
     resource_registry::Resource,

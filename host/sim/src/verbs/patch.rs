@@ -50,7 +50,7 @@ fn apply(call: &ApiCall<'_>, body: &Bytes) -> Result<ApiResponse, Status> {
         ));
     }
     if let Err(mismatch) = resource.check_types(&config) {
-        let part = |field: &str| crate::json_helpers::str_or_empty(&config["metadata"][field]);
+        let part = |field: &str| crate::json_accessors::str_or_empty(&config["metadata"][field]);
         let (namespace, name) = (part("namespace"), part("name"));
         let version = match resource.group.as_str() {
             "" => format!("/{}", resource.version),

@@ -5,7 +5,7 @@ use http::StatusCode;
 
 use crate::{
     handler::ApiCall,
-    json_helpers::{array_items, str_or_empty},
+    json_accessors::{array_items, str_or_empty},
     response::ApiResponse,
     response_body::Body,
     status_errors::{FieldError, Status},

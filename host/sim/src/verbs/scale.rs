@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::{
     go_types::GoType,
     handler::ApiCall,
-    json_helpers::{object_entries, str_or_empty},
+    json_accessors::{object_entries, str_or_empty},
     patch::Patch,
     response::ApiResponse,
     status_errors::{FieldError, Status},
@@ -66,7 +66,7 @@ pub(super) fn update(call: &ApiCall<'_>, verb: &str, body: &Bytes) -> Result<Api
 /// The object with a new number of replicas.
 pub(crate) fn with_replicas(object: &Object, replicas: impl Into<Value>) -> Value {
     let mut value = object.value.clone();
-    crate::json_helpers::object_field_mut(&mut value, "spec")
+    crate::json_accessors::object_field_mut(&mut value, "spec")
         .insert("replicas".to_owned(), replicas.into());
     let generation = value["metadata"]["generation"].as_i64().unwrap_or(0) + 1;
     value["metadata"]["generation"] = json!(generation);

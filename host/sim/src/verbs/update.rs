@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 use super::create::has_generation;
 use crate::{
     handler::ApiCall,
-    json_helpers::{ensure_object, has_items, object_field_mut, str_or_empty},
+    json_accessors::{ensure_object, has_items, object_field_mut, str_or_empty},
     object_defaults,
     resource_registry::Resource,
     response::ApiResponse,

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::{
     crd_schema_validation,
-    json_helpers::{array_items, has_items, object_entries, str_or_empty},
+    json_accessors::{array_items, has_items, object_entries, str_or_empty},
     resource_registry::Resource,
     status_errors::{FieldError, Status},
 };

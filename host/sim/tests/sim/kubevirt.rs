@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use crate::{
     client::Client,
-    workloads::{create, fast_config, items, poll_until, start_and_connect},
+    controllers::{create, fast_config, items, poll_until, start_and_connect},
 };
 
 const VMS: &str = "/apis/kubevirt.io/v1/namespaces/ns-0/virtualmachines";

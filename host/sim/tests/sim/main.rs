@@ -7,7 +7,7 @@
 
 mod api;
 mod client;
+mod controllers;
 mod faults;
 mod kubevirt;
 mod watch;
-mod workloads;

@@ -12,7 +12,7 @@ use base64::{
     Engine as _,
     engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD},
 };
-use kperf_cluster::target::credential_registry::{self, Secret};
+use kperf_cluster::target::known_credentials::{self, Secret};
 use parking_lot::Mutex;
 use secrecy::ExposeSecret as _;
 
@@ -45,7 +45,7 @@ impl SecretScanner {
 
     /// Returns a scanner for all secrets that the run has used so far.
     pub(super) fn current() -> io::Result<Arc<Self>> {
-        let registered = credential_registry::registered();
+        let registered = known_credentials::registered();
         let mut current = CURRENT.lock();
         let is_current = |scanner: &&Arc<Self>| Arc::ptr_eq(&scanner.secrets, &registered);
         if let Some(scanner) = current.as_ref().filter(is_current) {

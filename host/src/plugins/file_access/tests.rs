@@ -162,8 +162,8 @@ fn denies_run_credentials_to_untrusted_plugins() {
     write("token", "0 GET /any");
     write("copy.sh", "curl -H 'Authorization: Bearer t0k3n-of-files'");
     write("vmi.yaml", "kind: VMI\nusers: 3");
-    credential_registry::register_file("the token file", &root.join("token"));
-    credential_registry::register("the token", "t0k3n-of-files");
+    known_credentials::register_file("the token file", &root.join("token"));
+    known_credentials::register("the token", "t0k3n-of-files");
     fs::hard_link(root.join("token"), root.join("hard")).unwrap();
     symlink(root.join("token"), root.join("soft")).unwrap();
     let untrusted = FileAccess::new(Some(root), None, false);

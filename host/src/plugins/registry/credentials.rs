@@ -4,7 +4,7 @@ use std::{env, fs, iter, path::PathBuf};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use docker_credential::{CredentialRetrievalError as Error, DockerCredential};
-use kperf_cluster::target::credential_registry;
+use kperf_cluster::target::known_credentials;
 use nix::unistd::getuid;
 use serde_json::Value;
 
@@ -48,7 +48,7 @@ pub(super) struct Lookup {
 /// <https://github.com/containers/image/blob/main/docs/containers-auth.json.5.md>
 pub(super) fn lookup(host: &str, repository: &str) -> Lookup {
     let read = |file: PathBuf| {
-        credential_registry::register_file(SECRET_NAME, &file);
+        known_credentials::register_file(SECRET_NAME, &file);
         // An unreadable file is treated as empty.
         fs::read(file).unwrap_or_default()
     };
@@ -95,11 +95,11 @@ pub(super) fn lookup(host: &str, repository: &str) -> Lookup {
 fn read_credentials(text: &[u8], key: &str) -> Result<Option<Credentials>, String> {
     match docker_credential::get_credential_from_reader(text, key) {
         Ok(DockerCredential::UsernamePassword(name, password)) => {
-            credential_registry::register(SECRET_NAME, &password);
+            known_credentials::register(SECRET_NAME, &password);
             Ok(Some(Credentials::Password(name, password)))
         }
         Ok(DockerCredential::IdentityToken(token)) => {
-            credential_registry::register(SECRET_NAME, &token);
+            known_credentials::register(SECRET_NAME, &token);
             Ok(Some(Credentials::Token(token)))
         }
         Err(Error::NoCredentialConfigured | Error::ConfigNotFound | Error::ConfigReadError) => {

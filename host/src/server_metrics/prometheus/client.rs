@@ -9,7 +9,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use http::{HeaderValue, Method, Request, StatusCode, Uri, header};
 use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
-use kperf_cluster::target::credential_registry;
+use kperf_cluster::target::known_credentials;
 use kperf_text::{
     file::{self, Kind},
     with_causes,
@@ -286,7 +286,7 @@ impl ClientConfig {
     /// Returns the `authorization` header. Credentials are read for each query, so that a rotated token takes effect.
     pub fn authorization(&self) -> Result<Option<HeaderValue>, ClientError> {
         let read = |flag: &str, path: &Path| {
-            credential_registry::register_file(SECRET_NAME, path);
+            known_credentials::register_file(SECRET_NAME, path);
             file::read(path, Kind::SECRET)
                 .map(|text| text.trim().to_owned())
                 .map_err(|error| ClientError::Config(format!("{flag} {error}")))
@@ -295,7 +295,7 @@ impl ClientConfig {
             (Some(path), _) => {
                 let flag = "--prometheus-token-file";
                 let token = read(flag, path)?;
-                credential_registry::register(SECRET_NAME, &token);
+                known_credentials::register(SECRET_NAME, &token);
                 (flag, format!("Bearer {token}"))
             }
             (None, Some(path)) => {
@@ -307,7 +307,7 @@ impl ClientConfig {
                         path.display()
                     )));
                 }
-                credential_registry::register_userinfo(SECRET_NAME, &text);
+                known_credentials::register_userinfo(SECRET_NAME, &text);
                 (flag, format!("Basic {}", STANDARD.encode(text)))
             }
             (None, None) => return Ok(None),

@@ -19,7 +19,7 @@ use kperf_engine::config::HeaderProvider;
 use kperf_text::file::{self, FileErrorKind, Kind};
 use parking_lot::RwLock;
 
-use crate::target::{credential_registry, error::TargetError};
+use crate::target::{error::TargetError, known_credentials};
 
 /// How often credentials are refreshed. kube caches a token until a minute before it expires, and the kubelet rewrites
 /// a token file well before its token expires.
@@ -184,7 +184,7 @@ impl TokenFile {
 pub(super) fn bearer(token: &str) -> Result<HeaderValue, InvalidHeaderValue> {
     let mut value = HeaderValue::try_from(format!("Bearer {token}"))?;
     value.set_sensitive(true);
-    credential_registry::register_header(&value);
+    known_credentials::register_header(&value);
     Ok(value)
 }
 

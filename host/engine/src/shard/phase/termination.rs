@@ -11,7 +11,9 @@
 use std::time::{Duration, Instant};
 
 use super::{ClientState, Phase, termination_state::Cutoff};
-use crate::{net::in_flight_request::ExchangeEnd, request::SourceError, shard::drain::DrainPeriod};
+use crate::{
+    net::in_flight_request::ExchangeEnd, request::SourceError, shard::drain_period::DrainPeriod,
+};
 
 /// Time limit, at the end of a phase, for fetching the remaining arrival times that were scheduled before the end.
 const FINAL_SCHEDULE_TIMEOUT: Duration = Duration::from_secs(1);

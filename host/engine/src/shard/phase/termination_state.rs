@@ -1,7 +1,7 @@
 //! How far a phase has advanced towards its end. The transitions are in [`super::termination`].
 
 use super::Progress;
-use crate::{request::SourceError, shard::drain::DrainPeriod, stop_signal::StopSignal};
+use crate::{request::SourceError, shard::drain_period::DrainPeriod, stop_signal::StopSignal};
 
 /// Whether a phase has been cut off. The value only advances, in the order of the variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

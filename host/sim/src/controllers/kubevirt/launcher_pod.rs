@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::{
     controllers::object_access::{add_labels, from_template},
-    json_helpers::{object_entries, object_field_mut},
+    json_accessors::{object_entries, object_field_mut},
     store::Object,
 };
 

@@ -8,7 +8,7 @@ use crate::{
         Kind, Worker, condition,
         object_access::{ChildName, add_labels, from_template},
     },
-    json_helpers::{array_field_mut, assign, object_field_mut},
+    json_accessors::{array_field_mut, assign, object_field_mut},
     store::Object,
     timestamps::now_rfc3339,
 };

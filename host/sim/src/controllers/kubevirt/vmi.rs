@@ -11,7 +11,7 @@ use crate::{
         object_access::ChildName,
         owner_index::{Member, Phase},
     },
-    json_helpers::{array_field_mut, assign, object_field_mut},
+    json_accessors::{array_field_mut, assign, object_field_mut},
     store::Object,
     timestamps::now_rfc3339,
 };

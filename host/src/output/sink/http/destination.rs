@@ -8,7 +8,7 @@ use std::fmt;
 
 use ::http::{HeaderValue, Uri};
 use base64::{Engine, engine::general_purpose::STANDARD};
-use kperf_cluster::target::credential_registry;
+use kperf_cluster::target::known_credentials;
 use kperf_runtime::Receipt;
 use percent_encoding::percent_decode_str;
 
@@ -150,7 +150,7 @@ impl HttpDestination {
 }
 
 fn basic_auth_header(user_info: &str) -> Result<HeaderValue, DestinationError> {
-    credential_registry::register_userinfo("the password for an output", user_info);
+    known_credentials::register_userinfo("the password for an output", user_info);
     let (user, password) = user_info.split_once(':').unwrap_or((user_info, ""));
     let mut plain: Vec<u8> = percent_decode_str(user).collect();
     plain.push(b':');

@@ -2,7 +2,7 @@ use std::io::{Cursor, Write as _, repeat};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use flate2::{read::MultiGzDecoder, write::GzEncoder};
-use kperf_cluster::target::credential_registry;
+use kperf_cluster::target::known_credentials;
 
 use super::*;
 
@@ -12,7 +12,7 @@ const LINE: &[u8] = b"GET /api/v1/namespaces/ns-0/pods?limit=500\n";
 
 /// Reads through the guard until the end of the file or an error.
 fn read(reader: impl Read) -> (Vec<u8>, Result<usize>) {
-    credential_registry::register("the token", TOKEN);
+    known_credentials::register("the token", TOKEN);
     let mut file = SecretGuard::new(reader, "log");
     let mut bytes = Vec::new();
     let result = file.read_to_end(&mut bytes);
