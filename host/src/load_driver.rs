@@ -1,7 +1,7 @@
 //! The load driver: turns the specs of a profile into phases and runs them on the engine.
 
 pub mod dry_run_preview;
-pub mod generator_source;
+pub mod generator_request_source;
 pub mod phases;
 pub mod preflight;
 pub mod prepare_phases;

@@ -16,13 +16,13 @@ pub use kperf_runtime::run_as_child;
 pub mod componentize;
 pub mod file_access;
 pub mod lockfile;
+pub(crate) mod oci_registry;
 mod path_suggestions;
 pub mod plugin_index;
-pub(crate) mod registry;
 mod unknown_plugin;
 
 pub use self::unknown_plugin::suggest_only;
-use self::{registry::Reference, unknown_plugin::UnknownPlugin};
+use self::{oci_registry::Reference, unknown_plugin::UnknownPlugin};
 use crate::{process::untrusted_file, terminal};
 
 /// Resolves and loads plugins. Each component is loaded once.
@@ -138,7 +138,7 @@ pub fn resolve(name: &str) -> anyhow::Result<ResolvedComponent> {
     if is_reference(name) {
         let reference: Reference = name.parse()?;
         let registry_cache = cache_dir().map(|directory| directory.join("registry"));
-        let fetched = registry::fetch(&reference, registry_cache)?;
+        let fetched = oci_registry::fetch(&reference, registry_cache)?;
         return Ok(ResolvedComponent {
             label: reference.to_string(),
             bytes: fetched.component.clone(),
@@ -162,7 +162,7 @@ pub fn resolve(name: &str) -> anyhow::Result<ResolvedComponent> {
 /// Returns whether `name` refers to a plugin in a registry.
 #[must_use]
 pub fn is_reference(name: &str) -> bool {
-    name.starts_with(registry::SCHEME)
+    name.starts_with(oci_registry::SCHEME)
 }
 
 /// Appends the expected SHA-256 digest to a plugin name.

@@ -12,14 +12,14 @@ mod load_test;
 pub mod prepared_run;
 pub mod signals;
 mod start;
-mod threshold_check;
-mod thresholds;
+mod threshold_evaluation;
+mod threshold_validation;
 
 pub use self::{
     dry_run::{preview_load, validate_load},
     finish::{FinishedRun, conclude_and_export, print_and_export},
     load_test::{GroupMember, run_load, run_load_with},
     start::{Run, describe_plugins, environment},
-    threshold_check::PlannedLoad,
-    thresholds::evaluate_thresholds,
+    threshold_evaluation::evaluate_thresholds,
+    threshold_validation::PlannedLoad,
 };

@@ -10,11 +10,11 @@ mod intervals;
 mod metadata;
 mod metrics;
 mod parallel;
+mod parse_and_validate;
 mod per_run_results;
 mod phase;
 mod profile_check;
 mod raw_samples;
-mod read_report;
 mod runner_summaries;
 mod threshold_evaluation;
 
@@ -23,7 +23,7 @@ use std::{collections::HashMap, iter::once};
 use anyhow::bail;
 use kperf_report::{Finding, Report};
 
-use self::{accumulator::Accumulator, profile_check::Profile, read_report::ValidatedReport};
+use self::{accumulator::Accumulator, parse_and_validate::ValidatedReport, profile_check::Profile};
 pub use self::{
     parallel::{MergeOutput, merge_all},
     runner_summaries::{DEFAULT_MAX_RUNNERS, RunnerSummary, runner_metric},
@@ -98,7 +98,7 @@ impl Merger {
     /// Fails if the report is corrupt, has a different version or profile, or was already added. The merged data is
     /// unchanged; call [`Merger::skip`] to continue without the report.
     pub fn add(&mut self, runner: &str, file: &[u8]) -> Result<(), RejectedReport> {
-        self.add_parsed(runner, read_report::parse_report(file))
+        self.add_parsed(runner, parse_and_validate::parse_report(file))
     }
 
     fn add_parsed(

@@ -16,8 +16,8 @@ use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_m
 use kperf_runtime::{OpenContext, Plugin, Runtime, RuntimeConfig};
 use serde_json::json;
 
-#[path = "../tests/guests/misbehaving_plugins.rs"]
-mod misbehaving_plugins;
+#[path = "../tests/guests/plugin_fixtures.rs"]
+mod plugin_fixtures;
 
 const BATCH_SIZES: [u32; 6] = [0, 1, 16, 64, 256, 1024];
 
@@ -41,7 +41,7 @@ fn generate_natively(seed: &mut u64, limit: u32) -> (Vec<u32>, Vec<u8>) {
 }
 
 fn next(c: &mut Criterion) {
-    let plugin: Arc<Plugin> = misbehaving_plugins::load("generator", misbehaving_plugins::limits());
+    let plugin: Arc<Plugin> = plugin_fixtures::load("generator", plugin_fixtures::limits());
     let mut group = c.benchmark_group("next");
     for limit in BATCH_SIZES {
         group.throughput(Throughput::Elements(u64::from(limit.max(1))));
@@ -59,12 +59,12 @@ fn next(c: &mut Criterion) {
 }
 
 fn load(c: &mut Criterion) {
-    let bytes = misbehaving_plugins::bytes("generator");
+    let bytes = plugin_fixtures::bytes("generator");
     let directory = tempfile::tempdir().unwrap();
     let runtime = |cache_dir| {
         Runtime::new(RuntimeConfig {
             cache_dir,
-            limits: misbehaving_plugins::limits(),
+            limits: plugin_fixtures::limits(),
             ..RuntimeConfig::default()
         })
         .unwrap()

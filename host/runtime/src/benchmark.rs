@@ -18,7 +18,7 @@ use wasmtime::{
 };
 
 #[macro_use]
-mod binding_helpers;
+mod host_call_dispatch;
 mod api_server_bindings;
 mod cluster_bindings;
 mod load_bindings;
@@ -28,7 +28,7 @@ mod prometheus_bindings;
 mod run_context_bindings;
 
 pub use self::{
-    api_server_bindings::*, binding_helpers::UnsupportedCalls, cluster_bindings::*,
+    api_server_bindings::*, cluster_bindings::*, host_call_dispatch::UnsupportedCalls,
     load_bindings::*, node_bindings::*, object_tracking_bindings::*, prometheus_bindings::*,
     run_context_bindings::*,
 };

@@ -1,6 +1,6 @@
 //! `kperf:benchmark/servers`: the metrics and the readiness of the API servers.
 
-pub(super) mod readiness_probe;
+pub(super) mod readiness_polling;
 
 use std::sync::Arc;
 

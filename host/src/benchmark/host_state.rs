@@ -21,7 +21,7 @@ use parking_lot::Mutex;
 
 use super::{
     Benchmark,
-    api_server_monitoring::{Servers, readiness_probe::Probes},
+    api_server_monitoring::{Servers, readiness_polling::Probes},
     background_load::BackgroundLoads,
     cluster_operations::{background_call::CallLimits, webhook::WebhookLimits},
     dry_run_preview::Declarations,

@@ -22,11 +22,11 @@ use crate::{
         EngineArgs, TargetArgs,
         benchmark_flags::BenchmarkArgs,
         grant_flags::GrantArgs,
-        node_affinity,
+        node_affinity_flags,
         output_flags::{self, OutputArgs},
         plugin_config,
         prometheus_flags::PrometheusArgs,
-        runner_placement::{self, RunnersArgs},
+        runner_placement_flags::{self, RunnersArgs},
         server_metrics_flags::ServerArgs,
     },
     output::{live_progress::LiveView, run_exporters::ExportTarget, sink::Destination},
@@ -88,7 +88,7 @@ fn run_scenario(
     load.failures = true;
     load.raw = common.output.raw_data;
     let target =
-        runner_placement::target(runners.as_ref(), &common.target, common.benchmark.dry_run)?;
+        runner_placement_flags::target(runners.as_ref(), &common.target, common.benchmark.dry_run)?;
     let flag_thresholds = plugin_config::parse_thresholds("--threshold", &common.thresholds)?;
     let job = Job {
         labels: plugin_config::parse_labels(&common.labels)?,
@@ -102,7 +102,7 @@ fn run_scenario(
     };
     let benchmark = Benchmark {
         pools: PoolPlacement {
-            affinity: node_affinity::to_map(&common.vc_affinity),
+            affinity: node_affinity_flags::to_map(&common.vc_affinity),
             kwok_image: common.kwok_image.clone(),
             timeout: common.nodes_timeout,
             eks: common.eks,
@@ -170,7 +170,7 @@ pub struct BenchFlags {
     #[arg(
         long,
         value_name = "KEY=VALUE[,VALUE]",
-        value_parser = node_affinity::parse_key_values,
+        value_parser = node_affinity_flags::parse_key_values,
         help_heading = "Virtual nodes",
         hide_short_help = true
     )]
@@ -237,7 +237,7 @@ fn prepare_kperf_result(
     Ok(KperfResult {
         exporter: plugins.load("kperf_json").or_exit(Exit::Plugin)?,
         destination,
-        node_affinity: node_affinity::to_map(&common.runners.rg_affinity),
+        node_affinity: node_affinity_flags::to_map(&common.runners.rg_affinity),
         raw_data: common.output.raw_data,
     })
 }

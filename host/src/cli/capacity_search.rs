@@ -23,7 +23,7 @@ use crate::{
             HostKeys, apply_sets, benchmark_access, generator_defaults, parse_labels,
             parse_thresholds, read_config,
         },
-        runner_placement::{self, RunnersArgs},
+        runner_placement_flags::{self, RunnersArgs},
         server_metrics_flags::ServerArgs,
     },
     input::{
@@ -52,7 +52,7 @@ pub fn run(args: &SearchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     }
     let access = benchmark_access(&search, true, &HostKeys::default(), &args.grants.grants)?;
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
-    let target = runner_placement::target(runners.as_ref(), &args.target, args.dry_run)?;
+    let target = runner_placement_flags::target(runners.as_ref(), &args.target, args.dry_run)?;
     let load = args
         .engine
         .to_engine_config(args.load.user_agent.as_deref())?;

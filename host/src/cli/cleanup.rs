@@ -16,7 +16,7 @@ use crate::{
     benchmark::print_cleanup_report,
     cli::{
         TargetArgs,
-        cluster_access::{ClusterConnection, connect},
+        cluster_connection::{ClusterConnection, connect},
         node_pool_progress,
         plugin::Format,
     },

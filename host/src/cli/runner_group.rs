@@ -121,7 +121,7 @@ pub struct RunArgs {
     /// Node affinity of the runners: KEY=VALUE[,VALUE].
     ///
     /// Overrides the group file. Repeatable.
-    #[arg(long, value_name = "KEY=VALUES", value_parser = super::node_affinity::parse_key_values)]
+    #[arg(long, value_name = "KEY=VALUES", value_parser = super::node_affinity_flags::parse_key_values)]
     pub affinity: Vec<(String, Vec<String>)>,
     /// API Priority and Fairness (APF) settings for the runners' requests: PRIORITY-LEVEL:MATCHING-PRECEDENCE.
     #[arg(long, value_name = "FLOW", default_value_t = FlowControl::default(), hide_short_help = true)]

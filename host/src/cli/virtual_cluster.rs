@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use kperf_cluster::provisioning::nodepool::{KWOK_IMAGE, NODES_PER_CONTROLLER, PoolSpec};
 
 use crate::{
-    cli::{TargetArgs, node_affinity, table::ListFormat},
+    cli::{TargetArgs, node_affinity_flags, table::ListFormat},
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError, OrExit as _},
 };
@@ -87,12 +87,12 @@ pub struct PoolArgs {
     /// Node affinity of the KWOK controllers.
     ///
     /// The controllers run on nodes whose label KEY has one of the values. Repeatable.
-    #[arg(long, value_name = "KEY=V[,V]", value_parser = super::node_affinity::parse_key_values)]
+    #[arg(long, value_name = "KEY=V[,V]", value_parser = super::node_affinity_flags::parse_key_values)]
     pub affinity: Vec<(String, Vec<String>)>,
     /// Additional label for the virtual nodes.
     ///
     /// Repeatable or comma-separated.
-    #[arg(long, value_name = "KEY=VALUE", value_delimiter = ',', value_parser = super::node_affinity::parse_key_value)]
+    #[arg(long, value_name = "KEY=VALUE", value_delimiter = ',', value_parser = super::node_affinity_flags::parse_key_value)]
     pub node_labels: Vec<(String, String)>,
     /// providerID to set on every node, for cloud providers that delete unknown nodes.
     #[arg(long, value_name = "ID", default_value = "", hide = true)]
@@ -184,7 +184,7 @@ impl PoolArgs {
             max_pods: self.max_pods,
             node_labels: self.node_labels.iter().cloned().collect(),
             shared_provider_id: self.shared_provider_id.clone(),
-            affinity: node_affinity::to_map(&self.affinity),
+            affinity: node_affinity_flags::to_map(&self.affinity),
             kwok_image: self.kwok_image.clone(),
             nodes_per_controller: self.nodes_per_controller,
             ..PoolSpec::new(name)

@@ -18,9 +18,9 @@ use serde_json::{Value, json};
 use crate::{
     benchmark::{self, Benchmark, PoolPlacement, eks},
     cli::{
-        EngineArgs, TargetArgs, node_affinity,
+        EngineArgs, TargetArgs, node_affinity_flags,
         plugin_config::{self, HostKeys},
-        runner_placement::RunnersArgs,
+        runner_placement_flags::RunnersArgs,
         table::{self, ListFormat},
     },
     load_driver::target::{self, RunTarget},
@@ -114,7 +114,7 @@ pub struct WarmupArgs {
     #[arg(long, value_name = "N", default_value_t = 8)]
     pub core_warmup_ready_threshold: u32,
     /// Node affinity of the KWOK controllers: run them on nodes with one of these labels. Repeatable.
-    #[arg(long, value_name = "KEY=V[,V]", value_parser = node_affinity::parse_key_values, hide_short_help = true)]
+    #[arg(long, value_name = "KEY=V[,V]", value_parser = node_affinity_flags::parse_key_values, hide_short_help = true)]
     pub vc_affinity: Vec<(String, Vec<String>)>,
     /// Container image of the KWOK controllers.
     #[arg(long, value_name = "IMAGE", default_value = KWOK_IMAGE, hide_short_help = true)]
@@ -195,7 +195,7 @@ impl WarmupArgs {
         let benchmark = Benchmark {
             cleanup_timeout: self.timeout,
             pools: PoolPlacement {
-                affinity: node_affinity::to_map(&self.vc_affinity),
+                affinity: node_affinity_flags::to_map(&self.vc_affinity),
                 kwok_image: self.kwok_image.clone(),
                 timeout: self.timeout,
                 eks: self.eks,

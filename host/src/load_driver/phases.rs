@@ -20,7 +20,7 @@ use kperf_results::report_builder::MeasuredPhase;
 
 use crate::{
     input::profile::ContentType,
-    load_driver::generator_source::{self, PhaseContext, WeightedGenerator},
+    load_driver::generator_request_source::{self, PhaseContext, WeightedGenerator},
     process::exit_code::{Exit, ExitError, OrExit as _},
     server_metrics::request_labels::{self, SeriesClasses},
     terminal::{print_message, warn},
@@ -193,7 +193,7 @@ impl PhaseRunner {
         listener: &mut dyn PhaseListener,
     ) -> MeasuredPhase {
         let phase_config = &phase.config;
-        let mut factory = generator_source::factory(
+        let mut factory = generator_request_source::factory(
             phase.generators.clone(),
             PhaseContext {
                 run_id: self.run_id.clone(),

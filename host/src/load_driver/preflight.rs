@@ -15,7 +15,9 @@ use kperf_engine::StopSignal;
 use kperf_runtime::{OpenContext, SharedInstances};
 
 use crate::{
-    load_driver::{generator_source::WeightedGenerator, phases::PreparedPhase, target::RunTarget},
+    load_driver::{
+        generator_request_source::WeightedGenerator, phases::PreparedPhase, target::RunTarget,
+    },
     output::live_progress::LiveView,
     process::{
         blocking_runtime::BlockingRuntime,

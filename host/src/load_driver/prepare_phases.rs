@@ -11,7 +11,7 @@ use crate::{
         profile::{self, KeyError, Profile, ProfileError, ResolvedProfile},
         units,
     },
-    load_driver::{generator_source::WeightedGenerator, phases::PreparedPhase},
+    load_driver::{generator_request_source::WeightedGenerator, phases::PreparedPhase},
     plugins::{Plugins, file_access::FileAccess, lockfile::Lock, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _},
 };

@@ -17,7 +17,7 @@ use kperf_report as report;
 
 use crate::{
     load_driver::{
-        generator_source::{self, PhaseContext, WeightedGenerator},
+        generator_request_source::{self, PhaseContext, WeightedGenerator},
         phases::PreparedPhase,
         run_id,
     },
@@ -121,7 +121,7 @@ pub fn missing_grants(
         shard: 0,
         shards: 1,
     };
-    let mut source = generator_source::open(std::slice::from_ref(entry), &context, shard)
+    let mut source = generator_request_source::open(std::slice::from_ref(entry), &context, shard)
         .map_err(to_exit_error)?;
     let started = Instant::now();
     let mut sampled = 0;

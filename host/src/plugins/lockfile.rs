@@ -13,7 +13,7 @@ use kperf_text::file::{self, Kind};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    plugins::{ResolvedComponent, is_reference, registry::Reference, strip_digest},
+    plugins::{ResolvedComponent, is_reference, oci_registry::Reference, strip_digest},
     process::atomic_file,
     terminal,
 };

@@ -7,7 +7,7 @@ use kperf_cluster::access::grant::Grant;
 use kperf_text::file::{self, Kind};
 use serde::{Deserialize, Serialize};
 
-use super::registry::Reference;
+use super::oci_registry::Reference;
 
 const DEFAULT_LIST: &str = include_str!("published.yaml");
 

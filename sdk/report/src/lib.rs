@@ -14,13 +14,13 @@
 //! because older reports lack it. Changing or removing a field requires a new version of the format.
 
 mod histogram;
-mod run;
+mod report;
 mod status;
 
 use std::collections::BTreeMap;
 
 pub use histogram::{Histogram, Quantile, Quantiles};
-pub use run::{
+pub use report::{
     Answer, Distribution, Document, Finding, Metric, Milestone, ObjectTable, Plugin, Report,
     SCHEMA, SIMULATOR_KEY, Threshold, more_is_better,
 };
@@ -199,6 +199,6 @@ impl Phase {
     /// Returns the value of a metric, such as `achieved_rate`.
     #[must_use]
     pub fn metric(&self, name: &str) -> Option<f64> {
-        run::metric_value(&self.metrics, name)
+        report::metric_value(&self.metrics, name)
     }
 }

@@ -1,14 +1,16 @@
 //! Parses YAML and JSON with the same semantics as the tool that a file was written for; see [`Rules`].
 
 mod deserialize;
+mod invalid_whitespace;
 mod loader;
 mod node;
 mod scalar;
-mod whitespace;
 
+pub use invalid_whitespace::{
+    describe_invalid_whitespace, find_invalid_whitespace, is_non_ascii_space,
+};
 pub use loader::Rules;
 pub use node::Node;
-pub use whitespace::{describe_invalid_whitespace, find_invalid_whitespace, is_non_ascii_space};
 
 use std::fmt;
 

@@ -6,9 +6,11 @@ use granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, S
 
 use crate::{
     YamlError,
+    invalid_whitespace::{
+        describe_invalid_whitespace, find_invalid_whitespace, is_non_ascii_space,
+    },
     node::{Content, Entry, Node, Position},
     scalar::Scalar,
-    whitespace::{describe_invalid_whitespace, find_invalid_whitespace, is_non_ascii_space},
 };
 
 /// The YAML parser that a text was written for. Parsers differ in how they resolve plain scalars, and in which keys a

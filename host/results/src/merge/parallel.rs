@@ -4,7 +4,7 @@ use std::{io, sync::mpsc::sync_channel, thread};
 
 use anyhow::anyhow;
 
-use super::{Merged, Merger, Options, RejectedReport, read_report};
+use super::{Merged, Merger, Options, RejectedReport, parse_and_validate};
 
 /// The result of merging files.
 #[derive(Debug)]
@@ -30,7 +30,7 @@ pub fn merge_all<S: Sync>(
     let load_report = &|source: &S| {
         let mut file = Vec::new();
         read(source, &mut file).map_err(|error| anyhow!("cannot read the report: {error}"))?;
-        read_report::parse_report(&file)
+        parse_and_validate::parse_report(&file)
     };
     thread::scope(|scope| {
         let readers: Vec<_> = (0..threads)

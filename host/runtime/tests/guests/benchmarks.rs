@@ -13,7 +13,7 @@ use kperf_runtime::{
 };
 use serde_json::json;
 
-use crate::misbehaving_plugins::{limits, load};
+use crate::plugin_fixtures::{limits, load};
 
 /// A host that implements no function.
 struct EmptyHost;

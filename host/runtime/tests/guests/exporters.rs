@@ -11,7 +11,7 @@ use kperf_runtime::{
 };
 use serde_json::json;
 
-use crate::misbehaving_plugins::{limits, load};
+use crate::plugin_fixtures::{limits, load};
 
 /// Provides one sink, `out`, which stores up to 1 MiB and responds with a large body.
 #[derive(Default)]

@@ -4,7 +4,7 @@ use kperf_request::{Batch, Outcomes};
 use kperf_runtime::{Generator, Limits, OpenContext, Phase, Plugin, PluginError};
 use serde_json::json;
 
-use crate::misbehaving_plugins::{limits, load};
+use crate::plugin_fixtures::{limits, load};
 
 fn open_with(plugin: &Arc<Plugin>, misbehave: &str, seed: u64) -> Result<Generator, PluginError> {
     let config = plugin

@@ -5,6 +5,6 @@
 mod benchmarks;
 mod exporters;
 mod generators;
-mod misbehaving_plugins;
+mod plugin_fixtures;
 mod plugin_load_errors;
 mod rust_versions;

@@ -4,7 +4,7 @@ use std::fs;
 
 use kperf_runtime::{Limits, Phase, PluginError, Runtime, RuntimeConfig};
 
-use crate::misbehaving_plugins::{bytes, limits, runtime};
+use crate::plugin_fixtures::{bytes, limits, runtime};
 
 fn load_error(bytes: &[u8]) -> PluginError {
     let error = runtime(limits()).load("./mine.wasm", bytes).unwrap_err();

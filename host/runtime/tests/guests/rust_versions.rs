@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use kperf_runtime::World;
 
-use crate::misbehaving_plugins::{limits, runtime};
+use crate::plugin_fixtures::{limits, runtime};
 
 /// Uses a benchmark, because it has the most imports, including imports that are denied while `describe` runs.
 #[test]

@@ -7,7 +7,7 @@ use super::{DeleteArgs, ListArgs};
 use crate::{
     cli::{
         TargetArgs,
-        cluster_access::{ClusterConnection, connect_interruptible},
+        cluster_connection::{ClusterConnection, connect_interruptible},
         table,
     },
     output::live_progress::LiveView,

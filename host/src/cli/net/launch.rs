@@ -20,7 +20,7 @@ use kperf_pods::{
 use crate::{
     cli::{
         TargetArgs,
-        cluster_access::{ClusterConnection, connect},
+        cluster_connection::{ClusterConnection, connect},
         net::{
             measurement_flags::{MeasureArgs, TOLERANCES_HELP},
             result_output::RunReporter,

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 use super::{Format, print_json};
 use crate::{
-    load_driver::{generator_source::WeightedGenerator, required_grants},
+    load_driver::{generator_request_source::WeightedGenerator, required_grants},
     plugins::{
         self, Plugins, ResolvedComponent, file_access::FileAccess, interfaces, lockfile,
         plugin_index::PublishedPlugin,

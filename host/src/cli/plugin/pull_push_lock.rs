@@ -17,7 +17,7 @@ use crate::{
     plugins::{
         self, Plugins,
         lockfile::{self, Lock},
-        registry::{self, Reference},
+        oci_registry::{self, Reference},
     },
     process::exit_code::{Exit, ExitError, OrExit as _},
     terminal,
@@ -96,7 +96,7 @@ pub(super) fn push(args: &PushArgs) -> Result<Exit, ExitError> {
     // Push only plugins that load successfully.
     let plugin = loader.load_argument(&args.plugin).or_exit(Exit::Plugin)?;
     let component = plugins::resolve(&args.plugin).or_exit(Exit::Plugin)?;
-    let pushed = registry::push(&args.reference, &plugin, component.bytes)
+    let pushed = oci_registry::push(&args.reference, &plugin, component.bytes)
         .with_context(|| format!("cannot push {} to {}", component.label, args.reference))
         .or_exit(Exit::Output)?;
     terminal::print_message(format_args!("{}: pushed", args.reference));

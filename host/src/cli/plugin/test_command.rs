@@ -8,7 +8,7 @@ use kperf_runtime::{DataFiles, Plugin};
 use serde_json::Value;
 
 use crate::{
-    benchmark::plugin_test::{self, Checks, Outcome},
+    benchmark::plugin_checks::{self, Checks, Outcome},
     cli::{
         output_flags::{self, OutputArgs},
         plugin_config::{apply_sets, read_config},
@@ -37,7 +37,7 @@ pub(super) fn run(args: &TestArgs) -> Result<Exit, ExitError> {
         let is_builtin = plugins.is_builtin(plugin);
         let files = FileAccess::new(args.files.as_deref(), args.config.as_deref(), is_builtin);
         let files: Arc<dyn DataFiles> = Arc::new(files);
-        plugin_test::check_plugin(&mut checks, plugin, build_config(args, plugin)?, files);
+        plugin_checks::check_plugin(&mut checks, plugin, build_config(args, plugin)?, files);
     }
     let name = loaded.map_or_else(|| args.plugin.clone(), |plugin| plugin.info().name.clone());
     let now = SystemTime::now();

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     benchmark::print_cleanup_report,
-    cli::cluster_access::ClusterConnection,
+    cli::cluster_connection::ClusterConnection,
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError, OrExit as _},
 };

@@ -6,7 +6,7 @@ use tokio::task::JoinSet;
 use crate::{
     cli::{
         TargetArgs,
-        cluster_access::{self, ClusterConnection},
+        cluster_connection::{self, ClusterConnection},
     },
     process::{
         blocking_runtime::BlockingRuntime,
@@ -20,7 +20,7 @@ pub(super) fn connect(args: &TargetArgs) -> Result<ClusterConnection, ExitError>
             "the simulator does not run pods; use --sim with `kperf-host rg run --local N`, or start `kperf-host sim` and pass its kubeconfig"
         );
     }
-    cluster_access::connect(
+    cluster_connection::connect(
         args,
         BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?,
     )

@@ -12,7 +12,7 @@ use super::{
     results::{self, PendingGroups},
 };
 use crate::{
-    cli::{cluster_access::ClusterConnection, node_affinity, plugin_config::parse_each},
+    cli::{cluster_connection::ClusterConnection, node_affinity_flags, plugin_config::parse_each},
     input::profile::GroupFile,
     load_driver::{dry_run_preview::countdown, required_grants, target},
     output::live_progress::LiveView,
@@ -87,7 +87,9 @@ fn prepare_groups(
         Some(connection) => (&connection.runtime, Some(&connection.cluster)),
         None => (&runtime, None),
     };
-    let affinity: Vec<_> = node_affinity::to_map(&args.affinity).into_iter().collect();
+    let affinity: Vec<_> = node_affinity_flags::to_map(&args.affinity)
+        .into_iter()
+        .collect();
     let mut groups: Vec<Group> = Vec::with_capacity(uris.len());
     for (uri, text) in uris.iter().zip(&args.groups) {
         let file = runtime.block_on(uri.read(cluster, args.lenient));

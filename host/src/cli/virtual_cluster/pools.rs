@@ -7,7 +7,7 @@ use super::{DeleteArgs, ListArgs, PoolArgs};
 use crate::{
     cli::{
         TargetArgs,
-        cluster_access::{ClusterConnection, connect_interruptible},
+        cluster_connection::{ClusterConnection, connect_interruptible},
         node_pool_progress, table,
     },
     output::live_progress::LiveView,

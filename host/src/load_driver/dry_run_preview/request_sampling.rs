@@ -14,7 +14,7 @@ use kperf_engine::request::{Batch, ExchangeKind, Outcomes, ShardContext, Source,
 use tracing::subscriber::NoSubscriber;
 
 use crate::load_driver::{
-    generator_source::{self, PhaseContext, WeightedGenerator},
+    generator_request_source::{self, PhaseContext, WeightedGenerator},
     phases::PreparedPhase,
     run_id,
 };
@@ -248,7 +248,7 @@ impl Sampler<'_> {
             shard: 0,
             shards: 1,
         };
-        generator_source::open(std::slice::from_ref(self.entry), &context, shard)
+        generator_request_source::open(std::slice::from_ref(self.entry), &context, shard)
     }
 }
 

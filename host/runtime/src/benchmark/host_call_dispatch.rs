@@ -31,10 +31,10 @@ macro_rules! host_functions {
         #[allow(unused_variables, reason = "the default implementations ignore their parameters")]
         pub trait $host: $crate::benchmark::UnsupportedCalls {
             $(async fn $function(&self, $($parameter: $type),*) -> $output {
-                $crate::benchmark::binding_helpers::Fallback::fallback(|| self.unsupported(stringify!($function)))
+                $crate::benchmark::host_call_dispatch::Fallback::fallback(|| self.unsupported(stringify!($function)))
             })*
             $($(async fn $declared(&self, $($declared_parameter: $declared_type),*) -> $declared_output {
-                $crate::benchmark::binding_helpers::Fallback::fallback(|| self.unsupported(stringify!($declared)))
+                $crate::benchmark::host_call_dispatch::Fallback::fallback(|| self.unsupported(stringify!($declared)))
             })*)?
         }
 

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::{Client, MAX_MANIFEST_BYTES, RegistryError};
 use crate::{
     http_client::form_encode,
-    plugins::registry::credentials::{self, Credentials},
+    plugins::oci_registry::credentials::{self, Credentials},
 };
 
 impl Client {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use clap::{Args, builder::NonEmptyStringValueParser};
 use kperf_pods::runner_group::{FlowControl, NAMESPACE};
 
-use super::{TargetArgs, node_affinity};
+use super::{TargetArgs, node_affinity_flags};
 use crate::{
     load_driver::target::TargetChoice,
     process::exit_code::{ExitError, bail_usage},
@@ -30,7 +30,7 @@ pub struct RunnersArgs {
     #[arg(
         long,
         value_name = "KEY=VALUE[,VALUE]",
-        value_parser = node_affinity::parse_key_values,
+        value_parser = node_affinity_flags::parse_key_values,
         hide_short_help = true
     )]
     pub rg_affinity: Vec<(String, Vec<String>)>,
@@ -53,7 +53,7 @@ impl RunnersArgs {
         Ok(image.map(|image| Placement::Cluster {
             image,
             flow: self.runner_flowcontrol.clone().unwrap_or_default(),
-            affinity: node_affinity::to_map(&self.rg_affinity)
+            affinity: node_affinity_flags::to_map(&self.rg_affinity)
                 .into_iter()
                 .collect(),
             namespace: NAMESPACE.to_owned(),

@@ -13,7 +13,7 @@ use kperf_results::threshold::{LOAD_METRICS, SERVER_LABELS, SERVER_METRICS, Thre
 
 use crate::{
     load_driver::{
-        generator_source::{self, PhaseContext},
+        generator_request_source::{self, PhaseContext},
         phases::PreparedPhase,
         run_id,
     },
@@ -163,7 +163,7 @@ impl<'a> PlannedLoad<'a> {
                 shard: 0,
                 shards: 1,
             };
-            let source = generator_source::open(&phase.generators, &context, shard).ok()?;
+            let source = generator_request_source::open(&phase.generators, &context, shard).ok()?;
             let templates = source.templates().iter();
             names.extend(templates.map(|template| template.series.clone()));
         }
