@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use kperf_tests::{kperf, repo_root};
+use kperf_tests::{Kperf, kperf, repo_root};
 use serde_json::{Value, json};
 
 fn released(path: &str) -> PathBuf {
@@ -62,6 +62,107 @@ fn renders_released_reports_unchanged_with_their_exit_code() {
             );
         }
     }
+}
+
+/// Renders a report, and checks that the terminal, Markdown and HTML outputs show `word`. Returns these outputs.
+fn assert_result(kperf: &Kperf, report: &Value, word: &str) -> [String; 3] {
+    kperf.write("saved.json", &report.to_string());
+    let exit_code = if matches!(word, "PASS" | "COMPLETED") {
+        0
+    } else {
+        3
+    };
+    let output = kperf
+        .run(&["report", "saved.json", "-o", "out.md", "-o", "out.html"])
+        .assert_exit_code(exit_code);
+    let [markdown, html] =
+        ["out.md", "out.html"].map(|name| std::fs::read_to_string(kperf.path(name)).unwrap());
+    for (text, expected) in [
+        (
+            output.stdout.lines().last().unwrap(),
+            format!("RESULT: {word}"),
+        ),
+        (markdown.lines().next().unwrap(), format!(" {word}: ")),
+        (html.as_str(), format!("<h2>{word}</h2>")),
+    ] {
+        assert!(
+            text.contains(&expected),
+            "{}: `{expected}` is not in {text}",
+            report["run_id"]
+        );
+    }
+    [output.stdout, markdown, html]
+}
+
+#[test]
+fn all_formats_show_the_same_result_for_released_reports() {
+    let kperf = kperf!();
+    let mut checked = 0;
+    for release in std::fs::read_dir(released("")).unwrap() {
+        let reports = std::fs::read_dir(release.unwrap().path().join("reports"));
+        for file in reports.into_iter().flatten() {
+            let path = file.unwrap().path();
+            let word = match path.file_stem().unwrap().to_str().unwrap() {
+                "report-v1.schema" => continue,
+                "benchmark" | "incident" | "search" => "PASS",
+                "refused" => "INCONCLUSIVE",
+                _ => "COMPLETED",
+            };
+            let report = serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap();
+            assert_result(&kperf, &report, word);
+            checked += 1;
+        }
+    }
+    assert!(checked >= 12, "{checked}");
+}
+
+#[test]
+fn thresholds_of_earlier_releases_have_the_same_status_in_all_formats() {
+    let kperf = kperf!();
+    let mut report = read("2026-12-24/reports/load.json");
+    report["thresholds"] = json!([{"expression": "response p99 <= 1ms", "measured": 0.5,
+        "limit": 0.001, "unit": "seconds", "passed": false}]);
+    for text in assert_result(&kperf, &report, "FAIL") {
+        assert!(!text.contains("NOT EVALUATED"), "{text}");
+    }
+    report["verdict"] = json!("invalid");
+    report["answer"] = json!({"outcome": "no-answer", "message": ""});
+    report["thresholds"][0]["reason"] = json!("the load generator was the limit, not the server");
+    for text in assert_result(&kperf, &report, "INCONCLUSIVE") {
+        assert!(text.contains("NOT EVALUATED"), "{text}");
+    }
+}
+
+#[test]
+fn inconclusive_comparison_shows_no_passed_metric() {
+    let kperf = kperf!();
+    let mut run = read("2026-12-26/reports/load.json");
+    for name in ["a", "b", "c", "d"] {
+        run["run_id"] = json!(name);
+        kperf.write(name, &run.to_string());
+    }
+    let _ = kperf
+        .run(&["compare", "a", "b", "-o", "few.json"])
+        .assert_exit_code(3);
+    let report = kperf.json("few.json");
+    assert_eq!(report["thresholds"][0]["passed"], true);
+    let [terminal, markdown, html] = assert_result(&kperf, &report, "INCONCLUSIVE");
+    for text in [terminal, markdown] {
+        assert!(
+            text.contains("NOT EVALUATED") && !text.contains("PASS"),
+            "{text}"
+        );
+    }
+    assert!(
+        html.contains(">inconclusive<") && !html.contains(">equivalent<"),
+        "{html}"
+    );
+
+    let arguments = ["compare", "a", "b", "-o", "enough.json", "--", "c", "d"];
+    let _ = kperf.run(&arguments).assert_exit_code(0);
+    let [terminal, _, html] = assert_result(&kperf, &kperf.json("enough.json"), "PASS");
+    assert!(!terminal.contains("NOT EVALUATED"), "{terminal}");
+    assert!(html.contains(">equivalent<"), "{html}");
 }
 
 #[test]

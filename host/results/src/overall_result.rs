@@ -4,10 +4,11 @@
 
 use kperf_engine::phase_result::counter;
 use kperf_report::{Answer, EndState, LoadGeneratorStatus, Outcome, Report, Threshold};
+use run_result::{GENERATOR_SATURATED, ThresholdStatus};
 
 use crate::{
     report_builder::{HIGH_ERROR_RATIO, PLUGIN_FAILURE_PREFIX, TARGET_UNREACHABLE},
-    threshold::{GENERATOR_SATURATED, ThresholdSpec, ThresholdStatus},
+    threshold::ThresholdSpec,
 };
 
 /// Facts that affect the result but are not in the report.
@@ -49,7 +50,7 @@ pub(crate) const BENCHMARK_FAILED: &str = "benchmark/failed";
 
 /// True if the thresholds determined the result of a concluded report, so that its message only summarises them.
 pub fn is_decided_by_thresholds(report: &Report) -> bool {
-    threshold_failure(&report.thresholds)
+    threshold_failure(report)
         .or_else(|| threshold_success(&report.thresholds))
         .is_some_and(|(outcome, message)| report.answer == Answer::new(outcome, message))
 }
@@ -135,7 +136,7 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
         return (Outcome::Failed, message);
     }
     no_success
-        .or_else(|| threshold_failure(&report.thresholds))
+        .or_else(|| threshold_failure(report))
         .or_else(|| Some((Outcome::Passed, finding_message(report, BENCHMARK_PASSED)?)))
         .or_else(|| threshold_success(&report.thresholds))
         .unwrap_or_else(|| (Outcome::Completed, caveat(report)))
@@ -183,9 +184,11 @@ pub(crate) fn no_success_outcome(report: &Report) -> Option<(Outcome, String)> {
 }
 
 /// The result if any threshold failed or was not evaluated; otherwise `None`.
-fn threshold_failure(thresholds: &[Threshold]) -> Option<(Outcome, String)> {
-    let is_unevaluated =
-        |threshold: &&Threshold| ThresholdStatus::of(threshold) == ThresholdStatus::NotEvaluated;
+fn threshold_failure(report: &Report) -> Option<(Outcome, String)> {
+    let thresholds = &report.thresholds;
+    let is_unevaluated = |threshold: &&Threshold| {
+        ThresholdStatus::of(threshold, report) == ThresholdStatus::NotEvaluated
+    };
     let (unevaluated, failed): (Vec<_>, Vec<_>) = thresholds
         .iter()
         .filter(|threshold| !threshold.passed)

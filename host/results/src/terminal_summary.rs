@@ -1,6 +1,6 @@
 //! The summary that is printed in the terminal at the end of a run.
 //!
-//! It shows the target, the measurements, the findings and the thresholds, in that order. The [`result_line()`] follows
+//! It shows the target, the measurements, the findings and the thresholds, in that order. The [`ResultLine`] follows
 //! when the exit code is known. The report has the complete data.
 
 mod findings;
@@ -22,7 +22,7 @@ pub use self::{
     findings::write_findings,
     layout::{Field, Layout, Row, Style, Table, Tone, WIDTH},
     number_format::value as format_value,
-    result_line::{ResultKind, RunResult, result_line},
+    result_line::ResultLine,
     server_metrics::BOUND_LABEL,
     text_wrapping::quote_keywords,
 };

@@ -36,13 +36,10 @@ mod load_selectors;
 mod parse;
 mod selector;
 mod server_metric_names;
-mod status;
 mod unit;
 
 pub use parse::ParseError;
 pub use server_metric_names::{SERVER_LABELS, SERVER_METRICS};
-pub(crate) use status::GENERATOR_SATURATED;
-pub use status::ThresholdStatus;
 
 /// Names of all metrics and counters of a load, except for the server's own metrics.
 pub const LOAD_METRICS: [&str; 30] = [

@@ -8,7 +8,7 @@ use clap::Args;
 use kperf_report::{Finding, Outcome, Report, SIMULATOR_KEY};
 use kperf_results::{
     compare::{Row, Tolerance, compare, history},
-    terminal_summary::{Field, Layout, RunResult, SIMULATOR_NOTICE, Tone, write_findings},
+    terminal_summary::{Field, Layout, ResultLine, SIMULATOR_NOTICE, Tone, write_findings},
 };
 
 use crate::{
@@ -133,7 +133,7 @@ impl View<'_> {
             Outcome::Passed => "no significant regression".to_owned(),
             _ => "too few valid runs".to_owned(),
         };
-        let result = RunResult::new(self.outcome.into(), reason);
+        let result = ResultLine::new(self.outcome.into(), reason);
         if let Some(markdown) = &self.markdown {
             print_findings(self.findings, live);
             let notice = match self.is_simulated {

@@ -9,8 +9,9 @@ use std::{
 };
 
 use kperf_report::Report;
-use kperf_results::terminal_summary::{ResultKind, RunResult, Style, render_report, result_line};
+use kperf_results::terminal_summary::{ResultLine, Style, render_report};
 use parking_lot::Mutex;
+use run_result::RunResult;
 
 use super::{allows_colours, is_stderr_terminal, print_sanitised, report_failure};
 use crate::process::exit_code::Exit;
@@ -20,7 +21,7 @@ static PRINTED: Mutex<Printed> = Mutex::new(Printed::NOTHING);
 
 /// The summaries that have been printed.
 struct Printed {
-    results: Vec<RunResult>,
+    results: Vec<ResultLine>,
     /// True if standard output carries data, or cannot be written.
     on_stderr: bool,
 }
@@ -55,7 +56,7 @@ pub fn style(on_stderr: bool) -> Style {
 pub struct Summary {
     /// Rendered by a [`kperf_results::terminal_summary::Layout`], in the [`style`] of its stream.
     pub text: String,
-    pub result: RunResult,
+    pub result: ResultLine,
     pub on_stderr: bool,
 }
 
@@ -63,7 +64,7 @@ impl Summary {
     pub fn from_report(report: &Report, on_stderr: bool) -> Self {
         Self {
             text: render_report(report, style(on_stderr)),
-            result: RunResult::from_report(report),
+            result: ResultLine::from_report(report),
             on_stderr,
         }
     }
@@ -95,15 +96,11 @@ pub fn discard_results() {
 #[must_use]
 pub fn finish(exit: Exit) -> Exit {
     let Printed { results, on_stderr } = std::mem::replace(&mut *PRINTED.lock(), Printed::NOTHING);
-    let Some(result) = RunResult::worst(&results) else {
+    let Some(result) = ResultLine::worst(&results) else {
         return exit;
     };
     let print = |exit: Exit, on_stderr| {
-        let line = result_line(
-            &reconcile(result.clone(), exit),
-            exit as u8,
-            style(on_stderr),
-        );
+        let line = reconcile(result.clone(), exit).render(exit as u8, style(on_stderr));
         report_failure(print_sanitised(&line, on_stderr))
     };
     if print(exit, on_stderr) {
@@ -115,14 +112,14 @@ pub fn finish(exit: Exit) -> Exit {
 }
 
 /// Makes the result agree with the exit code, which takes precedence.
-fn reconcile(result: RunResult, exit: Exit) -> RunResult {
-    let error = |reason| RunResult::new(ResultKind::Error, reason);
+fn reconcile(result: ResultLine, exit: Exit) -> ResultLine {
+    let error = |reason| ResultLine::new(RunResult::Error, reason);
     match (exit, result.kind) {
-        (Exit::Success, ResultKind::Completed | ResultKind::Pass)
-        | (Exit::NotPassed, ResultKind::Fail | ResultKind::Inconclusive)
-        | (Exit::Failure, ResultKind::Error) => result,
-        (Exit::Success, _) => RunResult::new(ResultKind::Completed, ""),
-        (Exit::NotPassed, _) => RunResult::new(ResultKind::Fail, ""),
+        (Exit::Success, RunResult::Completed | RunResult::Pass)
+        | (Exit::NotPassed, RunResult::Fail | RunResult::Inconclusive)
+        | (Exit::Failure, RunResult::Error) => result,
+        (Exit::Success, _) => ResultLine::new(RunResult::Completed, ""),
+        (Exit::NotPassed, _) => ResultLine::new(RunResult::Fail, ""),
         (Exit::Failure | Exit::NoResult, _) => error(""),
         (Exit::Usage, _) => error("invalid input"),
         (Exit::Target, _) => error("cannot use the target"),

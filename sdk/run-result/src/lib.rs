@@ -1,18 +1,37 @@
-//! The result of a run and of each threshold, in the words of the terminal summary.
+//! The result of a run and of each threshold, as the terminal summary and the exporters show it.
 
-use kperf_report::{EndState, LoadGeneratorStatus, Outcome, Report, Threshold};
+use kperf_report::{EndState, Outcome, Report, Threshold};
 
 /// Code of the finding by which a benchmark that did not pass declares its result inconclusive.
-const INCONCLUSIVE: &str = "inconclusive";
+pub const INCONCLUSIVE: &str = "inconclusive";
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The `reason` of a threshold whose value describes the load generator rather than the server. Reports have no other
+/// marker for such a threshold, so this is a stored value that must not change.
+pub const GENERATOR_SATURATED: &str = "the load generator was saturated";
+/// The value of [`GENERATOR_SATURATED`] in the reports of earlier releases.
+const LEGACY_GENERATOR_SATURATED: &str = "the load generator was the limit, not the server";
+
+/// Ordered from best to worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RunResult {
-    Pass,
-    Fail,
-    Inconclusive,
-    Error,
     /// There was nothing to evaluate.
     Completed,
+    Pass,
+    Inconclusive,
+    Fail,
+    Error,
+}
+
+impl From<Outcome> for RunResult {
+    fn from(outcome: Outcome) -> Self {
+        match outcome {
+            Outcome::Completed => Self::Completed,
+            Outcome::Passed => Self::Pass,
+            Outcome::Inconclusive => Self::Inconclusive,
+            Outcome::Failed => Self::Fail,
+            _ => Self::Error,
+        }
+    }
 }
 
 impl RunResult {
@@ -24,13 +43,10 @@ impl RunResult {
         };
         let has_failed_threshold = has_threshold(ThresholdStatus::Failed);
         match report.answer.outcome() {
-            Some(Outcome::Passed) => Self::Pass,
             Some(Outcome::Failed) if has_finding(INCONCLUSIVE) && !has_failed_threshold => {
                 Self::Inconclusive
             }
-            Some(Outcome::Failed) => Self::Fail,
-            Some(Outcome::Inconclusive) => Self::Inconclusive,
-            Some(Outcome::Completed) => Self::Completed,
+            Some(outcome) => outcome.into(),
             _ if !report.answer.is_empty() => Self::Error,
             // Reports of the first release have no outcome, so it is derived from their other fields.
             _ if report.end_state() != Some(EndState::Completed) => Self::Error,
@@ -53,24 +69,24 @@ impl RunResult {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// Ordered from worst to best.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ThresholdStatus {
     Failed,
-    /// The metric has no samples, or the load generator was saturated.
+    /// The metric has no samples, the load generator was saturated, or the comparison is inconclusive.
     NotEvaluated,
     Passed,
 }
 
 impl ThresholdStatus {
-    /// From worst to best.
     pub const ALL: [Self; 3] = [Self::Failed, Self::NotEvaluated, Self::Passed];
 
     pub fn of(threshold: &Threshold, report: &Report) -> Self {
-        // The host gives a reason to each threshold that a saturated load generator invalidates.
-        let is_invalidated = || !threshold.reason.is_empty() && is_generator_bottleneck(report);
-        if threshold.passed {
+        let is_saturated =
+            [GENERATOR_SATURATED, LEGACY_GENERATOR_SATURATED].contains(&threshold.reason.as_str());
+        if threshold.passed && !is_inconclusive_comparison(report) {
             Self::Passed
-        } else if threshold.measured.is_none() || is_invalidated() {
+        } else if threshold.passed || threshold.measured.is_none() || is_saturated {
             Self::NotEvaluated
         } else {
             Self::Failed
@@ -86,8 +102,14 @@ impl ThresholdStatus {
     }
 }
 
-/// Returns true if the load generator was the bottleneck, so that the metrics do not describe the server.
-fn is_generator_bottleneck(report: &Report) -> bool {
-    report.load_generator_status() == Some(LoadGeneratorStatus::Saturated)
-        && !report.is_server_behind()
+/// Returns true for the report of a comparison or a history.
+pub fn is_comparison(report: &Report) -> bool {
+    let mut metrics = report.metrics.iter();
+    metrics.any(|metric| metric.name == "before" && metric.label("verdict").is_some())
+}
+
+/// Returns true if a comparison had too few valid runs. Its report marks the metrics without a regression as `passed`,
+/// although the runs cannot rule out a regression.
+pub fn is_inconclusive_comparison(report: &Report) -> bool {
+    report.answer.outcome() == Some(Outcome::Inconclusive) && is_comparison(report)
 }

@@ -1,12 +1,10 @@
 //! Renders the findings of a run as warnings and notes, followed by its conclusion.
 
 use kperf_report::{Finding, Report, Severity};
+use run_result::INCONCLUSIVE;
 
 use super::layout::{Field, Layout, Tone};
 use crate::overall_result::{self, BENCHMARK_FAILED, BENCHMARK_PASSED};
-
-/// Code of the finding by which a benchmark that did not pass declares its result inconclusive.
-pub(super) const INCONCLUSIVE: &str = "inconclusive";
 
 /// Code of the notes that list the plan of a dry run. All of them are shown.
 const DRY_RUN: &str = "dry-run";

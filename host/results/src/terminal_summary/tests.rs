@@ -3,6 +3,7 @@
 use std::time::SystemTime;
 
 use kperf_report::{self as report, Outcome};
+use run_result::RunResult;
 
 use super::{
     text_wrapping::{width, wrap},
@@ -204,7 +205,7 @@ fn unevaluated_thresholds_are_not_shown_as_failed() {
     ];
     assert_eq!(render(&report).lines().collect::<Vec<_>>(), lines);
     assert_eq!(
-        result_line(&RunResult::from_report(&report), 3, Style::default()),
+        ResultLine::from_report(&report).render(3, Style::default()),
         "RESULT: INCONCLUSIVE (2 of 3 thresholds not evaluated, exit code 3)\n"
     );
 }
@@ -215,16 +216,16 @@ fn benchmark_can_declare_its_failure_inconclusive() {
         answer: report::Answer::new(Outcome::Failed, "no result"),
         ..Report::default()
     };
-    assert_eq!(RunResult::from_report(&report).kind, ResultKind::Fail);
+    assert_eq!(ResultLine::from_report(&report).kind, RunResult::Fail);
     report
         .findings
         .push(report::Finding::info("inconclusive", ""));
     assert_eq!(
-        RunResult::from_report(&report).kind,
-        ResultKind::Inconclusive
+        ResultLine::from_report(&report).kind,
+        RunResult::Inconclusive
     );
     report.thresholds.push(threshold("a", Some(1.0), false));
-    assert_eq!(RunResult::from_report(&report).kind, ResultKind::Fail);
+    assert_eq!(ResultLine::from_report(&report).kind, RunResult::Fail);
 }
 
 #[test]

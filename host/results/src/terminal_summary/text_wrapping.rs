@@ -3,9 +3,8 @@
 //! Text from plugins, servers and report files is untrusted. It loses its control characters, and it cannot imitate the
 //! result line or a threshold row, because their keywords are put in quotes.
 
+use run_result::ThresholdStatus;
 use unicode_width::UnicodeWidthStr as _;
-
-use crate::threshold::ThresholdStatus;
 
 /// Width of the longest first word of a series name, such as `WATCHLIST`.
 const MAX_METHOD_WIDTH: usize = 10;

@@ -2,25 +2,31 @@
 
 use kperf_report::{Report, Threshold};
 use kperf_text::Amount;
+use run_result::ThresholdStatus;
 
 use super::{
     layout::{Layout, Row, Table, Tone},
     number_format,
 };
-use crate::threshold::ThresholdStatus;
 
 const MAX_ROWS: usize = 20;
 
 /// Lists the failed thresholds first.
 pub(super) fn write(report: &Report, out: &mut Layout) {
-    let mut thresholds: Vec<&Threshold> = report.thresholds.iter().collect();
-    thresholds.sort_by_key(|threshold| ThresholdStatus::of(threshold));
-    let table = Table::new("Thresholds", &[], thresholds.into_iter().map(row));
+    let mut thresholds: Vec<_> = report
+        .thresholds
+        .iter()
+        .map(|threshold| (threshold, ThresholdStatus::of(threshold, report)))
+        .collect();
+    thresholds.sort_by_key(|(_, status)| *status);
+    let rows = thresholds
+        .into_iter()
+        .map(|(threshold, status)| row(threshold, status));
+    let table = Table::new("Thresholds", &[], rows);
     out.limited_table(table, MAX_ROWS);
 }
 
-fn row(threshold: &Threshold) -> Row {
-    let status = ThresholdStatus::of(threshold);
+fn row(threshold: &Threshold, status: ThresholdStatus) -> Row {
     let tone = match status {
         ThresholdStatus::Failed => Tone::Bad,
         ThresholdStatus::NotEvaluated => Tone::Caution,

@@ -37,12 +37,6 @@ struct Change<'a> {
     high: Option<f64>,
 }
 
-/// Returns true for the report of a comparison or a history.
-pub(crate) fn is_comparison(report: &Report) -> bool {
-    let mut metrics = report.metrics.iter();
-    metrics.any(|metric| metric.name == "before" && metric.label("verdict").is_some())
-}
-
 /// Returns the run's side in a comparison: `before` or `after`.
 pub(crate) fn side(run: &Report) -> &str {
     run.label("side").unwrap_or("run")
@@ -150,6 +144,7 @@ impl<'a> Change<'a> {
             verdict: match label("verdict") {
                 "worse" => REGRESSION,
                 "gone" => MISSING_AFTER,
+                _ if run_result::is_inconclusive_comparison(report) => INCONCLUSIVE,
                 "better" => IMPROVEMENT,
                 "same" => EQUIVALENT,
                 _ => INCONCLUSIVE,

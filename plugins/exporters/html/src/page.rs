@@ -21,7 +21,7 @@ const SCRIPT: &str = include_str!("script.js");
 
 /// Renders the whole page. If `runs` is not empty, `report` is their comparison.
 pub(crate) fn render(report: &Report, runs: &[Report], title: &str) -> Markup {
-    let is_comparison = !runs.is_empty() || comparison::is_comparison(report);
+    let is_comparison = !runs.is_empty() || run_result::is_comparison(report);
     let network = NetworkResults::from_report(report);
     let title = page_title(report, runs, network.as_ref(), title);
     let content = match &network {
@@ -135,7 +135,7 @@ fn page_title(
     let names: Vec<&str> = report.plugins.iter().map(|plugin| &*plugin.name).collect();
     let title = match (title, &*report.description, network) {
         ("", _, _) if !runs.is_empty() => format!("Comparison of {} runs", runs.len()),
-        ("", _, _) if comparison::is_comparison(report) => "Comparison of runs".to_owned(),
+        ("", _, _) if run_result::is_comparison(report) => "Comparison of runs".to_owned(),
         ("", "", Some(network)) => network.title(),
         ("", "", None) if is_simulated => names.join(", "),
         ("", "", None) => format!("{} against an API server", names.join(", ")),

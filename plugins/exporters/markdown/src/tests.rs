@@ -207,12 +207,15 @@ fn saturated_load_generator_leaves_threshold_unevaluated() {
     let report = Report {
         verdict: "invalid".to_owned(),
         thresholds: vec![Threshold {
-            reason: "saturated".to_owned(),
+            reason: run_result::GENERATOR_SATURATED.to_owned(),
             ..threshold("a", Some(0.01), false)
         }],
         ..load_report()
     };
-    assert_renders(&report, "| ⚠️ NOT EVALUATED | `a` | 10.0 ms | saturated |");
+    assert_renders(
+        &report,
+        "| ⚠️ NOT EVALUATED | `a` | 10.0 ms | the load generator was saturated |",
+    );
 }
 
 #[test]
