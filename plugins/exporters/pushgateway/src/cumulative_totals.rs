@@ -12,6 +12,9 @@ use kperf_sdk::report;
 
 use crate::latency_histogram::Latency;
 
+/// A gauge among the counters of an interval. Its sum has no meaning.
+const IN_FLIGHT: &str = "in_flight";
+
 #[derive(Debug, Default)]
 pub(crate) struct PhaseTotals {
     pub(crate) length_ns: u64,
@@ -46,6 +49,7 @@ pub(crate) fn add_interval(
     let phase = totals.entry(interval.phase.clone()).or_default();
     phase.length_ns = phase.length_ns.saturating_add(interval.length_ns);
     add_counters(&mut phase.counters, &interval.counters);
+    phase.counters.remove(IN_FLIGHT);
     add_series(phase, &interval.series, bounds)
 }
 

@@ -387,7 +387,7 @@ fn interval(index: u32, values_ns: &[u64]) -> Interval {
         index,
         length_ns: 1_000_000_000,
         series: vec![series(LIST, values_ns)],
-        counters: counts([("late", 1)]),
+        counters: counts([("late", 1), ("in_flight", 5)]),
         ..Interval::default()
     }
 }
@@ -420,6 +420,10 @@ fn interval_pushes_send_running_totals_and_tolerate_failures() {
     check_format(&second);
     assert_has_line(&second, "kperf_run_in_progress 1");
     assert_has_line(&second, "kperf_phase_late_total{phase=\"spec-0\"} 3");
+    assert!(
+        !second.contains("in_flight"),
+        "a gauge has no total: {second}"
+    );
     assert!(
         second
             .lines()
