@@ -236,3 +236,79 @@ fn explains_files_that_are_not_reports() {
         output.assert_stderr_contains(&[expected]);
     }
 }
+
+#[test]
+fn rejects_success_with_a_threshold_that_did_not_pass() {
+    let kperf = kperf!();
+    for (name, measured) in [("load", json!(0.5)), ("search", Value::Null)] {
+        let mut report = read(&format!("2026-12-26/reports/{name}.json"));
+        report["thresholds"] = json!([{"expression": "response p99 <= 1ms", "measured": measured,
+            "limit": 0.001, "unit": "seconds", "passed": false}]);
+        kperf.write("edited.json", &report.to_string());
+        let output = kperf.run(&["report", "edited.json"]).assert_exit_code(2);
+        output.assert_stderr_contains(&["edited.json", "`response p99 <= 1ms` did not pass"]);
+        assert_eq!(output.stdout, "");
+    }
+}
+
+#[test]
+fn outputs_do_not_overwrite_inputs() {
+    let kperf = kperf!();
+    let mut run = read("2026-12-26/reports/load.json");
+    kperf.write("b.json", &run.to_string());
+    run["run_id"] = json!("a");
+    kperf.write("a.json", &run.to_string());
+    let network = read("2026-12-26/net/results.json");
+    kperf.write("net.json", &network.to_string());
+    std::os::unix::fs::symlink("a.json", kperf.path("link")).unwrap();
+    for command in [
+        "report a.json -o csv=a.json",
+        "report link -o ./a.json",
+        "report a.json -o csv=new/../a.json",
+        "report net.json -o net.json",
+        "merge a.json b.json -o csv=a.json",
+        "compare b.json -o a.json -- a.json",
+        "compare --history . -o a.json",
+    ] {
+        let arguments: Vec<&str> = command.split(' ').collect();
+        let output = kperf.run(&arguments).assert_exit_code(2);
+        output.assert_stderr_contains(&["would overwrite the input file"]);
+    }
+    assert_eq!(kperf.json("a.json"), run);
+    assert_eq!(kperf.json("net.json"), network);
+
+    let arguments = ["merge", "a.json", "b.json", "-o", "json=a.json"];
+    let _ = kperf.run(&arguments).assert_exit_code(0);
+    let sent = run["overall"]["sent"].as_u64().unwrap();
+    assert_eq!(kperf.json("a.json")["overall"]["sent"], 2 * sent);
+}
+
+#[test]
+fn result_line_of_a_comparison_counts_inconclusive_metrics() {
+    let kperf = kperf!();
+    for (name, rate) in [("a", 100), ("b", 300), ("c", 100), ("d", 300)] {
+        let mut run = read("2026-12-26/reports/load.json");
+        run["run_id"] = json!(name);
+        let mut metrics = run["phases"][0]["metrics"]
+            .as_array_mut()
+            .unwrap()
+            .iter_mut();
+        metrics
+            .find(|metric| metric["name"] == "achieved_rate")
+            .unwrap()["value"] = json!(rate);
+        kperf.write(name, &run.to_string());
+    }
+    let output = kperf
+        .run(&["compare", "a", "b", "-o", "out.json", "--", "c", "d"])
+        .assert_exit_code(0);
+    let report = kperf.json("out.json");
+    let findings = report["findings"].as_array().unwrap().iter();
+    let inconclusive = findings
+        .filter(|finding| finding["code"] == "not-measured")
+        .count();
+    let total = inconclusive + report["thresholds"].as_array().unwrap().len();
+    let expected = format!(
+        "RESULT: PASS (no significant regression; {inconclusive} of {total} metrics inconclusive)"
+    );
+    assert_eq!(output.stdout.lines().last(), Some(expected.as_str()));
+}

@@ -3,8 +3,8 @@
 //! A threshold that cannot be evaluated never passes: it makes the result inconclusive.
 
 use kperf_engine::phase_result::counter;
-use kperf_report::{Answer, EndState, LoadGeneratorStatus, Outcome, Report, Threshold};
-use run_result::{GENERATOR_SATURATED, ThresholdStatus};
+use kperf_report::{Answer, EndState, Finding, LoadGeneratorStatus, Outcome, Report, Threshold};
+use run_result::{GENERATOR_SATURATED, ThresholdStatus, is_comparison};
 
 use crate::{
     report_builder::{HIGH_ERROR_RATIO, PLUGIN_FAILURE_PREFIX, TARGET_UNREACHABLE},
@@ -50,9 +50,38 @@ pub(crate) const BENCHMARK_FAILED: &str = "benchmark/failed";
 
 /// True if the thresholds determined the result of a concluded report, so that its message only summarises them.
 pub fn is_decided_by_thresholds(report: &Report) -> bool {
-    threshold_failure(report)
-        .or_else(|| threshold_success(&report.thresholds))
-        .is_some_and(|(outcome, message)| report.answer == Answer::new(outcome, message))
+    // The message of a comparison describes the changes.
+    if report.thresholds.is_empty() || is_comparison(report) {
+        return false;
+    }
+    let has_finding = |code| report.findings.iter().any(|finding| finding.code == code);
+    let threshold_outcome =
+        threshold_failure(report).map_or(Outcome::Passed, |(outcome, _)| outcome);
+    let has_other_cause = match threshold_outcome {
+        Outcome::Passed => has_finding(BENCHMARK_PASSED),
+        Outcome::Failed => has_finding(BENCHMARK_FAILED),
+        // Only the message of a merged report shows whether one of its runs had no successful request.
+        _ => report.metric("runners").is_some() || no_success_outcome(report).is_some(),
+    };
+    report.answer.outcome() == Some(threshold_outcome) && !has_other_cause
+}
+
+/// Returns a threshold that did not pass although the stored result is a success. No release writes such a report.
+pub fn contradicting_threshold(report: &Report) -> Option<&Threshold> {
+    let is_success = matches!(
+        report.answer.outcome(),
+        Some(Outcome::Passed | Outcome::Completed)
+    );
+    let mut thresholds = report.thresholds.iter();
+    thresholds.find(|threshold| is_success && !threshold.passed)
+}
+
+/// True if the message of the result quotes the finding as its cause. The code alone does not show this, because a run
+/// may have several such findings and the message quotes at most one.
+pub(crate) fn is_quoted_cause(finding: &Finding, report: &Report) -> bool {
+    let is_possible_cause = finding.code.starts_with(PLUGIN_FAILURE_PREFIX)
+        || [TARGET_UNREACHABLE, TIMED_OUT, NO_SUCCESS].contains(&finding.code.as_str());
+    is_possible_cause && report.answer.message.ends_with(&finding.message)
 }
 
 /// True if the load generator was the bottleneck, so that the metrics do not describe the server.
@@ -144,6 +173,8 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
 
 /// Finding code for a load that exceeded `--timeout`.
 pub const TIMED_OUT: &str = "run/timeout";
+/// Finding code for a load without a successful request.
+const NO_SUCCESS: &str = "self-check/no-success";
 
 /// The result of a run in which no request succeeded. `None` if any request succeeded, or if none was scheduled.
 pub(crate) fn no_success_outcome(report: &Report) -> Option<(Outcome, String)> {
@@ -235,7 +266,7 @@ fn caveat(report: &Report) -> String {
     let error_ratio = overall.failed as f64 / overall.sent.max(1) as f64;
     if is_generator_bottleneck(report) {
         "the load generator was saturated, so the metrics do not describe the server".to_owned()
-    } else if let Some(message) = finding_message(report, "self-check/no-success") {
+    } else if let Some(message) = finding_message(report, NO_SUCCESS) {
         message
     } else if report.load_generator_status() == Some(LoadGeneratorStatus::Saturated) {
         let throughput = overall.succeeded as f64 / (report.length_ns as f64 / 1e9).max(1e-9);

@@ -12,7 +12,10 @@ use kperf_results::{
 };
 
 use crate::{
-    cli::output_flags::{self, OutputArgs},
+    cli::{
+        output_flags::{self, OutputArgs},
+        report_files::expand_paths,
+    },
     load_driver::run_id,
     output::{
         live_progress::LiveView,
@@ -125,11 +128,13 @@ impl View<'_> {
     /// Returns false if the output cannot be written.
     fn print(&self, on_stderr: bool, live: &LiveView) -> bool {
         let regressions = self.rows.iter().filter(|row| row.is_regression()).count();
+        let inconclusive = self.rows.iter().filter(|row| row.is_inconclusive()).count();
+        let total = kperf_text::count(self.rows.len(), "metric");
         let reason = match self.outcome {
-            Outcome::Failed => format!(
-                "{regressions} of {} regressed",
-                kperf_text::count(self.rows.len(), "metric")
-            ),
+            Outcome::Failed => format!("{regressions} of {total} regressed"),
+            Outcome::Passed if inconclusive > 0 => {
+                format!("no significant regression; {inconclusive} of {total} inconclusive")
+            }
             Outcome::Passed => "no significant regression".to_owned(),
             _ => "too few valid runs".to_owned(),
         };
@@ -248,7 +253,11 @@ pub struct CompareArgs {
 impl CompareArgs {
     fn prepare_outputs(&self) -> Result<Vec<ExportTarget>, ExitError> {
         let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-        output_flags::prepare(&self.output, &mut plugins)
+        let outputs = output_flags::prepare(&self.output, &mut plugins)?;
+        for side in [&self.before, &self.after] {
+            output_flags::protect_inputs(&outputs, &expand_paths(side)?)?;
+        }
+        Ok(outputs)
     }
 
     /// Returns the report paths of the runs before and after the change.

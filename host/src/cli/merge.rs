@@ -27,7 +27,13 @@ pub fn run(args: &MergeArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let extra_thresholds = parse_thresholds("--threshold", &args.thresholds)?;
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
-    let merged = merge_files(args, live)?;
+    let files = expand_paths(&args.files)?;
+    // The merged report may replace one of its inputs, so that results can accumulate in one file.
+    let conversions = outputs
+        .iter()
+        .filter(|output| output.plugin.info().name != "json");
+    output_flags::protect_inputs(conversions, &files)?;
+    let merged = merge_files(&files, args, live)?;
     let inputs = merged.conclusion_inputs.clone();
     let report = merged.evaluate(&extra_thresholds, args.runner_lines).report;
     let exports = Exporters::start(outputs, &report.run_id)?;
@@ -38,8 +44,7 @@ pub fn run(args: &MergeArgs, live: &LiveView) -> Result<Exit, ExitError> {
 }
 
 /// Merges the files and prints those that cannot be merged. Such files are an error unless `--skip-bad` is set.
-fn merge_files(args: &MergeArgs, live: &LiveView) -> Result<Merged, ExitError> {
-    let files = expand_paths(&args.files)?;
+fn merge_files(files: &[PathBuf], args: &MergeArgs, live: &LiveView) -> Result<Merged, ExitError> {
     let options = Options {
         mixed: args.mixed,
         raw_data: args.output.raw_data,
@@ -47,7 +52,7 @@ fn merge_files(args: &MergeArgs, live: &LiveView) -> Result<Merged, ExitError> {
     };
     let threads = std::thread::available_parallelism().map_or(1, NonZero::get);
     let name = |path: &PathBuf| path.display().to_string();
-    let outcome = merge_all(options, &files, threads, name, |path, buffer| {
+    let outcome = merge_all(options, files, threads, name, |path, buffer| {
         read_input(path, buffer)
     });
     let (total, rejected) = (files.len(), outcome.rejected.len());

@@ -256,6 +256,31 @@ fn check_destinations(outputs: &[ExportTarget]) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Rejects an output whose destination is one of the files that the command reads. `-` stands for standard input.
+pub fn protect_inputs<'a>(
+    outputs: impl IntoIterator<Item = &'a ExportTarget>,
+    inputs: &[PathBuf],
+) -> Result<(), ExitError> {
+    for output in outputs {
+        let Destination::File(path) = &output.destination else {
+            continue;
+        };
+        let destination = normalise_path(path);
+        let is_destination = |input: &PathBuf| match input.to_str() {
+            Some("-") => normalise_path(Path::new("/dev/stdin")) == destination,
+            _ => normalise_path(input) == destination,
+        };
+        if destination.is_file() && inputs.iter().any(is_destination) {
+            bail_usage!(
+                "{} would overwrite the input file {}; choose another destination",
+                flag("--output", &output.name),
+                output.destination
+            );
+        }
+    }
+    Ok(())
+}
+
 fn find_file_conflict(outputs: &[ExportTarget]) -> Option<(&ExportTarget, &ExportTarget)> {
     let files: Vec<_> = outputs
         .iter()
@@ -285,6 +310,12 @@ fn normalise_path(path: &Path) -> PathBuf {
     }
     match (path.parent(), path.file_name()) {
         (Some(parent), Some(name)) => normalise_path(parent).join(name),
+        // The path ends in `..`, after a directory that does not exist yet.
+        (Some(parent), None) => {
+            let mut path = normalise_path(parent);
+            path.pop();
+            path
+        }
         _ => path,
     }
 }

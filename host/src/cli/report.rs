@@ -1,6 +1,6 @@
 //! `kperf-host report`: prints the summary of a saved report, and exports the report in any format.
 
-use std::path::PathBuf;
+use std::{path::PathBuf, slice};
 
 use anyhow::Context as _;
 use clap::Args;
@@ -30,7 +30,7 @@ pub fn run(args: &ReportArgs) -> Result<Exit, ExitError> {
         .with_context(|| format!("cannot read a report from {path}"))
         .or_exit(Exit::Usage)?;
     match saved {
-        SavedResults::Report(report) => render(*report, &args.output),
+        SavedResults::Report(report) => render(*report, args),
         SavedResults::Network { has_tool: true } if args.file.is_file() => {
             report_command::run(&report_command::ReportArgs {
                 results: args.file.clone(),
@@ -45,9 +45,19 @@ pub fn run(args: &ReportArgs) -> Result<Exit, ExitError> {
     }
 }
 
-fn render(mut report: Report, output: &OutputArgs) -> Result<Exit, ExitError> {
+fn render(mut report: Report, args: &ReportArgs) -> Result<Exit, ExitError> {
+    if let Some(threshold) = overall_result::contradicting_threshold(&report) {
+        bail_usage!(
+            "{}: corrupt or edited report: the outcome is `{}`, but threshold `{}` did not pass; use the original \
+             report, or evaluate the thresholds again with `kperf-host merge FILE`",
+            args.file.display(),
+            report.answer.outcome,
+            kperf_text::line(&threshold.expression)
+        );
+    }
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let outputs = output_flags::prepare(output, &mut plugins)?;
+    let outputs = output_flags::prepare(&args.output, &mut plugins)?;
+    output_flags::protect_inputs(&outputs, slice::from_ref(&args.file))?;
     // Reports of the first release have no result.
     if report.answer.is_empty() {
         overall_result::conclude(&mut report, &ConclusionInputs::default());

@@ -201,3 +201,30 @@ fn server_errors_fail_thresholds_even_if_load_generator_is_saturated() {
         );
     }
 }
+
+#[test]
+fn recognises_result_decided_by_thresholds_in_any_wording() {
+    let passed = threshold(Some(0.5), true);
+    let (failed, unevaluated) = (threshold(Some(2.0), false), threshold(None, false));
+    for (succeeded, threshold, code, expected) in [
+        (100, &passed, "other", true),
+        (100, &failed, BENCHMARK_PASSED, true),
+        (100, &unevaluated, "other", true),
+        (100, &passed, BENCHMARK_PASSED, false),
+        (100, &failed, BENCHMARK_FAILED, false),
+        (0, &failed, "other", false),
+        (0, &unevaluated, "other", false),
+    ] {
+        let mut report = load_report(succeeded, "http/404");
+        report.thresholds = vec![threshold.clone()];
+        report.findings = vec![error(code, "text")];
+        conclude(&mut report, &ConclusionInputs::default());
+        report.answer.message = "the wording of another release".to_owned();
+        assert_eq!(
+            is_decided_by_thresholds(&report),
+            expected,
+            "{succeeded} {threshold:?} {code}"
+        );
+        assert!(contradicting_threshold(&report).is_none());
+    }
+}

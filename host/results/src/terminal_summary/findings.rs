@@ -26,9 +26,8 @@ const MAX_NOTES: usize = 5;
 pub(super) fn write_report_findings(report: &Report, out: &mut Layout) {
     let conclusions = conclusions(report);
     let findings = report.findings.iter().filter(|finding| {
-        // A conclusion often quotes the error that caused it.
-        let is_quoted = |conclusion: &&str| conclusion.ends_with(&finding.message);
-        finding.code != INCONCLUSIVE && !conclusions.iter().any(is_quoted)
+        ![INCONCLUSIVE, BENCHMARK_PASSED, BENCHMARK_FAILED].contains(&finding.code.as_str())
+            && !overall_result::is_quoted_cause(finding, report)
     });
     write_findings(findings, out);
     let has_measurements = !report.phases.is_empty() || !report.distributions.is_empty();

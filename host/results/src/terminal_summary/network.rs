@@ -9,10 +9,14 @@ use super::{
     layout::{Field, Layout, Row, Table},
     number_format::{self, NO_VALUE},
 };
+use crate::ordered_map::OrderedMap;
 
 /// Key in the report's environment that names the main metric. Only network reports have it.
 const MAIN_METRIC_KEY: &str = "main_metric";
 const PREFIX: &str = "network_";
+const MAX_MATRICES: usize = 20;
+/// A matrix with more columns never fits a line.
+const MAX_SERVERS: usize = 8;
 const MAX_PAIRS: usize = 40;
 const MAX_WORKERS: usize = 20;
 
@@ -64,19 +68,16 @@ impl Pair<'_> {
 }
 
 /// The pairs of one path and variant, by client and server.
-struct Matrix<'a> {
-    /// The benchmark, the path and the variant.
-    key: [&'a str; 3],
-    pairs: BTreeMap<(Worker<'a>, Worker<'a>), Pair<'a>>,
-}
+type Matrix<'a> = BTreeMap<(Worker<'a>, Worker<'a>), Pair<'a>>;
 
 /// Writes nothing unless the report is a network report.
 pub(super) fn write(report: &Report, out: &mut Layout) {
     let Some(main_metric) = report.environment.get(MAIN_METRIC_KEY) else {
         return;
     };
-    for matrix in matrices(report, main_metric) {
-        let [benchmark, path, variant] = matrix.key;
+    let matrices = matrices(report, main_metric);
+    let shown = out.limit(MAX_MATRICES);
+    for &([benchmark, path, variant], ref matrix) in matrices.iter().take(shown) {
         let mut title = format!("{benchmark} {main_metric}");
         for (separator, text) in [(" by ", path), (", ", variant)] {
             if !text.is_empty() {
@@ -84,39 +85,34 @@ pub(super) fn write(report: &Report, out: &mut Layout) {
             }
         }
         let mut fields = vec![Field::new("Network", title)];
-        let samples = matrix
-            .pairs
-            .values()
-            .map(|pair| pair.samples)
-            .fold(0.0, f64::max);
+        let samples = matrix.values().map(|pair| pair.samples).fold(0.0, f64::max);
         if samples > 1.0 {
             let text = format!("mean of {samples} samples ± 95% confidence interval");
             fields.push(Field::new("", text));
         }
         out.fields(&fields);
-        write_matrix(&matrix, out);
+        write_matrix(matrix, out);
     }
+    out.omitted(matrices.len(), shown);
+    out.end_block();
     write_workers(report, out);
 }
 
-fn matrices<'a>(report: &'a Report, main_metric: &str) -> Vec<Matrix<'a>> {
-    let mut matrices: Vec<Matrix<'a>> = Vec::new();
+/// Returns the matrices in the order of the report, each with its benchmark, path and variant.
+fn matrices<'a>(report: &'a Report, main_metric: &str) -> Vec<([&'a str; 3], Matrix<'a>)> {
+    let mut matrices: OrderedMap<[&str; 3], Matrix<'a>> = OrderedMap::default();
     for metric in &report.metrics {
         let Some(name) = metric.name.strip_prefix(PREFIX) else {
             continue;
         };
         let key = ["benchmark", "traffic_path", "variant"]
             .map(|label| metric.label(label).unwrap_or_default());
-        if !matrices.iter().any(|matrix| matrix.key == key) {
-            let pairs = BTreeMap::new();
-            matrices.push(Matrix { key, pairs });
-        }
-        let Some(matrix) = matrices.iter_mut().find(|matrix| matrix.key == key) else {
+        let Some(matrix) = matrices.entry(key, usize::MAX) else {
             continue;
         };
         let [client, server] =
             ["client_worker", "server_worker"].map(|label| Worker::from_label(metric, label));
-        let pair = matrix.pairs.entry((client, server)).or_default();
+        let pair = matrix.entry((client, server)).or_default();
         match name {
             "samples" => pair.samples = metric.value,
             "error" => pair.error = metric.label("class"),
@@ -130,31 +126,36 @@ fn matrices<'a>(report: &'a Report, main_metric: &str) -> Vec<Matrix<'a>> {
             _ => {}
         }
     }
-    matrices
+    matrices.entries
 }
 
 /// Writes a matrix, or a list of pairs if the matrix is too wide.
 fn write_matrix(matrix: &Matrix<'_>, out: &mut Layout) {
-    let (clients, servers): (BTreeSet<Worker<'_>>, BTreeSet<Worker<'_>>) =
-        matrix.pairs.keys().copied().unzip();
-    let rows = clients.iter().map(|client| {
-        let pairs = servers
-            .iter()
-            .map(|server| matrix.pairs.get(&(*client, *server)));
-        let cells = pairs.map(|pair| pair.map_or_else(|| NO_VALUE.to_owned(), Pair::text));
-        Row::new(client.name, cells)
-    });
-    let headers: Vec<&str> = servers.iter().map(|server| server.name).collect();
-    let table = Table::new("Client \\ server", &headers, rows);
-    if table.fits() {
+    if let Some(table) = matrix_table(matrix) {
         return out.limited_table(table, MAX_PAIRS);
     }
-    let rows = matrix.pairs.iter().map(|((client, server), pair)| Row {
+    let rows = matrix.iter().map(|((client, server), pair)| Row {
         name: format!("{} → {}", client.name, server.name),
         remark: pair.text(),
         ..Row::default()
     });
     out.limited_table(Table::new("Client → server", &[], rows), MAX_PAIRS);
+}
+
+/// Returns a table with a row per client and a column per server, or `None` if it is too wide.
+fn matrix_table(matrix: &Matrix<'_>) -> Option<Table> {
+    let (clients, servers): (BTreeSet<Worker<'_>>, BTreeSet<Worker<'_>>) =
+        matrix.keys().copied().unzip();
+    if servers.len() > MAX_SERVERS {
+        return None;
+    }
+    let rows = clients.iter().map(|client| {
+        let pairs = servers.iter().map(|server| matrix.get(&(*client, *server)));
+        let cells = pairs.map(|pair| pair.map_or_else(|| NO_VALUE.to_owned(), Pair::text));
+        Row::new(client.name, cells)
+    });
+    let headers: Vec<&str> = servers.iter().map(|server| server.name).collect();
+    Some(Table::new("Client \\ server", &headers, rows)).filter(Table::fits)
 }
 
 /// Writes the node and zone of each worker, if there are several nodes.

@@ -1,5 +1,7 @@
 //! Renders tables with one row per phase: several loads, the steps of a search, and bulk operations.
 
+use std::collections::{HashMap, HashSet};
+
 use kperf_report::{Counts, Metric, Phase, Report};
 
 use super::{
@@ -7,7 +9,7 @@ use super::{
     loads::{describe_errors, loads},
     number_format::{self, NO_VALUE},
 };
-use crate::report_builder::per_second;
+use crate::{ordered_map::OrderedMap, report_builder::per_second};
 
 const HEADERS: [&str; 5] = ["sent", "failed", "req/s", "p50", "p99"];
 const MAX_ROWS: usize = 16;
@@ -50,8 +52,9 @@ pub(super) fn is_step_metric(metric: &Metric) -> bool {
 /// Writes the steps, and the other loads if the run has several.
 pub(super) fn write_loads(report: &Report, out: &mut Layout) {
     let steps = steps(report);
+    let phases_by_name: HashMap<_, _> = group_by_name(&report.phases, &[]).into_iter().collect();
     let rows = steps.iter().map(|step| {
-        let phases = report.phases.iter().filter(|phase| phase.name == step.name);
+        let phases = phases_by_name.get(step.name).map_or(&[][..], Vec::as_slice);
         Row {
             // Lower case, because only a threshold row may start with `PASS` or `FAIL`.
             status: Some(match step.has_passed {
@@ -59,7 +62,7 @@ pub(super) fn write_loads(report: &Report, out: &mut Layout) {
                 false => ("fail", Tone::Bad),
             }),
             detail: step.reason.to_owned(),
-            ..Row::new(step.name, cells(&phases.collect::<Vec<_>>()))
+            ..Row::new(step.name, cells(phases))
         }
     });
     out.limited_table(Table::new("Steps", &HEADERS, rows), MAX_STEPS);
@@ -96,17 +99,16 @@ fn group_by_name<'a>(
     phases: impl IntoIterator<Item = &'a Phase>,
     steps: &[Step<'_>],
 ) -> Vec<(&'a str, Vec<&'a Phase>)> {
-    let mut groups: Vec<(&str, Vec<&Phase>)> = Vec::new();
+    let step_names: HashSet<&str> = steps.iter().map(|step| step.name).collect();
+    let mut groups: OrderedMap<&str, Vec<&Phase>> = OrderedMap::default();
     for phase in phases {
-        if steps.iter().any(|step| step.name == phase.name) {
-            continue;
-        }
-        match groups.iter_mut().find(|(name, _)| *name == phase.name) {
-            Some((_, group)) => group.push(phase),
-            None => groups.push((&phase.name, vec![phase])),
+        if !step_names.contains(phase.name.as_str())
+            && let Some(group) = groups.entry(&phase.name, usize::MAX)
+        {
+            group.push(phase);
         }
     }
-    groups
+    groups.entries
 }
 
 /// Returns the cells for the sum of the phases.

@@ -1,5 +1,7 @@
 //! Renders the server-side metrics, whose names start with `server_`.
 
+use std::collections::HashMap;
+
 use kperf_report as report;
 
 use super::{
@@ -31,16 +33,54 @@ fn has_labels(metric: &report::Metric, labels: &[(&str, &str)]) -> bool {
         .all(|(key, value)| label(metric, key) == *value)
 }
 
-/// Looks metrics up by name and labels.
-struct Metrics<'a>(&'a [report::Metric]);
+/// Looks the server-side metrics up by name and labels.
+#[derive(Default)]
+struct Metrics<'a> {
+    by_name: HashMap<&'a str, Vec<&'a report::Metric>>,
+    /// The key is the metric's name, and the name and value of one of its labels.
+    by_label: HashMap<[&'a str; 3], Vec<&'a report::Metric>>,
+}
 
 impl<'a> Metrics<'a> {
+    fn new(report: &'a report::Report) -> Self {
+        let mut index = Self::default();
+        for metric in report
+            .metrics
+            .iter()
+            .filter(|metric| is_server_metric(metric))
+        {
+            let name = metric.name.as_str();
+            index.by_name.entry(name).or_default().push(metric);
+            for (label, value) in &metric.labels {
+                let key = [name, label.as_str(), value.as_str()];
+                index.by_label.entry(key).or_default().push(metric);
+            }
+        }
+        index
+    }
+
     fn named(&self, name: &'a str) -> impl Iterator<Item = &'a report::Metric> {
-        self.0.iter().filter(move |metric| metric.name == name)
+        self.matching(name, &[])
+    }
+
+    /// Scans only the metrics that have the rarest of the labels. An empty value also matches an absent label.
+    fn matching<'s>(
+        &'s self,
+        name: &'s str,
+        labels: &'s [(&'s str, &'s str)],
+    ) -> impl Iterator<Item = &'a report::Metric> {
+        let candidates = labels
+            .iter()
+            .filter(|(_, value)| !value.is_empty())
+            .map(|&(label, value)| self.by_label.get(&[name, label, value]))
+            .min_by_key(|metrics| metrics.map_or(0, Vec::len))
+            .unwrap_or_else(|| self.by_name.get(name));
+        let candidates = candidates.into_iter().flatten().copied();
+        candidates.filter(move |metric| has_labels(metric, labels))
     }
 
     fn find(&self, name: &'a str, labels: &[(&str, &str)]) -> Option<&'a report::Metric> {
-        self.named(name).find(|metric| has_labels(metric, labels))
+        self.matching(name, labels).next()
     }
 
     fn value(&self, name: &'a str, labels: &[(&str, &str)]) -> Option<f64> {
@@ -89,7 +129,7 @@ pub(super) fn has_rejections(report: &report::Report) -> bool {
 /// Returns the server-side latency, if the server saw only one type of request. The quantiles of several types cannot
 /// be combined.
 pub(super) fn single_latency(report: &report::Report, quantiles: &[f64]) -> Option<Vec<String>> {
-    let metrics = Metrics(&report.metrics);
+    let metrics = Metrics::new(report);
     let mut types = metrics.named("server_requests");
     let (Some(only), None) = (types.next(), types.next()) else {
         return None;
@@ -100,7 +140,7 @@ pub(super) fn single_latency(report: &report::Report, quantiles: &[f64]) -> Opti
 
 /// Writes the server-side latencies by request type, and those of etcd.
 pub(super) fn write_tables(report: &report::Report, out: &mut Layout) {
-    let metrics = Metrics(&report.metrics);
+    let metrics = Metrics::new(report);
     // A merged report may have these metrics once per runner, and their quantiles cannot be combined.
     let is_per_runner = |metric: &report::Metric| {
         metric.label("runner").is_some() || metric.label("of_runners").is_some()
@@ -112,9 +152,7 @@ pub(super) fn write_tables(report: &report::Report, out: &mut Layout) {
     if out.is_verbose() || has_several_types && !is_benchmark(report) {
         let rows = metrics.named("server_requests").map(|requests| {
             let labels = request_labels(requests);
-            let failed = metrics
-                .named("server_requests_failed")
-                .filter(|metric| has_labels(metric, &labels));
+            let failed = metrics.matching("server_requests_failed", &labels);
             let failed = failed.map(|metric| metric.value).sum();
             let counts = [requests.value, failed].map(format_number);
             let latencies = metrics.latency_cells("server_latency", &labels, &QUANTILES);
@@ -148,7 +186,7 @@ pub(super) fn write_tables(report: &report::Report, out: &mut Layout) {
 
 /// Describes the resource usage of the API servers, and any signs of overload.
 pub(super) fn fields(report: &report::Report, out: &Layout) -> Vec<Field> {
-    let metrics = Metrics(&report.metrics);
+    let metrics = Metrics::new(report);
     let storage = metrics
         .value("server_storage_size", &[])
         .filter(|_| out.is_verbose());

@@ -327,3 +327,86 @@ fn shows_apf_webhook_storage_and_watch_metrics() {
     }
     assert!(!text.contains("idle"), "{text}");
 }
+
+#[test]
+fn zero_width_characters_do_not_hide_keywords() {
+    for (text, expected) in [
+        ("RESULT\u{34f}: PASS", "\"RESULT\": PASS"),
+        ("a RR\u{fe0f}ESULT: b", "a R\"RESULT\": b"),
+        ("PA\u{34f}SS  a", "\"PASS\"  a"),
+        ("\u{34f} FAIL  a", "\u{34f} \"FAIL\"  a"),
+        ("Re\u{301}sultat", "Re\u{301}sultat"),
+    ] {
+        assert_eq!(quote_keywords(text), expected);
+    }
+}
+
+#[test]
+fn only_the_cause_of_the_result_is_omitted_from_the_warnings() {
+    let mut report = Report {
+        ended: "failed".to_owned(),
+        findings: vec![
+            report::Finding::new("error", "plugin/trap", "out of memory".to_owned()),
+            report::Finding::new("error", "plugin/trap", "second trap".to_owned()),
+            report::Finding::warning("other", "memory"),
+        ],
+        ..Report::default()
+    };
+    crate::overall_result::conclude(&mut report, &Default::default());
+    let text = render(&report);
+    assert_eq!(text.matches("out of memory").count(), 1, "{text}");
+    assert!(
+        text.contains("\n  error: second trap\n  memory\n"),
+        "{text}"
+    );
+}
+
+/// Renders a report with `count` copies of the metrics. Each copy has its number as the value of the labels.
+fn render_copies(mut report: Report, count: usize, names: &[&str], labels: &[&str]) -> String {
+    for number in 0..count {
+        let labels = report::labels(labels.iter().map(|&label| (label, format!("n{number}"))));
+        let metrics = names.iter().map(|name| report::Metric {
+            labels: labels.clone(),
+            ..report::Metric::new(name, number as f64, "")
+        });
+        report.metrics.extend(metrics);
+    }
+    render(&report)
+}
+
+#[test]
+fn large_network_report_is_abridged() {
+    let report = Report {
+        environment: report::labels([("main_metric", "throughput")]),
+        ..Report::default()
+    };
+    let (names, workers) = (["network_throughput"], ["client_worker", "server_worker"]);
+    let pairs = render_copies(report.clone(), 4_000, &names, &workers);
+    assert_eq!(pairs.matches(" → n").count(), 40, "{pairs}");
+    assert!(pairs.contains("(3960 more with -v)"), "{pairs}");
+    let variants = render_copies(report, 40_000, &names, &["variant"]);
+    assert_eq!(variants.matches("Network ").count(), 20, "{variants}");
+    assert!(variants.contains("(39980 more with -v)"), "{variants}");
+}
+
+#[test]
+fn many_phases_and_server_metrics_are_abridged() {
+    let phases = (0..20_000).map(|number| report::Phase {
+        name: format!("load-{number}"),
+        ..report::Phase::default()
+    });
+    let report = Report {
+        phases: phases.collect(),
+        ..Report::default()
+    };
+    let names = ["server_requests", "server_requests_failed"];
+    let text = render_copies(report, 20_000, &names, &["resource"]);
+    for omitted in ["(19984 more with -v)", "(19995 more with -v)"] {
+        assert!(text.contains(omitted), "{text}");
+    }
+    let row = ["n3", "3", "3", "-", "-", "-"];
+    assert!(
+        text.lines().any(|line| line.split_whitespace().eq(row)),
+        "{text}"
+    );
+}

@@ -4,7 +4,7 @@
 //! result line or a threshold row, because their keywords are put in quotes.
 
 use run_result::ThresholdStatus;
-use unicode_width::UnicodeWidthStr as _;
+use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
 
 /// Width of the longest first word of a series name, such as `WATCHLIST`.
 const MAX_METHOD_WIDTH: usize = 10;
@@ -20,16 +20,36 @@ pub(super) fn clean(text: &str) -> String {
     quote_result(&text.split_whitespace().collect::<Vec<_>>().join(" "))
 }
 
+fn is_zero_width(c: char) -> bool {
+    c.width() == Some(0)
+}
+
+/// Like [`str::strip_prefix`], but ignores zero-width characters, which a reader does not see.
+fn strip_keyword<'a>(text: &'a str, keyword: &str) -> Option<&'a str> {
+    keyword.chars().try_fold(text, |rest, expected| {
+        rest.trim_start_matches(is_zero_width)
+            .strip_prefix(expected)
+    })
+}
+
 fn quote_result(text: &str) -> String {
-    text.replace("RESULT:", "\"RESULT\":")
+    let mut parts = text.split('R');
+    let mut quoted = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        quoted.extend(match strip_keyword(part, "ESULT:") {
+            Some(rest) => ["\"RESULT\":", rest],
+            None => ["R", part],
+        });
+    }
+    quoted
 }
 
 /// Quotes the keywords with which an untrusted line could imitate the result line or a threshold row.
 pub fn quote_keywords(line: &str) -> String {
-    let text = line.trim_start();
+    let text = line.trim_start_matches(|c: char| c.is_whitespace() || is_zero_width(c));
     let indent = line.strip_suffix(text).unwrap_or_default();
     let quoted = ThresholdStatus::ALL.iter().find_map(|status| {
-        let rest = text.strip_prefix(status.label())?;
+        let rest = strip_keyword(text, status.label())?;
         Some(format!("{indent}\"{}\"{rest}", status.label()))
     });
     quote_result(quoted.as_deref().unwrap_or(line))

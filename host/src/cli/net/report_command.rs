@@ -2,6 +2,7 @@
 
 use std::{
     path::PathBuf,
+    slice,
     sync::Arc,
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
@@ -32,6 +33,7 @@ pub fn run(args: &ReportArgs) -> Result<Exit, ExitError> {
         .or_exit(Exit::Usage)?;
     let (run, tool) = load_run(args, &mut plugins)?;
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
+    output_flags::protect_inputs(&outputs, slice::from_ref(&args.results))?;
     let start = start_time(&run).unwrap_or_else(SystemTime::now);
     let run_id = run_id::new(start, run_id::random_seed());
     let reporter = RunReporter::new(outputs, run_id, start, tool.as_deref(), "a results file")?;
