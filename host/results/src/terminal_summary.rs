@@ -12,8 +12,8 @@ pub(crate) mod number_format;
 mod phase_tables;
 mod result_line;
 mod runners;
+mod sanitise_and_wrap;
 mod server_metrics;
-mod text_wrapping;
 mod thresholds;
 
 use kperf_report::Report;
@@ -23,8 +23,8 @@ pub use self::{
     layout::{Field, Layout, Row, Style, Table, Tone, WIDTH},
     number_format::value as format_value,
     result_line::ResultLine,
+    sanitise_and_wrap::quote_keywords,
     server_metrics::BOUND_LABEL,
-    text_wrapping::quote_keywords,
 };
 
 /// Describes the target of any measurements of a simulated server.

@@ -32,9 +32,9 @@ use self::{
 use crate::{histogram, report_builder::WATCH_DELIVERY};
 
 mod errors_under_saturation;
-mod load_selectors;
 mod parse;
 mod selector;
+mod selector_inspection;
 mod server_metric_names;
 mod unit;
 

@@ -1,9 +1,9 @@
 //! The layout that all summaries share: labelled fields, headings, lists and tables, in 80 columns.
 //!
 //! Labels and headings are this program's own text, and only they start in the first column. All other text is treated
-//! as untrusted: see [`super::text_wrapping`].
+//! as untrusted: see [`super::sanitise_and_wrap`].
 
-use super::text_wrapping::{clean, width, wrap};
+use super::sanitise_and_wrap::{clean, width, wrap};
 
 /// Maximum width of a line in display columns. Only a single word that does not fit, such as a URL, exceeds it.
 pub const WIDTH: usize = 80;

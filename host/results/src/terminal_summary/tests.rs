@@ -6,7 +6,7 @@ use kperf_report::{self as report, Outcome};
 use run_result::RunResult;
 
 use super::{
-    text_wrapping::{width, wrap},
+    sanitise_and_wrap::{width, wrap},
     *,
 };
 use crate::report_builder::{self, ExtraResults, RunMetadata};
