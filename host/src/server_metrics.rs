@@ -14,10 +14,10 @@
 //! of a run.
 
 mod client_request_stats;
-mod client_server_mismatch;
 pub mod prometheus;
 mod report_metrics;
 pub mod request_labels;
+mod scrape_findings;
 mod scraper;
 
 use std::time::Duration;
@@ -58,8 +58,8 @@ pub struct ServerResults {
 
 /// Converts the scrapes to report metrics, and compares them with the client's measurements where those are available.
 pub fn results(observations: &Observations, client_requests: &ClientRequests) -> ServerResults {
-    let mut findings = client_server_mismatch::scrape_findings(observations);
-    findings.extend(client_server_mismatch::compare_with_client(
+    let mut findings = scrape_findings::scrape_findings(observations);
+    findings.extend(scrape_findings::compare_with_client(
         observations,
         client_requests,
     ));

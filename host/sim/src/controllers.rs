@@ -17,7 +17,7 @@ mod kubelet;
 pub(crate) mod kubevirt;
 mod load_balancer;
 mod node_capacity;
-mod object_access;
+mod object_crud;
 mod owner_index;
 mod replica_set;
 mod scheduler;

@@ -17,11 +17,11 @@ use crate::{
     audit_log::AuditLog,
     auth::{Credentials, Identity},
     container_log::ContainerLog,
+    discovery_and_health,
     faults::{Fault, FaultState},
     gzip::Gzip,
     metrics::{Metrics, RequestLabels},
     name_generation::new_uid,
-    non_resource_endpoints,
     resource_registry::Resource,
     response::{Accept, ApiResponse},
     response_body::{AbortMode, Body},
@@ -71,8 +71,7 @@ pub(crate) async fn handle(
 ) -> Response<Body> {
     let (head, body) = request.into_parts();
     let path = head.uri.path();
-    if let Some(response) =
-        non_resource_endpoints::health(path, head.uri.query().unwrap_or_default())
+    if let Some(response) = discovery_and_health::health(path, head.uri.query().unwrap_or_default())
     {
         return into_http_response(response);
     }
@@ -160,7 +159,7 @@ async fn serve(
             if head.method != Method::GET {
                 return Ok(ApiResponse::page_not_found());
             }
-            return non_resource_endpoints::serve(shared, path, &head.headers);
+            return discovery_and_health::serve(shared, path, &head.headers);
         }
     };
     let Some(resource) = shared.store.resource(
@@ -168,7 +167,7 @@ async fn serve(
         &resource_path.version,
         &resource_path.resource,
     ) else {
-        return non_resource_endpoints::not_found(shared, path);
+        return discovery_and_health::not_found(shared, path);
     };
     let verb = request_verb(&head.method, &resource_path, &params)
         .ok_or_else(Status::method_not_allowed)?;
@@ -181,7 +180,7 @@ async fn serve(
             || resource_path.name.is_some()
             || !matches!(verb, "list" | "watch" | "create"))
     {
-        return non_resource_endpoints::not_found(shared, path);
+        return discovery_and_health::not_found(shared, path);
     }
     let has_protobuf = resource.has_protobuf();
     let call = ApiCall {

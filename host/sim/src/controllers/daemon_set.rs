@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::{
     Kind, Worker,
-    object_access::{BURST, ChildName, add_labels, from_template, template_hash, u64_or},
+    object_crud::{BURST, ChildName, add_labels, from_template, template_hash, u64_or},
     scheduling_constraints::{self, Constraints},
 };
 use crate::{

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{
     Kind, Worker, condition,
     delay_queue::{Step, Task},
-    object_access::{ChildName, add_labels, from_template, template_hash, u64_or},
+    object_crud::{ChildName, add_labels, from_template, template_hash, u64_or},
 };
 use crate::{store::Object, timestamps::now_rfc3339, verbs::scale::with_replicas};
 

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{
     Kind, Worker, condition,
     delay_queue::Step,
-    object_access::{BURST, ChildName, add_labels, from_template, u64_or},
+    object_crud::{BURST, ChildName, add_labels, from_template, u64_or},
     owner_index::{Counts, Phase},
 };
 use crate::{

@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::{
     Kind, Worker,
-    object_access::{BURST, ChildName, from_template, u64_or},
+    object_crud::{BURST, ChildName, from_template, u64_or},
 };
 use crate::{json_accessors::assign, store::Object, verbs::scale::format_selector};
 

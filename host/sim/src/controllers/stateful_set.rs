@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::{
     Kind, Worker,
-    object_access::{BURST, ChildName, add_labels, from_template, template_hash, u64_or},
+    object_crud::{BURST, ChildName, add_labels, from_template, template_hash, u64_or},
 };
 use crate::{json_accessors::assign, store::Object};
 

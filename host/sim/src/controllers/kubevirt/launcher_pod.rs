@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::{
-    controllers::object_access::{add_labels, from_template},
+    controllers::object_crud::{add_labels, from_template},
     json_accessors::{object_entries, object_field_mut},
     store::Object,
 };

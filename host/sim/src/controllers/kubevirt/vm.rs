@@ -6,7 +6,7 @@ use super::add_finalizer;
 use crate::{
     controllers::{
         Kind, Worker, condition,
-        object_access::{ChildName, add_labels, from_template},
+        object_crud::{ChildName, add_labels, from_template},
     },
     json_accessors::{array_field_mut, assign, object_field_mut},
     store::Object,

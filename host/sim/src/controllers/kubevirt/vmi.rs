@@ -8,7 +8,7 @@ use crate::{
     controllers::{
         Kind, Worker, condition,
         delay_queue::{Step, Task},
-        object_access::ChildName,
+        object_crud::ChildName,
         owner_index::{Member, Phase},
     },
     json_accessors::{array_field_mut, assign, object_field_mut},
@@ -146,7 +146,7 @@ fn set_ready(instance: &mut Value, ready: bool, reason: &str) {
 }
 
 fn set_node(instance: &mut Value, node: &str, pod_uid: &str) {
-    crate::controllers::object_access::add_labels(instance, &[("kubevirt.io/nodeName", node)]);
+    crate::controllers::object_crud::add_labels(instance, &[("kubevirt.io/nodeName", node)]);
     let status = json!({
         "nodeName": node, "activePods": {pod_uid: node}, "qosClass": "Burstable", "guestOSInfo": {},
     });
