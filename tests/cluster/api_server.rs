@@ -5,7 +5,7 @@ mod audit_log_replay;
 mod authentication;
 mod outage;
 mod overload;
-mod pods;
+mod pod_requests;
 mod request_kinds;
 mod server_metrics;
 

@@ -3,7 +3,7 @@
 mod environment_facts;
 mod file_access;
 mod kubevirt_density;
-mod permissions;
 mod pod_startup;
 mod tenant_isolation;
 mod termination;
+mod third_party_plugins;

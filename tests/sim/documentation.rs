@@ -3,5 +3,5 @@
 
 mod commands;
 mod links;
-mod page;
-mod session;
+mod page_parser;
+mod shell_session;

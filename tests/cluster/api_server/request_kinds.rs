@@ -5,7 +5,7 @@ use std::fs;
 use kperf_tests::{Kperf, kperf, repo_root};
 use serde_json::Value;
 
-use super::{path_str, pods::delete_pods};
+use super::{path_str, pod_requests::delete_pods};
 use crate::kwok_cluster;
 
 fn expected_keys() -> Vec<String> {

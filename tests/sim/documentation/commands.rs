@@ -9,8 +9,8 @@ use std::{
 use kperf_tests::{kperf, repo_root};
 
 use super::{
-    page::{Page, Step},
-    session::Session,
+    page_parser::{Page, Step},
+    shell_session::Session,
 };
 
 /// Commands mostly wait for their schedule, so more pages than cores can run at once.

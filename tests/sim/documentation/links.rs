@@ -7,7 +7,7 @@ use std::{
 
 use kperf_tests::repo_root;
 
-use super::page::Page;
+use super::page_parser::Page;
 
 /// The destinations of a page's links and images, except for URLs.
 fn local_links(page: &Page) -> Vec<String> {

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fs, path::Path};
 
 use kperf_tests::repo_root;
 
-use super::{builtin_plugins::PLUGINS, key_table::elements};
+use super::{builtin_plugins::PLUGINS, schema_to_markdown::elements};
 
 /// Variables that only the standard library or a dependency reads.
 const READ_BY_LIBRARIES: [&str; 3] = ["SSL_CERT_DIR", "SSL_CERT_FILE", "TMPDIR"];

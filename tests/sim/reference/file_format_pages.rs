@@ -15,9 +15,9 @@ use serde_json::Value;
 use super::{
     builtin_plugins::PLUGINS,
     incident_schema,
-    key_table::{input_keys, input_keys_in_order, output_fields},
     markdown::{code, escape, heading_link},
     profile_schema,
+    schema_to_markdown::{input_keys, input_keys_in_order, output_fields},
 };
 
 #[test]

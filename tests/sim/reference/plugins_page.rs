@@ -4,8 +4,8 @@ use kperf_tests::generated_file_checks::assert_sections_current;
 
 use super::{
     builtin_plugins::{self, PLUGINS, Plugin},
-    key_table::{self, elements},
     markdown::{code, code_list, escape, heading_link, table},
+    schema_to_markdown::{self, elements},
 };
 
 const KINDS: [&str; 4] = ["generator", "benchmark", "exporter", "tool"];
@@ -58,12 +58,12 @@ fn plugin_section(plugin: &Plugin) -> String {
     {
         return text + " It has no configuration.\n";
     }
-    text += &format!("\n\n{}", key_table::input_keys(schema));
+    text += &format!("\n\n{}", schema_to_markdown::input_keys(schema));
     // A default configuration only matters if it supplies required keys.
     if let (Some(default), Some(_)) = (schema.get("default"), schema.get("required")) {
         text += &format!(
             "\nDefault configuration: {}\n",
-            code(key_table::flow_yaml(default))
+            code(schema_to_markdown::flow_yaml(default))
         );
     }
     text

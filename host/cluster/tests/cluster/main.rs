@@ -11,6 +11,6 @@ mod bulk;
 mod cleanup;
 mod dataset;
 mod fault_proxy;
-mod grants;
 mod harness;
+mod namespace_ownership;
 mod nodepool;

@@ -10,4 +10,4 @@ mod client;
 mod controllers;
 mod faults;
 mod kubevirt;
-mod watch;
+mod watch_and_deletion;

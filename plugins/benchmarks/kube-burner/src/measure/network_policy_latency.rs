@@ -3,7 +3,7 @@
 //! The pods of an earlier job run kube-burner's `netpolvalidator`. Before the job, kube-burner's `netpolproxy` sends
 //! each pod the addresses to probe. After the job, it collects the time of the first response from each address.
 
-mod allowed_connections;
+mod connection_probes;
 mod proxy_client;
 
 use std::collections::BTreeMap;
@@ -13,7 +13,7 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::{label, tracked_objects};
 
 use self::{
-    allowed_connections::{Pair, PolicyKey, Probes},
+    connection_probes::{Pair, PolicyKey, Probes},
     proxy_client::Proxy,
 };
 use super::{JobMeasurements, latency_documents, latency_evaluation};

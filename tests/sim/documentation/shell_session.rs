@@ -11,7 +11,7 @@ use std::{
 use kperf_tests::{ChildProcess, Kperf, SimServer, plugin_build, repo_root};
 use serde_json::Value;
 
-use super::page::{ShellCommand, Step};
+use super::page_parser::{ShellCommand, Step};
 
 /// Programs that this suite cannot rely on, or that would install something.
 const OTHER_PROGRAMS: [&str; 4] = ["cargo", "gh", "jq", "kubectl"];
