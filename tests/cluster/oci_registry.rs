@@ -221,7 +221,7 @@ fn search_check_compares_plugin_list_entry_with_published_plugin() {
         .assert_stderr_contains(&["matches its entry"]);
     kperf.write("list.yaml", &entry.replace("get:pods", "get:nodes"));
     plugin(&check).assert_exit_code(5).assert_stderr_contains(&[
-        r#"`grants` is ["get:nodes"] in the list, but ["get:pods"] in the plugin"#,
+        r#"`grants` is ["get:nodes"] in the list of published plugins, but ["get:pods"] in the plugin itself"#,
     ]);
 }
 

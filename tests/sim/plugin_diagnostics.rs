@@ -42,7 +42,7 @@ fn requests_scheduled_by_generator_are_not_duplicated_across_threads() {
 fn plugin_test_detects_requests_duplicated_across_threads() {
     let kperf = with_bursts();
     let output = run(&kperf, "plugin test bursts_shared.wasm").assert_exit_code(5);
-    let expected = "two threads send 2000 requests while one thread sends 1000; make the generator on each thread";
+    let expected = "the generator sends 2000 requests on two threads, but 1000 on one thread; make the generator on each thread";
     assert!(output.stdout.contains(expected), "{}", output.stdout);
     run(&kperf, "plugin test bursts_shared.wasm --set divide=true").assert_exit_code(0);
 }
@@ -74,7 +74,7 @@ fn validate_and_run_reject_the_same_profiles() {
     let panics = "{shares: 1, plugin: ./hostile.wasm, config: {misbehave: panic}}";
     let mixed = format!("{list}, {self_scheduling}");
     for (thresholds, requests, code, expected) in [
-        ("", &*mixed, 2, "move it to a separate spec"),
+        ("", &*mixed, 2, "move the plugin to a separate spec"),
         ("", panics, 5, "the moon is not full"),
         ("'response p99 <='", list, 2, "response p99 <="),
     ] {

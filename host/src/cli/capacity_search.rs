@@ -243,7 +243,7 @@ impl SearchArgs {
         );
         ensure!(
             load.total.is_none(),
-            "--total is not supported: a search sends as many requests as its thresholds need; use --step to set the minimum step duration"
+            "--total is not supported: each step sends enough requests to evaluate the thresholds; use --step to set the minimum step duration"
         );
         ensure!(
             load.duration.is_none(),

@@ -124,8 +124,9 @@ fn argument_hints(unexpected: &str, command: &Command, arguments: &[OsString]) -
         let mut flags = POSITIONAL_FLAGS.iter();
         let flag = flags.find(|flag| find_flag(command, flag).is_some());
         let takes_positionals = command.get_positionals().next().is_some();
-        let hint =
-            flag.map(|flag| format!("to pass a value to '--{flag}', put the flag before it"));
+        let hint = flag.map(|flag| {
+            format!("if the argument is a value for '--{flag}', write '--{flag} VALUE'")
+        });
         return hint.filter(|_| !takes_positionals).into_iter().collect();
     }
     // clap reports Go's `-rate=5` as `-r`.

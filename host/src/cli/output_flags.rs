@@ -171,7 +171,7 @@ fn load_exporter(
             }
             let example = flag("--output", format!("json={name}"));
             format!(
-                "{output}: if this is the destination, put an exporter before it, as in {example}"
+                "{output}: if this is the destination, add the exporter's name, as in {example}"
             )
         })
         .or_exit(Exit::Plugin)?;

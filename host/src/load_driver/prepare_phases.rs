@@ -45,7 +45,7 @@ pub fn prepare_phases(
         if let Some(entry) = self_scheduled.filter(|_| generators.len() > 1) {
             let (location, name) = (&entry.location, &entry.plugin.info().name);
             return Err(anyhow!(
-                "{location}: plugin `{name}` schedules its own requests and cannot be mixed with other generators; move it to a separate spec"
+                "{location}: plugin `{name}` schedules its own requests and cannot be mixed with other generators; move the plugin to a separate spec"
             ))
             .or_exit(Exit::Usage);
         }

@@ -272,7 +272,7 @@ impl OpenExporter {
         }
         if let Err(failure) = sinks.probe().await {
             terminal::warn(format_args!(
-                "output {}: {}; if this persists, the report will be saved to a file",
+                "output {}: {}; if the export fails after the run, the report will be saved to a file instead",
                 output.name, failure.message
             ));
         }

@@ -94,7 +94,7 @@ impl ModuleInfo {
             "tool"
         } else {
             bail!(
-                "the module exports no kperf-host interface; `kperf-host plugin new` creates a project that does"
+                "the module exports no kperf-host interface; `kperf-host plugin new` creates a project with the required exports"
             )
         })
     }

@@ -85,7 +85,7 @@ impl LockEntry {
             None => String::new(),
         };
         anyhow!(
-            "plugin {name} does not match the lock file: it has sha256:{sha256}, but {} has {}; if the change is intended, run \
+            "plugin {name} does not match the lock file: the plugin's digest is sha256:{sha256}, but {} pins {}; if the change is intended, run \
              {remedy}{reference}",
             lock.display(),
             self.component

@@ -206,7 +206,7 @@ fn series_problem(threshold: &ThresholdSpec, names: Option<&BTreeSet<String>>) -
             "the series of a load have no label `{label}`; select a series by its name, as in `response{{series=\"NAME\"}}`"
         ),
         (None, Some(names)) if !names.iter().any(|name| threshold.matches_load_series(name)) => {
-            "the load has no series of that name".to_owned()
+            "the `series` selector matches no series of the load".to_owned()
         }
         (None, _) => return None,
     };

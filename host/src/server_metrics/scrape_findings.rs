@@ -118,7 +118,7 @@ fn instance_findings(observations: &Observations) -> Vec<report::Finding> {
     let changes = &observations.changes;
     for change in changes.instances.iter().filter(|change| change.restarted) {
         let message = format!(
-            "the API server at {} reset its counters during the run, as after a restart; its metrics omit everything before the reset",
+            "the API server at {} reset its counters during the run and has probably restarted; its metrics omit everything before the reset",
             change.instance
         );
         findings.push(finding(Severity::Warning, "instance-restarted", message));

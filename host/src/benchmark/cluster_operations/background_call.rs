@@ -140,7 +140,7 @@ impl CallHandle for Call {
                 Ok(Some((reply, _))) => reply.map(Some),
                 Ok(None) => Err(failure(
                     "closed",
-                    "the response of this non-repeating call was already read",
+                    "the response was already read: a call that does not repeat has only one response",
                 )),
                 Err(_) => Ok(None),
             }

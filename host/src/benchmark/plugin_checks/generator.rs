@@ -127,8 +127,9 @@ fn compare_arrivals(parts: [(Vec<u64>, u64); 3]) -> Result<String, String> {
     let [single, first, second] =
         parts.map(|(times, _)| times.partition_point(|time_ns| *time_ns < end_ns));
     let sharded = first + second;
-    let observation =
-        format!("two threads send {sharded} requests while one thread sends {single}");
+    let observation = format!(
+        "the generator sends {sharded} requests on two threads, but {single} on one thread"
+    );
     if 2 * sharded <= 3 * single {
         return Ok(observation);
     }

@@ -114,7 +114,7 @@ fn verify_entry(listed: &PublishedPlugin) -> anyhow::Result<()> {
     for (key, value) in listed.as_object().into_iter().flatten() {
         if actual[key] != *value {
             bail!(
-                "`{key}` is {value} in the list, but {} in the plugin",
+                "`{key}` is {value} in the list of published plugins, but {} in the plugin itself",
                 actual[key]
             );
         }

@@ -138,14 +138,14 @@ fn runner_count(args: &RunArgs, file: &GroupFile) -> Result<u32, ExitError> {
     let count = match (args.local.flatten(), args.runners) {
         (Some(local), Some(runners)) if local != runners => {
             bail_usage!(
-                "--local {local} contradicts --runners {runners}; give the number only once"
+                "--local {local} contradicts --runners {runners}; set the number of runners with only one of these flags"
             )
         }
         (local, runners) => local.or(runners).unwrap_or(file.count),
     };
     if args.local.is_some() && count > MAX_LOCAL_RUNNERS {
         bail_usage!(
-            "--local starts at most {MAX_LOCAL_RUNNERS} runners per group, not {count}; set their number with --runners"
+            "--local starts at most {MAX_LOCAL_RUNNERS} runners per group, not {count}; use --runners to start fewer"
         );
     }
     Ok(count)

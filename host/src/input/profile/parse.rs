@@ -228,7 +228,7 @@ impl FieldReader<'_> {
             Some(Yaml::Number(_)) => {
                 self.add_problem(
                     &path,
-                    "must be a list of requests; `total` sets their number",
+                    "must be a list of requests; to set the number of requests, use `total`",
                 );
                 return Vec::new();
             }
