@@ -255,7 +255,7 @@ fn compare_latency(
                 Severity::Warning,
                 "server-sees-more",
                 format!(
-                    "{label}: {name} latency is {} on the client, but more than {} on the server, so the client and the server did not measure the same requests",
+                    "{label}: {name} latency is {} on the client, but more than {} on the server, so the client and the server did not measure the same requests; check for other clients that send the same request type",
                     seconds(client_seconds),
                     seconds(estimate.lower_bound)
                 ),

@@ -117,7 +117,7 @@ impl QueryResults {
         };
         let names: Vec<&str> = queries.iter().map(|query| query.name.as_str()).collect();
         let message = format!(
-            "queries skipped because {reason}: {}; run them later with `kperf-host audit`",
+            "{reason}, so these queries were skipped: {}; run them later with `kperf-host audit`",
             names.join(", ")
         );
         self.add_finding(Severity::Error, "failed", message);

@@ -36,7 +36,7 @@ impl Client {
                 break;
             };
             let warning = format!(
-                "`{}` misses time series because this Prometheus formats the label value differently (Prometheus 2 stores \"1\", Prometheus 3 stores \"1.0\"); write `{}`",
+                "`{}` fails to match some time series because this Prometheus formats the label value differently (Prometheus 2 stores \"1\", Prometheus 3 stores \"1.0\"); write `{}`",
                 matcher.text, matcher.replacement
             );
             if !response.series.is_empty() && !warnings.contains(&warning) {

@@ -50,7 +50,7 @@ pub fn describe(test: &Test, seed: u64) -> Result<Vec<String>, Failure> {
 
 fn describe_step(name: &str, phases: &[TestPhase], plan: &StepPlan) -> Vec<String> {
     let mut header = format!(
-        "{name}: {}, the last starting {} into the step",
+        "{name}: {}; the last action starts {} after the step begins",
         kperf_text::count(plan.action_count(), "action"),
         go_duration::format(plan.last_start_ns())
     );

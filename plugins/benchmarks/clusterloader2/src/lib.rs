@@ -135,7 +135,9 @@ fn warn_about_stale_namespaces() {
     let stale = match cluster::list(&Kind::new("v1", "Namespace"), &Scope::everywhere()) {
         Ok(namespaces) => match namespaces.into_iter().filter(is_stale).count() {
             0 => return,
-            count => format!("stale namespaces from earlier tests: {count}"),
+            count => {
+                format!("stale namespaces from earlier tests remain in the cluster ({count} found)")
+            }
         },
         Err(failure) => format!("cannot check for stale namespaces: {}", failure.message),
     };

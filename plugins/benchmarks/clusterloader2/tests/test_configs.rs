@@ -168,7 +168,7 @@ fn overrides_scale_the_example_config() {
             "namespaces: 2 (test-2wuaym-1 to test-2wuaym-2)",
             "[step: 01] Start measurements: PodStartupLatency PodStartupLatency, \
              WaitForControlledPodsRunning WaitForControlledPodsRunning",
-            "[step: 02] Create deployments: 6 actions, the last starting 10s into the step",
+            "[step: 02] Create deployments: 6 actions; the last action starts 10s after the step begins",
             "[step: 02] Create deployments: create 3 Deployment in test-2wuaym-1",
             "[step: 02] Create deployments: create 3 Deployment in test-2wuaym-2",
             "[step: 03] Wait for pods to be running: WaitForControlledPodsRunning WaitForControlledPodsRunning",
@@ -251,7 +251,7 @@ steps:
         step_lines("01] up: "),
         [
             // Eight actions in bursts of two, and eight at two per second after a burst of four.
-            "16 actions, the last starting 30s into the step",
+            "16 actions; the last action starts 30s after the step begins",
             "create 8 ConfigMap in test-2wuaym-1",
             "create 8 ConfigMap in test-2wuaym-2",
             "create 8 Secret in test-2wuaym-1",
@@ -261,7 +261,7 @@ steps:
     assert_eq!(
         step_lines("02] down: "),
         [
-            "3 actions, the last starting 0s into the step; phases with a parallelismLimitedLoad have no rate limit",
+            "3 actions; the last action starts 0s after the step begins; phases with a parallelismLimitedLoad have no rate limit",
             "delete 3 ConfigMap in test-2wuaym-1",
             "delete 3 Secret in test-2wuaym-1",
         ]
@@ -426,7 +426,7 @@ fn accepts_zero_namespaces_and_zero_time_limit() {
     .unwrap();
     assert_eq!(test.namespaces, 1);
     let lines = dry_run::describe(&test, 1).unwrap();
-    let line = "[step: 01]: 3 actions, the last starting 0s into the step";
+    let line = "[step: 01]: 3 actions; the last action starts 0s after the step begins";
     assert!(lines.iter().any(|actual| actual == line), "{lines:?}");
     let note = "timeLimit is 0, so all actions start immediately";
     assert!(test.notes[0].contains(note), "{:?}", test.notes);
@@ -519,10 +519,10 @@ fn empty_namespace_list_yields_no_actions_and_last_duplicate_tuning_set_wins() {
         dry_run::describe(&load(&config, &[CONFIG_MAP_IN_NAMESPACE_A]).unwrap(), 1).unwrap();
     assert_eq!(
         lines[1],
-        "[step: 01]: 0 actions, the last starting 0s into the step"
+        "[step: 01]: 0 actions; the last action starts 0s after the step begins"
     );
     assert_eq!(
         lines[2],
-        "[step: 02]: 2 actions, the last starting 1s into the step"
+        "[step: 02]: 2 actions; the last action starts 1s after the step begins"
     );
 }

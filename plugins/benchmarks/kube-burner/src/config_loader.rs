@@ -190,8 +190,8 @@ fn computed_name_warnings(templates: &[&Template], unknown: &BTreeSet<String>) -
         .flat_map(|template| template.computed_env_names());
     let warnings = computed.map(|location| {
         format!(
-            "{}:{}: `{}` is empty because the name of its environment variable is computed ({}); to make the variable available, mention its name in a \
-             comment in the file: {{{{/* \"{first}\" */}}}}",
+            "{}:{}: `{}` is empty because the name of its environment variable is computed ({}); only variables named in the file are available, so add this \
+             comment to the file: {{{{/* \"{first}\" */}}}}",
             location.source,
             location.line,
             location.expression,

@@ -176,7 +176,7 @@ fn start_service_probes(
     ) {
         Err(failure) if failure.code != "interrupted" => {
             let message = format!(
-                "{SERVICE_LATENCY} is not measured, except for its LoadBalancer condition: {}",
+                "{SERVICE_LATENCY} is not measured in full (only the LoadBalancer condition is timed): {}",
                 failure.message
             );
             workload::finding_subjects::warn_not_measured(SERVICE_LATENCY, &message);

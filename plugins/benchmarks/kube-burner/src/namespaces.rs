@@ -192,7 +192,7 @@ fn warn_preexisting(name: &str, plan: JobPlan<'_>) -> Result<(), Failure> {
     let is_from_earlier_run = get_namespace(name)?["metadata"]["labels"][JOB_LABEL] == job;
     let detail = if is_from_earlier_run {
         format!(
-            "; the namespace is left over from an earlier run of job {job}, and kube-burner would delete it first, unlike kperf-host"
+            "; the namespace is left over from an earlier run of job {job} (kube-burner would delete it before starting the job)"
         )
     } else {
         String::new()

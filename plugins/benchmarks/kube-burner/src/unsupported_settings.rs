@@ -101,7 +101,7 @@ impl ConfigFile {
             .map(|object| &*object.kind);
         let owners = kinds.filter(|kind| matches!(*kind, "Job" | "ReplicationController"));
         let owners = BTreeSet::from_iter(owners).into_iter().map(|kind| {
-            format!("deleting a {kind} also deletes its pods, whereas kube-burner orphans them")
+            format!("deleting a {kind} also deletes its pods in kperf-host; kube-burner leaves the pods orphaned")
         });
         hooks.chain(owners).collect()
     }

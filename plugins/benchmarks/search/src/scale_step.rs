@@ -248,7 +248,7 @@ impl<'c> GrowthWorkload<'c> {
             Err(failure) if failure.code == "timeout" => {
                 nodes::delete_pool(&name)?;
                 Ok(vec![format!(
-                    "not all nodes became ready: {}. The search then deleted the pool, so there is nothing to continue or delete",
+                    "not all nodes became ready: {}. The search has already deleted this nodepool, so no cleanup is needed",
                     failure.message
                 )])
             }
@@ -432,7 +432,7 @@ fn watch_failures(watches: &load::Outcome, seconds: u64) -> Vec<String> {
     let open_p99 = watches.response_p99_ns as f64 / 1e9;
     if open_p99 > seconds as f64 {
         return vec![format!(
-            "the watches took {open_p99:.1} s to open, longer than the step of {seconds} s (p99 of the time to open)"
+            "the watches took {open_p99:.1} s to open (p99), longer than the step of {seconds} s, so they were not all open concurrently"
         )];
     }
     let has_failed = watches.failed as f64 > watches.sent as f64 * MAX_WATCH_ERROR_RATIO;

@@ -100,7 +100,7 @@ impl<'a> Search<'a> {
     pub(crate) fn tiles(&self) -> Vec<Tile> {
         let format = |value| format_value(value, self.unit);
         let failure = self.lowest_failed.map_or_else(
-            || "no step above it failed".to_owned(),
+            || "no higher step failed".to_owned(),
             |value| format!("failed at {}", format(value)),
         );
         let capacity = self.highest_passed.map_or("none".to_owned(), format);

@@ -26,7 +26,7 @@ const THROUGHPUT: &str = "Throughput (successful req/s)";
 const ERROR_RATE: &str = "Error rate";
 const SERVER_CPU: &str = "API server CPU usage (cores)";
 const SLOWEST_TYPE_NOTE: &str =
-    "For a load with several request types, each point is that of the slowest type.";
+    "For a load with several request types, each point shows the slowest request type.";
 
 pub(crate) fn of_run(report: &Report) -> Vec<Chart> {
     let mut loads = intervals_by_load::from_report(report);

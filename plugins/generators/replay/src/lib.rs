@@ -218,7 +218,7 @@ impl Generator for Replay {
             let exact = self.templates.get(&request.shape);
             let Some(&template) = exact.or_else(|| self.templates.get(&request.shape.fallback()))
             else {
-                return Err("the audit log changed while it was being read".into());
+                return Err("the audit log changed while it was being read; replay a copy of the log instead".into());
             };
             let mut builder = batch.request(template).path(&request.uri);
             if let Some(version) = self

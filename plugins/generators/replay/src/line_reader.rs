@@ -112,7 +112,7 @@ impl LineReader {
     pub(crate) fn skipped(&self) -> impl Iterator<Item = (&'static str, u64)> {
         let counts = [
             ("truncated event", self.truncated_events),
-            ("byte beyond the first 16 MiB of a line", self.excess_bytes),
+            ("byte cut from a line longer than 16 MiB", self.excess_bytes),
             ("NUL byte", self.zero_bytes),
         ];
         counts.into_iter().filter(|(_, count)| *count > 0)

@@ -57,7 +57,7 @@
       <testcase name="all: [step: 0] Gather [0] - Latency" classname="ClusterLoaderV0" time="0">
       </testcase>
       <testcase name="all: ServiceCreationLatency" classname="ClusterLoaderV0" time="0">
-          <skipped message="ServiceCreationLatency is not measured beyond the assignment of load balancer addresses (reachability is not checked), because exec in the probe pods failed: the server could not find the requested resource"></skipped>
+          <skipped message="ServiceCreationLatency is not measured in full: load balancer address assignment is timed, but reachability is not, because exec in the probe pods failed: the server could not find the requested resource"></skipped>
       </testcase>
       <testcase name="all: Tests: ResourceUsageSummary" classname="ClusterLoaderV0" time="0">
           <skipped message="Tests: ResourceUsageSummary is not measured: cannot scrape the kubelet of node node-0: the server could not find the requested resource"></skipped>

@@ -423,7 +423,7 @@ impl ControllerTracker {
                     done: watched.len() as u64,
                     total: listed.len() as u64,
                     reason: format!(
-                        "the watch has not caught up with the list: {} {}s watched, {} listed",
+                        "the watch cache is not in sync yet: it has {} {}s, and a LIST request returned {}",
                         watched.len(),
                         self.kind.kind,
                         listed.len()

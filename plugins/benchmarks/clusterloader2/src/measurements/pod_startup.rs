@@ -209,8 +209,8 @@ impl Execution<'_> {
             findings::warning(
                 "no-scheduler-events",
                 &format!(
-                    "no Scheduled events from {scheduler} found, so latency definition {} cannot measure the latencies that start or end at scheduling; \
-                     the events may have expired (after an hour), or `schedulerName` may not match the scheduler; correct the name, or use --set definition={}",
+                    "no Scheduled events from {scheduler} found, so scheduling times are unknown with latency definition {}; \
+                     check that `schedulerName` matches the scheduler; if the events have expired (after an hour), use --set definition={}",
                     Definition::Api2024.name(),
                     Definition::Watch2026.name()
                 ),

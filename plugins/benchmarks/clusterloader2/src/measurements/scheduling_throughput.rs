@@ -108,7 +108,7 @@ fn gather(
     let rates = interval_rates(&changes, duration_ns, wait_end_ns, state.interval_ns);
     if rates.len() as u64 > duration_ns / state.interval_ns {
         let message = format!(
-            "{identifier}: the incomplete last interval of the throughput sampling is counted as a full interval because a wait for pods ended during it; \
+            "{identifier}: throughput may be understated in the incomplete last interval: a wait for pods ended mid-interval, but the interval is counted in full; \
              ClusterLoader2 waits longer and would have completed the interval"
         );
         findings::info("unfinished-interval", &message);

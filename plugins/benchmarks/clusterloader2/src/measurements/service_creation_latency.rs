@@ -115,7 +115,7 @@ fn start_prober(registry: &str) -> Result<Option<ServiceProber>, Failure> {
     match ServiceProber::start(registry) {
         Err(failure) if failure.code != "interrupted" => {
             let message = format!(
-                "ServiceCreationLatency is not measured beyond the assignment of load balancer addresses (reachability is not checked), because exec in the probe pods failed: {}",
+                "ServiceCreationLatency is not measured in full: load balancer address assignment is timed, but reachability is not, because exec in the probe pods failed: {}",
                 failure.message
             );
             workload::finding_subjects::warn_not_measured("ServiceCreationLatency", &message);

@@ -55,7 +55,7 @@ const FUNCTIONS: [(&str, usize, FunctionPtr); 6] = [
             });
         let out_of_range = || {
             format!(
-                "the iteration and count select addresses outside the address list of length {}",
+                "iteration or count is out of range for the address list of length {}",
                 addresses.len()
             )
         };

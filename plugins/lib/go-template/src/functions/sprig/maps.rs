@@ -38,9 +38,7 @@ fn merge(into: &mut Map<String, Value>, from: &Map<String, Value>, overwrite: bo
 /// `dig "a" "b" DEFAULT DICT` returns `DICT.a.b`, or `DEFAULT` if a key is missing.
 fn dig(args: &[Value]) -> Result<Value, String> {
     let [keys @ .., default, root] = args else {
-        return Err(
-            "expected these arguments, in order: keys, a default value and a dict".to_owned(),
-        );
+        return Err("too few arguments; usage: dig KEY... DEFAULT DICT".to_owned());
     };
     let mut current = root;
     for key in keys {
