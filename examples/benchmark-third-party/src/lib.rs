@@ -118,7 +118,7 @@ impl Benchmark for WatchPropagation {
         Ok(Verdict::passed_if(
             propagation.count + propagation.missing == config.objects,
             format!(
-                "the watch reported {} of {} ConfigMaps, {} with an exact timestamp",
+                "the watch reported {} of {} ConfigMaps ({} with an exact timestamp)",
                 propagation.count + propagation.missing,
                 config.objects,
                 propagation.count

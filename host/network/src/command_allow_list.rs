@@ -34,7 +34,7 @@ impl AllowList {
             check_program_name(program)?;
             if ALLOWED_PROGRAMS.contains(&program.as_str()) {
                 return Err(denied(format!(
-                    "`{program}` is already allowed by default, with a restricted set of options that cannot be extended; omit --allow for this program"
+                    "`{program}` is already allowed by default, and --allow cannot extend its list of permitted options; remove `--allow {program}`"
                 )));
             }
         }

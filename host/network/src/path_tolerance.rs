@@ -345,7 +345,10 @@ fn collect_samples<'a>(
         return Err(format!("no samples for this pair on network path `{path}`"));
     };
     if metric.is_empty() {
-        return Err("the tolerance names no metric, and the benchmark's main metric is unknown; name a metric".to_owned());
+        return Err(
+            "the benchmark's main metric is unknown; specify one: PATH METRIC within N% of PATH"
+                .to_owned(),
+        );
     }
     let readings: Vec<_> = tasks
         .iter()

@@ -113,7 +113,7 @@ impl TryFrom<proto::Registration> for WorkerInfo {
         let mut paths: Vec<_> = paths.collect();
         paths.sort();
         if paths.windows(2).any(|pair| pair.first() == pair.last()) {
-            return Err("two of the worker's addresses have the same network path".to_owned());
+            return Err("the worker has two addresses for the same network path; pass one --address per path".to_owned());
         }
         Ok(info)
     }

@@ -69,7 +69,7 @@ pub(crate) async fn start(
         && can_connect(&config.host, port).await
     {
         return Err(server_error(format!(
-            "port {port} on {} is already in use by another {program} or a different program; stop that process first",
+            "port {port} on {} is already in use, possibly by another {program} process; stop the process that uses the port",
             config.host
         )));
     }

@@ -195,7 +195,7 @@ impl Selection {
                 .map(|(count, placement)| format!("{count} {placement}"))
                 .collect();
             return Some(format!(
-                "no pair of workers matches the selection ({self}); the {} client/server pairs of {} are: {}",
+                "no worker pair matches the selection ({self}); available client/server pairs ({} from {}): {}",
                 pairs().count(),
                 kperf_text::count(workers.len(), "worker"),
                 if placement_counts.is_empty() {

@@ -279,7 +279,7 @@ fn reports_worst_load_generator_status_and_end_reason_with_runner_name() {
         .collect();
     assert_eq!(
         messages[0],
-        "the load generator status `invalid` was reported by runner-2"
+        "runner-2 reported the load generator status `invalid`"
     );
     assert!(
         messages[1].starts_with("runner-2 did not complete (interrupted)"),

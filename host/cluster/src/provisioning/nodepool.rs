@@ -37,8 +37,8 @@ pub use spec::PoolSpec;
 /// Describes the effects on a cluster that no field of a virtual node can prevent.
 pub fn side_effects_warning(nodes: u64) -> String {
     format!(
-        "if the cluster allocates pod CIDRs, each virtual node ({nodes} in total) uses a CIDR until the node is deleted; real nodes that \
-         join after the CIDR range is exhausted get no pod network; DaemonSets that tolerate every taint create a pod for each virtual node"
+        "if the cluster allocates pod CIDRs, each virtual node ({nodes} in total) uses a CIDR until it is deleted, and real nodes that \
+         join after the CIDR range is exhausted get no pod network. Also, DaemonSets that tolerate every taint create a pod for each virtual node"
     )
 }
 

@@ -62,7 +62,7 @@ impl Session {
                     return Ok(namespace);
                 }
                 let message =
-                    format!("the run's namespace {name:?} was deleted and replaced by another with the same name");
+                    format!("the run's namespace {name:?} was deleted; the namespace that now has this name is a different object");
                 Err(ApiFailure::new(Code::NotFound, message))
             });
         if matches!(&result, Err(failure) if failure.code == Code::NotFound) {

@@ -225,7 +225,7 @@ fn from_auth_error(info: &AuthInfo, origin: &str, error: &AuthError) -> TargetEr
         AuthError::InvalidBasicAuth(_) => {
             return setting(
                 "username",
-                "user name and password cannot be sent as a header",
+                "the user name and password cannot be sent in an HTTP header",
             );
         }
         AuthError::InvalidBearerToken(_) if info.exec.is_none() => {

@@ -98,7 +98,7 @@ fn explains_unknown_names_and_empty_selections() {
         "{message}"
     );
     assert!(
-        message.contains("the 20 client/server pairs of 5 workers are: 2 same-node"),
+        message.contains("available client/server pairs (20 from 5 workers): 2 same-node"),
         "{message}"
     );
     let message = error_for(|selection| {

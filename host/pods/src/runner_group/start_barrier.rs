@@ -32,7 +32,7 @@ const MAX_MARGINS_AHEAD: u32 = 3;
 #[derive(Debug, thiserror::Error)]
 pub enum BarrierError {
     #[error(
-        "the other runners started {} ms ago: this runner received the agreed start time after it had passed, or its clock is ahead of theirs",
+        "the other runners started {} ms ago: either this runner received the start time too late, or its clock is ahead; check that the node clocks are synchronised",
         .0.as_millis()
     )]
     Late(Duration),

@@ -222,8 +222,7 @@ impl Accumulator {
         if self.runners.len() > 1 {
             let (status, runners) = (self.generator_status.status, &self.generator_status.runners);
             if status != LoadGeneratorStatus::Ok {
-                let message =
-                    format!("the load generator status `{status}` was reported by {runners}");
+                let message = format!("{runners} reported the load generator status `{status}`");
                 findings.push(Finding::info("merge/verdict", message));
             }
             let (ended, runners) = (self.ended.status, &self.ended.runners);

@@ -25,7 +25,7 @@ impl Merged {
         report.metrics.extend(metrics);
         if count > max_runners {
             let message = format!(
-                "the report has per-runner metrics for {max_runners} of {count} runners; runners that ended early, had the most failures or had the highest latency were selected first"
+                "the report has per-runner metrics for {max_runners} of {count} runners, prioritising those that ended early, had the most failures or had the highest latency"
             );
             let finding = Finding::info("merge/runners", message);
             report.findings.push(finding);

@@ -70,7 +70,7 @@ pub(super) fn write(report: &report::Report, out: &mut Layout) {
     let omitted = runners - shown.len() as f64;
     if !shown.is_empty() && omitted > 0.0 {
         let text = format!(
-            "and {omitted:.0} more; shown are the runners with the most failures, highest p99 or latest start"
+            "and {omitted:.0} more; only runners with the most failures, highest p99 or latest start are shown"
         );
         out.item(&text, layout::Tone::Faint);
     }

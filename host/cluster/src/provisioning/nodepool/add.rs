@@ -207,7 +207,7 @@ impl<'a> PoolCreation<'a> {
             if Instant::now() >= self.deadline {
                 return Err(PoolError::DeletionTimeout {
                     name: self.spec.name.clone(),
-                    remaining: format!("namespace {NAMESPACE}, which earlier node pools used"),
+                    remaining: format!("namespace {NAMESPACE} (left over from earlier node pools)"),
                     timeout: self.options.timeout,
                 });
             }
