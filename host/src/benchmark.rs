@@ -14,7 +14,6 @@ mod dry_run_preview;
 mod host_state;
 mod kperf_bench_output;
 mod object_tracking;
-pub mod plugin_checks;
 mod plugin_execution;
 mod progress;
 mod prometheus;

@@ -5,10 +5,12 @@
 //! | module | responsibility |
 //! | --- | --- |
 //! | [`cli`] | the only module that knows flags; each command turns its flags into one library call |
-//! | [`benchmark`] | host services for benchmark plugins; plugin tests |
+//! | [`plugin_checks`] | the checks of `plugin test` |
+//! | [`benchmark`] | host services for benchmark plugins |
 //! | [`runner_group`], [`network_benchmark`] | distributed load generation; network benchmarks |
 //! | [`run`] | the lifecycle that all measurements share: start, execute, finish |
 //! | [`load_driver`] | builds phases from a profile's specs and runs them on connections |
+//! | [`target`], `protected_contexts`, [`run_id`] | the cluster or simulator that a command contacts; run IDs and seeds |
 //! | [`output`] | exporters, their destinations, live progress |
 //! | [`server_metrics`] | metrics from API servers and Prometheus |
 //! | [`input`] | file format detection; load profiles; durations |
@@ -29,9 +31,13 @@ pub mod input;
 pub mod load_driver;
 pub mod network_benchmark;
 pub mod output;
+pub mod plugin_checks;
 pub mod plugins;
 pub mod process;
+mod protected_contexts;
 pub mod run;
+pub mod run_id;
 pub mod runner_group;
 pub mod server_metrics;
+pub mod target;
 pub mod terminal;

@@ -5,7 +5,4 @@ pub mod generator_request_source;
 pub mod phases;
 pub mod preflight;
 pub mod prepare_phases;
-mod protected_contexts;
 pub mod required_grants;
-pub mod run_id;
-pub mod target;

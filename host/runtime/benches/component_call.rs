@@ -16,7 +16,7 @@ use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_m
 use kperf_runtime::{OpenContext, Plugin, Runtime, RuntimeConfig};
 use serde_json::json;
 
-#[path = "../tests/guests/plugin_fixtures.rs"]
+#[path = "../tests/runtime/plugin_fixtures.rs"]
 mod plugin_fixtures;
 
 const BATCH_SIZES: [u32; 6] = [0, 1, 16, 64, 256, 1024];

@@ -32,6 +32,7 @@ pub mod limitations;
 mod metrics;
 mod name_generation;
 mod object_defaults;
+mod object_validation;
 mod patch;
 mod pod_security;
 mod protobuf;

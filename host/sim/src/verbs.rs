@@ -9,7 +9,6 @@ mod patch;
 mod pod_log;
 pub(crate) mod scale;
 mod update;
-pub(crate) mod validate;
 mod watch;
 
 use bytes::Bytes;

@@ -30,7 +30,6 @@ use crate::{
     load_driver::{
         dry_run_preview::{self, Coverage, Preview, countdown},
         phases::PreparedPhase,
-        target::{self, RunTarget, TargetChoice},
     },
     output::live_progress::LiveView,
     plugins::Plugins,
@@ -39,6 +38,7 @@ use crate::{
         exit_code::{Exit, ExitError, OrExit as _},
     },
     run::{Run, prepared_run::Job},
+    target::{self, RunTarget, TargetChoice},
 };
 
 /// Timeout for the plugin's dry run when the user did not request the preview.

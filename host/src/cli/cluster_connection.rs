@@ -5,12 +5,12 @@ use kperf_engine::StopSignal;
 
 use crate::{
     cli::TargetArgs,
-    load_driver::target::{self, RunTarget},
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
     run::signals,
+    target::{self, RunTarget},
 };
 
 pub struct ClusterConnection {

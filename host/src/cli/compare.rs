@@ -16,13 +16,13 @@ use crate::{
         output_flags::{self, OutputArgs},
         report_files::expand_paths,
     },
-    load_driver::run_id,
     output::{
         live_progress::LiveView,
         run_exporters::{ExportTarget, Exporters},
     },
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},
+    run_id,
     terminal::{
         self,
         summary::{self, Summary},

@@ -16,11 +16,10 @@ use super::{
     prometheus_flags::PrometheusArgs,
 };
 use crate::{
-    load_driver::run_id,
     output::run_exporters::Exporters,
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},
-    run,
+    run, run_id,
     server_metrics::prometheus::{ClientError, QueryResults, Window},
 };
 

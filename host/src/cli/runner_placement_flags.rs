@@ -7,9 +7,9 @@ use kperf_pods::runner_group::{FlowControl, NAMESPACE};
 
 use super::{TargetArgs, node_affinity_flags};
 use crate::{
-    load_driver::target::TargetChoice,
     process::exit_code::{ExitError, bail_usage},
     runner_group::Placement,
+    target::TargetChoice,
 };
 
 /// Runner placement. Without these flags, this process generates all the load.

@@ -16,9 +16,9 @@ use kperf_cluster::TargetSource;
 
 use crate::{
     cli::sim,
-    load_driver::target::{ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
     process::exit_code::{Exit, ExitError, OrExit as _},
     runner_group::LocalTarget,
+    target::{ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
     terminal::warn,
 };
 

@@ -23,7 +23,6 @@ use crate::{
         runner_placement_flags::RunnersArgs,
         table::{self, ListFormat},
     },
-    load_driver::target::{self, RunTarget},
     output::live_progress::LiveView,
     plugins::{Plugins, file_access::FileAccess},
     process::{
@@ -32,6 +31,7 @@ use crate::{
     },
     run::{FinishedRun, prepared_run::Job},
     runner_group::Placement,
+    target::{self, RunTarget},
 };
 
 pub fn run(args: &WarmupArgs, live: &LiveView) -> Result<Exit, ExitError> {

@@ -30,14 +30,12 @@ use kperf_engine::StopSignal;
 pub use request_sampling::Coverage;
 
 use crate::{
-    load_driver::{
-        phases::PreparedPhase,
-        target::{self, RunTarget, TargetChoice},
-    },
+    load_driver::phases::PreparedPhase,
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
+    target::{self, RunTarget, TargetChoice},
     terminal::{print_message, warn},
 };
 

@@ -15,14 +15,13 @@ use kperf_engine::StopSignal;
 use kperf_runtime::{OpenContext, SharedInstances};
 
 use crate::{
-    load_driver::{
-        generator_request_source::WeightedGenerator, phases::PreparedPhase, target::RunTarget,
-    },
+    load_driver::{generator_request_source::WeightedGenerator, phases::PreparedPhase},
     output::live_progress::LiveView,
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
+    target::RunTarget,
     terminal::did_you_mean::closest_match,
 };
 

@@ -19,9 +19,9 @@ use crate::{
     load_driver::{
         generator_request_source::{self, PhaseContext, WeightedGenerator},
         phases::PreparedPhase,
-        run_id,
     },
     process::exit_code::{Exit, ExitError},
+    run_id,
 };
 
 /// The number of requests to sample, and the batch size.

@@ -22,7 +22,6 @@ use crate::{
         dry_run_preview::countdown,
         phases::{PhaseListener, PhaseRunner, PreparedPhase},
         preflight, required_grants,
-        target::{self, TargetChoice},
     },
     output::{live_progress::LiveView, run_exporters::IntervalSender},
     process::exit_code::{Exit, ExitError},
@@ -30,6 +29,7 @@ use crate::{
     server_metrics::{
         self, ClientRequests, Observer, ServerResults, request_labels::SeriesClasses,
     },
+    target::{self, TargetChoice},
 };
 
 /// Returns an error only if nothing was measured.

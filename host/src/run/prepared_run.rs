@@ -12,12 +12,12 @@ use crate::{
     load_driver::{
         phases::{PreparedPhase, check_instances, choose_shards},
         prepare_phases::prepare_phases,
-        target::TargetChoice,
     },
     output::{live_progress::LiveView, run_exporters::ExportTarget},
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},
     server_metrics::{ServerMetrics, prometheus::PrometheusSource},
+    target::TargetChoice,
 };
 
 /// The settings that loads and benchmarks have in common.

@@ -7,10 +7,12 @@ use kperf_results::report_builder::RunMetadata;
 use kperf_runtime::Plugin;
 
 use crate::{
-    load_driver::{required_grants, run_id, target::RunTarget},
+    load_driver::required_grants,
     output::{live_progress::LiveView, run_exporters::Exporters},
     process::exit_code::ExitError,
     run::prepared_run::Job,
+    run_id,
+    target::RunTarget,
 };
 
 pub struct Run {

@@ -15,8 +15,8 @@ use crate::{
     load_driver::{
         generator_request_source::{self, PhaseContext},
         phases::PreparedPhase,
-        run_id,
     },
+    run_id,
     terminal::did_you_mean::closest_match,
 };
 

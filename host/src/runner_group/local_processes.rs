@@ -24,12 +24,12 @@ use tempfile::TempDir;
 
 use super::{Group, RunningGroup};
 use crate::{
-    load_driver::target::{self, ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
     process::{
         atomic_file::write_private,
         exit_code::{Exit, ExitError, OrExit as _},
     },
     server_metrics::{Observer, ServerMetrics},
+    target::{self, ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
 };
 
 /// Prefix of a group's temporary directory.

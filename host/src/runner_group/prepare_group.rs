@@ -18,9 +18,10 @@ use kperf_results::threshold::ThresholdSpec;
 
 use crate::{
     input::profile::{GroupFile, Profile},
-    load_driver::{phases::PreparedPhase, prepare_phases::prepare_phases, required_grants, run_id},
+    load_driver::{phases::PreparedPhase, prepare_phases::prepare_phases, required_grants},
     plugins::{self, Plugins, file_access::FileAccess},
     process::exit_code::{Exit, ExitError, OrExit as _},
+    run_id,
 };
 
 /// Default number of 700 KiB parts for a runner's report: without and with raw per-request data.

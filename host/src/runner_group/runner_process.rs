@@ -21,10 +21,7 @@ use serde_json::{Value, json};
 
 use super::local_processes::TEMP_DIR_PREFIX;
 use crate::{
-    load_driver::{
-        phases::PreparedPhase,
-        target::{self, TargetChoice},
-    },
+    load_driver::phases::PreparedPhase,
     output::{live_progress::LiveView, run_exporters::ExportTarget, sink::Destination},
     plugins::Plugins,
     process::{
@@ -36,6 +33,7 @@ use crate::{
         prepared_run::{self, Job},
         signals,
     },
+    target::{self, TargetChoice},
     terminal::print_message,
 };
 

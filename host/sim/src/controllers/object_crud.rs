@@ -146,7 +146,7 @@ impl Worker {
                 return None;
             }
             verbs::prepare(&resource, &mut value);
-            let admission = verbs::validate::object(&resource, &value)
+            let admission = crate::object_validation::object(&resource, &value)
                 .and_then(|()| pod_security::admit(&self.store, &resource, namespace, &value));
             if let Err(status) = admission {
                 let reason = status.message;

@@ -46,7 +46,7 @@ pub(super) fn create(call: &ApiCall<'_>, mut value: Value) -> Result<ApiResponse
         check_namespace(store, resource, call.namespace, &name)?;
     }
     prepare(resource, &mut value);
-    super::validate::object(resource, &value)?;
+    crate::object_validation::object(resource, &value)?;
     pod_security::admit(store, resource, call.namespace, &value)?;
     let exists = || Status::already_exists(resource, &name);
     if call.params.dry_run {

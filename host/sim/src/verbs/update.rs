@@ -82,7 +82,7 @@ pub(super) fn update_with(
 fn prepare_update(call: &ApiCall<'_>, current: &Object, mut next: Value) -> Result<Value, Status> {
     let (resource, old) = (&call.resource, &current.value);
     check_versions(call, current, &next)?;
-    super::validate::metadata_update(resource, old, &next)?;
+    crate::object_validation::metadata_update(resource, old, &next)?;
     let map = ensure_object(&mut next);
     map.insert("kind".to_owned(), json!(resource.kind));
     map.insert("apiVersion".to_owned(), json!(resource.api_version()));
@@ -124,10 +124,10 @@ fn prepare_update(call: &ApiCall<'_>, current: &Object, mut next: Value) -> Resu
             let generation = old["metadata"]["generation"].as_i64().unwrap_or(0) + 1;
             next["metadata"]["generation"] = json!(generation);
         }
-        super::validate::selector_update(resource, old, &next)?;
+        crate::object_validation::selector_update(resource, old, &next)?;
     }
     if !status_only || resource.custom {
-        super::validate::object(resource, &next)?;
+        crate::object_validation::object(resource, &next)?;
     }
     Ok(next)
 }
@@ -177,7 +177,7 @@ fn preserve_defaults(resource: &Resource, old: &Value, next: &mut Value) -> Resu
             let status = next["status"].clone();
             object_defaults::default_pod(next);
             next["status"] = status;
-            super::validate::pod_update(resource, old, next)
+            crate::object_validation::pod_update(resource, old, next)
         }
         ("", "services") => {
             preserve_spec_fields(

@@ -27,7 +27,6 @@ use crate::{
         },
         output_flags::{self, OutputArgs},
     },
-    load_driver::run_id,
     network_benchmark::Measurement,
     output::live_progress::LiveView,
     plugins::Plugins,
@@ -36,7 +35,7 @@ use crate::{
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
     run::signals::{self, CleanupGuard},
-    terminal,
+    run_id, terminal,
 };
 
 mod launch_spec;

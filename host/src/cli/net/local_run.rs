@@ -22,7 +22,6 @@ use crate::{
         },
         output_flags::{self, OutputArgs},
     },
-    load_driver::run_id,
     network_benchmark::PreparedMeasurement,
     output::live_progress::LiveView,
     plugins::Plugins,
@@ -31,6 +30,7 @@ use crate::{
         exit_code::{Exit, ExitError, OrExit as _},
     },
     run::signals,
+    run_id,
 };
 
 pub fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {

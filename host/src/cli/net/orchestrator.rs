@@ -23,7 +23,6 @@ use crate::{
         },
         output_flags::{self, OutputArgs},
     },
-    load_driver::run_id,
     network_benchmark::{self, Measurement, PreparedMeasurement, ProgressSender},
     output::live_progress::LiveView,
     plugins::Plugins,
@@ -32,6 +31,7 @@ use crate::{
         exit_code::{Exit, ExitError, OrExit as _},
     },
     run::signals,
+    run_id,
 };
 
 mod publish;

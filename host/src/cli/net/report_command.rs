@@ -21,10 +21,10 @@ use crate::{
         },
         output_flags::{self, OutputArgs},
     },
-    load_driver::run_id,
     network_benchmark::{PassCriteria, PluginTool, load_tool, result_name},
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+    run_id,
 };
 
 pub fn run(args: &ReportArgs) -> Result<Exit, ExitError> {

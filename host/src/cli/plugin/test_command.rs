@@ -8,16 +8,15 @@ use kperf_runtime::{DataFiles, Plugin};
 use serde_json::Value;
 
 use crate::{
-    benchmark::plugin_checks::{self, Checks, Outcome},
     cli::{
         output_flags::{self, OutputArgs},
         plugin_config::{apply_sets, read_config},
     },
-    load_driver::run_id,
     output::run_exporters::Exporters,
+    plugin_checks::{self, Checks, Outcome},
     plugins::{Plugins, file_access::FileAccess},
     process::exit_code::{Exit, ExitError, OrExit as _},
-    terminal,
+    run_id, terminal,
 };
 
 pub(super) fn run(args: &TestArgs) -> Result<Exit, ExitError> {

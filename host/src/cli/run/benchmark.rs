@@ -11,11 +11,11 @@ use crate::{
         output_flags,
         plugin_config::{benchmark_access, benchmark_config, parse_labels, parse_thresholds},
     },
-    load_driver::target::TargetChoice,
     output::live_progress::LiveView,
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, bail_usage},
     run::prepared_run::Job,
+    target::TargetChoice,
 };
 
 pub(super) fn run(

@@ -14,7 +14,7 @@ use super::{
 use crate::{
     cli::{cluster_connection::ClusterConnection, node_affinity_flags, plugin_config::parse_each},
     input::profile::GroupFile,
-    load_driver::{dry_run_preview::countdown, required_grants, target},
+    load_driver::{dry_run_preview::countdown, required_grants},
     output::live_progress::LiveView,
     plugins::Plugins,
     process::{
@@ -26,6 +26,7 @@ use crate::{
         Group, GroupOptions, RunningGroup, SpecUri, prepare, start_in_cluster, start_locally,
     },
     server_metrics::Observer,
+    target,
 };
 
 pub(super) fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {

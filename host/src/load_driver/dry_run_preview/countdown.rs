@@ -8,14 +8,12 @@ use kperf_engine::StopSignal;
 
 use super::{Coverage, UNKNOWN_OBJECTS, inspect, print_caveats, print_objects, request_sampling};
 use crate::{
-    load_driver::{
-        phases::PreparedPhase,
-        target::{RunTarget, TargetChoice},
-    },
+    load_driver::phases::PreparedPhase,
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
+    target::{RunTarget, TargetChoice},
     terminal::{self, print_message, warn},
 };
 

@@ -13,9 +13,11 @@ use kperf_cluster::{
 use kperf_engine::request::{Batch, ExchangeKind, Outcomes, ShardContext, Source, SourceError};
 use tracing::subscriber::NoSubscriber;
 
-use crate::load_driver::{
-    generator_request_source::{self, PhaseContext, WeightedGenerator},
-    phases::PreparedPhase,
+use crate::{
+    load_driver::{
+        generator_request_source::{self, PhaseContext, WeightedGenerator},
+        phases::PreparedPhase,
+    },
     run_id,
 };
 

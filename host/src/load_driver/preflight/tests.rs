@@ -2,7 +2,7 @@ use kperf_sim::SimConfig;
 use serde_json::json;
 
 use super::*;
-use crate::load_driver::target::{TargetChoice, resolve};
+use crate::target::{TargetChoice, resolve};
 
 #[test]
 fn reports_only_missing_objects_and_resources() {

@@ -7,12 +7,12 @@ use kperf_text::flag;
 
 use crate::{
     cli::TargetArgs,
-    load_driver::target,
     network_benchmark::ProgressPublisher,
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
+    target,
 };
 
 /// Starts publishing progress.

@@ -1,4 +1,5 @@
-//! The format of the files in `docs/registry/`. Texts are Markdown. Upper case in a name or a code is a placeholder.
+//! The format of the files in `docs/metrics_and_findings/`. Texts are Markdown. Upper case in a name or a code is a
+//! placeholder.
 
 use std::{fs, sync::LazyLock};
 
@@ -137,7 +138,7 @@ pub(super) fn metrics() -> impl Iterator<Item = Metric> {
 
 fn read<T: DeserializeOwned>(kind: &str) -> Vec<T> {
     let read_file = |owner| {
-        let path = format!("docs/registry/{owner}-{kind}.yaml");
+        let path = format!("docs/metrics_and_findings/{owner}-{kind}.yaml");
         let text = fs::read_to_string(repo_root().join(&path)).unwrap();
         yaml::from_str::<Vec<T>>(&text).unwrap_or_else(|error| panic!("{path}: {error}"))
     };

@@ -119,7 +119,7 @@ fn registry_matches_the_sources() {
     let differences = differences(&read_sources(&repo_root()));
     assert!(
         differences.is_empty(),
-        "docs/registry/ differs from the sources:\n{}",
+        "docs/metrics_and_findings/ differs from the sources:\n{}",
         differences.join("\n")
     );
 }

@@ -8,13 +8,13 @@ use kperf_engine::config::Target;
 use kperf_sim::{Sim, SimConfig};
 use parking_lot::Mutex;
 
-pub use super::protected_contexts::FLAG as ALLOW_PROTECTED_FLAG;
+pub use crate::protected_contexts::FLAG as ALLOW_PROTECTED_FLAG;
 use crate::{
-    load_driver::protected_contexts,
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
+    protected_contexts,
     terminal::print_message,
 };
 

@@ -95,7 +95,7 @@ fn assert_registered(path: &Path) {
     unregistered.extend(undocumented_families(&report));
     assert!(
         unregistered.is_empty(),
-        "docs/registry/ does not describe these parts of {}: {unregistered:#?}",
+        "docs/metrics_and_findings/ does not describe these parts of {}: {unregistered:#?}",
         path.display()
     );
 }
