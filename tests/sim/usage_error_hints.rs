@@ -282,7 +282,7 @@ fn output_format_follows_the_extension() {
 }
 
 #[test]
-fn runner_groups_accept_the_runner_flags_of_bench() {
+fn rg_run_accepts_local_and_runners_flags() {
     let kperf = with_files();
     for (flags, sent) in [("--local --runners 2", 6), ("--local", 3)] {
         let line = format!("rg run {flags} --sim --runnergroup group.yaml -o group.json");

@@ -37,7 +37,7 @@ fn follow_page(page: &Page) -> Vec<String> {
 }
 
 #[test]
-fn commands_of_the_manual_run() {
+fn user_manual_commands_run_successfully() {
     let pages = Page::read_all();
     let queue = Mutex::new(pages.iter().filter(|page| is_user_manual(&page.path)));
     let next_page = || queue.lock().unwrap().next();
