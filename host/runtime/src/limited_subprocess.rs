@@ -55,6 +55,14 @@ impl Task {
         }
     }
 
+    /// Describes the task in error messages.
+    fn description(self) -> &'static str {
+        match self {
+            Self::Compile => "compiling the plugin",
+            Self::CheckConfig => "validating the plugin's configuration",
+        }
+    }
+
     fn run(self, input: &[u8]) -> Result<Vec<u8>, String> {
         match self {
             Self::Compile => {
@@ -126,7 +134,8 @@ impl SubprocessRunner {
                 limits.cpu_seconds
             ))),
             _ => Err(SubprocessError::Failed(format!(
-                "the child process exited unexpectedly ({})",
+                "the child process exited unexpectedly while {} ({})",
+                task.description(),
                 output.status
             ))),
         }
