@@ -200,8 +200,11 @@ fn assert_query_thresholds(
             &resource_setting,
             "--kubeconfig",
             &path_to_string(kubeconfig),
+            // Few requests and a client for each, so that the load generator keeps up even on a busy machine.
             "--rate",
-            "100",
+            "20",
+            "--client",
+            "80",
             "--duration",
             "4s",
             "--output",
@@ -219,7 +222,7 @@ fn assert_query_thresholds(
         "passing.yaml",
         kperf,
         &format!(
-            "  - {{name: lists, expr: 'sum({count_query})', unit: requests, thresholds: ['>= 100', '<= 800']}}\n  \
+            "  - {{name: lists, expr: 'sum({count_query})', unit: requests, thresholds: ['>= 20', '<= 160']}}\n  \
              - {{name: p99, expr: 'histogram_quantile(0.99, sum by (le) (increase(apiserver_request_duration_seconds_bucket{{resource=\"{resource}\"}}[$window])))', unit: seconds, thresholds: ['<= 30s']}}\n  \
              - {{name: memory, expr: 'process_resident_memory_bytes', aggregate: max, unit: bytes, thresholds: ['> 1000000']}}\n  \
              - {{name: warned, expr: 'vector(5)', severity: warning, thresholds: ['<= 1']}}\n  \
@@ -232,7 +235,7 @@ fn assert_query_thresholds(
     assert_matches_schema(&report);
     // Prometheus extrapolates, whereas the counters scraped directly from the server are exact.
     let lists = metric(&report, "lists", &[]).unwrap();
-    assert!((100.0..=800.0).contains(&lists), "{lists}");
+    assert!((20.0..=160.0).contains(&lists), "{lists}");
     let labels = [("verb", "LIST"), ("resource", resource)];
     assert_eq!(
         metric(&report, "server-requests", &labels),
