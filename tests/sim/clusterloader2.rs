@@ -292,7 +292,7 @@ fn job_latency_uses_whole_seconds_by_default() {
 
 /// kperf's `runner.go` opens all connections with the rate of the first spec (`WithClientQPSOpt`).
 #[test]
-fn warns_when_original_kperf_would_throttle_a_later_spec() {
+fn warns_when_kperf_would_cap_the_rate_of_a_profile_spec() {
     let kperf = kperf!();
     let spec = |rate: u32| {
         format!(

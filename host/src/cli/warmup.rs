@@ -267,7 +267,7 @@ impl WarmupResult {
             ),
             (false, _) => writeln!(
                 text,
-                "not ready: the API server did not reach {threshold} cores; warm-up works only on a control plane that scales automatically"
+                "not ready: the API server did not scale up to {threshold} CPU cores; warm-up works only on a control plane that scales automatically"
             ),
         }
         text.into_text()

@@ -364,7 +364,7 @@ fn subjects_name_skipped_cases_and_assign_errors() {
 }
 
 #[test]
-fn findings_without_subjects_fall_back_to_message_prefix() {
+fn case_name_defaults_to_prefix_of_finding_message() {
     for (message, name) in [
         ("dns: Lookup is not measured: no data", "t: dns: Lookup"),
         ("DnsLookup requires Prometheus", "t: DnsLookup"),
