@@ -92,7 +92,7 @@ impl<'a> Comparison<'a> {
     pub(crate) fn plot(&self) -> Option<IntervalPlot> {
         let mut note =
             "Bars are confidence intervals, corrected for multiple comparisons. A change is not \
-                        significant if its bar crosses 0%."
+                        significant if its bar crosses 0%. Equivalent metrics show the uncorrected 95% interval."
                 .to_owned();
         if self.changes.len() > MAX_PLOTTED {
             note.push_str(" The table has the remaining metrics.");

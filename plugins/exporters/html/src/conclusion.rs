@@ -37,26 +37,30 @@ pub(crate) fn result(report: &Report, details: &[String]) -> Markup {
 /// Returns the notes below the result of a load or a benchmark, which say how far its figures can be trusted.
 pub(crate) fn validity_notes(report: &Report) -> Vec<String> {
     let generator = match report.load_generator_status() {
-        Some(LoadGeneratorStatus::Ok) => "Load generator: ok.",
+        Some(LoadGeneratorStatus::Ok) if !report.phases.is_empty() => Some("Load generator: ok."),
         Some(LoadGeneratorStatus::Degraded) => {
-            "Load generator: degraded. It may have distorted the measurements."
+            Some("Load generator: degraded. It may have distorted the measurements.")
         }
-        _ if report.is_server_behind() => {
-            "Latency is underestimated: some requests failed, or were never sent because all clients were waiting for the server."
-        }
-        _ => "Load generator: saturated. The results do not reflect the performance of the server.",
+        Some(LoadGeneratorStatus::Saturated) if report.is_server_behind() => Some(
+            "Latency is underestimated: some requests failed, or were never sent because all clients were waiting for the server.",
+        ),
+        Some(LoadGeneratorStatus::Saturated) => Some(
+            "Load generator: saturated. The results do not reflect the performance of the server.",
+        ),
+        _ => None,
     };
-    let mut note = generator.to_owned();
+    let mut sentences: Vec<&str> = generator.into_iter().collect();
     if report.overall.failed > 0 {
-        note.push_str(" Latency excludes failed requests, except for timeouts.");
+        sentences.push("Latency excludes failed requests, except for timeouts.");
     }
     if report.is_simulated() {
-        note.push_str(" The simulator is not representative of a real cluster.");
+        sentences.push("The simulator is not representative of a real cluster.");
     }
+    let note = (!sentences.is_empty()).then(|| sentences.join(" "));
     let has_no_criteria = status::run_verdict(report).1 == Status::Neutral;
     let headline = (has_no_criteria && report.answer.message.is_empty())
         .then(|| "The run had no thresholds to evaluate".to_owned());
-    headline.into_iter().chain([note]).collect()
+    headline.into_iter().chain(note).collect()
 }
 
 /// Lists the thresholds, the failed ones first.

@@ -23,7 +23,7 @@ pub(crate) struct Load<'a> {
 /// the next phase.
 pub(crate) struct Bucket<'a> {
     span: Span,
-    /// True for the short interval at the end of a phase, whose rate is not meaningful.
+    /// True for a short interval, such as the last of a phase, whose rate is not meaningful.
     is_partial: bool,
     intervals: Vec<&'a Interval>,
 }
@@ -73,12 +73,11 @@ fn join_sequential(loads: Vec<Load<'_>>) -> Vec<Load<'_>> {
 }
 
 fn buckets<'a>(report: &Report, intervals: &[&'a Interval]) -> Vec<Bucket<'a>> {
-    let mut full_length_ns: BTreeMap<&str, u64> = BTreeMap::new();
+    let median_lengths_ns = median_lengths_ns(intervals);
     let mut buckets: Vec<Bucket<'a>> = Vec::new();
     for &interval in intervals {
         let span = Span::of(report, interval.start_unix_us, interval.length_ns);
-        let full_length_ns = full_length_ns.entry(&interval.phase).or_default();
-        *full_length_ns = interval.length_ns.max(*full_length_ns);
+        let median_ns = median_lengths_ns.get(interval.phase.as_str());
         let is_other_phase = |bucket: &Bucket<'_>| {
             let mut intervals = bucket.intervals.iter();
             intervals.all(|other| other.phase != interval.phase)
@@ -89,12 +88,29 @@ fn buckets<'a>(report: &Report, intervals: &[&'a Interval]) -> Vec<Bucket<'a>> {
             }
             _ => buckets.push(Bucket {
                 span,
-                is_partial: interval.length_ns <= *full_length_ns / 2,
+                is_partial: median_ns.is_some_and(|median_ns| interval.length_ns <= median_ns / 2),
                 intervals: vec![interval],
             }),
         }
     }
     buckets
+}
+
+/// Returns the median interval length of each phase. Of two middle values, it takes the larger, so that a phase of one
+/// full and one short interval has the full length.
+fn median_lengths_ns<'a>(intervals: &[&'a Interval]) -> BTreeMap<&'a str, u64> {
+    let mut by_phase: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
+    for &interval in intervals {
+        let lengths = by_phase.entry(&interval.phase).or_default();
+        lengths.push(interval.length_ns);
+    }
+    by_phase
+        .into_iter()
+        .filter_map(|(phase, mut lengths)| {
+            lengths.sort_unstable();
+            Some((phase, *lengths.get(lengths.len() / 2)?))
+        })
+        .collect()
 }
 
 impl<'a> Load<'a> {

@@ -238,7 +238,7 @@ fn tiles_show_throughput_percentiles_error_rate_and_duration() {
     let tile = |label: &str, value: &str| format!("<dt>{label}</dt><dd><strong>{value}<");
     let page = render_html(stalled_report(), Vec::new());
     for (label, value) in [
-        ("Throughput", "100 req/s"),
+        ("Throughput", "88 req/s"),
         ("p50", "2.50 ms"),
         ("p99", "4.95 ms"),
         ("Error rate", "12%"),

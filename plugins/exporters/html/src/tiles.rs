@@ -76,7 +76,12 @@ pub(crate) fn of_run(report: &Report) -> Vec<Tile> {
     let mut tiles = Vec::new();
     if requests.sent > 0 {
         let mean_rate = || requests.sent as f64 / (report.length_ns as f64 / 1e9);
-        let rate = report.metric("achieved_rate").unwrap_or_else(mean_rate);
+        let sent_rate = report.metric("achieved_rate").unwrap_or_else(mean_rate);
+        // Like the throughput chart, the tile counts only successful requests.
+        let rate = match requests.failed {
+            0 => sent_rate,
+            _ => sent_rate * requests.succeeded as f64 / requests.sent as f64,
+        };
         let detail = format!("{} sent", format_count(requests.sent));
         let rate = format_value(rate, "requests-per-second");
         tiles.push(Tile::new("Throughput", rate, detail));

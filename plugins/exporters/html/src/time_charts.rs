@@ -48,7 +48,10 @@ pub(crate) fn of_run(report: &Report) -> Vec<Chart> {
     };
     let throughput = lines("succeeded", |load| load.throughput());
     let mut throughput = Chart::new(THROUGHPUT, axis.clone(), "", throughput);
-    throughput.thresholds = threshold_lines::matching(report, "achieved_rate", str::is_empty);
+    // `achieved_rate` counts sent requests, so it matches the chart only if no request failed.
+    if report.overall.failed == 0 {
+        throughput.thresholds = threshold_lines::matching(report, "achieved_rate", str::is_empty);
+    }
     if load_count > MAX_LINES {
         let note =
             format!("The charts show the first {MAX_LINES} of {load_count} concurrent loads.");

@@ -49,6 +49,8 @@ impl Scale {
 
     /// Returns a scale between round values. Its ticks are powers of ten, unless there would be too few.
     fn logarithmic(min: f64, max: f64) -> Self {
+        // Rounding an extreme value would overflow, and an infinite scale has billions of ticks.
+        let (min, max) = (min.clamp(1e-12, 1e11), max.clamp(1e-11, 1e12));
         // The reciprocal of a round value is round.
         let (min, max) = (1.0 / round_up(1.0 / min), round_up(max));
         let ticks_at = |factors: &[f64]| -> Vec<f64> {
@@ -165,6 +167,25 @@ mod tests {
         assert!((wide.percent(0.02) - 100.0 / 3.0).abs() < 1e-9);
         assert_eq!(Scale::latency(&[0.012, 0.48], 5.0).ticks.len(), 6);
         assert_eq!(wide.percent(0.0), 0.0);
+    }
+
+    #[test]
+    fn logarithmic_scale_clamps_extreme_values() {
+        for seconds in [
+            [0.001, 1.5e308],
+            [1e-310, 1.0],
+            [1e-310, 1e-300],
+            [1e300, 1.5e308],
+        ] {
+            let scale = Scale::latency(&seconds, 5.0);
+            assert!(scale.is_log, "{scale:?}");
+            assert!((1e-13..scale.max).contains(&scale.min), "{scale:?}");
+            assert!(scale.max < 1e13, "{scale:?}");
+            assert!(
+                (2..=MAX_LOG_TICKS).contains(&scale.ticks.len()),
+                "{scale:?}"
+            );
+        }
     }
 
     #[test]

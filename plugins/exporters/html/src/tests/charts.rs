@@ -105,6 +105,23 @@ fn throughput_skips_short_final_interval() {
 }
 
 #[test]
+fn throughput_skips_only_intervals_far_below_the_median_length() {
+    let point_count = |lengths_ms: &[u64]| {
+        let mut report = report_with(&[]);
+        let mut start_ms = 0;
+        for length_ms in lengths_ms {
+            let mut next = intervals("load", start_ms, &[100]);
+            next[0].length_ns = length_ms * 1_000_000;
+            report.intervals.extend(next);
+            start_ms += length_ms;
+        }
+        throughput(&report)[0].1.len()
+    };
+    assert_eq!(point_count(&[1000, 2100, 1, 900, 1000, 1000]), 5);
+    assert_eq!(point_count(&[1000, 5]), 1);
+}
+
+#[test]
 fn latency_chart_has_threshold_line_log_scale_and_wall_clock_times() {
     let mut report = stalled_report();
     report.start_unix_us = 3_600_000_000;
