@@ -16,15 +16,13 @@ fn html_reports_fit_narrow_screens_show_values_and_load_nothing() {
         return;
     }
     let kperf = kperf!();
-    let load = "run --plugin stale_get --set name=node-1 --sim --rate 30 --duration 3s \
-                --output html=load.html --output json=load.json";
-    let load: Vec<&str> = load.split(' ').collect();
-    let threshold = ["--threshold", "response p50 < 1ns"];
-    let _ = kperf
-        .run(&[&load[..], &threshold].concat())
-        .assert_exit_code(3);
     let reports = repo_root().join("tests/data/released/2026-12-26/reports");
     let stored = |name: &str| format!("{}/{name}.json", reports.display());
+    let load = failed_three_second_load(&stored("load"));
+    fs::write(kperf.path("load.json"), load.to_string()).unwrap();
+    let _ = kperf
+        .run(&["report", "load.json", "--output", "html=load.html"])
+        .assert_exit_code(3);
     for name in ["benchmark", "incident", "search", "network"] {
         let output = format!("html={name}.html");
         let _ = kperf
@@ -55,23 +53,11 @@ fn html_reports_fit_narrow_screens_show_values_and_load_nothing() {
         assert_eq!(page["afterLeaving"], json!([]), "{page:#}");
     }
 
-    // The charts over time show the first second with responses together, with the values of the JSON report.
+    // The charts over time show the first second together, with the values of the JSON report.
     let page = &observations[0];
-    let report = kperf.json("load.json");
-    let is_inconclusive = report["answer"]["outcome"] == "no-answer";
-    let result = if is_inconclusive {
-        "INCONCLUSIVE"
-    } else {
-        "FAIL"
-    };
-    assert_eq!(page["result"], result, "{page:#}");
-    let (interval, succeeded) = report["intervals"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .filter_map(|interval| Some((interval, interval["series"][0]["succeeded"].as_f64()?)))
-        .find(|(_, succeeded)| *succeeded > 0.0)
-        .unwrap();
+    assert_eq!(page["result"], "FAIL", "{page:#}");
+    let interval = &load["intervals"][0];
+    let succeeded = interval["series"][0]["succeeded"].as_f64().unwrap();
     let rate = succeeded / (interval["length_ns"].as_f64().unwrap() / 1e9);
     let tooltip = page["mouse"][1].as_str().unwrap();
     let (time, shown_rate) = tooltip.split_once("succeeded").unwrap();
@@ -84,6 +70,34 @@ fn html_reports_fit_narrow_screens_show_values_and_load_nothing() {
 
     let search = &observations[6];
     assert_eq!(search["firstRowAfterSorting"], "16/s", "{search:#}");
+}
+
+/// Reads a stored load of one interval, repeats the interval for three seconds, and adds a failed threshold.
+fn failed_three_second_load(path: &str) -> Value {
+    let mut report: Value = serde_json::from_slice(&fs::read(path).unwrap()).unwrap();
+    let first = &report["intervals"][0];
+    let start_us = first["start_unix_us"].as_u64().unwrap();
+    let intervals = [0_u64, 1, 2].map(|index| {
+        let mut interval = first.clone();
+        interval["index"] = json!(index);
+        interval["start_unix_us"] = json!(start_us + index * 1_000_000);
+        interval["length_ns"] = json!(1_000_000_000_u64);
+        interval
+    });
+    report["intervals"] = json!(intervals);
+    report["length_ns"] = json!(3_000_000_000_u64);
+    report["phases"][0]["length_ns"] = json!(3_000_000_000_u64);
+    let p50_ns = &report["overall"]["response_time"]["percentiles_ns"]["p50"];
+    let p50_seconds = p50_ns.as_f64().unwrap() / 1e9;
+    report["thresholds"] = json!([{
+        "expression": "response p50 < 1ms",
+        "measured": p50_seconds,
+        "limit": 0.001,
+        "unit": "seconds",
+        "passed": false,
+    }]);
+    report["answer"] = json!({"outcome": "missed", "message": "1 of 1 thresholds failed"});
+    report
 }
 
 /// Returns the observations for each page, at 400 and at 1280 pixels.

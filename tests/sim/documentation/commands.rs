@@ -14,7 +14,7 @@ use super::{
 };
 
 /// Commands mostly wait for their schedule, so more pages than cores can run at once.
-const CONCURRENT_PAGES: usize = 6;
+const CONCURRENT_PAGES: usize = 3;
 
 /// Pages for plugin authors and maintainers are excluded: their commands need compilers, registries and other tools.
 fn is_user_manual(path: &Path) -> bool {
