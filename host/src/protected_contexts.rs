@@ -7,7 +7,7 @@ const VARIABLE: &str = "KPERF_PROTECTED_CONTEXTS";
 pub const FLAG: &str = "--allow-protected-context";
 
 /// Fails if the context is protected, or if the list is malformed: a typo must not remove the protection.
-pub fn check(context: &str) -> anyhow::Result<()> {
+pub(crate) fn check(context: &str) -> anyhow::Result<()> {
     let patterns = std::env::var_os(VARIABLE).unwrap_or_default();
     if let Some(pattern) = first_match(&patterns.to_string_lossy(), context)? {
         bail!(
