@@ -89,8 +89,8 @@ fn net_run_and_report_reject_invalid_arguments() {
         "other-zone",
     ]);
     run(&["--pairs", "other-node"], 2).assert_stderr_contains(&[
-        "no pair",
-        "selected pairs other-node",
+        "no worker pair",
+        "selection (pairs other-node",
         "2 same-node",
     ]);
     run(&["--client-node", "nowhere"], 2)
@@ -101,7 +101,7 @@ fn net_run_and_report_reject_invalid_arguments() {
         &["--client-worker", "worker-1", "--server-worker", "worker-1"],
         2,
     )
-    .assert_stderr_contains(&["no pair"]);
+    .assert_stderr_contains(&["no worker pair"]);
     let report = |extra_args: &[&str], code: i32| {
         kperf
             .run(&[&["net", "report"], extra_args].concat())

@@ -112,5 +112,8 @@ fn explains_unknown_names_and_empty_selections() {
     let single_worker = Selection::default()
         .validation_error(&workers[..1])
         .unwrap();
-    assert!(single_worker.contains("no pair"), "{single_worker}");
+    assert!(
+        single_worker.contains("(0 from 1 worker): none"),
+        "{single_worker}"
+    );
 }
