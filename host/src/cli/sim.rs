@@ -115,23 +115,13 @@ pub struct SimArgs {
     /// The file is an API server audit log with request bodies, which `run FILE` can replay.
     #[arg(long, value_name = "FILE")]
     pub audit_log: Option<PathBuf>,
-    /// Initial objects, for example nodes=100,pods=1000.
+    /// Initial objects, such as nodes=100,pods=1000.
     ///
-    /// The default is nodes=10,namespaces=4,pods=250,configmaps=100.
-    #[arg(
-        long,
-        value_name = "OBJECTS",
-        default_value = "",
-        hide_default_value = true
-    )]
+    /// If empty: nodes=10,namespaces=4,pods=250,configmaps=100.
+    #[arg(long, value_name = "OBJECTS", default_value = "")]
     pub objects: String,
-    /// Faults to inject, for example latency=5ms,429=0.1:1s,goaway=50.
-    #[arg(
-        long,
-        value_name = "FAULTS",
-        default_value = "",
-        hide_default_value = true
-    )]
+    /// Faults to inject, such as latency=5ms,429=0.1.
+    #[arg(long, value_name = "FAULTS", default_value = "")]
     pub faults: String,
     /// Kubernetes version to simulate [default: 1.36.3].
     ///

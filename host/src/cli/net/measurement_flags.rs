@@ -74,7 +74,8 @@ pub struct PairArgs {
     /// Placements: same-node, other-node, same-zone, other-zone.
     ///
     /// Measures only worker pairs with this placement: same node, different nodes, different nodes in the same zone, or
-    /// different zones. Several values are combined [default: all].
+    /// different zones. Several values are combined [default: all]
+    /// [possible values: same-node, other-node, same-zone, other-zone].
     #[arg(
         long,
         value_name = "WHERE,…",

@@ -58,10 +58,12 @@ pub struct NewArgs {
     pub name: String,
     /// Kind: generator, benchmark, exporter or tool.
     ///
-    /// The kind is the plugin's WIT world.
+    /// The kind is the plugin's WIT world [possible values: benchmark, exporter, generator, tool].
     #[arg(long, value_name = "WORLD", default_value = "generator", value_parser = WORLDS, hide_possible_values = true)]
     pub world: String,
     /// Language: rust, go, c, python or javascript.
+    ///
+    /// The project's programming language [possible values: c, go, javascript, python, rust].
     #[arg(long, value_name = "LANGUAGE", default_value = "rust", value_parser = LANGUAGES, hide_possible_values = true)]
     pub language: String,
     /// Directory to create [default: ./NAME].
