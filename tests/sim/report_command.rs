@@ -120,6 +120,7 @@ fn all_formats_show_the_same_result_for_released_reports() {
 fn thresholds_of_earlier_releases_have_the_same_status_in_all_formats() {
     let kperf = kperf!();
     let mut report = read("2026-12-24/reports/load.json");
+    report["verdict"] = json!("certified");
     report["thresholds"] = json!([{"expression": "response p99 <= 1ms", "measured": 0.5,
         "limit": 0.001, "unit": "seconds", "passed": false}]);
     for text in assert_result(&kperf, &report, "FAIL") {
