@@ -90,7 +90,7 @@ fn net_run_and_report_reject_invalid_arguments() {
     ]);
     run(&["--pairs", "other-node"], 2).assert_stderr_contains(&[
         "no worker pair",
-        "selection (pairs other-node",
+        "selected pairs other-node",
         "2 same-node",
     ]);
     run(&["--client-node", "nowhere"], 2)
