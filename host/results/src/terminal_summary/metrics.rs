@@ -98,7 +98,7 @@ fn is_subset(labels: &Labels) -> bool {
     labels.get("set").is_some_and(|set| !set.is_empty())
 }
 
-/// Names the rows of a table, with the values of the labels that tell them apart. A verbose summary shows all labels
+/// Names the rows of a table, with the values of the labels that distinguish them. A verbose summary shows all labels
 /// with their names, as thresholds select them.
 struct RowNamer<'a> {
     verbose: bool,

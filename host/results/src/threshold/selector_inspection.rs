@@ -1,4 +1,4 @@
-//! Tells before a load starts whether the selector of a threshold can match any of its results.
+//! Checks before a load starts whether the selector of a threshold can match any of its results.
 
 use kperf_report::Labels;
 

@@ -82,7 +82,7 @@ pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdi
     Ok(Verdict::passed_if(passed, sentences.join(". ")))
 }
 
-/// A verdict has only two values, so a finding tells an inconclusive run from a failed run.
+/// A verdict has only two values, so a finding distinguishes an inconclusive run from a failed run.
 fn inconclusive(reason: &str) -> Verdict {
     findings::info("inconclusive", "the impact of the incident is unknown");
     Verdict::failed(format!("inconclusive: {reason}"))

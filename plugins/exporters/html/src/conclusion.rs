@@ -34,7 +34,7 @@ pub(crate) fn result(report: &Report, details: &[String]) -> Markup {
     }
 }
 
-/// Returns the notes below the result of a load or a benchmark, which say how far its figures can be trusted.
+/// Returns the notes below the result of a load or a benchmark, which describe how reliable its figures are.
 pub(crate) fn validity_notes(report: &Report) -> Vec<String> {
     let generator = match report.load_generator_status() {
         Some(LoadGeneratorStatus::Ok) if !report.phases.is_empty() => Some("Load generator: ok."),

@@ -106,7 +106,7 @@ fn distinguishing_labels<'a>(
         .collect()
 }
 
-/// Returns the name of a distribution, with the labels that tell it apart from the others.
+/// Returns the name of a distribution, with the labels that distinguish it from the others.
 pub(crate) fn distribution_name(distribution: &Distribution, report: &Report) -> String {
     let label_sets = report.distributions.iter().map(|other| &other.labels);
     let labels = distinguishing_labels(&distribution.labels, label_sets);
