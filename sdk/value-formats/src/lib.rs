@@ -4,5 +4,6 @@ pub mod finding_subjects;
 pub mod go_duration;
 pub mod go_json;
 pub mod gzip_base64;
+pub mod latency_component;
 pub mod quantity;
 pub mod rfc3339;
