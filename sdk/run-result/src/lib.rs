@@ -1,6 +1,14 @@
-//! The result of a run and of each threshold, as the terminal summary and the exporters show it.
+//! The result of a run and of each threshold, and its diagnosis, as the terminal summary and the exporters show them.
+
+mod breakdown;
+mod impact;
 
 use kperf_report::{EndState, Outcome, Report, Threshold};
+
+pub use self::{
+    breakdown::{Breakdown, Part},
+    impact::Impact,
+};
 
 /// Code of the finding by which a benchmark that did not pass declares its result inconclusive.
 pub const INCONCLUSIVE: &str = "inconclusive";

@@ -1,0 +1,54 @@
+//! Reads the impact of an incident on each phase from the metrics of a report.
+
+use std::collections::BTreeMap;
+
+use kperf_report::{Metric, Report};
+
+use crate::breakdown::is_per_runner;
+
+const PREFIX: &str = "impact_";
+
+/// The figures of one phase over all its requests, including timeouts and requests that were never sent. Times are in
+/// seconds.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Impact {
+    pub p50: Option<f64>,
+    pub p99: Option<f64>,
+    pub error_ratio: Option<f64>,
+    pub never_sent: u64,
+    /// The longest time without a successful response.
+    pub longest_gap: Option<f64>,
+}
+
+impl Impact {
+    /// Returns the impact by phase name. Empty for a merged report of several runs, whose percentiles cannot be combined.
+    pub fn by_phase(report: &Report) -> BTreeMap<&str, Self> {
+        let mut phases: BTreeMap<&str, Self> = BTreeMap::new();
+        for metric in &report.metrics {
+            let (Some(name), Some(phase)) =
+                (metric.name.strip_prefix(PREFIX), metric.label("phase"))
+            else {
+                continue;
+            };
+            if is_per_runner(metric) {
+                return BTreeMap::new();
+            }
+            let impact = phases.entry(phase).or_default();
+            let value = Some(metric.value).filter(|value| value.is_finite());
+            match (name, metric.label("quantile")) {
+                ("latency", Some("0.5")) => impact.p50 = value,
+                ("latency", Some("0.99")) => impact.p99 = value,
+                ("error_ratio", _) => impact.error_ratio = value,
+                ("never_sent", _) => impact.never_sent = metric.value as u64,
+                ("longest_gap", _) => impact.longest_gap = value,
+                _ => {}
+            }
+        }
+        phases
+    }
+
+    /// Returns true if the impact covers the metric, so that a table of other metrics can omit it.
+    pub fn covers(metric: &Metric) -> bool {
+        metric.name.starts_with(PREFIX) && metric.label("phase").is_some() && !is_per_runner(metric)
+    }
+}
