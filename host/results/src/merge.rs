@@ -7,6 +7,7 @@
 mod accumulator;
 mod active_periods;
 mod intervals;
+mod latency_breakdown;
 mod metadata;
 mod metrics;
 mod parallel;

@@ -11,6 +11,7 @@ use super::{
     Merged,
     active_periods::ActivePeriods,
     intervals::Intervals,
+    latency_breakdown::MeanBreakdown,
     metadata::{DistinctValues, Findings, MergedLabels, WorstStatus},
     metrics::Metrics,
     per_run_results::Outcomes,
@@ -47,6 +48,7 @@ pub(super) struct Accumulator {
     /// Keyed by name, and by occurrence for phases with the same name.
     phases: OrderedMap<(String, usize), PhaseAccumulator>,
     metrics: Metrics,
+    breakdown: MeanBreakdown,
     /// Keyed by name and labels. The `u64` counts objects without a measured latency.
     distributions: OrderedMap<(String, Labels), (HistogramSum, u64)>,
     /// Number of tracked objects in the reports. Object tables are not merged.
@@ -63,7 +65,7 @@ impl Accumulator {
     pub(super) fn add(
         &mut self,
         runner: &str,
-        report: Report,
+        mut report: Report,
         decoded: &DecodeCache,
         keeps_raw: bool,
     ) {
@@ -80,6 +82,7 @@ impl Accumulator {
         self.generator_status
             .add(runner, report.load_generator_status());
         self.ended.add(runner, report.end_state());
+        self.breakdown.take_from(&mut report);
         self.metrics.add(runner, report.metrics);
         self.intervals
             .add(&report.intervals, self.runners.is_empty());
@@ -161,6 +164,7 @@ impl Accumulator {
         metrics.extend(start_skew);
         metrics.push(self.periods.longest_runner());
         metrics.extend(self.metrics.finish(reports));
+        metrics.extend(self.breakdown.finish());
 
         let distributions =
             self.distributions

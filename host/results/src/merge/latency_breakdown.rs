@@ -1,0 +1,61 @@
+//! Merges the latency breakdowns of plain loads. They are means per request, so each run is weighted by its responses.
+//!
+//! The breakdown of an incident or a search is relative to the baseline of its own run, and is merged like any other
+//! metric: each run keeps its values.
+
+use std::collections::BTreeMap;
+
+use kperf_formats::latency_component::{ADDED_LATENCY, Component};
+use kperf_report::{Metric, Report};
+use run_result::Breakdown;
+
+#[derive(Debug, Default)]
+pub(super) struct MeanBreakdown {
+    /// The value of each metric is the total time of all responses. A component that a run did not measure counts as 0,
+    /// because that run has the time under `unattributed`.
+    totals: BTreeMap<Component, Metric>,
+    responses: f64,
+    /// True if a run with responses has no breakdown. The components would not add up to the merged mean.
+    is_incomplete: bool,
+}
+
+impl MeanBreakdown {
+    /// Moves the breakdown of a plain load out of the report's metrics.
+    pub(super) fn take_from(&mut self, report: &mut Report) {
+        let responses = report.overall.response_time.count as f64;
+        let plain = Breakdown::from_report(report)
+            .into_iter()
+            .find(Breakdown::is_plain);
+        let Some(load) = plain.map(|breakdown| breakdown.load.to_owned()) else {
+            self.is_incomplete |= responses > 0.0;
+            return;
+        };
+        self.responses += responses;
+        let is_part = |metric: &mut Metric| {
+            metric.name == ADDED_LATENCY && metric.label("load") == Some(load.as_str())
+        };
+        for metric in report.metrics.extract_if(.., is_part) {
+            if let Some(component) = metric.label("component").and_then(Component::parse)
+                && metric.value.is_finite()
+            {
+                let time = metric.value * responses;
+                let total = self.totals.entry(component).or_insert(Metric {
+                    value: 0.0,
+                    ..metric
+                });
+                total.value += time;
+            }
+        }
+    }
+
+    pub(super) fn finish(self) -> Vec<Metric> {
+        if self.is_incomplete || self.responses == 0.0 {
+            return Vec::new();
+        }
+        let means = self.totals.into_values().map(|total| Metric {
+            value: total.value / self.responses,
+            ..total
+        });
+        means.collect()
+    }
+}
