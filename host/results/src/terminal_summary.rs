@@ -3,6 +3,7 @@
 //! It shows the target, the measurements, the findings and the thresholds, in that order. The [`ResultLine`] follows
 //! when the exit code is known. The report has the complete data.
 
+mod breakdown;
 mod findings;
 mod layout;
 mod loads;
@@ -19,6 +20,7 @@ mod thresholds;
 use kperf_report::Report;
 
 pub use self::{
+    breakdown::write_breakdown,
     findings::write_findings,
     layout::{Field, Layout, Row, Style, Table, Tone, WIDTH},
     number_format::value as format_value,
@@ -38,6 +40,7 @@ pub fn render_report(report: &Report, style: Style) -> String {
     out.fields(&setup);
     phase_tables::write_loads(report, &mut out);
     loads::write_totals(report, &mut out);
+    write_breakdown(report, &mut out);
     phase_tables::write_bulks(report, &mut out);
     network::write(report, &mut out);
     metrics::write_distributions(report, &mut out);

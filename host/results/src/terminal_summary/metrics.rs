@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use kperf_report::{Distribution, Labels, Metric, Report};
+use run_result::{Breakdown, Impact};
 
 use super::{
     layout::{Layout, Row, Table},
@@ -66,6 +67,8 @@ pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
             !server_metrics::is_server_metric(metric)
                 && !runners::is_runner_metric(metric)
                 && !phase_tables::is_step_metric(metric)
+                && !Breakdown::covers(metric)
+                && !Impact::covers(metric)
                 && (out.is_verbose() || !is_detail(metric))
         })
         .collect();

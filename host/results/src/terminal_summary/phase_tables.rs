@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use kperf_report::{Counts, Metric, Phase, Report};
+use run_result::Impact;
 
 use super::{
     layout::{Layout, Row, Table, Tone},
@@ -14,6 +15,9 @@ use crate::{ordered_map::OrderedMap, report_builder::per_second};
 const HEADERS: [&str; 5] = ["sent", "failed", "req/s", "p50", "p99"];
 const MAX_ROWS: usize = 16;
 const MAX_STEPS: usize = 40;
+/// A gap between successful responses is shown if it lasts this many seconds, and [`MIN_GAP_REQUESTS`] requests.
+const MIN_GAP_SECONDS: f64 = 1.0;
+const MIN_GAP_REQUESTS: f64 = 3.0;
 
 /// The result of one step of a benchmark: a metric with the labels `step`, which names the step's phase, and `result`,
 /// which is `pass` or `fail`. The label `reason` may explain a failure.
@@ -52,6 +56,7 @@ pub(super) fn is_step_metric(metric: &Metric) -> bool {
 /// Writes the steps, and the other loads if the run has several.
 pub(super) fn write_loads(report: &Report, out: &mut Layout) {
     let steps = steps(report);
+    let impacts = Impact::by_phase(report);
     let phases_by_name: HashMap<_, _> = group_by_name(&report.phases, &[]).into_iter().collect();
     let rows = steps.iter().map(|step| {
         let phases = phases_by_name.get(step.name).map_or(&[][..], Vec::as_slice);
@@ -62,16 +67,23 @@ pub(super) fn write_loads(report: &Report, out: &mut Layout) {
                 false => ("fail", Tone::Bad),
             }),
             detail: step.reason.to_owned(),
-            ..Row::new(step.name, cells(phases))
+            ..Row::new(step.name, cells(phases, impacts.get(step.name)))
         }
     });
     out.limited_table(Table::new("Steps", &HEADERS, rows), MAX_STEPS);
     let loads = loads(report);
     if loads.len() > 1 {
         let groups = group_by_name(loads, &steps);
-        let rows = groups
-            .iter()
-            .map(|(name, phases)| Row::new(*name, cells(phases)));
+        let rows = groups.iter().map(|(name, phases)| {
+            let impact = impacts.get(name);
+            Row {
+                detail: match (phases.as_slice(), impact) {
+                    ([phase], Some(impact)) => describe_stall(phase, impact),
+                    _ => String::new(),
+                },
+                ..Row::new(*name, cells(phases, impact))
+            }
+        });
         out.limited_table(Table::new("Loads", &HEADERS, rows), MAX_ROWS);
     }
 }
@@ -87,7 +99,7 @@ pub(super) fn write_bulks(report: &Report, out: &mut Layout) {
         }
         Row {
             detail: describe_errors(report, &errors, out).join(", "),
-            ..Row::new(*name, cells(phases))
+            ..Row::new(*name, cells(phases, None))
         }
     });
     let table = Table::new("Bulk operations", &HEADERS, rows);
@@ -111,8 +123,23 @@ fn group_by_name<'a>(
     groups.entries
 }
 
-/// Returns the cells for the sum of the phases.
-fn cells(phases: &[&Phase]) -> Vec<String> {
+/// Describes the requests that were never sent, and an unusually long gap between responses. Empty if there are neither.
+fn describe_stall(phase: &Phase, impact: &Impact) -> String {
+    let scheduled = phase.overall.sent.saturating_add(impact.never_sent);
+    let rate = per_second(scheduled, phase.length_ns);
+    let gap = impact
+        .longest_gap
+        .filter(|gap| *gap >= MIN_GAP_SECONDS && gap * rate >= MIN_GAP_REQUESTS)
+        .map(|gap| format!("no successful response for {}", number_format::seconds(gap)));
+    let never_sent = (impact.never_sent > 0)
+        .then(|| format!("{} never sent", number_format::count(impact.never_sent)));
+    let facts: Vec<String> = never_sent.into_iter().chain(gap).collect();
+    facts.join(", ")
+}
+
+/// Returns the cells for the sum of the phases. The percentiles of `impact` take precedence, because they include the
+/// requests that were never sent.
+fn cells(phases: &[&Phase], impact: Option<&Impact>) -> Vec<String> {
     if phases.is_empty() {
         return vec![NO_VALUE.to_owned(); HEADERS.len()];
     }
@@ -127,11 +154,16 @@ fn cells(phases: &[&Phase]) -> Vec<String> {
         number_format::rate(per_second(sent, sum(|phase| phase.length_ns))),
     ];
     // Percentiles cannot be summed. The report has them for each phase.
-    if let [phase] = phases {
-        cells.extend(number_format::quantiles(
+    match (phases, impact) {
+        ([_], Some(impact)) => cells.extend(
+            [impact.p50, impact.p99]
+                .map(|time| time.map_or_else(|| NO_VALUE.to_owned(), number_format::seconds)),
+        ),
+        ([phase], None) => cells.extend(number_format::quantiles(
             &phase.overall.response_time,
             &[0.5, 0.99],
-        ));
+        )),
+        _ => {}
     }
     cells.resize(HEADERS.len(), NO_VALUE.to_owned());
     cells
