@@ -3,8 +3,10 @@
 mod interval_plot;
 mod render;
 mod scale;
+mod stacked_bars;
 
 pub(crate) use interval_plot::{Estimate, IntervalPlot};
+pub(crate) use stacked_bars::{Bar, BarGroup, Segment, StackedBars};
 
 use crate::{stalls::Span, status::Status};
 

@@ -1,11 +1,15 @@
-//! Reads the results of an incident: its period, its loads, and the impact on the worst affected load.
+//! Reads the results of an incident: its period, its loads, and the impact on them.
 
-use kperf_sdk::report::{Metric, Report};
+use kperf_sdk::report::{Metric, Phase, Report};
+use maud::Markup;
+use run_result::Impact;
 
 use crate::{
+    chart::SECONDS,
     stalls::Span,
+    table::{Cell, table},
     tiles::Tile,
-    units::{format_duration, format_nanos},
+    units::{MISSING, format_count, format_duration, format_nanos, format_value},
 };
 
 /// A quiet load has one phase for each period, whose name is that of the load with one of these suffixes.
@@ -37,32 +41,116 @@ pub(crate) fn tiles(report: &Report) -> Option<Vec<Tile>> {
         let metrics = report.metrics.iter();
         metrics.filter(move |metric| metric.name == name)
     };
+    let of_load = |name: &'static str, load: Option<&str>| {
+        let metric = named(name).find(|metric| metric.label("load") == load);
+        metric.map(|metric| metric.value)
+    };
+    // A stall degrades a load even if its median is unchanged.
+    let is_degraded =
+        |metric: &Metric| of_load("incident_degraded", metric.label("load")) == Some(1.0);
     // The slowdown is not finite if the load received no responses.
     let slowdown = |metric: &Metric| metric.value.min(f64::INFINITY);
-    let worst = named("incident_slowdown").max_by(|a, b| slowdown(a).total_cmp(&slowdown(b)))?;
+    let worst = named("incident_slowdown").max_by(|a, b| {
+        let by_degradation = is_degraded(a).cmp(&is_degraded(b));
+        by_degradation.then(slowdown(a).total_cmp(&slowdown(b)))
+    })?;
     let load = worst.label("load")?;
     let [before, during, _] = PERIOD_SUFFIXES.map(|suffix| {
         let mut phases = report.phases.iter();
         phases.find(|phase| phase.name.strip_suffix(suffix) == Some(load))
     });
-    let (before, during) = (&before?.overall, &during?.overall);
+    let (before, during) = (before?, during?);
     let factor = match worst.value.is_finite() {
         true => format!("{:.1}×", worst.value),
         false => "no responses".to_owned(),
     };
-    let recovery = named("incident_recovery")
-        .find(|metric| metric.label("load") == Some(load))
-        .map_or_else(
-            || "not recovered".to_owned(),
-            |metric| format_duration(metric.value.round()),
-        );
-    let [baseline, p99] =
-        [before, during].map(|period| format_nanos(period.response_time.quantile_ns(0.99)));
-    Some(vec![
-        Tile::new("Median slowdown", factor, load),
-        Tile::new("p99 in incident", p99, format!("baseline {baseline}")),
-        Tile::error_rate(during),
-        Tile::new("Recovery time", recovery, ""),
-        Tile::duration(report),
-    ])
+    let recovery = of_load("incident_recovery", Some(load)).map_or_else(
+        || "not recovered".to_owned(),
+        |seconds| format_duration(seconds.round()),
+    );
+    let mut tiles = vec![Tile::new("Median slowdown", factor, load)];
+    let recovery = Tile::new("Recovery time", recovery, "");
+    let impacts = Impact::by_phase(report);
+    let impact = |phase: &Phase| impacts.get(phase.name.as_str());
+    if let (Some(before), Some(during)) = (impact(before), impact(during)) {
+        tiles.extend(impact_tiles(before, during));
+        tiles.push(recovery);
+    } else {
+        let [baseline, p99] = [before, during]
+            .map(|phase| format_nanos(phase.overall.response_time.quantile_ns(0.99)));
+        tiles.extend([
+            Tile::new("p99 in incident", p99, format!("baseline {baseline}")),
+            Tile::error_rate(&during.overall),
+            recovery,
+            Tile::duration(report),
+        ]);
+    }
+    Some(tiles)
+}
+
+fn impact_tiles(before: &Impact, during: &Impact) -> [Tile; 4] {
+    let text = |value: Option<f64>, unit: &str| {
+        value.map_or_else(|| MISSING.to_owned(), |value| format_value(value, unit))
+    };
+    let tile = |label: &str, before: Option<f64>, during: Option<f64>, unit: &str| {
+        Tile::new(
+            label,
+            text(during, unit),
+            format!("baseline {}", text(before, unit)),
+        )
+    };
+    let errors = match during.never_sent {
+        0 => tile(
+            "Error rate",
+            before.error_ratio,
+            during.error_ratio,
+            "ratio",
+        ),
+        never_sent => {
+            let detail = format!("includes {} never sent", format_count(never_sent));
+            Tile::new("Error rate", text(during.error_ratio, "ratio"), detail)
+        }
+    };
+    [
+        tile("p50 in incident", before.p50, during.p50, SECONDS),
+        tile("p99 in incident", before.p99, during.p99, SECONDS),
+        errors,
+        tile(
+            "Longest gap",
+            before.longest_gap,
+            during.longest_gap,
+            SECONDS,
+        ),
+    ]
+}
+
+/// Lists the figures of each period over all its requests, including those that were never sent.
+pub(crate) fn impact_table(report: &Report) -> Markup {
+    let impacts = Impact::by_phase(report);
+    let rows: Vec<_> = report
+        .phases
+        .iter()
+        .filter_map(|phase| {
+            let impact = impacts.get(phase.name.as_str())?;
+            let cells = vec![
+                Cell::count(phase.overall.sent),
+                Cell::count(impact.never_sent),
+                Cell::value(impact.error_ratio, "ratio"),
+                Cell::value(impact.p50, SECONDS),
+                Cell::value(impact.p99, SECONDS),
+                Cell::value(impact.longest_gap, SECONDS),
+            ];
+            Some((phase.name.clone(), cells))
+        })
+        .collect();
+    let headers = [
+        "phase",
+        "sent",
+        "never sent",
+        "error rate",
+        "p50",
+        "p99",
+        "longest gap",
+    ];
+    table("Impact by phase", &headers, &rows)
 }

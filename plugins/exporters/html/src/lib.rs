@@ -3,7 +3,7 @@
 //! ```text
 //! report → conclusion, tiles, warnings ─────────────────────────────┐
 //!        → intervals_by_load → time_charts ─┬→ chart (SVG) ─────────┤
-//!        → percentile_charts ───────────────┘                       │
+//!        → percentile_charts, breakdown ────┘                       │
 //!        → search, incident, comparison, history, network ──────────┼→ page (HTML, inline CSS and script)
 //!        → report_tables ───────────────────────────────────────────┘
 //! ```
@@ -12,6 +12,7 @@
 //! `report.html` if the output is a directory. The script only adds tooltips and sorting, so the page is complete
 //! without it.
 
+mod breakdown;
 mod chart;
 mod comparison;
 mod conclusion;

@@ -2,8 +2,10 @@
 
 use kperf_sdk::report::Report;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
+use run_result::Breakdown;
 
 use crate::{
+    breakdown,
     chart::Chart,
     comparison::{self, Comparison},
     conclusion, history, incident,
@@ -74,14 +76,22 @@ fn run_content(report: &Report) -> Markup {
             charts.push(percentile_charts::latency_by_rate(report));
         }
     }
+    let (plain, diagnosed): (Vec<_>, Vec<_>) = Breakdown::from_report(report)
+        .into_iter()
+        .partition(Breakdown::is_plain);
     html! {
         (conclusion::result(report, &conclusion::validity_notes(report)))
         (tile_row(&tiles.unwrap_or_else(|| tiles::of_run(report))))
         div.row { (conclusion::thresholds(report)) (conclusion::warnings(report)) }
+        (breakdown::chart(&diagnosed))
         (chart_grid(&charts))
+        (breakdown::chart(&plain))
+        (incident::impact_table(report))
+        (breakdown::tables(&diagnosed))
         @if let Some(search) = &search { (search.table()) }
         @if !search.as_ref().is_some_and(Search::covers_all_phases) { (report_tables::phase_table(report)) }
         (report_tables::series_table(report))
+        (breakdown::tables(&plain))
         (report_tables::distribution_table(report))
         (report_tables::metric_table(report))
         (report_tables::server_tables(report))
@@ -91,6 +101,7 @@ fn run_content(report: &Report) -> Markup {
 /// Renders a comparison of two groups of runs, or a history. The changes cover the report's thresholds.
 fn comparison_content(report: &Report, runs: &[Report]) -> Markup {
     let comparison = Comparison::from_report(report);
+    let breakdowns = Breakdown::from_report(report);
     let mut charts = vec![history::chart(report)];
     charts.extend(time_charts::of_comparison(runs));
     charts.push(percentile_charts::compared_distributions(runs));
@@ -100,8 +111,10 @@ fn comparison_content(report: &Report, runs: &[Report]) -> Markup {
         (tile_row(&comparison.tiles(runs)))
         (conclusion::warnings(report))
         @if let Some(plot) = comparison.plot() { (plot) }
+        (breakdown::chart(&breakdowns))
         (chart_grid(&charts))
         (comparison.table())
+        (breakdown::tables(&breakdowns))
         (report_tables::run_table(runs))
     }
 }

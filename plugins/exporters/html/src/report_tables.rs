@@ -2,6 +2,7 @@
 
 use kperf_sdk::report::{Distribution, Histogram, Labels, Report, Series};
 use maud::{Markup, html};
+use run_result::{Breakdown, Impact};
 
 use crate::{
     comparison,
@@ -52,13 +53,16 @@ pub(crate) fn series_table(report: &Report) -> Markup {
     )
 }
 
+/// Lists the phases, except for those in the table of an incident's impact.
 pub(crate) fn phase_table(report: &Report) -> Markup {
     if report.phases.len() < 2 {
         return html! {};
     }
+    let impacts = Impact::by_phase(report);
     let rows: Vec<_> = report
         .phases
         .iter()
+        .filter(|phase| !impacts.contains_key(phase.name.as_str()))
         .map(|phase| {
             let seconds = phase.length_ns as f64 / 1e9;
             let rate = if seconds > 0.0 {
@@ -144,6 +148,7 @@ pub(crate) fn metric_table(report: &Report) -> Markup {
         .iter()
         .filter(|metric| !metric.name.starts_with("server_") && !metric.name.starts_with("runner_"))
         .filter(|metric| !SHOWN_ELSEWHERE.contains(&&*metric.name) && !is_subset(&metric.labels))
+        .filter(|metric| !Breakdown::covers(metric) && !Impact::covers(metric))
         .take(MAX_METRICS)
         .map(|metric| {
             let cell = Cell::value(Some(metric.value), &metric.unit);

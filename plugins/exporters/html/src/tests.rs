@@ -276,3 +276,24 @@ fn renders_reports_of_all_releases() {
     }
     assert!(count >= 12, "{count}");
 }
+
+#[test]
+fn comparison_shows_its_latency_breakdown() {
+    let labels = [("load", "overall"), ("component", "etcd")];
+    let comparison = Report {
+        metrics: vec![
+            metric("baseline_latency", 0.01, "seconds", &labels),
+            metric("added_latency", 0.03, "seconds", &labels),
+        ],
+        ..Report::default()
+    };
+    assert_contains(
+        &render_html(comparison, vec![stalled_report()]),
+        &[
+            "overall: +30.0 ms per request",
+            "aria-label=\"etcd 10.0 ms\"",
+            "aria-label=\"etcd 40.0 ms\"",
+            "<h2>Mean latency by component: overall</h2>",
+        ],
+    );
+}

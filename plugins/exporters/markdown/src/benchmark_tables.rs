@@ -2,7 +2,7 @@
 //! metrics of any other benchmark.
 
 use kperf_sdk::report::{Metric, Report, Series};
-use run_result::ThresholdStatus;
+use run_result::{Breakdown, Impact, ThresholdStatus};
 
 use crate::{
     conclusion::status_cell,
@@ -150,6 +150,8 @@ pub(crate) fn write_other_metrics(report: &Report, document: &mut Document) {
         HIDDEN_METRICS.contains(&metric.name.as_str())
             || HIDDEN_PREFIXES.iter().any(has_prefix)
             || metric.label(COMPARED_METRIC).is_some()
+            || Breakdown::covers(metric)
+            || Impact::covers(metric)
     };
     let rows: Vec<Row> = report
         .metrics

@@ -1,6 +1,7 @@
 //! Writes the latencies and the errors of requests, and the latencies of other operations such as pod startup.
 
 use kperf_sdk::report::{Distribution, Histogram, Report, Series};
+use run_result::Impact;
 
 use crate::{
     benchmark_tables::{INCIDENT_SLOWDOWN, SEARCH_STEP},
@@ -19,10 +20,12 @@ pub(crate) fn write(report: &Report, document: &mut Document) {
     if has_totals {
         write_overall(&report.overall, document);
     }
-    // The table of a search's steps has the latencies of its phases.
+    // The tables of a search's steps and of an incident's impact have the latencies of their phases.
     if report.phases.len() > 1 && !is_search {
         let phases = report.phases.iter();
+        let impacts = Impact::by_phase(report);
         let rows: Vec<Row> = phases
+            .filter(|phase| !impacts.contains_key(phase.name.as_str()))
             .map(|phase| series_row(&phase.name, &phase.overall))
             .collect();
         document.table("Response time by phase", &series_columns("Phase"), &rows);

@@ -5,12 +5,14 @@
 
 mod benchmark_tables;
 mod conclusion;
+mod diagnosis_tables;
 mod document;
 mod inline;
 mod latency_tables;
 mod network_table;
 
 use kperf_sdk::exporter::prelude::*;
+use run_result::Breakdown;
 
 use document::Document;
 
@@ -70,15 +72,21 @@ impl Markdown {
 
 /// The sections are in order of importance, because the last ones are shortened if the document gets too long.
 fn render(report: &Report, title: &str, is_simulated: bool) -> String {
+    let (plain, diagnosed): (Vec<_>, Vec<_>) = Breakdown::from_report(report)
+        .into_iter()
+        .partition(Breakdown::is_plain);
     let mut document = Document::default();
     conclusion::write_result(report, title, is_simulated, &mut document);
     conclusion::write_thresholds(report, &mut document);
     conclusion::write_warnings(report, &mut document);
     benchmark_tables::write_search_steps(report, &mut document);
     benchmark_tables::write_incident_impact(report, &mut document);
+    diagnosis_tables::write_impact_by_phase(report, &mut document);
+    diagnosis_tables::write_breakdowns(&diagnosed, &mut document);
     benchmark_tables::write_comparison(report, &mut document);
     network_table::write(report, &mut document);
     latency_tables::write(report, &mut document);
+    diagnosis_tables::write_breakdowns(&plain, &mut document);
     benchmark_tables::write_other_metrics(report, &mut document);
     conclusion::write_footer(report, &mut document);
     document.into_text()
