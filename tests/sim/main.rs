@@ -10,6 +10,7 @@ mod attacks;
 mod backward_compatibility;
 mod basic_load;
 mod benchmarks;
+mod breakdown_outputs;
 mod capacity_search;
 mod cleanup_list;
 mod clusterloader2;
