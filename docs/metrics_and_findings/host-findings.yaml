@@ -109,7 +109,7 @@
       fix: "Check why the instance restarted."
     - code: server/instance-changed
       severity: [warning]
-      meaning: "An instance was added or removed, or a load balancer alternates between instances."
+      meaning: "An instance was added or removed, or a load balancer did not route a scrape to it."
       fix: "Repeat the run where [every instance](../reference/metrics.md#which-api-server-instances-are-scraped) is reachable."
     - code: server/fewer-requests
       severity: [warning]

@@ -5,20 +5,24 @@
 //! latencies; stored objects; and the time that threads waited for a CPU.
 //!
 //! ```text
-//! discovery (DNS and EndpointSlice addresses) → scrape (one GET /metrics each) → text_format (parse lines)
-//!   → kernel_cpu_stats (kernel statistics of a local server) → sample (one instance, one instant) → delta (two samples)
+//! instance_discovery (DNS and EndpointSlice addresses) → address_scrape (until each instance has responded)
+//!   → metrics_request (one GET /metrics) → prometheus_parser, kernel_cpu_stats (of a local server)
+//!   → snapshot (one instance, one instant) → instance_registry (names, restarts) → delta (two samples)
 //! ```
 //!
 //! Each address is dialled separately, with the server's TLS name and the run's credentials. A run does not depend on
 //! these metrics: a server that does not expose them yields a [`ScrapeFailure`] with the reason.
 
+mod address_scrape;
 mod counters;
 mod delta;
 mod error;
 mod histogram;
 mod http_get;
 mod instance_discovery;
+mod instance_registry;
 mod kernel_cpu_stats;
+mod metrics_request;
 mod prometheus_parser;
 mod scrape;
 mod snapshot;

@@ -140,7 +140,7 @@ fn instance_findings(observations: &Observations) -> Vec<report::Finding> {
             .filter(|instance| both_have_samples && !failed(instance))
         {
             let message = format!(
-                "the API server instance at {instance} {presence}, so its metrics are missing; the instance was added or removed, or a load balancer alternates between instances"
+                "the API server instance at {instance} {presence}, so its metrics are missing; the instance was added or removed, or the load balancer did not route a scrape to it"
             );
             findings.push(finding(Severity::Warning, "instance-changed", message));
         }

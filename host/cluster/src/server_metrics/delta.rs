@@ -11,7 +11,7 @@ use super::{
 /// The change in one instance's metrics between two scrapes, or accumulated over several.
 #[derive(Clone, Debug)]
 pub struct InstanceDelta {
-    /// Address and port at the last scrape.
+    /// Address and port, followed by the process start time if the address has several instances.
     pub instance: String,
     pub elapsed: Duration,
     /// Number of cores that the instance can use.
@@ -104,7 +104,7 @@ pub struct ScrapeDelta {
 
 impl ScrapeDelta {
     /// Matches instances by process start time, so that a different instance behind a load balancer is not mistaken for
-    /// a restart. The remaining instances are matched by address if their process started after the first scrape.
+    /// a restart. The remaining instances are matched by name if their process started after the first scrape.
     pub fn between(before: &Scrape, after: &Scrape) -> Self {
         let mut delta = Self::default();
         let mut earlier: Vec<&InstanceSample> = before.samples.iter().collect();
@@ -122,7 +122,7 @@ impl ScrapeDelta {
         }
         for sample in unmatched {
             let restarted = earlier.iter().position(|previous| {
-                previous.instance == sample.instance && started_after(sample, previous)
+                previous.instance == sample.instance && started_after(sample, previous.server_time)
             });
             match restarted {
                 Some(index) => delta
@@ -217,12 +217,12 @@ impl ScrapeDelta {
     }
 }
 
-/// Returns whether the process of `sample` started after `earlier` was taken. Compares the server's timestamps, because
-/// the local clock may be skewed.
-fn started_after(sample: &InstanceSample, earlier: &InstanceSample) -> bool {
+/// Returns whether the process of `sample` started after an earlier sample's `server_time`. Compares the server's
+/// timestamps, because the local clock may be skewed.
+pub(super) fn started_after(sample: &InstanceSample, server_time: Option<f64>) -> bool {
     /// The `Date` header has a resolution of one second.
     const SLACK_SECONDS: f64 = 1.5;
-    match (sample.start_time, earlier.server_time) {
+    match (sample.start_time, server_time) {
         (Some(start), Some(earlier_time)) => start >= earlier_time - SLACK_SECONDS,
         // Without timestamps, rely on the matching address.
         _ => true,

@@ -27,6 +27,11 @@ pub enum ScrapeError {
     Connection(String),
     #[error("timed out after {} s", .0.as_secs_f64())]
     Timeout(Duration),
+    #[error(
+        "new connections to its address reached only other instances; check whether the instance is running and whether \
+         the load balancer considers it healthy"
+    )]
+    NotReached,
 }
 
 impl ScrapeError {

@@ -1,11 +1,6 @@
-//! Sends a single `GET` to one address of the server, on a dedicated connection.
+//! Sends `GET` requests to one address of the server, on a dedicated connection.
 
-use std::{
-    fmt, io,
-    net::SocketAddr,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{fmt, io, net::SocketAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{Request, Response, StatusCode, header, uri::Authority};
@@ -31,90 +26,117 @@ use crate::target::proxy::{authority, strip_brackets};
 const URL_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Connect timeout for an address from the EndpointSlice, which may be unreachable.
 const CLUSTER_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// Large enough for an EndpointSlice or a Status.
-const MAX_JSON_BYTES: usize = 1 << 20;
+/// Large enough for an EndpointSlice, a Status or `/metrics/slis`.
+const MAX_BODY_BYTES: usize = 1 << 20;
 
-/// Sends a `GET` on a new connection. Returns the response with its body unread, and the time when the request was
-/// sent.
+/// An HTTP/1.1 connection. A TCP load balancer sends all of its requests to the same instance.
+pub(super) struct Connection<'a> {
+    target: &'a Target,
+    sender: http1::SendRequest<Empty<Bytes>>,
+}
+
+impl<'a> Connection<'a> {
+    pub(super) async fn open(target: &'a Target, endpoint: &Endpoint) -> Result<Self, ScrapeError> {
+        let tcp = match endpoint.address {
+            Some(address) => dial(address, endpoint.origin).await,
+            None => dial_via_proxy(target, &endpoint.name).await,
+        }
+        .map_err(|error| stage_error("cannot connect", &error))?;
+        let sender = match &target.tls {
+            None => handshake(tcp).await?,
+            Some(tls) => {
+                let mut config = (*tls.config).clone();
+                config.alpn_protocols = vec![b"http/1.1".to_vec()];
+                let stream = TlsConnector::from(Arc::new(config))
+                    .connect(tls.server_name.clone(), tcp)
+                    .await
+                    .map_err(|error| stage_error("TLS handshake failed", &error))?;
+                handshake(stream).await?
+            }
+        };
+        Ok(Self { target, sender })
+    }
+
+    /// Returns the response with its body unread.
+    pub(super) async fn get(
+        &mut self,
+        path: &str,
+        accept: &'static str,
+    ) -> Result<Response<Incoming>, ScrapeError> {
+        let target = self.target;
+        let request = Request::get(format!("{}{path}", target.path_prefix))
+            .header(header::ACCEPT, accept)
+            .header(header::HOST, host_header(target))
+            .header(
+                header::USER_AGENT,
+                concat!(
+                    "kperf-host/",
+                    env!("CARGO_PKG_VERSION"),
+                    " (server-metrics)"
+                ),
+            )
+            .body(Empty::<Bytes>::new());
+        let mut request =
+            request.map_err(|error| stage_error("cannot build the request", &error))?;
+        let headers = target.headers.headers();
+        request.headers_mut().extend(headers.clone());
+        let response = self.sender.send_request(request).await;
+        let response = response.map_err(|error| connection_error(&error))?;
+        if response.status() == StatusCode::UNAUTHORIZED {
+            // Trigger a refresh, so that the next scrape has new credentials.
+            target.headers.on_unauthorized(&headers);
+        }
+        Ok(response)
+    }
+
+    /// Waits until the previous exchange has ended, and returns whether the connection is still open.
+    pub(super) async fn is_reusable(&mut self) -> bool {
+        self.sender.ready().await.is_ok()
+    }
+}
+
+/// Sends a `GET` on a new connection. Returns the response with its body unread.
 pub(super) async fn get(
     target: &Target,
     endpoint: &Endpoint,
     path: &str,
     accept: &'static str,
-) -> Result<(Response<Incoming>, Instant), ScrapeError> {
-    let failed = |stage: &str, error: &dyn fmt::Display| {
-        ScrapeError::Connection(format!("{stage}: {error}"))
-    };
-    let tcp = match endpoint.address {
-        Some(address) => dial(address, endpoint.origin).await,
-        None => dial_via_proxy(target, &endpoint.name).await,
-    }
-    .map_err(|error| failed("cannot connect", &error))?;
-    let request = Request::get(format!("{}{path}", target.path_prefix))
-        .header(header::ACCEPT, accept)
-        .header(header::HOST, host_header(target))
-        .header(
-            header::USER_AGENT,
-            concat!(
-                "kperf-host/",
-                env!("CARGO_PKG_VERSION"),
-                " (server-metrics)"
-            ),
-        )
-        .body(Empty::<Bytes>::new());
-    let mut request = request.map_err(|error| failed("cannot build the request", &error))?;
-    let headers = target.headers.headers();
-    request.headers_mut().extend(headers.clone());
-    let sent_at = Instant::now();
-    let response = match &target.tls {
-        None => exchange(tcp, request).await?,
-        Some(tls) => {
-            let mut config = (*tls.config).clone();
-            config.alpn_protocols = vec![b"http/1.1".to_vec()];
-            let stream = TlsConnector::from(Arc::new(config))
-                .connect(tls.server_name.clone(), tcp)
-                .await
-                .map_err(|error| failed("TLS handshake failed", &error))?;
-            exchange(stream, request).await?
-        }
-    };
-    if response.status() == StatusCode::UNAUTHORIZED {
-        // Trigger a refresh, so that the next scrape has new credentials.
-        target.headers.on_unauthorized(&headers);
-    }
-    Ok((response, sent_at))
+) -> Result<Response<Incoming>, ScrapeError> {
+    let mut connection = Connection::open(target, endpoint).await?;
+    connection.get(path, accept).await
+}
+
+pub(super) async fn read_body(response: Response<Incoming>) -> Option<Bytes> {
+    let body = Limited::new(response.into_body(), MAX_BODY_BYTES);
+    Some(body.collect().await.ok()?.to_bytes())
 }
 
 pub(super) async fn read_json(response: Response<Incoming>) -> Option<Value> {
-    let body = Limited::new(response.into_body(), MAX_JSON_BYTES);
-    let body = body.collect().await.ok()?.to_bytes();
-    serde_json::from_slice(&body).ok()
+    serde_json::from_slice(&read_body(response).await?).ok()
+}
+
+fn stage_error(stage: &str, error: &dyn fmt::Display) -> ScrapeError {
+    ScrapeError::Connection(format!("{stage}: {error}"))
 }
 
 pub(super) fn connection_error(error: &hyper::Error) -> ScrapeError {
     ScrapeError::Connection(with_causes(error))
 }
 
-async fn exchange<S>(
-    stream: S,
-    request: Request<Empty<Bytes>>,
-) -> Result<Response<Incoming>, ScrapeError>
+async fn handshake<S>(stream: S) -> Result<http1::SendRequest<Empty<Bytes>>, ScrapeError>
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream))
+    let (sender, connection) = http1::handshake(TokioIo::new(stream))
         .await
         .map_err(|error| connection_error(&error))?;
-    // The connection ends with the body, or when the caller drops it.
+    // The connection ends when the caller has dropped the sender and the last response.
     tokio::spawn(async move {
         if let Err(error) = connection.await {
             tracing::debug!(%error, "metrics connection closed with an error");
         }
     });
-    sender
-        .send_request(request)
-        .await
-        .map_err(|error| connection_error(&error))
+    Ok(sender)
 }
 
 /// Returns the `Host` header, which omits the scheme's default port.

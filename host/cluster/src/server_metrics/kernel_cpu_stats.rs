@@ -4,9 +4,11 @@
 //! time in its metrics, and etcd's process by the address in the server's flags. All data comes from `/proc` and
 //! `/sys`; there is no result if these are missing or unreadable.
 
+mod listening_sockets;
+
 use std::{
     fs,
-    net::{IpAddr, UdpSocket},
+    net::{IpAddr, SocketAddr, UdpSocket},
     path::Path,
 };
 
@@ -24,6 +26,9 @@ pub struct CpuTimes {
     pub running: f64,
     /// Time that threads were runnable but waited for a CPU.
     pub waiting: f64,
+    /// Whether the process itself listens on the address of the server's URL, so that requests pass through no proxy.
+    /// `false` if its sockets cannot be read, and for etcd.
+    pub is_direct: bool,
     /// Throttling statistics of the server's cgroup and of each ancestor; empty if they cannot be read.
     cgroups: Vec<CfsPeriods>,
 }
@@ -51,11 +56,16 @@ impl CpuTimes {
         Self {
             running: (self.running - earlier.running).max(0.0),
             waiting: (self.waiting - earlier.waiting).max(0.0),
+            is_direct: self.is_direct && earlier.is_direct,
             cgroups: cgroups.collect(),
         }
     }
 
     pub(super) fn add(&mut self, other: &Self) {
+        if *self == Self::default() {
+            self.is_direct = other.is_direct;
+        }
+        self.is_direct &= other.is_direct;
         self.running += other.running;
         self.waiting += other.waiting;
         if self.cgroups.is_empty() {
@@ -211,15 +221,15 @@ fn is_own_port(port: u16) -> bool {
     })
 }
 
-/// Returns the CPU times of the local server on `port` and of its etcd. Identifies the server's process by its start
-/// time and CPU time.
+/// Returns the CPU times of a local server and of its etcd. Identifies the server's process by its start time and CPU
+/// time, because `url_address` may belong to a proxy.
 pub(super) fn for_local_server(
-    port: u16,
+    url_address: Option<SocketAddr>,
     start_time: f64,
     cpu_seconds: f64,
 ) -> (Option<CpuTimes>, Option<CpuTimes>) {
     // The CPU times of an in-process simulator cannot be separated from those of the load.
-    if is_own_port(port) {
+    if url_address.is_some_and(|address| is_own_port(address.port())) {
         return (None, None);
     }
     let stat = fs::read_to_string("/proc/stat").unwrap_or_default();
@@ -245,8 +255,10 @@ pub(super) fn for_local_server(
     });
     // Containerised clusters may all use the same ports, so ignore an ambiguous match.
     let etcd = etcds.next().filter(|_| etcds.next().is_none());
+    let is_direct =
+        url_address.is_some_and(|address| listening_sockets::listens_on(server.id, address));
     (
-        CpuTimes::for_process(server.id),
+        CpuTimes::for_process(server.id).map(|times| CpuTimes { is_direct, ..times }),
         etcd.and_then(|etcd| CpuTimes::for_process(etcd.id)),
     )
 }

@@ -1,44 +1,30 @@
 //! Scrapes every instance at its own address, using the server's TLS name.
 
-use std::{
-    fmt,
-    net::SocketAddr,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{fmt, net::SocketAddr, sync::Arc, time::Duration};
 
-use http::{StatusCode, header};
-use http_body_util::BodyExt as _;
 use kperf_engine::config::Target;
+use parking_lot::Mutex;
 use tokio::task::JoinSet;
 
 use super::{
+    address_scrape::AddressScrape,
     error::ScrapeError,
-    http_get::{connection_error, get, read_json},
+    http_get::{get, read_json},
     instance_discovery::{self, Endpoint, Origin, Resolve, SystemResolver},
-    kernel_cpu_stats,
-    prometheus_parser::Parser,
-    snapshot::{InstanceSample, is_collected},
+    instance_registry::InstanceRegistry,
+    metrics_request::MetricsClient,
+    snapshot::InstanceSample,
 };
 use crate::target::proxy::authority;
 
-/// Timeout for scraping one instance, from dialling to the end of the response.
+/// Timeout for scraping one address, from the first dial to the end of the last response.
 const SCRAPE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for each step of instance discovery.
 const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(5);
-/// Delays before the retries after a 429 or 503.
-const RETRY_DELAYS: [Duration; 4] = [
-    Duration::from_millis(50),
-    Duration::from_millis(100),
-    Duration::from_millis(200),
-    Duration::from_millis(400),
-];
-/// Larger than the `/metrics` response of any API server.
-const MAX_TEXT_BYTES: usize = 512 << 20;
 
 #[derive(Clone, Debug)]
 pub struct ScrapeFailure {
-    /// Address and port.
+    /// The name of the instance, or the address and port if no instance is known there.
     pub instance: String,
     pub origin: Origin,
     pub error: ScrapeError,
@@ -67,7 +53,7 @@ impl Scrape {
     }
 }
 
-/// Scrapes the instances of an API server.
+/// Scrapes the instances of an API server. Clones share the instances that they have seen.
 ///
 /// ```no_run
 /// # async fn example(target: &kperf_engine::config::Target) {
@@ -82,8 +68,9 @@ impl Scrape {
 /// ```
 #[derive(Clone)]
 pub struct Scraper {
-    target: Arc<Target>,
+    client: Arc<MetricsClient>,
     endpoints: Vec<Endpoint>,
+    registry: Arc<Mutex<InstanceRegistry>>,
     /// The error from resolving the host name.
     resolve_error: Option<String>,
     timeout: Duration,
@@ -92,7 +79,7 @@ pub struct Scraper {
 impl fmt::Debug for Scraper {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Scraper")
-            .field("url", &self.target.url())
+            .field("url", &self.client.target.url())
             .field("endpoints", &self.endpoints)
             .finish_non_exhaustive()
     }
@@ -108,7 +95,8 @@ impl Scraper {
 
     pub async fn discover_with(target: &Target, resolver: &dyn Resolve) -> Self {
         let mut scraper = Self {
-            target: Arc::new(target.clone()),
+            client: Arc::new(MetricsClient::new(target.clone())),
+            registry: Arc::default(),
             endpoints: Vec::new(),
             resolve_error: None,
             timeout: SCRAPE_TIMEOUT,
@@ -146,7 +134,7 @@ impl Scraper {
         scraper
     }
 
-    /// Sets the timeout for scraping one instance. The default is 10 s.
+    /// Sets the timeout for scraping one address. The default is 10 s.
     #[must_use]
     pub fn with_timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
@@ -160,25 +148,39 @@ impl Scraper {
             .collect()
     }
 
-    /// Scrapes all instances concurrently. An instance with several addresses is reported once.
+    /// Scrapes all addresses concurrently, and reports each process once. An address with one instance receives one
+    /// request. If several instances have been seen behind an address, the request is repeated on new connections until
+    /// each has responded.
     pub async fn scrape(&self) -> Scrape {
-        let mut scrape = Scrape::default();
+        self.scrape_addresses(false).await
+    }
+
+    /// Like [`Self::scrape`], but sends a few more requests to find unknown instances behind a load balancer. The
+    /// samples may be older than the return from this call by the duration of those requests.
+    pub async fn scrape_all_instances(&self) -> Scrape {
+        self.scrape_addresses(true).await
+    }
+
+    async fn scrape_addresses(&self, find_unknown: bool) -> Scrape {
         if let Some(reason) = &self.resolve_error {
-            scrape.failures.push(ScrapeFailure {
-                instance: authority(&self.target.host, self.target.port),
-                origin: Origin::Url,
-                error: ScrapeError::Connection(format!("{}: {reason}", self.target.host)),
-            });
+            let target = &self.client.target;
+            return Scrape {
+                samples: Vec::new(),
+                failures: vec![ScrapeFailure {
+                    instance: authority(&target.host, target.port),
+                    origin: Origin::Url,
+                    error: ScrapeError::Connection(format!("{}: {reason}", target.host)),
+                }],
+            };
         }
         let mut tasks = JoinSet::new();
-        for (index, endpoint) in self.endpoints.iter().cloned().enumerate() {
-            let (target, timeout) = (Arc::clone(&self.target), self.timeout);
-            tasks.spawn(async move {
-                let result = tokio::time::timeout(timeout, scrape_with_retries(&target, &endpoint))
-                    .await
-                    .unwrap_or(Err(ScrapeError::Timeout(timeout)));
-                (index, endpoint, result)
-            });
+        for (index, endpoint) in self.endpoints.iter().enumerate() {
+            let expected = self.registry.lock().expected_at(&endpoint.name);
+            // An address from the EndpointSlice belongs to one instance.
+            let find_unknown = find_unknown && endpoint.origin == Origin::Url;
+            let scrape = AddressScrape::new(endpoint.clone(), expected, find_unknown)
+                .run(Arc::clone(&self.client), self.timeout);
+            tasks.spawn(async move { (index, scrape.await) });
         }
         let mut results = Vec::new();
         while let Some(result) = tasks.join_next().await {
@@ -186,44 +188,29 @@ impl Scraper {
             results.extend(result.ok());
         }
         // Addresses of the URL come first, so that they name an instance that is also in the EndpointSlice.
-        results.sort_by_key(|(index, ..)| *index);
-        for (_, endpoint, result) in results {
-            match result {
-                Ok(sample) => {
-                    if !scrape.samples.iter().any(|existing| {
-                        existing.start_time.is_some() && existing.is_same_process(&sample)
-                    }) {
-                        scrape.samples.push(sample);
-                    }
-                }
-                Err(error) => scrape.failures.push(ScrapeFailure {
-                    instance: endpoint.name,
-                    origin: endpoint.origin,
-                    error,
-                }),
-            }
-        }
-        scrape
+        results.sort_by_key(|(index, _)| *index);
+        let results = results.into_iter().map(|(_, result)| result).collect();
+        self.registry.lock().record(results)
     }
 
     /// Returns the addresses in the EndpointSlice; empty if it cannot be read.
     async fn endpoint_slice_addresses(&self) -> Vec<SocketAddr> {
         for endpoint in &self.endpoints {
             match get(
-                &self.target,
+                &self.client.target,
                 endpoint,
                 instance_discovery::ENDPOINT_SLICE_PATH,
                 "application/json",
             )
             .await
             {
-                Ok((response, _)) if response.status().is_success() => {
+                Ok(response) if response.status().is_success() => {
                     let slice = read_json(response).await;
                     return slice.map_or_else(Vec::new, |slice| {
                         instance_discovery::ready_addresses(&slice)
                     });
                 }
-                Ok((response, _)) => {
+                Ok(response) => {
                     let status = response.status();
                     tracing::debug!(%status, "cannot read the API server's EndpointSlice");
                     return Vec::new();
@@ -235,78 +222,4 @@ impl Scraper {
         }
         Vec::new()
     }
-}
-
-/// Scrapes an instance, and retries if it responds with 429 or 503.
-async fn scrape_with_retries(
-    target: &Target,
-    endpoint: &Endpoint,
-) -> Result<InstanceSample, ScrapeError> {
-    for delay in RETRY_DELAYS {
-        match scrape_once(target, endpoint).await {
-            Err(ScrapeError::Status(
-                StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE,
-            )) => tokio::time::sleep(delay).await,
-            result => return result,
-        }
-    }
-    scrape_once(target, endpoint).await
-}
-
-async fn scrape_once(target: &Target, endpoint: &Endpoint) -> Result<InstanceSample, ScrapeError> {
-    let (response, sent_at) = get(target, endpoint, "/metrics", "text/plain;version=0.0.4").await?;
-    let scraped_at = Instant::now();
-    match response.status() {
-        StatusCode::FORBIDDEN => {
-            let status = read_json(response).await;
-            let message = status
-                .as_ref()
-                .and_then(|status| status["message"].as_str());
-            return Err(ScrapeError::Forbidden {
-                server_message: message.map_or_else(String::new, |message| {
-                    let message: String = message.chars().take(300).collect();
-                    format!(": {message}")
-                }),
-            });
-        }
-        status if !status.is_success() => return Err(ScrapeError::Status(status)),
-        _ => {}
-    }
-    let server_time = response
-        .headers()
-        .get(header::DATE)
-        .and_then(|date| date.to_str().ok())
-        .and_then(|date| jiff::fmt::rfc2822::parse(date).ok())
-        .map(|date| date.timestamp().as_second() as f64);
-    let mut sample = InstanceSample::new(endpoint.name.clone(), scraped_at, server_time);
-    let mut parser = Parser::default();
-    let mut body = response.into_body();
-    let mut bytes = 0;
-    while let Some(frame) = body.frame().await {
-        let frame = frame.map_err(|error| connection_error(&error))?;
-        let Ok(data) = frame.into_data() else {
-            continue;
-        };
-        bytes += data.len();
-        if bytes > MAX_TEXT_BYTES {
-            return Err(ScrapeError::NotAnApiServer);
-        }
-        parser.feed(&data, is_collected, |line| sample.record(line))?;
-    }
-    parser.finish()?;
-    if sample.is_empty() {
-        return Err(ScrapeError::NotAnApiServer);
-    }
-    sample.scrape_duration = sent_at.elapsed();
-    if let (Some(address), Some(start_time)) = (endpoint.address, sample.start_time)
-        && kernel_cpu_stats::is_local_address(address.ip())
-    {
-        let cpu_seconds = sample.counters.cpu_seconds.unwrap_or_default();
-        let times = tokio::task::spawn_blocking(move || {
-            kernel_cpu_stats::for_local_server(address.port(), start_time, cpu_seconds)
-        });
-        (sample.counters.cpu_times, sample.counters.etcd_cpu_times) =
-            times.await.unwrap_or_default();
-    }
-    Ok(sample)
 }

@@ -49,7 +49,7 @@ fn cpu_time_delta_is_not_negative_after_threads_exit() {
     let times = |running, waiting| CpuTimes {
         running,
         waiting,
-        cgroups: Vec::new(),
+        ..CpuTimes::default()
     };
     let delta = times(5.0, 1.0).since(&times(4.0, 3.0));
     assert_eq!(delta, times(1.0, 0.0));
@@ -69,6 +69,33 @@ fn computes_throttled_ratio_per_cgroup() {
     assert_eq!(delta.throttled_ratio(), Some(0.25));
     delta.add(&times(periods(20.0, 15.0), periods(20.0, 0.0)));
     assert_eq!(delta.throttled_ratio(), Some(0.5));
+}
+
+#[test]
+fn sum_is_direct_only_if_every_part_is() {
+    let times = |running, is_direct| CpuTimes {
+        running,
+        is_direct,
+        ..CpuTimes::default()
+    };
+    let mut sum = CpuTimes::default();
+    sum.add(&times(3.0, true).since(&times(1.0, true)));
+    assert_eq!(sum, times(2.0, true));
+    sum.add(&times(1.0, false));
+    sum.add(&times(1.0, true));
+    assert_eq!(sum, times(4.0, false));
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn finds_listening_socket_of_process() {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    let listens_on = listening_sockets::listens_on;
+    assert!(listens_on(std::process::id(), address));
+    assert!(!listens_on(std::os::unix::process::parent_id(), address));
+    let other_ip = SocketAddr::from(([127, 0, 0, 2], address.port()));
+    assert!(!listens_on(std::process::id(), other_ip));
 }
 
 #[test]

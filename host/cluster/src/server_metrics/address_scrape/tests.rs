@@ -1,0 +1,248 @@
+//! Scrapes stub instances behind one address, which assigns connections to them in a fixed order.
+
+use std::net::SocketAddr;
+
+use http::HeaderMap;
+use kperf_engine::config::Target;
+use parking_lot::Mutex;
+use tokio::{
+    io::{AsyncReadExt as _, AsyncWriteExt as _},
+    net::{TcpListener, TcpStream},
+};
+
+use super::*;
+use crate::server_metrics::{Scrape, ScrapeDelta, Scraper};
+
+/// The `Date` header of every response, and its Unix timestamp.
+const DATE: &str = "Thu, 01 Jan 1970 00:16:40 GMT";
+const NOW: f64 = 1000.0;
+
+#[derive(Clone, Copy)]
+enum Backend {
+    /// A process with this start time.
+    Up(f64),
+    Hanging,
+    Down,
+}
+use Backend::{Down, Hanging, Up};
+
+#[derive(Default)]
+struct State {
+    /// The backends of the next connections; repeats.
+    rotation: Vec<Backend>,
+    denies_probes: bool,
+    paths: Vec<String>,
+}
+
+struct Balancer {
+    address: SocketAddr,
+    state: Arc<Mutex<State>>,
+}
+
+impl Balancer {
+    async fn start(rotation: &[Backend]) -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let balancer = Self {
+            address: listener.local_addr().unwrap(),
+            state: Arc::default(),
+        };
+        balancer.route(rotation);
+        let state = Arc::clone(&balancer.state);
+        tokio::spawn(async move {
+            while let Ok((tcp, _)) = listener.accept().await {
+                let backend = state.lock().rotation[0];
+                state.lock().rotation.rotate_left(1);
+                tokio::spawn(serve(tcp, backend, Arc::clone(&state)));
+            }
+        });
+        balancer
+    }
+
+    fn route(&self, rotation: &[Backend]) {
+        self.state.lock().rotation = rotation.to_vec();
+    }
+
+    /// Returns the numbers of requests for `/metrics` and for `/metrics/slis` since the last call.
+    fn take_requests(&self) -> (usize, usize) {
+        let paths = std::mem::take(&mut self.state.lock().paths);
+        let count = |wanted: &str| paths.iter().filter(|path| *path == wanted).count();
+        (count("/metrics"), count("/metrics/slis"))
+    }
+
+    fn name(&self, second: &str) -> String {
+        format!("{} (started 1970-01-01T00:00:{second}Z)", self.address)
+    }
+}
+
+async fn serve(mut tcp: TcpStream, backend: Backend, state: Arc<Mutex<State>>) -> Option<()> {
+    let start = match backend {
+        Up(start) => start,
+        Hanging => std::future::pending().await,
+        Down => return None,
+    };
+    loop {
+        let mut head = Vec::new();
+        while !head.ends_with(b"\r\n\r\n") {
+            head.push(tcp.read_u8().await.ok()?);
+        }
+        let head = String::from_utf8(head).unwrap();
+        let path = head.split(' ').nth(1).unwrap();
+        state.lock().paths.push(path.to_owned());
+        let (status, body) = if path == "/metrics/slis" && state.lock().denies_probes {
+            ("403 Forbidden", String::new())
+        } else {
+            ("200 OK", format!("process_start_time_seconds {start}\n"))
+        };
+        let length = body.len();
+        let response =
+            format!("HTTP/1.1 {status}\r\nDate: {DATE}\r\nContent-Length: {length}\r\n\r\n{body}");
+        tcp.write_all(response.as_bytes()).await.ok()?;
+    }
+}
+
+async fn scraper_for(balancers: &[&Balancer]) -> Scraper {
+    let target = Target {
+        host: "127.0.0.1".to_owned(),
+        port: balancers[0].address.port(),
+        addresses: balancers.iter().map(|balancer| balancer.address).collect(),
+        path_prefix: String::new(),
+        tls: None,
+        headers: Arc::new(HeaderMap::new()),
+        proxy: None,
+    };
+    Scraper::discover(&target).await
+}
+
+fn names(scrape: &Scrape) -> Vec<String> {
+    let samples = scrape.samples.iter();
+    let mut names: Vec<String> = samples.map(|sample| sample.instance.clone()).collect();
+    names.sort();
+    names
+}
+
+#[track_caller]
+fn only_failure(scrape: &Scrape) -> (String, &ScrapeError) {
+    let [failure] = &scrape.failures[..] else {
+        panic!("{:?}", scrape.failures);
+    };
+    (failure.instance.clone(), &failure.error)
+}
+
+#[tokio::test]
+async fn single_server_keeps_its_address_and_receives_one_request() {
+    let balancer = Balancer::start(&[Up(10.5)]).await;
+    let scraper = scraper_for(&[&balancer]).await;
+    let address = balancer.address.to_string();
+    let before = scraper.scrape().await;
+    assert_eq!(balancer.take_requests(), (1, 0));
+
+    balancer.route(&[Down, Up(NOW)]);
+    assert_eq!(only_failure(&scraper.scrape().await).0, address);
+    let after = scraper.scrape().await;
+    assert_eq!(balancer.take_requests(), (1, 0));
+    assert!(ScrapeDelta::between(&before, &after).instances[0].restarted);
+    assert_eq!(names(&scraper.scrape_all_instances().await), [address]);
+}
+
+#[tokio::test]
+async fn finds_and_matches_instances_with_and_without_probes() {
+    for denies_probes in [false, true] {
+        let (a, b, c) = (Up(10.5), Up(20.25), Up(30.0));
+        let balancer = Balancer::start(&[a, a, b, a, b, c]).await;
+        balancer.state.lock().denies_probes = denies_probes;
+        let scraper = scraper_for(&[&balancer]).await;
+        let expected = ["10.5", "20.25", "30"].map(|second| balancer.name(second));
+        let before = scraper.scrape_all_instances().await;
+        assert_eq!(names(&before), expected);
+        let (scrapes, probes) = balancer.take_requests();
+        assert_eq!(probes > scrapes, !denies_probes, "{scrapes}, {probes}");
+
+        balancer.route(&[c, c, c, c, a, c, a, a, b]);
+        let after = scraper.scrape().await;
+        assert_eq!(names(&after), expected);
+        assert!(after.failures.is_empty(), "{:?}", after.failures);
+        assert!(ScrapeDelta::between(&before, &after).is_complete());
+    }
+}
+
+#[tokio::test]
+async fn instance_found_later_does_not_rename_the_first() {
+    let balancer = Balancer::start(&[Up(10.5), Up(20.5)]).await;
+    let scraper = scraper_for(&[&balancer]).await;
+    let before = scraper.scrape().await;
+    let after = scraper.scrape().await;
+    assert_eq!(
+        names(&after),
+        [balancer.address.to_string(), balancer.name("20.5")]
+    );
+    assert_eq!(ScrapeDelta::between(&before, &after).instances.len(), 1);
+}
+
+#[tokio::test]
+async fn restarted_process_replaces_its_predecessor() {
+    let balancer = Balancer::start(&[Up(10.5), Up(20.5)]).await;
+    let scraper = scraper_for(&[&balancer]).await;
+    let before = scraper.scrape_all_instances().await;
+    balancer.route(&[Up(10.5), Down]);
+    let during = scraper.scrape().await;
+    assert_eq!(only_failure(&during).0, balancer.name("20.5"));
+
+    balancer.route(&[Up(10.5), Up(NOW)]);
+    let after = scraper.scrape().await;
+    assert!(after.failures.is_empty(), "{:?}", after.failures);
+    assert_eq!(names(&after), names(&before));
+    let delta = ScrapeDelta::between(&before, &after);
+    let restarted: Vec<bool> = delta
+        .instances
+        .iter()
+        .map(|delta| delta.restarted)
+        .collect();
+    assert_eq!(restarted, [false, true]);
+}
+
+#[tokio::test]
+async fn hanging_instance_does_not_hide_the_other() {
+    let balancer = Balancer::start(&[Up(10.5), Up(20.5)]).await;
+    let scraper = scraper_for(&[&balancer]).await;
+    scraper.scrape_all_instances().await;
+    // Both initial connections reach the hanging instance.
+    balancer.route(&[Hanging, Hanging, Up(20.5)]);
+    let scrape = scraper.with_timeout(Duration::from_secs(5)).scrape().await;
+    assert_eq!(names(&scrape), [balancer.name("20.5")]);
+    let (instance, error) = only_failure(&scrape);
+    assert_eq!(instance, balancer.name("10.5"));
+    assert!(matches!(error, ScrapeError::Timeout(_)), "{error}");
+}
+
+#[tokio::test]
+async fn stops_expecting_a_removed_instance() {
+    let balancer = Balancer::start(&[Up(10.5), Up(20.5)]).await;
+    let scraper = scraper_for(&[&balancer]).await;
+    scraper.scrape_all_instances().await;
+    balancer.route(&[Up(10.5)]);
+    for _ in 0..3 {
+        let scrape = scraper.scrape().await;
+        let (instance, error) = only_failure(&scrape);
+        assert_eq!(instance, balancer.name("20.5"));
+        assert!(matches!(error, ScrapeError::NotReached), "{error}");
+    }
+    balancer.take_requests();
+    let scrape = scraper.scrape().await;
+    assert!(scrape.failures.is_empty(), "{:?}", scrape.failures);
+    assert_eq!(names(&scrape), [balancer.name("10.5")]);
+    assert_eq!(balancer.take_requests(), (1, 0));
+}
+
+#[tokio::test]
+async fn prefers_an_instances_own_address_to_the_load_balancer() {
+    let balancer = Balancer::start(&[Up(10.5), Up(20.5)]).await;
+    let first = Balancer::start(&[Up(10.5)]).await;
+    let second = Balancer::start(&[Up(20.5)]).await;
+    let scraper = scraper_for(&[&balancer, &first, &second]).await;
+    let mut expected = [first.address.to_string(), second.address.to_string()];
+    expected.sort();
+    assert_eq!(names(&scraper.scrape_all_instances().await), expected);
+    balancer.take_requests();
+    assert_eq!(names(&scraper.scrape().await), expected);
+    assert_eq!(balancer.take_requests(), (1, 0));
+}

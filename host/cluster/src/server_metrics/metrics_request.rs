@@ -1,0 +1,191 @@
+//! Requests `/metrics` from whichever instance a new connection to an address reaches.
+
+use std::{
+    sync::atomic::{AtomicBool, Ordering},
+    time::{Duration, Instant},
+};
+
+use http::{StatusCode, header};
+use http_body_util::BodyExt as _;
+use kperf_engine::config::Target;
+
+use super::{
+    error::ScrapeError,
+    http_get::{Connection, connection_error, read_body, read_json},
+    instance_discovery::{Endpoint, Origin},
+    kernel_cpu_stats,
+    prometheus_parser::Parser,
+    snapshot::{InstanceSample, is_collected},
+};
+
+/// Delays before the retries after a 429 or 503.
+const RETRY_DELAYS: [Duration; 4] = [
+    Duration::from_millis(50),
+    Duration::from_millis(100),
+    Duration::from_millis(200),
+    Duration::from_millis(400),
+];
+/// Larger than the `/metrics` response of any API server.
+const MAX_TEXT_BYTES: usize = 512 << 20;
+const TEXT_FORMAT: &str = "text/plain;version=0.0.4";
+/// Has the process start time in a few kilobytes, whereas `/metrics` has megabytes.
+const PROBE_PATH: &str = "/metrics/slis";
+
+pub(super) struct MetricsClient {
+    pub(super) target: Target,
+    /// Cleared once the server denies or lacks [`PROBE_PATH`].
+    can_probe: AtomicBool,
+}
+
+impl MetricsClient {
+    pub(super) fn new(target: Target) -> Self {
+        Self {
+            target,
+            can_probe: AtomicBool::new(true),
+        }
+    }
+
+    /// Returns whether a process may be identifiable without a request for `/metrics`.
+    pub(super) fn can_probe(&self) -> bool {
+        self.can_probe.load(Ordering::Relaxed)
+    }
+
+    /// Scrapes an instance, and retries if it responds with 429 or 503. Returns `None` if a probe shows that the
+    /// connection leads to a process with one of the start times in `skip`.
+    pub(super) async fn scrape(
+        &self,
+        endpoint: &Endpoint,
+        skip: &[f64],
+    ) -> Result<Option<InstanceSample>, ScrapeError> {
+        for delay in RETRY_DELAYS {
+            match self.scrape_once(endpoint, skip).await {
+                Err(ScrapeError::Status(
+                    StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE,
+                )) => tokio::time::sleep(delay).await,
+                result => return result,
+            }
+        }
+        self.scrape_once(endpoint, skip).await
+    }
+
+    async fn scrape_once(
+        &self,
+        endpoint: &Endpoint,
+        skip: &[f64],
+    ) -> Result<Option<InstanceSample>, ScrapeError> {
+        let mut connection = Connection::open(&self.target, endpoint).await?;
+        if !skip.is_empty() && self.can_probe() {
+            let start_time = self.probe_start_time(&mut connection).await?;
+            if start_time.is_some_and(|start_time| skip.contains(&start_time)) {
+                return Ok(None);
+            }
+            if !connection.is_reusable().await {
+                // A probe identifies the process behind one connection, so it is useless without keep-alive.
+                self.can_probe.store(false, Ordering::Relaxed);
+                connection = Connection::open(&self.target, endpoint).await?;
+            }
+        }
+        let mut sample = read_sample(&mut connection, endpoint).await?;
+        self.add_kernel_cpu_stats(&mut sample, endpoint).await;
+        Ok(Some(sample))
+    }
+
+    async fn probe_start_time(
+        &self,
+        connection: &mut Connection<'_>,
+    ) -> Result<Option<f64>, ScrapeError> {
+        let response = connection.get(PROBE_PATH, TEXT_FORMAT).await?;
+        let status = response.status();
+        let body = read_body(response).await.unwrap_or_default();
+        let mut start_time = None;
+        if status.is_success() {
+            let is_start_time = |name: &str| name == "process_start_time_seconds";
+            Parser::default()
+                .feed(&body, is_start_time, |line| start_time = Some(line.value))
+                .ok();
+        }
+        let is_transient = status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS;
+        if start_time.is_none() && !is_transient {
+            self.can_probe.store(false, Ordering::Relaxed);
+        }
+        Ok(start_time)
+    }
+
+    /// Adds the kernel's statistics if the server runs on this machine, possibly behind a local proxy.
+    async fn add_kernel_cpu_stats(&self, sample: &mut InstanceSample, endpoint: &Endpoint) {
+        let is_local = match (endpoint.address, &self.target.proxy) {
+            (Some(address), _) => kernel_cpu_stats::is_local_address(address.ip()),
+            (None, Some(proxy)) => {
+                proxy.host == "localhost"
+                    || proxy
+                        .host
+                        .parse()
+                        .is_ok_and(kernel_cpu_stats::is_local_address)
+            }
+            (None, None) => false,
+        };
+        let Some(start_time) = sample.start_time.filter(|_| is_local) else {
+            return;
+        };
+        // The load is sent to the URL, so an address from the EndpointSlice does not show whether it passes a proxy.
+        let address = endpoint.address.filter(|_| endpoint.origin == Origin::Url);
+        let cpu_seconds = sample.counters.cpu_seconds.unwrap_or_default();
+        let times = tokio::task::spawn_blocking(move || {
+            kernel_cpu_stats::for_local_server(address, start_time, cpu_seconds)
+        });
+        (sample.counters.cpu_times, sample.counters.etcd_cpu_times) =
+            times.await.unwrap_or_default();
+    }
+}
+
+async fn read_sample(
+    connection: &mut Connection<'_>,
+    endpoint: &Endpoint,
+) -> Result<InstanceSample, ScrapeError> {
+    let sent_at = Instant::now();
+    let response = connection.get("/metrics", TEXT_FORMAT).await?;
+    let scraped_at = Instant::now();
+    match response.status() {
+        StatusCode::FORBIDDEN => {
+            let status = read_json(response).await;
+            let message = status
+                .as_ref()
+                .and_then(|status| status["message"].as_str());
+            return Err(ScrapeError::Forbidden {
+                server_message: message.map_or_else(String::new, |message| {
+                    let message: String = message.chars().take(300).collect();
+                    format!(": {message}")
+                }),
+            });
+        }
+        status if !status.is_success() => return Err(ScrapeError::Status(status)),
+        _ => {}
+    }
+    let server_time = response
+        .headers()
+        .get(header::DATE)
+        .and_then(|date| date.to_str().ok())
+        .and_then(|date| jiff::fmt::rfc2822::parse(date).ok())
+        .map(|date| date.timestamp().as_second() as f64);
+    let mut sample = InstanceSample::new(endpoint.name.clone(), scraped_at, server_time);
+    let mut parser = Parser::default();
+    let mut body = response.into_body();
+    let mut bytes = 0;
+    while let Some(frame) = body.frame().await {
+        let frame = frame.map_err(|error| connection_error(&error))?;
+        let Ok(data) = frame.into_data() else {
+            continue;
+        };
+        bytes += data.len();
+        if bytes > MAX_TEXT_BYTES {
+            return Err(ScrapeError::NotAnApiServer);
+        }
+        parser.feed(&data, is_collected, |line| sample.record(line))?;
+    }
+    parser.finish()?;
+    if sample.is_empty() {
+        return Err(ScrapeError::NotAnApiServer);
+    }
+    sample.scrape_duration = sent_at.elapsed();
+    Ok(sample)
+}
