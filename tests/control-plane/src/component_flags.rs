@@ -26,6 +26,10 @@ pub(crate) fn api_server(
     etcd_port: u16,
     port: u16,
 ) -> Vec<String> {
+    let etcd_port = options
+        .etcd_proxy
+        .as_ref()
+        .map_or(etcd_port, |proxy| proxy.port);
     let mut arguments = vec![
         format!("--etcd-servers=http://127.0.0.1:{etcd_port}"),
         "--bind-address=127.0.0.1".to_owned(),

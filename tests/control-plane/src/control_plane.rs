@@ -12,7 +12,7 @@ use crate::{
     Client, Component, Options, Source,
     component_process::log_file,
     kubeconfig::Target,
-    local_supervisor::{LocalControlPlane, admin_kubeconfig},
+    local_supervisor::{ApiServerReplica, LocalControlPlane, admin_kubeconfig},
 };
 
 /// A Kubernetes control plane to test against. Its child processes are killed when it is dropped or when this process
@@ -158,6 +158,21 @@ impl ControlPlane {
     /// Restarts the API server on the same port and waits until it is ready.
     pub fn start_api_server(&mut self) -> anyhow::Result<()> {
         self.local_mut()?.start_api_server()
+    }
+
+    /// Starts another API server with the same etcd, certificates and flags, and waits until it is ready.
+    pub fn start_api_server_replica(&self) -> anyhow::Result<ApiServerReplica> {
+        self.local()?.start_api_server_replica()
+    }
+
+    /// The API server's port on loopback.
+    pub fn port(&self) -> anyhow::Result<u16> {
+        Ok(self.local()?.port())
+    }
+
+    /// The PID of a running component.
+    pub fn process_id(&self, component: Component) -> anyhow::Result<u32> {
+        self.local()?.process_id(component)
     }
 
     /// The PIDs of the started components, all of which must be gone after the control plane is dropped.

@@ -43,5 +43,6 @@ pub use component::Component;
 pub use control_plane::ControlPlane;
 pub use go_build::GoModule;
 pub use initial_objects::Seed;
+pub use local_supervisor::ApiServerReplica;
 pub use options::Options;
 pub use process_group::ProcessGroup;

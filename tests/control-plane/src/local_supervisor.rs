@@ -3,6 +3,7 @@
 use std::{
     net::{Ipv4Addr, TcpStream},
     path::PathBuf,
+    sync::Arc,
     thread,
     time::{Duration, Instant},
 };
@@ -26,6 +27,24 @@ const MAX_PORT_ATTEMPTS: usize = 5;
 /// How long the API server may take to shut down before it is killed.
 const SHUTDOWN_GRACE_PERIOD: Duration = Duration::from_secs(15);
 
+/// An additional API server on the etcd of a control plane. It is killed on drop.
+#[derive(Debug)]
+pub struct ApiServerReplica {
+    process: Process,
+    port: Port,
+}
+
+impl ApiServerReplica {
+    /// The server's port on loopback.
+    pub fn port(&self) -> u16 {
+        self.port.number()
+    }
+
+    pub fn process_id(&self) -> u32 {
+        self.process.id()
+    }
+}
+
 /// Fields are dropped in this order: the components, any other processes in their group, then their files.
 pub(crate) struct LocalControlPlane {
     processes: Vec<Process>,
@@ -35,7 +54,7 @@ pub(crate) struct LocalControlPlane {
     pub(crate) url: String,
     options: Options,
     programs: Programs,
-    etcd_port: Port,
+    etcd_port: Arc<Port>,
     port: Port,
     /// Reserved while kwok runs.
     kubelet_port: Option<Port>,
@@ -47,7 +66,7 @@ impl LocalControlPlane {
         let deadline = Instant::now() + options.startup_timeout;
         let files = Files::create(&options)?;
         let group = ProcessGroup::start(files.directory())?;
-        let (etcd, etcd_port) = start_etcd(&programs, &files, &group, deadline)?;
+        let (etcd, etcd_port) = start_etcd(&programs, &options, &files, &group, deadline)?;
         let (api_server, port, url, client) = {
             let api_server = |port: &Port| {
                 let arguments = component_flags::api_server(
@@ -60,6 +79,7 @@ impl LocalControlPlane {
             };
             start_api_server(&files, api_server, deadline)?
         };
+        files.write_kubeconfig(&url, ADMIN, &[MASTERS])?;
         let mut plane = Self {
             processes: vec![etcd, api_server],
             group,
@@ -212,21 +232,41 @@ impl LocalControlPlane {
             bail!("kube-apiserver is already running");
         }
         let deadline = Instant::now() + self.options.startup_timeout;
+        let process = self.spawn_api_server(&self.port)?;
+        self.processes.push(process);
+        self.wait("the API server to become ready", deadline, is_ready)
+    }
+
+    /// Starts another API server on the same etcd.
+    pub(crate) fn start_api_server_replica(&self) -> anyhow::Result<ApiServerReplica> {
+        let deadline = Instant::now() + self.options.startup_timeout;
+        let api_server = |port: &Port| self.spawn_api_server(port);
+        let (process, port, ..) = start_api_server(&self.files, api_server, deadline)?;
+        Ok(ApiServerReplica { process, port })
+    }
+
+    fn spawn_api_server(&self, port: &Port) -> anyhow::Result<Process> {
         let arguments = component_flags::api_server(
             &self.files,
             &self.options,
             self.etcd_port.number(),
-            self.port.number(),
+            port.number(),
         );
-        let process = start(
+        start(
             &self.programs,
             Component::ApiServer,
             &arguments,
             &self.files,
             &self.group,
-        )?;
-        self.processes.push(process);
-        self.wait("the API server to become ready", deadline, is_ready)
+        )
+    }
+
+    pub(crate) fn port(&self) -> u16 {
+        self.port.number()
+    }
+
+    pub(crate) fn process_id(&self, component: Component) -> anyhow::Result<u32> {
+        Ok(self.processes[self.position(component)?].id())
     }
 
     pub(crate) fn process_ids(&self) -> Vec<u32> {
@@ -254,12 +294,16 @@ fn start(
 
 fn start_etcd(
     programs: &Programs,
+    options: &Options,
     files: &Files,
     group: &ProcessGroup,
     deadline: Instant,
-) -> anyhow::Result<(Process, Port)> {
+) -> anyhow::Result<(Process, Arc<Port>)> {
     for _ in 0..MAX_PORT_ATTEMPTS {
-        let port = Port::reserve()?;
+        let port = match &options.etcd_proxy {
+            Some(proxy) => Arc::clone(&proxy.etcd_port),
+            None => Arc::new(Port::reserve()?),
+        };
         let arguments = component_flags::etcd(port.number());
         let mut process = start(programs, Component::Etcd, &arguments, files, group)?;
         let address = (Ipv4Addr::LOCALHOST, port.number());
@@ -284,7 +328,6 @@ fn start_api_server(
         let mut process = start(&port)?;
         let ready = || is_ready(&client).unwrap_or(false);
         if wait_until_ready(&mut process, deadline, ready)? {
-            admin.write(&files.kubeconfig(ADMIN))?;
             return Ok((process, port, url, client));
         }
     }

@@ -1,6 +1,8 @@
 //! Options of a control plane.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
+
+use kperf_test_support::Port;
 
 use crate::{Component, Seed};
 
@@ -16,6 +18,14 @@ pub struct Options {
     pub(crate) local_exec: bool,
     pub(crate) pod_start_delay: Duration,
     pub(crate) dedicated: bool,
+    pub(crate) etcd_proxy: Option<EtcdProxy>,
+}
+
+/// A proxy on loopback between the API servers and etcd.
+#[derive(Clone, Debug)]
+pub(crate) struct EtcdProxy {
+    pub(crate) port: u16,
+    pub(crate) etcd_port: Arc<Port>,
 }
 
 impl Options {
@@ -31,6 +41,7 @@ impl Options {
             local_exec: false,
             pod_start_delay: Duration::ZERO,
             dedicated: false,
+            etcd_proxy: None,
         }
     }
 
@@ -53,6 +64,13 @@ impl Options {
     pub fn api_server_flag(mut self, flag: impl Into<String>) -> Self {
         self.api_server_flags.push(flag.into());
         self
+    }
+
+    /// Starts etcd on `etcd_port`, and connects the API servers to the caller's proxy for etcd on `port`.
+    pub fn etcd_proxy(mut self, port: u16, etcd_port: Port) -> Self {
+        let etcd_port = Arc::new(etcd_port);
+        self.etcd_proxy = Some(EtcdProxy { port, etcd_port });
+        self.dedicated()
     }
 
     /// Creates `count` virtual nodes and waits until they are ready. Also starts kwok.
