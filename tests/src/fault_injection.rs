@@ -1,0 +1,18 @@
+//! Faults to inject into a real control plane. They share no code with kperf-host, listen only on loopback, and are
+//! removed on drop.
+
+mod admission_webhook;
+mod background_loops;
+mod cpu_quota;
+mod created_object;
+mod priority_level;
+mod slowdown;
+mod tcp_proxy;
+mod tcp_server;
+
+pub use admission_webhook::{AdmissionWebhook, WebhookKind};
+pub use background_loops::BackgroundLoops;
+pub use cpu_quota::{CgroupUnavailable, CpuQuota};
+pub use priority_level::SmallPriorityLevel;
+pub use slowdown::{Delay, DelayTotals, Slowdown};
+pub use tcp_proxy::TcpProxy;
