@@ -17,6 +17,7 @@ use clap::{Parser, Subcommand};
 mod cpu_per_request;
 mod cpu_profile;
 mod cpu_vs_kperf;
+mod diagnosis_accuracy;
 mod memory_usage;
 mod nginx_server;
 mod pod_latency_accuracy;
@@ -123,6 +124,8 @@ enum Benchmark {
         #[arg(long, default_value_t = 10)]
         runs: u32,
     },
+    /// Accuracy of the causes that incidents and `search` name, with faults planted on a real control plane.
+    Diagnosis(diagnosis_accuracy::Arguments),
     /// CPU profile by subsystem, sampled with `perf`.
     Profile {
         #[arg(long, default_value_t = 200_000)]
@@ -199,6 +202,7 @@ fn main() -> anyhow::Result<()> {
             };
             search_accuracy::search(&kperf, &server, runs)
         }
+        Benchmark::Diagnosis(arguments) => diagnosis_accuracy::diagnosis(&kperf, &arguments),
         Benchmark::Profile { requests, real } => {
             cpu_profile::profile(&kperf, &Server::start()?, requests, real)
         }
