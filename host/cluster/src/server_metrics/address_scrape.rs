@@ -146,6 +146,3 @@ impl AddressScrape {
                 && matches!(self.error, Some(ScrapeError::Forbidden { .. })))
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -1,17 +1,18 @@
-//! Scrapes stub instances behind one address, which assigns connections to them in a fixed order.
+//! Several API servers behind one address, which assigns connections to them in a fixed order.
 
-use std::net::SocketAddr;
+use std::{
+    net::SocketAddr,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use http::HeaderMap;
+use kperf_cluster::server_metrics::{Scrape, ScrapeDelta, ScrapeError, Scraper};
 use kperf_engine::config::Target;
-use parking_lot::Mutex;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::{TcpListener, TcpStream},
 };
-
-use super::*;
-use crate::server_metrics::{Scrape, ScrapeDelta, Scraper};
 
 /// The `Date` header of every response, and its Unix timestamp.
 const DATE: &str = "Thu, 01 Jan 1970 00:16:40 GMT";
@@ -50,8 +51,8 @@ impl Balancer {
         let state = Arc::clone(&balancer.state);
         tokio::spawn(async move {
             while let Ok((tcp, _)) = listener.accept().await {
-                let backend = state.lock().rotation[0];
-                state.lock().rotation.rotate_left(1);
+                let backend = state.lock().unwrap().rotation[0];
+                state.lock().unwrap().rotation.rotate_left(1);
                 tokio::spawn(serve(tcp, backend, Arc::clone(&state)));
             }
         });
@@ -59,12 +60,12 @@ impl Balancer {
     }
 
     fn route(&self, rotation: &[Backend]) {
-        self.state.lock().rotation = rotation.to_vec();
+        self.state.lock().unwrap().rotation = rotation.to_vec();
     }
 
     /// Returns the numbers of requests for `/metrics` and for `/metrics/slis` since the last call.
     fn take_requests(&self) -> (usize, usize) {
-        let paths = std::mem::take(&mut self.state.lock().paths);
+        let paths = std::mem::take(&mut self.state.lock().unwrap().paths);
         let count = |wanted: &str| paths.iter().filter(|path| *path == wanted).count();
         (count("/metrics"), count("/metrics/slis"))
     }
@@ -87,8 +88,8 @@ async fn serve(mut tcp: TcpStream, backend: Backend, state: Arc<Mutex<State>>) -
         }
         let head = String::from_utf8(head).unwrap();
         let path = head.split(' ').nth(1).unwrap();
-        state.lock().paths.push(path.to_owned());
-        let (status, body) = if path == "/metrics/slis" && state.lock().denies_probes {
+        state.lock().unwrap().paths.push(path.to_owned());
+        let (status, body) = if path == "/metrics/slis" && state.lock().unwrap().denies_probes {
             ("403 Forbidden", String::new())
         } else {
             ("200 OK", format!("process_start_time_seconds {start}\n"))
@@ -101,10 +102,14 @@ async fn serve(mut tcp: TcpStream, backend: Backend, state: Arc<Mutex<State>>) -
 }
 
 async fn scraper_for(balancers: &[&Balancer]) -> Scraper {
+    scraper_at(balancers.iter().map(|balancer| balancer.address).collect()).await
+}
+
+async fn scraper_at(addresses: Vec<SocketAddr>) -> Scraper {
     let target = Target {
         host: "127.0.0.1".to_owned(),
-        port: balancers[0].address.port(),
-        addresses: balancers.iter().map(|balancer| balancer.address).collect(),
+        port: addresses[0].port(),
+        addresses,
         path_prefix: String::new(),
         tls: None,
         headers: Arc::new(HeaderMap::new()),
@@ -149,7 +154,7 @@ async fn finds_and_matches_instances_with_and_without_probes() {
     for denies_probes in [false, true] {
         let (a, b, c) = (Up(10.5), Up(20.25), Up(30.0));
         let balancer = Balancer::start(&[a, a, b, a, b, c]).await;
-        balancer.state.lock().denies_probes = denies_probes;
+        balancer.state.lock().unwrap().denies_probes = denies_probes;
         let scraper = scraper_for(&[&balancer]).await;
         let expected = ["10.5", "20.25", "30"].map(|second| balancer.name(second));
         let before = scraper.scrape_all_instances().await;
